@@ -41,7 +41,7 @@ linters:
       rules:
         attest:
           list-mode: strict
-          files: ["${config-path}/attest/**", "${config-path}/internal/indexformat/**", "!$test", "!**/attest/evidence/evidencetest/**"]
+          files: ["${config-path}/attest/**", "${config-path}/internal/pure/indexformat/**", "!$test", "!**/attest/evidence/evidencetest/**"]
           # Not $gostd, which would allow net and os by their full names.
           allow:
             - archive/
@@ -74,7 +74,7 @@ linters:
             - time$
             - unicode
             - github.com/reprosign/reprosign/attest
-            - github.com/reprosign/reprosign/internal/indexformat
+            - github.com/reprosign/reprosign/internal/pure/indexformat
             - github.com/go-json-experiment/json
             - github.com/goccy/go-yaml
             - github.com/anchore/go-lzo
@@ -106,20 +106,20 @@ linters:
             - {pkg: github.com/ProtonMail/go-crypto, desc: "only attest/openpgp parses OpenPGP"}
 
         xz:
-          files: ["$all", "!${config-path}/attest/packaging/**", "!${config-path}/attest/repoindex/**", "!${config-path}/internal/lookalike/**"]
+          files: ["$all", "!${config-path}/attest/packaging/**", "!${config-path}/attest/repoindex/**", "!${config-path}/internal/format/lookalike/**"]
           deny:
-            - {pkg: github.com/ulikunitz/xz, desc: "attest/packaging, attest/repoindex and internal/lookalike bound the memory that it takes"}
+            - {pkg: github.com/ulikunitz/xz, desc: "attest/packaging, attest/repoindex and internal/format/lookalike bound the memory that it takes"}
 
         sshagent:
-          files: ["$all", "!${config-path}/internal/sshagent/**", "!$test"]
+          files: ["$all", "!${config-path}/internal/base/sshagent/**", "!$test"]
           deny:
-            - {pkg: golang.org/x/crypto/ssh/agent, desc: "only internal/sshagent talks to ssh-agent"}
+            - {pkg: golang.org/x/crypto/ssh/agent, desc: "only internal/base/sshagent talks to ssh-agent"}
 
         image:
-          files: ["$all", "!${config-path}/internal/image/**"]
+          files: ["$all", "!${config-path}/internal/source/image/**"]
           deny:
-            - {pkg: github.com/moby/go-archive, desc: "it has no limits and keeps privileges; internal/image filters what it gets"}
-            - {pkg: oras.land/oras-go, desc: "only internal/image talks to container registries"}
+            - {pkg: github.com/moby/go-archive, desc: "it has no limits and keeps privileges; internal/source/image filters what it gets"}
+            - {pkg: oras.land/oras-go, desc: "only internal/source/image talks to container registries"}
 
         pkcs11:
           files: ["$all", "!${config-path}/cmd/reprosign-pkcs11/**"]
@@ -132,9 +132,9 @@ linters:
             - {pkg: github.com/nats-io/nats.go, desc: "only internal/bus talks to NATS; the rest knows its messages"}
 
         box:
-          files: ["$all", "!${config-path}/internal/box/**"]
+          files: ["$all", "!${config-path}/internal/operate/box/**"]
           deny:
-            - {pkg: github.com/nats-io/nats-server, desc: "only internal/box embeds a NATS server"}
+            - {pkg: github.com/nats-io/nats-server, desc: "only internal/operate/box embeds a NATS server"}
 
         store:
           files: ["$all", "!${config-path}/coordinator/store/**", "!${config-path}/migrations/**", "!${config-path}/internal/test/**", "!$test"]
@@ -148,15 +148,15 @@ linters:
             - "$all"
             - "!${config-path}/rebuilder/backend/**"
             - "!${config-path}/rebuilder/sandbox/**"
-            - "!${config-path}/internal/box/**"
-            - "!${config-path}/internal/process/**"
+            - "!${config-path}/internal/operate/box/**"
+            - "!${config-path}/internal/base/process/**"
             - "!${config-path}/internal/test/**"
-            - "!${config-path}/internal/sshagent/sshagenttest/**"
+            - "!${config-path}/internal/base/sshagent/sshagenttest/**"
             - "!${config-path}/cmd/reprosign-demo/**"
             - "!${config-path}/signer/pkcs11/pkcs11test/**"
             - "!$test"
           deny:
-            - {pkg: os/exec, desc: "only builds, their sandbox, the box, internal/process and the demo start programs"}
+            - {pkg: os/exec, desc: "only builds, their sandbox, the box, internal/base/process and the demo start programs"}
 
         imports-rebuilder:
           files: ["${config-path}/rebuilder/**"]
@@ -183,11 +183,11 @@ linters:
           files: ["${config-path}/witness/**", "!$test"]
           deny:
             - {pkg: github.com/reprosign/reprosign/coordinator, desc: "a witness knows logs, not what is in them"}
-            - {pkg: github.com/reprosign/reprosign/internal/box, desc: "a witness knows logs, not what is in them"}
+            - {pkg: github.com/reprosign/reprosign/internal/operate/box, desc: "a witness knows logs, not what is in them"}
             - {pkg: github.com/reprosign/reprosign/internal/bus, desc: "a witness knows logs, not what is in them"}
-            - {pkg: github.com/reprosign/reprosign/internal/config, desc: "a witness knows logs, not what is in them"}
-            - {pkg: github.com/reprosign/reprosign/internal/observe, desc: "a witness knows logs, not what is in them"}
-            - {pkg: github.com/reprosign/reprosign/internal/program, desc: "a witness knows logs, not what is in them"}
+            - {pkg: github.com/reprosign/reprosign/internal/base/config, desc: "a witness knows logs, not what is in them"}
+            - {pkg: github.com/reprosign/reprosign/internal/service/observe, desc: "a witness knows logs, not what is in them"}
+            - {pkg: github.com/reprosign/reprosign/internal/service/program, desc: "a witness knows logs, not what is in them"}
             - {pkg: github.com/reprosign/reprosign/rebuilder, desc: "a witness knows logs, not what is in them"}
             - {pkg: github.com/reprosign/reprosign/signer, desc: "a witness knows logs, not what is in them"}
             - {pkg: github.com/reprosign/reprosign/cmd, desc: "imports run one way"}
@@ -196,11 +196,11 @@ linters:
           files: ["${config-path}/monitor/**", "!$test"]
           deny:
             - {pkg: github.com/reprosign/reprosign/coordinator, desc: "a monitor believes a log's files alone, not the code that made them"}
-            - {pkg: github.com/reprosign/reprosign/internal/box, desc: "a monitor needs nothing that others must not have"}
+            - {pkg: github.com/reprosign/reprosign/internal/operate/box, desc: "a monitor needs nothing that others must not have"}
             - {pkg: github.com/reprosign/reprosign/internal/bus, desc: "a monitor needs nothing that others must not have"}
-            - {pkg: github.com/reprosign/reprosign/internal/config, desc: "a monitor needs nothing that others must not have"}
-            - {pkg: github.com/reprosign/reprosign/internal/observe, desc: "a monitor needs nothing that others must not have"}
-            - {pkg: github.com/reprosign/reprosign/internal/program, desc: "a monitor needs nothing that others must not have"}
+            - {pkg: github.com/reprosign/reprosign/internal/base/config, desc: "a monitor needs nothing that others must not have"}
+            - {pkg: github.com/reprosign/reprosign/internal/service/observe, desc: "a monitor needs nothing that others must not have"}
+            - {pkg: github.com/reprosign/reprosign/internal/service/program, desc: "a monitor needs nothing that others must not have"}
             - {pkg: github.com/reprosign/reprosign/rebuilder, desc: "a monitor believes a log's files alone, not the code that made them"}
             - {pkg: github.com/reprosign/reprosign/signer, desc: "a monitor believes a log's files alone, not the code that made them"}
             - {pkg: github.com/reprosign/reprosign/witness, desc: "a monitor believes a log's files alone, not the code that made them"}
@@ -231,7 +231,7 @@ linters:
           files: ["$all", "!$test", "!**/*test/*.go", "!${config-path}/internal/test/**"]
           deny:
             - {pkg: testing$, desc: "no test code in programs"}
-            - {pkg: github.com/reprosign/reprosign/internal/box/boxtest, desc: "no test code in programs"}
+            - {pkg: github.com/reprosign/reprosign/internal/operate/box/boxtest, desc: "no test code in programs"}
             - {pkg: encoding/json, desc: "encoding/json accepts duplicate, unknown and wrongly cased names; use go-json-experiment/json"}
             - {pkg: log$, desc: "log with the slog.Logger that is passed down"}
             - {pkg: math/rand$, desc: "use crypto/rand, or math/rand/v2 for jitter"}
@@ -280,7 +280,7 @@ linters:
 
     gosec:
       excludes:
-        - G101 # judges by the names of constants; secrets come from files, see internal/config
+        - G101 # judges by the names of constants; secrets come from files, see internal/base/config
         - G115 # integer conversions: flags every checked one too
         - G204 # programs are started where depguard's rule exec allows it; their names are data there
         - G304 # file names come from the operator's own flags and configuration

@@ -38,7 +38,7 @@ build: static ## Build all programs into bin/; reprosign-pkcs11 only if there is
 .PHONY: static
 static:
 	@.ci/setup build
-	$(GO) build -ldflags "-X github.com/reprosign/reprosign/internal/program.version=$$(.ci/version)" -o bin/ ./cmd/...
+	$(GO) build -ldflags "-X github.com/reprosign/reprosign/internal/service/program.version=$$(.ci/version)" -o bin/ ./cmd/...
 
 .PHONY: dist
 dist: ## Build packages, a tarball and a container image into dist/, for amd64 and arm64
@@ -59,7 +59,7 @@ check: ## Check formatting, lint, and look for dead code and changed exported na
 	@out=$$($(TOOL) deadcode -test -tags e2e,long,bench ./... | sed '/example_test\.go:.* unreachable func: Example$$/d'); test -z "$$out" || { echo "$$out"; exit 1; }
 	GO="$(GO)" .ci/api
 	@# Debian's mypy comes first: it finds Debian's package cryptography.
-	PATH="/usr/bin:$$PATH" mypy --strict --no-error-summary --cache-dir=/dev/null examples/python internal/project/rules
+	PATH="/usr/bin:$$PATH" mypy --strict --no-error-summary --cache-dir=/dev/null examples/python internal/source/project/rules
 
 .PHONY: test
 test: ## Run the unit tests and one signing cycle of each kind; RACE=1 adds the race detector

@@ -13,7 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/cause"
+	"github.com/reprosign/reprosign/internal/status/cause"
 )
 
 // BuildView is the statement by which a rebuilder's build of a release is shown.

@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
 // Bounds of what publishers may leave here.

@@ -7,7 +7,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/search"
+	"github.com/reprosign/reprosign/internal/status/search"
 )
 
 // items answers [bus.Conn.Items]. It asks the store, because the reader does not see the

@@ -16,7 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/reason"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 // Bounds of the signing jobs.

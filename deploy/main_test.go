@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 )
 
 func TestMain(m *testing.M) { boxtest.Main(m) }

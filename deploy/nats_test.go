@@ -16,9 +16,9 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 )
 
 // certify writes a certificate for 127.0.0.1 and its key.

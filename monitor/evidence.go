@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
-	"github.com/reprosign/reprosign/internal/evidencefile"
+	"github.com/reprosign/reprosign/internal/format/evidencefile"
 )
 
 // toCheck returns the decision whose evidence a fact creates or extends. A release has evidence when it is

@@ -8,7 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/translog"
-	"github.com/reprosign/reprosign/internal/evidencefile"
+	"github.com/reprosign/reprosign/internal/format/evidencefile"
 )
 
 // signatures are those that one log entry reports, of any kind.

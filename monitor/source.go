@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/reprosign/reprosign/internal/retry"
+	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
 // Errors of a source that its callers act on.

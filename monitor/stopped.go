@@ -9,8 +9,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/evidencefile"
-	"github.com/reprosign/reprosign/internal/stop"
+	"github.com/reprosign/reprosign/internal/format/evidencefile"
+	"github.com/reprosign/reprosign/internal/status/stop"
 )
 
 // errStolenBefore says that a key was declared stolen before signatures that rest on it were logged.

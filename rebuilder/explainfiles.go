@@ -19,9 +19,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/archive"
+	"github.com/reprosign/reprosign/internal/base/fetch"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/fetch"
+	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
 // publishedTimeout bounds the search for a published file with its download. Other uploads wait for it.

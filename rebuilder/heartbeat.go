@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/durable"
-	"github.com/reprosign/reprosign/internal/health"
-	"github.com/reprosign/reprosign/internal/retry"
+	"github.com/reprosign/reprosign/internal/service/health"
 )
 
 const (

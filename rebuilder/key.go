@@ -9,8 +9,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/retry"
-	"github.com/reprosign/reprosign/internal/sshagent"
+	"github.com/reprosign/reprosign/internal/base/retry"
+	"github.com/reprosign/reprosign/internal/base/sshagent"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 

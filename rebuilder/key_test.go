@@ -6,8 +6,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
-	"github.com/reprosign/reprosign/internal/sshagent"
-	"github.com/reprosign/reprosign/internal/sshagent/sshagenttest"
+	"github.com/reprosign/reprosign/internal/base/sshagent"
+	"github.com/reprosign/reprosign/internal/base/sshagent/sshagenttest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder"
 )

@@ -12,7 +12,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/durable"
+	"github.com/reprosign/reprosign/internal/base/durable"
 )
 
 // policiesDir holds the policies that the agent knows, as <serial>.json, each

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"log/slog"
 
+	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/signer"
 	"github.com/reprosign/reprosign/signer/ledger"
 	"github.com/reprosign/reprosign/signer/promise"

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
 // stillNamed returns the certificates that the policy of a decision names for the index, and the

@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/coverage"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/internal/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
 // Whoever requests indexes says how long they are.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
 // fits checks what a file says about itself: which index it is, and of which time. Another

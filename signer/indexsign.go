@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/indexformat"
-	"github.com/reprosign/reprosign/internal/stop"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/status/stop"
 	"github.com/reprosign/reprosign/signer/ledger"
 	"github.com/reprosign/reprosign/signer/promise"
 )

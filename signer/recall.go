@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/stop"
+	"github.com/reprosign/reprosign/internal/status/stop"
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 

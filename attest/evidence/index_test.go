@@ -15,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
 func signedIndex(t *testing.T, o evidencetest.Options) (*evidencetest.Index, *evidence.IndexReport) {

@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
-	"github.com/reprosign/reprosign/internal/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
 // IndexReport is what a verified index bundle says. Only [VerifyIndex] makes one.

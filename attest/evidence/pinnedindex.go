@@ -6,7 +6,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
 func (v *indexVerifier) footing() footing {

@@ -27,7 +27,7 @@ type formatMembers struct {
 	archive, components bool
 }
 
-// indexFormats are the formats that a policy may name. Package internal/indexformat describes them.
+// indexFormats are the formats that a policy may name. Package internal/pure/indexformat describes them.
 var indexFormats = map[IndexFormat]formatMembers{
 	IndexApt:    {validity: true, unchecked: true, archive: true, components: true},
 	IndexPacman: {architecture: true, archive: true},

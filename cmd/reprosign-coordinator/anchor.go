@@ -9,8 +9,8 @@ import (
 
 	"github.com/reprosign/reprosign/coordinator/anchor"
 	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/config"
-	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/service/program"
 )
 
 // anchorSettings name the log of others that decisions are brought into.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/service/program"
 )
 
 func TestAnchorSettingsAreCheckedAtTheStart(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/box/boxtest"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 )
 
 func TestTheBusIsRestartedOnlyForOtherParties(t *testing.T) {

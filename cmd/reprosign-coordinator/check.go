@@ -10,9 +10,9 @@ import (
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/box"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/operate/box"
+	"github.com/reprosign/reprosign/internal/service/program"
 )
 
 // check reports the settings without which the coordinator cannot start.

@@ -3,7 +3,7 @@ package main
 import (
 	"path/filepath"
 
-	"github.com/reprosign/reprosign/internal/health"
+	"github.com/reprosign/reprosign/internal/service/health"
 )
 
 // directories returns where the private database and bus keep their data, by what they are.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/retry"
 )
 
 // revocationsPause is the time between two questions for the signer's revocations.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/coordinator/webhook"
-	"github.com/reprosign/reprosign/internal/config"
-	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/service/program"
 )
 
 // webhookSettings name a receiver that is told what became of releases.

@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"github.com/reprosign/reprosign/internal/config/configtest"
+	"github.com/reprosign/reprosign/internal/base/config/configtest"
 )
 
 func TestTheAnnotatedExampleHasEverySetting(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 )
 
 func TestE2EPagesGoOnFromTheNextServerWhenOneHangs(t *testing.T) {

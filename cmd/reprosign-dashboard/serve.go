@@ -12,9 +12,9 @@ import (
 
 	"github.com/reprosign/reprosign/coordinator/dashboard"
 	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/config"
-	"github.com/reprosign/reprosign/internal/observe"
-	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/service/observe"
+	"github.com/reprosign/reprosign/internal/service/program"
 )
 
 // Bounds of the public HTTP server.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 )
 
 func TestMain(m *testing.M) { boxtest.Main(m) }

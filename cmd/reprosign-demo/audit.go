@@ -12,7 +12,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/translog"
-	"github.com/reprosign/reprosign/internal/fetch"
+	"github.com/reprosign/reprosign/internal/base/fetch"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/signer/nethsm"
 	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
 )

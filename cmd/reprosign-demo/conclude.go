@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprosign/reprosign/internal/box"
+	"github.com/reprosign/reprosign/internal/operate/box"
 )
 
 // startDashboard starts the public face: it has a read-only view of the

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/reprosign/reprosign/internal/process"
+	"github.com/reprosign/reprosign/internal/base/process"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/box"
+	"github.com/reprosign/reprosign/internal/operate/box"
 )
 
 // section is a table of a configuration file.

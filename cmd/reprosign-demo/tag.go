@@ -9,7 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/gitsource"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
 // The project that is released from a Git tag.

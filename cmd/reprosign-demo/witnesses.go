@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"github.com/reprosign/reprosign/internal/box"
+	"github.com/reprosign/reprosign/internal/operate/box"
 )
 
 // witnessNames are the witnesses of the log: two others, who run one for it,

@@ -3,7 +3,7 @@
 // Command reprosign-pkcs11 loads a PKCS #11 module for the signer, which starts it.
 //
 // Loading a module requires cgo. In a process of its own, the module cannot crash the signer, and
-// all other programs stay statically linked. Package internal/cryptoki describes the messages.
+// all other programs stay statically linked. Package internal/keys/cryptoki describes the messages.
 package main
 
 import (
@@ -12,7 +12,7 @@ import (
 	"runtime/debug"
 	"strings"
 
-	"github.com/reprosign/reprosign/internal/cryptoki"
+	"github.com/reprosign/reprosign/internal/keys/cryptoki"
 )
 
 // version is set by the linker.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/miekg/pkcs11"
 
-	"github.com/reprosign/reprosign/internal/cryptoki"
+	"github.com/reprosign/reprosign/internal/keys/cryptoki"
 )
 
 // module is a PKCS #11 module with at most one session.

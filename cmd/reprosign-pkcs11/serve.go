@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/reprosign/reprosign/internal/cryptoki"
+	"github.com/reprosign/reprosign/internal/keys/cryptoki"
 )
 
 // closeTime is how long the module has to end its session after the signer has gone.

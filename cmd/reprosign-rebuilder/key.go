@@ -6,9 +6,9 @@ import (
 	"fmt"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/config"
-	"github.com/reprosign/reprosign/internal/program"
-	"github.com/reprosign/reprosign/internal/sshagent"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/sshagent"
+	"github.com/reprosign/reprosign/internal/service/program"
 )
 
 // loadKey returns the attestation key, and a check whether it can sign now. A key in ssh-agent

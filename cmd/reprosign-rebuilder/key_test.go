@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
-	"github.com/reprosign/reprosign/internal/sshagent"
-	"github.com/reprosign/reprosign/internal/sshagent/sshagenttest"
+	"github.com/reprosign/reprosign/internal/base/sshagent"
+	"github.com/reprosign/reprosign/internal/base/sshagent/sshagenttest"
 )
 
 func TestNoKeyInSSHAgentIsUsedWithoutIsolation(t *testing.T) {

@@ -11,7 +11,7 @@ package main
 import (
 	"os"
 
-	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/service/program"
 )
 
 func main() { os.Exit(program.Main(newCommand(os.Environ()))) }

@@ -10,10 +10,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/reprosign/reprosign/cmd/internal/backends"
+	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/config"
-	"github.com/reprosign/reprosign/internal/observe"
-	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/service/observe"
+	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/rebuilder"
 	"github.com/reprosign/reprosign/rebuilder/compare"
 	"github.com/reprosign/reprosign/rebuilder/roots"

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/reprosign/reprosign/internal/signingkey"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/signer"
 )
 

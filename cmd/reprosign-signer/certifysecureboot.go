@@ -3,8 +3,8 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/internal/program"
-	"github.com/reprosign/reprosign/internal/signingkey"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/service/program"
 )
 
 func certifySecureBootCommand(environ []string) *cobra.Command {

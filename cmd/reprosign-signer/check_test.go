@@ -9,9 +9,9 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 )
 
 func TestCheckComparesDeviceCertificateAndPolicy(t *testing.T) {

@@ -3,7 +3,7 @@ package main
 import (
 	"log/slog"
 
-	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/signer/gpgagent"
 	"github.com/reprosign/reprosign/signer/key"
 )

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprosign/reprosign/internal/config"
-	"github.com/reprosign/reprosign/internal/health"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/signer/key"
 )
 

@@ -13,11 +13,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/internal/config"
-	"github.com/reprosign/reprosign/internal/durable"
-	"github.com/reprosign/reprosign/internal/oldkey"
-	"github.com/reprosign/reprosign/internal/program"
-	"github.com/reprosign/reprosign/internal/prompt"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/prompt"
+	"github.com/reprosign/reprosign/internal/keys/oldkey"
+	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
 )
 

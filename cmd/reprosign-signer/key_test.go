@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/internal/lookalike"
-	"github.com/reprosign/reprosign/internal/signingkey"
+	"github.com/reprosign/reprosign/internal/format/lookalike"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
 )
 
 func TestAnExtensionKeepsFingerprintAndEarlierSignatures(t *testing.T) {

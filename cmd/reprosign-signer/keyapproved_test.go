@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
-	"github.com/reprosign/reprosign/internal/gitsource"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
 func TestTheCommandsSayWhatElseAKeyForApprovalsNeeds(t *testing.T) {

@@ -18,9 +18,9 @@ import (
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
-	"github.com/reprosign/reprosign/internal/config"
-	"github.com/reprosign/reprosign/internal/program"
-	"github.com/reprosign/reprosign/internal/signingkey"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/ledger"
 )

@@ -14,7 +14,7 @@ import (
 	"github.com/ProtonMail/go-crypto/openpgp/packet"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/internal/oldkey"
+	"github.com/reprosign/reprosign/internal/keys/oldkey"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 

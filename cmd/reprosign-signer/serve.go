@@ -11,10 +11,10 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/config"
-	"github.com/reprosign/reprosign/internal/program"
-	"github.com/reprosign/reprosign/internal/signingkey"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/signer"
 	"github.com/reprosign/reprosign/signer/ledger"
 	"github.com/reprosign/reprosign/signer/promise"

@@ -5,8 +5,8 @@ import (
 	"os"
 	"slices"
 
-	"github.com/reprosign/reprosign/internal/config"
-	"github.com/reprosign/reprosign/internal/health"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/service/health"
 )
 
 // settingsFile tells how the file of a running signer has changed. Flags and variables play no part.

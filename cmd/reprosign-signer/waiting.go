@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/retry"
 	"github.com/reprosign/reprosign/signer/key"
 )
 

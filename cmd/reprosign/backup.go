@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/internal/backup"
-	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/internal/operate/backup"
+	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
 func (a *app) backupCommand() *cobra.Command {

@@ -13,9 +13,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/gitsource/gitsourcetest"
-	"github.com/reprosign/reprosign/internal/image/imagetest"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/source/gitsource/gitsourcetest"
+	"github.com/reprosign/reprosign/internal/source/image/imagetest"
 )
 
 // localBuild is a run of reprosign build with the tools of this machine.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/service/program"
 )
 
 // checkOf returns the command check of a long-running command.

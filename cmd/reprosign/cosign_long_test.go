@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 )
 
 // The files that trust export and evidence extract write, as their help says to

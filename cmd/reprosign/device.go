@@ -12,10 +12,10 @@ import (
 
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/cmd/internal/hsm"
-	"github.com/reprosign/reprosign/internal/durable"
-	"github.com/reprosign/reprosign/internal/oldkey"
-	"github.com/reprosign/reprosign/internal/setup"
-	"github.com/reprosign/reprosign/internal/signingkey"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/keys/oldkey"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/signer/key"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/internal/verify"
-	"github.com/reprosign/reprosign/internal/words"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/client/verify"
 )
 
 func (a *app) evidenceCommand() *cobra.Command {

@@ -5,8 +5,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/internal/export"
-	"github.com/reprosign/reprosign/internal/verify"
+	"github.com/reprosign/reprosign/internal/client/export"
+	"github.com/reprosign/reprosign/internal/client/verify"
 )
 
 type approvedEvidenceDocument struct {

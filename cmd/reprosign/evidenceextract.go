@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/internal/export"
-	"github.com/reprosign/reprosign/internal/verify"
+	"github.com/reprosign/reprosign/internal/client/export"
+	"github.com/reprosign/reprosign/internal/client/verify"
 )
 
 func (a *app) evidenceExtractCommand() *cobra.Command {

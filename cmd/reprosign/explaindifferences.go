@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/reason"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 func (a *app) printDifferences(d *bus.Differences) {

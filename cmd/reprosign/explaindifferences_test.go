@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/query"
+	"github.com/reprosign/reprosign/internal/client/query"
 )
 
 // differing is why the builds of a release differ, with words that attack a terminal.

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/lookup"
+	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/query"
 )
 
 // inquiryTime bounds the questions beside the wait for a comparison: the result of the command is known already.

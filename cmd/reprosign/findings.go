@@ -3,11 +3,11 @@ package main
 import (
 	"context"
 
+	"github.com/reprosign/reprosign/internal/base/process"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/doctor"
-	"github.com/reprosign/reprosign/internal/health"
-	"github.com/reprosign/reprosign/internal/process"
-	"github.com/reprosign/reprosign/internal/query"
+	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/operate/doctor"
+	"github.com/reprosign/reprosign/internal/service/health"
 )
 
 // watchHealth warns of what stops signing or ends soon, now and until stop is called.

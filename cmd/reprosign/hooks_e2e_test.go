@@ -12,7 +12,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/coverage"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
 func TestE2ERepreproHook(t *testing.T) {

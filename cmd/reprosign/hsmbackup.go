@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/cmd/internal/hsm"
-	"github.com/reprosign/reprosign/internal/hsmbackup"
+	"github.com/reprosign/reprosign/internal/keys/hsmbackup"
 )
 
 func (a *app) hsmBackupCommand() *cobra.Command {

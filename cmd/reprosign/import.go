@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/format/purl"
 	"github.com/reprosign/reprosign/internal/publisher/importer"
-	"github.com/reprosign/reprosign/internal/purl"
-	"github.com/reprosign/reprosign/internal/words"
+	"github.com/reprosign/reprosign/internal/service/program"
 )
 
 // importDocument is what a run of import did, for programs.

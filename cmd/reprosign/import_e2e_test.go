@@ -16,8 +16,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
-	"github.com/reprosign/reprosign/internal/archive/archivetest"
-	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/source/archive/archivetest"
 )
 
 // imports runs the command, and returns what was requested and what it printed.

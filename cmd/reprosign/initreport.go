@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprosign/reprosign/internal/setup"
-	"github.com/reprosign/reprosign/internal/words"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
 // planDocument is an installation for programs.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/internal/installed"
-	"github.com/reprosign/reprosign/internal/words"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/client/installed"
 )
 
 type installedDocument struct {

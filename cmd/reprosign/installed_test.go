@@ -18,7 +18,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	domain "github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
-	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
 // exportOf writes packages as the dashboard does. Each is "kind name version architecture

@@ -6,10 +6,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/internal/oldkey"
-	"github.com/reprosign/reprosign/internal/prompt"
-	"github.com/reprosign/reprosign/internal/setup"
-	"github.com/reprosign/reprosign/internal/words"
+	"github.com/reprosign/reprosign/internal/base/prompt"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/keys/oldkey"
+	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
 // installer returns an installer that talks to the person, and has a driver for each kind of device.

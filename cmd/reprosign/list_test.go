@@ -13,9 +13,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/wiretest"
+	"github.com/reprosign/reprosign/internal/test/wiretest"
 )
 
 // list answers as if one release more than fits into an answer were open.

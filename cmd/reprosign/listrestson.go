@@ -5,10 +5,10 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/reprosign/reprosign/internal/admin"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/lookup"
-	"github.com/reprosign/reprosign/internal/words"
+	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/operate/admin"
 )
 
 type itemsDocument struct {

@@ -8,10 +8,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/logkey"
-	"github.com/reprosign/reprosign/internal/program"
-	"github.com/reprosign/reprosign/internal/words"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/operate/logkey"
+	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/monitor"
 )
 

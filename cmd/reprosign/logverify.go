@@ -8,9 +8,9 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 
 	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/verify"
-	"github.com/reprosign/reprosign/internal/words"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/monitor"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/setup/policyedit"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
 )
 
 func (a *app) policyCommand() *cobra.Command {

@@ -11,9 +11,9 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/cmd/internal/backends"
-	"github.com/reprosign/reprosign/internal/policydiff"
-	"github.com/reprosign/reprosign/internal/setup/policyedit"
-	"github.com/reprosign/reprosign/internal/words"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
 func (a *app) policyCheckCommand() *cobra.Command {

@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/policydiff"
-	"github.com/reprosign/reprosign/internal/setup/policyedit"
-	"github.com/reprosign/reprosign/internal/words"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
 // explainChanges shows every member in which a policy differs from the one before.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/cmd/internal/backends"
-	"github.com/reprosign/reprosign/internal/program"
-	"github.com/reprosign/reprosign/internal/setup/policyedit"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+	"github.com/reprosign/reprosign/internal/service/program"
 )
 
 func (a *app) policySignCommand() *cobra.Command {

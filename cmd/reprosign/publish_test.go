@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
 func TestPublishSwapsInWhatWasSigned(t *testing.T) {

@@ -8,10 +8,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/cmd/internal/backends"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/config"
-	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/lookup"
+	"github.com/reprosign/reprosign/internal/client/lookup"
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 

@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/cmd/internal/backends"
-	"github.com/reprosign/reprosign/internal/program"
-	"github.com/reprosign/reprosign/internal/recipe"
+	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/source/recipe"
 )
 
 func (a *app) recipeCommand() *cobra.Command {

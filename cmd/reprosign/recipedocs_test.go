@@ -7,7 +7,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/cmd/internal/backends"
-	"github.com/reprosign/reprosign/internal/recipe"
+	"github.com/reprosign/reprosign/internal/source/recipe"
 )
 
 func TestRecipesInTheDocumentationAreComplete(t *testing.T) {

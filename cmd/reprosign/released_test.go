@@ -4,9 +4,9 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/lookup"
-	"github.com/reprosign/reprosign/internal/signstar"
-	"github.com/reprosign/reprosign/internal/wiretest"
+	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/signstar"
+	"github.com/reprosign/reprosign/internal/test/wiretest"
 )
 
 func TestPrintedJSONHasTheMembersOfAReleasedVersion(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/reprosign/reprosign/internal/backup"
-	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/operate/backup"
+	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
 // restoreDocument is the result of a restore, for programs.

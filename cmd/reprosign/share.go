@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/internal/program"
-	"github.com/reprosign/reprosign/internal/sealed"
+	"github.com/reprosign/reprosign/internal/keys/sealed"
+	"github.com/reprosign/reprosign/internal/service/program"
 )
 
 func (a *app) shareCommand() *cobra.Command {

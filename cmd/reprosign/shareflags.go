@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/prompt"
-	"github.com/reprosign/reprosign/internal/sealed"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/prompt"
+	"github.com/reprosign/reprosign/internal/keys/sealed"
 )
 
 // shareFlags are the flags of commands that open a sealed file.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/sealed"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/keys/sealed"
 )
 
 func (a *app) shareReplaceCommand() *cobra.Command {

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/approve"
+	"github.com/reprosign/reprosign/internal/operate/approve"
 )
 
 func (a *app) signCommand() *cobra.Command {

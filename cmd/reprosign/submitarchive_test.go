@@ -15,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/archive/archivetest"
-	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/source/archive/archivetest"
 )
 
 // archiveUser submits to a coordinator whose suite may build with an archive.

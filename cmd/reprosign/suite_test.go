@@ -15,7 +15,7 @@ import (
 	"github.com/ProtonMail/go-crypto/openpgp/packet"
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/reprosign/reprosign/internal/sealed/sealedtest"
+	"github.com/reprosign/reprosign/internal/keys/sealed/sealedtest"
 	"github.com/reprosign/reprosign/signer/nethsm"
 	"github.com/reprosign/reprosign/signer/nethsm/nethsmtest"
 )

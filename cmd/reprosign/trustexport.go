@@ -9,8 +9,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/export"
-	"github.com/reprosign/reprosign/internal/query"
+	"github.com/reprosign/reprosign/internal/client/export"
+	"github.com/reprosign/reprosign/internal/client/query"
 )
 
 func (a *app) trustExportCommand() *cobra.Command {

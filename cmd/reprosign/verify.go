@@ -9,10 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/userfile"
-	"github.com/reprosign/reprosign/internal/verify"
 )
 
 type verifyDocument struct {

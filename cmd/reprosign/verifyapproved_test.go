@@ -14,8 +14,8 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/gitsource/gitsourcetest"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/source/gitsource/gitsourcetest"
 )
 
 // writeApproved writes what reprosign sign leaves of an image and of the tag of a commit, a release,

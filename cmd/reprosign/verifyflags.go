@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/internal/verify"
+	"github.com/reprosign/reprosign/internal/client/verify"
 )
 
 // verifyFlags say what to verify, and what to expect of it.

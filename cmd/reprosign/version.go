@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/service/program"
 )
 
 type versionDocument struct {

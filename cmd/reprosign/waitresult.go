@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/lookup"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/client/lookup"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/userfile"
-	"github.com/reprosign/reprosign/internal/words"
 )
 
 // severity orders exit statuses: of several results the worst counts.

@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/internal/logwatch"
-	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/client/logwatch"
+	"github.com/reprosign/reprosign/internal/service/program"
 )
 
 func (a *app) witnessCommand() *cobra.Command {

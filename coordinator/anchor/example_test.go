@@ -6,7 +6,7 @@ import (
 
 	"github.com/reprosign/reprosign/coordinator/anchor"
 	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/base/config"
 )
 
 // Anchor decisions in one Rekor server.

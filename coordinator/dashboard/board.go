@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/semaphore"
 
-	"github.com/reprosign/reprosign/internal/health"
+	"github.com/reprosign/reprosign/internal/service/health"
 )
 
 // requestTime bounds the work on one request, beside what the client wants to

@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/reason"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 // Of the log of a failed build, the page of a release shows this much.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/reprosign/reprosign/internal/health"
+	"github.com/reprosign/reprosign/internal/service/health"
 )
 
 // findingsFresh is how long the coordinators' findings are used before they are read again.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/internal/standing"
+	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
 // marks remembers which policies are marked as insecure. Every verdict is shown with the mark of

@@ -20,7 +20,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/reason"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 //go:embed templates assets

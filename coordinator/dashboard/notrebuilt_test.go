@@ -14,9 +14,9 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
-	"github.com/reprosign/reprosign/internal/installed"
-	"github.com/reprosign/reprosign/internal/signstar"
-	"github.com/reprosign/reprosign/internal/signstar/signstartest"
+	"github.com/reprosign/reprosign/internal/client/installed"
+	"github.com/reprosign/reprosign/internal/client/signstar"
+	"github.com/reprosign/reprosign/internal/client/signstar/signstartest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/joining"
+	"github.com/reprosign/reprosign/internal/status/joining"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/policydiff"
+	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
 // PolicyPage holds the contents of the page about a policy.

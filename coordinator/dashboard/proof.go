@@ -8,7 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/internal/evidencefile"
+	"github.com/reprosign/reprosign/internal/format/evidencefile"
 )
 
 // EvidenceReader is a [Reader] that also reads proofs and the evidence of indexes. If the Reader of

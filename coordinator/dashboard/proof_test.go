@@ -21,11 +21,11 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
-	"github.com/reprosign/reprosign/internal/evidencefile"
-	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/query"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/format/evidencefile"
 	"github.com/reprosign/reprosign/internal/test/testkit"
-	"github.com/reprosign/reprosign/internal/verify"
 )
 
 // years is a reader of a log in memory, with real evidence of a release, an index and an approval

@@ -15,7 +15,7 @@ import (
 
 	"github.com/go-json-experiment/json"
 
-	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 

@@ -14,8 +14,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/purl"
-	"github.com/reprosign/reprosign/internal/search"
+	"github.com/reprosign/reprosign/internal/format/purl"
+	"github.com/reprosign/reprosign/internal/status/search"
 )
 
 // similarNames bounds the names that a search without a result lists.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/reason"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 // headOf says in a word or two what a release's state means.

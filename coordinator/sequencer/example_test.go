@@ -6,7 +6,7 @@ import (
 
 	"github.com/reprosign/reprosign/coordinator/sequencer"
 	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/base/config"
 )
 
 // Publish checkpoints that one witness cosigns.

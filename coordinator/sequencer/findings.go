@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/internal/health"
-	"github.com/reprosign/reprosign/internal/words"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/service/health"
 )
 
 const addressAdvice = "give the witness a url with `reprosign policy edit`, or add a table [[witnesses]] to the coordinator's settings and restart it"

@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/internal/health"
+	"github.com/reprosign/reprosign/internal/service/health"
 )
 
 // fork says how it is known that the database does not continue what was signed. It wraps

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 )
 
 // A real dump of a real database is put back, as somebody would at night, and

@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/cause"
+	"github.com/reprosign/reprosign/internal/status/cause"
 )
 
 var _ coordinator.ExplainStore = (*Writer)(nil)

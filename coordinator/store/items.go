@@ -8,7 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/search"
+	"github.com/reprosign/reprosign/internal/status/search"
 )
 
 var _ search.ItemIndex = (*Writer)(nil)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/internal/search"
+	"github.com/reprosign/reprosign/internal/status/search"
 )
 
 var _ search.Index = (*Reader)(nil)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/internal/standing"
+	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
 // ranked is a package whose standing is worked out.

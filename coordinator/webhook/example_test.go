@@ -6,7 +6,7 @@ import (
 
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/coordinator/webhook"
-	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/base/config"
 )
 
 // Tell one receiver about the releases of one suite.

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprosign/reprosign/internal/box"
-	"github.com/reprosign/reprosign/internal/box/boxtest"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/operate/box"
+	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 )
 
 // lines passes each write on, which is a line of a log.

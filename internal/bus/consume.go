@@ -9,7 +9,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/reprosign/reprosign/internal/retry"
+	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
 const (

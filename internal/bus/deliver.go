@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/retry"
+	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
 // MaxDelivery bounds the artifacts of one release that are downloaded through the coordinators,

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest/translog"
-	"github.com/reprosign/reprosign/internal/health"
+	"github.com/reprosign/reprosign/internal/service/health"
 )
 
 // healthTimeout bounds a question about health. It is never repeated: nothing depends on it.

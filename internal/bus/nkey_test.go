@@ -14,9 +14,9 @@ import (
 
 	"github.com/nats-io/nkeys"
 
+	"github.com/reprosign/reprosign/internal/base/sshagent"
+	"github.com/reprosign/reprosign/internal/base/sshagent/sshagenttest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/sshagent"
-	"github.com/reprosign/reprosign/internal/sshagent/sshagenttest"
 )
 
 // inAgent replaces the seed of a party by the public key that selects it in ssh-agent.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/wiretest"
+	"github.com/reprosign/reprosign/internal/test/wiretest"
 )
 
 // kind is a kind of message. Programs refuse members that they do not know. So

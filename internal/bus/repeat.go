@@ -8,7 +8,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/reprosign/reprosign/internal/retry"
+	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
 // errLost says that a question or its answer was lost with the connection.

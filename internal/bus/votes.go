@@ -9,7 +9,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"golang.org/x/sync/semaphore"
 
-	"github.com/reprosign/reprosign/internal/retry"
+	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
 // maxBatchBytes bounds the votes in hand, and once more those on their way: a

@@ -10,12 +10,12 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/archive"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/config"
-	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/recipe"
-	"github.com/reprosign/reprosign/internal/words"
+	"github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/source/recipe"
 )
 
 // maxLocalSources bounds the files of a .dsc that lose their file URLs, in bytes together.

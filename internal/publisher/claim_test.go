@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/archive/archivetest"
+	"github.com/reprosign/reprosign/internal/source/archive/archivetest"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 

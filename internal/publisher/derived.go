@@ -7,7 +7,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/derive"
+	"github.com/reprosign/reprosign/internal/format/derive"
 )
 
 // addDerivations has a request ask for the derived values that the policy has a use for, unless its

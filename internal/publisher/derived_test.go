@@ -7,7 +7,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/derive"
+	"github.com/reprosign/reprosign/internal/format/derive"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 

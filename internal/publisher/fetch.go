@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/retry"
-	"github.com/reprosign/reprosign/internal/verify"
+	"github.com/reprosign/reprosign/internal/client/verify"
 )
 
 // uploadPatience is how long rebuilders may be silent before that is told as a reason to wait,

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/coverage"
-	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
 // The kinds of pacman databases, as their file names have them.

@@ -12,10 +12,10 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/durable"
-	"github.com/reprosign/reprosign/internal/indexformat"
-	"github.com/reprosign/reprosign/internal/userfile"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
 // signersOf returns the fingerprints of the certificates that sign an index under the newest

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/reprosign/reprosign/internal/lookup"
+	"github.com/reprosign/reprosign/internal/client/lookup"
 )
 
 // EventKind says how an [Event] is meant to be shown.

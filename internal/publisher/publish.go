@@ -13,11 +13,11 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/indexformat"
-	"github.com/reprosign/reprosign/internal/repository"
-	"github.com/reprosign/reprosign/internal/retry"
+	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
 // maxAhead is how far the date of an index may lie in the future: apt takes one of up to

@@ -8,11 +8,11 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/archive"
-	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/gitsource"
-	"github.com/reprosign/reprosign/internal/recipe"
-	"github.com/reprosign/reprosign/internal/userfile"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
+	"github.com/reprosign/reprosign/internal/source/recipe"
 )
 
 // Source says what is to be built, and what the publisher claims about it.

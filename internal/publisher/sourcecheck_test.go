@@ -8,7 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/fetch"
+	"github.com/reprosign/reprosign/internal/base/fetch"
 )
 
 func TestADebianSourceThatOnlyASnapshotHasIsNotMissing(t *testing.T) {

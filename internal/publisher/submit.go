@@ -5,10 +5,10 @@ import (
 	"errors"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/archive"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/lookup"
+	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
 // Request is a release that is ready to be requested.

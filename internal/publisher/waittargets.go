@@ -11,13 +11,13 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/internal/config"
-	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/indexformat"
-	"github.com/reprosign/reprosign/internal/lookup"
-	"github.com/reprosign/reprosign/internal/purl"
-	"github.com/reprosign/reprosign/internal/userfile"
-	"github.com/reprosign/reprosign/internal/verify"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/format/purl"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
 // Targets is what the arguments of a command name.

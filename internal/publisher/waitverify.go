@@ -7,10 +7,10 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/lookup"
-	"github.com/reprosign/reprosign/internal/verify"
+	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/verify"
 )
 
 // verifyRelease downloads the evidence of a signed release, and verifies that it is about the

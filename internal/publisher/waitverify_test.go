@@ -9,9 +9,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
-	"github.com/reprosign/reprosign/internal/archive/archivetest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/lookup"
+	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/source/archive/archivetest"
 )
 
 func TestEvidenceCoversWhatWasAskedFor(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
-	"github.com/reprosign/reprosign/internal/startdir"
+	"github.com/reprosign/reprosign/internal/source/startdir"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 

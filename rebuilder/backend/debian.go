@@ -12,7 +12,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/archive"
+	"github.com/reprosign/reprosign/internal/source/archive"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/derive"
+	"github.com/reprosign/reprosign/internal/format/derive"
 )
 
 // addDerived adds the values that a recipe asks for to the artifacts, which were collected from dir.

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/derive"
-	"github.com/reprosign/reprosign/internal/efi/efitest"
-	"github.com/reprosign/reprosign/internal/rpmfile/rpmtest"
+	"github.com/reprosign/reprosign/internal/format/derive"
+	"github.com/reprosign/reprosign/internal/format/efi/efitest"
+	"github.com/reprosign/reprosign/internal/format/rpmfile/rpmtest"
 )
 
 const rpmName = "thing-1.0-1.noarch.rpm"

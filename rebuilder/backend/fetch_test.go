@@ -13,7 +13,7 @@ import (
 	"testing/fstest"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/fetch/fetchtest"
+	"github.com/reprosign/reprosign/internal/base/fetch/fetchtest"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 

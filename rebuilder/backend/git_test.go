@@ -16,9 +16,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/gitsource"
-	"github.com/reprosign/reprosign/internal/gitsource/gitsourcetest"
-	"github.com/reprosign/reprosign/internal/project"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
+	"github.com/reprosign/reprosign/internal/source/gitsource/gitsourcetest"
+	"github.com/reprosign/reprosign/internal/source/project"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 

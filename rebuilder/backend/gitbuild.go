@@ -15,7 +15,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/project"
+	"github.com/reprosign/reprosign/internal/source/project"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 

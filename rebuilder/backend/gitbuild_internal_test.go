@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/project"
+	"github.com/reprosign/reprosign/internal/source/project"
 )
 
 func TestWhatAnEnvironmentLacksIsNamedAndFinal(t *testing.T) {

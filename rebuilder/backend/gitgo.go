@@ -11,7 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/gomodules"
+	"github.com/reprosign/reprosign/internal/source/gomodules"
 )
 
 // Where the back-end git has Go, below the inputs and below the scratch directory. No source has a name that begins with a dot.

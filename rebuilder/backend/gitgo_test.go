@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/gomodules"
+	"github.com/reprosign/reprosign/internal/source/gomodules"
 )
 
 func TestAStatementSaysWhyGoWasNotDownloaded(t *testing.T) {

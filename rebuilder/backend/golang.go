@@ -13,7 +13,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/fetch"
+	"github.com/reprosign/reprosign/internal/base/fetch"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/gomodules"
+	"github.com/reprosign/reprosign/internal/source/gomodules"
 )
 
 // otherArchitectures have no default for parameter goarch, but allow only one value. A default would make agents of

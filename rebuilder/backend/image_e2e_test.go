@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/image/imagetest"
+	"github.com/reprosign/reprosign/internal/source/image/imagetest"
 )
 
 func TestE2EFaultsOfAnImageAreFinalAndThoseOfItsRegistryAreRetried(t *testing.T) {

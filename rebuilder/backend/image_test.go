@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/image/imagetest"
-	"github.com/reprosign/reprosign/internal/project"
+	"github.com/reprosign/reprosign/internal/source/image/imagetest"
+	"github.com/reprosign/reprosign/internal/source/project"
 	"github.com/reprosign/reprosign/internal/test/sandboxtest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/backend"

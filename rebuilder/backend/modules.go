@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/gomodules"
+	"github.com/reprosign/reprosign/internal/source/gomodules"
 )
 
 // takeModules copies the modules of a go download cache to a directory that serves as GOPROXY, and checks every zip file

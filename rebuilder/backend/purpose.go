@@ -7,7 +7,7 @@ import (
 	"io"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/lookalike"
+	"github.com/reprosign/reprosign/internal/format/lookalike"
 )
 
 // checkPurpose refuses an output whose signature a client would accept for an index or a Git

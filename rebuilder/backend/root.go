@@ -11,7 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
-	"github.com/reprosign/reprosign/internal/image"
+	"github.com/reprosign/reprosign/internal/source/image"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )

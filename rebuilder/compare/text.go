@@ -5,7 +5,7 @@ import (
 	"unicode"
 
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/cause"
+	"github.com/reprosign/reprosign/internal/status/cause"
 )
 
 // textOf returns what diffoscope printed as a text that is safe to show, after a sentence

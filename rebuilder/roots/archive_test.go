@@ -25,7 +25,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/internal/repository"
+	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/test/sandboxtest"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"

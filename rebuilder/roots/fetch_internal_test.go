@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/fetch/fetchtest"
+	"github.com/reprosign/reprosign/internal/base/fetch/fetchtest"
 )
 
 func TestOnlyTheListedPackageIsStoredWhateverMirrorsDo(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
-	"github.com/reprosign/reprosign/internal/durable"
-	"github.com/reprosign/reprosign/internal/fetch"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/fetch"
 )
 
 // files keeps files by their digest. The modification time of each says until when it is

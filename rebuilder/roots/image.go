@@ -14,7 +14,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/image"
+	"github.com/reprosign/reprosign/internal/source/image"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/durable"
+	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 

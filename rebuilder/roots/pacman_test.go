@@ -11,8 +11,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
-	pacman "github.com/reprosign/reprosign/internal/archive"
-	"github.com/reprosign/reprosign/internal/archive/pacmantest"
+	pacman "github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/source/archive/pacmantest"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 )
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/durable"
+	"github.com/reprosign/reprosign/internal/base/durable"
 )
 
 // Slot is the place of one build: a directory of the host that no other build shares and, at levels uid and bwrap, a uid

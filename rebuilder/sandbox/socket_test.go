@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/sshagent/sshagenttest"
+	"github.com/reprosign/reprosign/internal/base/sshagent/sshagenttest"
 	"github.com/reprosign/reprosign/internal/test/sandboxtest"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/reprosign/reprosign/internal/retry"
+	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/gpgagent"
 	"github.com/reprosign/reprosign/signer/key"

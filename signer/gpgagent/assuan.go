@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/reprosign/reprosign/internal/words"
+	"github.com/reprosign/reprosign/internal/base/words"
 )
 
 // Limits of what the agent sends.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/reprosign/reprosign/internal/pin"
+	"github.com/reprosign/reprosign/internal/keys/pin"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/gpgagent"
 	"github.com/reprosign/reprosign/signer/key"

@@ -21,8 +21,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/reprosign/reprosign/internal/pin"
-	"github.com/reprosign/reprosign/internal/secrettext"
+	"github.com/reprosign/reprosign/internal/base/secrettext"
+	"github.com/reprosign/reprosign/internal/keys/pin"
 	"github.com/reprosign/reprosign/signer/key"
 )
 

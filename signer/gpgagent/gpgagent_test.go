@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/reprosign/reprosign/internal/pin"
+	"github.com/reprosign/reprosign/internal/keys/pin"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/gpgagent"
 	"github.com/reprosign/reprosign/signer/key"

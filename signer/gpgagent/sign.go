@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/reprosign/reprosign/internal/pin"
+	"github.com/reprosign/reprosign/internal/keys/pin"
 	"github.com/reprosign/reprosign/signer/key"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/signer/key"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
-	"github.com/reprosign/reprosign/internal/durable"
+	"github.com/reprosign/reprosign/internal/base/durable"
 )
 
 // awaitedName is the file of what the log has to show again. It belongs to the

@@ -6,8 +6,8 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"github.com/reprosign/reprosign/attest/translog"
-	"github.com/reprosign/reprosign/internal/durable"
+	"github.com/reprosign/reprosign/internal/base/durable"
 )
 
 // renew empties a file of an earlier form, whose facts may say less than an

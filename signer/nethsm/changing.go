@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/reprosign/reprosign/internal/retry"
+	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/signer/key"
 )
 

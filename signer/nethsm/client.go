@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/reprosign/reprosign/internal/retry"
+	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/signer/key"
 )
 

@@ -11,7 +11,7 @@ import (
 	"math/big"
 	"slices"
 
-	"github.com/reprosign/reprosign/internal/cryptoki"
+	"github.com/reprosign/reprosign/internal/keys/cryptoki"
 	"github.com/reprosign/reprosign/signer/key"
 )
 

@@ -19,8 +19,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/reprosign/reprosign/internal/pin"
-	"github.com/reprosign/reprosign/internal/process"
+	"github.com/reprosign/reprosign/internal/base/process"
+	"github.com/reprosign/reprosign/internal/keys/pin"
 	"github.com/reprosign/reprosign/signer/key"
 )
 

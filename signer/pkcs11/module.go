@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/reprosign/reprosign/internal/cryptoki"
-	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/process"
-	"github.com/reprosign/reprosign/internal/words"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/process"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/keys/cryptoki"
 	"github.com/reprosign/reprosign/signer/key"
 )
 

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/reprosign/reprosign/internal/cryptoki"
+	"github.com/reprosign/reprosign/internal/keys/cryptoki"
 	"github.com/reprosign/reprosign/signer/key"
 )
 

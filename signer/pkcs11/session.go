@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/reprosign/reprosign/internal/cryptoki"
-	"github.com/reprosign/reprosign/internal/pin"
-	"github.com/reprosign/reprosign/internal/secrettext"
+	"github.com/reprosign/reprosign/internal/base/secrettext"
+	"github.com/reprosign/reprosign/internal/keys/cryptoki"
+	"github.com/reprosign/reprosign/internal/keys/pin"
 	"github.com/reprosign/reprosign/signer/key"
 )
 

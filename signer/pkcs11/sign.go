@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/reprosign/reprosign/internal/cryptoki"
+	"github.com/reprosign/reprosign/internal/keys/cryptoki"
 	"github.com/reprosign/reprosign/signer/key"
 )
 

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"math/bits"
 
-	"github.com/reprosign/reprosign/internal/cryptoki"
+	"github.com/reprosign/reprosign/internal/keys/cryptoki"
 )
 
 // Numbers of PKCS #11 3.0, under the names that it gives them. The Go library that has most of them

@@ -13,7 +13,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/reprosign/reprosign/internal/cryptoki"
+	"github.com/reprosign/reprosign/internal/keys/cryptoki"
 	"github.com/reprosign/reprosign/signer/key"
 )
 

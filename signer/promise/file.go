@@ -8,7 +8,7 @@ import (
 	"io"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/durable"
+	"github.com/reprosign/reprosign/internal/base/durable"
 )
 
 const (

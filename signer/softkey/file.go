@@ -11,7 +11,7 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/reprosign/reprosign/internal/secrettext"
+	"github.com/reprosign/reprosign/internal/base/secrettext"
 	"github.com/reprosign/reprosign/signer/key"
 )
 

@@ -8,7 +8,7 @@ import (
 	"errors"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/derive"
+	"github.com/reprosign/reprosign/internal/format/derive"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/cmd/internal/backends"
-	"github.com/reprosign/reprosign/internal/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 

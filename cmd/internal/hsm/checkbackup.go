@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/reprosign/reprosign/internal/doctor"
-	"github.com/reprosign/reprosign/internal/health"
-	"github.com/reprosign/reprosign/internal/hsmbackup"
+	"github.com/reprosign/reprosign/internal/keys/hsmbackup"
+	"github.com/reprosign/reprosign/internal/operate/doctor"
+	"github.com/reprosign/reprosign/internal/service/health"
 )
 
 // backups judges the age of the newest backup as doctor does, and then reads it as a restore would.

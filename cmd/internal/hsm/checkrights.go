@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprosign/reprosign/internal/health"
+	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/nethsm"
 	"github.com/reprosign/reprosign/signer/nethsm/ceremony"

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/cmd/internal/hsm"
-	"github.com/reprosign/reprosign/internal/signingkey"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/signer/nethsm/nethsmtest"
 )
 

@@ -5,8 +5,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/reprosign/reprosign/internal/secrettext"
-	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/internal/base/secrettext"
+	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
 // Kind is one of the passphrases that the signer does not need. Its value is its name in the sealed file.

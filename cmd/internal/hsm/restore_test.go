@@ -14,12 +14,12 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/hsmbackup"
-	"github.com/reprosign/reprosign/internal/sealed"
-	"github.com/reprosign/reprosign/internal/sealed/sealedtest"
-	"github.com/reprosign/reprosign/internal/setup"
-	"github.com/reprosign/reprosign/internal/signingkey"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/keys/hsmbackup"
+	"github.com/reprosign/reprosign/internal/keys/sealed"
+	"github.com/reprosign/reprosign/internal/keys/sealed/sealedtest"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/signer/nethsm"
 	"github.com/reprosign/reprosign/signer/nethsm/nethsmtest"
 )

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/cmd/internal/hsm"
-	"github.com/reprosign/reprosign/internal/setup"
-	"github.com/reprosign/reprosign/internal/signingkey"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
 func TestLongSetupCreatesAnRSAKeyAndSaysWhyItWaits(t *testing.T) {

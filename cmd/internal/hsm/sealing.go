@@ -7,9 +7,9 @@ import (
 	"os"
 	"slices"
 
-	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/sealed"
-	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/keys/sealed"
+	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
 

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/reprosign/reprosign/internal/setup"
-	"github.com/reprosign/reprosign/internal/signingkey"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/signer/nethsm/nethsmtest"
 )
 

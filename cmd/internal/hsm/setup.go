@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
 // SetupOptions say how [Device.Setup] differs from the usual.

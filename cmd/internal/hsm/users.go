@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/nethsm"
 	"github.com/reprosign/reprosign/signer/nethsm/ceremony"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/go-json-experiment/json"
 
-	"github.com/reprosign/reprosign/internal/sealed"
+	"github.com/reprosign/reprosign/internal/keys/sealed"
 )
 
 // kinds are the passphrases in a sealed file.

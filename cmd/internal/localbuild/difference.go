@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/cause"
-	"github.com/reprosign/reprosign/internal/process"
+	"github.com/reprosign/reprosign/internal/base/process"
+	"github.com/reprosign/reprosign/internal/status/cause"
 	"github.com/reprosign/reprosign/rebuilder/compare"
 )
 

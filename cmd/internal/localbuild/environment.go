@@ -3,9 +3,9 @@ package localbuild
 import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/setup"
-	"github.com/reprosign/reprosign/internal/setup/policyedit"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
 // Environment says where packages come from, if the build file names no image. The zero value

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 

@@ -17,12 +17,12 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/cmd/internal/backends"
-	"github.com/reprosign/reprosign/internal/archive"
-	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/gitsource"
-	"github.com/reprosign/reprosign/internal/gomodules"
-	"github.com/reprosign/reprosign/internal/project"
-	"github.com/reprosign/reprosign/internal/recipe"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
+	"github.com/reprosign/reprosign/internal/source/gomodules"
+	"github.com/reprosign/reprosign/internal/source/project"
+	"github.com/reprosign/reprosign/internal/source/recipe"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 

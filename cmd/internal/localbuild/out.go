@@ -12,9 +12,9 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/durable"
-	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/userfile"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 // checkOut refuses what cannot become the directory for the files, before the time for two builds is spent.

@@ -11,10 +11,10 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/reprosign/reprosign/internal/config"
-	"github.com/reprosign/reprosign/internal/gitsource"
-	"github.com/reprosign/reprosign/internal/process"
-	"github.com/reprosign/reprosign/internal/project"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/process"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
+	"github.com/reprosign/reprosign/internal/source/project"
 )
 
 // noVersion is that of an untagged commit of a project that states none.

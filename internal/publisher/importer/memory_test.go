@@ -10,8 +10,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
 func TestTheFilesOfEarlierVersionsAreRead(t *testing.T) {

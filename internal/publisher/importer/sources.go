@@ -10,9 +10,9 @@ import (
 
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/archive"
-	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/purl"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/format/purl"
+	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
 // source is a source package that is to be imported.

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/reprosign/reprosign/internal/lookup"
-	"github.com/reprosign/reprosign/internal/words"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/client/lookup"
 )
 
 // Control sequences of ECMA-48 and the VT100.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/lookup"
+	"github.com/reprosign/reprosign/internal/client/lookup"
 )
 
 // screen is a terminal of 60 columns and 8 lines, with a display on it.

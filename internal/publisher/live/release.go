@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/lookup"
+	"github.com/reprosign/reprosign/internal/client/lookup"
 )
 
 // release is a release on the display. A coordinator does not tell when a rebuilder began, so

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	sources "github.com/reprosign/reprosign/internal/archive"
+	sources "github.com/reprosign/reprosign/internal/source/archive"
 )
 
 // What Debian publishes changes, and some of it cannot be built again: so several packages of

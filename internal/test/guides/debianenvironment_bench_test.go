@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest/buildenv"
-	sources "github.com/reprosign/reprosign/internal/archive"
-	"github.com/reprosign/reprosign/internal/archive/archivetest"
+	sources "github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/source/archive/archivetest"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )

@@ -15,9 +15,9 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	sources "github.com/reprosign/reprosign/internal/archive"
-	"github.com/reprosign/reprosign/internal/archive/archivetest"
-	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/internal/operate/setup"
+	sources "github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/source/archive/archivetest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 )
 

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	sources "github.com/reprosign/reprosign/internal/archive"
+	sources "github.com/reprosign/reprosign/internal/source/archive"
 )
 
 const (

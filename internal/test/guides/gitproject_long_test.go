@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	sources "github.com/reprosign/reprosign/internal/archive"
-	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/internal/operate/setup"
+	sources "github.com/reprosign/reprosign/internal/source/archive"
 	"github.com/reprosign/reprosign/internal/test/harness"
 )
 

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/reprosign/reprosign/internal/rpmfile/rpmtest"
+	"github.com/reprosign/reprosign/internal/format/rpmfile/rpmtest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/box"
+	"github.com/reprosign/reprosign/internal/operate/box"
 	"github.com/reprosign/reprosign/internal/test/bustest"
 )
 

@@ -17,7 +17,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
-	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// fileRules lists the calls that internal/durable replaces, and the files and directories that may
+// fileRules lists the calls that internal/base/durable replaces, and the files and directories that may
 // make them nevertheless.
 var fileRules = []struct {
 	call    *regexp.Regexp
@@ -20,7 +20,7 @@ var fileRules = []struct {
 	except  []string
 }{
 	{regexp.MustCompile(`\.(Fcntl)?Flock\(`), "durable.Lock", []string{
-		"internal/box/lock.go", // PostgreSQL inherits this lock, and must keep it
+		"internal/operate/box/lock.go", // PostgreSQL inherits this lock, and must keep it
 	}},
 	{regexp.MustCompile(`\.Umask\(`), "durable.Install", []string{
 		"cmd/reprosign-demo/place.go", // once, for the programs that it starts
@@ -28,14 +28,14 @@ var fileRules = []struct {
 	{regexp.MustCompile(`\.WriteFile\(|\b(os|root)\.Create(Temp)?\(|\.O_(CREATE?|TRUNC)\b`), "durable.Replace or userfile.Write", []string{
 		// These fill new directories, which are not used after a failure.
 		"cmd/internal/localbuild/job.go", "cmd/internal/localbuild/source.go", "cmd/reprosign-demo", "deploy/package",
-		"internal/archive/pacmanpackaging.go", "internal/backup/unpack.go", "internal/gitsource/checkout.go",
-		"internal/gitsource/packwrite.go", "internal/gomodules/download.go",
+		"internal/source/archive/pacmanpackaging.go", "internal/operate/backup/unpack.go", "internal/source/gitsource/checkout.go",
+		"internal/source/gitsource/packwrite.go", "internal/source/gomodules/download.go",
 		"rebuilder/backend", "rebuilder/compare/compare.go", "rebuilder/roots", "rebuilder/sandbox",
 		// Temporary files.
-		"internal/box/lock.go", "internal/config/file.go", "internal/image/image.go", "internal/setup/policyedit/editor.go",
+		"internal/operate/box/lock.go", "internal/base/config/file.go", "internal/source/image/image.go", "internal/operate/policyedit/editor.go",
 		"rebuilder/explainfiles.go",
 		// Files that grow, and devices.
-		"cmd/reprosign/waitresult.go", "internal/signingkey/state.go", "internal/userfile/write.go", "monitor/state.go", "rebuilder/spool.go",
+		"cmd/reprosign/waitresult.go", "internal/keys/signingkey/state.go", "internal/base/userfile/write.go", "monitor/state.go", "rebuilder/spool.go",
 		// The soft HSM saves its state at each signature, and need not survive a power cut.
 		"signer/nethsm/nethsmtest/contents.go",
 	}},
@@ -48,7 +48,7 @@ func TestFilesAreWrittenAndLockedInOnePlace(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if entry.IsDir() && (servesTests(name) || slices.Contains([]string{".git", "demo", "internal/durable"}, name)) {
+		if entry.IsDir() && (servesTests(name) || slices.Contains([]string{".git", "demo", "internal/base/durable"}, name)) {
 			return fs.SkipDir
 		}
 		if path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") {

@@ -23,42 +23,42 @@ const maxMainLines = 60
 // owners say which packages of ours alone may import a package of others.
 // An entry stands for the packages below it too.
 var owners = map[string][]string{
-	"C":                                        {"cmd/reprosign-pkcs11"}, // all other programs are statically linked
-	"database/sql":                             {"coordinator/store", "migrations"},
-	"filippo.io/age":                           {"internal/backup", "internal/sealed"},
-	"filippo.io/mldsa":                         {"attest"},
-	"github.com/ProtonMail/go-crypto":          {"attest/openpgp"},
-	"github.com/cloudflare/circl":              {"internal/sealed"},
-	"github.com/hiddeco/sshsig":                {"internal/gitsource"},
-	"github.com/jackc/pgx/v5":                  {"coordinator/store"},
-	"github.com/miekg/pkcs11":                  {"cmd/reprosign-pkcs11"},
-	"github.com/moby/go-archive":               {"internal/image"},
-	"github.com/nats-io/nats-server/v2":        {"internal/box"},
-	"github.com/nats-io/nats.go":               {"internal/bus"},
-	"github.com/package-url/packageurl-go":     {"internal/purl"},
-	"github.com/pjbgf/sha1cd":                  {"internal/gitsource"},
-	"github.com/pressly/goose/v3":              {"coordinator/store", "migrations"},
-	"github.com/spf13/cobra":                   {"cmd", "internal/program"},
-	"github.com/spf13/pflag":                   {"cmd", "internal/config", "internal/program"},
-	"github.com/ulikunitz/xz":                  {"attest/packaging", "attest/repoindex", "internal/lookalike"},
-	"golang.org/x/crypto/ssh/agent":            {"internal/sshagent"},
-	"oras.land/oras-go/v2":                     {"internal/image"},
-	"os/exec":                                  {"cmd/reprosign-demo", "internal/box", "internal/process", "internal/sshagent/sshagenttest", "rebuilder/backend", "rebuilder/sandbox", "signer/pkcs11/pkcs11test"},
-	module + "/internal/box/boxtest":           {}, // tests alone
-	module + "/monitor/monitortest":            {},
-	module + "/signer/pkcs11/pkcs11test":       {},
-	module + "/signer/key/keytest":             {},
-	module + "/signer/nethsm/nethsmtest":       {"cmd/reprosign-demo", "cmd/reprosign-softhsm"},
-	module + "/internal/archive/archivetest":   {}, // tests alone
-	module + "/internal/archive/pacmantest":    {},
-	module + "/internal/sealed/sealedtest":     {},
-	module + "/internal/sshagent/sshagenttest": {},
-	module + "/internal/image/imagetest":       {},
-	module + "/internal/fetch/fetchtest":       {},
+	"C":                                             {"cmd/reprosign-pkcs11"}, // all other programs are statically linked
+	"database/sql":                                  {"coordinator/store", "migrations"},
+	"filippo.io/age":                                {"internal/operate/backup", "internal/keys/sealed"},
+	"filippo.io/mldsa":                              {"attest"},
+	"github.com/ProtonMail/go-crypto":               {"attest/openpgp"},
+	"github.com/cloudflare/circl":                   {"internal/keys/sealed"},
+	"github.com/hiddeco/sshsig":                     {"internal/source/gitsource"},
+	"github.com/jackc/pgx/v5":                       {"coordinator/store"},
+	"github.com/miekg/pkcs11":                       {"cmd/reprosign-pkcs11"},
+	"github.com/moby/go-archive":                    {"internal/source/image"},
+	"github.com/nats-io/nats-server/v2":             {"internal/operate/box"},
+	"github.com/nats-io/nats.go":                    {"internal/bus"},
+	"github.com/package-url/packageurl-go":          {"internal/format/purl"},
+	"github.com/pjbgf/sha1cd":                       {"internal/source/gitsource"},
+	"github.com/pressly/goose/v3":                   {"coordinator/store", "migrations"},
+	"github.com/spf13/cobra":                        {"cmd", "internal/service/program"},
+	"github.com/spf13/pflag":                        {"cmd", "internal/base/config", "internal/service/program"},
+	"github.com/ulikunitz/xz":                       {"attest/packaging", "attest/repoindex", "internal/format/lookalike"},
+	"golang.org/x/crypto/ssh/agent":                 {"internal/base/sshagent"},
+	"oras.land/oras-go/v2":                          {"internal/source/image"},
+	"os/exec":                                       {"cmd/reprosign-demo", "internal/operate/box", "internal/base/process", "internal/base/sshagent/sshagenttest", "rebuilder/backend", "rebuilder/sandbox", "signer/pkcs11/pkcs11test"},
+	module + "/internal/operate/box/boxtest":        {}, // tests alone
+	module + "/monitor/monitortest":                 {},
+	module + "/signer/pkcs11/pkcs11test":            {},
+	module + "/signer/key/keytest":                  {},
+	module + "/signer/nethsm/nethsmtest":            {"cmd/reprosign-demo", "cmd/reprosign-softhsm"},
+	module + "/internal/source/archive/archivetest": {}, // tests alone
+	module + "/internal/source/archive/pacmantest":  {},
+	module + "/internal/keys/sealed/sealedtest":     {},
+	module + "/internal/base/sshagent/sshagenttest": {},
+	module + "/internal/source/image/imagetest":     {},
+	module + "/internal/base/fetch/fetchtest":       {},
 }
 
 // pure is the one package below internal that attest may import. It follows the rules of attest.
-const pure = "internal/indexformat"
+const pure = "internal/pure/indexformat"
 
 // closed say which of our packages a package must not import, with those below.
 // The parties share attest and internal/bus; cmd connects them.
@@ -68,10 +68,10 @@ var closed = map[string][]string{
 	"internal":    {"cmd", "coordinator", "rebuilder", "signer"},
 	"migrations":  {"cmd", "coordinator", "internal", "rebuilder", "signer"},
 	// Of internal they need nothing but how to write a file and when to try again.
-	"monitor":   {"cmd", "coordinator", "internal/box", "internal/bus", "internal/config", "internal/observe", "internal/program", "rebuilder", "signer", "witness"},
+	"monitor":   {"cmd", "coordinator", "internal/operate/box", "internal/bus", "internal/base/config", "internal/service/observe", "internal/service/program", "rebuilder", "signer", "witness"},
 	"rebuilder": {"cmd", "coordinator", "signer"},
 	"signer":    {"cmd", "coordinator", "rebuilder"},
-	"witness":   {"cmd", "coordinator", "internal/box", "internal/bus", "internal/config", "internal/observe", "internal/program", "rebuilder", "signer"},
+	"witness":   {"cmd", "coordinator", "internal/operate/box", "internal/bus", "internal/base/config", "internal/service/observe", "internal/service/program", "rebuilder", "signer"},
 	// Adapters of the coordinator know the domain, not one another; the domain
 	// knows none of them.
 	"coordinator/anchor":    {"coordinator/dashboard", "coordinator/webhook", "coordinator/sequencer", "coordinator/store"},
@@ -203,7 +203,7 @@ func TestImportRulesFindViolations(t *testing.T) {
 		{"witness", module + "/coordinator", false},
 		{"witness", module + "/attest/translog", true},
 		{"witness", module + "/internal/bus", false},
-		{"witness", module + "/internal/durable", true},
+		{"witness", module + "/internal/base/durable", true},
 		{"monitor", module + "/coordinator/dashboard", false},
 		{"monitor", module + "/monitor/monitortest", false},
 		{"monitor", module + "/attest/evidence", true},
@@ -236,9 +236,9 @@ func TestImportRulesFindViolations(t *testing.T) {
 		{"cmd/reprosign-signer", module + "/signer/softkey", true},
 		{"cmd/reprosign-signer", module + "/signer/nethsm/nethsmtest", false},
 		{"cmd/reprosign-softhsm", module + "/signer/nethsm/nethsmtest", true},
-		{"internal/box", module + "/internal/box/boxtest", false},
-		{"internal/box", module + "/internal/test/testkit", false},
-		{"internal/box/boxtest", module + "/internal/test/testkit", true},
+		{"internal/operate/box", module + "/internal/operate/box/boxtest", false},
+		{"internal/operate/box", module + "/internal/test/testkit", false},
+		{"internal/operate/box/boxtest", module + "/internal/test/testkit", true},
 	} {
 		if broken := violations(test.importer, test.imported); (len(broken) == 0) != test.lawful {
 			t.Errorf("%s imports %s: got %q, want lawful %v", test.importer, test.imported, broken, test.lawful)

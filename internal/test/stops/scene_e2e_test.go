@@ -18,7 +18,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/evidencefile"
+	"github.com/reprosign/reprosign/internal/format/evidencefile"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/monitor"
 	"github.com/reprosign/reprosign/monitor/monitortest"

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/coordinator/dashboard"
-	"github.com/reprosign/reprosign/internal/wiretest"
+	"github.com/reprosign/reprosign/internal/test/wiretest"
 )
 
 func TestAnswersOfTheDashboardHaveTheMembersOfAReleasedVersion(t *testing.T) {

@@ -14,10 +14,10 @@ import (
 
 	"github.com/reprosign/reprosign/coordinator/dashboard"
 	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
-	"github.com/reprosign/reprosign/internal/wiretest"
+	"github.com/reprosign/reprosign/internal/test/wiretest"
 )
 
 func TestE2ETheDashboardAnswersAsThatOfAReleasedVersion(t *testing.T) {

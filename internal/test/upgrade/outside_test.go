@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/internal/attach"
-	"github.com/reprosign/reprosign/internal/sealed"
+	"github.com/reprosign/reprosign/internal/client/attach"
+	"github.com/reprosign/reprosign/internal/keys/sealed"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )

@@ -1,0 +1,191 @@
+package config
+
+import (
+	"bytes"
+	"context"
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/ed25519"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/sshagent"
+)
+
+// pemType is the PEM block of an unencrypted PKCS#8 key (RFC 5958).
+const pemType = "PRIVATE KEY"
+
+// GenerateKey makes a private key. Coordinators and signers need ECDSA P-256 for their
+// statements; all other keys are Ed25519.
+func GenerateKey(alg attest.Algorithm) (crypto.Signer, error) {
+	switch alg {
+	case attest.Ed25519, attest.Cosignature:
+		_, key, err := ed25519.GenerateKey(rand.Reader)
+		return key, err
+	case attest.ECDSAP256:
+		return ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	default:
+		return nil, fmt.Errorf("generating a key: unknown %v", alg)
+	}
+}
+
+// PublicKey returns the public key of a private key, with a name. The algorithm tells a
+// witness's key from others: both are Ed25519.
+func PublicKey(alg attest.Algorithm, name string, private crypto.Signer) (attest.VerifierKey, error) {
+	if alg == attest.Cosignature {
+		key, err := attest.NewCosigningKey(name, private)
+		return key.VerifierKey, err
+	}
+	return attest.NewVerifierKey(name, private.Public())
+}
+
+// LoadKey reads a private key for statements or checkpoints, and gives it the name that
+// it signs with. The file is read with [ReadSecretFile]. It contains one PKCS#8 block in
+// PEM, with an Ed25519 or ECDSA P-256 key.
+func LoadKey(path, name string) (attest.SigningKey, error) {
+	return loadKey(path, name, loadFileKey, attest.NewSigningKey)
+}
+
+// LoadWitnessKey is [LoadKey] for the key of a witness, which must be Ed25519.
+func LoadWitnessKey(path, name string) (attest.SigningKey, error) {
+	return loadKey(path, name, loadFileKey, attest.NewCosigningKey)
+}
+
+// LoadPartyKey is [LoadKey] for an admin, a publisher or a rebuilder, whose key may be in
+// ssh-agent; see [LoadPrivateKey].
+func LoadPartyKey(path, name string) (attest.SigningKey, error) {
+	return loadKey(path, name, LoadPrivateKey, attest.NewSigningKey)
+}
+
+func loadKey(path, name string, load func(string) (crypto.Signer, error), named func(string, crypto.Signer) (attest.SigningKey, error)) (attest.SigningKey, error) {
+	private, err := load(path)
+	if err != nil {
+		return attest.SigningKey{}, fmt.Errorf("loading the key of %q: %w", name, err)
+	}
+	key, err := named(name, private)
+	if err != nil {
+		return attest.SigningKey{}, fmt.Errorf("loading the key of %q from %s: %w", name, path, err)
+	}
+	return key, nil
+}
+
+func loadFileKey(path string) (crypto.Signer, error) {
+	key, err := OpenKey(path)
+	if _, inAgent := key.(*sshagent.Key); inAgent {
+		return nil, fmt.Errorf("%s %w", path, ErrNotForAgent)
+	}
+	return key, err
+}
+
+// ErrNotForAgent follows the name of a file that selects a key in ssh-agent, for a role whose key
+// must be in a file.
+var ErrNotForAgent = errors.New("is an OpenSSH public key, but only admins, publishers and rebuilders can keep their keys in ssh-agent")
+
+// LoadPrivateKey is [OpenKey] for a key that is about to sign: if it is in ssh-agent, the agent
+// must have it now.
+func LoadPrivateKey(path string) (crypto.Signer, error) {
+	key, err := OpenKey(path)
+	if held, inAgent := key.(*sshagent.Key); inAgent {
+		if err := held.Check(context.Background()); err != nil {
+			return nil, fmt.Errorf("%s: %w", path, err)
+		}
+	}
+	return key, err
+}
+
+// ReadKeyFile returns the content of a secret file, as [ReadSecretFile] does. If the file is an
+// OpenSSH public key, it returns that key in the agent of SSH_AUTH_SOCK instead, without asking
+// the agent. Such a file may have any mode.
+func ReadKeyFile(path string) (secret []byte, held *sshagent.Key, err error) {
+	data, err := readCleaned(path, sshagent.IsPublicKey)
+	if err != nil || !sshagent.IsPublicKey(data) {
+		return data, nil, err
+	}
+	if held, err = sshagent.Select(data, os.Getenv(sshagent.SocketVariable)); err != nil {
+		return nil, nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return nil, held, nil
+}
+
+// AgentKey returns the key in ssh-agent that a regular file selects, and nil for any other file.
+// It does not read a pipe, which can be read only once.
+func AgentKey(path string) *sshagent.Key {
+	file, _ := SecretFile(path)
+	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	secret, held, _ := ReadKeyFile(path)
+	clear(secret)
+	return held
+}
+
+// OpenKey returns a private key that has no name yet. The file is one for [LoadKey], or an OpenSSH
+// public key, for which the result is a [*sshagent.Key]; see [ReadKeyFile].
+func OpenKey(path string) (crypto.Signer, error) {
+	data, held, err := ReadKeyFile(path)
+	if err != nil {
+		return nil, err
+	}
+	if held != nil {
+		return held, nil
+	}
+	defer clear(data)
+	block, rest := pem.Decode(data)
+	if block == nil || block.Type != pemType || len(block.Headers) != 0 || len(bytes.TrimSpace(rest)) != 0 {
+		return nil, notAKey(path, data, block)
+	}
+	defer clear(block.Bytes)
+	private, err := x509.ParsePKCS8PrivateKey(block.Bytes)
+	if err != nil {
+		// The parser's error may describe the key's bytes.
+		return nil, fmt.Errorf("%s contains no PKCS#8 key", path)
+	}
+	signer, ok := private.(crypto.Signer)
+	if !ok {
+		return nil, fmt.Errorf("%s contains a key that cannot sign", path)
+	}
+	return signer, nil
+}
+
+// notAKey says what a file is that people take for a private key, and what to do.
+func notAKey(path string, data []byte, block *pem.Block) error {
+	const make = "create a key with reprosign keygen"
+	is := ""
+	switch {
+	case block == nil && bytes.HasPrefix(data, []byte("SU")):
+		is = "is the seed of an nkey, which is for the message bus"
+	case block == nil:
+	case block.Type == "ENCRYPTED PRIVATE KEY" || block.Headers["DEK-Info"] != "":
+		return fmt.Errorf("%s is encrypted with a passphrase, which is not supported; decrypt it with openssl pkey -in %s -out NEW, and give NEW mode 0600", path, path)
+	case block.Type == "OPENSSH PRIVATE KEY":
+		return fmt.Errorf("%s is an OpenSSH key; add it to ssh-agent with ssh-add, and name its .pub file instead", path)
+	case block.Type == "PGP PRIVATE KEY BLOCK":
+		is = "is an OpenPGP key"
+	case block.Type == "EC PRIVATE KEY" || block.Type == "RSA PRIVATE KEY":
+		return fmt.Errorf("%s is a private key in an older format; convert it with openssl pkcs8 -topk8 -nocrypt -in %s -out NEW, and give NEW mode 0600", path, path)
+	case block.Type == "PUBLIC KEY" || block.Type == "CERTIFICATE":
+		is = "holds a public key, not the private one"
+	}
+	if is == "" {
+		return fmt.Errorf("%s is not one PEM block of type %q; "+make, path, pemType)
+	}
+	return fmt.Errorf("%s %s; "+make, path, is)
+}
+
+// WriteKey writes a private key for [LoadKey], to a new file with mode 0600.
+func WriteKey(path string, key crypto.Signer) error {
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return fmt.Errorf("writing a key: %T cannot be written as PKCS#8", key)
+	}
+	defer clear(der)
+	text := pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: der})
+	defer clear(text)
+	return WriteSecretFile(path, text)
+}

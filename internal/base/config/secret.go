@@ -1,0 +1,163 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/secrettext"
+)
+
+const (
+	// MaxSecret is the largest size of a secret file, in bytes.
+	MaxSecret = 64 << 10
+
+	// credentialScheme marks a systemd credential in the place of a path.
+	credentialScheme = "credential:"
+	// credentialsDirectory is the variable by which systemd names the
+	// directory of a unit's credentials.
+	credentialsDirectory = "CREDENTIALS_DIRECTORY"
+
+	ownerOnly    os.FileMode = 0o077 // bits that a secret file must not have
+	notForOthers os.FileMode = 0o007 // the same for a credential
+)
+
+// ReadSecretFile returns the content of a file with a key, a seed or the like; see [secrettext.Clean].
+// Path is a file that only its owner can access, a pipe, "-" for standard input, or "credential:ID" for a credential that
+// systemd passed to this unit (LoadCredential= or LoadCredentialEncrypted=). The content
+// must have 1 to MaxSecret bytes. Errors never contain it.
+func ReadSecretFile(path string) ([]byte, error) {
+	return readCleaned(path, neverPublic)
+}
+
+// ReadPassphraseFile is [ReadSecretFile] for a passphrase or a PIN, in which every byte may count. It
+// returns the file as it was saved, for [secrettext.Passphrases] or [secrettext.PIN].
+func ReadPassphraseFile(path string) ([]byte, error) { return readSecret(path, neverPublic) }
+
+func neverPublic([]byte) bool { return false }
+
+func readCleaned(path string, isPublic func([]byte) bool) ([]byte, error) {
+	saved, err := readSecret(path, isPublic)
+	if err != nil {
+		return nil, err
+	}
+	defer clear(saved)
+	text := secrettext.Clean(saved)
+	if len(text) == 0 {
+		return nil, fmt.Errorf("reading a secret: %s %w", path, errEmpty)
+	}
+	return text, nil
+}
+
+// readSecret returns a file as it was saved. Others may read one whose content is public.
+func readSecret(path string, isPublic func([]byte) bool) ([]byte, error) {
+	forbidden := ownerOnly
+	if strings.HasPrefix(path, credentialScheme) {
+		// systemd lets the unit's user in by an access list, which shows as
+		// group bits; the directory is closed to everybody else.
+		forbidden = notForOthers
+	}
+	path, err := SecretFile(path)
+	if err != nil {
+		return nil, err
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, fmt.Errorf("reading a secret: %w", err)
+	}
+	defer f.Close()
+	// Of the open file, so that nobody can put another in its place meanwhile.
+	info, err := f.Stat()
+	if err != nil {
+		return nil, fmt.Errorf("reading a secret: %w", err)
+	}
+	if !info.Mode().IsRegular() && info.Mode()&os.ModeNamedPipe == 0 {
+		return nil, fmt.Errorf("reading a secret: %s is not a regular file", path)
+	}
+	data, err := io.ReadAll(io.LimitReader(f, MaxSecret+1))
+	if err != nil {
+		return nil, fmt.Errorf("reading a secret: %w", err)
+	}
+	if len(data) > MaxSecret {
+		return nil, fmt.Errorf("reading a secret: %s has more than %d bytes", path, MaxSecret)
+	}
+	if mode := info.Mode().Perm(); mode&forbidden != 0 && !isPublic(secrettext.Clean(data)) {
+		clear(data)
+		return nil, fmt.Errorf("reading a secret: %s has mode %04o, others can read it: replace the secret, or if you are sure that nobody has read it, run chmod 600 %s", path, mode, path)
+	}
+	if len(secrettext.Whole(data)) == 0 {
+		return nil, fmt.Errorf("reading a secret: %s %w", path, errEmpty)
+	}
+	return data, nil
+}
+
+// ReadOptionalSecret is [ReadPassphraseFile] for a secret that there need not be. It returns nil for an
+// empty path and for an empty file.
+func ReadOptionalSecret(path string) ([]byte, error) {
+	if path == "" {
+		return nil, nil
+	}
+	data, err := ReadPassphraseFile(path)
+	if errors.Is(err, errEmpty) {
+		return nil, nil
+	}
+	return data, err
+}
+
+var errEmpty = errors.New("is empty")
+
+// SecretFile returns the path of a secret file: path itself, or the file of the
+// credential that it names, see [ReadSecretFile].
+func SecretFile(path string) (string, error) {
+	if path == "-" {
+		return "/dev/stdin", nil
+	}
+	id, ok := strings.CutPrefix(path, credentialScheme)
+	if !ok {
+		return path, nil
+	}
+	dir := os.Getenv(credentialsDirectory)
+	if dir == "" {
+		return "", fmt.Errorf("reading %s: systemd passed no credentials; the unit needs LoadCredential=%s:/path", path, id)
+	}
+	if id == "" || id != filepath.Base(id) || id == "." || id == ".." {
+		return "", fmt.Errorf("reading %s: the name of a credential must not contain a slash", path)
+	}
+	return filepath.Join(dir, id), nil
+}
+
+// CheckSecretFlag fails if a value of a flag that takes the file of a secret names no file. The error
+// does not repeat the value, which may be the secret itself. Empty values and credentials pass.
+func CheckSecretFlag(flag string, values ...string) error {
+	for i, path := range values {
+		if path == "" || path == "-" || strings.HasPrefix(path, credentialScheme) {
+			continue
+		}
+		if _, err := os.Stat(path); err != nil {
+			which := "its value"
+			if len(values) > 1 {
+				which = fmt.Sprintf("value %d of %d", i+1, len(values))
+			}
+			return fmt.Errorf("--%s takes a file, but %s names none (%w); if you gave the secret itself, change it: others can see arguments",
+				flag, which, errors.Unwrap(err))
+		}
+	}
+	return nil
+}
+
+// WriteSecretFile writes a new file of mode 0600 and returns when it is on the
+// disk. An existing file is never replaced: it may be the only copy of a key.
+func WriteSecretFile(path string, data []byte) error {
+	err := durable.File{Path: path, Data: data, Mode: 0o600, NoReplace: true}.Write()
+	if errors.Is(err, os.ErrExist) {
+		return fmt.Errorf("writing a secret: %s exists already and is not replaced; rename or remove it first if it is not needed", path)
+	}
+	if err != nil {
+		return fmt.Errorf("writing a secret: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,115 @@
+package durable
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/base/retry"
+)
+
+// ErrInUse says that another process holds the file.
+var ErrInUse = errors.New("in use by another process")
+
+// Directory is the mode with which [Lock] and [TryLock] lock an existing directory. Unlike a lock file,
+// this leaves nothing behind that root could own.
+const Directory = fs.ModeDir
+
+// Locked is a file that one process has open alone. The kernel releases it if the process dies.
+type Locked struct{ *os.File }
+
+// Close releases the lock and closes the file. Closing alone would not be enough: a program
+// that is being started shares the descriptor for a moment, and would keep the lock.
+func (f *Locked) Close() error {
+	return errors.Join(syscall.Flock(int(f.Fd()), syscall.LOCK_UN), f.File.Close())
+}
+
+// TryLock locks the file at path, or fails with [ErrInUse]. A missing file is created with mode.
+// The holder may remove the file before it closes it.
+func TryLock(path string, mode fs.FileMode) (*Locked, error) {
+	if mode == Directory {
+		return openLocked(host{}, path, os.O_RDONLY|syscall.O_DIRECTORY, 0)
+	}
+	return openLocked(host{}, path, os.O_RDWR|os.O_CREATE|os.O_APPEND|syscall.O_NOFOLLOW, mode)
+}
+
+// Lock is [TryLock], but waits for the holder. Before it does, it calls waiting, unless that is nil.
+// If ctx ends first, the error wraps both [ErrInUse] and that of ctx.
+func Lock(ctx context.Context, path string, mode fs.FileMode, waiting func()) (*Locked, error) {
+	pauses := retry.Pauses{First: 5 * time.Millisecond, Longest: 100 * time.Millisecond}
+	for first := true; ; first = false {
+		f, err := TryLock(path, mode)
+		if !errors.Is(err, ErrInUse) {
+			return f, err
+		}
+		if first && waiting != nil {
+			waiting()
+		}
+		if err := pauses.Wait(ctx); err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrInUse, err)
+		}
+	}
+}
+
+// OpenAppend is [TryLock] for a file with content. Writes go to the end. That the file is there
+// survives a crash from now on; what is written does after a Sync.
+func OpenAppend(path string, mode fs.FileMode) (*Locked, error) {
+	f, err := TryLock(path, mode)
+	if err != nil {
+		return nil, err
+	}
+	if err := SyncDirectory(filepath.Dir(path)); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+// CheckUnlocked fails with [ErrInUse] if a process has locked the file. It creates nothing. To find
+// out, it holds the lock for a moment.
+func CheckUnlocked(path string) error {
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return err
+	}
+	return errors.Join(flock(f, syscall.LOCK_SH), (&Locked{f}).Close())
+}
+
+func openLocked(t tree, name string, flag int, mode fs.FileMode) (*Locked, error) {
+	f, err := t.OpenFile(name, flag, mode)
+	if err != nil {
+		return nil, err
+	}
+	if err := acquire(t, name, f); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return &Locked{f}, nil
+}
+
+// acquire locks f, which was opened under a name.
+func acquire(t tree, name string, f *os.File) error {
+	if err := flock(f, syscall.LOCK_EX); err != nil {
+		return err
+	}
+	held, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	// The last holder may have removed or renamed the file after it was opened here.
+	if named, _ := t.Stat(name); !os.SameFile(held, named) {
+		return ErrInUse
+	}
+	return nil
+}
+
+func flock(f *os.File, how int) error {
+	err := syscall.Flock(int(f.Fd()), how|syscall.LOCK_NB)
+	if errors.Is(err, syscall.EWOULDBLOCK) {
+		return ErrInUse
+	}
+	return err
+}

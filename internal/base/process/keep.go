@@ -1,0 +1,96 @@
+package process
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/base/retry"
+)
+
+const (
+	// stopPatience is how long a program may take to end when it is asked to.
+	stopPatience = 30 * time.Second
+	// A program that ends is started again after pauses from firstPause to longestPause. They
+	// begin anew when it has run for steady.
+	firstPause   = time.Second
+	longestPause = time.Minute
+	steady       = time.Minute
+)
+
+// Kept is a program that [Keep] keeps running.
+type Kept struct {
+	Name    string // before each line of its log
+	Program string
+	Args    []string
+	// Health is the address of its health checks, if it has any. Keep does not use it.
+	Health string
+}
+
+// Keep runs programs until ctx ends, and then ends them in the reverse order. It starts those
+// again that end by themselves. All that they print goes to out, each line with the program's
+// name before it.
+func Keep(ctx context.Context, out io.Writer, programs []Kept) error {
+	lines := &lines{out: out}
+	width := 0
+	for _, k := range programs {
+		width = max(width, len(k.Name))
+	}
+	// Each program has a context of its own, so that they can end one after the other.
+	stops := make([]func(), 0, len(programs))
+	for _, k := range programs {
+		own, cancel := context.WithCancel(context.WithoutCancel(ctx))
+		ended := make(chan struct{})
+		go func() {
+			defer close(ended)
+			k.keep(own, lines.of(fmt.Sprintf("%-*s | ", width, k.Name)))
+		}()
+		stops = append(stops, func() { cancel(); <-ended })
+	}
+	<-ctx.Done()
+	for i := len(stops) - 1; i >= 0; i-- {
+		stops[i]()
+	}
+	if errors.Is(context.Cause(ctx), context.Canceled) {
+		return nil
+	}
+	return context.Cause(ctx)
+}
+
+// keep runs one program until ctx ends.
+func (k Kept) keep(ctx context.Context, log *prefixed) {
+	defer log.flush()
+	pauses := retry.Pauses{First: firstPause, Longest: longestPause}
+	for {
+		began := time.Now()
+		how := k.once(ctx, log)
+		if ctx.Err() != nil {
+			return
+		}
+		if time.Since(began) >= steady {
+			pauses.Reset()
+		}
+		pause := pauses.Next()
+		log.flush()
+		fmt.Fprintf(log, "exited: %s; restarting in %v\n", how, pause.Round(100*time.Millisecond))
+		if retry.Sleep(ctx, pause) != nil {
+			return
+		}
+	}
+}
+
+// once runs the program until it ends or ctx does, and says how it ended.
+func (k Kept) once(ctx context.Context, log *prefixed) string {
+	p, err := Start(Command{Program: k.Program, Args: k.Args, Stdout: log, Stderr: log})
+	if err != nil {
+		return err.Error()
+	}
+	select {
+	case <-p.exited:
+	case <-ctx.Done():
+		p.Stop(stopPatience)
+	}
+	return p.Ended()
+}

@@ -1,0 +1,55 @@
+// Package userfile handles the files that a person names on a command line. To read one, use
+// [config.ReadFile] or [config.Open], which also take "-" and pipes.
+package userfile
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// IsPiped reports whether a path is standard input or the end of a pipe that a shell made.
+// Its name says nothing about the file, and it can be read only once.
+func IsPiped(path string) bool { return path == "-" || strings.HasPrefix(path, "/dev/") }
+
+// Expand replaces patterns such as *.deb, which the shell passes on if they are in
+// quotes, by the files that they match.
+func Expand(patterns []string) ([]string, error) {
+	var files []string
+	for _, p := range patterns {
+		if _, err := os.Lstat(p); err == nil || !strings.ContainsAny(p, "*?[") {
+			files = append(files, p)
+			continue
+		}
+		found, err := filepath.Glob(p)
+		if err != nil {
+			return nil, failure.Usagef("%s is not a valid pattern for file names", p)
+		}
+		if len(found) == 0 {
+			return nil, failure.Usagef("no file matches %s", p)
+		}
+		files = append(files, found...)
+	}
+	return files, nil
+}
+
+// Digest hashes a file of any size.
+func Digest(path string) (attest.Digest, error) {
+	f, err := config.Open(path)
+	if err != nil {
+		return attest.Digest{}, err
+	}
+	defer f.Close()
+	h := sha256.New()
+	if _, err := io.Copy(h, f); err != nil {
+		return attest.Digest{}, fmt.Errorf("hashing %s: %w", path, err)
+	}
+	return attest.Digest(h.Sum(nil)), nil
+}

@@ -1,0 +1,62 @@
+package userfile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// Mode is the mode of the files that commands write. They are public; internal/base/config writes secrets.
+const Mode = 0o644
+
+// Write writes a public file, whole or not at all. It replaces an existing one only if force is set,
+// and keeps its mode, its owner and symbolic links to it. With force it also writes to a pipe or a device.
+func Write(name string, data []byte, force bool) error {
+	if force && isStream(name) {
+		return os.WriteFile(name, data, Mode) // it exists, and keeps its mode
+	}
+	return WriteIn(nil, name, data, force)
+}
+
+// descriptor matches the names of open files. The shell may have opened a regular one.
+var descriptor = regexp.MustCompile(`^/(dev/std(out|err)$|dev/fd/|proc/)`)
+
+func isStream(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && (!info.Mode().IsRegular() || descriptor.MatchString(name))
+}
+
+// WriteIn is [Write] for a name that must not lead out of a directory.
+func WriteIn(root *os.Root, name string, data []byte, force bool) error {
+	err := durable.File{Root: root, Path: name, Data: data, Mode: Mode, Preserve: force, NoReplace: !force}.Write()
+	if errors.Is(err, fs.ErrExist) {
+		return failure.Advise(fmt.Errorf("writing %s: it exists already and is not replaced", name), "choose another place, or give --force")
+	}
+	if e, ok := errors.AsType[*fs.PathError](err); ok {
+		return fmt.Errorf("writing %s: %w", name, e.Err)
+	}
+	return err
+}
+
+// Lock waits until no other command is between reading a file and writing it again. The lock is on
+// the directory, because the file is replaced. Where that cannot be locked, as on NFS, the command
+// works without.
+func Lock(ctx context.Context, name string) (unlock func(), err error) {
+	dir := filepath.Dir(durable.Target(name))
+	lock, err := durable.Lock(ctx, dir, durable.Directory, nil)
+	if errors.Is(err, durable.ErrInUse) {
+		return nil, fmt.Errorf("locking %s: %w", dir, err)
+	}
+	return func() {
+		if lock != nil {
+			_ = lock.Close()
+		}
+	}, nil
+}

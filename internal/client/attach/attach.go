@@ -1,0 +1,184 @@
+// Package attach puts signatures from the evidence of a release into an EFI program or an rpm
+// package. It requires no key and no server.
+package attach
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/format/embedded"
+)
+
+// Request says what to attach, and where the result goes.
+type Request struct {
+	File     string // it may have any name
+	Evidence string
+	// Trust verifies the evidence. Without a policy, that of the evidence does, which detects damage
+	// but no forgery.
+	Trust evidence.Trust
+	// Certificate is the fingerprint of the one whose signature is wanted. Empty means as many as
+	// the format takes, in the policy's order.
+	Certificate string
+	Out         string // empty means that File is replaced
+	Force       bool   // Out may exist
+}
+
+// Result describes the signed file.
+type Result struct {
+	Path       string             `json:"path"`
+	Release    attest.Digest      `json:"release"`
+	Artifact   attest.Artifact    `json:"artifact"` // as it was built
+	Attached   attest.Derivation  `json:"attached"`
+	Signatures []verify.Signature `json:"signatures"`
+	Trusted    bool               `json:"trusted"` // a trust file verified the evidence
+	Caveats    []string           `json:"caveats"`
+	Removed    []string           `json:"removed"` // detached signatures of the unsigned file
+}
+
+// Attach writes the signed file. After an error no file has changed.
+func Attach(ctx context.Context, q Request) (*Result, error) {
+	from, err := config.Open(q.File)
+	if err != nil {
+		return nil, err
+	}
+	defer from.Close()
+	to, err := q.destination()
+	if err != nil {
+		return nil, err
+	}
+	bundle, report, err := q.openEvidence()
+	if err != nil {
+		return nil, err
+	}
+	file, chosen, err := q.choose(from, report)
+	if err == nil {
+		err = to.write(ctx, file, chosen, report)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("attaching a signature to %s: %w", q.File, err)
+	}
+	r := &Result{
+		Path: to.given, Release: report.Release, Artifact: chosen.File, Attached: file.Derivation,
+		Trusted: q.Trust.Policy != nil, Caveats: report.Caveats(),
+	}
+	for _, s := range chosen.Signatures {
+		r.Signatures = append(r.Signatures, verify.Signature{Fingerprint: s.Certificate, UserID: words.Plain(s.UserID), Created: s.Created})
+	}
+	r.removeDetached(to.given, bundle)
+	r.removeDetached(to.path, bundle)
+	r.noteRefusals(to.path)
+	return r, nil
+}
+
+func (q Request) openEvidence() (*evidence.Bundle, *evidence.Report, error) {
+	bundle, err := verify.ReadBundle(q.Evidence)
+	if err != nil {
+		return nil, nil, err
+	}
+	trust := q.Trust
+	if trust.Policy == nil && len(bundle.Policies) > 0 {
+		trust.Policy = bundle.Policies[len(bundle.Policies)-1]
+	}
+	report, err := evidence.Verify(bundle, trust)
+	return bundle, report, err
+}
+
+// choose requires that a file is exactly as it was decided, and returns the signatures that go into it.
+func (q Request) choose(from *os.File, report *evidence.Report) (*embedded.File, *evidence.Embedded, error) {
+	file, err := embedded.Read(from)
+	switch {
+	case errors.Is(err, embedded.ErrOtherFormat):
+		return nil, nil, failure.Advise(failure.New(failure.Usage, err), "other files have a detached signature, which reprosign evidence extract writes")
+	case err != nil:
+		return nil, nil, adviseFetch(failure.New(failure.Usage, err), report)
+	case len(file.Signatures) > 0:
+		return nil, nil, alreadySigned(file, report)
+	}
+	built, err := report.CheckFile("", from)
+	if errors.Is(err, evidence.ErrNotVerified) && !errors.Is(err, evidence.ErrUnsigned) {
+		err = q.otherFile(report)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	if !embedded.HasSignatureFor(report, built.Artifact.Name) {
+		return nil, nil, noSignature(file.Derivation, report)
+	}
+	chosen, err := report.CheckDerived(built.Artifact.Name, file.Derivation, file.Value())
+	if err != nil {
+		return nil, nil, err
+	}
+	chosen.Signatures, err = q.pick(chosen.Signatures, file.Room())
+	return file, chosen, err
+}
+
+func (q Request) pick(all []evidence.EmbeddedSignature, room int) ([]evidence.EmbeddedSignature, error) {
+	if q.Certificate == "" {
+		return all[:min(len(all), room)], nil
+	}
+	// gpg prints fingerprints with spaces, and openssl with colons.
+	wanted := strings.ToUpper(strings.NewReplacer(" ", "", ":", "").Replace(q.Certificate))
+	by := certificatesOf(all)
+	i := slices.Index(by, wanted)
+	if i < 0 {
+		return nil, failure.Advise(failure.Usagef("the evidence has no signature for it by certificate %s", q.Certificate), "--certificate takes %s", strings.Join(by, " or "))
+	}
+	return all[i : i+1], nil
+}
+
+func certificatesOf(signatures []evidence.EmbeddedSignature) (fingerprints []string) {
+	for _, s := range signatures {
+		fingerprints = append(fingerprints, s.Certificate)
+	}
+	return fingerprints
+}
+
+// otherFile refuses a sound file that the release does not have. It may still be truncated, because an
+// EFI program does not say how much follows its last section.
+func (q Request) otherFile(report *evidence.Report) error {
+	of := report.Request
+	err := failure.Newf(failure.Unverified, "the signatures in %s belong to other files, those of %s %s %s", q.Evidence, of.Source, of.Version, of.Architecture)
+	if slices.ContainsFunc(report.Decision.Artifacts, func(a attest.Agreed) bool { return a.Name == filepath.Base(q.File) }) {
+		return adviseFetch(fmt.Errorf("it is truncated, changed or from another build: %w", err), report)
+	}
+	return failure.Advise(err, "name the evidence of this file")
+}
+
+func alreadySigned(file *embedded.File, report *evidence.Report) error {
+	signed, err := file.Check(report, "")
+	if err != nil {
+		return adviseFetch(failure.Usagef("it is already signed, and does not match this evidence"), report)
+	}
+	return failure.Advise(failure.Usagef("it is already signed, with the signature of this evidence by %s", strings.Join(certificatesOf(signed.Signatures), " and ")),
+		"nothing is left to do; reprosign verify checks the file")
+}
+
+func adviseFetch(err error, report *evidence.Report) error {
+	return failure.Advise(err, "start from the file as it was built: reprosign fetch %v --out DIRECTORY", report.Release)
+}
+
+// noSignature says how to get a release with the signature that this one lacks.
+func noSignature(d attest.Derivation, report *evidence.Report) error {
+	suite := report.Request.Suite
+	what, how := "for Secure Boot", "reprosign secure-boot enable --suite "+suite+" --key ADMINKEY"
+	if d == attest.DeriveRPMHeader {
+		what, how = "over its rpm header", "reprosign policy edit --suite "+suite+" --rpm-headers on --key ADMINKEY"
+	}
+	err := failure.Newf(failure.Refused, "its release has no signature %s", what)
+	if embedded.Allowed(report, d) {
+		return failure.Advise(err, "the suite allows one, but the request did not ask for it; submit the source again with --trust and without "+
+			"the recipe's parameter %s, and use the evidence of that release", attest.DeriveParameter)
+	}
+	return failure.Advise(err, "the admins switch that on with %s; then submit the source again, and use the evidence of that release", how)
+}

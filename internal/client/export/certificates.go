@@ -1,0 +1,223 @@
+package export
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/monitor"
+)
+
+// errNotNamed marks a certificate that is not exported.
+var errNotNamed = errors.New("belongs to no suite")
+
+// certificates are the certificates that were found, by the fingerprint of the signing key.
+type certificates map[string]*openpgp.Published
+
+// of returns those with the fingerprints, as far as they were found.
+func (all certificates) of(fingerprints []string) []*openpgp.Published {
+	var found []*openpgp.Published
+	for _, f := range fingerprints {
+		if c := all[f]; c != nil {
+			found = append(found, c)
+		}
+	}
+	return found
+}
+
+func isRevoked(c *openpgp.Published) bool {
+	_, revoked := c.Revocation()
+	return revoked
+}
+
+// inUse returns the certificates of the newest policy, as far as they were found.
+func (k *keys) inUse() []*openpgp.Published {
+	return k.certificates.of(k.history.inUse().fingerprints())
+}
+
+// take adds the keys of a certificate that a policy names. All versions of each are merged, so that an
+// outdated file cannot undo an extension or a revocation. Their fingerprints are added to source, unless
+// that is nil.
+func (k *keys) take(raw []byte, source map[string]bool) error {
+	k.found = append(k.found, raw)
+	listed := openpgp.ListKeys(raw)
+	if listed == nil {
+		_, err := openpgp.ParsePublished(raw) // it says what is wrong
+		return err
+	}
+	var results []error
+	for _, key := range listed {
+		if slices.Contains(k.history.fingerprints(), key.Fingerprint) {
+			results = append(results, k.takeKey(raw, key.Fingerprint, source))
+		}
+	}
+	if results == nil {
+		return fmt.Errorf("signing key %s %w of policy %d", listed[len(listed)-1].Fingerprint, errNotNamed, k.policy.Serial)
+	}
+	return errors.Join(results...)
+}
+
+func (k *keys) takeKey(raw []byte, fingerprint string, source map[string]bool) (err error) {
+	c := k.certificates[fingerprint]
+	if c == nil {
+		c, err = openpgp.ParsePublishedKey(raw, fingerprint)
+	} else {
+		c, err = c.Merge(raw)
+	}
+	if err != nil {
+		return err
+	}
+	k.certificates[fingerprint] = c
+	if source != nil {
+		source[fingerprint] = true
+	}
+	return nil
+}
+
+// shareRevocations gives each certificate its revocations, in whichever file they were found.
+func (k *keys) shareRevocations() {
+	var revocations openpgp.Revocations
+	for _, raw := range k.found {
+		revocations.Collect(raw)
+	}
+	for fingerprint, c := range k.certificates {
+		k.certificates[fingerprint] = c.WithRevocations(revocations)
+	}
+}
+
+// readKeyring takes the certificates in a file that a policy names, and ignores others beside them.
+func (k *keys) readKeyring(path string, source map[string]bool) error {
+	data, err := config.ReadFile(path, openpgp.MaxKeyring)
+	if err != nil {
+		return err
+	}
+	if signingkey.LooksLikeX509(data) {
+		return k.takeX509(path, data)
+	}
+	if bytes.HasPrefix(data, []byte("Signing key ")) { // a file of keys/
+		start := bytes.Index(data, []byte("\n-----BEGIN"))
+		if start < 0 {
+			return nil
+		}
+		data = data[start+1:]
+	}
+	keyring, err := openpgp.SplitKeyring(data)
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	var others []error
+	for _, raw := range keyring {
+		if err := k.take(raw, source); err != nil {
+			others = append(others, fmt.Errorf("%s: %w", path, err))
+		}
+	}
+	switch {
+	case len(keyring) == 0:
+		return fmt.Errorf("%s: it contains no certificate", path)
+	case len(others) < len(keyring):
+		return nil
+	}
+	return errors.Join(others...)
+}
+
+// readGiven takes the certificates that the user named.
+func (k *keys) readGiven(files []string, bundle *verify.Evidence) error {
+	for _, file := range files {
+		err := k.readKeyring(file, k.fromFile)
+		if errors.Is(err, errNotNamed) {
+			return failure.Advise(err, "do not trust a certificate that the policy does not name; if it is newer than the policy, "+
+				"give the newer policy with --trust: the admin's command wrote it to policy-SERIAL.json in the directory where it ran")
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for _, raw := range bundle.Certificates {
+		if err := k.take(raw, k.fromEvidence); err != nil {
+			return failure.Newf(failure.Unverified, "certificate in the evidence: %w", err)
+		}
+	}
+	return k.readSignatures(bundle.Signatures)
+}
+
+// readExported takes the certificates of the export before. A damaged file is an error, because
+// it may hold the only copy of a revocation.
+func (k *keys) readExported(dir string) error {
+	var files []string
+	// Both places: the files of a key move when a policy first names it for approvals.
+	for _, place := range []string{dir, filepath.Join(dir, approvedDir)} {
+		for _, file := range filesIn(filepath.Join(place, "keys"), "", ".txt") {
+			if slices.Contains(k.history.fingerprints(), strings.TrimSuffix(filepath.Base(file), ".txt")) {
+				files = append(files, file)
+			}
+		}
+		files = append(files, filesIn(filepath.Join(place, primaryDir), "", ".asc")...)
+	}
+	for _, file := range files {
+		if err := k.readKeyring(file, nil); err != nil && !errors.Is(err, errNotNamed) {
+			return failure.Advise(err, "restore the file from the published directory, or remove it and give the newest certificate with --certificate")
+		}
+	}
+	return nil
+}
+
+// readInstalled takes the certificates of an installation, which keeps them beside its policy.
+func (k *keys) readInstalled(dir string, warn func(string, ...any)) {
+	k.readFound(warn, filesIn(filepath.Join(dir, "certificates"), "", ".asc"))
+}
+
+// readFound reads files that the user did not name, so none is an error.
+func (k *keys) readFound(warn func(string, ...any), files []string) {
+	for _, file := range files {
+		if err := k.readKeyring(file, k.fromFile); err != nil && !errors.Is(err, errNotNamed) {
+			warn("%v; the file is ignored", err)
+		}
+	}
+}
+
+// download takes the certificates that a dashboard has: those that have signed.
+func (k *keys) download(ctx context.Context, o Options) error {
+	for _, fingerprint := range k.history.fingerprints() {
+		data, err := o.Dashboard.Certificate(ctx, fingerprint)
+		if err == nil {
+			err = k.take(data, k.fromEvidence)
+		}
+		if err != nil && !errors.Is(err, monitor.ErrMissing) {
+			return fmt.Errorf("downloading certificate %s: %w", fingerprint, err)
+		}
+	}
+	return nil
+}
+
+// review warns of certificates that are missing or may lack a revocation, and of those in use that clients refuse.
+func (k *keys) review(o Options) {
+	for _, r := range k.history.keyrings() {
+		for _, fingerprint := range slices.Concat(r.current, r.retired) {
+			c := k.certificates[fingerprint]
+			if c == nil {
+				o.Warn("suite %s: the certificate with signing key %s is missing; give it with --certificate, or --dashboard URL if the key has signed", r.suite, fingerprint)
+				continue
+			}
+			switch end, ends := c.Certificate().Expires(); {
+			case !slices.Contains(r.current, fingerprint):
+				if k.fromEvidence[fingerprint] && !k.fromFile[fingerprint] && !isRevoked(c) {
+					o.Warn("retired key %s may be revoked: evidence never shows that, and a dashboard only if the signer got the revocation; give the admins' certificate with --certificate", fingerprint)
+				}
+			case isRevoked(c):
+				o.Warn("key %s is revoked, but policy %d uses it for the %v; remove it with reprosign policy edit --remove-certificate", fingerprint, k.policy.Serial, r.purpose)
+			case ends && !o.Now.Before(end):
+				o.Warn("key %s for the %v expired at %v; extend it with reprosign-signer key extend, and export again", fingerprint, r.purpose, attest.At(end))
+			}
+		}
+	}
+}

@@ -1,0 +1,58 @@
+package export
+
+import (
+	"regexp"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/format/debsource"
+)
+
+// maintainerID matches the user ids that dpkg accepts as the name of a maintainer.
+var maintainerID = regexp.MustCompile(`^[^\s<>$][^<>$]* <[^\s<>$@]+@[^\s<>$@]+>$`)
+
+// addDebian adds the source of the keyring package for Debian.
+func (p *packages) addDebian(to *collection, v version) {
+	source := debsource.Package{Name: p.name + "-keyring", Version: v.String(), Maintainer: p.maintainer(), Changed: p.changed()}
+	data := struct {
+		debsource.Package
+		Origin, Date string
+		Serial       uint64
+	}{source, p.policy.Log.Origin, source.Changed.Format(time.RFC1123Z), p.policy.Serial}
+
+	var c collection
+	for _, name := range []string{"changelog", "control", "rules"} {
+		c.render("debian/"+name, name, data)
+	}
+	c.add("debian/source/format", []byte("3.0 (native)\n"))
+	c.encode("usr/share/"+source.Name+"/"+trustFile, p.trust.Encode)
+	for _, r := range p.history.keyrings() {
+		if len(r.current) > 0 {
+			c.add("usr/share/keyrings/"+p.name+"-"+r.name()+".gpg", p.only(r.current).binary())
+		}
+		if retired := p.only(r.retired).binary(); len(retired) > 0 {
+			c.add("usr/share/"+source.Name+"/retired/"+r.name()+".pgp", retired)
+		}
+	}
+	for _, f := range c.files {
+		mode := int64(0o644)
+		if f.Name == "debian/rules" {
+			mode = 0o755
+		}
+		source.Files = append(source.Files, debsource.File{Name: f.Name, Mode: mode, Text: string(f.Data)})
+	}
+	to.fail(c.err)
+	to.encode("debian/"+source.ArchiveName(), source.Archive)
+	to.encode("debian/"+source.DSCName(), source.DSC)
+}
+
+// maintainer returns the first suitable user id of a key in use.
+func (p *packages) maintainer() string {
+	for _, c := range p.inUse() {
+		for _, id := range c.Certificate().UserIDs() {
+			if maintainerID.MatchString(id) {
+				return id
+			}
+		}
+	}
+	return "Administrators <root@" + p.policy.Log.Origin + ">"
+}

@@ -1,0 +1,115 @@
+package export
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+const (
+	manifestFile   = "export.json"
+	manifestSchema = "reprosign/trust-export/v1"
+	maxManifest    = 16 << 20 // bytes
+)
+
+// manifest tells the next export into a directory what this one wrote.
+type manifest struct {
+	Schema   string   `json:"schema"`
+	Packages edition  `json:"packages,omitzero"`
+	Files    []string `json:"files"` // which the next export replaces or removes
+}
+
+// readManifest returns the zero value if a directory has none.
+func readManifest(dir string) (manifest, error) {
+	name := filepath.Join(dir, manifestFile)
+	data, err := config.ReadFile(name, maxManifest)
+	if errors.Is(err, fs.ErrNotExist) {
+		return manifest{}, nil
+	}
+	if err != nil {
+		return manifest{}, err
+	}
+	var m manifest
+	if json.Unmarshal(data, &m) != nil || m.Schema != manifestSchema || m.Packages.Name != "" && !packageName.MatchString(m.Packages.Name) {
+		return manifest{}, failure.Advise(fmt.Errorf("%s is damaged, or was not written by reprosign trust export", name),
+			"choose another directory, or remove this file and give --force")
+	}
+	return m, nil
+}
+
+func (m manifest) write(root *os.Root) error {
+	m.Schema = manifestSchema
+	data, err := json.Marshal(m, jsontext.WithIndent("  "))
+	if err != nil {
+		return err
+	}
+	return File{manifestFile, append(data, '\n')}.write(root, true)
+}
+
+// update makes a directory hold these files in place of those of the export before. Other files
+// stay; if one is in the way and force is not set, nothing changes.
+func update(dir string, files []File, packages edition, before manifest, force bool) error {
+	root, err := openDirectory(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	now := manifest{Packages: packages}
+	var changed []File
+	for _, f := range files {
+		now.Files = append(now.Files, f.Name)
+		old, err := root.ReadFile(f.Name)
+		switch {
+		case err == nil && bytes.Equal(old, f.Data):
+			continue
+		case !errors.Is(err, fs.ErrNotExist) && !force && !slices.Contains(before.Files, f.Name):
+			return failure.Advise(fmt.Errorf("writing %s: it exists already and is not replaced", f.Name), "choose another place, or give --force")
+		}
+		changed = append(changed, f)
+	}
+	obsolete := slices.DeleteFunc(slices.Clone(before.Files), func(name string) bool { return slices.Contains(now.Files, name) })
+
+	// Until the end, the manifest lists old and new files, so that an interrupted export can be repeated.
+	if err := (manifest{Packages: packages, Files: slices.Concat(now.Files, obsolete)}).write(root); err != nil {
+		return err
+	}
+	for _, f := range changed {
+		if err := f.write(root, true); err != nil {
+			return err
+		}
+	}
+	for _, name := range obsolete {
+		if err := remove(root, name); err != nil {
+			return err
+		}
+	}
+	return now.write(root)
+}
+
+// remove removes a file, and the directories that are empty without it.
+func remove(root *os.Root, name string) error {
+	if err := root.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("removing a file of the previous export: %w", err)
+	}
+	for dir := path.Dir(name); dir != "." && removeEmpty(root, dir); {
+		dir = path.Dir(dir)
+	}
+	return nil
+}
+
+// removeEmpty reports whether it has removed a directory. A link to one stays.
+func removeEmpty(root *os.Root, dir string) bool {
+	info, err := root.Lstat(dir)
+	return err == nil && info.IsDir() && root.Remove(dir) == nil
+}

@@ -1,0 +1,121 @@
+package export
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// Evidence splits a bundle into files. The report is nil if the bundle was not verified; the
+// log's key is then left out. Errors are [failure.Unverified].
+func Evidence(b *evidence.Bundle, report *evidence.Report) ([]File, error) {
+	var c collection
+	if err := c.addBundle(b, report); err != nil {
+		return nil, failure.Newf(failure.Unverified, "evidence bundle: %w", err)
+	}
+	return c.files, nil
+}
+
+func (c *collection) addBundle(b *evidence.Bundle, report *evidence.Report) error {
+	// Names come from the bundle and become files.
+	if err := b.Artifacts.Check(); err != nil {
+		return err
+	}
+	c.encode("artifacts.json", b.Artifacts.Encode)
+	c.encode("request.json", b.Request.Encode)
+	c.encode("opening.json", b.Opening.Encode)
+	c.add("opening.tlog-proof", []byte(b.OpeningProof))
+	c.addDecision("", b.Decision, b.SigstoreBundle)
+	last, err := c.addPolicies(b.Policies)
+	if err != nil {
+		return err
+	}
+	for _, e := range b.Votes {
+		r, err := attest.ParseRebuild(e.Payload)
+		if err != nil {
+			return err
+		}
+		c.encode(fmt.Sprintf("votes/%s-%s.json", r.Rebuilder, e.Digest().Short()), e.Encode)
+	}
+	if keyring := bytes.Join(b.Certificates, nil); len(keyring) > 0 {
+		c.add("certificate.pgp", keyring)
+	}
+	if err := c.addSignatures(b, &policy.Version{Policy: last}); err != nil {
+		return err
+	}
+	if report != nil {
+		c.add("opening.leaf", report.OpeningLeaf)
+		c.addTrustedRoot(report.Policy)
+	}
+	return c.err
+}
+
+// addDecision adds a decision with its place in the log. The names begin with prefix.
+func (c *collection) addDecision(prefix string, decision *evidence.Sigstore, bundle func() ([]byte, error)) {
+	c.encode(prefix+"decision.sigstore.json", bundle)
+	c.encode(prefix+"decision.tlog-proof", decision.TLogProof)
+	c.encode(prefix+"decision.leaf", decision.Leaf)
+}
+
+// addPolicies adds the policies of a bundle, and returns the last one, which is the decision's own.
+func (c *collection) addPolicies(policies []*attest.Envelope) (last policy.Policy, err error) {
+	for _, e := range policies {
+		if last, err = policy.Parse(e.Payload); err != nil {
+			return last, err
+		}
+		c.encode(fmt.Sprintf("policies/%d.json", last.Serial), e.Encode)
+	}
+	return last, nil
+}
+
+// addSignatures adds one OpenPGP signature over each file, and all those for Secure Boot.
+func (c *collection) addSignatures(b *evidence.Bundle, p *policy.Version) error {
+	q, err := attest.ParseRequest(b.Request.Payload)
+	if err != nil {
+		return err
+	}
+	chosen := Signatures(b, Preferred(q.Suite, p))
+	byArtifact := map[string][]evidence.Signature{}
+	for _, s := range b.Signatures {
+		byArtifact[s.Artifact] = append(byArtifact[s.Artifact], s)
+	}
+	for _, a := range b.Artifacts {
+		if a.Derivation() == attest.DeriveAuthenticode {
+			if err := c.addAuthenticode(byArtifact[a.Name]); err != nil {
+				return err
+			}
+		}
+		delete(byArtifact, a.Name)
+		if signature := chosen[a.Name]; signature != nil && !attest.IsDerived(a.Name) {
+			c.add(a.Name+".sig", signature)
+			c.add(a.Name+".asc", openpgp.Armor(signature))
+		}
+	}
+	if len(byArtifact) > 0 {
+		return errors.New("a signature is not over one of the artifacts")
+	}
+	return nil
+}
+
+// addAuthenticode adds the signatures for an EFI program, in the form that sbattach takes.
+func (c *collection) addAuthenticode(signatures []evidence.Signature) error {
+	for _, s := range signatures {
+		// The fingerprint becomes part of a file name.
+		if err := attest.CheckX509Fingerprint(s.Certificate); err != nil {
+			return err
+		}
+		file, _ := attest.SplitDerived(s.Artifact)
+		c.add(file+"."+s.Certificate+".p7s", s.Signature)
+	}
+	return nil
+}
+
+func (c *collection) addTrustedRoot(p *policy.Version) {
+	c.encode("trusted_root.json", func() ([]byte, error) { return evidence.TrustedRoot(p.Log.Key, p.Issued) })
+}

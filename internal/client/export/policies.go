@@ -1,0 +1,143 @@
+package export
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/client/verify"
+)
+
+// policies collects policies from sources that are not trusted.
+type policies struct {
+	trust evidence.Trust     // in the newest one so far
+	seen  []*attest.Envelope // kept in case a later one names them
+}
+
+// policiesOf returns the policies of a trust file, oldest first.
+func policiesOf(t evidence.Trust) []*attest.Envelope {
+	return append(slices.Clone(t.History), t.Policy)
+}
+
+// follow takes policies that were in force, oldest first.
+func (p *policies) follow(envelopes []*attest.Envelope) error {
+	newest, err := verify.Follow(p.trust, envelopes)
+	if err != nil {
+		return err
+	}
+	p.trust, p.seen = newest, slices.Concat(p.seen, policiesOf(p.trust), envelopes)
+	return nil
+}
+
+// all returns the newest policy, and before it as many of its predecessors as were seen.
+func (p *policies) all() ([]*policy.Version, error) {
+	var err error
+	if p.trust, err = p.trust.WithHistory(p.seen); err != nil {
+		return nil, err
+	}
+	chain, err := p.trust.Chain()
+	if err != nil {
+		return nil, err
+	}
+	return chain.Since(0), nil
+}
+
+// askServer follows the policies of the dashboard, or else those of the coordinator.
+func (p *policies) askServer(ctx context.Context, o Options) error {
+	ask, whom := o.Coordinator, "the coordinator"
+	if o.Dashboard != nil {
+		ask, whom = o.Dashboard.Policies, o.Dashboard.String()
+	}
+	if ask == nil {
+		return nil
+	}
+	envelopes, err := ask(ctx)
+	if err == nil {
+		err = p.follow(envelopes)
+	}
+	if err != nil {
+		return fmt.Errorf("asking %s for newer policies: %w", whom, err)
+	}
+	return nil
+}
+
+// followExport follows the trust file of the export before, so that a directory never goes back
+// to an older policy. It returns an error if that file has another history.
+func (p *policies) followExport(dir string) error {
+	before, err := verify.ReadTrust(filepath.Join(dir, trustFile))
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if err := p.follow(policiesOf(before)); err != nil {
+		return err
+	}
+	theirs, _, err := before.Pinned()
+	if err != nil {
+		return err
+	}
+	ours, err := p.all()
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(ours, func(v *policy.Version) bool { return v.Serial == theirs.Serial && v.Digest != theirs.Digest }) {
+		return fmt.Errorf("its policy %d is another one", theirs.Serial)
+	}
+	return nil
+}
+
+// savedPolicy is a policy in a file.
+type savedPolicy struct {
+	file   string
+	serial uint64
+	chain  []*attest.Envelope
+}
+
+// readSaved remembers the policies that the admins' commands saved in directories, and returns the
+// newest one of this installation. That is not followed: it may never have been submitted.
+func (p *policies) readSaved(dirs ...string) savedPolicy {
+	var all []savedPolicy
+	for _, dir := range dirs {
+		for _, file := range filesIn(dir, "policy", ".json") {
+			saved, err := verify.ReadTrust(file)
+			if err != nil {
+				continue // a draft, or another file
+			}
+			p.seen = append(p.seen, policiesOf(saved)...)
+			if head, err := policy.ReadHead(saved.Policy.Payload); err == nil {
+				all = append(all, savedPolicy{file, head.Serial, policiesOf(saved)})
+			}
+		}
+	}
+	// The newest comes first, because each try reads the whole history.
+	slices.SortStableFunc(all, func(a, b savedPolicy) int { return cmp.Compare(b.serial, a.serial) })
+	for _, saved := range all {
+		if _, err := verify.Follow(p.trust, saved.chain); err == nil {
+			return saved
+		}
+	}
+	return savedPolicy{}
+}
+
+// filesIn returns the paths of the files in a directory whose names begin and end as given. A
+// directory that cannot be read has none.
+func filesIn(dir, prefix, suffix string) []string {
+	entries, _ := os.ReadDir(dir)
+	var paths []string
+	for _, e := range entries {
+		if name := e.Name(); strings.HasPrefix(name, prefix) && strings.HasSuffix(name, suffix) && (e.Type().IsRegular() || e.Type() == os.ModeSymlink) {
+			paths = append(paths, filepath.Join(dir, name))
+		}
+	}
+	return paths
+}

@@ -1,0 +1,131 @@
+package export
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/authenticode"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/monitor"
+)
+
+// The directories with certificates for Secure Boot.
+const (
+	secureBootDir     = "secure-boot/"
+	secureBootKeys    = secureBootDir + "keys/"
+	secureBootRetired = secureBootDir + "retired/"
+)
+
+// bootCertificates has an entry for each X.509 fingerprint in a policy. It is nil until the
+// certificate is found.
+type bootCertificates map[string]*signingkey.X509
+
+func bootCertificatesOf(policies ...*policy.Version) bootCertificates {
+	all := bootCertificates{}
+	for _, v := range policies {
+		for i := range v.Suites {
+			for _, fingerprint := range v.Suites[i].SecureBoot {
+				all[fingerprint] = nil
+			}
+		}
+	}
+	return all
+}
+
+// missing returns the fingerprints of those that were not found, sorted.
+func (all bootCertificates) missing() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(fingerprint string) bool { return all[fingerprint] != nil })
+}
+
+// takeX509 adds a certificate that a policy names. from is for errors.
+func (k *keys) takeX509(from string, data []byte) error {
+	c, err := signingkey.ParseX509(from, data)
+	if err != nil {
+		return err
+	}
+	if _, named := k.boot[c.Fingerprint()]; !named {
+		return fmt.Errorf("%s: certificate %s %w of policy %d", from, c.Fingerprint(), errNotNamed, k.policy.Serial)
+	}
+	k.boot[c.Fingerprint()] = &c
+	return nil
+}
+
+// readSignatures takes the certificates inside the signatures of verified evidence.
+func (k *keys) readSignatures(signatures []evidence.Signature) error {
+	for _, s := range signatures {
+		if s.Kind != attest.Authenticode {
+			continue
+		}
+		opened, err := authenticode.Open(s.Signature)
+		if err == nil {
+			err = k.takeX509("the evidence", opened.Certificate.DER())
+		}
+		if err != nil {
+			return failure.New(failure.Unverified, err)
+		}
+	}
+	return nil
+}
+
+// findSecureBoot looks in the installation, in the export before and on the dashboard. Any copy
+// will do, because a fingerprint covers the whole certificate.
+func (k *keys) findSecureBoot(ctx context.Context, o Options) error {
+	if len(k.boot) == 0 {
+		return nil
+	}
+	k.readFound(o.Warn, slices.Concat(filesIn(filepath.Join(o.Installation, "certificates"), "", signingkey.X509Ending),
+		filesIn(filepath.Join(o.Dir, secureBootKeys), "", ".der"), filesIn(filepath.Join(o.Dir, secureBootRetired), "", ".der")))
+	for _, fingerprint := range k.boot.missing() {
+		if err := k.downloadX509(ctx, o, fingerprint); err != nil && !errors.Is(err, monitor.ErrMissing) {
+			return fmt.Errorf("downloading certificate %s: %w", fingerprint, err)
+		}
+	}
+	for _, fingerprint := range k.boot.missing() {
+		o.Warn("certificate %s for Secure Boot is missing; give it with --certificate, or evidence of a program that it signed with --bundle", fingerprint)
+	}
+	return nil
+}
+
+func (k *keys) downloadX509(ctx context.Context, o Options, fingerprint string) error {
+	if o.Dashboard == nil {
+		return nil
+	}
+	data, err := o.Dashboard.X509Certificate(ctx, fingerprint)
+	if err != nil {
+		return err
+	}
+	return k.takeX509("the dashboard's answer", data)
+}
+
+// addSecureBoot adds each certificate under its fingerprint, and the last one of each suite under
+// the suite's name. That is the one for new machines: it stays when a key is replaced.
+func (k *keys) addSecureBoot(to *collection) {
+	add := func(name, fingerprint string) {
+		if c := k.boot[fingerprint]; c != nil {
+			to.add(name+".der", c.DER())
+			to.add(name+".pem", c.PEM())
+			to.add(name+".esl", signatureList(c.DER()))
+		}
+	}
+	for i := range k.policy.Suites {
+		if s := &k.policy.Suites[i]; s.SecureBoot != nil {
+			add(secureBootDir+s.Name, s.SecureBoot[len(s.SecureBoot)-1])
+		}
+	}
+	current := bootCertificatesOf(k.policy)
+	for _, fingerprint := range slices.Sorted(maps.Keys(k.boot)) {
+		dir := secureBootRetired
+		if _, inUse := current[fingerprint]; inUse {
+			dir = secureBootKeys
+		}
+		add(dir+fingerprint, fingerprint)
+	}
+}

@@ -1,0 +1,263 @@
+package export
+
+import (
+	"cmp"
+	"context"
+	"encoding/pem"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/client/verify"
+)
+
+const trustFile = "trust.json"
+
+// Options say where [Trust] writes, and where it finds what a trust file lacks: other policies,
+// and the certificates, of which a policy has only the fingerprints. No source is
+// trusted. All but Dir, Now and Warn may be empty.
+type Options struct {
+	Dir   string
+	Force bool // replace files that no earlier export wrote
+
+	// Installation is the directory of the trust file. It may hold policy*.json, certificates/*.asc and certificates/*.crt.
+	Installation string
+	// Bundle is a file with evidence, which must verify.
+	Bundle string
+	// Certificates are keyrings or X.509 certificates. Each must contain a certificate that a policy names.
+	Certificates []string
+	// Dashboard is asked for policies and certificates.
+	Dashboard *query.Dashboard
+	// Coordinator returns all policies, oldest first. It is called if there is no dashboard.
+	Coordinator func(context.Context) ([]*attest.Envelope, error)
+	// RequireServer makes a failure of either an error. Otherwise it is a warning.
+	RequireServer bool
+
+	// Keyring begins the names of the keyring packages and their files. The default is that of the
+	// export before, or else the origin of the first policy's log.
+	Keyring string
+	// LogURL goes into the tlog-policy.
+	LogURL string
+
+	Now  time.Time // only for warnings; no file depends on it
+	Warn func(format string, args ...any)
+}
+
+// Exported is the result of [Trust].
+type Exported struct {
+	Policy  *policy.Version // the newest one
+	Version string          // of the keyring packages; empty if there are none
+	Files   []File
+}
+
+// Trust writes the newest policy that follows from a trust file, and the keys of all policies, to a
+// directory. It replaces the export that is there. If an input is refused, nothing is written.
+func Trust(ctx context.Context, trust evidence.Trust, o Options) (*Exported, error) {
+	if o.Keyring != "" && !packageName.MatchString(o.Keyring) {
+		return nil, failure.Usagef("--keyring is %q, must be lower-case letters, digits, and inner dots and hyphens", o.Keyring)
+	}
+	before, err := readManifest(o.Dir)
+	if err != nil {
+		return nil, err
+	}
+	if name := before.Packages.Name; o.Keyring != "" && name != "" && name != o.Keyring && !o.Force {
+		return nil, failure.Advise(failure.Usagef("--keyring is %s, but the packages in %s have the name %s", o.Keyring, o.Dir, name),
+			"clients that installed them would get no further keys; if there are none yet, give --force")
+	}
+	k, err := collect(ctx, trust, o)
+	if err != nil {
+		return nil, err
+	}
+	if k.foreign {
+		before.Packages = edition{}
+	}
+	var c collection
+	k.addFiles(&c, o.LogURL)
+	result, now := &Exported{Policy: k.policy}, before.Packages
+	if p := k.withoutApproved().packages(cmp.Or(o.Keyring, now.Name), o.Warn); p != nil {
+		now = p.add(&c, now)
+		result.Version = now.Version.String()
+	}
+	if c.err != nil {
+		return nil, failure.New(failure.Unverified, c.err)
+	}
+	result.Files = c.files
+	return result, update(o.Dir, c.files, now, before, o.Force)
+}
+
+// keys are the keys to export.
+type keys struct {
+	trust        evidence.Trust
+	policies     []*policy.Version // oldest first
+	policy       *policy.Version   // the last of them
+	witnesses    policy.Witnesses
+	history      history
+	certificates certificates
+	found        [][]byte // all certificates that were read, not verified
+	boot         bootCertificates
+	// fromFile and fromEvidence say, by fingerprint, where certificates were found. A dashboard has
+	// those of its evidence. The previous export counts as neither.
+	fromFile, fromEvidence map[string]bool
+	foreign                bool // the directory holds the export of another installation
+}
+
+// collect finds the policies and their certificates.
+func collect(ctx context.Context, trust evidence.Trust, o Options) (*keys, error) {
+	p := &policies{trust: trust}
+	bundle := &verify.Evidence{}
+	if o.Bundle != "" {
+		e, err := verify.Open(o.Bundle, trust)
+		if err != nil {
+			return nil, err
+		}
+		if err := p.follow(e.Policies); err != nil {
+			return nil, err
+		}
+		bundle = e
+	}
+	if err := p.askServer(ctx, o); err != nil {
+		if o.RequireServer || ctx.Err() != nil {
+			return nil, err
+		}
+		o.Warn("%v; there may be a newer policy than the exported one", err)
+		o.Dashboard = nil
+	}
+	k, err := settle(p, o)
+	if err != nil {
+		return nil, err
+	}
+	if err := k.readExported(o.Dir); err != nil {
+		return nil, err
+	}
+	if err := k.readGiven(o.Certificates, bundle); err != nil {
+		return nil, err
+	}
+	k.readInstalled(o.Installation, o.Warn)
+	if o.Dashboard != nil {
+		if err := k.download(ctx, o); err != nil {
+			return nil, err
+		}
+	}
+	if err := k.findSecureBoot(ctx, o); err != nil {
+		return nil, err
+	}
+	k.shareRevocations()
+	k.review(o)
+	k.reviewApproved(o.Warn)
+	return k, nil
+}
+
+// settle adds the policies that are on disk, and returns keys without certificates.
+func settle(p *policies, o Options) (*keys, error) {
+	saved := p.readSaved(o.Installation, ".")
+	foreign := p.followExport(o.Dir)
+	if foreign != nil && !o.Force {
+		return nil, failure.Advise(failure.Newf(failure.Failed, "%s and the trust file of --trust do not belong together: %w", filepath.Join(o.Dir, trustFile), foreign),
+			"check that --trust or the setting trust names a policy of the installation that you mean; "+
+				"export another installation into another directory, and use --force only if nobody relies on this one")
+	}
+	all, err := p.all()
+	if err != nil {
+		return nil, err
+	}
+	k := &keys{trust: p.trust, policies: all, policy: all[len(all)-1], history: historyOf(all), certificates: certificates{}, foreign: foreign != nil}
+	k.fromFile, k.fromEvidence, k.boot = map[string]bool{}, map[string]bool{}, bootCertificatesOf(all...)
+	if saved.serial > k.policy.Serial {
+		o.Warn("%s holds policy %d, but policy %d is exported; if that policy is in force, give its file with --trust", saved.file, saved.serial, k.policy.Serial)
+	}
+	if !all[0].Previous.IsZero() {
+		o.Warn("the policies before policy %d were not found, so their keys are not exported; give --dashboard, or put their files policy-SERIAL.json into this directory", all[0].Serial)
+	}
+	_, k.witnesses, err = k.trust.Pinned()
+	return k, err
+}
+
+// addFiles adds all but the keyring packages.
+func (k *keys) addFiles(c *collection, logURL string) {
+	c.encode(trustFile, k.trust.Encode)
+	for _, v := range k.policies {
+		c.encode(fmt.Sprintf("policies/%d.json", v.Serial), v.Envelope.Encode)
+	}
+	c.addTrustedRoot(k.policy)
+	var signer string
+	for _, s := range k.policy.Signers {
+		name := "statement-" + s.Key.Name() + ".pub"
+		c.add(name, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: s.Key.SPKI()}))
+		signer = cmp.Or(signer, name)
+	}
+	c.encode("tlog-policy", k.tlogPolicy(logURL).Marshal)
+	k.addReadme(c, signer, k.addKeyrings(c))
+	k.addKeyFiles(c)
+	k.addPrimaryKeys(c)
+	k.addSecureBoot(c)
+	k.withoutApproved().addWebKeyDirectory(c)
+}
+
+// packages returns the keyring packages, or nil if they would break their clients.
+func (k *keys) packages(name string, warn func(string, ...any)) *packages {
+	switch first := k.policies[0]; {
+	case slices.ContainsFunc(k.history.inUse(), func(p period) bool { return k.certificates[p.Fingerprint] == nil }):
+		warn("no keyring package is written while a certificate of policy %d is missing", k.policy.Serial)
+	case name == "" && !first.Previous.IsZero():
+		warn("no keyring package is written, because its name comes from the first policy; give the name with --keyring")
+	default:
+		return &packages{k, cmp.Or(name, first.Log.Origin)}
+	}
+	return nil
+}
+
+func (k *keys) tlogPolicy(logURL string) translog.TLogPolicy {
+	p := translog.TLogPolicy{
+		Logs:   []translog.TLogPolicyKey{{Key: k.policy.Log.Key, URL: logURL}},
+		Quorum: k.witnesses.Quorum,
+	}
+	for _, w := range k.witnesses.Keys {
+		p.Witnesses = append(p.Witnesses, translog.TLogPolicyKey{Key: w.Key})
+	}
+	return p
+}
+
+// addReadme uses the names of a signer's file and of a keyring in its examples, if there are any.
+func (k *keys) addReadme(to *collection, signer, keyring string) {
+	approved, _ := k.history.split()
+	to.render("README", "README", struct {
+		Origin          string
+		Serial          uint64
+		Digest          attest.Digest
+		Expires         attest.Time
+		Witnesses       []string
+		Quorum          int
+		Independent     bool
+		OneKey          bool
+		Approved        bool
+		SecureBoot      bool
+		Signer, Keyring string
+	}{
+		Origin: k.policy.Log.Origin, Serial: k.policy.Serial, Digest: k.policy.Digest, Expires: k.policy.Expires,
+		Witnesses: k.witnesses.Names(), Quorum: k.witnesses.Quorum,
+		Independent: k.witnesses.Independent(k.policy.Log.Operator),
+		OneKey:      k.oneKey(),
+		Approved:    len(approved) > 0,
+		SecureBoot:  len(k.boot) > 0,
+		Signer:      cmp.Or(signer, "statement-SIGNER.pub"), Keyring: cmp.Or(keyring, "SUITE.pgp"),
+	})
+}
+
+// oneKey reports whether a certificate signs both files and an index.
+func (k *keys) oneKey() bool {
+	for i := range k.policy.Suites {
+		for _, c := range k.policy.Suites[i].Certificates {
+			if suites, indexes := k.policy.Uses(c.Fingerprint); suites > 0 && indexes > 0 {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -1,0 +1,33 @@
+package installed
+
+import (
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/client/query"
+)
+
+// learnApproved records the approvals of files whose names are those of installed packages. files
+// are newest first.
+func learnApproved(byName map[string][]*Package, files []query.ApprovedFile) {
+	for _, f := range slices.Backward(files) {
+		status, counts := map[string]Status{"signed": Approved, "withdrawn": Withdrawn}[f.State]
+		name, isPackage := packaging.ParseFileName(f.Name)
+		if !counts || !isPackage {
+			continue
+		}
+		for _, p := range byName[name.Name] {
+			if name.Kind != p.kind || name.Architecture != p.Architecture || !p.hasVersion(name.Version) {
+				continue
+			}
+			if p.Status == Withdrawn && status != Withdrawn { // keep the link to the withdrawal
+				continue
+			}
+			p.Approval, p.Ground = f.ID, f.Sentence
+			if slices.Index(precedence, status) >= slices.Index(precedence, p.Status) {
+				p.Status, p.Release, p.Insecure = status, attest.Digest{}, f.Insecure
+			}
+		}
+	}
+}

@@ -1,0 +1,138 @@
+package installed
+
+import (
+	"bufio"
+	"bytes"
+	"compress/gzip"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/monitor"
+)
+
+// Export is a dashboard's response to /api/v1/export. It may be compressed with gzip.
+type Export struct {
+	From string // file or URL, for errors
+	Data []byte
+	// Dashboard is the URL of the dashboard, for links. It may be empty.
+	Dashboard string
+	// Approved are the files that are signed by approval. They are in no export, so a file has none.
+	Approved []query.ApprovedFile
+}
+
+// LoadExport reads an export from a file. If file is "", it downloads from the dashboard at a URL
+// the export of a suite, or of all suites for "", which has at least these packages, and the
+// list of approved files.
+func LoadExport(ctx context.Context, file, dashboard, suite string, packages []Package) (Export, error) {
+	if file != "" {
+		data, err := config.ReadFile(file, query.MaxExport)
+		return Export{From: file, Data: data, Dashboard: dashboard}, err
+	}
+	if dashboard == "" {
+		return Export{}, failure.Usagef("setting dashboard is missing; give --dashboard URL, or --export FILE with the response of /api/v1/export")
+	}
+	d, err := query.OpenDashboard(dashboard)
+	if err != nil {
+		return Export{}, err
+	}
+	name := ""
+	if len(packages) == 1 {
+		name = packages[0].Name
+	}
+	data, err := d.Export(ctx, suite, name)
+	if errors.Is(err, monitor.ErrUnreachable) {
+		err = failure.Advise(err, "check the URL and that the dashboard is running; on a slow connection, download /api/v1/export with another program, and give the file with --export")
+	}
+	if err != nil {
+		return Export{}, err
+	}
+	approved, err := d.ApprovedFiles(ctx, suite)
+	return Export{d.String(), data, dashboard, approved}, err
+}
+
+// page returns the URL of the page of a release or an approval, or nothing.
+func (x Export) page(kind string, id attest.Digest) string {
+	base, err := url.Parse(x.Dashboard)
+	if err != nil || base.Host == "" || id.IsZero() {
+		return ""
+	}
+	base.User = nil
+	return base.JoinPath(kind, id.String()).String()
+}
+
+// exported is a package in an export, which has more members.
+type exported struct {
+	Name         string        `json:"name"`
+	Version      string        `json:"version"`
+	Architecture string        `json:"architecture"`
+	Kind         string        `json:"kind"`
+	Suite        string        `json:"suite"`
+	Result       string        `json:"result"`
+	State        string        `json:"state"`
+	Release      attest.Digest `json:"release"`
+	Newest       bool          `json:"newest"`
+	Insecure     bool          `json:"insecure"`
+}
+
+func (e exported) status() Status {
+	switch {
+	case e.Result == "differs":
+		return Differs
+	case e.Result != "equal":
+		return NotRebuilt
+	case e.State == "signed":
+		return Signed
+	case e.State == "withdrawn":
+		return Withdrawn
+	}
+	return Decided
+}
+
+// each calls visit with all packages of the export.
+func (x Export) each(visit func(exported)) error {
+	text, err := x.text()
+	if err != nil {
+		return err
+	}
+	for in, n := jsontext.NewDecoder(text), 1; ; n++ {
+		var e exported
+		err := json.UnmarshalDecode(in, &e)
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err == nil && (e.Name == "" || e.Result == "") {
+			err = errors.New("it has no name or no result")
+		}
+		if err != nil {
+			return fmt.Errorf("%s is not a dashboard's export: package %d: %w", x.From, n, err)
+		}
+		visit(e)
+	}
+}
+
+// text returns the export uncompressed, and without a byte order mark.
+func (x Export) text() (io.Reader, error) {
+	text := bufio.NewReader(bytes.NewReader(x.Data))
+	if bytes.HasPrefix(x.Data, []byte{0x1f, 0x8b}) {
+		unpacked, err := gzip.NewReader(text)
+		if err != nil {
+			return nil, fmt.Errorf("unpacking %s: %w", x.From, err)
+		}
+		text = bufio.NewReader(unpacked)
+	}
+	const mark = "\ufeff"
+	if begin, _ := text.Peek(len(mark)); string(begin) == mark {
+		_, _ = text.Discard(len(mark))
+	}
+	return text, nil
+}

@@ -1,0 +1,175 @@
+// Package installed compares the packages that are installed on a system with the export of a
+// dashboard. It does the work of reprosign installed.
+//
+// It compares names and versions, because package managers do not keep the files that they
+// install, and it trusts the export. Call [Read] or [ReadDpkg], [System.Select], and then [Compare].
+package installed
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// Status is what is known about a version of a package.
+type Status string
+
+// The statuses.
+const (
+	Signed     Status = "signed"
+	Decided    Status = "decided"  // and not signed yet
+	Approved   Status = "approved" // signed by approval, and not rebuilt
+	Differs    Status = "differs"
+	Withdrawn  Status = "withdrawn"
+	NotRebuilt Status = "not rebuilt"
+)
+
+var (
+	// Statuses are all statuses, the most urgent one last.
+	Statuses = []Status{Signed, Decided, NotRebuilt, Approved, Differs, Withdrawn}
+	// precedence decides for a version that is in several suites: the later status wins.
+	precedence = []Status{NotRebuilt, Approved, Differs, Decided, Signed, Withdrawn}
+)
+
+// StatusWords returns [Statuses] without spaces, for a command line.
+func StatusWords() (all []string) {
+	for _, s := range Statuses {
+		all = append(all, strings.ReplaceAll(string(s), " ", "-"))
+	}
+	return all
+}
+
+// ParseStatus reads a status, also as in [StatusWords]. Its error is [failure.Usage].
+func ParseStatus(text string) (Status, error) {
+	s := Status(strings.ReplaceAll(text, "-", " "))
+	if !slices.Contains(Statuses, s) {
+		return "", failure.Usagef("--status is %q, must be %s", text, words.Or(StatusWords()))
+	}
+	return s, nil
+}
+
+// Package is an installed package. [Compare] sets the members from Status on.
+type Package struct {
+	Name         string        `json:"name"`
+	Version      string        `json:"version"`
+	Architecture string        `json:"architecture"`
+	Status       Status        `json:"status"`
+	Insecure     bool          `json:"insecure,omitzero"` // the policy of the release is marked so
+	Release      attest.Digest `json:"release,omitzero"`  // for NotRebuilt: one that ended without a result
+	URL          string        `json:"url,omitzero"`      // of the page of the release, or else of the approval
+	// Approval is the id of an approval of a file of this version, whatever the status. Ground says how
+	// many approved it, such as "approved by 2 of 3, not rebuilt".
+	Approval attest.Digest `json:"approval,omitzero"`
+	Ground   string        `json:"ground,omitzero"`
+	// Other is the newest version that was rebuilt, if the installed one was not.
+	Other         string `json:"otherVersion,omitzero"`
+	OtherStatus   Status `json:"otherStatus,omitzero"`
+	OtherInsecure bool   `json:"otherInsecure,omitzero"`
+
+	kind        string // of its file, as attest/packaging names it
+	fileVersion string // as in the name of its file
+	source      string // its name; may be empty if it is that of the package
+	record      string // for pacman, the name of its directory in the database
+}
+
+// Report is the result of [Compare]. Its numbers include the packages that are not listed.
+type Report struct {
+	Installed int            `json:"installed"`          // number of packages
+	Counts    map[Status]int `json:"counts"`             // Decided, Approved and Withdrawn only if they occur
+	Insecure  map[Status]int `json:"insecure,omitempty"` // how many of these are marked insecure
+	Packages  []Package      `json:"packages"`           // those that need attention first
+	// Unrelated says that the export has no result for any version of any installed package.
+	Unrelated bool `json:"-"`
+}
+
+// Options select what [Compare] considers and reports.
+type Options struct {
+	Suite string   // compare only with this suite; "" means all
+	All   bool     // list signed packages too
+	Only  []Status // if there are any, list just the packages that have one of them
+}
+
+func (o Options) lists(s Status) bool {
+	if len(o.Only) > 0 {
+		return slices.Contains(o.Only, s)
+	}
+	return o.All || s != Signed
+}
+
+// Compare looks up packages in an export. It is a usage error if the export has packages, but none
+// of the suite.
+func Compare(packages []Package, export Export, o Options) (Report, error) {
+	packages = slices.Clone(packages)
+	byName := map[string][]*Package{}
+	for i := range packages {
+		p := &packages[i]
+		p.Status = NotRebuilt
+		byName[p.Name] = append(byName[p.Name], p)
+	}
+	suites := map[string]bool{}
+	err := export.each(func(e exported) {
+		suites[e.Suite] = true
+		for _, p := range byName[e.Name] {
+			if e.Kind == p.kind && e.Architecture == p.Architecture && (o.Suite == "" || e.Suite == o.Suite) {
+				p.learn(e)
+			}
+		}
+	})
+	if err != nil {
+		return Report{}, err
+	}
+	learnApproved(byName, export.Approved)
+	if o.Suite != "" && len(suites) > 0 && !suites[o.Suite] {
+		return Report{}, failure.Usagef("%s has no package of suite %q, only of %s", export.From, o.Suite, words.Plain(strings.Join(slices.Sorted(maps.Keys(suites)), ", ")))
+	}
+	return report(packages, export, o), nil
+}
+
+func (p *Package) hasVersion(version string) bool {
+	return version == p.Version || version == p.fileVersion
+}
+
+// learn records what is known about the installed version, or about the newest other one.
+func (p *Package) learn(e exported) {
+	status := e.status()
+	if !p.hasVersion(e.Version) {
+		if e.Newest && status != NotRebuilt {
+			p.Other, p.OtherStatus, p.OtherInsecure = e.Version, status, e.Insecure
+		}
+		return
+	}
+	order := cmp.Compare(slices.Index(precedence, status), slices.Index(precedence, p.Status))
+	if order > 0 || order == 0 && (p.Release.IsZero() || p.Insecure && !e.Insecure) {
+		p.Status, p.Release, p.Insecure = status, e.Release, e.Insecure && status != NotRebuilt
+	}
+}
+
+func report(packages []Package, export Export, o Options) Report {
+	r := Report{Installed: len(packages), Counts: map[Status]int{Signed: 0, Differs: 0, NotRebuilt: 0}, Insecure: map[Status]int{}, Unrelated: true}
+	for _, p := range packages {
+		r.Counts[p.Status]++
+		if p.Insecure {
+			r.Insecure[p.Status]++
+		}
+		if p.Status != NotRebuilt || p.Other != "" {
+			r.Unrelated = false
+		}
+		if p.Status != NotRebuilt {
+			p.Other, p.OtherStatus, p.OtherInsecure = "", "", false
+		}
+		if o.lists(p.Status) {
+			p.Name, p.Version, p.Architecture, p.Other = words.Plain(p.Name), words.Plain(p.Version), words.Plain(p.Architecture), words.Plain(p.Other)
+			p.URL = cmp.Or(export.page("releases", p.Release), export.page("approvals", p.Approval))
+			r.Packages = append(r.Packages, p)
+		}
+	}
+	slices.SortStableFunc(r.Packages, func(a, b Package) int {
+		return cmp.Or(cmp.Compare(slices.Index(Statuses, b.Status), slices.Index(Statuses, a.Status)), strings.Compare(a.Name, b.Name))
+	})
+	return r
+}

@@ -1,0 +1,159 @@
+package installed
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// maxLinks is how many symbolic links are followed in one path, as in Linux.
+const maxLinks = 40
+
+// owners returns the packages that have installed a file. For a symbolic link these are also the
+// packages of what it leads to, since that is what runs.
+func (s System) owners(arg string) ([]Package, error) {
+	if s.root == "" {
+		return nil, failure.Usagef("%s: a status file does not list the files of packages; name the package, or use --root", arg)
+	}
+	file, err := s.within(arg)
+	if err != nil {
+		return nil, err
+	}
+	chain := s.chain(file)
+	diverted, err := s.diversions()
+	if err != nil {
+		return nil, err
+	}
+	var found []Package
+	for _, p := range s.Packages {
+		files, err := s.filesOf(p, diverted)
+		if err != nil {
+			return nil, fmt.Errorf("reading the files of %s: %w", p.Name, err)
+		}
+		// Debian 12 lists /bin/ls for what is /usr/bin/ls. The names are compared first, which is quick.
+		if slices.ContainsFunc(files, func(listed string) bool {
+			return slices.ContainsFunc(chain, func(f string) bool { return filepath.Base(f) == filepath.Base(listed) && f == s.locate(listed) })
+		}) {
+			found = append(found, p)
+		}
+	}
+	if len(found) == 0 {
+		return nil, adviseOnFile(failure.Usagef("%s belongs to no installed package", arg), arg)
+	}
+	return found, nil
+}
+
+// within returns a path as the system itself names it: /mnt/bin/ls and /bin/ls are the same file
+// of the system in /mnt.
+func (s System) within(file string) (string, error) {
+	file, err := filepath.Abs(file)
+	if err != nil {
+		return "", err
+	}
+	if below, err := filepath.Rel(s.root, file); err == nil && filepath.IsLocal(below) {
+		return filepath.Join("/", below), nil
+	}
+	return file, nil
+}
+
+// chain returns the location of a file and, while that is a symbolic link, that of its target.
+func (s System) chain(file string) []string {
+	chain := []string{s.locate(file)}
+	for range maxLinks {
+		last := chain[len(chain)-1]
+		target, err := os.Readlink(filepath.Join(s.root, last))
+		if err != nil {
+			break
+		}
+		if !filepath.IsAbs(target) {
+			target = filepath.Join(filepath.Dir(last), target)
+		}
+		chain = append(chain, s.locate(target))
+	}
+	return chain
+}
+
+// locate returns the path of a file without symbolic links in its directory.
+func (s System) locate(file string) string {
+	return filepath.Join(s.resolve(filepath.Dir(file)), filepath.Base(file))
+}
+
+// resolve is [filepath.EvalSymlinks] as the system itself would do it: an absolute link leads to
+// its own root. What does not exist is kept as it is.
+func (s System) resolve(file string) string {
+	done, rest := "/", strings.Split(file, "/")
+	for links := 0; len(rest) > 0; {
+		next := filepath.Join(done, rest[0])
+		rest = rest[1:]
+		target, err := os.Readlink(filepath.Join(s.root, next))
+		if err != nil || next == "/" || links == maxLinks {
+			done = next
+			continue
+		}
+		if links++; filepath.IsAbs(target) {
+			done = "/"
+		}
+		rest = append(strings.Split(target, "/"), rest...)
+	}
+	return done
+}
+
+// diversion says where dpkg puts a file, unless it is that of one package.
+type diversion struct{ to, except string }
+
+// diversions reads dpkg's diversions, by the path that packages list.
+func (s System) diversions() (map[string]diversion, error) {
+	lines, err := s.lines("var/lib/dpkg/diversions")
+	all := map[string]diversion{}
+	for ; len(lines) >= 3; lines = lines[3:] {
+		all[lines[0]] = diversion{to: lines[1], except: lines[2]}
+	}
+	return all, err
+}
+
+// filesOf returns the absolute paths of what a package has installed.
+func (s System) filesOf(p Package, diverted map[string]diversion) ([]string, error) {
+	if p.kind == packaging.Pacman {
+		lines, err := s.lines(filepath.Join(pacmanDatabase, p.record, "files"))
+		return pacmanFiles(lines), err
+	}
+	// Only packages with Multi-Arch: same have the architecture in the name of their list.
+	files, err := s.lines("var/lib/dpkg/info/" + p.Name + ":" + p.Architecture + ".list")
+	if err == nil && files == nil {
+		files, err = s.lines("var/lib/dpkg/info/" + p.Name + ".list")
+	}
+	for i, file := range files {
+		if d, ok := diverted[file]; ok && d.except != p.Name {
+			files[i] = d.to
+		}
+	}
+	return files, err
+}
+
+// pacmanFiles returns the section %FILES%, which an empty line ends.
+func pacmanFiles(lines []string) (files []string) {
+	start := slices.Index(lines, "%FILES%")
+	for i := start + 1; start >= 0 && i < len(lines) && lines[i] != ""; i++ {
+		files = append(files, filepath.Join("/", lines[i]))
+	}
+	return files
+}
+
+// lines reads a file of the system. A missing one has none.
+func (s System) lines(file string) ([]string, error) {
+	data, err := os.ReadFile(filepath.Join(s.root, file))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return strings.Split(strings.TrimSuffix(string(data), "\n"), "\n"), nil
+}

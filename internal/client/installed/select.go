@@ -1,0 +1,137 @@
+package installed
+
+import (
+	"cmp"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/format/purl"
+)
+
+// Select returns the packages that arguments name, each once, or all if there is no argument. An
+// argument is NAME[:ARCH][=VERSION], a package URL, or a path with a slash. NAME may be a shell
+// pattern, or name a source. An argument that names nothing is [failure.Usage]. warn is told what
+// could not be checked of a package URL.
+func (s System) Select(args []string, warn func(format string, args ...any)) ([]Package, error) {
+	if len(args) == 0 {
+		return s.Packages, nil
+	}
+	selected := map[Package]bool{}
+	for _, arg := range args {
+		var found []Package
+		var err error
+		switch {
+		case purl.Is(arg) && strings.Contains(arg, "/"): // a package may be called pkg
+			found, err = s.ofURL(arg, warn)
+		case strings.Contains(arg, "/"):
+			found, err = s.owners(arg)
+		default:
+			found, err = s.named(arg, parseName(arg))
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, p := range found {
+			selected[p] = true
+		}
+	}
+	return s.where(func(p Package) bool { return selected[p] }), nil
+}
+
+func (s System) where(is func(Package) bool) []Package {
+	return slices.DeleteFunc(slices.Clone(s.Packages), func(p Package) bool { return !is(p) })
+}
+
+// wanted describes packages. Empty members fit all.
+type wanted struct{ name, source, architecture, version, kind string }
+
+func parseName(arg string) (w wanted) {
+	w.name, w.version, _ = strings.Cut(arg, "=")
+	w.name, w.architecture, _ = strings.Cut(w.name, ":")
+	return w
+}
+
+func (w wanted) fits(p Package) bool {
+	matches := func(pattern, name string) bool {
+		ok, _ := path.Match(strings.ToLower(pattern), strings.ToLower(name)) // a malformed pattern matches nothing
+		return ok || pattern == ""
+	}
+	return matches(w.name, p.Name) && matches(w.source, cmp.Or(p.source, p.Name)) &&
+		slices.Contains([]string{"", packaging.Architecture(p.Architecture)}, packaging.Architecture(w.architecture)) &&
+		slices.Contains([]string{"", p.Version, p.fileVersion}, w.version) && slices.Contains([]string{"", p.kind}, w.kind)
+}
+
+// named returns the packages that fit. If none has the name, it is taken for that of a source.
+func (s System) named(arg string, w wanted) ([]Package, error) {
+	if w.name == "" && w.source == "" {
+		return nil, failure.Usagef("%q has no name of a package", arg)
+	}
+	if w.source == "" && !slices.ContainsFunc(s.Packages, wanted{name: w.name}.fits) {
+		w.name, w.source = "", w.name
+	}
+	if found := s.where(w.fits); len(found) > 0 {
+		return found, nil
+	}
+	err := failure.Usagef("%s is not installed", arg)
+	if others := s.where(wanted{name: w.name, source: w.source}.fits); len(others) > 0 {
+		return nil, failure.Advise(err, "installed is %s %s %s", others[0].Name, others[0].Version, others[0].Architecture)
+	}
+	return nil, adviseOnFile(err, arg)
+}
+
+func adviseOnFile(err error, arg string) error {
+	if _, ok := packaging.ParseFileName(filepath.Base(arg)); ok {
+		return failure.Advise(err, "a package file is looked up by its content with reprosign status, and verified with reprosign verify")
+	}
+	return failure.Advise(err, "name an installed package, or give the path of a file that it has installed")
+}
+
+func (s System) ofURL(arg string, warn func(format string, args ...any)) ([]Package, error) {
+	u, err := purl.Parse(arg)
+	if err != nil {
+		return nil, failure.Usagef("%s: %w", arg, err)
+	}
+	// Package managers do not record where a package comes from, so the system stands for that.
+	fields := s.osRelease()
+	system := purl.Archive{Archive: policy.Archive{Name: fields["ID"]}, Codename: fields["VERSION_CODENAME"], Version: fields["VERSION_ID"]}
+	own := u
+	own.Repository = ""
+	switch doubt, err := own.Check(system); {
+	case err != nil && system.Name != "":
+		return nil, failure.Advise(failure.Usagef("%v is not a package of this system, which is %s", u, cmp.Or(fields["PRETTY_NAME"], system.Name)),
+			"to look for a package of any vendor, give only its name")
+	case doubt != "" || system.Name == "" || u.Repository != "":
+		warn("%v: it is not known where the installed package comes from", u)
+	}
+	w := wanted{name: u.Name, source: u.Source, architecture: u.Arch, version: u.Version, kind: u.Kind()}
+	if u.Arch == purl.ArchSource {
+		w.name, w.source, w.architecture = "", u.Name, ""
+	}
+	return s.named(arg, w)
+}
+
+// osRelease returns the fields of the system's os-release(5), or none.
+func (s System) osRelease() map[string]string {
+	if s.root == "" {
+		return nil
+	}
+	for _, file := range []string{"/etc/os-release", "/usr/lib/os-release"} {
+		data, err := os.ReadFile(filepath.Join(s.root, s.resolve(file)))
+		if err != nil {
+			continue
+		}
+		fields := map[string]string{}
+		for line := range strings.Lines(string(data)) {
+			key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+			fields[key] = strings.Trim(value, `"'`)
+		}
+		return fields
+	}
+	return nil
+}

@@ -1,0 +1,127 @@
+package logwatch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/service/observe"
+	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/witness"
+)
+
+// Timeouts of the witness's HTTP server. A request has a few kilobytes, a response less.
+const (
+	witnessRequestTimeout = 15 * time.Second
+	witnessIdleTimeout    = 5 * time.Minute // logs keep their connections
+)
+
+// Witness has the settings of a witness; deploy/config/witness.toml explains each.
+type Witness struct {
+	Name    string      `toml:"name" help:"name of the witness key"`
+	Key     string      `toml:"key" help:"file with the witness key"`
+	Logs    []string    `toml:"logs" help:"verifier keys of the logs to cosign; if a key is not named after its log, write the origin before it"`
+	State   string      `toml:"state" help:"directory for the state of the witness"`
+	Listen  string      `toml:"listen" help:"public address, host:port"`
+	Metrics string      `toml:"metrics" help:"address for metrics and health checks"`
+	Log     program.Log `toml:"log"`
+}
+
+// DefaultWitness returns the default settings.
+func DefaultWitness() Witness { return Witness{Listen: "127.0.0.1:8081", Log: program.DefaultLog} }
+
+// Init creates the state directory for a new key, and returns its verifier key.
+func (s Witness) Init() (attest.VerifierKey, error) {
+	key, err := config.LoadWitnessKey(s.Key, s.Name)
+	if err != nil {
+		return attest.VerifierKey{}, err
+	}
+	return key.VerifierKey, witness.Create(s.State, key.VerifierKey)
+}
+
+// Run cosigns checkpoints until ctx ends.
+func (s Witness) Run(ctx context.Context) error {
+	if err := s.checkRequired(); err != nil {
+		return err
+	}
+	p, err := program.New(s.Log, s.Metrics)
+	if err != nil {
+		return err
+	}
+	key, err := config.LoadWitnessKey(s.Key, s.Name)
+	if err != nil {
+		return err
+	}
+	logs, err := parseLogs(s.Logs)
+	if err != nil {
+		return err
+	}
+	return p.Run(ctx, func(ctx context.Context, ready func()) error {
+		w, err := witness.Open(witness.Config{Key: key, Others: logs, Dir: s.State, Logger: p.Log})
+		if err != nil {
+			return err
+		}
+		defer w.Close()
+		p.Measure(w)
+		return observe.Public{
+			What: "the witness", Address: s.Listen, Handler: w.Handler(),
+			ReadTimeout: witnessRequestTimeout, WriteTimeout: witnessRequestTimeout, IdleTimeout: witnessIdleTimeout,
+		}.Serve(ctx, p.Log, ready)
+	})
+}
+
+// CheckWitness reports whether a witness could start. It may be running already.
+func CheckWitness(_ context.Context, c *program.Checkup, s Witness) {
+	if !c.Report("settings", "complete", s.checkRequired()) {
+		return
+	}
+	key, err := config.LoadWitnessKey(s.Key, s.Name)
+	if !c.Report("key", s.Key, err) {
+		return
+	}
+	logs, err := parseLogs(s.Logs)
+	if !c.Report("logs", words.Count(len(logs), "key"), err) {
+		return
+	}
+	found := s.State
+	w, err := witness.Open(witness.Config{Key: key, Others: logs, Dir: s.State})
+	if errors.Is(err, durable.ErrInUse) {
+		found, err = s.State+", in use by a running witness", nil
+	} else if err == nil {
+		err = w.Close()
+	}
+	c.Report("state", found, err)
+}
+
+func (s Witness) checkRequired() error {
+	return program.CheckRequired(
+		program.Required{Setting: "name", Value: s.Name, What: "the witness key"},
+		program.Required{Setting: "key", Value: s.Key, What: "the file with the witness key"},
+		program.Required{Setting: "logs", Value: strings.Join(s.Logs, ""), What: "the verifier keys of the logs to cosign"},
+		program.Required{Setting: "state", Value: s.State, What: "the directory for the state of the witness"},
+	)
+}
+
+// parseLogs reads the setting logs: verifier keys, each with the origin before it if that is
+// not the key's name. An origin may contain spaces, a key cannot.
+func parseLogs(list []string) ([]witness.Log, error) {
+	logs := make([]witness.Log, len(list))
+	for i, text := range list {
+		space := strings.LastIndex(text, " ")
+		key, err := attest.ParseVerifierKey(text[space+1:])
+		if err != nil {
+			return nil, fmt.Errorf("setting logs: %w", err)
+		}
+		logs[i] = witness.Log{Origin: key.Name(), Key: key}
+		if space >= 0 {
+			logs[i].Origin = text[:space]
+		}
+	}
+	return logs, nil
+}

@@ -1,0 +1,61 @@
+package lookup
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/service/health"
+)
+
+const (
+	// agentsPause is the time between two questions about agents, however many releases wait.
+	agentsPause = 15 * time.Second
+	// agentsTime bounds the question, which only adds to what a command says.
+	agentsTime = 3 * time.Second
+)
+
+// MissingAgents warns of agents that releases wait for, and that are missing or stopped. The zero
+// value is ready, and it is safe for concurrent use.
+type MissingAgents struct {
+	mu       sync.Mutex
+	asked    time.Time
+	findings []health.Finding
+	told     []string
+}
+
+// Warn calls warn for the missing agents that a release waits for, once for each agent.
+func (m *MissingAgents) Warn(ctx context.Context, conn *bus.Conn, r *bus.ReleaseStatus, warn func(format string, args ...any)) {
+	if r.State != "building" {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if time.Since(m.asked) >= agentsPause {
+		ctx, cancel := context.WithTimeout(ctx, agentsTime)
+		defer cancel()
+		h, _ := conn.Health(ctx, bus.HealthRequest{}) // older coordinators refuse the question
+		m.asked, m.findings = time.Now(), h.Findings
+	}
+	for _, f := range m.findings {
+		if f.Topic == health.Agent && f.Level.AtLeast(health.Warning) && awaits(r, f.Name) && !slices.Contains(m.told, f.Name) {
+			m.told = append(m.told, f.Name)
+			warn("%s", words.Plain(f.Text+"; "+f.Advice))
+		}
+	}
+}
+
+// awaits reports whether a release lacks the vote of the rebuilder of an agent, REBUILDER/AGENT.
+func awaits(r *bus.ReleaseStatus, agent string) bool {
+	for _, v := range r.Votes {
+		if policy.View(v.View) == policy.ViewPending && strings.HasPrefix(agent, v.Rebuilder+"/") {
+			return true
+		}
+	}
+	return false
+}

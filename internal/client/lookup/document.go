@@ -1,0 +1,146 @@
+package lookup
+
+import (
+	"bytes"
+	"cmp"
+	"io"
+	"strings"
+
+	"github.com/go-json-experiment/json"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/evidencefile"
+)
+
+// document is a file that reprosign wrote about something else. Nothing in it is verified.
+type document struct {
+	what string        // for people, such as "a signature"
+	id   attest.Digest // that it names; zero if it is damaged
+	item *bus.Item     // if the file says enough, without a coordinator
+}
+
+const (
+	// headSize is enough to tell JSON and signed texts from other files.
+	headSize = 64
+	// maxSignatureFile has room for the signatures of several certificates.
+	maxSignatureFile = 8 * openpgp.MaxSignature
+)
+
+// readDocument returns nil for other files. Of a large package or image it reads only the start.
+func readDocument(f io.ReaderAt) (*document, error) {
+	head, err := io.ReadAll(io.NewSectionReader(f, 0, headSize))
+	if err != nil {
+		return nil, err
+	}
+	head = bytes.TrimLeft(head, "\ufeff \t\r\n")
+	limit := int64(evidence.MaxBundle)
+	var parse func([]byte) *document
+	switch {
+	case bytes.HasPrefix(head, []byte("{")):
+		parse = parseJSON
+	case bytes.HasPrefix(head, []byte("-----BEGIN PGP SIGN")), bytes.HasPrefix(head, []byte("object ")):
+		parse = parseArmored
+	default:
+		parse = parseSignature
+		limit = maxSignatureFile
+	}
+	data, err := io.ReadAll(io.NewSectionReader(f, 0, limit))
+	if err != nil {
+		return nil, err
+	}
+	return parse(data), nil
+}
+
+// parseJSON reads evidence, a statement, a Sigstore bundle, or the output of a command.
+func parseJSON(saved []byte) *document {
+	data, _ := config.CanonicalJSON(saved) // after an error nothing below parses
+	if f, err := evidencefile.Parse(data); err == nil {
+		return aboutEvidence(f)
+	}
+	if bytes.Contains(saved, []byte(`"application/vnd.reprosign.`)) {
+		return &document{what: "a policy, a trust file or unreadable evidence"}
+	}
+	if e, err := attest.ParseEnvelope(data); err == nil {
+		return aboutStatement(e)
+	}
+	var other struct {
+		Envelope *attest.Envelope `json:"dsseEnvelope"`
+		Schema   string           `json:"schema"`
+		Release  attest.Digest    `json:"release"`
+		Approval attest.Digest    `json:"approval"`
+		Request  attest.Digest    `json:"request"`
+	}
+	_ = json.Unmarshal(data, &other) // what it does not set names nothing
+	switch {
+	case other.Envelope != nil:
+		return aboutStatement(other.Envelope)
+	case strings.HasPrefix(other.Schema, "reprosign"):
+		return &document{what: "output of reprosign", id: cmp.Or(other.Release, other.Approval, other.Request)}
+	}
+	return nil
+}
+
+func aboutEvidence(f *evidencefile.File) *document {
+	d := &document{what: "evidence", id: f.Decision}
+	switch {
+	case f.Release != nil:
+		d.item = &bus.Item{Kind: bus.ItemRelease, ID: f.Release.Opening.Digest()}
+	case f.Approved != nil:
+		if e, err := f.Approved.Approval(); err == nil {
+			d.item = aboutStatement(e).item
+		}
+	}
+	return d
+}
+
+// aboutStatement knows an approval by itself, since it may not be submitted yet.
+func aboutStatement(e *attest.Envelope) *document {
+	a, err := attest.ParseSigningApproval(e.Payload)
+	if err != nil {
+		return &document{what: "a statement", id: e.Digest()}
+	}
+	return &document{what: "an approval", id: e.Digest(), item: &bus.Item{
+		Kind: bus.ItemApproval, ID: e.Digest(), File: a.SHA256, Title: a.Subject(), Suite: a.Suite, Source: a.Source, At: a.At,
+		State: "not known to the coordinator",
+	}}
+}
+
+// parseArmored reads a signature by itself, or at the end of an index or a Git tag.
+func parseArmored(data []byte) *document {
+	start := bytes.LastIndex(data, []byte("-----BEGIN PGP SIGNATURE-----"))
+	if start < 0 {
+		return nil
+	}
+	block := bytes.ReplaceAll(bytes.TrimSpace(data[start:]), []byte("\r"), nil)
+	packets, err := openpgp.Dearmor(append(block, '\n'))
+	if err != nil {
+		return nil
+	}
+	return parseSignature(packets)
+}
+
+// parseSignature reads binary OpenPGP signatures, or one for Secure Boot.
+func parseSignature(data []byte) *document {
+	if id, err := (evidence.Signature{Kind: attest.Authenticode, Signature: data}).Decision(); err == nil {
+		return &document{what: "a signature", id: id}
+	}
+	packets, err := openpgp.SplitSignatures(data)
+	if err != nil || len(packets) == 0 {
+		return nil
+	}
+	s, err := evidencefile.ParsePacket(packets[0])
+	if err != nil {
+		return nil
+	}
+	for _, n := range s.Notations {
+		_, digest, _ := strings.Cut(n.Value, " ")
+		if id, err := attest.ParseDigest(digest); err == nil && n.Name == evidence.NotationEvidence {
+			return &document{what: "a signature", id: id}
+		}
+	}
+	return nil
+}

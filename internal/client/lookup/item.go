@@ -1,0 +1,149 @@
+package lookup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/status/search"
+)
+
+// Items returns the items that a text names, see [bus.ItemsRequest]. A dashboard and an older
+// coordinator know none.
+func Items(ctx context.Context, s Searcher, text string) ([]bus.Item, error) {
+	coordinator, ok := s.(interface {
+		Items(context.Context, bus.ItemsRequest) (bus.Items, error)
+	})
+	if !ok {
+		return nil, nil
+	}
+	found, err := coordinator.Items(ctx, bus.ItemsRequest{Named: text})
+	if bus.KindOf(err) == bus.KindInvalid {
+		return nil, nil
+	}
+	return found.List, err
+}
+
+// Title names an item for people.
+func Title(item bus.Item) string {
+	title := item.Title
+	if item.Kind == bus.ItemApproval {
+		title = "approved " + title
+	}
+	if item.Suite != "" {
+		title += " (" + item.Suite + ")"
+	}
+	return words.Plain(title)
+}
+
+// NoReleaseError says that a target names another kind of item than a release.
+type NoReleaseError struct {
+	Given string
+	Item  bus.Item
+}
+
+// Error implements error.
+func (e *NoReleaseError) Error() string {
+	return fmt.Sprintf("%s names no release, but the %s, which is %s", e.Given, Title(e.Item), words.Plain(e.Item.State))
+}
+
+// Approves returns what a target approves, if it is a file with an approval or its evidence, or "".
+func (t Target) Approves() string {
+	if d := t.document; d != nil && d.item != nil && d.item.Kind == bus.ItemApproval {
+		return words.Plain(d.item.Title)
+	}
+	return ""
+}
+
+// identify resolves a whole id or a document. Any other file stands for its bytes.
+func (t Target) identify(ctx context.Context, s Searcher) (Target, error) {
+	if t.document != nil {
+		return t.identifyDocument(ctx, s)
+	}
+	if t.isRelease || !t.MayBeRelease() {
+		return t, nil
+	}
+	items, err := withID(ctx, s, t.Digest)
+	if err != nil || len(items) == 0 {
+		return t, err
+	}
+	return t.oneOf(items)
+}
+
+// withID returns the items that have a digest as one of their ids, and not as their file.
+func withID(ctx context.Context, s Searcher, id attest.Digest) ([]bus.Item, error) {
+	items, err := Items(ctx, s, id.String())
+	return slices.DeleteFunc(items, func(item bus.Item) bool { return item.File == id }), err
+}
+
+func (t Target) identifyDocument(ctx context.Context, s Searcher) (Target, error) {
+	d := t.document
+	items, err := withID(ctx, s, d.id)
+	if err != nil {
+		return t, err
+	}
+	if len(items) == 0 && d.item != nil {
+		items = []bus.Item{*d.item}
+	}
+	// A build can write anything, also what looks like the evidence of another release.
+	known, err := isKnownFile(ctx, s, t.Digest)
+	switch {
+	case err != nil:
+		return t, err
+	case known && len(items) > 0:
+		return t, failure.Advise(failure.Usagef("%s is %s, and is also itself a file that was built or approved", t.Given, d.what),
+			"name %v for the file itself, or %v for the %s that it is about", t.Digest, items[0].ID, items[0].Kind)
+	case known:
+		return t, nil
+	case len(items) == 0:
+		return t, failure.Advise(fmt.Errorf("%s is %s, and names nothing that the server knows", t.Given, d.what),
+			"name the signed file itself, or an id; to withdraw the bytes of %s, name %v with --only-file", t.Given, t.Digest)
+	}
+	return t.oneOf(items)
+}
+
+func isKnownFile(ctx context.Context, s Searcher, sha256 attest.Digest) (bool, error) {
+	items, err := Items(ctx, s, sha256.String())
+	if err != nil {
+		return false, err
+	}
+	found, err := s.Search(ctx, sha256.String())
+	if err != nil && bus.KindOf(err) != bus.KindInvalid {
+		return false, err
+	}
+	return slices.ContainsFunc(items, func(item bus.Item) bool { return item.Kind != bus.ItemLift }) ||
+		slices.ContainsFunc(found.Matches, func(m bus.Match) bool { return m.By == bus.MatchedFile && !m.Release.IsZero() }), nil
+}
+
+// chooseItem is [Target.choose] for the items that a short id or the name of a tag has matched.
+func (t Target) chooseItem(items []bus.Item, purpose Purpose) (Target, error) {
+	if prefix := t.query.Prefix; purpose == ToChange && prefix != "" && len(prefix) < search.ShortDigits {
+		return t, ambiguousItems(items, "%s is too short for this command, which requires %d digits", t.Given, search.ShortDigits)
+	}
+	return t.oneOf(items)
+}
+
+// oneOf returns the target for the one release or file that items are about.
+func (t Target) oneOf(items []bus.Item) (Target, error) {
+	first := items[0]
+	if slices.ContainsFunc(items, func(other bus.Item) bool { return subjectOf(other) != subjectOf(first) }) {
+		return t, ambiguousItems(items, "%s has %d matches", t.Given, len(items))
+	}
+	return Target{Given: t.Given, Digest: subjectOf(first), Item: &first, isRelease: first.Kind == bus.ItemRelease}, nil
+}
+
+// subjectOf returns what a withdrawal of an item names: its file, or the release.
+func subjectOf(item bus.Item) attest.Digest { return cmp.Or(item.File, item.ID) }
+
+func ambiguousItems(items []bus.Item, format string, args ...any) error {
+	err := failure.Advise(failure.Usagef(format, args...), "name the one that you mean by all its digits")
+	for _, item := range items[:min(len(items), maxCandidates)] {
+		err = failure.Advise(err, "%v, %s: %s", subjectOf(item), Title(item), words.Plain(item.State))
+	}
+	return err
+}

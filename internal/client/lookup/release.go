@@ -1,0 +1,176 @@
+package lookup
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/status/reason"
+)
+
+// Release is the status of a release, as commands print it in JSON. It has artifacts only once it
+// is decided.
+type Release struct {
+	Schema       string        `json:"schema"`
+	Release      attest.Digest `json:"release"`
+	Request      attest.Digest `json:"request"`
+	Attempt      int           `json:"attempt"`
+	Newest       attest.Digest `json:"newest"`
+	Suite        string        `json:"suite"`
+	Source       string        `json:"source"`
+	Version      string        `json:"version"`
+	Architecture string        `json:"architecture"`
+	Build        string        `json:"build,omitzero"` // as in [Target]
+	Git          *evidence.Git `json:"git,omitzero"`   // only from commands that ask for the request too
+	Policy       Policy        `json:"policy"`
+	State        string        `json:"state"`
+	Final        bool          `json:"final"`
+	Ground       string        `json:"ground,omitzero"`
+	Insecure     bool          `json:"insecure,omitzero"` // the policy is marked insecure; only from commands that ask for it
+	Reason       string        `json:"reason"`
+	Opened       attest.Time   `json:"opened"`
+	Deadline     attest.Time   `json:"deadline"`
+	Votes        []Vote        `json:"votes"`
+	Artifacts    []Artifact    `json:"artifacts"`
+	Log          *Log          `json:"log,omitzero"`
+	// These are set only by commands that explain an outcome, and only if they are known.
+	Cause       string           `json:"cause,omitzero"` // the likely one, in a sentence, if files differ
+	Page        string           `json:"page,omitzero"`  // URL on the dashboard
+	Differences *bus.Differences `json:"-"`
+}
+
+// Policy is the policy of a release, under which N of M operators must agree.
+type Policy struct {
+	Serial uint64        `json:"serial"`
+	Digest attest.Digest `json:"digest"`
+	N      int           `json:"n"`
+	M      int           `json:"m"`
+}
+
+// Vote is what is known of one rebuilder's vote.
+type Vote struct {
+	Rebuilder string `json:"rebuilder"`
+	Operator  string `json:"operator"`
+	View      string `json:"view"`
+	Now       string `json:"-"` // as in [bus.VoteStatus]
+}
+
+// Artifact is a decided file.
+type Artifact struct {
+	Name       string           `json:"name"`
+	Kind       string           `json:"kind"`
+	Size       int64            `json:"size"`
+	SHA256     attest.Digest    `json:"sha256"`
+	SHA512     attest.Digest512 `json:"sha512"`
+	Signatures []Signature      `json:"signatures"`
+}
+
+// Signature names a signature over an artifact.
+type Signature struct {
+	Fingerprint string `json:"fpr"`
+	Kind        string `json:"kind"`
+}
+
+// Log is the place of a decision: entry Index in a tree of Size entries.
+type Log struct {
+	Index int64 `json:"index"`
+	Size  int64 `json:"size"`
+}
+
+// Describe converts a coordinator's answer. Its texts go to terminals and pages, so control
+// characters are removed here, once for all forms of output.
+func Describe(r *bus.ReleaseStatus) *Release {
+	d := &Release{
+		Schema: "reprosign/release/v1", Release: r.Release, Request: r.Request, Attempt: r.Attempt, Newest: r.Newest,
+		Suite: words.Plain(r.Suite), Source: words.Plain(r.Source), Version: words.Plain(r.Version), Architecture: words.Plain(r.Architecture),
+		Policy: Policy{r.PolicySerial, r.Policy, r.Threshold, r.Operators},
+		State:  words.Plain(r.State), Final: r.Final, Ground: words.Plain(r.Ground), Reason: words.Plain(r.Reason),
+		Opened: r.Opened, Deadline: r.Deadline,
+		Votes: []Vote{}, Artifacts: []Artifact{},
+	}
+	for _, v := range r.Votes {
+		d.Votes = append(d.Votes, Vote{words.Plain(v.Rebuilder), words.Plain(v.Operator), words.Plain(v.View), words.Plain(v.Now)})
+	}
+	for _, a := range r.Artifacts {
+		doc := Artifact{words.Plain(a.Name), words.Plain(a.Kind), a.Size, a.SHA256, a.SHA512, []Signature{}}
+		for _, s := range a.Signatures {
+			doc.Signatures = append(doc.Signatures, Signature{words.Plain(s.Certificate), words.Plain(s.Kind)})
+		}
+		d.Artifacts = append(d.Artifacts, doc)
+	}
+	if r.LogIndex != nil {
+		d.Log = &Log{*r.LogIndex, r.TreeSize}
+	}
+	return d
+}
+
+// Title names the release for people.
+func (d *Release) Title() string {
+	title := d.Source + " " + d.Version + " " + d.Architecture
+	if d.Build != "" {
+		title += ", build " + d.Build
+	}
+	return title + " (" + d.Suite + ")"
+}
+
+// Advice says what a person can do about a release in its state.
+func (d *Release) Advice() string {
+	switch {
+	case d.State == "signed":
+		return fmt.Sprintf("reprosign wait %v --timeout=0 verifies the evidence here", d.Release)
+	case d.Newest != d.Release:
+		return fmt.Sprintf("there is a newer attempt: reprosign status %v", d.Newest)
+	case d.State == "held":
+		return "operators disagree more than the policy allows; reprosign explain shows what differs, and an admin can withdraw the release"
+	case d.State == "withdrawn":
+		return "a withdrawn release cannot be retried; submit another version"
+	case d.Final:
+		return strings.ReplaceAll(reason.Ended{Release: d.Release, Reason: d.Reason, Git: d.Git != nil, Differences: d.Differences}.NextStep(), "`", "")
+	case d.State == "expired":
+		return fmt.Sprintf("another attempt follows; reprosign wait %v waits for it", d.Release)
+	}
+	return fmt.Sprintf("reprosign wait %v returns when it is signed", d.Release)
+}
+
+// EndedUnsigned reports whether the release has ended without signatures.
+func (d *Release) EndedUnsigned() bool { return d.Final && d.State != "signed" }
+
+// NotSigned returns the error for a release that has ended without signatures. It is never nil.
+func (d *Release) NotSigned() error {
+	err := failure.New(failure.Refused, &NotSignedError{d})
+	for _, hint := range slices.Backward(d.hints()) { // the outermost is printed first
+		err = failure.Advise(err, "%s", hint)
+	}
+	return err
+}
+
+// hints say why a release was not signed, where to see more, and what helps.
+func (d *Release) hints() []string {
+	if d.State == "withdrawn" {
+		return []string{d.Advice()}
+	}
+	var hints []string
+	switch {
+	case d.Cause != "":
+		hints = append(hints, "likely cause: "+d.Cause)
+	case d.Differences != nil && d.Differences.NotCompared != "":
+		hints = append(hints, d.Differences.NotCompared)
+	}
+	details := cmp.Or(d.Page, "reprosign explain "+d.Release.String())
+	return append(hints, "details: "+details, d.Advice())
+}
+
+// NotSignedError is the cause in [Release.NotSigned], without exit status and advice.
+type NotSignedError struct{ Release *Release }
+
+// Error implements error.
+func (e *NotSignedError) Error() string {
+	state := e.Release.State + ": " // the reason of a withdrawal begins with it too
+	return e.Release.Title() + " will not be signed: " + state + strings.TrimPrefix(e.Release.Reason, state)
+}

@@ -1,0 +1,299 @@
+package lookup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/purl"
+	"github.com/reprosign/reprosign/internal/status/search"
+)
+
+// maxCandidates is how many releases an error lists.
+const maxCandidates = 20
+
+// ParseRelease is [ParseTarget], but also takes the start of a digest, NAME=VERSION and a package
+// URL, unless a file has that name. Such a target has no digest until [Target.Resolve].
+func ParseRelease(s string) (Target, error) {
+	q, err := search.Parse(s)
+	_, whole := ParseDigest(s)
+	_, missing := os.Lstat(s)
+	switch {
+	case whole == nil || missing == nil || errors.Is(missing, fs.ErrPermission):
+		return ParseTarget(s)
+	case errors.Is(err, search.ErrNoQuery) && shortID.MatchString(s):
+		return Target{}, failure.Usagef("%s is not a file, and an id must have at least %d digits", s, search.MinDigits)
+	case errors.Is(err, search.ErrNoQuery):
+		return parseFile(s, "name a release id, an artifact's SHA-256, a file, NAME=VERSION or a package URL")
+	case err != nil:
+		return Target{}, failure.Usagef("%s: %w", s, err)
+	}
+	return Target{Given: s, query: q}, nil
+}
+
+// ParseName is [ParseRelease] for a command that takes no files.
+func ParseName(s string) (Target, error) {
+	if digest, err := ParseDigest(s); err == nil {
+		return Target{Given: s, Digest: digest}, nil
+	}
+	q, err := search.Parse(s)
+	if err != nil {
+		return Target{}, failure.Usagef("%s: %w", s, err)
+	}
+	return Target{Given: s, query: q}, nil
+}
+
+// ParseReleases is [ParseRelease] for several arguments. It stops at the first error.
+func ParseReleases(args []string) ([]Target, error) { return parseEach(args, ParseRelease) }
+
+// Unresolved reports whether the target needs [Target.Resolve].
+func (t Target) Unresolved() bool { return t.Digest.IsZero() && t.query != search.Query{} }
+
+// Purpose is what a command does with a release. It decides how sure a match must be.
+type Purpose int
+
+const (
+	// ToShow takes the newest try of a package, and the release that built a file.
+	ToShow Purpose = iota
+	// ToWait is like ToShow, but a file stands for itself: its release may be signed with other bytes.
+	// It takes only names that can be compared with the evidence afterwards.
+	ToWait
+	// ToChange is like ToWait, but requires a version or 12 digits, and only one request may match.
+	ToChange
+)
+
+// Searcher finds releases. [bus.Conn] implements it.
+type Searcher interface {
+	Search(ctx context.Context, text string) (bus.Found, error)
+}
+
+// Resolve is [Target.Identify] for a command that requires a release. For other items it returns a [*NoReleaseError].
+func (t Target) Resolve(ctx context.Context, s Searcher, purpose Purpose, hint func(format string, args ...any)) (Target, error) {
+	t, err := t.Identify(ctx, s, purpose, hint)
+	if err != nil {
+		return t, err
+	}
+	return t, t.checkRelease()
+}
+
+func (t Target) checkRelease() error {
+	if t.Item == nil || t.isRelease {
+		return nil
+	}
+	return &NoReleaseError{t.Given, *t.Item}
+}
+
+// Identify returns the target with the digest that it means, and tells hint which release that is.
+// Evidence, signatures and approvals mean what they are about. Other files and unknown digests stay as
+// they are. If nothing matches a name, the error wraps [ErrUnknown]. If several things match, it is a usage
+// error that lists them.
+func (t Target) Identify(ctx context.Context, s Searcher, purpose Purpose, hint func(format string, args ...any)) (Target, error) {
+	resolved, err := t.resolve(ctx, s, purpose, false, hint)
+	if err != nil {
+		return t, err
+	}
+	return resolved[0], nil
+}
+
+// ResolveAll is [Target.Resolve] for a command that takes several releases. A name may also mean
+// both builds of a Debian source, any and all, as it does for submit. It stops at the first error.
+func ResolveAll(ctx context.Context, targets []Target, s Searcher, purpose Purpose, hint func(format string, args ...any)) ([]Target, error) {
+	var all []Target
+	for _, t := range targets {
+		resolved, err := t.resolve(ctx, s, purpose, purpose != ToChange, hint)
+		if err == nil {
+			err = resolved[0].checkRelease()
+		}
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, resolved...)
+	}
+	return all, nil
+}
+
+// resolve returns one target, or with bothParts perhaps more.
+func (t Target) resolve(ctx context.Context, s Searcher, purpose Purpose, bothParts bool, hint func(format string, args ...any)) ([]Target, error) {
+	switch {
+	case t.Unresolved():
+		return t.search(ctx, s, purpose, bothParts, hint)
+	case purpose == ToWait:
+		return []Target{t}, nil
+	}
+	t, err := t.identify(ctx, s)
+	return []Target{t}, err
+}
+
+// search is [Target.resolve] for a name or a short id. Releases come before other items.
+func (t Target) search(ctx context.Context, s Searcher, purpose Purpose, bothParts bool, hint func(format string, args ...any)) ([]Target, error) {
+	found, err := s.Search(ctx, t.query.String())
+	if bus.KindOf(err) == bus.KindInvalid {
+		return nil, failure.Advise(fmt.Errorf("%s: the coordinator is older than this program, and knows only ids of 64 digits", t.Given),
+			"give the whole id, which reprosign list prints, or upgrade the coordinator")
+	}
+	if err != nil {
+		return nil, err
+	}
+	if len(found.Matches) == 0 && purpose != ToWait {
+		switch items, err := Items(ctx, s, t.query.String()); {
+		case err != nil:
+			return nil, err
+		case len(items) > 0:
+			t, err = t.chooseItem(items, purpose)
+			return []Target{t}, err
+		}
+	}
+	matches, err := t.choose(found, purpose, bothParts)
+	if err != nil {
+		return nil, withNotes(err, found.Notes)
+	}
+	if matches[0].Doubtful {
+		hint("%s", words.Plain(strings.Join(found.Notes, "; ")))
+	}
+	var resolved []Target
+	for _, m := range matches {
+		if !strings.HasPrefix(m.Digest.String(), t.query.Prefix) {
+			return nil, fmt.Errorf("%s: the server answered with another digest, %v", t.Given, m.Digest)
+		}
+		if purpose == ToChange || m.By == bus.MatchedOther {
+			hint("%s is %s", t.Given, candidate(m))
+		}
+		if len(matches) > 1 {
+			t.Build = words.Plain(m.Part)
+		}
+		resolved = append(resolved, t.matching(m, purpose))
+	}
+	return resolved, nil
+}
+
+func (t Target) matching(m bus.Match, purpose Purpose) Target {
+	switch {
+	case m.Release.IsZero(), purpose != ToShow && (m.By == bus.MatchedFile || m.By == bus.MatchedOther):
+		t.Digest = m.Digest
+	case m.By == bus.MatchedRelease:
+		t.Digest, t.isRelease = m.Digest, true
+	case m.By == bus.MatchedRequest:
+		t.Digest, t.Request, t.isRelease = m.Release, m.Digest, true
+	default:
+		t.Digest, t.isRelease = m.Release, true
+	}
+	return t
+}
+
+// Show resolves a target and finds its release, for a command that only shows it.
+func (t Target) Show(ctx context.Context, conn *bus.Conn, hint func(format string, args ...any)) (*bus.ReleaseStatus, error) {
+	t, err := t.Resolve(ctx, conn, ToShow, hint)
+	if err != nil {
+		return nil, err
+	}
+	status, err := t.Find(ctx, conn)
+	if !errors.Is(err, ErrUnknown) {
+		return status, err
+	}
+	// Only the search knows files that were not agreed on. Its errors say no more than err.
+	whole := Target{Given: t.Given, query: search.Query{Prefix: t.Digest.String()}}
+	if other, unknown := whole.Identify(ctx, conn, ToShow, hint); unknown == nil {
+		if err := other.checkRelease(); err != nil {
+			return nil, err
+		}
+		return other.Find(ctx, conn)
+	}
+	return nil, failure.Advise(err, "a release is found by its files only after it is decided; until then, use the id that submit printed")
+}
+
+func (t Target) choose(found bus.Found, purpose Purpose, bothParts bool) ([]bus.Match, error) {
+	same := search.SameBuild
+	if purpose == ToChange {
+		same = func(a, b bus.Match) bool { return a.Request == b.Request }
+	}
+	matches := search.Distinct(found.Matches, same)
+	q := t.query
+	switch {
+	case len(matches) == 0 && q.URL.Type == purl.Deb && !slices.Contains([]string{"", purl.ArchSource, packaging.Independent}, q.URL.Arch):
+		return nil, failure.Advise(fmt.Errorf("%s: %w", t.Given, ErrUnknown),
+			"arch=%s leaves out packages for all architectures; try it without arch, or see reprosign list", q.URL.Arch)
+	case len(matches) == 0:
+		return nil, failure.Advise(fmt.Errorf("%s: %w", t.Given, ErrUnknown),
+			"until a release is decided, it is found only by its id and by its source; reprosign list shows releases")
+	case bothParts && len(search.Distinct(matches, search.SameSource)) == 1:
+	case len(matches) > 1:
+		return nil, ambiguous(matches, "%s has %d matches", t.Given, len(matches))
+	case purpose != ToChange:
+	case q.Prefix != "" && len(q.Prefix) < search.ShortDigits:
+		return nil, ambiguous(matches, "%s is too short for this command, which requires %d digits", t.Given, search.ShortDigits)
+	case q.Prefix == "" && q.Version == "":
+		return nil, ambiguous(matches, "%s has no version, which this command requires", t.Given)
+	case found.More || matches[0].Doubtful:
+		return nil, ambiguous(matches, "it is not certain that %s means this release", t.Given)
+	}
+	return matches, nil
+}
+
+func ambiguous(matches []bus.Match, format string, args ...any) error {
+	err := failure.Advise(failure.Usagef(format, args...), "name the one that you mean by its id")
+	for _, m := range slices.Backward(matches[:min(len(matches), maxCandidates)]) { // the last advice is printed first
+		err = failure.Advise(err, "%s", candidate(m))
+	}
+	return err
+}
+
+func withNotes(err error, notes []string) error {
+	for _, note := range notes {
+		err = failure.Advise(err, "%s", words.Plain(note))
+	}
+	return err
+}
+
+// candidate describes a match in one line. A digest that has matched is given in full, since
+// another one may begin alike.
+func candidate(m bus.Match) string {
+	release := fmt.Sprintf("%s %s %s (%s)", m.Source, m.Version, m.Architecture, m.Suite)
+	if m.Part != "" {
+		release += ", build " + m.Part
+	}
+	release += ": " + Verdict(m.State, m.Insecure)
+	switch {
+	case m.Release.IsZero():
+		return fmt.Sprintf("file %v: withdrawn", m.Digest)
+	case m.By == bus.MatchedRequest:
+		release = fmt.Sprintf("request %v of %s", m.Digest, release)
+	case m.By == bus.MatchedFile:
+		release = fmt.Sprintf("file %v, %s of %s", m.Digest, m.File, release)
+	case m.By == bus.MatchedOther:
+		release = fmt.Sprintf("file %v, a %s that was not agreed on, of %s", m.Digest, m.File, release)
+	case m.By == bus.MatchedRelease:
+		release = fmt.Sprintf("release %v, %s", m.Release, release)
+	default:
+		release = fmt.Sprintf("release %s, %s", m.Release.Short(), release)
+	}
+	return words.Plain(release)
+}
+
+// Verdict is a state or a result, with the mark of an insecure policy.
+func Verdict(state string, insecure bool) string {
+	if insecure {
+		return state + " (insecure)"
+	}
+	return state
+}
+
+// Names reports whether a release of this source, with these files, is one that the target's name
+// and version mean. It is true for a target without a name.
+func (t Target) Names(source, version string, files []string) bool {
+	q := t.query
+	fits := func(name, version string) bool { return name == q.Name && (q.Version == "" || version == q.Version) }
+	return q.Name == "" || fits(source, version) || slices.ContainsFunc(files, func(file string) bool {
+		if named, ok := packaging.ParseFileName(file); ok {
+			return fits(named.Name, packaging.FullVersion(named.Version, version))
+		}
+		return fits(file, version)
+	})
+}

@@ -1,0 +1,152 @@
+// Package lookup finds what a person names by any id or file that reprosign prints or writes, and
+// describes it for output.
+//
+// Everything here is what a coordinator answers. Nothing is verified.
+package lookup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"regexp"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/status/search"
+)
+
+var (
+	// ErrUnknown says that the coordinator shows no such release. An artifact that is not decided
+	// yet and one that never will be look the same.
+	ErrUnknown = errors.New("no such release, or no decided one with this artifact")
+	// ErrWithdrawn says that an admin withdrew a file that is in no decision.
+	ErrWithdrawn = errors.New("will not be signed")
+)
+
+// shortID matches the start of a digest.
+var shortID = regexp.MustCompile(`^[0-9a-fA-F]{6,63}$`)
+
+// Target names a release: by its id, by an artifact's digest, or by an artifact.
+type Target struct {
+	Given string // as it was typed
+	File  string // the path, if it is a file that can be read again
+	// Digest is the SHA-256 of the file. Without a file it is a release id, an artifact's
+	// SHA-256 or the digest of a request, which look alike.
+	Digest attest.Digest
+	// Derived is zero unless reprosign attach seems to have signed the file. It is the SHA-256 of the
+	// derived value, which the decision has too.
+	Derived attest.Digest
+	// Request is the digest of the release's request, if the caller has submitted it.
+	Request attest.Digest
+	// Build is any or all, if one name or one submission stands for both builds of a Debian source.
+	Build string
+	// Item is what [Target.Identify] has found for an id or a document. Digest is then its file, or the release.
+	Item *bus.Item
+
+	document  *document    // if the file is about something else
+	isRelease bool         // Digest is known to be a release id
+	query     search.Query // what was typed in place of a digest or a file
+}
+
+// Submitted returns the target for a release that the caller has requested. request may be zero.
+func Submitted(release, request attest.Digest) Target {
+	return Target{Given: release.String(), Digest: release, Request: request, isRelease: true}
+}
+
+// ParseTarget takes 64 hexadecimal digits for a digest, and anything else for a file, which it
+// hashes. A file with such a name can be given as ./NAME.
+func ParseTarget(s string) (Target, error) {
+	if digest, err := ParseDigest(s); err == nil {
+		return Target{Given: s, Digest: digest}, nil
+	}
+	return parseFile(s, "name a release id, an artifact's SHA-256 or a file")
+}
+
+func parseFile(s, advice string) (Target, error) {
+	t, err := FileTarget(s)
+	if errors.Is(err, fs.ErrNotExist) && shortID.MatchString(s) {
+		err = fmt.Errorf("%s is not a file, and an id must be given in full, with all 64 digits", s)
+	}
+	if err != nil {
+		return Target{}, failure.Advise(failure.New(failure.Usage, err), "%s", advice)
+	}
+	return t, nil
+}
+
+// ParseTargets is [ParseTarget] for several arguments. It stops at the first error.
+func ParseTargets(args []string) ([]Target, error) { return parseEach(args, ParseTarget) }
+
+func parseEach(args []string, parse func(string) (Target, error)) ([]Target, error) {
+	targets := make([]Target, len(args))
+	for i, s := range args {
+		var err error
+		if targets[i], err = parse(s); err != nil {
+			return nil, err
+		}
+	}
+	return targets, nil
+}
+
+// ParseDigest reads a digest as people paste it: also in upper case, or after "sha256:".
+func ParseDigest(s string) (attest.Digest, error) {
+	return attest.ParseDigest(strings.TrimPrefix(strings.ToLower(strings.TrimSpace(s)), "sha256:"))
+}
+
+// MayBeRelease reports whether the digest was typed or looked up, and not computed from a file.
+func (t Target) MayBeRelease() bool {
+	_, err := ParseDigest(t.Given)
+	return t.isRelease || t.Item == nil && (err == nil || t.query != search.Query{})
+}
+
+// IsRelease reports whether the digest is known to be a release id.
+func (t Target) IsRelease() bool { return t.isRelease }
+
+// Describe is [Describe] for the target's release, with the name of its build.
+func (t Target) Describe(r *bus.ReleaseStatus) *Release {
+	d := Describe(r)
+	d.Build = t.Build
+	return d
+}
+
+// Coordinator answers requests for the status of a release. [bus.Conn] implements it.
+type Coordinator interface {
+	Status(context.Context, bus.StatusRequest) (bus.StatusReply, error)
+	Withdrawable(ctx context.Context, about attest.Digest) (*bus.Withdrawable, error)
+}
+
+// Find returns the current status of the release. It does not wait. If there is no release, the
+// error wraps [ErrUnknown] or [ErrWithdrawn].
+func (t Target) Find(ctx context.Context, c Coordinator) (*bus.ReleaseStatus, error) {
+	var queries []bus.StatusRequest
+	if t.File == "" {
+		queries = append(queries, bus.StatusRequest{Release: t.Digest})
+	}
+	if !t.isRelease {
+		queries = append(queries, bus.StatusRequest{Artifact: t.Digest})
+	}
+	if !t.isRelease && t.MayBeRelease() {
+		queries = append(queries, bus.StatusRequest{Request: t.Digest})
+	}
+	for _, q := range queries {
+		reply, err := c.Status(ctx, q)
+		switch {
+		case bus.KindOf(err) == bus.KindNotFound:
+		case bus.KindOf(err) == bus.KindConflict:
+			return nil, failure.Advise(failure.Newf(failure.Refused, "%s %w: %w", t.Given, ErrWithdrawn, err),
+				"build another file, or have the admins lift the withdrawal")
+		case err != nil:
+			return nil, err
+		case reply.Release == nil:
+			return nil, errors.New("the coordinator answered without a release")
+		default:
+			return reply.Release, nil
+		}
+	}
+	if !t.Derived.IsZero() {
+		return t.findAttached(ctx, c)
+	}
+	return nil, fmt.Errorf("%s: %w", t.Given, ErrUnknown)
+}

@@ -1,0 +1,193 @@
+package query
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/monitor"
+)
+
+// Explanation is what is known about a package.
+type Explanation struct {
+	Target      string          `json:"target"`
+	Notes       []string        `json:"notes"`            // how the release was found
+	Release     *lookup.Release `json:"release,omitzero"` // nil if none was requested, and from a dashboard
+	Withdrawals []Withdrawal    `json:"withdrawals"`
+	// Differences say why builds differ. They are nil until they are public.
+	Differences *bus.Differences `json:"differences,omitzero"`
+	Page        string           `json:"page,omitzero"` // URL of the release on the dashboard
+	// NextStep is what a dashboard recommends for a release that ended unsigned.
+	NextStep string `json:"nextStep,omitzero"`
+}
+
+// Withdrawal says who withdrew a release or a file.
+type Withdrawal struct {
+	Role   string      `json:"role"`
+	By     string      `json:"by"`
+	At     attest.Time `json:"at"`
+	Reason string      `json:"reason"`
+}
+
+func (x *Explanation) notef(format string, args ...any) {
+	x.Notes = append(x.Notes, words.Plain(fmt.Sprintf(format, args...)))
+}
+
+// ParseTarget is [lookup.ParseRelease], but takes a name that no file has for the name of a
+// source package. Such a target has no digest.
+func ParseTarget(s string) (lookup.Target, error) {
+	t, err := lookup.ParseRelease(s)
+	if errors.Is(err, fs.ErrNotExist) {
+		return lookup.Target{Given: s}, nil
+	}
+	return t, err
+}
+
+// Explain asks a coordinator about a target. If no decision covers it, it explains the newest
+// release of the target's source package.
+func (q Inquiry) Explain(ctx context.Context, t lookup.Target) (Explanation, error) {
+	x := Explanation{Target: words.Plain(t.Given)}
+	status, err := x.find(ctx, q.Conn, t)
+	if err != nil || status == nil {
+		return x, err
+	}
+	if x.Release, err = Describe(ctx, q.Conn, status); err != nil {
+		return x, err
+	}
+	err = q.Complete(ctx, x.Release)
+	x.Differences, x.Page = x.Release.Differences, x.Release.Page
+	return x, err
+}
+
+// find returns the release that a target comes from, or nil, and notes its withdrawals.
+func (x *Explanation) find(ctx context.Context, conn *bus.Conn, t lookup.Target) (*bus.ReleaseStatus, error) {
+	if t.Digest.IsZero() {
+		return NewestOf(ctx, conn, t.Given)
+	}
+	if err := x.findWithdrawals(ctx, conn, t); err != nil {
+		return nil, err
+	}
+	status, err := t.Find(ctx, conn)
+	switch {
+	case errors.Is(err, lookup.ErrWithdrawn):
+		x.notef("%s: this file is withdrawn, so no index may list it and no release with it is signed", t.Given)
+		return nil, nil
+	case errors.Is(err, lookup.ErrUnknown):
+		x.notef("%s: no decision covers this file, so an index may list it only if its rule or the admins permit that", t.Given)
+		return x.findBySource(ctx, conn, t.File)
+	}
+	return status, err
+}
+
+func (x *Explanation) findWithdrawals(ctx context.Context, conn *bus.Conn, t lookup.Target) error {
+	found, err := t.Withdrawable(ctx, conn)
+	switch {
+	case bus.KindOf(err) == bus.KindNotFound:
+		return nil
+	case bus.KindOf(err) == bus.KindInvalid:
+		return failure.Advise(err, "the coordinator is older than this program; use reprosign status")
+	case err != nil:
+		return err
+	}
+	for _, e := range found.Withdrawals {
+		if w, err := attest.ParseWithdrawal(e.Payload); err == nil {
+			x.Withdrawals = append(x.Withdrawals, Withdrawal{string(w.Role), words.Plain(w.By), w.At, words.Plain(w.Reason)})
+		}
+	}
+	return nil
+}
+
+// findBySource returns the newest release of the source that a file's metadata names, or nil.
+func (x *Explanation) findBySource(ctx context.Context, conn *bus.Conn, file string) (*bus.ReleaseStatus, error) {
+	d, err := describe(file)
+	if err != nil || d.Source == "" {
+		return nil, err
+	}
+	status, err := NewestOf(ctx, conn, d.Source)
+	found := ""
+	if status != nil {
+		found = " The newest release of that source:"
+	}
+	x.notef("Its metadata names %s %s, of source %s %s.%s", d.Name, d.Version, d.Source, d.SourceVersion, found)
+	return status, err
+}
+
+// NewestOf returns the newest release of a source package, or nil.
+func NewestOf(ctx context.Context, conn *bus.Conn, source string) (*bus.ReleaseStatus, error) {
+	if source == "" {
+		return nil, nil
+	}
+	reply, err := conn.Status(ctx, bus.StatusRequest{Source: source})
+	if bus.KindOf(err) == bus.KindNotFound {
+		return nil, nil
+	}
+	return reply.Release, err
+}
+
+// describe returns the metadata of a package file, and the zero value for "".
+func describe(file string) (packaging.Description, error) {
+	if file == "" {
+		return packaging.Description{}, nil
+	}
+	f, err := config.Open(file)
+	if err != nil {
+		return packaging.Description{}, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return packaging.Description{}, err
+	}
+	return packaging.Read(f, info.Size(), packaging.KindOf(f, info.Size()))
+}
+
+// Explain returns why the builds of a release differ. The target must be the release's id, and
+// the release must be decided or final.
+func (d Dashboard) Explain(ctx context.Context, t lookup.Target) (Explanation, error) {
+	x := Explanation{Target: words.Plain(t.Given)}
+	if t.Digest.IsZero() || t.File != "" {
+		return x, failure.Usagef("a dashboard can only explain a release that is named by its id, by NAME=VERSION or by a package URL")
+	}
+	var shown struct {
+		Release      attest.Digest     `json:"release"`
+		Suite        string            `json:"suite"`
+		Source       string            `json:"source"`
+		Version      string            `json:"version"`
+		Architecture string            `json:"architecture"`
+		State        string            `json:"state"`
+		Reason       string            `json:"reason"`
+		Git          *attest.GitSource `json:"git"`
+		Insecure     bool              `json:"insecure"`
+		NextStep     string            `json:"nextStep"`
+
+		bus.Differences
+	}
+	switch err := d.get(ctx, "api/v1/releases/"+t.Digest.String()+"/differences", maxDifferences, &shown); {
+	case errors.Is(err, monitor.ErrMissing):
+		return x, failure.Advise(fmt.Errorf("%s shows no builds of this release", d),
+			"builds are public only when the release is decided or final; until then, ask over the message bus")
+	case err != nil:
+		return x, err
+	case shown.Release != t.Digest:
+		return x, fmt.Errorf("the response from %s is about another release", d)
+	}
+	x.notef("%s %s %s (%s): %s", shown.Source, shown.Version, shown.Architecture, shown.Suite, lookup.Verdict(shown.State, shown.Insecure))
+	x.notef("  %s", shown.Reason)
+	if g := shown.Git; g != nil {
+		x.notef("  commit %s, which the publisher names as tag %s of %s", g.Commit, g.Tag, g.Repository)
+	}
+	base := strings.TrimSuffix(d.String(), "/")
+	x.Page, x.NextStep = base+"/releases/"+t.Digest.String(), words.Plain(strings.ReplaceAll(shown.NextStep, "`", ""))
+	x.Differences = &shown.Differences
+	cleanDifferences(x.Differences, base)
+	return x, nil
+}

@@ -1,0 +1,107 @@
+package query
+
+import (
+	"context"
+	"net/url"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// Filter selects releases. Zero values select all.
+type Filter struct {
+	Suite, Source, State string
+	Since                attest.Time // earliest time of opening
+	Limit                int         // most releases to return
+}
+
+// Listed is a release in a list. A dashboard's JSON has the same members.
+type Listed struct {
+	Release      attest.Digest `json:"release"`
+	Request      attest.Digest `json:"request"`
+	Attempt      int           `json:"attempt"`
+	Newest       attest.Digest `json:"newest"`
+	Suite        string        `json:"suite"`
+	Source       string        `json:"source"`
+	Version      string        `json:"version"`
+	Architecture string        `json:"architecture"`
+	State        string        `json:"state"`
+	Final        bool          `json:"final"`
+	Reason       string        `json:"reason"`
+	Opened       attest.Time   `json:"opened"`
+	Deadline     attest.Time   `json:"deadline"`
+	Insecure     bool          `json:"insecure,omitzero"` // its policy is marked so
+}
+
+func (r *Listed) clean() {
+	clean(&r.Suite, &r.Source, &r.Version, &r.Architecture, &r.State, &r.Reason)
+}
+
+// List asks a coordinator for releases, newest first.
+func List(ctx context.Context, conn *bus.Conn, f Filter) ([]Listed, error) {
+	q := bus.ListRequest{Suite: f.Suite, Source: f.Source, State: f.State}
+	insecure := map[attest.Digest]bool{} // by policy
+	return f.collect(func() (page []Listed, more bool, err error) {
+		releases, err := conn.ListReleases(ctx, q)
+		if bus.KindOf(err) == bus.KindInvalid {
+			err = failure.Advise(err, "a coordinator that is older than this program cannot list releases; set dashboard to the URL of the dashboard")
+		}
+		if err != nil {
+			return nil, false, err
+		}
+		for _, r := range releases {
+			if _, known := insecure[r.Policy]; !known {
+				rules, err := policyOf(ctx, conn, r)
+				if err != nil {
+					return nil, false, err
+				}
+				insecure[r.Policy] = rules != nil && rules.Insecure
+			}
+			page = append(page, Listed{
+				Release: r.Release, Request: r.Request, Attempt: r.Attempt, Newest: r.Newest, Suite: r.Suite, Source: r.Source, Version: r.Version,
+				Architecture: r.Architecture, State: r.State, Final: r.Final, Reason: r.Reason, Opened: r.Opened, Deadline: r.Deadline,
+				Insecure: insecure[r.Policy],
+			})
+			q.Opened, q.Release = r.Opened, r.Release
+		}
+		return page, len(page) >= bus.MaxList, nil
+	})
+}
+
+// List returns releases, newest first.
+func (d Dashboard) List(ctx context.Context, f Filter) ([]Listed, error) {
+	next := "?" + url.Values{"suite": {f.Suite}, "source": {f.Source}, "state": {f.State}}.Encode()
+	return f.collect(func() ([]Listed, bool, error) {
+		var page struct {
+			Releases []Listed `json:"releases"`
+			Next     string   `json:"next"`
+		}
+		err := d.get(ctx, "api/v1/releases"+next, maxPage, &page)
+		next = page.Next
+		return page.Releases, next != "", err
+	})
+}
+
+// collect requests pages until the filter or the list ends.
+func (f Filter) collect(nextPage func() (page []Listed, more bool, err error)) ([]Listed, error) {
+	var all []Listed
+	for {
+		page, more, err := nextPage()
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range page {
+			if r.Opened < f.Since {
+				return all, nil
+			}
+			r.clean()
+			if all = append(all, r); len(all) == f.Limit {
+				return all, nil
+			}
+		}
+		if !more || len(page) == 0 {
+			return all, nil
+		}
+	}
+}

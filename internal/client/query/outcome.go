@@ -1,0 +1,79 @@
+package query
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/retry"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/client/lookup"
+)
+
+// pollComparison is the pause between two questions about a comparison that is expected.
+const pollComparison = time.Second
+
+// ComparisonWait is how long a command that has waited for a release also waits for the
+// comparison. That of a small package takes seconds.
+const ComparisonWait = time.Minute
+
+// Inquiry asks a coordinator for what explains the outcome of releases.
+type Inquiry struct {
+	Conn *bus.Conn
+	// Dashboard is the URL under which the user reaches the dashboard. If it is empty, the
+	// coordinator's is used.
+	Dashboard string
+	// Until is how long to wait for a comparison that is expected. Waiting is called before each
+	// pause, and can be nil if Until has passed.
+	Until   time.Time
+	Waiting func(*lookup.Release)
+}
+
+// Release describes a release again as [Describe] does, and completes it.
+func (q Inquiry) Release(ctx context.Context, known *lookup.Release) (*lookup.Release, error) {
+	status, err := lookup.Submitted(known.Release, attest.Digest{}).Find(ctx, q.Conn)
+	if err != nil {
+		return nil, err
+	}
+	d, err := Describe(ctx, q.Conn, status)
+	if err != nil {
+		return nil, err
+	}
+	d.Build = known.Build
+	return d, q.Complete(ctx, d)
+}
+
+// Complete adds the URL of its page to a release, and why its builds differ, as far as the
+// coordinator knows these. After an error the release has what was known until then.
+func (q Inquiry) Complete(ctx context.Context, d *lookup.Release) error {
+	reply, err := q.Conn.Status(ctx, bus.StatusRequest{Release: d.Release, Dashboard: true})
+	if err != nil && bus.KindOf(err) != bus.KindInvalid { // an older coordinator does not know the question
+		return err
+	}
+	base := strings.TrimSuffix(cmp.Or(q.Dashboard, words.Plain(reply.Dashboard)), "/")
+	if base != "" {
+		d.Page = base + "/releases/" + d.Release.String()
+	}
+	for {
+		found, err := q.Conn.Differences(ctx, d.Release)
+		if err != nil || found == nil {
+			return err
+		}
+		if base != "" {
+			found.Link(d.Release)
+		}
+		cleanDifferences(found, base)
+		d.Differences, d.Cause = found, found.Cause
+		left := time.Until(q.Until)
+		if !found.Pending || left <= 0 {
+			return nil
+		}
+		q.Waiting(d)
+		if err := retry.Sleep(ctx, min(pollComparison, left)); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,200 @@
+package signstar
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+	"unicode/utf8"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/monitor"
+)
+
+// DefaultTimeout is how long an answer may take. Signstar's client gives up after 5 seconds.
+const DefaultTimeout = 4 * time.Second
+
+// Service is what the forced command fixes. No request can change it.
+type Service struct {
+	Dashboard string // URL
+	Trust     string // file
+	Suite     string
+	// Certificate is a file, as users get it. A dashboard could withhold its revocation.
+	Certificate string
+	Timeout     time.Duration
+}
+
+// Answer returns the stored signature for a request, and the caveats of its evidence. The text of
+// an error begins with the kind of refusal.
+func (s Service) Answer(ctx context.Context, r Request, now time.Time) (_ Response, caveats []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
+	defer cancel()
+	a := answering{Request: r, suite: s.Suite}
+	if err := a.open(ctx, s, now); err != nil {
+		return Response{}, nil, fmt.Errorf("%s: %w", unavailable, err)
+	}
+	signature, caveats, err := a.answer(ctx)
+	if _, refused := errors.AsType[*refusal](err); err != nil && !refused {
+		err = fmt.Errorf("%s: %w", unavailable, err)
+	}
+	if err != nil {
+		return Response{}, nil, err
+	}
+	return responseOf(signature), caveats, nil
+}
+
+// answering is the work on one request.
+type answering struct {
+	Request
+
+	suite       string
+	dashboard   query.Dashboard
+	certificate *openpgp.Certificate
+	trusts      []evidence.Trust // the newest policy, and the pinned one
+}
+
+// open reads the service's files and the policies, and checks that they fit together.
+func (a *answering) open(ctx context.Context, s Service, now time.Time) error {
+	published, err := readCertificate(s.Certificate, now)
+	if err != nil {
+		return err
+	}
+	a.certificate = published.Certificate()
+	trust, err := verify.ReadTrust(s.Trust)
+	if err != nil {
+		return err
+	}
+	if a.dashboard, err = query.OpenDashboard(s.Dashboard); err != nil {
+		return err
+	}
+	if a.trusts, err = verify.Trusts(ctx, a.dashboard, trust); err != nil {
+		return err
+	}
+	chain, err := a.trusts[0].Chain()
+	if err != nil {
+		return err
+	}
+	suite, err := chain.Newest().Suite(s.Suite)
+	if err == nil {
+		err = suite.MaySign(a.certificate.Fingerprint())
+	}
+	if err != nil {
+		return failure.Advise(fmt.Errorf("policy %d: %w", chain.Newest().Serial, err),
+			"the operator must correct --suite or --certificate in the forced command, as after a rotation")
+	}
+	served, err := a.dashboard.Certificate(ctx, a.certificate.Fingerprint())
+	if err != nil && !errors.Is(err, monitor.ErrMissing) {
+		return err
+	}
+	var revocations openpgp.Revocations
+	revocations.Collect(served)
+	return checkNotRevoked(published.WithRevocations(revocations))
+}
+
+func checkNotRevoked(p *openpgp.Published) error {
+	if _, revoked := p.Revocation(); revoked {
+		return failure.Advise(fmt.Errorf("certificate %s is revoked", p.Certificate().Fingerprint()), "the operator must name the next certificate in the forced command")
+	}
+	return nil
+}
+
+// readCertificate returns a certificate whose signatures clients accept now.
+func readCertificate(file string, now time.Time) (*openpgp.Published, error) {
+	data, err := config.ReadFile(file, openpgp.MaxPublishedFile)
+	if err != nil {
+		return nil, err
+	}
+	// The files of trust export begin with text for people.
+	armor := bytes.Index(data, []byte("\n-----BEGIN PGP PUBLIC KEY BLOCK-----"))
+	if !bytes.HasPrefix(data, []byte("-----BEGIN")) && utf8.Valid(data) {
+		data = data[armor+1:]
+	}
+	published, err := openpgp.ParsePublished(data)
+	if err != nil {
+		return nil, failure.Advise(fmt.Errorf("%s: %w", file, err), "the operator must name a file with one certificate, such as keys/FINGERPRINT.txt of reprosign trust export")
+	}
+	c := published.Certificate()
+	if err := checkNotRevoked(published); err != nil {
+		return nil, err
+	}
+	if end, ends := c.Expires(); ends && !now.Before(end) {
+		return nil, failure.Advise(fmt.Errorf("certificate %s expired at %v", c.Fingerprint(), attest.At(end)), "the operator must replace %s by the extended certificate", file)
+	}
+	return published, nil
+}
+
+// answer tries the suite's releases of the file, newest first. If none gives a signature, the error
+// is that of the newest.
+func (a *answering) answer(ctx context.Context) (signature []byte, caveats []string, err error) {
+	releases, err := a.dashboard.ReleasesWith(ctx, a.SHA512, a.suite)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(releases) == 0 {
+		return nil, nil, a.undecided(ctx)
+	}
+	var errs []error
+	for _, release := range releases {
+		if release.State != "signed" {
+			errs = append(errs, unsigned(release))
+			continue
+		}
+		signature, caveats, err := a.stored(ctx, release)
+		if err == nil || errors.Is(err, monitor.ErrUnreachable) {
+			return signature, caveats, err
+		}
+		errs = append(errs, err)
+	}
+	return nil, nil, errs[0]
+}
+
+// stored returns the signature in the evidence of a release. It trusts nothing that the dashboard said.
+func (a *answering) stored(ctx context.Context, release query.Listed) (signature []byte, caveats []string, err error) {
+	data, err := a.dashboard.Evidence(ctx, release.Release)
+	if errors.Is(err, monitor.ErrMissing) {
+		return nil, nil, unsigned(release)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	bundle, err := evidence.Parse(data)
+	if err != nil {
+		return nil, nil, notVerified(release, err)
+	}
+	var report *evidence.Report
+	for _, trust := range a.trusts {
+		if report, err = evidence.Verify(bundle, trust); err != nil {
+			return nil, nil, notVerified(release, verify.Explain(err))
+		}
+	}
+	if report.Request.Suite != a.suite {
+		return nil, nil, notVerified(release, fmt.Errorf("it is about suite %s", report.Request.Suite))
+	}
+	file := slices.IndexFunc(bundle.Artifacts, func(f attest.Artifact) bool { return !attest.IsDerived(f.Name) && a.State.Check(f) == nil })
+	if file < 0 {
+		return nil, nil, notVerified(release, errors.New("it is not about this file"))
+	}
+	signed := slices.IndexFunc(bundle.Signatures, func(s evidence.Signature) bool {
+		return s.Artifact == bundle.Artifacts[file].Name && s.Certificate == a.certificate.Fingerprint()
+	})
+	switch {
+	case signed < 0 && report.Unsigned():
+		return nil, nil, unsigned(release)
+	case signed < 0:
+		return nil, nil, failure.Advise(refusef(otherKey, "%s was signed, but not by certificate %s", title(release), a.certificate.Fingerprint()),
+			"a new key signs only later releases; use the account of the earlier key, or submit a new version")
+	}
+	signature = bundle.Signatures[signed].Signature
+	if _, err := openpgp.VerifyState(a.certificate, signature, a.State); err != nil {
+		return nil, nil, notVerified(release, err)
+	}
+	return signature, report.Caveats(), nil
+}

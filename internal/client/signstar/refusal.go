@@ -1,0 +1,188 @@
+package signstar
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/status/search"
+)
+
+// The kinds of refusals. Scripts read them, so docs/guides/signstar.md lists them.
+const (
+	unknown     = "unknown file"
+	waiting     = "waiting for votes"
+	notYet      = "not signed yet"
+	conflict    = "conflict"
+	expired     = "expired"
+	withdrawn   = "withdrawn"
+	differs     = "differs"
+	otherSuite  = "another suite"
+	otherKey    = "another key"
+	unverified  = "not verified"
+	unavailable = "service unavailable"
+)
+
+// refusal is an error about the file, not about the service.
+type refusal struct{ error }
+
+func refusef(kind, format string, args ...any) error {
+	return &refusal{fmt.Errorf(kind+": "+format, args...)}
+}
+
+// Unwrap implements errors.Unwrap.
+func (r *refusal) Unwrap() error { return r.error }
+
+func title(r query.Listed) string {
+	return fmt.Sprintf("%s %s %s (release %s)", r.Source, r.Version, r.Architecture, r.Release.Short())
+}
+
+func notVerified(r query.Listed, err error) error {
+	return refusef(unverified, "the evidence of %s: %w", title(r), err)
+}
+
+// unsigned explains a decided release that gives no signature.
+func unsigned(r query.Listed) error {
+	if r.State == "withdrawn" {
+		return refusef(withdrawn, "%s: %s", title(r), strings.TrimPrefix(r.Reason, "withdrawn: "))
+	}
+	return failure.Advise(refusef(notYet, "%s is decided: %s", title(r), r.Reason), "retry later")
+}
+
+// undecided explains a file that no decision of the suite has.
+func (a *answering) undecided(ctx context.Context) error {
+	r, named, err := a.releaseByName(ctx)
+	if err != nil {
+		return err
+	}
+	elsewhere, err := a.dashboard.ReleasesWith(ctx, a.SHA512, "")
+	switch own := slices.IndexFunc(elsewhere, func(r query.Listed) bool { return r.Suite == a.suite }); {
+	case err != nil:
+		return err
+	case own >= 0: // it was decided just now
+		return unsigned(elsewhere[own])
+	case named:
+		return a.explainByName(r)
+	}
+	open, err := a.openWithVersion(ctx)
+	switch {
+	case err != nil:
+		return err
+	case len(open) > 0:
+		return explainByVersion(open[0])
+	case len(elsewhere) > 0:
+		return failure.Advise(refusef(otherSuite, "the file was decided in suite %s, but this account is for suite %s", elsewhere[0].Suite, a.suite),
+			"use the account of that suite, or submit the source to suite %s", a.suite)
+	}
+	return failure.Advise(refusef(unknown, "no decision in the log has a file with SHA-512 %.16s…", a.SHA512.String()),
+		"a file is known only after the rebuilders agree on it; if its source is submitted, reprosign list shows the state; otherwise run reprosign submit --wait, and retry")
+}
+
+// explainByName says what became of the release that the name of the file points to. The answer is
+// the same for all bytes, so it does not tell what a rebuilder has voted for.
+func (a *answering) explainByName(r query.Listed) error {
+	say := func(kind, advice string) error {
+		return failure.Advise(refusef(kind, "by its name, the file is of %s: %s", title(r), r.Reason), "%s", advice)
+	}
+	explain := "see reprosign explain " + r.Release.Short()
+	switch {
+	case r.State == "withdrawn":
+		return say(withdrawn, "submit another version")
+	case r.State == "conflict":
+		return say(conflict, explain)
+	case r.State == "expired" && r.Final:
+		return say(expired, explain)
+	case r.State == "agreed":
+		return say(notYet, "retry later")
+	case isPublic(r):
+		return failure.Advise(refusef(differs, "by its name, the file is of %s, but the rebuilders agreed on other bytes", title(r)),
+			"reprosign fetch %s downloads the files that they built", r.Release.Short())
+	}
+	return say(waiting, "retry when reprosign wait "+r.Release.Short()+" returns")
+}
+
+// explainByVersion is explainByName for an open release that has only the version of the file.
+func explainByVersion(r query.Listed) error {
+	kind := waiting
+	if r.State == "agreed" {
+		kind = notYet
+	}
+	return failure.Advise(refusef(kind, "by its version, the file may be of %s: %s", title(r), r.Reason), "retry when reprosign wait %s returns", r.Release.Short())
+}
+
+// isPublic reports whether a release is decided, and the embargo on its files is over.
+func isPublic(r query.Listed) bool { return r.State == "logged" || r.State == "signed" }
+
+// versioned matches names such as hello-1.2.tar.gz and hello_1.2_linux_amd64.
+var versioned = regexp.MustCompile(`^(.+?)[-_](v?[0-9]+(?:\.[0-9]+)*)`)
+
+// parseName returns what the name of the file says, which may be nothing.
+func (a *answering) parseName() packaging.FileName {
+	file, ok := packaging.ParseFileName(a.FileName)
+	if m := versioned.FindStringSubmatch(a.FileName); !ok && m != nil {
+		file.Name, file.Version = m[1], m[2]
+	}
+	return file
+}
+
+// maxOpen is how many of the newest releases in each state are compared with the version of a file.
+const maxOpen = 200
+
+// openWithVersion returns the suite's open releases that have the version in the name of
+// the file, first those whose source is a part of that name. It finds what releaseByName cannot: a
+// package may be named differently from its source, and the names of deb and rpm files omit the epoch.
+func (a *answering) openWithVersion(ctx context.Context) ([]query.Listed, error) {
+	file := a.parseName()
+	if file.Version == "" {
+		return nil, nil
+	}
+	var named, others []query.Listed
+	for _, state := range []string{"building", "held", "agreed"} { // in the order in which a release passes them
+		open, err := a.dashboard.List(ctx, query.Filter{Suite: a.suite, State: state, Limit: maxOpen})
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range open {
+			switch {
+			case packaging.FullVersion(file.Version, r.Version) != r.Version:
+			case strings.Contains(file.Name, r.Source):
+				named = append(named, r)
+			default:
+				others = append(others, r)
+			}
+		}
+	}
+	return append(named, others...), nil
+}
+
+// releaseByName returns the suite's newest release with the name and version in the name of the file.
+// Before a decision, nothing public leads from a digest to a release.
+func (a *answering) releaseByName(ctx context.Context) (_ query.Listed, found bool, err error) {
+	file := a.parseName()
+	q, err := search.Parse(file.Name + "=" + file.Version)
+	if err != nil {
+		return query.Listed{}, false, nil //nolint:nilerr // the name says nothing
+	}
+	results, err := a.dashboard.Search(ctx, q.String())
+	if err != nil {
+		return query.Listed{}, false, err
+	}
+	matches := slices.DeleteFunc(results.Matches, func(m bus.Match) bool { return m.Suite != a.suite })
+	if len(matches) == 0 {
+		return query.Listed{}, false, nil
+	}
+	best := slices.IndexFunc(matches, func(m bus.Match) bool {
+		if file.Architecture == packaging.Independent {
+			return m.Part != "any"
+		}
+		return m.Part != "all" && strings.Contains(a.FileName, m.Architecture)
+	})
+	r, names, err := a.dashboard.ReleaseFiles(ctx, matches[max(best, 0)].Release)
+	return r, err == nil && (!isPublic(r) || slices.Contains(names, a.FileName)), err
+}

@@ -1,0 +1,193 @@
+// Package signstar answers the signing requests of Signstar's clients (docs/guides/signstar.md).
+// It does the work of reprosign signstar.
+//
+// A request has the SHA-512 state of a file. The answer is the signature that is stored for that
+// file, after it was verified. A request never causes a signature, and the package needs no secret.
+package signstar
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha512"
+	"encoding"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"regexp"
+	"time"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+const (
+	// MaxRequest bounds a request, in bytes. Signstar's client sends less than 1 KiB.
+	MaxRequest = 64 << 10
+	// RequestTime bounds the wait for a request. In a pipe, the client hashes its file meanwhile.
+	RequestTime = time.Minute
+	// maxFileName bounds the name that a request gives its file, in bytes. A longer one is ignored.
+	maxFileName = 255
+)
+
+// sendPrepared is the advice for input that is no request at all, such as the file itself.
+const sendPrepared = "send the output of signstar-request-signature prepare FILE on standard input"
+
+// The only types of input and output that version 1 defines.
+const (
+	inputType  = "sha2-0.11-SHA512-state"
+	outputType = "OpenPGPv4"
+)
+
+// Offsets in the state of the Rust crate sha2 0.11. Its numbers are little-endian.
+const (
+	atBlocks  = 64 // after eight chaining words: the number of whole blocks, in 128 bits
+	atFill    = 80 // how many bytes of the buffer are used
+	atBuffer  = 81
+	stateSize = 208
+)
+
+var isVersion1 = regexp.MustCompile(`^1(\.(0|[1-9][0-9]*)){2}(-[0-9A-Za-z.-]+)?(\+[0-9A-Za-z.-]+)?$`).MatchString
+
+// Request asks for the signature of a file.
+type Request struct {
+	State  attest.State
+	SHA512 attest.Digest512 // what State finishes to
+	// FileName is the client's word, and may be empty. It only serves to explain a refusal.
+	FileName string
+}
+
+// ReadRequest reads a request up to the end of the input, within [MaxRequest] and [RequestTime].
+// If it gives up, a goroutine goes on reading until the input ends.
+func ReadRequest(ctx context.Context, input io.Reader) (Request, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, RequestTime, fmt.Errorf("it did not end within %v; send it on standard input, and close that", RequestTime))
+	defer cancel()
+	var data []byte
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		data, err = io.ReadAll(io.LimitReader(input, MaxRequest+1))
+		done <- err
+	}()
+	var err error
+	select {
+	case err = <-done:
+	case <-ctx.Done():
+		err = context.Cause(ctx)
+	}
+	if err != nil {
+		return Request{}, fmt.Errorf("reading the request: %w", err)
+	}
+	r, err := parse(data)
+	if err != nil {
+		return Request{}, fmt.Errorf("invalid request: %s", words.Plain(err.Error()))
+	}
+	return r, nil
+}
+
+// parse refuses unknown and repeated members, except that anything may be in optional.
+func parse(data []byte) (Request, error) {
+	switch {
+	case len(bytes.TrimSpace(data)) == 0:
+		return Request{}, errors.New("it is empty; " + sendPrepared)
+	case len(data) > MaxRequest:
+		return Request{}, fmt.Errorf("more than %d bytes; %s", MaxRequest, sendPrepared)
+	case bytes.TrimSpace(data)[0] != '{':
+		return Request{}, errors.New("it is not a JSON object; " + sendPrepared)
+	}
+	var head struct {
+		Version string `json:"version"`
+	}
+	if err := json.Unmarshal(data, &head); err != nil {
+		return Request{}, fmt.Errorf("%w; %s", err, sendPrepared)
+	}
+	if !isVersion1(head.Version) { // first, since another version may have other members
+		return Request{}, fmt.Errorf("version %.40q, expected 1.x.y", head.Version)
+	}
+	var q struct {
+		Version  string `json:"version"`
+		Required struct {
+			Input struct {
+				Type    string   `json:"type"`
+				Content []*uint8 `json:"content"` // a []byte would be base64, and take null for 0
+			} `json:"input"`
+			Output struct {
+				Type string `json:"type"`
+			} `json:"output"`
+		} `json:"required"`
+		Optional map[string]jsontext.Value `json:"optional"`
+	}
+	err := json.Unmarshal(data, &q, json.RejectUnknownMembers(true))
+	switch {
+	case err != nil:
+		return Request{}, err
+	case q.Required.Input.Type != inputType:
+		return Request{}, fmt.Errorf("required.input.type is %.40q, expected %s", q.Required.Input.Type, inputType)
+	case q.Required.Output.Type != outputType:
+		return Request{}, fmt.Errorf("required.output.type is %.40q, expected %s", q.Required.Output.Type, outputType)
+	case q.Optional == nil:
+		return Request{}, errors.New("the member optional is missing; it may be {}")
+	}
+	var content []byte
+	for _, b := range q.Required.Input.Content {
+		if b == nil {
+			return Request{}, errors.New("required.input.content has null in the place of a number")
+		}
+		content = append(content, *b)
+	}
+	r, err := finish(content)
+	if err != nil {
+		return Request{}, fmt.Errorf("required.input.content: %w", err)
+	}
+	if json.Unmarshal(q.Optional["file-name"], &r.FileName) != nil || len(r.FileName) > maxFileName {
+		r.FileName = ""
+	}
+	return r, nil
+}
+
+// finish converts a state to Go's form (docs/spec/sha512-state.md), and finishes the hash.
+func finish(content []byte) (Request, error) {
+	if len(content) != stateSize {
+		return Request{}, fmt.Errorf("%d numbers, expected %d", len(content), stateSize)
+	}
+	const maxBlocks = math.MaxUint64 / 8 / sha512.BlockSize // Go counts bits in 64 bits
+	blocks, fill := binary.LittleEndian.Uint64(content[atBlocks:]), int(content[atFill])
+	switch {
+	case blocks > maxBlocks || binary.LittleEndian.Uint64(content[atBlocks+8:]) != 0:
+		return Request{}, errors.New("the count of blocks is larger than any file")
+	case fill >= sha512.BlockSize:
+		return Request{}, fmt.Errorf("%d bytes in the buffer, expected less than %d", fill, sha512.BlockSize)
+	case len(bytes.Trim(content[atBuffer+fill:], "\x00")) != 0:
+		return Request{}, errors.New("the unused bytes of the buffer are not zero")
+	}
+	state := []byte("sha\x07")
+	for at := 0; at < atBlocks; at += 8 {
+		state = binary.BigEndian.AppendUint64(state, binary.LittleEndian.Uint64(content[at:]))
+	}
+	state = append(append(state, content[atBuffer:]...), 0)
+	state = binary.BigEndian.AppendUint64(state, blocks*sha512.BlockSize+uint64(fill))
+	h := sha512.New()
+	resumable, ok := h.(encoding.BinaryUnmarshaler)
+	if !ok {
+		return Request{}, errors.New("this SHA-512 implementation cannot read a state")
+	}
+	if err := resumable.UnmarshalBinary(state); err != nil {
+		return Request{}, err
+	}
+	return Request{State: state, SHA512: attest.Digest512(h.Sum(nil))}, nil
+}
+
+// Response is the answer to a request, as the client reads it in JSON.
+type Response struct {
+	Version   string `json:"version"`
+	Signature string `json:"signature"` // armored
+}
+
+func responseOf(signature []byte) Response {
+	return Response{Version: "1.0.0", Signature: string(openpgp.Armor(signature))}
+}

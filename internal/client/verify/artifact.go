@@ -1,0 +1,132 @@
+package verify
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/format/efi"
+	"github.com/reprosign/reprosign/internal/format/embedded"
+)
+
+func openRelease(path string, data []byte, trust evidence.Trust) (*Evidence, error) {
+	bundle, err := evidence.Parse(data)
+	if err != nil {
+		return nil, invalid(path, err)
+	}
+	report, err := evidence.Verify(bundle, trust)
+	if err != nil {
+		return nil, err
+	}
+	q, d := report.Request, report.Decision
+	return &Evidence{
+		Policies: bundle.Policies, Certificates: bundle.Certificates, Signatures: bundle.Signatures,
+		result: Result{
+			Steps: StepsOf(report.Steps), Caveats: report.Caveats(), Release: report.Release,
+			Suite: q.Suite, Source: q.Source, Version: q.Version, Architecture: q.Architecture, Ground: string(d.Ground), Git: report.Git(),
+			Policy: &Policy{report.Policy.Serial, report.Policy.Digest, d.Threshold, d.Operators}, TrustedSerial: report.Pinned.Serial,
+			Log: &Entry{report.LogIndex, report.TreeSize}, Witnesses: WitnessesOf(report.Witnesses), unwitnessed: report.Unwitnessed,
+		},
+		check: func(r *Result, file string, o Options) error {
+			if err := r.checkArtifact(report, file, o.Name); err != nil {
+				return err
+			}
+			if r.Attached != "" && o.Signature != "" {
+				return failure.Advise(errDetached(r.Artifact.Name), "leave out --signature")
+			}
+			return r.checkDetached(o.Signature, func(s []byte) error { return hasSignature(bundle, r.Artifact.Name, s) })
+		},
+	}, nil
+}
+
+// File checks a file against verified evidence of a release: its bytes, its name, its signatures
+// and, if it is a package, its metadata. A mismatch wraps [evidence.ErrNotVerified].
+func File(report *evidence.Report, path string) error {
+	return new(Result).checkArtifact(report, path, "")
+}
+
+func (r *Result) checkArtifact(report *evidence.Report, path, name string) error {
+	name = cmp.Or(name, decidedName(report, path))
+	f, err := config.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	file, err := matchFile(report, name, f)
+	if err != nil {
+		if right := renamedFrom(report, name, f); right != "" {
+			return failure.Advise(err, "the content is correct, but the name is not; if you renamed the file, use reprosign verify --name %s", right)
+		}
+		return err
+	}
+	r.addContent(file)
+	if err := r.checkPackage(f, file.Artifact, report.Request); err != nil {
+		return err
+	}
+	r.Artifact, r.Attached = &file.Artifact, file.attached
+	r.addSignatures(file)
+	switch {
+	case r.Attached != "":
+	case embedded.HasSignatureFor(report, r.Artifact.Name):
+		r.Caveats = append(r.Caveats, "not attached: "+r.Artifact.Name+" does not contain its signature yet; reprosign attach puts it in")
+	case embedded.Allowed(report, attest.DeriveAuthenticode) && efi.Is(f, r.Artifact.Size):
+		r.Caveats = append(r.Caveats, r.Artifact.Name+" is an EFI program, but its release has no signature for Secure Boot; reprosign attach says how to get one")
+	}
+	return nil
+}
+
+// checkPackage compares the metadata of a verified file with the request: rebuilders agree on
+// bytes, but package managers go by the name inside them. If the metadata cannot be read, the
+// bytes are still those that were decided, so that is only a caveat.
+func (r *Result) checkPackage(f *os.File, a attest.Artifact, q attest.Request) error {
+	info, err := f.Stat() // an attached signature may have changed the size
+	if err != nil {
+		return err
+	}
+	d, err := Describe(f, info.Size(), a.Name, q)
+	var c *packaging.Contradiction
+	switch {
+	case errors.As(err, &c):
+		r.Contradiction = &Contradiction{c.What, words.Plain(c.Requested), words.Plain(c.Found)}
+		return fmt.Errorf("%w: package: %w", evidence.ErrNotVerified, err)
+	case err != nil:
+		r.Caveats = append(r.Caveats, words.Plain(fmt.Sprintf("the metadata of %s was not compared with the request: %v", a.Name, err)))
+	case d != (packaging.Description{}):
+		r.stepf("package", "its metadata names %s %s, of source %s %s", d.Name, d.Version, d.Source, d.SourceVersion)
+	}
+	return nil
+}
+
+// Describe returns the metadata of a package, and a *[packaging.Contradiction] if it does not
+// match the request. For a file without metadata it returns the zero value and no error.
+func Describe(f io.ReaderAt, size int64, name string, q attest.Request) (packaging.Description, error) {
+	d, err := packaging.Read(f, size, packaging.KindOf(f, size))
+	if err == nil && d != (packaging.Description{}) {
+		err = d.Check(name, q)
+	}
+	return d, err
+}
+
+// hasSignature requires the very bytes that are in the evidence: a certificate signs an
+// artifact only once.
+func hasSignature(b *evidence.Bundle, artifact string, signature []byte) error {
+	if isAmong(b.Signatures, artifact, BinaryEnding, signature) {
+		return nil
+	}
+	var signers []string
+	for _, s := range b.Signatures {
+		if s.Artifact == artifact {
+			signers = append(signers, s.Certificate)
+		}
+	}
+	return fmt.Errorf("%w: detached signature: it is not the one in the evidence, by %s", evidence.ErrNotVerified, strings.Join(signers, ", "))
+}

@@ -1,0 +1,82 @@
+package verify
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/format/embedded"
+)
+
+// match is a file that is an artifact of a release.
+type match struct {
+	evidence.File
+
+	attached attest.Derivation // what the signatures in the file are over; empty if it is as it was built
+}
+
+// matchFile is [evidence.Report.CheckFile], but also accepts the file with attached signatures. The
+// bytes are compared first, because a build may have produced a file that is signed already.
+func matchFile(report *evidence.Report, name string, f *os.File) (match, error) {
+	built, mismatch := report.CheckFile(name, f)
+	if mismatch == nil {
+		return match{File: *built}, nil
+	}
+	if !errors.Is(mismatch, evidence.ErrNotVerified) {
+		return match{}, mismatch
+	}
+	file, err := embedded.Read(f)
+	if err != nil && embedded.HasSignatureFor(report, name) {
+		return match{}, fmt.Errorf("%w; %w", mismatch, err)
+	}
+	if err != nil || len(file.Signatures) == 0 {
+		return match{}, mismatch
+	}
+	signed, err := file.Check(report, name)
+	if errors.Is(err, evidence.ErrNotDerived) {
+		return match{}, fmt.Errorf("%w; the file contains a signature, and this release made none to attach", mismatch)
+	}
+	if err != nil {
+		return match{}, err
+	}
+	m := match{evidence.File{Artifact: signed.File}, file.Derivation}
+	for _, s := range signed.Signatures {
+		m.Signatures = append(m.Signatures, s.FileSignature)
+	}
+	return m, nil
+}
+
+// addContent records how a file was compared with the decision.
+func (r *Result) addContent(m match) {
+	switch a := m.Artifact; m.attached {
+	case attest.DeriveAuthenticode:
+		r.stepf("file", "%s has the Authenticode digest that was decided; it was built with SHA-256 %v", a.Name, a.SHA256)
+	case attest.DeriveRPMHeader:
+		r.stepf("file", "without its signature, %s has the %d bytes that were decided, SHA-256 %v", a.Name, a.Size, a.SHA256)
+	default:
+		r.stepf("file", "%s has the %d bytes that were decided, SHA-256 %v", a.Name, a.Size, a.SHA256)
+	}
+}
+
+// addSignatures records the signatures in a file, or else those over it.
+func (r *Result) addSignatures(m match) {
+	for _, s := range m.Signatures {
+		switch m.attached {
+		case attest.DeriveAuthenticode:
+			r.Signatures = append(r.Signatures, Signature{s.Certificate, words.Plain(s.UserID), s.Created})
+			r.stepf("Secure Boot signature", "in the file, by %s (%s)", s.Certificate, s.UserID)
+		case attest.DeriveRPMHeader:
+			r.addSignature("rpm header", s.Certificate, s.UserID, s.Created)
+		default:
+			r.addSignature("file", s.Certificate, s.UserID, s.Created)
+		}
+	}
+}
+
+// errDetached refuses a detached signature for a file that has attached ones. gpg would call it bad.
+func errDetached(name string) error {
+	return refusedf("%s has its signature inside; a detached signature is valid only for the file as it was built", name)
+}

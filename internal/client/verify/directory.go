@@ -1,0 +1,340 @@
+package verify
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+)
+
+// Endings of detached signatures.
+const (
+	ArmoredEnding = ".asc"
+	BinaryEnding  = ".sig"
+)
+
+// Directory verifies every file in and below a directory. It passes only if there is at least one
+// artifact, and each file is one of these:
+//
+//   - an artifact, with the name and bytes of a signed release whose evidence is in the directory,
+//     and with NAME.asc beside it;
+//   - NAME.asc or NAME.sig beside such an artifact, with its signatures from the evidence;
+//   - such an artifact with signatures from the evidence attached, and without NAME.asc and NAME.sig;
+//   - valid evidence of an expected release, in a file *.evidence.json, of which there is an artifact;
+//   - if approvals are accepted: an approved file with NAME.asc and NAME.evidence.json beside it, or
+//     one of these. It counts as an artifact.
+//
+// Each artifact is hashed in constant memory. The error says that the directory cannot be
+// listed; all other faults are in the result.
+func Directory(dir string, trust evidence.Trust, want Expected, approvals Approvals) (*Gate, error) {
+	d := newDirectory(dir)
+	if err := d.list(); err != nil {
+		return nil, err
+	}
+	return d.check(trust, want, approvals), nil
+}
+
+// check gives the verdict on the files that were added.
+func (d *directory) check(trust evidence.Trust, want Expected, approvals Approvals) *Gate {
+	// An artifact may have any name, also that of a signature or of evidence. So the evidence
+	// is read first, and then decides what each file is.
+	for _, f := range d.gate.Files {
+		if f.Kind == "" && strings.HasSuffix(f.Path, indexformat.EvidenceEnding) {
+			d.readEvidence(f, trust, want)
+		}
+	}
+	for _, f := range d.gate.Files {
+		if f.Kind != KindOther && len(d.naming(f)) > 0 {
+			f.Kind = KindArtifact
+		}
+	}
+	for _, a := range d.gate.Approvals {
+		a.file.Kind = KindApproved
+	}
+	for _, a := range d.gate.Approvals {
+		a.file.err = adviseOnFile(d.checkApproved(a, want, approvals))
+	}
+	for _, f := range d.gate.Files {
+		if f.Kind == KindArtifact {
+			f.err = adviseOnFile(d.checkArtifact(f))
+		}
+	}
+	for _, f := range d.gate.Files {
+		if f.Kind == "" {
+			f.Kind, f.err = KindOther, d.whyUnknown(f)
+		}
+	}
+	for _, r := range d.gate.Releases {
+		d.takeStock(r)
+	}
+	d.gate.end(d.path)
+	return d.gate
+}
+
+// directory is one call of [Directory].
+type directory struct {
+	path    string
+	entries map[string]*GateFile // by their paths
+	gate    *Gate
+}
+
+func newDirectory(path string) *directory {
+	return &directory{path: path, entries: map[string]*GateFile{}, gate: &Gate{Releases: []*GateRelease{}, Files: []*GateFile{}}}
+}
+
+func (d *directory) pathOf(f *GateFile) string { return filepath.Join(d.path, f.name) }
+
+func refusedf(format string, args ...any) error {
+	return failure.Newf(failure.Unverified, format, args...)
+}
+
+// list finds all files. It follows no link below the directory.
+func (d *directory) list() error {
+	if _, err := os.ReadDir(d.path); err != nil {
+		return fmt.Errorf("listing the files to verify: %w", err)
+	}
+	return filepath.WalkDir(d.path+string(filepath.Separator), func(at string, entry fs.DirEntry, unreadable error) error {
+		if unreadable == nil && entry.IsDir() {
+			return nil
+		}
+		return d.add(at, entry, unreadable)
+	})
+}
+
+// add adds the file at a path below the directory, or the reason why it cannot be read.
+func (d *directory) add(at string, entry fs.DirEntry, unreadable error) error {
+	name, err := filepath.Rel(d.path, at)
+	if err != nil {
+		return err
+	}
+	f := &GateFile{Path: words.Plain(name), name: name}
+	switch {
+	case unreadable != nil:
+		f.Kind, f.err = KindOther, unreadable
+	case entry.Type()&fs.ModeSymlink != 0:
+		f.Kind, f.err = KindOther, failure.Advise(refusedf("it is a symbolic link"), "remove it, or replace it by the file")
+	case !entry.Type().IsRegular():
+		f.Kind, f.err = KindOther, refusedf("it is not a regular file")
+	}
+	d.entries[name], d.gate.Files = f, append(d.gate.Files, f)
+	return nil
+}
+
+// readEvidence adds the release or approval of a file of evidence, or the reason why it does not verify.
+func (d *directory) readEvidence(f *GateFile, trust evidence.Trust, want Expected) {
+	f.Kind = KindEvidence
+	data, err := readEvidence(d.pathOf(f))
+	if err != nil {
+		f.err = err
+		return
+	}
+	if evidence.IsApproved(data) {
+		f.err = d.readApproved(f, data, trust)
+		return
+	}
+	bundle, err := parseBundle(d.pathOf(f), data)
+	if err != nil {
+		f.err = err
+		return
+	}
+	report, err := evidence.Verify(bundle, trust)
+	if err != nil {
+		f.err = Explain(err)
+		return
+	}
+	r := releaseOf(report)
+	r.file, r.signatures, r.unexpected = f, bundle.Signatures, want.check(report.Request)
+	f.Release, f.err = r.Release, r.unexpected
+	d.gate.Releases = append(d.gate.Releases, r)
+}
+
+// naming returns the releases that have an artifact with the name of a file, the expected ones first.
+func (d *directory) naming(f *GateFile) []*GateRelease {
+	var expected, others []*GateRelease
+	for _, r := range d.gate.Releases {
+		switch {
+		case !hasArtifact(r.report, path.Base(f.name)):
+		case r.unexpected == nil:
+			expected = append(expected, r)
+		default:
+			others = append(others, r)
+		}
+	}
+	return append(expected, others...)
+}
+
+// checkArtifact verifies a file that a release names, and gives a verdict on the signatures beside it.
+func (d *directory) checkArtifact(f *GateFile) error {
+	name, releases := path.Base(f.name), d.naming(f)
+	// Several releases may have this name, with different bytes or signatures.
+	r, armored := d.checkSignature(f, ArmoredEnding, releases)
+	if r == nil {
+		r = d.fitting(f, releases)
+	}
+	_, binary := d.checkSignature(f, BinaryEnding, []*GateRelease{r})
+	f.Release = r.Release
+	if r.unexpected != nil {
+		return r.unexpected
+	}
+	var result Result
+	if err := result.checkArtifact(r.report, d.pathOf(f), name); err != nil {
+		return err
+	}
+	f.Artifact, f.Signatures, f.Caveats = result.Artifact, result.Signatures, result.Caveats
+	if f.Attached = result.Attached; f.Attached != "" {
+		for _, detached := range []*GateFile{armored, binary} {
+			if detached != nil && detached.Kind == KindSignature {
+				detached.err = failure.Advise(errDetached(name), "remove the detached signature")
+			}
+		}
+		return nil
+	}
+	return requireArmored(f, armored, fmt.Sprintf("reprosign fetch %v --out %s writes it", r.Release, filepath.Dir(d.pathOf(f))))
+}
+
+// fitting chooses among the releases that name a file, if no detached signature says which it is of.
+func (d *directory) fitting(f *GateFile, releases []*GateRelease) *GateRelease {
+	if len(releases) > 1 {
+		for _, r := range releases {
+			if File(r.report, d.pathOf(f)) == nil {
+				return r
+			}
+		}
+	}
+	return releases[0]
+}
+
+// requireArmored reports why the file that has the name of an armored signature, if there is one,
+// is no signature. The remedy says how to get it.
+func requireArmored(of, armored *GateFile, remedy string) error {
+	name := path.Base(of.name) + ArmoredEnding
+	switch {
+	case armored == nil:
+		return failure.Advise(refusedf("its signature %s is missing", name), "%s", remedy)
+	case armored.Kind != KindSignature:
+		return failure.Advise(refusedf("%s is another file, not its signature", name), "move that file away; then %s", remedy)
+	}
+	return nil
+}
+
+// checkSignature compares the detached signature beside an artifact with those in the evidence, which
+// are verified with the artifact. It returns the release that has it, and the file; each may be nil.
+func (d *directory) checkSignature(of *GateFile, ending string, releases []*GateRelease) (*GateRelease, *GateFile) {
+	var has *GateRelease
+	f := d.checkBeside(of, ending, func(f *GateFile, data []byte) error {
+		for _, r := range releases {
+			if isAmong(r.signatures, path.Base(of.name), ending, data) {
+				has, f.Release = r, r.Release
+				return nil
+			}
+		}
+		return failure.Advise(errOtherSignature(of), "remove it; reprosign fetch %v --out %s writes the right one", releases[0].Release, filepath.Dir(d.pathOf(f)))
+	})
+	return has, f
+}
+
+// checkBeside returns the file that has the name of another one with an ending, or nil. Unless that is
+// known to be something else, it is a signature, and compare gives the verdict on it. A file that is
+// too long is compared as an empty one.
+func (d *directory) checkBeside(of *GateFile, ending string, compare func(f *GateFile, data []byte) error) *GateFile {
+	f := d.entries[of.name+ending]
+	if f == nil || f.Kind != "" {
+		return f
+	}
+	f.Kind = KindSignature
+	switch data, err := config.ReadFile(d.pathOf(f), maxSignatureFile); {
+	case errors.Is(err, fs.ErrPermission):
+		f.err = err
+	case err != nil:
+		f.err = compare(f, nil)
+	default:
+		f.err = compare(f, data)
+	}
+	return f
+}
+
+func errOtherSignature(of *GateFile) error {
+	return refusedf("it is not the signature over %s that the evidence has", path.Base(of.name))
+}
+
+// isSignature reports whether data is a signature in the form that the ending of its file stands for.
+func isSignature(data []byte, ending string, signature []byte) bool {
+	if ending == ArmoredEnding {
+		signature = openpgp.Armor(signature)
+	}
+	return bytes.Equal(signature, data)
+}
+
+// isAmong reports whether data is one signature over an artifact, or all of them, with nothing else.
+func isAmong(signatures []evidence.Signature, artifact, ending string, data []byte) bool {
+	var each [][]byte
+	for _, s := range signatures {
+		if s.Artifact == artifact {
+			each = append(each, s.Signature)
+		}
+	}
+	return each != nil && slices.ContainsFunc(append(each, bytes.Join(each, nil)), func(signature []byte) bool {
+		return isSignature(data, ending, signature)
+	})
+}
+
+// whyUnknown returns the error for a file that no release names.
+func (d *directory) whyUnknown(f *GateFile) error {
+	name := path.Base(f.name)
+	if ending := path.Ext(name); ending == ArmoredEnding || ending == BinaryEnding {
+		signed := strings.TrimSuffix(f.Path, ending)
+		if d.entries[strings.TrimSuffix(f.name, ending)] == nil {
+			return refusedf("it is named as a signature, but there is no file %s", signed)
+		}
+		return refusedf("it is named as the signature of %s, which is not verified", signed)
+	}
+	if strings.HasPrefix(name, ".reprosign-") {
+		return failure.Advise(refusedf("it is an unfinished download"), "run the command again that wrote the directory; it removes the file")
+	}
+	digest, err := userfile.Digest(d.pathOf(f))
+	if err != nil {
+		return err
+	}
+	for _, r := range d.gate.Releases {
+		artifacts := r.report.Decision.Files()
+		if at := slices.IndexFunc(artifacts, func(a attest.Agreed) bool { return a.SHA256 == digest }); at >= 0 {
+			return failure.Advise(refusedf("these bytes were decided under the name %q", artifacts[at].Name), "rename the file, or remove it")
+		}
+	}
+	return failure.Advise(refusedf("no valid evidence in the directory names it"),
+		"remove the files that are not to be published; if one is signed, reprosign fetch FILE --out %s gets its signature and evidence", d.path)
+}
+
+// takeStock finds the artifacts of a release that the directory lacks. Evidence fails without any.
+func (d *directory) takeStock(r *GateRelease) {
+	present := map[string]bool{}
+	for _, f := range d.gate.Files {
+		// A file that is wrong has its own error.
+		if f.Kind == KindArtifact && (f.Artifact == nil || r.report.Covers(*f.Artifact) == nil) {
+			present[path.Base(f.name)] = true
+		}
+	}
+	for _, a := range r.report.Decision.Files() {
+		if !present[a.Name] {
+			r.Missing = append(r.Missing, a.Name)
+		}
+	}
+	if r.Present() == 0 && r.file.err == nil {
+		r.file.err = failure.Advise(refusedf("it is the evidence of %s, but no file of that release is in the directory", r.Title()),
+			"remove it, or get the files: reprosign fetch %v --out %s", r.Release, d.path)
+	}
+}

@@ -1,0 +1,74 @@
+package verify
+
+import (
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+)
+
+// GateApproval is an approved file whose evidence is in a directory, and is valid.
+type GateApproval struct {
+	*Approval
+
+	Steps   []Step   `json:"steps"`
+	Caveats []string `json:"caveats"`
+
+	report    *evidence.ApprovedReport
+	signature []byte
+	file      *GateFile // the approved one
+}
+
+// Unwitnessed is as [Result.Unwitnessed].
+func (a *GateApproval) Unwitnessed() bool { return a.report.Unwitnessed }
+
+// readApproved adds the approval of the file beside a file of evidence, or returns why it cannot.
+func (d *directory) readApproved(f *GateFile, data []byte, trust evidence.Trust) error {
+	bundle, report, err := verifyApproved(d.pathOf(f), data, trust)
+	if err != nil {
+		return Explain(err)
+	}
+	a := report.Approval
+	f.Approval = report.ID
+	if a.Kind == attest.ApprovedTag {
+		return failure.Advise(refusedf("it is the evidence of %s, not of a file", a.Subject()), "move it out of the directory; reprosign verify --tag %s checks it", a.Name)
+	}
+	file := d.entries[strings.TrimSuffix(f.name, indexformat.EvidenceEnding)]
+	if file == nil || file.Kind == KindOther {
+		return failure.Advise(refusedf("it is the evidence of approved %s, but no such file is beside it", a.Subject()),
+			"remove it, or put it beside the file as %s", ApprovedEvidenceOf(a.Name))
+	}
+	d.gate.Approvals = append(d.gate.Approvals, &GateApproval{
+		Approval: approvalOf(report.Decision), Steps: StepsOf(report.Steps), Caveats: report.Caveats(), report: report, signature: bundle.Signature, file: file,
+	})
+	return nil
+}
+
+// checkApproved verifies an approved file, and gives a verdict on the signatures beside it.
+func (d *directory) checkApproved(a *GateApproval, want Expected, approvals Approvals) error {
+	const writes = "reprosign sign APPROVAL FILE writes"
+	f := a.file
+	f.Approval = a.ID
+	beside := func(ending string) *GateFile {
+		return d.checkBeside(f, ending, func(signature *GateFile, data []byte) error {
+			if !isSignature(data, ending, a.signature) {
+				return failure.Advise(errOtherSignature(f), "remove it; %s the right one", writes)
+			}
+			signature.Approval = a.ID
+			return nil
+		})
+	}
+	armored := beside(ArmoredEnding)
+	beside(BinaryEnding)
+	if err := want.checkApproval(a.report.Approval); err != nil {
+		return err
+	}
+	var result Result
+	if err := result.checkApproved(a.report, d.pathOf(f), "", approvals); err != nil {
+		return err
+	}
+	f.Signatures = result.Signatures
+	return requireArmored(f, armored, writes+" it")
+}

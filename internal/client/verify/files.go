@@ -1,0 +1,94 @@
+package verify
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/base/config"
+)
+
+// maxSignatureFile bounds a detached signature, in bytes. An armored one has a few thousand.
+const maxSignatureFile = 1 << 20
+
+// Options are further inputs. Name and Signature are for a single file.
+type Options struct {
+	// Name is the name under which an artifact was decided. Empty means the file's own.
+	Name string
+	// Signature is a file with a detached signature, which must be the one in the evidence.
+	Signature string
+	Approvals Approvals
+}
+
+// Files verifies the evidence in the file bundle, and then each file against it. It returns a
+// result for each file, or a single one if the evidence does not verify.
+func Files(files []string, bundle string, trust evidence.Trust, o Options) []Result {
+	e, err := Open(bundle, trust)
+	if err != nil {
+		return []Result{unverified(adviseOnEvidence(err, "file"))}
+	}
+	results := make([]Result, len(files))
+	for i, file := range files {
+		r := e.result
+		r.Steps, r.Caveats = slices.Clone(r.Steps), slices.Clone(r.Caveats)
+		r.sharedSteps, r.sharedCaveats = len(r.Steps), len(r.Caveats)
+		r.end(adviseOnFile(e.check(&r, file, o)))
+		results[i] = r
+	}
+	return results
+}
+
+// unverified is the result if there is no valid evidence.
+func unverified(err error) Result {
+	r := Result{Caveats: []string{Unwitnessed}}
+	r.end(err)
+	return r
+}
+
+// Evidence is verified evidence of a release, a repository index or an approval.
+type Evidence struct {
+	Policies     []*attest.Envelope   // oldest first; those before the trusted one are not verified
+	Certificates [][]byte             // OpenPGP certificates, binary
+	Signatures   []evidence.Signature // of a release
+
+	result Result // what holds for all files
+	check  func(r *Result, file string, o Options) error
+}
+
+// Open reads and verifies evidence of any kind.
+func Open(path string, trust evidence.Trust) (*Evidence, error) {
+	data, err := readEvidence(path)
+	if err != nil {
+		return nil, err
+	}
+	switch {
+	case evidence.IsApproved(data):
+		return openApproved(path, data, trust)
+	case evidence.IsIndex(data):
+		return openIndex(path, data, trust)
+	}
+	return openRelease(path, data, trust)
+}
+
+// checkDetached passes the binary form of a detached signature to compare. It does nothing
+// if the path is empty.
+func (r *Result) checkDetached(path string, compare func(signature []byte) error) error {
+	if path == "" {
+		return nil
+	}
+	data, err := config.ReadFile(path, maxSignatureFile)
+	if err != nil {
+		return err
+	}
+	if data, err = openpgp.ReadSignature(data); err != nil {
+		return fmt.Errorf("%w: detached signature: %w", evidence.ErrNotVerified, err)
+	}
+	if err := compare(data); err != nil {
+		return err
+	}
+	r.stepf("detached signature", "%s is the one in the evidence", filepath.Base(path))
+	return nil
+}

@@ -1,0 +1,155 @@
+package verify
+
+import (
+	"fmt"
+	"path/filepath"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// Expected says which releases a directory may hold, or what a tag must be of. An empty member allows any.
+type Expected struct {
+	Suite, Source string
+	Version       string // or the Git tag that the release was built from
+}
+
+// check returns why a request is not an expected one.
+func (e Expected) check(q attest.Request) error {
+	if g, ok := q.Recipe.Git(); ok && e.Version == g.Tag {
+		e.Version = q.Version
+	}
+	for _, c := range []struct{ what, found, want string }{{"suite", q.Suite, e.Suite}, {"source", q.Source, e.Source}, {"version", q.Version, e.Version}} {
+		if c.want != "" && c.found != c.want {
+			return failure.Advise(refusedf("it belongs to a release with %s %q, expected %q", c.what, c.found, c.want), "remove the files of other releases")
+		}
+	}
+	return nil
+}
+
+// checkApproval returns why an approval is not an expected one. A file names no source and no
+// version, so nothing could keep an old one from passing as the expected one.
+func (e Expected) checkApproval(a attest.SigningApproval) error {
+	switch {
+	case e.Suite != "" && a.Suite != e.Suite:
+		return failure.Advise(refusedf("it was approved for suite %q, expected %q", a.Suite, e.Suite), "its signature does not count for another suite")
+	case a.Kind == attest.ApprovedFile && (e.Source != "" || e.Version != ""):
+		return failure.Advise(refusedf("it was approved, not rebuilt, so it belongs to no source and no version"),
+			"verify approved files on their own, or in a directory without --source and --version")
+	case e.Source != "" && policy.NormalName(a.Source) != policy.NormalName(e.Source):
+		return failure.Advise(refusedf("it was approved for source %q, expected %q", a.Source, e.Source), "its signature does not count for another source")
+	}
+	return nil
+}
+
+// Gate is the verdict of [Directory].
+type Gate struct {
+	Verified  bool            `json:"verified"` // every file, and there is one
+	Error     string          `json:"error,omitzero"`
+	Releases  []*GateRelease  `json:"releases"`           // one for each file of valid evidence
+	Approvals []*GateApproval `json:"approvals,omitzero"` // the same for files that were not rebuilt
+	Files     []*GateFile     `json:"files"`              // sorted by path
+
+	err error
+}
+
+// Err returns nil if the directory is verified. Otherwise it says how many files are not, and
+// [GateFile.Err] says why.
+func (g *Gate) Err() error { return g.err }
+
+// end sets the verdicts.
+func (g *Gate) end(dir string) {
+	failed, status := 0, failure.Failed
+	for _, f := range g.Files {
+		if f.Verified = f.err == nil; f.Verified {
+			continue
+		}
+		f.Error = words.Plain(f.err.Error())
+		f.err = fmt.Errorf("%s: %w", words.Plain(filepath.Join(dir, f.name)), f.err)
+		if failed++; failure.StatusOf(f.err) == failure.Unverified {
+			status = failure.Unverified
+		}
+	}
+	switch {
+	case len(g.Files) == 0:
+		g.err = refusedf("%s is not verified: it contains no files", dir)
+	case failed > 0:
+		g.err = failure.Newf(status, "%s is not verified: %d of %s failed; do not upload it", dir, failed, words.Count(len(g.Files), "file"))
+	}
+	if g.Verified = g.err == nil; !g.Verified {
+		g.Error = words.Plain(g.err.Error())
+	}
+}
+
+// FileKind is what a file in a directory was taken for.
+type FileKind string
+
+// The kinds of files. One of [KindOther] is never verified.
+const (
+	KindArtifact  FileKind = "artifact"
+	KindApproved  FileKind = "approved" // and not rebuilt
+	KindSignature FileKind = "signature"
+	KindEvidence  FileKind = "evidence"
+	KindOther     FileKind = "other"
+)
+
+// GateFile is the verdict on one file of a directory.
+type GateFile struct {
+	Path       string            `json:"path"` // below the directory
+	Kind       FileKind          `json:"kind"`
+	Verified   bool              `json:"verified"`
+	Error      string            `json:"error,omitzero"`
+	Release    attest.Digest     `json:"release,omitzero"`
+	Approval   attest.Digest     `json:"approval,omitzero"`
+	Artifact   *attest.Artifact  `json:"artifact,omitzero"`
+	Attached   attest.Derivation `json:"attached,omitzero"` // as in [Result]
+	Signatures []Signature       `json:"signatures,omitzero"`
+	Caveats    []string          `json:"caveats,omitzero"` // beyond those of its release
+
+	name string // Path as it is, with any control characters
+	err  error
+}
+
+// Err returns why the file does not verify, with its path, exit status and advice, or nil.
+func (f *GateFile) Err() error { return f.err }
+
+// GateRelease is a release whose evidence is in a directory, and is valid.
+type GateRelease struct {
+	Release      attest.Digest `json:"release"`
+	Suite        string        `json:"suite"`
+	Source       string        `json:"source"`
+	Version      string        `json:"version"`
+	Architecture string        `json:"architecture"`
+	Policy       Policy        `json:"policy"`
+	Steps        []Step        `json:"steps"`
+	Caveats      []string      `json:"caveats"`
+	Missing      []string      `json:"missing"` // its artifacts that are not in the directory
+
+	report     *evidence.Report
+	signatures []evidence.Signature
+	file       *GateFile // with the evidence
+	unexpected error
+}
+
+func releaseOf(r *evidence.Report) *GateRelease {
+	q := r.Request
+	return &GateRelease{
+		Release: r.Release, Suite: q.Suite, Source: q.Source, Version: q.Version, Architecture: q.Architecture,
+		Policy: Policy{r.Policy.Serial, r.Policy.Digest, r.Decision.Threshold, r.Decision.Operators},
+		Steps:  StepsOf(r.Steps), Caveats: r.Caveats(), report: r,
+	}
+}
+
+// Title names the release for people.
+func (r *GateRelease) Title() string {
+	return fmt.Sprintf("%s %s %s (%s)", r.Source, r.Version, r.Architecture, r.Suite)
+}
+
+// Present returns how many of its artifacts are in the directory.
+func (r *GateRelease) Present() int { return len(r.report.Decision.Files()) - len(r.Missing) }
+
+// Unwitnessed is as [Result.Unwitnessed].
+func (r *GateRelease) Unwitnessed() bool { return r.report.Unwitnessed }

@@ -1,0 +1,86 @@
+package verify
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// ReadTrust reads a trust file: a signed policy, or what reprosign trust export or trust new writes.
+func ReadTrust(path string) (evidence.Trust, error) {
+	data, err := config.ReadJSON(path, evidence.MaxTrust)
+	if errors.Is(err, attest.ErrMalformed) {
+		return evidence.Trust{}, failure.Advise(fmt.Errorf("parsing trust file: %w", err),
+			"a trust file is the signed policy, as reprosign policy sign writes it, the trust.json of trust export, or the output of trust new")
+	}
+	if err != nil {
+		return evidence.Trust{}, err
+	}
+	trust, err := evidence.ParseTrust(data)
+	if err != nil {
+		return evidence.Trust{}, fmt.Errorf("%s: %w", path, err)
+	}
+	return trust, nil
+}
+
+// ReadBundle reads the evidence of a release, and does not verify it. A file with other
+// content is [failure.Unverified].
+func ReadBundle(path string) (*evidence.Bundle, error) {
+	data, err := readEvidence(path)
+	if err != nil {
+		return nil, err
+	}
+	return parseBundle(path, data)
+}
+
+// ReadEither is [ReadBundle] for the evidence of a release or of an approval. The other one is nil.
+func ReadEither(path string) (*evidence.Bundle, *evidence.ApprovedBundle, error) {
+	data, err := readEvidence(path)
+	if err != nil {
+		return nil, nil, err
+	}
+	if !evidence.IsApproved(data) {
+		b, err := parseBundle(path, data)
+		return b, nil, err
+	}
+	b, err := evidence.ParseApproved(data)
+	if err != nil {
+		return nil, nil, invalid(path, err)
+	}
+	return nil, b, nil
+}
+
+func parseBundle(path string, data []byte) (*evidence.Bundle, error) {
+	if evidence.IsApproved(data) {
+		return nil, errNoRelease(path)
+	}
+	b, err := evidence.Parse(data)
+	if err != nil {
+		return nil, invalid(path, err)
+	}
+	return b, nil
+}
+
+// errNoRelease refuses the evidence of an approval where only a release will do.
+func errNoRelease(path string) error {
+	return failure.Advise(refusedf("%s is the evidence of a file or a tag that was approved, not rebuilt: it has no release and no votes", path),
+		"reprosign evidence show prints it, and reprosign verify --accept-approved checks it")
+}
+
+// readEvidence returns a file of evidence in canonical form.
+func readEvidence(path string) ([]byte, error) {
+	data, err := config.ReadJSON(path, evidence.MaxBundle)
+	if errors.Is(err, attest.ErrMalformed) {
+		return nil, invalid("not an evidence bundle", err)
+	}
+	return data, err
+}
+
+// invalid marks an error in the content of a file as a failed verification.
+func invalid(what string, err error) error {
+	return failure.Newf(failure.Unverified, "%s: %w", what, err)
+}

@@ -1,0 +1,160 @@
+package verify
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// Unwitnessed is the caveat for a log that no independent witness is known to have cosigned.
+const Unwitnessed = "unwitnessed: only the log's own key confirms the log"
+
+// Result is the verdict about one file. After an error it holds what was checked until then.
+type Result struct {
+	Verified      bool              `json:"verified"`
+	Error         string            `json:"error,omitzero"`
+	Steps         []Step            `json:"steps"`
+	Caveats       []string          `json:"caveats"`
+	Release       attest.Digest     `json:"release,omitzero"`
+	Suite         string            `json:"suite,omitzero"`
+	Source        string            `json:"source,omitzero"`
+	Version       string            `json:"version,omitzero"`
+	Architecture  string            `json:"architecture,omitzero"`
+	Git           *evidence.Git     `json:"git,omitzero"`
+	Policy        *Policy           `json:"policy,omitzero"`
+	TrustedSerial uint64            `json:"trusted_policy_serial,omitzero"` // of the trust file
+	Ground        string            `json:"ground,omitzero"`
+	Log           *Entry            `json:"log,omitzero"`
+	Witnesses     []Witness         `json:"witnesses,omitzero"`
+	Artifact      *attest.Artifact  `json:"artifact,omitzero"` // nil for an index or an approval
+	Attached      attest.Derivation `json:"attached,omitzero"` // the file is Artifact with signatures over this value in it
+	Signatures    []Signature       `json:"signatures,omitzero"`
+	Index         *Index            `json:"index,omitzero"`    // nil for an artifact
+	Approval      *Approval         `json:"approval,omitzero"` // nil unless it was approved, not rebuilt
+	Contradiction *Contradiction    `json:"contradiction,omitzero"`
+
+	err                        error
+	unwitnessed                bool
+	sharedSteps, sharedCaveats int // how many are about the evidence, and so the same for all files
+}
+
+// Err returns why the file does not verify, with exit status and advice, or nil.
+func (r *Result) Err() error { return r.err }
+
+// Unwitnessed reports whether the witnesses could all belong to the log's operator and one other.
+func (r *Result) Unwitnessed() bool { return r.unwitnessed }
+
+// DecidedUnder returns the serial of the policy under which the file was decided.
+func (r *Result) DecidedUnder() uint64 {
+	switch {
+	case r.Index != nil:
+		return r.Index.PolicySerial
+	case r.Approval != nil:
+		return r.Approval.PolicySerial
+	}
+	return r.Policy.Serial
+}
+
+// OfFile returns the steps and caveats without those about the evidence itself.
+func (r *Result) OfFile() (steps []Step, caveats []string) {
+	return r.Steps[r.sharedSteps:], r.Caveats[r.sharedCaveats:]
+}
+
+func (r *Result) stepf(what, format string, args ...any) {
+	r.Steps = append(r.Steps, Step{what, words.Plain(fmt.Sprintf(format, args...))})
+}
+
+// addSignature records a valid signature over the file, the index or the tag.
+func (r *Result) addSignature(over, certificate, userID string, created time.Time) {
+	r.Signatures = append(r.Signatures, Signature{certificate, words.Plain(userID), created})
+	r.stepf("OpenPGP signature", "over the %s, by %s (%s), created %v", over, certificate, userID, attest.At(created))
+}
+
+// end sets the verdict.
+func (r *Result) end(err error) {
+	r.err, r.Verified = err, err == nil
+	if err != nil {
+		r.Error = words.Plain(err.Error())
+	}
+}
+
+// Step is a check that passed.
+type Step struct {
+	What   string `json:"what"`
+	Detail string `json:"detail"`
+}
+
+// StepsOf converts the steps of a report.
+func StepsOf(passed []evidence.Step) []Step {
+	var steps []Step
+	for _, s := range passed {
+		steps = append(steps, Step{s.What, words.Plain(s.Detail)})
+	}
+	return steps
+}
+
+// Witness is a witness that cosigned the log, with the time of its cosignature.
+type Witness struct {
+	Name string      `json:"name"`
+	At   attest.Time `json:"at"`
+}
+
+// WitnessesOf converts the cosignatures of a report.
+func WitnessesOf(by []translog.Cosignature) []Witness {
+	var witnesses []Witness
+	for _, c := range by {
+		witnesses = append(witnesses, Witness{c.Witness, c.At})
+	}
+	return witnesses
+}
+
+// Policy is the policy of a decision, which requires N of M operators.
+type Policy struct {
+	Serial uint64        `json:"serial"`
+	Digest attest.Digest `json:"digest"`
+	N      int           `json:"n"`
+	M      int           `json:"m"`
+}
+
+// Entry is the place of a decision in a log of Size entries.
+type Entry struct {
+	Index int64 `json:"index"`
+	Size  int64 `json:"size"`
+}
+
+// Signature is a valid signature. For Secure Boot, UserID is the subject of the X.509 certificate,
+// and Created is the time of the decision.
+type Signature struct {
+	Fingerprint string    `json:"fpr"`
+	UserID      string    `json:"user_id"`
+	Created     time.Time `json:"created"`
+}
+
+// Index is the decision about a repository index.
+type Index struct {
+	Name         string           `json:"name"`
+	Summary      string           `json:"summary"`
+	PolicySerial uint64           `json:"policy_serial"`
+	Rule         attest.IndexRule `json:"rule"`
+	SHA256       attest.Digest    `json:"sha256"`
+	Date         attest.Time      `json:"date,omitzero"`
+	ValidUntil   attest.Time      `json:"valid_until,omitzero"`
+	Packages     int              `json:"packages"`
+	Reproduced   int              `json:"reproduced"`
+	Relations    bool             `json:"relations,omitzero"`  // the policy has them compared
+	Uncompared   int              `json:"uncompared,omitzero"` // reproduced before that
+	Exempt       int              `json:"exempt"`
+	Kept         int              `json:"kept"`
+	Shared       bool             `json:"shared_certificate"`
+}
+
+// Contradiction is a field in which a package's metadata differs from the request.
+type Contradiction struct {
+	What      string `json:"what"`
+	Requested string `json:"requested"`
+	Found     string `json:"found"`
+}

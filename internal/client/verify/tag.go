@@ -1,0 +1,60 @@
+package verify
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
+)
+
+// Tag verifies the evidence in the file bundle, and then a tag of the Git repository in dir against it.
+func Tag(ctx context.Context, dir, name, bundle string, trust evidence.Trust, want Expected, approvals Approvals) Result {
+	object, err := gitsource.ReadTag(ctx, dir, name)
+	if errors.Is(err, gitsource.ErrLightweight) {
+		err = failure.Advise(refusedf("%w", err), "it has no signature; fetch the signed tag from the project's repository")
+	}
+	if err != nil {
+		return unverified(err)
+	}
+	report, err := openTagEvidence(bundle, trust)
+	if err != nil {
+		return unverified(err)
+	}
+	r := approvedResult(report)
+	r.end(r.checkTag(report, name, object, want, approvals))
+	return r
+}
+
+func openTagEvidence(path string, trust evidence.Trust) (*evidence.ApprovedReport, error) {
+	data, err := readEvidence(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, failure.Advise(err, "Git does not store the evidence of a tag; get it from the approval's page on the dashboard, and name it with --evidence")
+	}
+	if err != nil {
+		return nil, err
+	}
+	if !evidence.IsApproved(data) {
+		return nil, failure.Advise(refusedf("%s is not the evidence of an approved tag", path), "the evidence of a release is for its files: reprosign verify FILE BUNDLE")
+	}
+	_, report, err := verifyApproved(path, data, trust)
+	return report, adviseOnEvidence(err, "tag")
+}
+
+func (r *Result) checkTag(report *evidence.ApprovedReport, name string, object []byte, want Expected, approvals Approvals) error {
+	s, err := report.CheckTag(name, object)
+	if err != nil {
+		return failure.Advise(err, "do not use the tag unless other evidence verifies it; reprosign evidence show prints what this one approves")
+	}
+	if err := want.checkApproval(report.Approval); err != nil {
+		return err
+	}
+	if err := approvals.admit(report); err != nil {
+		return err
+	}
+	r.stepf("tag", "%s has the text that was approved, and points to commit %s", name, r.Approval.Commit)
+	r.addSignature("tag", s.Certificate, s.UserID, s.Created)
+	return nil
+}

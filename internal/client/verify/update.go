@@ -1,0 +1,172 @@
+package verify
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/format/evidencefile"
+	"github.com/reprosign/reprosign/monitor"
+)
+
+// Updater adds to files of evidence the proof that their decision was logged before its policy ended.
+type Updater struct {
+	dashboard query.Dashboard
+	// Evidence must verify with the user's trust file, and with the newest policy that follows from it.
+	trusts []evidence.Trust
+}
+
+// NewUpdater downloads the policies of a dashboard, which is not trusted.
+func NewUpdater(ctx context.Context, dashboard query.Dashboard, trust evidence.Trust) (*Updater, error) {
+	trusts, err := Trusts(ctx, dashboard, trust)
+	if err != nil {
+		return nil, err
+	}
+	return &Updater{dashboard, trusts}, nil
+}
+
+// Trusts returns the trust in the newest policy of a dashboard that follows from a trust file, and
+// then that of the file. Evidence must verify with both.
+func Trusts(ctx context.Context, dashboard query.Dashboard, trust evidence.Trust) ([]evidence.Trust, error) {
+	policies, err := dashboard.Policies(ctx)
+	if err != nil {
+		return nil, unreachable(err)
+	}
+	newest, err := Follow(trust, policies)
+	if err != nil || !sharesPolicy(newest, policies) {
+		return nil, failure.Advise(errors.Join(failure.Newf(failure.Unverified, "the policies of %s do not match the trust file", dashboard), err),
+			"check that dashboard and trust file belong to the same installation")
+	}
+	return []evidence.Trust{newest, trust}, nil
+}
+
+func sharesPolicy(t evidence.Trust, policies []*attest.Envelope) bool {
+	return slices.ContainsFunc(append(slices.Clone(t.History), t.Policy), func(ours *attest.Envelope) bool {
+		return slices.ContainsFunc(policies, func(theirs *attest.Envelope) bool { return ours.Digest() == theirs.Digest() })
+	})
+}
+
+// Update replaces a file of evidence if it needs another proof, and reports whether it did. The new
+// content is verified first. After an error the file is unchanged.
+func (u *Updater) Update(ctx context.Context, path string) (bool, error) {
+	if userfile.IsPiped(path) {
+		return false, failure.Usagef("%s cannot be replaced; save the evidence in a file", path)
+	}
+	data, err := readEvidence(path)
+	if err != nil {
+		return false, err
+	}
+	f, err := evidencefile.Parse(data)
+	if err != nil {
+		return false, invalid(path, err)
+	}
+	if u.verify(f) == nil {
+		return false, nil
+	}
+	if data, err = u.prove(ctx, f); err != nil {
+		return false, fmt.Errorf("%s: %w", path, err)
+	}
+	if err := replace(path, data); err != nil {
+		return false, fmt.Errorf("replacing %s: %w", path, err)
+	}
+	return true, nil
+}
+
+func (u *Updater) verify(f *evidencefile.File) error {
+	for _, t := range u.trusts {
+		if err := f.Verify(t); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// prove returns evidence with a new proof, if it needs one, and verifies it.
+func (u *Updater) prove(ctx context.Context, f *evidencefile.File) ([]byte, error) {
+	data, err := f.SetProof(nil) // it may be damaged
+	if err != nil {
+		return nil, err
+	}
+	if err := u.verify(f); !errors.Is(err, evidence.ErrNeedsProof) {
+		return data, Explain(err)
+	}
+	proof, err := u.download(ctx, f)
+	if err != nil {
+		return nil, err
+	}
+	if data, err = f.SetProof(proof); err != nil {
+		return nil, invalid("proof from "+u.dashboard.String(), err)
+	}
+	err = u.verify(f)
+	if errors.Is(err, evidence.ErrNeedsProof) {
+		return nil, failure.Advise(err, "the dashboard has no checkpoint that the log key and the witnesses of your trust file signed; "+
+			"if the policy is new, retry in a minute; if you chose the witnesses yourself, check that they still cosign the log")
+	}
+	return data, Explain(err)
+}
+
+func (u *Updater) download(ctx context.Context, f *evidencefile.File) (*evidence.Proof, error) {
+	hash, err := u.dashboard.LeafHash(ctx, f.LogIndex)
+	if errors.Is(err, monitor.ErrMissing) || err == nil && hash != translog.LeafHash(f.Leaf) {
+		return nil, failure.Advise(failure.Newf(failure.Unverified, "the log does not have this decision, which was its entry %d", f.LogIndex),
+			"either the entry was lost when the installation was restored from a backup, or the evidence is forged; "+
+				"ask the admins, and download the evidence again once they have had the file signed again")
+	}
+	if err != nil {
+		return nil, unreachable(err)
+	}
+	data, err := u.dashboard.Proof(ctx, f.LogIndex)
+	if errors.Is(err, monitor.ErrMissing) {
+		return nil, failure.Advise(failure.Newf(failure.Unavailable, "the published log has no policy after the decision yet"), "retry in a minute")
+	}
+	if err != nil {
+		return nil, unreachable(err)
+	}
+	proof, err := evidencefile.ParseProof(data)
+	if err != nil {
+		return nil, invalid(u.dashboard.String(), err)
+	}
+	if !endsPolicy(proof, f.Policy) {
+		return nil, failure.Advise(failure.Newf(failure.Unverified, "the decision is entry %d of the log, but its policy was not in force then", f.LogIndex),
+			adviceOnLateDecision)
+	}
+	return proof, nil
+}
+
+func unreachable(err error) error {
+	if errors.Is(err, monitor.ErrUnreachable) {
+		return failure.Advise(failure.New(failure.Unavailable, err), "check the URL and that the dashboard is running")
+	}
+	return err
+}
+
+// replace replaces the file that a path leads to, and keeps its mode.
+func replace(path string, data []byte) error {
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	if !info.Mode().IsRegular() {
+		return errors.New("it is not a regular file")
+	}
+	return durable.File{Path: path, Data: data, Mode: info.Mode().Perm(), Preserve: true}.Write()
+}
+
+// endsPolicy reports whether a proof claims to be about the end of a policy.
+func endsPolicy(proof *evidence.Proof, ended attest.Digest) bool {
+	if len(proof.Policies) == 0 || proof.Policies[0] == nil {
+		return false
+	}
+	next, err := policy.Parse(proof.Policies[0].Payload)
+	return err == nil && next.Previous == ended
+}

@@ -1,0 +1,163 @@
+// Package embedded treats alike the files that carry their signatures inside: EFI programs and rpm
+// packages. Such a signature is over a value that is derived from the file, and that signing does not change.
+package embedded
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/authenticode"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/format/efi"
+	"github.com/reprosign/reprosign/internal/format/rpmfile"
+)
+
+// ErrOtherFormat says that a file has no place for a signature.
+var ErrOtherFormat = errors.New("it is neither an EFI program nor an rpm package")
+
+// File is an EFI program or an rpm package, signed or not.
+type File struct {
+	Derivation attest.Derivation
+	Signatures [][]byte // not verified
+
+	value *io.SectionReader
+	// One of these is nil.
+	program *efi.Program
+	rpm     *rpmfile.Package
+}
+
+// Read reads a whole file, which must stay open, and does not move its offset. The error is
+// [ErrOtherFormat], or says how the file is damaged.
+func Read(f *os.File) (*File, error) {
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if rpmfile.Is(f, info.Size()) {
+		return readPackage(f, info.Size())
+	}
+	// Not efi.Is, so that a program that ends within its first headers is reported as truncated.
+	magic := make([]byte, len(efi.Magic))
+	if _, err := f.ReadAt(magic, 0); err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	if string(magic) != efi.Magic {
+		return nil, ErrOtherFormat
+	}
+	return readProgram(f, info.Size())
+}
+
+func readPackage(r io.ReaderAt, size int64) (*File, error) {
+	p, err := rpmfile.Read(r, size)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.CheckPayload(); err != nil {
+		return nil, err
+	}
+	return &File{Derivation: attest.DeriveRPMHeader, Signatures: p.Signatures(), value: p.Header(), rpm: p}, nil
+}
+
+func readProgram(r io.ReaderAt, size int64) (*File, error) {
+	p, err := efi.Read(r, size)
+	if err != nil {
+		return nil, err
+	}
+	digest, err := p.Digest()
+	if err != nil {
+		return nil, err
+	}
+	value := io.NewSectionReader(bytes.NewReader(digest[:]), 0, int64(len(digest)))
+	return &File{Derivation: attest.DeriveAuthenticode, Signatures: p.Signatures(), value: value, program: p}, nil
+}
+
+// Value returns the derived value.
+func (f *File) Value() io.Reader { return io.NewSectionReader(f.value, 0, f.value.Size()) }
+
+// Room returns how many signatures the format takes.
+func (f *File) Room() int {
+	if f.rpm != nil {
+		return 1
+	}
+	return efi.MaxSignatures
+}
+
+// Signed returns an unsigned file with 1 to [File.Room] signatures in it.
+func (f *File) Signed(signatures []evidence.EmbeddedSignature) (io.Reader, error) {
+	if f.rpm != nil {
+		return f.rpm.Signed(signatures[0].Data)
+	}
+	var all [][]byte
+	for _, s := range signatures {
+		all = append(all, s.Data)
+	}
+	return f.program.Signed(all...)
+}
+
+// LooksAttached reports whether a signature has the form that a signer of reprosign gives it. That
+// proves nothing.
+func (f *File) LooksAttached() bool {
+	return slices.ContainsFunc(f.Signatures, func(s []byte) bool {
+		if f.rpm != nil {
+			_, err := evidence.DecisionNamed(s)
+			return err == nil
+		}
+		_, err := authenticode.Open(s)
+		return err == nil
+	})
+}
+
+// Check requires that a file is a decided one with signatures of the evidence in it, and nothing else.
+// An empty name allows any. The result has the signatures that the file has. A mismatch wraps
+// [evidence.ErrNotVerified].
+func (f *File) Check(report *evidence.Report, name string) (*evidence.Embedded, error) {
+	decided, err := report.CheckDerived(name, f.Derivation, f.Value())
+	if err != nil {
+		return nil, err
+	}
+	if len(f.Signatures) == 0 {
+		return nil, notVerified(errors.New("the file has none"))
+	}
+	found, unused := &evidence.Embedded{File: decided.File}, decided.Signatures
+	for n, data := range f.Signatures {
+		i := slices.IndexFunc(unused, func(s evidence.EmbeddedSignature) bool { return bytes.Equal(s.Data, data) })
+		if i < 0 {
+			return nil, notVerified(fmt.Errorf("signature %d in %q is not one that the evidence has for this file, or is repeated", n+1, decided.File.Name))
+		}
+		found.Signatures = append(found.Signatures, unused[i])
+		unused = slices.Delete(unused, i, i+1)
+	}
+	if f.rpm == nil {
+		return found, nil // the digest covers the rest, but for the checksum
+	}
+	unsigned, err := f.rpm.Unsigned()
+	if err != nil {
+		return nil, notVerified(err)
+	}
+	if _, err := report.CheckFile(decided.File.Name, unsigned); err != nil {
+		return nil, fmt.Errorf("%w (compared without its signature)", err)
+	}
+	return found, nil
+}
+
+func notVerified(err error) error {
+	return fmt.Errorf("%w: attached signature: %w", evidence.ErrNotVerified, err)
+}
+
+// HasSignatureFor reports whether a release has a signature that goes into one of its files.
+func HasSignatureFor(report *evidence.Report, file string) bool {
+	return slices.ContainsFunc(report.Decision.Artifacts, func(a attest.Agreed) bool {
+		return a.Name == attest.DeriveAuthenticode.NameFor(file) || a.Name == attest.DeriveRPMHeader.NameFor(file)
+	})
+}
+
+// Allowed reports whether the policy of a release let its request ask for a derivation.
+func Allowed(report *evidence.Report, d attest.Derivation) bool {
+	suite, err := report.Policy.Suite(report.Request.Suite)
+	return err == nil && slices.Contains(report.Policy.Derivations(suite), d)
+}

@@ -1,0 +1,157 @@
+package lostnames
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+)
+
+// InEvidence returns the names in an evidence file: the files of a release, an approved tag, or the
+// packages of the index beside it. A signer of one of the policies must have signed its decision.
+// Nothing else is verified, because the decision's own policy may be lost too, and a name permits nothing.
+func InEvidence(file string, policies []*policy.Version) ([]Name, error) {
+	data, err := config.ReadFile(file, evidence.MaxBundle)
+	if err != nil {
+		return nil, err
+	}
+	switch data = bytes.TrimSpace(data); {
+	case evidence.IsIndex(data):
+		return inIndex(data, policies, strings.TrimSuffix(file, indexformat.EvidenceEnding))
+	case evidence.IsApproved(data):
+		return inApproved(data, policies)
+	default:
+		return inRelease(data, policies)
+	}
+}
+
+// ownDecision parses a decision that a signer of one of the policies has signed.
+func ownDecision[D any](logged *evidence.Sigstore, policies []*policy.Version, parse func([]byte) (D, error)) (none D, _ error) {
+	signed := func(s policy.Party) bool { return logged.Envelope != nil && logged.Envelope.Verify(s.Key) == nil }
+	for _, v := range slices.Backward(policies) {
+		if slices.ContainsFunc(v.Signers, signed) {
+			return parse(logged.Envelope.Payload)
+		}
+	}
+	return none, errors.New("no signer of this installation has signed its decision; if the signer has got a new key since the backup, add --trust")
+}
+
+func inRelease(data []byte, policies []*policy.Version) (names []Name, _ error) {
+	b, err := evidence.Parse(data)
+	if err != nil {
+		return nil, err
+	}
+	d, err := ownDecision(b.Decision, policies, attest.ParseDecision)
+	if err != nil {
+		return nil, err
+	}
+	if b.Request.Digest() != d.Request {
+		return nil, errors.New("its decision is about another request")
+	}
+	request, err := attest.ParseRequest(b.Request.Payload)
+	if err != nil {
+		return nil, err
+	}
+	for _, a := range d.Artifacts {
+		names = append(names, Name{Suite: request.Suite, Source: request.Source, Name: a.Name, SHA256: a.SHA256})
+	}
+	return names, nil
+}
+
+func inApproved(data []byte, policies []*policy.Version) ([]Name, error) {
+	b, err := evidence.ParseApproved(data)
+	if err != nil {
+		return nil, err
+	}
+	d, err := ownDecision(b.Decision, policies, attest.ParseApprovedDecision)
+	if err != nil || d.Approved().Kind != attest.ApprovedTag { // an approved file takes no name
+		return nil, err
+	}
+	return []Name{ofTag(d.Approved())}, nil
+}
+
+func inIndex(data []byte, policies []*policy.Version, indexFile string) (names []Name, _ error) {
+	b, err := evidence.ParseIndex(data)
+	if err != nil {
+		return nil, err
+	}
+	d, err := ownDecision(b.Decision, policies, attest.ParseIndexDecision)
+	if err != nil {
+		return nil, err
+	}
+	rules, err := indexRules(b, d)
+	if err != nil {
+		return nil, err
+	}
+	index, err := readIndex(indexFile, rules, d)
+	if err != nil {
+		return nil, fmt.Errorf("the names are in its index, so name the published repository: %w", err)
+	}
+	open := func(list repoindex.File) (io.ReadCloser, error) {
+		f, err := os.DirFS(filepath.Dir(indexFile)).Open(list.Name)
+		if errors.Is(err, fs.ErrNotExist) {
+			err = fmt.Errorf("%w: %w", repoindex.ErrMissing, err)
+		}
+		return f, err
+	}
+	suites := append([]string{d.Suite}, rules.Also...) // it does not say in which a package was decided
+	err = index.Read(open, rules.MayMiss, func(e repoindex.Entry) error {
+		for _, suite := range suites {
+			names = append(names, Name{Suite: suite, Name: path.Base(e.File), SHA256: e.SHA256})
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return names, nil
+}
+
+// indexRules returns the rules of an index in the policy that its decision names.
+func indexRules(b *evidence.IndexBundle, d attest.IndexDecision) (*policy.Index, error) {
+	own := b.Policies[len(b.Policies)-1]
+	if own.Digest() != d.Policy {
+		return nil, errors.New("its decision is under another policy")
+	}
+	p, err := policy.Parse(own.Payload)
+	if err != nil {
+		return nil, err
+	}
+	suite, err := p.Suite(d.Suite)
+	if err != nil {
+		return nil, err
+	}
+	return suite.Index(d.Index)
+}
+
+func readIndex(file string, rules *policy.Index, d attest.IndexDecision) (*indexformat.Index, error) {
+	format, err := indexformat.Lookup(rules.Format)
+	if err != nil {
+		return nil, err
+	}
+	data, err := config.ReadFile(file, attest.MaxIndex)
+	if err != nil {
+		return nil, err
+	}
+	content, _, err := format.Unwrap(data)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	if attest.SHA256(content) != d.File.SHA256 {
+		return nil, fmt.Errorf("%s is another index", file)
+	}
+	return format.Parse(content)
+}

@@ -1,0 +1,138 @@
+// Package lostnames keeps the names of files and Git tags whose decisions a restore has lost.
+//
+// Users have these files, so their names must not get a second content, although the log no longer
+// shows them as taken. A restore writes them into the signer's state directory, where backups
+// include them.
+package lostnames
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"github.com/go-json-experiment/json"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/durable"
+)
+
+const (
+	fileName = "lost-names.json"
+	// fileMode lets the signer's user read what root has written. The names are public.
+	fileMode = 0o644
+	maxFile  = 256 << 20 // bytes; more than a million names
+)
+
+// Name is what the name of a file or a tag stands for.
+type Name struct {
+	Suite  string        `json:"suite"`
+	Source string        `json:"source,omitzero"` // empty if only an index shows the file
+	Name   string        `json:"name"`
+	Tag    bool          `json:"tag,omitzero"`
+	SHA256 attest.Digest `json:"sha256"` // of the file, or of the tag's text
+}
+
+// key is unique as in the log: a file name in its suite, a tag name in its project.
+type key struct{ suite, project, name string }
+
+func (n Name) key() key {
+	if n.Tag {
+		return key{n.Suite, policy.NormalName(n.Source), n.Name}
+	}
+	return key{suite: n.Suite, name: n.Name}
+}
+
+// ofTag returns the name that the approval of a tag takes.
+func ofTag(a attest.SigningApproval) Name {
+	return Name{Suite: a.Suite, Source: a.Source, Name: a.Name, Tag: true, SHA256: a.SHA256}
+}
+
+// Set holds lost names. Its zero value has none.
+type Set struct {
+	all   []Name
+	byKey map[key][]Name // a withdrawn tag can be followed by another
+}
+
+// Read returns the names in a signer's state directory. Most have none.
+func Read(directory string) (Set, error) {
+	path := filepath.Join(directory, fileName)
+	var names []Name
+	data, err := config.ReadFile(path, maxFile)
+	if err == nil {
+		err = json.Unmarshal(data, &names, json.RejectUnknownMembers(true))
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return Set{}, fmt.Errorf("reading the names that a restore has lost: %s: %w; copy the file from a backup", path, err)
+	}
+	s := Set{byKey: map[key][]Name{}}
+	s.add(names)
+	return s, nil
+}
+
+// Add adds names to those in the state directory of a signer that is stopped.
+func Add(directory string, names []Name) error {
+	if len(names) == 0 {
+		return nil
+	}
+	s, err := Read(directory)
+	if err != nil {
+		return err
+	}
+	s.add(names)
+	data, err := json.Marshal(s.all)
+	if err != nil {
+		return err
+	}
+	if len(data) > maxFile {
+		return fmt.Errorf("%d lost names take %d bytes, at most %d allowed; restore a newer backup", len(s.all), len(data), maxFile)
+	}
+	return durable.Replace(filepath.Join(directory, fileName), data, fileMode)
+}
+
+func (s *Set) add(names []Name) {
+	for _, n := range names {
+		if k := n.key(); !slices.Contains(s.byKey[k], n) {
+			s.byKey[k] = append(s.byKey[k], n)
+			s.all = append(s.all, n)
+		}
+	}
+}
+
+// CheckName is [translog.Follower.CheckName] for a log and the names that it has lost.
+func (s Set) CheckName(log *translog.Follower, suite, source, name string, sha256 attest.Digest) error {
+	if err := log.CheckName(suite, source, name, sha256); err != nil {
+		return err
+	}
+	if _, decided := log.DecidedFile(suite, name); decided {
+		return nil // an index with the rule report may have listed other content
+	}
+	const lost = "(signed before a restore); publish it under another name or version"
+	for _, n := range s.byKey[key{suite: suite, name: name}] {
+		switch {
+		case n.Source != "" && n.Source != source:
+			return fmt.Errorf("file name %s %w, %s %s", name, translog.ErrNameSource, n.Source, lost)
+		case n.SHA256 != sha256:
+			return fmt.Errorf("file name %s %w %s", name, translog.ErrNameContent, lost)
+		}
+	}
+	return nil
+}
+
+// CheckTag is [translog.Follower.CheckTag] for the lost names. The log says which texts are withdrawn.
+func (s Set) CheckTag(log *translog.Follower, a attest.SigningApproval) error {
+	if a.Kind != attest.ApprovedTag {
+		return nil
+	}
+	for _, n := range s.byKey[ofTag(a).key()] {
+		if _, withdrawn := log.WithdrawnFile(n.SHA256); !withdrawn && n.SHA256 != a.SHA256 {
+			return fmt.Errorf("%w: %s was signed with other content before a restore; choose another name, or have an admin withdraw file %s",
+				translog.ErrTagTaken, a.Subject(), n.SHA256)
+		}
+	}
+	return nil
+}

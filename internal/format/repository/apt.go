@@ -1,0 +1,222 @@
+package repository
+
+import (
+	"bytes"
+	"compress/gzip"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/deb822"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/durable"
+)
+
+// keepLists is how long a list can be fetched by its digest after it was replaced: a
+// client fetches the lists some time after the Release file that names them.
+const keepLists = 24 * time.Hour
+
+// apt writes a suite with the component main. Packages for every architecture have a
+// list of their own, which clients of all architectures read.
+type apt struct {
+	suite string
+	lists string // directory of the lists by digest, shared by all indexes of the suite
+}
+
+func (a apt) pool() string { return "pool/" + a.suite }
+
+func (a apt) index() string { return "Release" }
+
+func (a apt) fileName(d packaging.Description) (stem, ending string) {
+	_, version, epoch := strings.Cut(d.Version, ":")
+	if !epoch {
+		version = d.Version
+	}
+	return d.Name + "_" + version + "_" + d.Architecture, ".deb"
+}
+
+func (a apt) links() map[string]string { return map[string]string{"dists/" + a.suite: ""} }
+
+// ownFields are what the index says of a file, and the package cannot.
+var ownFields = []string{"filename", "size", "md5sum", "sha1", "sha256", "sha512"}
+
+// namingFields identify a package. dpkg reads their names in any case, but not every client does.
+var namingFields = []string{"Package", "Version", "Architecture", "Source"}
+
+func (a apt) list(file string, size int64, sha256 attest.Digest, d packaging.Description, fields deb822.Paragraph) listed {
+	entry := slices.DeleteFunc(slices.Clone(fields), func(f deb822.Field) bool { return slices.Contains(ownFields, strings.ToLower(f.Name)) })
+	for i, f := range entry {
+		if j := slices.IndexFunc(namingFields, func(name string) bool { return strings.EqualFold(name, f.Name) }); j >= 0 {
+			entry[i].Name = namingFields[j]
+		}
+	}
+	entry = append(entry, deb822.Field{Name: "Filename", Value: file},
+		deb822.Field{Name: "Size", Value: strconv.FormatInt(size, 10)}, deb822.Field{Name: "SHA256", Value: sha256.String()})
+	return listed{name: d.Name, architecture: d.Architecture, version: d.Version, file: file, text: paragraph(entry)}
+}
+
+func (a apt) check(p listed) error {
+	entry := repoindex.File{Name: "Packages", Size: int64(len(p.text)), SHA256: attest.SHA256([]byte(p.text))}
+	return repoindex.ReadList(entry, strings.NewReader(p.text), func(repoindex.Entry) error { return nil })
+}
+
+// paragraph writes fields as control files have them, and an empty line.
+func paragraph(fields deb822.Paragraph) string {
+	var b strings.Builder
+	for _, f := range fields {
+		b.WriteString(f.Name + ":")
+		if f.Value != "" && f.Value[0] != '\n' {
+			b.WriteByte(' ')
+		}
+		b.WriteString(f.Value + "\n")
+	}
+	return b.String() + "\n"
+}
+
+func (a apt) read(dir string) (packages []listed, date, until time.Time, err error) {
+	release, err := readRelease(dir)
+	if err != nil {
+		return nil, date, until, err
+	}
+	for _, l := range release.Lists {
+		data, err := os.ReadFile(filepath.Join(dir, filepath.FromSlash(l.Name)))
+		if err != nil {
+			return nil, date, until, err
+		}
+		for paragraphs := deb822.NewReader(bytes.NewReader(data)); ; {
+			p, err := paragraphs.Next()
+			if errors.Is(err, io.EOF) {
+				break
+			}
+			if err != nil {
+				return nil, date, until, fmt.Errorf("%s: %w", l.Name, err)
+			}
+			packages = append(packages, listed{
+				name: p.Get("Package"), architecture: p.Get("Architecture"), version: p.Get("Version"), file: p.Get("Filename"), text: paragraph(p),
+			})
+		}
+	}
+	slices.SortFunc(packages, compareListed)
+	return packages, release.Date, release.ValidUntil, nil
+}
+
+func readRelease(dir string) (*repoindex.Release, error) {
+	text, err := os.ReadFile(filepath.Join(dir, "Release"))
+	if err != nil {
+		return nil, err
+	}
+	return repoindex.ParseRelease(text)
+}
+
+func (a apt) write(dir string, packages []listed, date, until time.Time, _ func(string) string) error {
+	lists := map[string][]byte{packaging.Independent: nil} // by architecture
+	for _, p := range packages {
+		lists[p.architecture] = append(lists[p.architecture], p.text...)
+	}
+	architectures := slices.Sorted(maps.Keys(lists))
+	var release bytes.Buffer
+	fmt.Fprintf(&release, "Suite: %s\nCodename: %[1]s\nDate: %s\n", a.suite, date.UTC().Format(releaseTime))
+	if !until.IsZero() {
+		fmt.Fprintf(&release, "Valid-Until: %s\n", until.UTC().Format(releaseTime))
+	}
+	fmt.Fprintf(&release, "Acquire-By-Hash: yes\nArchitectures: %s\nComponents: main\nSHA256:\n", strings.Join(architectures, " "))
+	var files []durable.File
+	for _, architecture := range architectures {
+		place := "main/binary-" + architecture + "/"
+		byHash := filepath.Join(dir, place, "by-hash")
+		if err := os.MkdirAll(byHash, directoryMode); err != nil {
+			return err
+		}
+		if err := os.Symlink("../../../../lists", filepath.Join(byHash, "SHA256")); err != nil {
+			return err
+		}
+		packed, err := gzipped(lists[architecture])
+		if err != nil {
+			return err
+		}
+		for _, f := range []durable.File{{Path: "Packages", Data: lists[architecture]}, {Path: "Packages.gz", Data: packed}} {
+			fmt.Fprintf(&release, " %x %d %s\n", sha256.Sum256(f.Data), len(f.Data), place+f.Path)
+			files = append(files, durable.File{Path: filepath.Join(dir, place, f.Path), Data: f.Data, Mode: fileMode})
+		}
+	}
+	return durable.ReplaceAll(append(files, durable.File{Path: filepath.Join(dir, a.index()), Data: release.Bytes(), Mode: fileMode})...)
+}
+
+// prepare stores the lists by their digests.
+func (a apt) prepare(dir string) error {
+	if err := a.forget(dir); err != nil {
+		return err
+	}
+	release, err := readRelease(dir)
+	if err != nil {
+		return err
+	}
+	for _, f := range release.Files {
+		data, err := os.ReadFile(filepath.Join(dir, filepath.FromSlash(f.Name)))
+		if err == nil {
+			err = durable.Replace(filepath.Join(a.lists, f.SHA256.String()), data, fileMode)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+const releaseTime = "Mon, 02 Jan 2006 15:04:05 UTC"
+
+// forget removes lists that were replaced long ago. The time of each tells when an
+// index last named it.
+func (a apt) forget(next string) error {
+	if err := os.MkdirAll(a.lists, directoryMode); err != nil {
+		return err
+	}
+	now := time.Now()
+	release, err := readRelease(filepath.Join(filepath.Dir(next), current))
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil // this is the first index
+	case err != nil:
+		return err
+	}
+	for _, f := range release.Files {
+		if err := os.Chtimes(filepath.Join(a.lists, f.SHA256.String()), now, now); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	entries, err := os.ReadDir(a.lists)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		info, err := e.Info()
+		if err == nil && info.ModTime().Before(now.Add(-keepLists)) {
+			err = os.Remove(filepath.Join(a.lists, e.Name()))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func gzipped(data []byte) ([]byte, error) {
+	var b bytes.Buffer
+	z := gzip.NewWriter(&b)
+	if _, err := z.Write(data); err != nil {
+		return nil, err
+	}
+	err := z.Close()
+	return b.Bytes(), err
+}

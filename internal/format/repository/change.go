@@ -1,0 +1,279 @@
+package repository
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/go-json-experiment/json"
+
+	"github.com/reprosign/reprosign/internal/base/durable"
+)
+
+// Names in the directories draft and pending.
+const (
+	changeFile = "change.json"
+	addedFiles = "added" // directory
+)
+
+// change is what publishing the next index does.
+type change struct {
+	Number  int       `json:"number"` // of the index; 0 if none was written
+	Date    time.Time `json:"date"`
+	Added   []string  `json:"added"`   // packages that were not in the repository before, and signatures
+	Removed []string  `json:"removed"` // packages whose files are deleted
+	Note    []byte    `json:"note"`
+}
+
+// Keep stores the written index and the added packages until they are published or discarded,
+// also over a crash. Call it before the index is requested. The note is for whoever goes on.
+func (r *Repository) Keep(note []byte) error {
+	r.change.Note = note
+	data, err := json.Marshal(r.change)
+	if err == nil {
+		err = os.MkdirAll(r.in(draft), directoryMode)
+	}
+	if err == nil {
+		err = durable.Replace(r.in(draft, changeFile), data, fileMode)
+	}
+	if err == nil {
+		err = r.rename(draft, pending)
+	}
+	if err != nil {
+		return fmt.Errorf("storing the next index of %s: %w", r.dir, err)
+	}
+	r.kept = true
+	return nil
+}
+
+func (r *Repository) rename(from, to string) error {
+	if err := os.Rename(r.in(from), r.in(to)); err != nil {
+		return err
+	}
+	return durable.SyncDirectory(r.indexes)
+}
+
+// Pending is an index that was kept.
+type Pending struct {
+	Path string // as from [Repository.Write]
+	Date time.Time
+	Note []byte
+}
+
+// Pending returns the index that was kept, or false if there is none. Publish or discard it
+// before you change anything.
+func (r *Repository) Pending() (Pending, bool) {
+	return Pending{filepath.Join(r.number(r.change.Number), r.writer.index()), r.change.Date, r.change.Note}, r.kept
+}
+
+func (r *Repository) readChange() (c change, err error) {
+	data, err := os.ReadFile(r.in(pending, changeFile))
+	if err != nil {
+		return c, err
+	}
+	if err := json.Unmarshal(data, &c); err != nil {
+		return c, fmt.Errorf("%s: %w", r.in(pending, changeFile), err)
+	}
+	if slices.ContainsFunc(slices.Concat(c.Added, c.Removed), func(file string) bool { return !filepath.IsLocal(file) }) {
+		return c, fmt.Errorf("%s names a file outside the repository", r.in(pending, changeFile))
+	}
+	return c, nil
+}
+
+// readPending finds what the process before this one has left.
+func (r *Repository) readPending() error {
+	if err := os.RemoveAll(r.in(draft)); err != nil {
+		return err
+	}
+	c, err := r.readChange()
+	if errors.Is(err, fs.ErrNotExist) {
+		return os.RemoveAll(r.in(pending))
+	}
+	if err != nil {
+		return err
+	}
+	r.change, r.kept = c, true
+	if c.Number <= r.published() { // it was signed, and only the last steps are missing
+		return r.publish()
+	}
+	return nil
+}
+
+// Discard forgets all changes, and deletes what was written for them.
+func (r *Repository) Discard() error {
+	var err error
+	if r.kept {
+		err = r.rename(pending, draft)
+	}
+	if err == nil {
+		r.kept = false
+		err = r.removeDraft()
+	}
+	if err == nil {
+		err = r.read()
+	}
+	if err != nil {
+		return fmt.Errorf("discarding the next index of %s: %w", r.dir, err)
+	}
+	return nil
+}
+
+func (r *Repository) removeDraft() error {
+	var err error
+	if r.change.Number > r.published() {
+		err = os.RemoveAll(r.number(r.change.Number))
+	}
+	return errors.Join(err, os.RemoveAll(r.in(draft)))
+}
+
+// Publish replaces the published index by the one that [Repository.Write] wrote, or that is
+// pending, together with all files in its directory. If Write returned no path, Publish keeps
+// the index and stores only added files, such as signatures.
+func (r *Repository) Publish() error {
+	if !r.kept {
+		if err := r.Keep(nil); err != nil {
+			return err
+		}
+	}
+	if err := r.publish(); err != nil {
+		return fmt.Errorf("publishing the index of %s: %w", r.dir, err)
+	}
+	return nil
+}
+
+// steps are those of publishing. Each can be repeated.
+func (r *Repository) steps() []func() error {
+	return []func() error{r.moveAdded, r.replaceIndex, r.link, r.removeOld}
+}
+
+// publish does the pending change.
+func (r *Repository) publish() error {
+	before := r.packages
+	for _, step := range r.steps() {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	gone := r.change.Removed
+	if err := r.Discard(); err != nil {
+		return err
+	}
+	// An interrupted command is run again, and must be able to remove the same files.
+	for _, p := range before {
+		if i, found := slices.BinarySearchFunc(r.packages, p, compareListed); !found || r.packages[i].file != p.file {
+			gone = append(gone, p.file)
+		}
+	}
+	r.replaced = gone
+	return nil
+}
+
+func (r *Repository) moveAdded() error {
+	for _, file := range r.change.Added {
+		from, to := r.in(pending, addedFiles, path.Base(file)), filepath.Join(r.dir, filepath.FromSlash(file))
+		if err := os.MkdirAll(filepath.Dir(to), directoryMode); err != nil {
+			return err
+		}
+		if err := move(from, to); err != nil && !errors.Is(err, fs.ErrNotExist) { // it was moved before
+			return err
+		}
+	}
+	return nil
+}
+
+// move renames a file, or copies it if the pool is on another file system.
+func move(from, to string) error {
+	err := os.Rename(from, to)
+	if err == nil {
+		return durable.SyncDirectory(filepath.Dir(to))
+	}
+	if !errors.Is(err, syscall.EXDEV) {
+		return err
+	}
+	f, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return durable.Copy(to, f, fileMode)
+}
+
+func (r *Repository) replaceIndex() error {
+	next := r.change.Number
+	if next <= r.published() {
+		return nil
+	}
+	if err := r.writer.prepare(r.number(next)); err != nil {
+		return err
+	}
+	if err := r.touch(r.number(next)); err != nil {
+		return err
+	}
+	return durable.ReplaceLink(r.in(current), strconv.Itoa(next))
+}
+
+// touch gives all that was written a time at least a second after that of the current
+// index. HTTP compares times in whole seconds: a client that has the current index
+// would be told that nothing has changed.
+func (r *Repository) touch(next string) error {
+	at := time.Now()
+	if last, err := os.Stat(r.in(current)); err == nil && at.Before(last.ModTime().Add(time.Second)) {
+		at = last.ModTime().Add(time.Second)
+	}
+	dir, err := os.OpenRoot(next)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	return fs.WalkDir(dir.FS(), ".", func(path string, e fs.DirEntry, err error) error {
+		if err != nil || e.Type()&fs.ModeSymlink != 0 { // lists are found by their digests, and never change
+			return err
+		}
+		return dir.Chtimes(path, at, at)
+	})
+}
+
+// link makes the links that clients follow, if they are not there.
+func (r *Repository) link() error {
+	for link, file := range r.writer.links() {
+		path := filepath.Join(r.dir, link)
+		if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
+			if err := durable.ReplaceLink(path, filepath.Join(filepath.Base(r.indexes), current, file)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// removeOld deletes removed packages and old indexes. Readers may still be in the index before
+// the published one, but in none before that.
+func (r *Repository) removeOld() error {
+	entries, err := os.ReadDir(r.indexes)
+	if err != nil {
+		return err
+	}
+	published := r.published()
+	for _, e := range entries {
+		if n, err := strconv.Atoi(e.Name()); err == nil && n < published-1 {
+			if err := os.RemoveAll(r.number(n)); err != nil {
+				return err
+			}
+		}
+	}
+	for _, file := range r.change.Removed {
+		for _, ending := range []string{"", ".sig"} {
+			if err := os.Remove(filepath.Join(r.dir, filepath.FromSlash(file)) + ending); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
+		}
+	}
+	return nil
+}

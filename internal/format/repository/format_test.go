@@ -1,0 +1,26 @@
+package repository_test
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+)
+
+func TestEveryKnownFormatCanBeWrittenAndNoOther(t *testing.T) {
+	t.Parallel()
+	for _, format := range policy.IndexFormats() {
+		r, err := repository.Open(t.TempDir(), format, "stable")
+		if err == nil {
+			err = r.Close()
+		}
+		if err != nil {
+			t.Errorf("%s: %v", format, err)
+		}
+	}
+	if _, err := repository.Open(t.TempDir(), "rpm", "stable"); !errors.Is(err, indexformat.ErrUnknown) {
+		t.Errorf("got %v, want ErrUnknown", err)
+	}
+}

@@ -1,0 +1,203 @@
+package repository
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/base/durable"
+)
+
+// plainName matches the names of package files that all clients and web servers read alike.
+// With an ending for the signature, they still fit into every file system.
+var plainName = regexp.MustCompile(`^[A-Za-z0-9@_+][A-Za-z0-9@_+.:~-]{0,239}$`)
+
+// Add copies a package into the repository, with its signature if there is one next to it,
+// and lists it in the index instead of other versions of the package. A file whose name does
+// not say the package's name, version and architecture is renamed.
+func (r *Repository) Add(from string) error {
+	p, err := r.describe(from)
+	if err == nil {
+		err = r.add(from, p)
+	}
+	if err != nil {
+		return fmt.Errorf("adding %s: %w", from, err)
+	}
+	return nil
+}
+
+// Downgrade names two files of a package: the one that was added, and the one that it replaces.
+type Downgrade struct{ Lower, Higher string }
+
+// Downgrades returns the added packages that replace a higher version.
+func (r *Repository) Downgrades() []Downgrade { return r.downgrades }
+
+// describe returns the entry for a package file.
+func (r *Repository) describe(from string) (listed, error) {
+	f, err := os.Open(from)
+	if err != nil {
+		return listed{}, err
+	}
+	defer f.Close()
+	h := sha256.New()
+	size, err := io.Copy(h, f)
+	if err != nil {
+		return listed{}, err
+	}
+	d, fields, err := packaging.ReadFields(f, size, r.format.PackageKind)
+	if err != nil {
+		return listed{}, err
+	}
+	name := filepath.Base(from)
+	stem, ending := r.writer.fileName(d)
+	if !strings.HasPrefix(name, stem+".") || !plainName.MatchString(name) {
+		name = stem + ending
+	}
+	if !plainName.MatchString(name) {
+		return listed{}, fmt.Errorf("%.300q cannot be the name of a file in a repository; build the package with a shorter name and version, of ASCII letters, digits and +-.~", name)
+	}
+	return r.writer.list(path.Join(r.writer.pool(), name), size, attest.Digest(h.Sum(nil)), d, fields), nil
+}
+
+// replaces reports whether clients would take two packages for versions of the same one.
+func (p listed) replaces(other listed) bool {
+	return p.name == other.name &&
+		(p.architecture == other.architecture || p.architecture == packaging.Independent || other.architecture == packaging.Independent)
+}
+
+func (r *Repository) add(from string, p listed) error {
+	if err := r.writer.check(p); err != nil {
+		return fmt.Errorf("no index can list it; fix its metadata, and build it again: %w", err)
+	}
+	old := slices.DeleteFunc(slices.Clone(r.packages), func(l listed) bool { return !p.replaces(l) })
+	for _, l := range old {
+		if l.file != p.file && slices.Contains(r.given, l.file) {
+			return fmt.Errorf("%s is added too, and only one version of %s can be listed; name only the one that clients are to get", path.Base(l.file), p.name)
+		}
+	}
+	if err := r.take(from, p.file); err != nil {
+		return err
+	}
+	if err := r.takeSignature(from+".sig", p.file+".sig"); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	r.given = append(r.given, p.file)
+	if len(old) == 1 && old[0].text == p.text {
+		return nil
+	}
+	for _, l := range old {
+		if l.file != p.file {
+			r.replaced = append(r.replaced, l.file)
+		}
+		if r.format.CompareVersions(l.version, p.version) > 0 {
+			r.downgrades = append(r.downgrades, Downgrade{path.Base(p.file), path.Base(l.file)})
+		}
+	}
+	r.packages = slices.DeleteFunc(r.packages, p.replaces)
+	i, _ := slices.BinarySearchFunc(r.packages, p, compareListed)
+	r.packages, r.changed = slices.Insert(r.packages, i, p), true
+	return nil
+}
+
+// Path returns where a file of the repository is until [Repository.Keep]: in the draft if it is new, else in its place.
+func (r *Repository) Path(file string) string {
+	if slices.Contains(r.change.Added, file) {
+		return r.in(draft, addedFiles, path.Base(file))
+	}
+	return filepath.Join(r.dir, filepath.FromSlash(file))
+}
+
+// take copies a package into the draft. Its name in the repository stands for the same bytes for ever.
+func (r *Repository) take(from, name string) error {
+	data, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer data.Close()
+	old, err := os.Open(r.Path(name))
+	if errors.Is(err, fs.ErrNotExist) {
+		return r.copyIn(data, name)
+	}
+	if err != nil {
+		return err
+	}
+	defer old.Close()
+	if !equal(data, old) {
+		return fmt.Errorf("%s is in the repository with other content; build the new content with a new version", name)
+	}
+	return nil
+}
+
+// takeSignature copies a signature into the draft. It replaces the one that is there: a package
+// outlives the key that signed it first.
+func (r *Repository) takeSignature(from, name string) error {
+	data, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer data.Close()
+	return r.copyIn(data, name)
+}
+
+func (r *Repository) copyIn(data io.Reader, name string) error {
+	if err := os.MkdirAll(r.in(draft, addedFiles), directoryMode); err != nil {
+		return err
+	}
+	if err := durable.Copy(r.in(draft, addedFiles, path.Base(name)), data, fileMode); err != nil {
+		return err
+	}
+	if !slices.Contains(r.change.Added, name) {
+		r.change.Added = append(r.change.Added, name)
+	}
+	return nil
+}
+
+// equal reports whether two files have the same content.
+func equal(a, b io.Reader) bool {
+	ha, hb := sha256.New(), sha256.New()
+	_, err := io.Copy(ha, a)
+	_, other := io.Copy(hb, b)
+	return err == nil && other == nil && [32]byte(ha.Sum(nil)) == [32]byte(hb.Sum(nil))
+}
+
+// epochInName is how apt-get download writes an epoch into the name of a file.
+var epochInName = regexp.MustCompile(`_[0-9]+(%3[aA]|:)`)
+
+// Remove removes a package from the index. [Repository.Publish] then deletes its file. Give the
+// file's name in the repository, with any directory, or the file as it was given to Add.
+func (r *Repository) Remove(file string) error {
+	name := filepath.Base(file)
+	if r.remove(name) || r.remove(epochInName.ReplaceAllString(name, "_")) {
+		return nil
+	}
+	if p, err := r.describe(file); err == nil && r.remove(path.Base(p.file)) {
+		return nil
+	}
+	return fmt.Errorf("removing %s: the repository does not list it", name)
+}
+
+// remove reports whether a file has this name.
+func (r *Repository) remove(name string) bool {
+	called := func(file string) bool { return path.Base(file) == name }
+	var file string
+	if i := slices.IndexFunc(r.packages, func(p listed) bool { return called(p.file) }); i >= 0 {
+		file = r.packages[i].file
+		r.packages, r.replaced, r.changed = slices.Delete(r.packages, i, i+1), append(r.replaced, file), true
+	} else if i := slices.IndexFunc(r.replaced, called); i >= 0 {
+		file = r.replaced[i]
+	} else {
+		return false
+	}
+	r.change.Removed = append(r.change.Removed, file)
+	return true
+}

@@ -1,0 +1,222 @@
+package repository
+
+import (
+	"archive/tar"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/deb822"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/durable"
+)
+
+// pacman writes a database. The packages lie beside it, where clients look for them.
+type pacman struct{ name string }
+
+func (p pacman) pool() string { return "." }
+
+func (p pacman) index() string { return p.name + ".db" }
+
+func (p pacman) fileName(d packaging.Description) (stem, ending string) {
+	return d.Name + "-" + d.Version + "-" + d.Architecture, ".pkg.tar.zst"
+}
+
+func (p pacman) prepare(string) error { return nil }
+
+func (p pacman) links() map[string]string {
+	links := map[string]string{}
+	for _, database := range []string{p.name + ".db", p.name + ".files"} {
+		for _, file := range []string{database, database + ".sig", database + ".evidence.json"} {
+			links[file] = file
+		}
+	}
+	return links
+}
+
+// databaseFields are the fields of an entry in the order of repo-add, and what a package
+// calls them. Those without a name there come from the file itself.
+var databaseFields = []struct{ field, own string }{
+	{"FILENAME", ""},
+	{"NAME", "pkgname"},
+	{"BASE", "pkgbase"},
+	{"VERSION", "pkgver"},
+	{"DESC", "pkgdesc"},
+	{"GROUPS", "group"},
+	{"CSIZE", ""},
+	{"ISIZE", "size"},
+	{"SHA256SUM", ""},
+	{"URL", "url"},
+	{"LICENSE", "license"},
+	{"ARCH", "arch"},
+	{"BUILDDATE", "builddate"},
+	{"PACKAGER", "packager"},
+	{"REPLACES", "replaces"},
+	{"CONFLICTS", "conflict"},
+	{"PROVIDES", "provides"},
+	{"DEPENDS", "depend"},
+	{"OPTDEPENDS", "optdepend"},
+	{"MAKEDEPENDS", "makedepend"},
+	{"CHECKDEPENDS", "checkdepend"},
+}
+
+// singleFields have one line. pacman would take a second one for the name of a field.
+var singleFields = []string{"DESC", "ISIZE", "URL", "BUILDDATE", "PACKAGER"}
+
+// blanks become one space in a list, as with repo-add and in the relations that rebuilders vote on.
+var blanks = regexp.MustCompile(`[[:space:]]+`)
+
+// likeField reports whether a line looks like the name of a field. The signer refuses it as a value.
+func likeField(line string) bool { return strings.HasPrefix(line, "%") && strings.HasSuffix(line, "%") }
+
+func (p pacman) list(file string, size int64, sha256 attest.Digest, d packaging.Description, fields deb822.Paragraph) listed {
+	values := map[string][]string{"FILENAME": {file}, "CSIZE": {strconv.FormatInt(size, 10)}, "SHA256SUM": {sha256.String()}}
+	var text strings.Builder
+	for _, f := range databaseFields {
+		for _, said := range fields {
+			if f.own == "" || said.Name != f.own || said.Value == "" {
+				continue
+			}
+			if likeField(said.Value) {
+				said.Value = `"` + said.Value + `"`
+			}
+			if slices.Contains(singleFields, f.field) {
+				values[f.field] = nil // the last one counts, as for repo-add
+			} else {
+				said.Value = blanks.ReplaceAllString(said.Value, " ")
+			}
+			values[f.field] = append(values[f.field], said.Value)
+		}
+		if len(values[f.field]) > 0 {
+			fmt.Fprintf(&text, "%%%s%%\n%s\n\n", f.field, strings.Join(values[f.field], "\n"))
+		}
+	}
+	return listed{name: d.Name, version: d.Version, file: file, text: text.String()}
+}
+
+func (p pacman) check(l listed) error {
+	database, err := archive([]listed{l}, time.Time{}, false)
+	if err != nil {
+		return err
+	}
+	return repoindex.ReadPacman(bytes.NewReader(database), func(repoindex.Entry) error { return nil })
+}
+
+// field returns the first line of a field in an entry.
+func field(text, name string) string {
+	_, rest, _ := strings.Cut("\n"+text, "\n%"+name+"%\n")
+	value, _, _ := strings.Cut(rest, "\n")
+	return value
+}
+
+// directory returns the name of a package's directory in a database.
+func (p listed) directory() string { return p.name + "-" + p.version + "/" }
+
+func (p pacman) read(dir string) (packages []listed, date, until time.Time, err error) {
+	contents, err := readContents(filepath.Join(dir, p.name+".files"))
+	if err != nil {
+		return nil, date, until, fmt.Errorf("%s.files: %w", p.name, err)
+	}
+	database, err := os.Open(filepath.Join(dir, p.index()))
+	if err != nil {
+		return nil, date, until, err
+	}
+	defer database.Close()
+	err = eachMember(database, func(h *tar.Header, member io.Reader) error {
+		date = h.ModTime.UTC()
+		data, err := io.ReadAll(member)
+		if text := string(data); h.Typeflag == tar.TypeReg {
+			l := listed{name: field(text, "NAME"), version: field(text, "VERSION"), file: field(text, "FILENAME"), text: text}
+			l.contents = contents[l.directory()+"files"]
+			packages = append(packages, l)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, date, until, fmt.Errorf("%s: %w", p.index(), err)
+	}
+	return packages, date, until, nil
+}
+
+func eachMember(archive io.Reader, each func(*tar.Header, io.Reader) error) error {
+	for members := tar.NewReader(archive); ; {
+		h, err := members.Next()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err == nil {
+			err = each(h, members)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// write writes the database as a plain archive, and the much larger files database packed.
+func (p pacman) write(dir string, packages []listed, date, _ time.Time, find func(string) string) error {
+	for i, l := range packages {
+		if l.contents != "" {
+			continue
+		}
+		var err error
+		if packages[i].contents, err = contentsOf(find(l.file)); err != nil {
+			return fmt.Errorf("listing the files in %s: %w", l.file, err)
+		}
+	}
+	database, err := archive(packages, date, false)
+	if err != nil {
+		return err
+	}
+	files, err := archive(packages, date, true)
+	if err == nil {
+		files, err = gzipped(files)
+	}
+	if err != nil {
+		return err
+	}
+	return durable.ReplaceAll(durable.File{Path: filepath.Join(dir, p.name+".files"), Data: files, Mode: fileMode},
+		durable.File{Path: filepath.Join(dir, p.index()), Data: database, Mode: fileMode})
+}
+
+// archive returns a database. Its members have the date, because the same bytes are not
+// signed twice, and a repository may return to the packages that it had before.
+func archive(packages []listed, date time.Time, withFiles bool) ([]byte, error) {
+	var database bytes.Buffer
+	members := tar.NewWriter(&database)
+	var err error
+	add := func(kind byte, mode int64, name, text string) {
+		if err == nil { // the format is ustar, with a PAX header for a name that is too long for it
+			err = members.WriteHeader(&tar.Header{
+				Typeflag: kind, Name: name, Mode: mode, Size: int64(len(text)), ModTime: date, Uname: "root", Gname: "root",
+			})
+		}
+		if err == nil {
+			_, err = io.WriteString(members, text)
+		}
+	}
+	for _, l := range packages {
+		add(tar.TypeDir, directoryMode, l.directory(), "")
+		add(tar.TypeReg, fileMode, l.directory()+"desc", l.text)
+		if withFiles {
+			add(tar.TypeReg, fileMode, l.directory()+"files", l.contents)
+		}
+	}
+	if len(packages) == 0 { // something must have the date, and pacman ignores directories
+		add(tar.TypeDir, directoryMode, "empty/", "")
+	}
+	if err == nil {
+		err = members.Close()
+	}
+	return database.Bytes(), err
+}

@@ -1,0 +1,279 @@
+// Package repository writes small package repositories for apt and pacman. Call [Open], add
+// and remove packages, write the index, sign it, and publish it.
+//
+// Publish replaces the old index, together with its signatures, by a single rename. Clients
+// therefore never see an index with the signature of another one.
+//
+// An index that is given to the signer counts even if this process ends. So [Repository.Keep]
+// stores it with its packages, and whoever opens the repository next publishes or discards it.
+//
+// The same packages and the same date give the same index. It lists one version of each
+// package, the one that was added last.
+package repository
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/deb822"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+)
+
+// ErrInUse says that another process has opened the repository.
+var ErrInUse = errors.New("the repository is being written by another process")
+
+const (
+	directoryMode = 0o755
+	fileMode      = 0o644
+)
+
+// Names in the directory of indexes, besides their numbers.
+const (
+	current = "current" // link to the newest index
+	draft   = "draft"   // changes that nobody else knows of
+	pending = "pending" // the draft, once its index may be with the signer
+)
+
+// Repository is one index of a repository with its packages.
+type Repository struct {
+	dir     string // root of the repository, to which the files in the index refer
+	indexes string // directory of the written indexes, each in one with a number for a name
+	format  *indexformat.Format
+	writer  writer
+	lock    *durable.Locked
+
+	packages   []listed
+	date       time.Time // of the current index; zero if there is none
+	until      time.Time // end of its validity, zero if it has none
+	changed    bool
+	given      []string // files that were to be added
+	replaced   []string // files that are not listed any more, and may still be removed
+	downgrades []Downgrade
+	change     change
+	kept       bool // the change is pending
+}
+
+// listed is a package as the index lists it.
+type listed struct {
+	name, architecture string // pacman lists one package of a name, whatever its architecture
+	version            string
+
+	file     string // its path in the repository
+	text     string // the entry in the index
+	contents string // the entry in pacman's files database; empty if it is not known yet
+}
+
+func compareListed(a, b listed) int {
+	return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.architecture, b.architecture))
+}
+
+// writer writes and reads the indexes of one format.
+type writer interface {
+	// pool is the directory of the packages.
+	pool() string
+	// fileName returns the only name under which a decision can cover a package, without
+	// the ending, which begins with a dot.
+	fileName(d packaging.Description) (stem, ending string)
+	// list returns the entry for a file of the repository.
+	list(file string, size int64, sha256 attest.Digest, d packaging.Description, fields deb822.Paragraph) listed
+	// check reads an entry as the signer does.
+	check(p listed) error
+	// index is the name of the file that is signed.
+	index() string
+	// read returns what the index in a directory lists, and its times.
+	read(dir string) (packages []listed, date, until time.Time, err error)
+	// write writes the index with packages, which are sorted, into a directory. find returns
+	// where the file of a package is now.
+	write(dir string, packages []listed, date, until time.Time, find func(file string) string) error
+	// prepare stores what clients need outside the directory, before its index is published.
+	prepare(dir string) error
+	// links are what clients ask for, each with the file in the directory of the index.
+	links() map[string]string
+}
+
+// Open opens an index of the repository in dir, or creates it. name is the suite for apt, or
+// the name of the database for pacman. Only one process at a time can open a repository; for
+// others the error wraps [ErrInUse]. Call [Repository.Close] at the end.
+func Open(dir string, kind policy.IndexFormat, name string) (*Repository, error) {
+	if name != filepath.Base(name) || strings.HasPrefix(name, ".") {
+		return nil, fmt.Errorf("opening repository %s: %q cannot be the name of a file; the admins can give the index another published_as", dir, name)
+	}
+	r, err := locate(dir, kind, name)
+	if err != nil {
+		return nil, fmt.Errorf("opening repository %s: %w", dir, err)
+	}
+	if err := os.MkdirAll(r.indexes, directoryMode); err != nil {
+		return nil, fmt.Errorf("opening a repository: %w", err)
+	}
+	r.lock, err = durable.OpenAppend(filepath.Join(r.indexes, "lock"), fileMode)
+	if errors.Is(err, durable.ErrInUse) {
+		err = ErrInUse
+	}
+	if err != nil {
+		return nil, fmt.Errorf("opening repository %s: %w", dir, err)
+	}
+	if err = r.read(); err == nil {
+		err = r.readPending()
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("opening repository %s: %w", dir, err), r.lock.Close())
+	}
+	return r, nil
+}
+
+// layouts return the directory of indexes and the writer, for each format that can be published.
+var layouts = map[policy.IndexFormat]func(dir, name string) (indexes string, w writer){
+	policy.IndexApt: func(dir, name string) (string, writer) {
+		indexes := filepath.Join(dir, "dists", "."+name)
+		return indexes, apt{name, filepath.Join(indexes, "lists")}
+	},
+	policy.IndexPacman: func(dir, name string) (string, writer) { return filepath.Join(dir, "."+name), pacman{name} },
+}
+
+func locate(dir string, kind policy.IndexFormat, name string) (*Repository, error) {
+	format, err := indexformat.Lookup(kind)
+	if err != nil {
+		return nil, err
+	}
+	layout, known := layouts[kind]
+	if !known {
+		return nil, fmt.Errorf("this program cannot write an index for %s", kind)
+	}
+	indexes, w := layout(dir, name)
+	return &Repository{dir: dir, indexes: indexes, format: format, writer: w}, nil
+}
+
+// in returns a path in the directory of indexes.
+func (r *Repository) in(names ...string) string {
+	return filepath.Join(r.indexes, filepath.Join(names...))
+}
+
+// read reads the published index, and forgets all changes.
+func (r *Repository) read() error {
+	*r = Repository{dir: r.dir, indexes: r.indexes, format: r.format, writer: r.writer, lock: r.lock}
+	for link := range r.writer.links() {
+		if info, err := os.Lstat(filepath.Join(r.dir, link)); err == nil && info.Mode()&fs.ModeSymlink == 0 {
+			return fmt.Errorf("%s was not created by this program; move it elsewhere, or choose another directory for the repository", link)
+		}
+	}
+	dir := filepath.Join(r.indexes, current)
+	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
+		r.changed = true // there is no index yet
+		return nil
+	}
+	var err error
+	r.packages, r.date, r.until, err = r.writer.read(dir)
+	return err
+}
+
+// Current returns the path of the published index, which may not exist.
+func (r *Repository) Current() string { return r.in(current, r.writer.index()) }
+
+// Renew has [Repository.Write] write an index even if it lists the same packages.
+func (r *Repository) Renew() { r.changed = true }
+
+// Continue takes over the packages of the same index under another name, if that was published
+// later than this one.
+func (r *Repository) Continue(other *Repository) {
+	if other.date.After(r.date) {
+		r.packages, r.date, r.changed = other.packages, other.date, true
+	}
+}
+
+// NextDate returns the date for the next index: now, or one second after that of the last
+// index if this is later.
+func (r *Repository) NextDate(now time.Time) time.Time {
+	now = now.UTC().Truncate(time.Second)
+	if next := r.date.Add(time.Second); now.Before(next) {
+		return next
+	}
+	return now
+}
+
+// Write writes the new index and returns its path. Store the signatures in the same
+// directory. The path is empty if no new index is needed: the published one lists the same
+// packages, has this validity, and at least half of it is left.
+//
+// validity is for apt only. Zero means that the index never expires.
+func (r *Repository) Write(date time.Time, validity time.Duration) (string, error) {
+	var until time.Time
+	stale := !r.until.IsZero()
+	if validity > 0 {
+		until = date.Add(validity)
+		stale = !r.until.Equal(r.date.Add(validity)) || date.After(r.date.Add(validity/2))
+	}
+	if !r.changed && !stale {
+		return "", nil
+	}
+	r.change.Number = r.published() + 1
+	dir := r.number(r.change.Number)
+	err := os.RemoveAll(dir) // what a crash left
+	if err == nil {
+		err = os.MkdirAll(dir, directoryMode)
+	}
+	if err == nil {
+		err = r.writer.write(dir, r.packages, date, until, r.Path)
+	}
+	if err != nil {
+		return "", fmt.Errorf("writing the index of %s: %w", r.dir, err)
+	}
+	r.change.Date = date
+	return filepath.Join(dir, r.writer.index()), nil
+}
+
+func (r *Repository) number(n int) string { return r.in(strconv.Itoa(n)) }
+
+// published returns the number of the published index, 0 if there is none.
+func (r *Repository) published() int {
+	target, _ := os.Readlink(r.in(current))
+	number, _ := strconv.Atoi(target)
+	return number
+}
+
+// Close closes the repository, and discards all changes that were neither published nor kept.
+func (r *Repository) Close() error {
+	var err error
+	if !r.kept {
+		err = r.removeDraft()
+	}
+	return errors.Join(err, r.lock.Close())
+}
+
+// Found is an index that this package has written.
+type Found struct {
+	Name    string // for [Open]
+	Current string // as from [Repository.Current]
+	Note    []byte // of its pending index; nil if there is none
+}
+
+// Find returns the indexes of a format in a directory. It takes no lock.
+func Find(dir string, kind policy.IndexFormat) []Found {
+	example, err := locate(dir, kind, "any")
+	if err != nil {
+		return nil // none can have been written
+	}
+	var all []Found
+	entries, _ := os.ReadDir(filepath.Dir(example.indexes)) // a new repository has none
+	for _, e := range entries {
+		name, hidden := strings.CutPrefix(e.Name(), ".")
+		if !hidden || !e.IsDir() {
+			continue
+		}
+		r, _ := locate(dir, kind, name) // the format is known
+		if c, err := r.readChange(); err == nil || r.published() > 0 {
+			all = append(all, Found{name, r.Current(), c.Note})
+		}
+	}
+	return all
+}

@@ -1,0 +1,130 @@
+package hsmbackup
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"strings"
+	"time"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+const (
+	schema = "reprosign/hsm-backup/v1"
+
+	// maxDescription is the largest size of a description, in bytes.
+	maxDescription = 1 << 20
+)
+
+// Backup is a backup of a device.
+type Backup struct {
+	Description
+
+	Data []byte // as the device wrote it
+}
+
+// Description says what is known about a backup without its passphrases. Most of it comes from the
+// signer's settings, and nothing authenticates it. So it is for people: a restore asks the device.
+type Description struct {
+	Time   time.Time `json:"time"` // zero if the backup has no description
+	URL    string    `json:"url"`
+	Trust  string    `json:"trust"`           // as in the signer's settings
+	Device string    `json:"device,omitzero"` // its id
+	// Firmware is the device's version. It is known only if an administrator was logged in.
+	Firmware string `json:"firmware,omitzero"`
+	// Keys are the ids of the keys in the signer's namespace if its administrator was logged in, and
+	// otherwise of those that had a certificate.
+	Keys []string `json:"keys"`
+}
+
+// document is the file with a description.
+type document struct {
+	Schema string `json:"schema"`
+	Description
+
+	SHA256 attest.Digest `json:"sha256"` // of the backup
+	// Entries is from [countEntries]. It is kept here because the timer's user cannot read root's backups.
+	Entries int `json:"entries,omitzero"`
+}
+
+func descriptionOf(file string) string { return strings.TrimSuffix(file, extension) + ".json" }
+
+func (b Backup) describe() ([]byte, error) {
+	b.Time = b.Time.UTC().Truncate(time.Second)
+	entries, err := countEntries(b.Data)
+	if err != nil {
+		return nil, err
+	}
+	data, err := json.Marshal(document{schema, b.Description, attest.SHA256(b.Data), entries}, jsontext.Multiline(true))
+	return append(data, '\n'), err
+}
+
+// Read reads a backup, and its description if one is beside it. It refuses a backup that is
+// incomplete or has changed: a device would store the first part before it noticed.
+func Read(file string) (Backup, error) { return read(file, config.ReadFile) }
+
+func read(file string, readFile func(file string, limit int64) ([]byte, error)) (Backup, error) {
+	data, err := readFile(file, maxSize)
+	if err != nil {
+		return Backup{}, failure.Usagef("reading the backup: %w", err)
+	}
+	const advice = "copy the backup and its .json file again, or use an earlier backup; nothing was changed"
+	if err := checkComplete(data); err != nil {
+		return Backup{}, failure.Advise(failure.Usagef("%s: %w", file, err), advice)
+	}
+	text, err := readFile(descriptionOf(file), maxDescription)
+	if errors.Is(err, fs.ErrNotExist) { // another tool made it
+		return Backup{Data: data}, nil
+	}
+	var d document
+	if err == nil {
+		err = json.Unmarshal(text, &d)
+	}
+	switch {
+	case err != nil:
+		return Backup{}, failure.Advise(failure.Usagef("reading the description %s: %w", descriptionOf(file), err), advice)
+	case d.Schema != schema:
+		return Backup{}, failure.Advise(failure.Usagef("%s has format %.50q, expected %s", descriptionOf(file), d.Schema, schema),
+			"install the version of reprosign that wrote it, or move that file away")
+	case d.SHA256 != attest.SHA256(data):
+		return Backup{}, failure.Advise(failure.Usagef("%s: %w: its SHA-256 is not the one in %s", file, errDamaged, descriptionOf(file)), advice)
+	}
+	return Backup{d.Description, data}, nil
+}
+
+// Copies are the files of a [Dir] that were found elsewhere, as in an archive, by their names.
+type Copies map[string][]byte
+
+// Add reads a file, unless it is no part of a backup.
+func (c Copies) Add(name string, content io.Reader) (err error) {
+	if ownName.MatchString(name) {
+		c[name], err = io.ReadAll(io.LimitReader(content, maxSize+1))
+	}
+	return err
+}
+
+// Check returns an error if [Read] would refuse one of the backups.
+func (c Copies) Check() error {
+	for name := range c {
+		if !strings.HasSuffix(name, extension) {
+			continue
+		}
+		if _, err := read(name, c.readFile); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c Copies) readFile(name string, _ int64) ([]byte, error) {
+	if data, ok := c[name]; ok {
+		return data, nil
+	}
+	return nil, fs.ErrNotExist
+}

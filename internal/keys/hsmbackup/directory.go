@@ -1,0 +1,202 @@
+// Package hsmbackup stores the backups of a NetHSM, and checks that they are complete.
+//
+// [Dir.Store] adds a backup to a directory, [Dir.Newest] finds the last one, and [Read] reads one
+// for a restore. docs/operate/hsm-backup.md describes the commands.
+//
+// A backup is the file that the device wrote, so the maker's tools can restore it too. The device
+// has encrypted it. Its [Description] is in a second file beside it:
+//
+//	000007-20310704T091500Z.bkp           made by the timer, or by hand
+//	000007-20310704T091500Z.json
+//	000008-20310704T120000Z-change.bkp    made at the end of a change
+//	000008-20310704T120000Z-change.json
+//
+// The number gives the order, also after the clock was set back.
+package hsmbackup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/base/durable"
+)
+
+// DefaultKeep is how many backups of each kind stay in a directory.
+const DefaultKeep = 30
+
+const (
+	extension  = ".bkp"
+	changeMark = "-change"
+	timeLayout = "20060102T150405Z"
+)
+
+// ownName matches the files of a backup, and what an interrupted one of an earlier version has left.
+var ownName = regexp.MustCompile(`^(\d{6,9})-(\d{8}T\d{6}Z)(-change)?(\.bkp|\.json)(\.new)?$`)
+
+// Dir is a directory with the backups of one signer's device. Other files may be in it.
+type Dir string
+
+// Stored is a backup in a [Dir].
+type Stored struct {
+	File string    // path
+	Time time.Time // when it was made, to the second
+
+	afterChange bool
+	number      int
+	complete    bool // it is the device's file, and no description or unfinished file
+}
+
+// Files returns the paths of the backup's description and of the backup.
+func (s Stored) Files() []string { return []string{descriptionOf(s.File), s.File} }
+
+// list returns the files of all backups, newest first.
+func (d Dir) list() ([]Stored, error) {
+	entries, err := os.ReadDir(string(d))
+	var list []Stored
+	for _, e := range entries {
+		m := ownName.FindStringSubmatch(e.Name())
+		if m == nil {
+			continue
+		}
+		number, numberErr := strconv.Atoi(m[1])
+		made, timeErr := time.Parse(timeLayout, m[2])
+		if numberErr == nil && timeErr == nil {
+			list = append(list, Stored{filepath.Join(string(d), m[0]), made, m[3] != "", number, m[4]+m[5] == extension})
+		}
+	}
+	slices.SortStableFunc(list, func(a, b Stored) int { return cmp.Compare(b.number, a.number) })
+	return list, err
+}
+
+// Newest returns the last backup. It reads only names, which every user may. If there is no
+// backup, the error wraps [fs.ErrNotExist].
+func (d Dir) Newest() (Stored, error) {
+	list, err := d.list()
+	if i := slices.IndexFunc(list, func(s Stored) bool { return s.complete }); i >= 0 && err == nil {
+		return list[i], nil
+	}
+	return Stored{}, fmt.Errorf("looking for a backup of the HSM in %s: %w", d, cmp.Or(err, fs.ErrNotExist))
+}
+
+// NewestIntact returns the last backup that passes [Stored.Check], or zero if none does. It calls
+// skipped with the error of each newer one.
+func (d Dir) NewestIntact(skipped func(error)) (Stored, error) {
+	list, err := d.list()
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return Stored{}, fmt.Errorf("looking for a backup of the HSM in %s: %w", d, err)
+	}
+	for _, s := range list {
+		if !s.complete {
+			continue
+		}
+		if err = s.Check(); err == nil {
+			return s, nil
+		}
+		skipped(err)
+	}
+	return Stored{}, nil
+}
+
+// Check returns an error if [Read] refuses the backup, or if it is not in regular files: root
+// checks here what the timer's user wrote.
+func (s Stored) Check() error {
+	for _, file := range s.Files() {
+		if info, err := os.Lstat(file); err == nil && !info.Mode().IsRegular() {
+			return fmt.Errorf("%s is not a regular file", file)
+		}
+	}
+	_, err := Read(s.File)
+	return err
+}
+
+// Store adds a backup, unless it is incomplete, and returns when it is on the disk. It then deletes
+// all but the newest keep backups of the same kind; zero keeps all. So the daily backups of a device
+// that has lost a key never displace the one that was made when the key was new.
+func (d Dir) Store(ctx context.Context, b Backup, afterChange bool, keep int) (Stored, error) {
+	if err := checkComplete(b.Data); err != nil {
+		return Stored{}, err
+	}
+	description, err := b.describe()
+	if err != nil {
+		return Stored{}, err
+	}
+	lock, err := d.lock(ctx)
+	if err != nil {
+		return Stored{}, err
+	}
+	defer lock.Close()
+	_ = durable.RemovePartial(string(d)) // one that root left must not stop the timer's backups
+	before, err := d.list()
+	if err != nil {
+		return Stored{}, err
+	}
+	s := Stored{Time: b.Time.UTC().Truncate(time.Second), afterChange: afterChange, number: 1, complete: true}
+	if len(before) > 0 {
+		s.number += before[0].number
+	}
+	name := fmt.Sprintf("%06d-%s", s.number, s.Time.Format(timeLayout))
+	if afterChange {
+		name += changeMark
+	}
+	s.File = filepath.Join(string(d), name+extension)
+	// In this order, a backup never lacks its description.
+	err = durable.ReplaceAll(
+		durable.File{Path: descriptionOf(s.File), Data: description, Mode: 0o644, IgnoreUmask: true},
+		durable.File{Path: s.File, Data: b.Data, Mode: 0o600})
+	if err != nil {
+		return Stored{}, err
+	}
+	if err := prune(before, afterChange, keep); err != nil {
+		return s, fmt.Errorf("%s is written, but deleting old backups failed: %w", s.File, err)
+	}
+	return s, nil
+}
+
+// prune gets the files that were there before the newest backup.
+func prune(before []Stored, afterChange bool, keep int) error {
+	var stay []string
+	others := 0
+	for _, s := range before {
+		if s.complete && s.afterChange == afterChange {
+			others++
+		}
+		if s.complete && (s.afterChange != afterChange || keep == 0 || others < keep) {
+			stay = append(stay, s.Files()...)
+		}
+	}
+	var err error
+	for _, s := range before {
+		if !slices.Contains(stay, s.File) {
+			err = errors.Join(err, os.Remove(s.File))
+		}
+	}
+	return err
+}
+
+// lock creates the directory, and waits until nobody else writes in it. The lock is on the
+// directory itself, because root and the timer's user could not share a file.
+func (d Dir) lock(ctx context.Context) (*durable.Locked, error) {
+	if err := durable.InstallDirectory(string(d), 0o755); err != nil { // everybody may see the names, for doctor
+		return nil, err
+	}
+	if err := durable.SyncDirectory(filepath.Dir(string(d))); err != nil {
+		return nil, err
+	}
+	// A backup holds the lock only while it writes two small files.
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	lock, err := durable.Lock(ctx, string(d), durable.Directory, nil)
+	if err != nil {
+		return nil, fmt.Errorf("locking %s, which another backup may be using: %w", d, err)
+	}
+	return lock, nil
+}

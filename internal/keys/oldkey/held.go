@@ -1,0 +1,55 @@
+package oldkey
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
+)
+
+// Held returns the key of a certificate, which a device holds already. It has no secret to use.
+func Held(c *openpgp.Certificate) *Key { return &Key{chosen: openpgp.SecretKey{Certificate: c}} }
+
+// ReadCertificate is [Held] for what gpg --export wrote. fingerprint names the key that signs, and may
+// be empty unless several subkeys can. It refuses a certificate that is revoked or has expired.
+func ReadCertificate(file, fingerprint string) (*Key, error) {
+	data, err := config.ReadFile(file, openpgp.MaxPublishedFile)
+	if err != nil {
+		return nil, fmt.Errorf("reading certificate: %w", err)
+	}
+	wanted := plain(fingerprint)
+	if wanted == "" {
+		if subkeys := signingSubkeys(data); len(subkeys) > 1 {
+			return nil, fmt.Errorf("%s: %w", file, errSeveral(subkeys))
+		}
+	}
+	c, err := signingkey.ParseKey(file, data, wanted)
+	if err == nil {
+		err = checkValid(c)
+	}
+	if err != nil {
+		return nil, withRepair(err, data, wanted)
+	}
+	return &Key{chosen: openpgp.SecretKey{Certificate: c.Certificate(), Public: data}}, nil
+}
+
+func signingSubkeys(certificate []byte) (fingerprints []string) {
+	for i, k := range openpgp.ListKeys(certificate) {
+		if i > 0 && k.Signs {
+			fingerprints = append(fingerprints, k.Fingerprint)
+		}
+	}
+	return fingerprints
+}
+
+func checkValid(c signingkey.Certificate) error {
+	if end, ever := c.Certificate().Expires(); ever && !time.Now().Before(end) && !c.Revoked() {
+		return fmt.Errorf("%s: the certificate expired on %s", c.File, end.Format(time.DateOnly))
+	}
+	return c.CheckNotRevoked()
+}
+
+// HasSecret reports whether the key came with its secret, so that it can be imported.
+func (k *Key) HasSecret() bool { return k.all != nil }

@@ -1,0 +1,163 @@
+// Package oldkey reads an OpenPGP key that users trust already, so that it can move into an HSM.
+//
+// Call [Read] with what gpg --export-secret-keys wrote, and [Key.Forget] when the key has moved.
+// [ReadRSA] reads a key for Secure Boot.
+package oldkey
+
+import (
+	"context"
+	"crypto"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/base/secrettext"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
+)
+
+// Source says where a key is.
+type Source struct {
+	File        string // a pipe, or a file that only its owner can read
+	Fingerprint string // of the key in it; needed if several can sign
+	// Passphrase returns the one of a locked key. It gets the question for a person.
+	Passphrase func(ctx context.Context, question string) ([]byte, error)
+}
+
+// Key is one secret key that can sign.
+type Key struct {
+	source Source
+	chosen openpgp.SecretKey
+	all    []openpgp.SecretKey // in the file
+}
+
+// Read reads a key. If none or several can sign, the error says what to do.
+func Read(from Source) (*Key, error) {
+	all, err := parseSecret(from.File, func(data []byte) ([]openpgp.SecretKey, error) { return openpgp.ParseSecretKeys(data, time.Now()) })
+	if err != nil {
+		return nil, err
+	}
+	k := &Key{source: from, all: all}
+	if k.chosen, err = choose(all, from.Fingerprint); err != nil {
+		k.Forget()
+		return nil, fmt.Errorf("%s: %w", from.File, err)
+	}
+	return k, nil
+}
+
+// Certificate returns the certificate in which the key signs.
+func (k *Key) Certificate() *openpgp.Certificate { return k.chosen.Certificate }
+
+// KeepSubkeys stores the public part of the other subkeys beside file, which is for the key's
+// certificate. Users need them for what they signed. It tells note if it writes a file.
+func (k *Key) KeepSubkeys(file string, note func(format string, args ...any)) error {
+	c, err := signingkey.Parse(file, k.Certificate().Binary())
+	if err != nil {
+		return err
+	}
+	kept, err := c.KeepSubkeys(k.chosen.Public)
+	if err == nil && kept != "" {
+		note("%s has all subkeys of the primary key; keep it beside the certificate, and reprosign trust export publishes them", kept)
+	}
+	return err
+}
+
+// Use hands the private key to use, after asking for its passphrase if it has one.
+func (k *Key) Use(ctx context.Context, use func(crypto.Signer) error) error {
+	if !k.HasSecret() {
+		return fmt.Errorf("the device does not have key %s, and a certificate has no secret to import; use --import-key", k.Certificate().Fingerprint())
+	}
+	var passphrase []byte
+	if k.chosen.Locked {
+		var err error
+		if passphrase, err = k.source.Passphrase(ctx, "Passphrase of the secret key "+k.chosen.Fingerprint); err != nil {
+			return err
+		}
+		defer clear(passphrase)
+	}
+	return secrettext.Try(passphrase, openpgp.ErrPassphrase, func(p []byte) error { return k.chosen.Use(p, use) })
+}
+
+// Forget overwrites all secret keys of the file in memory. It does nothing for nil.
+func (k *Key) Forget() {
+	if k == nil {
+		return
+	}
+	for _, secret := range k.all {
+		secret.Forget()
+	}
+}
+
+// parseSecret parses the file of an exported key, and overwrites what it has read. A pipe will do.
+// Unlike other secrets it may be binary, and then its last byte counts even if it is a line break.
+func parseSecret[T any](path string, parse func([]byte) (T, error)) (T, error) {
+	var none T
+	f, err := os.Open(path)
+	if err != nil {
+		return none, fmt.Errorf("reading the secret key: %w", err)
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return none, fmt.Errorf("reading the secret key: %w", err)
+	}
+	const others = 0o077
+	if mode := info.Mode(); mode.IsRegular() && mode.Perm()&others != 0 {
+		return none, fmt.Errorf("reading the secret key: %s has mode %04o, others can read it: if somebody may have done so, create a new key; otherwise run chmod 600 %s", path, mode.Perm(), path)
+	}
+	data := make([]byte, openpgp.MaxExportedKey+1) // at once: a buffer that grows leaves copies behind
+	defer clear(data)
+	n, err := io.ReadFull(f, data)
+	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
+		return none, fmt.Errorf("reading the secret key: %w", err)
+	}
+	if n == len(data) {
+		return none, fmt.Errorf("reading the secret key: %s has more than %d bytes", path, openpgp.MaxExportedKey)
+	}
+	cleaned := secrettext.Clean(data[:n])
+	defer clear(cleaned)
+	secret, err := parse(cleaned)
+	if err != nil {
+		return none, fmt.Errorf("%s: %w", path, err)
+	}
+	return secret, nil
+}
+
+// choose returns the one key that can sign, or the one that is named.
+func choose(keys []openpgp.SecretKey, fingerprint string) (openpgp.SecretKey, error) {
+	wanted := plain(fingerprint)
+	var fit []openpgp.SecretKey
+	var good, reasons []string
+	for _, k := range keys {
+		switch {
+		case wanted != "" && k.Fingerprint != wanted:
+		case k.Unfit != nil:
+			reasons = append(reasons, fmt.Sprintf("\n  %s: %v", k.Fingerprint, k.Unfit))
+		default:
+			fit, good = append(fit, k), append(good, k.Fingerprint)
+		}
+	}
+	switch {
+	case len(fit) == 1:
+		return fit[0], nil
+	case len(fit) > 1:
+		return openpgp.SecretKey{}, errSeveral(good)
+	case len(reasons) == 0:
+		return openpgp.SecretKey{}, fmt.Errorf("no key has the fingerprint %s", wanted)
+	default:
+		refusal := fmt.Errorf("no key that can sign; docs/operate/hsm.md says what to do about each reason:%s", strings.Join(reasons, ""))
+		return openpgp.SecretKey{}, withRepair(refusal, keys[0].Public, wanted)
+	}
+}
+
+// plain returns a fingerprint without the spaces with which gpg shows it, in upper case.
+func plain(fingerprint string) string {
+	return strings.ToUpper(strings.ReplaceAll(fingerprint, " ", ""))
+}
+
+func errSeveral(fingerprints []string) error {
+	return fmt.Errorf("several keys can sign: choose the one that signs your packages with --fingerprint %s", strings.Join(fingerprints, " or "))
+}

@@ -1,0 +1,229 @@
+// Package pin keeps a program from trying a wrong PIN twice. Most cards and tokens lock after
+// three wrong PINs, and a service that retries or restarts would use them up in seconds.
+//
+// Call [Guard.Begin] before a PIN goes to a device, and [Try.End] with the device's answer.
+//
+// A mark is stored before each try and removed when the PIN has proved harmless, so a crash leaves
+// the mark. While it exists, no PIN is sent. A person corrects the PIN and removes the file. The mark
+// holds nothing that is derived from the PIN: a hash of six digits would give them away.
+package pin
+
+import (
+	"bytes"
+	"context"
+	"crypto/subtle"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/durable"
+)
+
+// MarkFile is the name of the mark in the directory of a [Guard].
+const MarkFile = "pin-withheld"
+
+// The contents of the mark.
+const (
+	unanswered = "unanswered"
+	refused    = "refused"
+)
+
+// ErrWithheld says that no PIN is sent until a person has acted. Errors that wrap it say why, and
+// what to do.
+var ErrWithheld = errors.New("reprosign does not retry by itself")
+
+// Outcome is what a device did with a PIN.
+type Outcome int
+
+// The outcomes of a try.
+const (
+	Unknown   Outcome = iota // no clear answer: the device may have counted a wrong PIN
+	Accepted                 // the PIN is right
+	Refused                  // the PIN is wrong
+	Unchecked                // the device certainly did not check the PIN
+)
+
+// Guard permits one try at a time, among all processes that use its directory. It is safe for
+// concurrent use.
+type Guard struct {
+	directory string
+	turn      chan struct{} // full during a try; guards the fields below
+	mark      string        // stands for the file if there is no directory
+	accepted  []byte        // the PIN of the last try that was checked, if it was right
+	wrong     []byte        // the last PIN that was refused
+	excused   *Try          // the last try, if it got no answer and left no mark
+}
+
+// NewGuard returns a guard that keeps its mark in directory, which it creates when needed. With an
+// empty name the mark lasts only as long as the guard. That suits a command that a person runs.
+func NewGuard(directory string) *Guard {
+	return &Guard{directory: directory, turn: make(chan struct{}, 1)}
+}
+
+// Try is the permission to send one PIN once.
+type Try struct {
+	guard   *Guard
+	pin     []byte
+	left    int
+	release func()
+}
+
+// Begin waits until no other try is running, and stores the mark. After an error the PIN must not
+// be sent. The errors that wrap [ErrWithheld] are those of [Guard.Check], and one more: the last
+// try got no answer, and the device has counted a wrong PIN since.
+//
+// left is a number that falls when the device counts a wrong PIN, such as its remaining tries. For a
+// device that does not tell, it is always the same.
+func (g *Guard) Begin(ctx context.Context, pin []byte, left int) (*Try, error) {
+	release, err := g.lock(ctx)
+	if err != nil {
+		return nil, err
+	}
+	switch err = g.check(pin); {
+	case err != nil:
+	case g.excused != nil && left < g.excused.left && same(g.excused.pin, pin):
+		err = g.refuse(pin)
+	default:
+		err = g.store(unanswered)
+	}
+	if err != nil {
+		release()
+		return nil, err
+	}
+	return &Try{guard: g, pin: bytes.Clone(pin), left: left, release: release}, nil
+}
+
+// End records the outcome, and must be called exactly once. It returns nil if a PIN may be sent
+// again. The error wraps [ErrWithheld] after [Refused]. It also does after [Unknown], unless the
+// device accepted the same PIN at this guard's previous try: a card that is pulled out while it
+// checks a known PIN then needs no further step. If the PIN was changed meanwhile, [Guard.Begin]
+// learns that from the device's count.
+func (t *Try) End(outcome Outcome) error {
+	defer t.release()
+	g := t.guard
+	known := same(g.accepted, t.pin)
+	g.excused = nil
+	switch outcome {
+	case Accepted:
+		g.accepted = t.pin
+	case Unchecked:
+	case Refused:
+		return g.refuse(t.pin)
+	case Unknown:
+		g.accepted = nil
+		if !known {
+			return g.withheld()
+		}
+		g.excused = t
+	}
+	return g.clear()
+}
+
+// Check returns an error that wraps [ErrWithheld] if an earlier try has left its mark, or if the
+// device has refused this guard the same PIN: under systemd, a corrected file takes effect only at a
+// restart. pin is nil if it is not known.
+func (g *Guard) Check(ctx context.Context, pin []byte) error {
+	release, err := g.lock(ctx)
+	if err != nil {
+		return err
+	}
+	defer release()
+	return g.check(pin)
+}
+
+func (g *Guard) check(pin []byte) error {
+	err := g.withheld()
+	if err == nil && same(g.wrong, pin) {
+		return fmt.Errorf("the device refused the PIN, and it has not changed; %w: correct the PIN, or restart the program if the file is right now", ErrWithheld)
+	}
+	return err
+}
+
+// refuse records a wrong PIN. Its result is never nil.
+func (g *Guard) refuse(pin []byte) error {
+	g.accepted, g.excused, g.wrong = nil, nil, bytes.Clone(pin)
+	return errors.Join(g.store(refused), g.check(pin))
+}
+
+func same(known, pin []byte) bool { return known != nil && subtle.ConstantTimeCompare(known, pin) == 1 }
+
+func (g *Guard) path() string { return filepath.Join(g.directory, MarkFile) }
+
+func (g *Guard) withheld() error {
+	mark, step := g.mark, "run the command again"
+	if g.directory != "" {
+		data, err := os.ReadFile(g.path())
+		if errors.Is(err, os.ErrNotExist) {
+			return nil
+		}
+		// A mark that cannot be read, such as that of another user, still counts.
+		mark, step = strings.TrimSpace(string(data)), "remove "+g.path()
+	} else if mark == "" {
+		return nil
+	}
+	switch mark {
+	case refused:
+		return fmt.Errorf("the device refused the PIN; %w: correct the PIN, then %s", ErrWithheld, step)
+	case unanswered:
+		return fmt.Errorf("the device did not say whether the PIN is right; %w: check the PIN, then %s", ErrWithheld, step)
+	default:
+		return fmt.Errorf("an earlier PIN may have been wrong; %w: check the PIN, then %s", ErrWithheld, step)
+	}
+}
+
+func (g *Guard) store(mark string) error {
+	if g.directory == "" {
+		g.mark = mark
+		return nil
+	}
+	if err := durable.Replace(g.path(), []byte(mark+"\n"), 0o600); err != nil {
+		return fmt.Errorf("recording the try of a PIN: %w", err)
+	}
+	return nil
+}
+
+func (g *Guard) clear() error {
+	if g.directory == "" {
+		g.mark = ""
+		return nil
+	}
+	err := os.Remove(g.path())
+	if err == nil || errors.Is(err, os.ErrNotExist) {
+		err = durable.SyncDirectory(g.directory)
+	}
+	if err != nil {
+		return fmt.Errorf("recording the answer to a PIN: %w", err)
+	}
+	return nil
+}
+
+// lock waits for the turn among the goroutines of this process, and then among processes.
+func (g *Guard) lock(ctx context.Context) (release func(), err error) {
+	select {
+	case g.turn <- struct{}{}:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	if g.directory == "" {
+		return func() { <-g.turn }, nil
+	}
+	lock, err := lockDirectory(ctx, g.directory)
+	if err != nil {
+		<-g.turn
+		return nil, fmt.Errorf("waiting for the turn to try a PIN: %w", err)
+	}
+	return func() {
+		_ = lock.Close()
+		<-g.turn
+	}, nil
+}
+
+// lockDirectory locks the directory itself: a lock file that root creates would shut out the service.
+func lockDirectory(ctx context.Context, directory string) (*durable.Locked, error) {
+	if err := os.MkdirAll(directory, 0o700); err != nil {
+		return nil, err
+	}
+	return durable.Lock(ctx, directory, durable.Directory, nil)
+}

@@ -1,0 +1,186 @@
+// Package sealed keeps a secret in a file that only several people together can open.
+//
+// [Seal] encrypts content with a new key and splits the key into shares, one for each holder. The
+// file contains every share, encrypted to its holder. Holders get theirs with [File.DecryptShare],
+// and [File.Open] takes enough of them. docs/spec/sealed-file.md defines the format.
+//
+// Keys, shares and content are overwritten after use. That is a precaution and no guarantee: Go and
+// the libraries make copies, which last until the process ends. So a process that has handled them
+// writes no core dump.
+package sealed
+
+import (
+	"bytes"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"io"
+
+	"filippo.io/age"
+	"filippo.io/age/armor"
+	"github.com/cloudflare/circl/group"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// workFactor is the binary logarithm of scrypt's cost. It can be low, because the passphrase is a
+// random key.
+const workFactor = 10
+
+// Opened is a sealed file with its content and its key. Changes stay in memory until [Opened.Save].
+type Opened struct {
+	File    *File
+	Content []byte
+
+	key    group.Scalar
+	stored *File // what Save expects to replace; nil for a new file
+}
+
+// Seal makes a new sealed file with a copy of the content, which has at most [MaxContent] bytes. The
+// label is one line that says what the content is. It is not encrypted.
+func Seal(label string, content []byte, g Group) (*Opened, error) {
+	if err := checkLabel(label); err != nil {
+		return nil, failure.New(failure.Usage, err)
+	}
+	id := make([]byte, idSize)
+	rand.Read(id)
+	o := &Opened{File: &File{ID: hex.EncodeToString(id), Label: label}}
+	if err := o.Reseal(content, g); err != nil {
+		return nil, err
+	}
+	return o, nil
+}
+
+// Reseal seals the content with a new key for the group, as the file's next generation. Earlier
+// shares do not open the result. They still open earlier copies of the file.
+//
+// Take holders who stay from o.File, never from another reading of the file: their keys get the
+// content and name the plugins that run, and only o.File is authenticated.
+func (o *Opened) Reseal(content []byte, g Group) error {
+	if err := g.Check(); err != nil {
+		return err
+	}
+	if err := forbidCoreDumps(); err != nil {
+		return err
+	}
+	key := field.RandomNonZeroScalar(rand.Reader)
+	f := &File{ID: o.File.ID, Generation: o.File.Generation + 1, Label: o.File.Label, Group: g}
+	if err := f.split(key); err != nil {
+		return err
+	}
+	return o.set(f, key, content)
+}
+
+// Update replaces the content. The key and the shares stay the same.
+func (o *Opened) Update(content []byte) error { return o.set(o.File, o.key.Copy(), content) }
+
+// set encrypts the content for a file, and changes o only if that succeeds.
+func (o *Opened) set(file *File, key group.Scalar, content []byte) error {
+	if len(content) > MaxContent {
+		return failure.Usagef("sealing %d bytes: the limit is %d", len(content), MaxContent)
+	}
+	f := *file
+	passphrase, err := f.passphrase(key)
+	if err != nil {
+		return err
+	}
+	recipient, err := age.NewScryptRecipient(passphrase)
+	if err != nil {
+		return fmt.Errorf("encrypting the content: %w", err)
+	}
+	recipient.SetWorkFactor(workFactor)
+	if f.content, err = encrypt(content, recipient); err != nil {
+		return fmt.Errorf("encrypting the content: %w", err)
+	}
+	content = bytes.Clone(content) // it may be o.Content
+	o.Close()
+	o.File, o.Content, o.key = &f, content, key
+	return nil
+}
+
+// Close overwrites the key and the content. File stays usable.
+func (o *Opened) Close() {
+	clear(o.Content)
+	if o.key != nil {
+		o.key.SetUint64(0)
+	}
+	o.Content, o.key = nil, nil
+}
+
+// openWith decrypts the content with the values of enough verified shares.
+func (f *File) openWith(values map[int][]byte) (*Opened, error) {
+	key, err := f.combine(values)
+	if err != nil {
+		return nil, fmt.Errorf("combining the shares: %w", err)
+	}
+	o := &Opened{File: f, key: key, stored: f}
+	if o.Content, err = f.decryptContent(key); err != nil {
+		o.Close()
+		return nil, failure.Advise(fmt.Errorf("the shares are right, but the content was changed by someone without them: %w", err),
+			"use another copy of the sealed file")
+	}
+	return o, nil
+}
+
+func (f *File) decryptContent(key group.Scalar) ([]byte, error) {
+	passphrase, err := f.passphrase(key)
+	if err != nil {
+		return nil, err
+	}
+	identity, err := age.NewScryptIdentity(passphrase)
+	if err != nil {
+		return nil, err
+	}
+	identity.SetMaxWorkFactor(workFactor)
+	return decrypt(f.content, identity)
+}
+
+// passphrase returns the age passphrase of the content. Unlike a recipient, it is needed to encrypt
+// too, and it depends on the header. So only the key lets anyone change content or holders.
+func (f *File) passphrase(key group.Scalar) (string, error) {
+	secret, err := key.MarshalBinary()
+	if err != nil {
+		return "", fmt.Errorf("encoding the key: %w", err)
+	}
+	defer clear(secret)
+	mac := hmac.New(sha256.New, secret)
+	mac.Write(f.header())
+	return hex.EncodeToString(mac.Sum(nil)), nil
+}
+
+// encrypt returns an armored age file.
+func encrypt(plain []byte, to ...age.Recipient) ([]byte, error) {
+	var out bytes.Buffer
+	armored := armor.NewWriter(&out)
+	w, err := age.Encrypt(armored, to...)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := w.Write(plain); err != nil {
+		return nil, err
+	}
+	if err := w.Close(); err != nil {
+		return nil, err
+	}
+	if err := armored.Close(); err != nil {
+		return nil, err
+	}
+	return out.Bytes(), nil
+}
+
+// decrypt returns the whole content of an armored age file, or nothing.
+func decrypt(armored []byte, with ...age.Identity) ([]byte, error) {
+	r, err := age.Decrypt(armor.NewReader(bytes.NewReader(armored)), with...)
+	if err != nil {
+		return nil, err
+	}
+	// A buffer that had to grow would leave copies behind.
+	plain := bytes.NewBuffer(make([]byte, 0, len(armored)+bytes.MinRead))
+	if _, err := io.Copy(plain, r); err != nil {
+		clear(plain.Bytes())
+		return nil, err
+	}
+	return plain.Bytes(), nil
+}

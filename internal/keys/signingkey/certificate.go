@@ -1,0 +1,147 @@
+package signingkey
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/base/config"
+)
+
+// Certificate is a published certificate and the file that it is from.
+type Certificate struct {
+	*openpgp.Published
+
+	File string
+}
+
+// Read reads the file of a certificate, armored or binary. It may be expired or revoked.
+func Read(file string) (Certificate, error) {
+	data, err := config.ReadFile(file, openpgp.MaxPublishedFile)
+	if err != nil {
+		return Certificate{}, fmt.Errorf("reading certificate: %w", err)
+	}
+	return Parse(file, data)
+}
+
+// Parse is [Read] for the content of a file.
+func Parse(file string, data []byte) (Certificate, error) { return ParseKey(file, data, "") }
+
+// ParseKey is [Parse] for the certificate in which the key with a fingerprint signs, unless that is empty.
+func ParseKey(file string, data []byte, signing string) (Certificate, error) {
+	if err := checkNotEmpty(file, data); err != nil {
+		return Certificate{}, err
+	}
+	p, err := openpgp.ParsePublishedKey(data, signing)
+	if err != nil && LooksLikeX509(data) {
+		return Certificate{}, fmt.Errorf("certificate %s is X.509, not OpenPGP; one for Secure Boot is not extended or revoked, "+
+			"but added and removed with reprosign secure-boot (docs/operate/secure-boot.md)", file)
+	}
+	if errors.Is(err, openpgp.ErrUnsuitable) || errors.Is(err, openpgp.ErrOtherKey) {
+		return Certificate{}, fmt.Errorf("certificate %s: %w", file, err)
+	}
+	if err != nil {
+		return Certificate{}, fmt.Errorf("certificate %s: %w; use an intact copy, such as the one that you published", file, err)
+	}
+	return Certificate{p, file}, nil
+}
+
+func checkNotEmpty(file string, data []byte) error {
+	if len(bytes.TrimSpace(data)) == 0 {
+		return fmt.Errorf("file %q is empty; see why the command before it wrote nothing: gpg --export does so if no key has the name", file)
+	}
+	return nil
+}
+
+// Fingerprint returns that of the signing key, which the policy names.
+func (c Certificate) Fingerprint() string { return c.Certificate().Fingerprint() }
+
+// CheckNotRevoked returns an error that says what to do if the certificate is revoked.
+func (c Certificate) CheckNotRevoked() error {
+	r, revoked := c.Revocation()
+	if !revoked {
+		return nil
+	}
+	return fmt.Errorf("certificate %s is revoked (%v, %s) and signs nothing more; create a new key with reprosign signer add-key",
+		c.File, r.Reason, date(r.Created))
+}
+
+func (c Certificate) checkValid(now time.Time) error {
+	if err := c.CheckNotRevoked(); err != nil {
+		return err
+	}
+	if end, expired := c.expired(now); expired {
+		return fmt.Errorf("certificate %s expired on %s; extend it first: reprosign-signer key extend %s --until DATE", c.File, date(end), quote(c.File))
+	}
+	return nil
+}
+
+func (c Certificate) expired(now time.Time) (end time.Time, expired bool) {
+	end, ever := c.Certificate().Expires()
+	return end, ever && !now.Before(end)
+}
+
+// primary returns the fingerprint by which gpg knows the certificate.
+func (c Certificate) primary() string { return c.Certificate().PrimaryFingerprint() }
+
+// offline reports whether the device has only a subkey of the certificate.
+func (c Certificate) offline() bool { return c.Fingerprint() != c.primary() }
+
+// name returns the fingerprint that gpg and the errors use, and the policy's if that is another.
+func (c Certificate) name() string {
+	if c.offline() {
+		return fmt.Sprintf("%s (signing subkey %s)", c.primary(), c.Fingerprint())
+	}
+	return c.primary()
+}
+
+// readAddition reads a file for [Certificate.merge]. It may be a pipe.
+func readAddition(file string) ([]byte, error) {
+	data, err := config.ReadFile(file, openpgp.MaxKeyring)
+	if err != nil {
+		return nil, fmt.Errorf("reading certificate: %w", err)
+	}
+	return data, checkNotEmpty(file, data)
+}
+
+// merge adds what the content of a file says about the certificate.
+func (c Certificate) merge(file string, data []byte) (Certificate, error) {
+	merged, err := c.Merge(data)
+	if err != nil {
+		return Certificate{}, fmt.Errorf("%s: %w; expected what gpg --export %s writes, or a revocation certificate with no text before its BEGIN line", file, err, c.primary())
+	}
+	return Certificate{merged, c.File}, nil
+}
+
+// Validity says for how long the certificate is valid.
+func (c Certificate) Validity() string {
+	if r, revoked := c.Revocation(); revoked {
+		return fmt.Sprintf("revoked (%v, %s)", r.Reason, date(r.Created))
+	}
+	if end, ever := c.Certificate().Expires(); ever {
+		return "valid until " + date(end)
+	}
+	return "valid without end"
+}
+
+func date(t time.Time) string { return t.UTC().Format(time.DateOnly) }
+
+// Fingerprint returns what a policy names the certificate in a file by, which is OpenPGP or X.509.
+func Fingerprint(file string) (string, error) {
+	data, err := config.ReadFile(file, openpgp.MaxPublishedFile)
+	if err != nil {
+		return "", fmt.Errorf("reading certificate: %w", err)
+	}
+	var c interface{ Fingerprint() string }
+	if LooksLikeX509(data) {
+		c, err = ParseX509(file, data)
+	} else {
+		c, err = Parse(file, data)
+	}
+	if err != nil {
+		return "", err
+	}
+	return c.Fingerprint(), nil
+}

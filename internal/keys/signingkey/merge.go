@@ -1,0 +1,166 @@
+package signingkey
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/base/config"
+)
+
+// Merging names the files of a merge.
+type Merging struct {
+	Certificate string
+	// Additions are other versions of the certificate, or revocation certificates. Without any,
+	// the certificate is only checked.
+	Additions []string
+	Admins    []string // OpenPGP certificates of all administrators, or none
+	Out       string   // new file; empty means that Certificate is replaced
+}
+
+// Merge adds extensions, certifications and revocations that were made elsewhere to a certificate,
+// and says which administrators have attested it. It does not need the device.
+func (y Ceremony) Merge(m Merging) error {
+	c, err := Read(m.Certificate)
+	if err != nil {
+		return err
+	}
+	admins, err := y.readAdmins(m.Admins)
+	if err != nil {
+		return err
+	}
+	merged := c
+	additions := make([][]byte, len(m.Additions))
+	for i, file := range m.Additions {
+		if additions[i], err = readAddition(file); err != nil {
+			return err
+		}
+		if merged, err = merged.merge(file, additions[i]); err != nil {
+			return err
+		}
+	}
+	if err := y.checkMerged(merged, c); err != nil {
+		return err
+	}
+	changed := m.Out != "" || !bytes.Equal(merged.Binary(), c.Binary())
+	if changed {
+		if merged.File, err = target(c, m.Out); err != nil {
+			return err
+		}
+		if err := write(merged.asFile(public)); err != nil {
+			return err
+		}
+	}
+	y.notef("%s: certificate %s is %s.", merged.File, c.name(), merged.Validity())
+	kept, err := y.keepSubkeys(merged, additions)
+	if err != nil {
+		return err
+	}
+	y.reportAttestations(merged, admins)
+	y.warnOfLapse(merged, c)
+	y.reportOthers(merged, additions...)
+	if changed || kept {
+		y.advisePublishing(merged)
+	} else if len(m.Additions) > 0 {
+		y.notef("It has everything in the other files already, and is unchanged.")
+	}
+	return nil
+}
+
+// keepSubkeys stores the other subkeys in the additions, and reports whether any of that is new. It does
+// so only for the signer's own file: work on a copy must not give the signer a revocation.
+func (y Ceremony) keepSubkeys(c Certificate, additions [][]byte) (bool, error) {
+	if len(additions) == 0 || y.install(c) != "" {
+		return false, nil
+	}
+	k, _, _ := Find(y.Keys, c.Fingerprint())
+	c.File = k.File // the signer looks beside this name, which may be a link
+	file, err := c.KeepSubkeys(additions...)
+	if err != nil || file == "" {
+		return false, err
+	}
+	y.notef("%s has all subkeys of the primary key.", file)
+	return true, nil
+}
+
+// checkMerged returns an error if the result of a merge must not replace the certificate.
+func (y Ceremony) checkMerged(merged, before Certificate) error {
+	if err := merged.Published.CheckReplaces(before.Published); err != nil {
+		return fmt.Errorf("merging into %s: %w; extend the certificate to a later date, or revoke it to end its use", before.File, err)
+	}
+	versions, err := y.versions(before)
+	if err != nil {
+		return err
+	}
+	for _, v := range versions {
+		if err := merged.CheckReplaces(v); err != nil {
+			return err
+		}
+	}
+	was, _ := before.Revocation()
+	if is, revoked := merged.Revocation(); revoked && is != was {
+		return nil
+	}
+	if end, expired := merged.expired(y.Now); expired && merged.offline() {
+		return fmt.Errorf("certificate %s expired on %s, also with the other files; extend both the primary key and the subkey: reprosign-signer key extend %s --until DATE says how",
+			merged.File, date(end), quote(merged.File))
+	}
+	return merged.checkValid(y.Now)
+}
+
+// warnOfLapse warns if gpg extended a certificate only after it had expired.
+func (y Ceremony) warnOfLapse(merged, before Certificate) {
+	end, expired := before.expired(merged.Certificate().Renewed())
+	if _, revoked := merged.Revocation(); expired && !revoked {
+		y.notef("warning: it was not valid from %s until its extension, so sqv will refuse signatures on files that were decided in that time", date(end))
+	}
+}
+
+func (y Ceremony) readAdmins(files []string) ([]openpgp.Certifier, error) {
+	var admins []openpgp.Certifier
+	for _, file := range files {
+		data, err := config.ReadFile(file, openpgp.MaxKeyring)
+		if err != nil {
+			return nil, fmt.Errorf("reading an administrator's certificate: %w", err)
+		}
+		list, err := openpgp.ReadCertifiers(data, y.Now)
+		if err != nil {
+			return nil, fmt.Errorf("--admin %s: %w; expected what gpg --export writes for the administrator's own key", file, err)
+		}
+		for _, admin := range list {
+			i := slices.IndexFunc(admins, func(a openpgp.Certifier) bool { return a.Fingerprint == admin.Fingerprint })
+			if i < 0 {
+				admins = append(admins, admin)
+			} else if !admin.Valid { // the other copy may be from before a revocation
+				admins[i] = admin
+			}
+		}
+	}
+	return admins, nil
+}
+
+func (y Ceremony) reportAttestations(c Certificate, admins []openpgp.Certifier) {
+	if len(admins) == 0 {
+		return
+	}
+	attested := 0
+	for _, admin := range admins {
+		said := "not attested"
+		switch {
+		case !admin.Valid:
+			said = "not counted, expired or revoked"
+		case c.CertifiedBy(admin, y.Now):
+			said = "attested"
+			attested++
+		}
+		fmt.Fprintf(y.Out, "%s: %s %q\n", said, admin.Fingerprint, admin.UserID)
+	}
+	if missing := len(admins)/2 + 1 - attested; missing > 0 {
+		fmt.Fprintf(y.Out, "no majority: %d of %d administrators have attested, %d more needed\n", attested, len(admins), missing)
+		y.notef("To attest, an administrator imports the certificate, compares its fingerprint, and runs:\n"+
+			"  gpg --quick-sign-key %[1]s\n  gpg --armor --export %[1]s >attested.asc", c.primary())
+		return
+	}
+	fmt.Fprintf(y.Out, "majority: %d of %d administrators have attested\n", attested, len(admins))
+}

@@ -1,0 +1,57 @@
+package signingkey
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/base/config"
+)
+
+// Revocations returns all that a signer knows: those in the files of its keys, in the joined
+// certificates beside them, and in each version that it has used. Several files may have the same
+// primary key, and a revocation in one holds for all.
+//
+// A file that cannot be read is skipped, so that it does not hold back the others' revocations.
+func Revocations(keys []Key, state State) openpgp.Revocations {
+	var files []string
+	if state != "" {
+		files = filesIn(state.path(usedDir), ".asc")
+	}
+	for _, k := range keys {
+		files = append(files, k.File)
+		files = append(files, filesIn(filepath.Dir(k.File), joinedEnding)...)
+	}
+	slices.Sort(files)
+	var all openpgp.Revocations
+	for _, file := range slices.Compact(files) {
+		if data, err := config.ReadFile(file, openpgp.MaxPublishedFile); err == nil {
+			all.Collect(data)
+		}
+	}
+	return all
+}
+
+func filesIn(dir, ending string) []string {
+	var files []string
+	entries, _ := os.ReadDir(dir) // it need not exist
+	for _, e := range entries {
+		if strings.HasSuffix(e.Name(), ending) {
+			files = append(files, filepath.Join(dir, e.Name()))
+		}
+	}
+	return files
+}
+
+// With returns the certificate with those of the revocations that are about it.
+func (c Certificate) With(all openpgp.Revocations) Certificate {
+	return Certificate{c.WithRevocations(all), c.File}
+}
+
+// Revoked reports whether the primary key or the signing subkey is revoked.
+func (c Certificate) Revoked() bool {
+	_, revoked := c.Revocation()
+	return revoked
+}

@@ -1,0 +1,175 @@
+package signingkey
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/base/durable"
+)
+
+// announcement is the text that both keys sign. Only fingerprints and a date vary. It has no
+// fields, so no client can take it for an index or a Git object (docs/design/invariants.md, 13).
+const announcement = `Announcement of a new signing key, %s
+
+The OpenPGP key
+
+%s
+
+is being replaced by the key
+
+%s
+
+Both keys have signed this text. Import the new key, and keep the old one
+to verify earlier signatures.
+`
+
+// Announcement returns the text by which a key names its successor.
+func Announcement(old, next *openpgp.Certificate, now time.Time) []byte {
+	name := func(c *openpgp.Certificate) string {
+		if c.Fingerprint() == c.PrimaryFingerprint() {
+			return "    " + c.Fingerprint()
+		}
+		return "    " + c.Fingerprint() + ", a subkey of\n    " + c.PrimaryFingerprint()
+	}
+	return fmt.Appendf(nil, announcement, date(now), name(old), name(next))
+}
+
+// party is one of the two keys of a rotation.
+type party struct {
+	Certificate
+
+	key deviceKey
+}
+
+// Rotate has two keys certify each other and sign an announcement. It writes old.asc, new.asc and
+// announcement.asc to a directory, which it creates if necessary. A primary key that is not in the
+// device cannot certify here; Rotate prints the commands for gpg.
+func (y Ceremony) Rotate(ctx context.Context, oldFile, newFile, dir string) error {
+	old, err := y.party(ctx, oldFile)
+	if err != nil {
+		return err
+	}
+	next, err := y.party(ctx, newFile)
+	if err != nil {
+		return err
+	}
+	if old.Fingerprint() == next.Fingerprint() {
+		return fmt.Errorf("%s and %s are the same key; create the next one with reprosign signer add-key", oldFile, newFile)
+	}
+	old.File, next.File = filepath.Join(dir, "old.asc"), filepath.Join(dir, "new.asc")
+	text := durable.File{Path: filepath.Join(dir, "announcement.asc"), Mode: public}
+	if err := prepareDirectory(dir, text.Path, old.File, next.File); err != nil {
+		return err
+	}
+	if next.Published, err = y.certified(next, old); err != nil {
+		return err
+	}
+	if old.Published, err = y.certified(old, next); err != nil {
+		return err
+	}
+	if text.Data, err = y.announce(old, next); err != nil {
+		return err
+	}
+	if err := write(old.asFile(public), next.asFile(public), text); err != nil {
+		return err
+	}
+	y.notef("%s is signed by both keys. The certificates are in %s and %s.", text.Path, old.File, next.File)
+	y.adviseRotation(old.Certificate, next.Certificate, text.Path)
+	return nil
+}
+
+func (y Ceremony) party(ctx context.Context, file string) (p party, err error) {
+	if p.Certificate, err = y.current(file); err != nil {
+		return p, err
+	}
+	if err := p.checkValid(y.Now); err != nil {
+		return p, err
+	}
+	p.key, err = y.key(ctx, p.Certificate)
+	return p, err
+}
+
+func prepareDirectory(dir string, files ...string) error {
+	const mode = 0o755
+	if err := os.MkdirAll(dir, mode); err != nil {
+		return fmt.Errorf("creating the directory: %w; choose another place with --out", err)
+	}
+	for _, file := range files {
+		if err := checkNew(file); err != nil {
+			return fmt.Errorf("%w for the directory, with --out", err)
+		}
+	}
+	return nil
+}
+
+// certified returns the certificate of subject with the certification of the other key, if the
+// device can make it.
+func (y Ceremony) certified(subject, by party) (*openpgp.Published, error) {
+	if by.offline() || by.primary() == subject.primary() {
+		return subject.Published, nil
+	}
+	return subject.AddCertification(by.Published.Certificate(), y.use(by.key, "certification"), y.Now)
+}
+
+func (y Ceremony) announce(old, next party) ([]byte, error) {
+	text := Announcement(old.Published.Certificate(), next.Published.Certificate(), y.Now)
+	var signatures []byte
+	for _, p := range []party{old, next} {
+		signature, err := openpgp.SignText(p.Published.Certificate(), y.use(p.key, "announcement"), text, openpgp.Options{Created: y.Now})
+		if err != nil {
+			return nil, err
+		}
+		signatures = append(signatures, signature...)
+	}
+	return openpgp.EncodeCleartext(text, signatures)
+}
+
+func (y Ceremony) adviseRotation(old, next Certificate, announcement string) {
+	for _, pair := range [][2]Certificate{{old, next}, {next, old}} {
+		by, subject := pair[0], pair[1]
+		switch {
+		case by.primary() == subject.primary():
+		case by.offline():
+			y.notef(`The primary key %[1]s is not in the HSM, so it has not certified the other key yet. Where it is, run:
+  gpg --import %[3]s
+  gpg --local-user %[1]s --quick-sign-key %[2]s
+  gpg --armor --export %[2]s >certified.asc
+Then, here:
+  reprosign-signer key merge %[3]s certified.asc`, by.primary(), subject.primary(), quote(subject.File))
+		default:
+			y.notef("Key %s has certified key %s.", by.primary(), subject.primary())
+		}
+	}
+	steps := rotationSteps
+	if y.Policy().ApprovedUses(old.Fingerprint()) > 0 {
+		steps = approvedRotationSteps
+	}
+	y.notef(steps, y.install(old), y.install(next), quote(next.File), quote(old.File), announcement, exportCommand)
+}
+
+const rotationSteps = `Next steps (docs/operate/signing-key.md). KEY is the file with an admin's key, and REPOSITORY is each
+repository whose index the old key signs.
+1. Store the certificates, and have both keys sign:
+  %s
+  %s
+  reprosign policy edit --add-certificate %s --beside %s --key KEY
+  reprosign publish REPOSITORY
+2. Publish both keys, the keyring package and %s:
+  %s
+3. When your users have the new key, and before the old one expires:
+  reprosign policy edit --remove-certificate %[4]s --key KEY
+  reprosign publish REPOSITORY`
+
+const approvedRotationSteps = `Next steps (docs/operate/approvals.md). KEY is the file with an admin's key.
+1. Store the certificates, and add the new one to the policy. The old key still signs:
+  %s
+  %s
+  reprosign policy edit --add-certificate %s --beside %s --key KEY
+2. Publish both keys and %s:
+  %s
+3. When your users have the new key, and before the old one expires:
+  reprosign policy edit --remove-certificate %[4]s --key KEY`

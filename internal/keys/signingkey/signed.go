@@ -1,0 +1,117 @@
+package signingkey
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// ListSigned lists the files, indexes and tags that the key of a certificate signed, by the log: one
+// line for each, with the time of the decision, the suite, the SHA-256 and the name.
+func (y Ceremony) ListSigned(file string) error {
+	fingerprint, err := Fingerprint(file)
+	if err != nil {
+		return err
+	}
+	return y.listSigned(fingerprint)
+}
+
+func (y Ceremony) listSigned(fingerprint string) error {
+	if y.State == "" {
+		return errors.New("listing what the key signed: the signer's state was not found; run this on the signer's machine, or name its settings with --config")
+	}
+	// A decision precedes its signatures. Two passes keep only those of this key in memory.
+	l := listing{Ceremony: y, certificate: fingerprint, suites: map[attest.Digest]string{}}
+	err := y.Facts(l.collect)
+	if err == nil {
+		err = y.Facts(l.print)
+	}
+	if err != nil {
+		return fmt.Errorf("listing what the key signed: %w", err)
+	}
+	total := words.Count(l.files, "file") + " and " + words.Count(l.indexes, "index file")
+	if l.approved > 0 {
+		total += ", and made " + words.Count(l.approved, "signature") + " by approval"
+	}
+	y.notef("By the signer's copy of the log, key %s signed %s.", l.certificate, total)
+	return nil
+}
+
+// listing is the list of what one certificate signed.
+type listing struct {
+	Ceremony
+
+	certificate              string
+	suites                   map[attest.Digest]string // by signed release, or by decision about an index or an approval
+	files, indexes, approved int
+}
+
+func (l *listing) collect(f translog.Fact) error {
+	switch {
+	case f.Signatures != nil && f.Signatures.Certificate == l.certificate:
+		l.suites[f.Signatures.Release] = ""
+	case f.Kind == translog.KindIndexSigned && f.Index != nil:
+		signed, err := attest.ParseIndexSigned(f.Index.Payload)
+		if err != nil {
+			return err
+		}
+		if signed.Certificate == l.certificate {
+			l.suites[signed.Decision] = ""
+		}
+	case f.Kind == translog.KindApprovedSigned && f.Approved != nil:
+		signed, err := attest.ParseApprovedSigned(f.Approved.Payload)
+		if err != nil {
+			return err
+		}
+		if signed.Certificate == l.certificate {
+			l.suites[signed.Decision] = ""
+		}
+	}
+	return nil
+}
+
+func (l *listing) print(f translog.Fact) error {
+	_, signed := l.suites[f.Statement]
+	switch {
+	case f.Problem != "":
+	case signed && f.Opening != nil:
+		l.suites[f.Statement] = f.Opening.Suite
+	case signed && f.Index != nil:
+		d, err := attest.ParseIndexDecision(f.Index.Payload)
+		if err != nil {
+			return err
+		}
+		l.indexes++
+		fmt.Fprintf(l.Out, "%v  %s  %v  index %s\n", d.Decided, d.Suite, d.File.SHA256, d.Index)
+	case signed && f.Approved != nil:
+		d, err := attest.ParseApprovedDecision(f.Approved.Payload)
+		if err != nil {
+			return err
+		}
+		l.approved++
+		a := d.Approved()
+		fmt.Fprintf(l.Out, "%v  %s  %v  approved %s\n", d.Decided, a.Suite, a.SHA256, words.Plain(a.Subject()))
+	case f.Decision != nil && l.suites[f.Decision.Release] != "":
+		l.printFiles(f.Decision)
+	}
+	return nil
+}
+
+// printFiles lists each file once, whether the key signed it or a value that is derived from it.
+func (l *listing) printFiles(d *translog.DecisionFact) {
+	signed := map[string]bool{}
+	for _, a := range d.Artifacts {
+		if file, _ := attest.SplitDerived(a.Name); attest.SignatureKindOf(l.certificate).Signs(a.Name) {
+			signed[file] = true
+		}
+	}
+	for _, a := range d.Artifacts {
+		if signed[a.Name] {
+			l.files++
+			fmt.Fprintf(l.Out, "%v  %s  %v  %s\n", d.Decided, l.suites[d.Release], a.SHA256, words.Plain(a.Name))
+		}
+	}
+}

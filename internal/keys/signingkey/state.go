@@ -1,0 +1,188 @@
+package signingkey
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/go-json-experiment/json"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/durable"
+)
+
+// State is the signer's state directory. Commands use it while the signer runs.
+type State string
+
+// ErrNoState says that the state directory is not on this machine, or does not exist yet.
+var ErrNoState = errors.New("the signer's state directory is not here")
+
+const (
+	recordFile = "key-signatures.jsonl"
+	// maxRecord bounds that file, in bytes. A line has about 100.
+	maxRecord = 4 << 20
+	usedDir   = "certificates"
+)
+
+// record is one line of the record: a signature, or a step of a [Restore].
+type record struct {
+	Time    time.Time `json:"time"`
+	Key     string    `json:"key,omitzero"` // id in the device
+	Purpose string    `json:"purpose,omitzero"`
+
+	Restore string            `json:"restore,omitzero"`
+	Entries int64             `json:"entries,omitzero"`
+	Leaf    attest.Digest     `json:"leaf,omitzero"`
+	Counts  map[string]uint64 `json:"counts,omitzero"`
+}
+
+// Record notes that a key in the device is about to make one signature that will not be in the
+// log, and returns when that is on disk (docs/design/invariants.md, 11). It returns [ErrNoState]
+// if the directory does not exist.
+func (s State) Record(id, purpose string, now time.Time) error {
+	if err := s.write(record{Time: now, Key: id, Purpose: purpose}); err != nil {
+		return fmt.Errorf("recording the signature for the HSM's count: %w", err)
+	}
+	return nil
+}
+
+func (s State) write(r record) error {
+	if _, err := os.Stat(string(s)); errors.Is(err, fs.ErrNotExist) {
+		return ErrNoState
+	}
+	r.Time = r.Time.UTC().Truncate(time.Second)
+	line, err := json.Marshal(r, json.Deterministic(true))
+	if err == nil {
+		err = s.append(append(line, '\n'))
+	}
+	if err != nil {
+		return fmt.Errorf("%w; run this as root or as the signer's user", err)
+	}
+	return nil
+}
+
+func (s State) append(line []byte) error {
+	// Root may write here, in a directory of the signer's user, who must be able to read the file.
+	f, err := os.OpenFile(s.path(recordFile), os.O_RDWR|os.O_CREATE|os.O_APPEND|syscall.O_NOFOLLOW, public)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	last := []byte{'\n'}
+	if info.Size() == 0 {
+		err = f.Chmod(public)
+	} else {
+		_, err = f.ReadAt(last, info.Size()-1)
+	}
+	if err != nil {
+		return err
+	}
+	if last[0] != '\n' { // a crash cut the last line short
+		line = append([]byte{'\n'}, line...)
+	}
+	if _, err := f.Write(line); err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), durable.SyncDirectory(string(s)))
+}
+
+// records returns the lines of the record that are not damaged.
+func (s State) records() ([]record, error) {
+	data, err := config.ReadFile(s.path(recordFile), maxRecord)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("reading the recorded signatures: %w", err)
+	}
+	var records []record
+	for line := range bytes.Lines(data) {
+		var r record
+		if json.Unmarshal(line, &r) == nil {
+			records = append(records, r)
+		}
+	}
+	return records, nil
+}
+
+// Recorded returns the number of recorded signatures by key id. A damaged line counts for nothing.
+func (s State) Recorded() (map[string]int, error) {
+	records, err := s.records()
+	if err != nil {
+		return nil, err
+	}
+	counts := map[string]int{}
+	for _, r := range records {
+		if r.Key != "" {
+			counts[r.Key]++
+		}
+	}
+	return counts, nil
+}
+
+// Used returns the version of a certificate that the signer used last, or false if there is none.
+func (s State) Used(fingerprint string) (Certificate, bool, error) {
+	if s == "" {
+		return Certificate{}, false, nil
+	}
+	c, err := Read(s.path(usedDir, fingerprint+".asc"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return Certificate{}, false, nil
+	}
+	return c, err == nil, err
+}
+
+// Choose returns the version of a certificate that the signer is to use. If c cannot replace the
+// one that it used last, that one stays, and refusal says why. A revocation is never refused.
+func (s State) Choose(c Certificate) (chosen Certificate, refusal string, err error) {
+	used, known, err := s.Used(c.Fingerprint())
+	if err != nil || !known {
+		return c, "", err
+	}
+	problem := c.CheckReplaces(used)
+	if problem == nil {
+		return c, "", nil
+	}
+	if !c.Revoked() {
+		return used, problem.Error(), nil
+	}
+	if merged, err := used.Merge(c.Binary()); err == nil {
+		c.Published = merged
+	}
+	return c, "", nil
+}
+
+// Use stores the version of a certificate that the signer uses from now on.
+func (s State) Use(c Certificate) error {
+	file := s.path(usedDir, c.Fingerprint()+".asc")
+	if stored, err := os.ReadFile(file); err == nil && bytes.Equal(stored, c.Armor()) {
+		return nil
+	}
+	const ownerOnly = 0o700
+	err := os.MkdirAll(s.path(usedDir), ownerOnly)
+	if err == nil {
+		err = errors.Join(durable.Install(file, c.Armor(), public), durable.SyncDirectory(string(s)))
+	}
+	if err != nil {
+		return fmt.Errorf("storing certificate %s: %w", c.Fingerprint(), err)
+	}
+	return nil
+}
+
+func (s State) path(names ...string) string { return filepath.Join(string(s), filepath.Join(names...)) }
+
+// CheckReplaces returns an error that says what to do if a certificate would invalidate signatures
+// that verify with an earlier version of it, or would undo its revocation.
+func (c Certificate) CheckReplaces(earlier Certificate) error {
+	if err := c.Published.CheckReplaces(earlier.Published); err != nil {
+		return fmt.Errorf("certificate %s: %w; add the earlier version to it: reprosign-signer key merge %s %s", c.File, err, quote(c.File), quote(earlier.File))
+	}
+	return nil
+}

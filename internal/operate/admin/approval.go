@@ -1,0 +1,84 @@
+package admin
+
+import (
+	"context"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+)
+
+// Approval is a statement that several admins sign.
+type Approval struct {
+	attest.Approval
+
+	Envelope *attest.Envelope // nil until the first admin has signed
+	Tally    policyedit.Tally // if no signature is missing, the coordinator has accepted it
+	// Effect says what it does to its files: "lifted", "exempt", or "changed" if one of them is
+	// exempt already.
+	Effect string
+}
+
+// readApproval reads an approval of a kind that other admins have signed. It returns nil if the
+// file is no approval: it may then be a package file, or a digest.
+func readApproval(path string, kind attest.ApprovalKind) (*Approval, error) {
+	a := parseApproval(path)
+	if a != nil && a.Kind != kind {
+		return nil, failure.Usagef("%s approves something else: %s", path, a.Kind)
+	}
+	return a, nil
+}
+
+func parseApproval(path string) *Approval {
+	if userfile.IsPiped(path) { // it can be read only once
+		return nil
+	}
+	data, err := config.ReadJSON(path, attest.MaxEnvelope)
+	if err != nil {
+		return nil
+	}
+	e, err := attest.ParseEnvelope(data)
+	if err != nil {
+		return nil
+	}
+	approval, err := attest.ParseApproval(e.Payload)
+	if err != nil {
+		return nil
+	}
+	return &Approval{Approval: approval, Envelope: e}
+}
+
+// newApproval returns an approval that nobody has signed yet.
+func newApproval(a attest.Approval) (*Approval, error) {
+	attest.SortDigests(a.Digests)
+	if err := a.Check(); err != nil {
+		return nil, failure.New(failure.Usage, err)
+	}
+	return &Approval{Approval: a}, nil
+}
+
+// approve adds a signature for each file with an admin's key, and submits the approval if it then
+// has enough.
+func (a *Approval) approve(ctx context.Context, conn *bus.Conn, newest *policy.Version, keys []string) error {
+	for _, file := range keys {
+		key, err := loadKey(file, newest, attest.RoleAdmin)
+		switch {
+		case err != nil:
+		case a.Envelope == nil:
+			a.Envelope, err = a.Seal(key)
+		case !policyedit.HasSigned(a.Envelope, key.VerifierKey):
+			err = a.Envelope.AddSignature(key)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if a.Tally = policyedit.Count(newest.Admins, a.Envelope); a.Tally.Missing > 0 {
+		return nil
+	}
+	return failure.Advise(conn.SubmitApproval(ctx, a.Envelope), "nothing is %s", a.Effect)
+}

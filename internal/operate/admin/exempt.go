@@ -1,0 +1,116 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/client/lookup"
+)
+
+// Exempt signs an approval that exempts files from the rules of indexes, with each key in the
+// files keys, and submits it if it has enough signatures. The first admin names package files or
+// their digests, and gives a reason and the end: a day, or a time in RFC 3339. The others name
+// only the file with the approval.
+//
+// It also returns the names of the files that indexes may then list: those that are not withdrawn.
+func (c Client) Exempt(ctx context.Context, what []string, until, reason string, keys []string) (a *Approval, listable []string, err error) {
+	a, paths, err := c.exemption(what, until, reason)
+	if err != nil {
+		return nil, nil, err
+	}
+	conn, err := c.Connect(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer conn.Close()
+	newest, err := c.Newest(ctx, conn)
+	if err != nil {
+		return nil, nil, err
+	}
+	a.Effect = "exempt"
+	for _, file := range a.Digests {
+		name := cmp.Or(paths[file], "the file with SHA-256 "+file.String())
+		found, err := withdrawable(ctx, conn, lookup.Target{Digest: file})
+		if err != nil {
+			return nil, nil, err
+		}
+		if len(found.Withdrawals) == 0 {
+			listable = append(listable, name)
+		} else {
+			c.Warn("%s is withdrawn, which no exemption overrides; see reprosign withdraw lift", name)
+		}
+		if err := c.supersede(ctx, conn, a, file, name); err != nil {
+			return nil, nil, err
+		}
+	}
+	return a, listable, a.approve(ctx, conn, newest, keys)
+}
+
+// supersede shows the earlier exemption of a file, if it has one, and dates a new approval after it.
+func (c Client) supersede(ctx context.Context, conn *bus.Conn, a *Approval, file attest.Digest, name string) error {
+	before, err := exemptionOf(ctx, conn, file)
+	if before == nil {
+		return err
+	}
+	if before.Until <= attest.At(time.Now()) {
+		c.Hint("%s had an exemption, which ended at %v", name, before.Until)
+	} else {
+		a.Effect = "changed"
+		c.Hint("so far %s has an exemption until %v", name, before.Until)
+	}
+	if a.Envelope == nil { // it must be the newer one, also in the same second or by a slower clock
+		a.At = max(a.At, before.At.Add(time.Second))
+	}
+	return nil
+}
+
+// exemption reads the exemption that others have signed, or returns a new one with the paths of its files.
+func (c Client) exemption(what []string, until, reason string) (*Approval, map[attest.Digest]string, error) {
+	var a *Approval
+	if len(what) == 1 {
+		var err error
+		if a, err = readApproval(what[0], attest.ApprovalListing); err != nil {
+			return nil, nil, err
+		}
+	}
+	if a == nil {
+		return newExemption(what, until, reason, attest.At(time.Now()))
+	}
+	if until+reason != "" {
+		return nil, nil, failure.Usagef("%s already has an end and a reason, which others signed: %v, %s", what[0], a.Until, a.Reason)
+	}
+	for _, d := range a.Digests {
+		c.Hint("this exempts the file with SHA-256 %v", d)
+	}
+	c.Hint("until %v; the reason that others signed: %s", a.Until, a.Reason)
+	return a, nil, nil
+}
+
+func newExemption(files []string, until, reason string, now attest.Time) (*Approval, map[attest.Digest]string, error) {
+	targets, err := lookup.ParseTargets(files)
+	if err != nil { // its own advice is about releases
+		return nil, nil, failure.Advise(failure.Usagef("%v", err), "name package files or their SHA-256, or the approval that another admin has signed")
+	}
+	end, err := time.Parse(time.DateOnly, until)
+	if err != nil {
+		end, err = time.Parse(time.RFC3339, until)
+	}
+	if err != nil {
+		return nil, nil, failure.Usagef("--until is %q, must be a day such as 2027-03-01, or a time in RFC 3339", until)
+	}
+	exemption := attest.Approval{Kind: attest.ApprovalListing, Reason: reason, At: now, Until: attest.At(end)}
+	if latest := now.Add(attest.MaxExemption); exemption.Until <= now || exemption.Until > latest {
+		return nil, nil, failure.Usagef("--until is %s; an exemption must end in the future and within 90 days, so by %v", until, latest)
+	}
+	paths := map[attest.Digest]string{}
+	for _, t := range targets {
+		exemption.Digests = append(exemption.Digests, t.Digest)
+		paths[t.Digest] = t.File
+	}
+	a, err := newApproval(exemption)
+	return a, paths, err
+}

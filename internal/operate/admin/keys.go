@@ -1,0 +1,127 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
+)
+
+// findKeys looks up keys of any role in all policies. An unknown key is an error, since an empty
+// list would say that nothing rests on it.
+func (c Client) findKeys(ctx context.Context, conn *bus.Conn, names []string) (*bus.ItemKeys, error) {
+	known, err := allPolicies(ctx, conn)
+	if err != nil {
+		return nil, err
+	}
+	inPolicies := fingerprintsIn(known)
+	keys := &bus.ItemKeys{}
+	for _, name := range names {
+		role, key, err := policyedit.FindKey(name, known)
+		if err == nil {
+			c.Hint("%s is the %s key %v", name, role, key)
+			c.noteSignedPolicies(key, known)
+			keys.Parties = append(keys.Parties, key.String())
+			continue
+		}
+		fingerprints := []string{name, strings.ToUpper(strings.NewReplacer(" ", "", ":", "").Replace(name))}
+		if info, missing := os.Stat(name); missing == nil && !info.IsDir() {
+			fingerprints = fingerprintsOfFile(name)
+			err = failure.Advise(failure.Usagef("%s has no certificate and no tag key of any policy", name), "name the key of a party as ROLE:NAME")
+		}
+		fingerprints = slices.DeleteFunc(fingerprints, func(f string) bool { return !inPolicies[f] })
+		if len(fingerprints) == 0 {
+			return nil, err
+		}
+		keys.Fingerprints = append(keys.Fingerprints, fingerprints...)
+	}
+	return keys, nil
+}
+
+// allPolicies returns the coordinator's policies, oldest first. It verifies no signature.
+func allPolicies(ctx context.Context, conn *bus.Conn) ([]*policy.Version, error) {
+	reply, err := conn.Policies(ctx, bus.PolicyRequest{})
+	if err != nil {
+		return nil, err
+	}
+	if len(reply.Policies) == 0 {
+		return nil, errors.New("the coordinator answered without a policy")
+	}
+	known := make([]*policy.Version, len(reply.Policies))
+	for i, e := range reply.Policies {
+		p, err := policy.Parse(e.Payload)
+		if err != nil {
+			return nil, err
+		}
+		known[i] = &policy.Version{Policy: p, Digest: e.Digest(), Envelope: e}
+	}
+	return known, nil
+}
+
+func (c Client) noteSignedPolicies(key attest.VerifierKey, known []*policy.Version) {
+	var serials []string
+	for _, v := range known {
+		if policyedit.HasSigned(v.Envelope, key) {
+			serials = append(serials, strconv.FormatUint(v.Serial, 10))
+		}
+	}
+	if len(serials) > 0 {
+		c.Warn("it has signed these policies: %s; check what they changed, since the list does not have what they allowed", strings.Join(serials, ", "))
+	}
+}
+
+// fingerprintsIn returns the set of all certificates and tag keys.
+func fingerprintsIn(known []*policy.Version) map[string]bool {
+	all := map[string]bool{}
+	for _, v := range known {
+		for i := range v.Suites {
+			suite := &v.Suites[i]
+			for _, c := range suite.Certificates {
+				all[c.Fingerprint] = true
+			}
+			for _, fingerprint := range suite.SecureBoot {
+				all[fingerprint] = true
+			}
+			for _, rule := range suite.Tags {
+				for _, key := range rule.Keys {
+					all[key.Fingerprint()] = true
+				}
+			}
+		}
+	}
+	return all
+}
+
+// fingerprintsOfFile reads a file as a certificate, and as tag keys. One that signs approved tags is both.
+func fingerprintsOfFile(file string) (all []string) {
+	if fingerprint, err := signingkey.Fingerprint(file); err == nil {
+		all = append(all, fingerprint)
+	}
+	data, err := config.ReadFile(file, openpgp.MaxKeyring)
+	if err != nil {
+		return all
+	}
+	certificates, _ := openpgp.SplitKeyring(data) // it may be another kind of file
+	for _, c := range certificates {
+		for _, key := range openpgp.ListKeys(c) { // with all subkeys
+			all = append(all, key.Fingerprint)
+		}
+	}
+	keys, _ := gitsource.ReadKeys(data) // the caller reports a file without keys
+	for _, key := range keys {
+		all = append(all, key.Fingerprint())
+	}
+	return all
+}

@@ -1,0 +1,76 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/operate/logkey"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+)
+
+// SubmitPolicy submits the signed policy in a file in the name of a publisher, and returns it
+// when the coordinator has accepted it. It refuses a policy that changes the log's key, because
+// that takes the steps of package logkey.
+func (c Client) SubmitPolicy(ctx context.Context, file, publisher string) (*policy.Version, error) {
+	p, err := policyedit.ReadSigned(file, "--policy")
+	if err != nil {
+		return nil, err
+	}
+	conn, err := c.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	if err := checkSameLogKey(ctx, conn, p, file); err != nil {
+		return nil, err
+	}
+	c.Hint("%s", policyedit.DescribeSubmission(p, publisher))
+	accepted, err := conn.SubmitPolicy(ctx, publisher, p.Envelope)
+	switch {
+	case bus.KindOf(err) == bus.KindUnavailable:
+		return nil, failure.Advise(err, "it is safe to submit the same policy again")
+	case err != nil:
+		return nil, err
+	case accepted != p.Digest:
+		return nil, fmt.Errorf("the coordinator accepted policy %v, expected %v", accepted, p.Digest)
+	}
+	return p, nil
+}
+
+// TryPolicy is [Client.SubmitPolicy] without the submission. It returns the policy in force too.
+func (c Client) TryPolicy(ctx context.Context, file, publisher string) (current, next *policy.Version, err error) {
+	if next, err = policyedit.ReadSigned(file, "--policy"); err != nil {
+		return nil, nil, err
+	}
+	conn, err := c.Connect(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer conn.Close()
+	if current, err = c.Newest(ctx, conn); err != nil {
+		return nil, nil, err
+	}
+	if err := policy.ChainOf(current).Check(next.Envelope); err != nil {
+		return nil, nil, err
+	}
+	if next.Digest != current.Digest && next.Previous != current.Digest {
+		return nil, nil, fmt.Errorf("policy %d does not follow policy %d, which is in force; submit the policies between them first", next.Serial, current.Serial)
+	}
+	c.Hint("%s", policyedit.DescribeSubmission(next, publisher))
+	return current, next, checkSameLogKey(ctx, conn, next, file)
+}
+
+func checkSameLogKey(ctx context.Context, conn *bus.Conn, p *policy.Version, file string) error {
+	changesKey, err := logkey.ChangedBy(ctx, conn, p.Policy)
+	if err != nil {
+		return err
+	}
+	if changesKey {
+		return failure.Advise(failure.Usagef("policy %d changes the log's key: what is decided and not signed would be lost", p.Serial),
+			"use reprosign log switch --next %s", file)
+	}
+	return nil
+}

@@ -1,0 +1,100 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// Reliance asks what rests on some keys. Zero values select all.
+type Reliance struct {
+	// Keys are names of parties as for policy edit --stolen, or fingerprints or files of certificates and tag keys.
+	Keys                 []string
+	Suite, Source, State string
+	// Since and SinceEntry leave out what was decided earlier.
+	Since      attest.Time
+	SinceEntry int64
+}
+
+func (q Reliance) inTime(item bus.Item) bool {
+	return item.LogIndex == nil || *item.LogIndex >= q.SinceEntry && item.At >= q.Since
+}
+
+func (q Reliance) selects(item bus.Item) bool {
+	fits := func(wanted, value string) bool { return wanted == "" || wanted == value }
+	return !item.Over && fits(q.Suite, item.Suite) && fits(q.Source, item.Source) && fits(q.State, item.State)
+}
+
+// RestsOn returns what is signed or waiting, and would not be without the keys; newest first. It is the
+// coordinator's word.
+func (c Client) RestsOn(ctx context.Context, q Reliance) ([]bus.Item, error) {
+	conn, err := c.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	keys, err := c.findKeys(ctx, conn, q.Keys)
+	if err != nil {
+		return nil, err
+	}
+	var resting []bus.Item
+	holding := 0
+	for _, kind := range bus.ItemKinds() {
+		items, err := itemsWith(ctx, conn, keys, kind)
+		if err != nil {
+			return nil, err
+		}
+		for _, item := range items {
+			if !q.inTime(item) {
+				continue
+			}
+			// Also if the tag is withdrawn by now: its releases may be signed already.
+			if kind == bus.ItemApproval && item.Commit != "" && item.LogIndex != nil && !item.Holds {
+				keys.Commits = append(keys.Commits, item.Commit)
+			}
+			switch {
+			case !q.selects(item):
+			case item.Holds:
+				holding++
+			default:
+				resting = append(resting, item)
+			}
+		}
+	}
+	if holding > 0 {
+		c.Hint("not listed: %s with enough other votes or approvers", words.Count(holding, "decision"))
+	}
+	slices.SortStableFunc(resting, func(a, b bus.Item) int { return cmp.Compare(b.At, a.At) })
+	return resting, nil
+}
+
+func itemsWith(ctx context.Context, conn *bus.Conn, keys *bus.ItemKeys, kind bus.ItemKind) (all []bus.Item, _ error) {
+	q := bus.ItemsRequest{Keys: keys, Kind: kind}
+	for {
+		page, err := conn.Items(ctx, q)
+		if bus.KindOf(err) == bus.KindInvalid {
+			return nil, failure.Advise(err, "a coordinator that is older than this program cannot list what rests on a key; upgrade it")
+		}
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, page.List...)
+		if len(page.Next) == 0 {
+			return all, nil
+		}
+		q.After = page.Next
+	}
+}
+
+// WithdrawAs returns the digest by which [Client.Withdraw] stops an item, or false for an index.
+func WithdrawAs(item bus.Item) (attest.Digest, bool) {
+	if item.Kind == bus.ItemExemption || item.Kind == bus.ItemLift { // their id stands for several files
+		return item.File, true
+	}
+	return item.ID, item.Kind != bus.ItemIndex
+}

@@ -1,0 +1,299 @@
+package admin
+
+import (
+	"context"
+	"crypto"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/client/lookup"
+)
+
+// Withdrawal says what to withdraw, and who does so.
+type Withdrawal struct {
+	Target lookup.Target
+	Reason string // it is public
+
+	Role attest.Role // admin or publisher
+	Key  string      // file with the author's key
+	By   string      // the author's name; if it is empty, the key is looked up in the newest policy
+
+	OnlyRelease bool // the files may be signed in other releases
+	OnlyFile    bool // the target is a file, and no release is withdrawn; for admins only
+}
+
+// Withdrawn is a withdrawal that the coordinator has accepted.
+type Withdrawn struct {
+	attest.Withdrawal
+
+	Stopped  []string // for people: each release, approval or exemption; empty if the bytes are unknown
+	Approved string   // the file or tag, if the bytes are approved
+}
+
+// SetTarget sets the target from an argument. Call it after the role is set.
+func (q *Withdrawal) SetTarget(arg string) (err error) {
+	if q.Target, err = lookup.ParseRelease(arg); err != nil {
+		return err
+	}
+	if approved := q.Target.Approves(); approved != "" {
+		return q.checkFile("approves the " + approved)
+	}
+	return nil
+}
+
+// checkFile refuses a target that stands for a file, unless the author may withdraw one.
+func (q *Withdrawal) checkFile(does string) error {
+	if q.Role != attest.RoleAdmin || q.OnlyRelease {
+		return failure.Usagef("%s %s; withdrawing that requires --as admin, and excludes --only-release", q.Target.Given, does)
+	}
+	return nil
+}
+
+// identify finds out what the target is, and whether only a file is withdrawn.
+func (q *Withdrawal) identify(ctx context.Context, conn *bus.Conn, hint func(string, ...any)) (err error) {
+	if q.Target, err = q.Target.Identify(ctx, conn, lookup.ToChange, hint); err != nil {
+		return err
+	}
+	switch t := q.Target; {
+	case t.IsRelease() && q.OnlyFile:
+		return failure.Usagef("%s names a release; --only-file requires a file or its SHA-256", t.Given)
+	case t.IsRelease(), t.Item == nil:
+		return nil
+	case t.Item.Kind == bus.ItemIndex:
+		return errIndex(t, *t.Item)
+	}
+	q.OnlyFile = true
+	return q.checkFile("names the " + lookup.Title(*q.Target.Item))
+}
+
+func errIndex(t lookup.Target, index bus.Item) error {
+	return failure.Advise(fmt.Errorf("%s names the %s, and an index cannot be withdrawn", t.Given, lookup.Title(index)),
+		"nothing was withdrawn; withdraw the packages that it must not list, and publish a newer index without them")
+}
+
+// Withdraw withdraws the release that a target names or is a file of, or else the file itself.
+func (c Client) Withdraw(ctx context.Context, q Withdrawal) (*Withdrawn, error) {
+	if q.OnlyFile && (q.OnlyRelease || q.Role != attest.RoleAdmin) {
+		return nil, failure.Usagef("--only-file requires --as admin, and excludes --only-release")
+	}
+	if q.Key == "" {
+		return nil, failure.Usagef("no key; give the author's with --key FILE")
+	}
+	// Before connecting, which can wait: whoever withdraws is in a hurry.
+	private, err := config.LoadPrivateKey(q.Key)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := c.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	if err := q.identify(ctx, conn, c.Hint); err != nil {
+		return nil, err
+	}
+	key, err := c.author(ctx, conn, q, private)
+	if err != nil {
+		return nil, err
+	}
+	w := &withdrawing{Client: c, conn: conn, key: key, target: q.Target, statement: attest.Withdrawal{
+		Role: q.Role, By: key.Name(), Reason: q.Reason, At: attest.At(time.Now()), OnlyRelease: q.OnlyRelease,
+	}}
+	if err := w.withdraw(ctx, q.OnlyFile); err != nil {
+		return nil, err
+	}
+	return w.result(), nil
+}
+
+// author returns the author's key with its name.
+func (c Client) author(ctx context.Context, conn *bus.Conn, q Withdrawal, private crypto.Signer) (attest.SigningKey, error) {
+	if q.By != "" {
+		return attest.NewSigningKey(q.By, private)
+	}
+	newest, err := c.Newest(ctx, conn)
+	if err != nil {
+		return attest.SigningKey{}, err
+	}
+	return nameKey(q.Key, private, newest, q.Role)
+}
+
+// withdrawing is a withdrawal whose release or file is still to be found.
+type withdrawing struct {
+	Client
+
+	conn      *bus.Conn
+	key       attest.SigningKey
+	target    lookup.Target
+	statement attest.Withdrawal
+
+	// What the target is, as it was before the withdrawal.
+	items   []bus.Item
+	holders []bus.Holder
+	exempt  bool
+}
+
+func (w *withdrawing) withdraw(ctx context.Context, onlyFile bool) (err error) {
+	t := w.target
+	if w.items, err = lookup.Items(ctx, w.conn, t.Digest.String()); err != nil {
+		return err
+	}
+	if t.MayBeRelease() && !onlyFile {
+		if err := w.release(ctx, t.Digest); bus.KindOf(err) != bus.KindNotFound {
+			return err
+		}
+	}
+	if t.IsRelease() {
+		return failure.Advise(fmt.Errorf("%s: the coordinator has no release %v", t.Given, t.Digest),
+			"nothing was withdrawn; if it is of another installation, or was lost in a restore, name each of its files")
+	}
+	found, err := withdrawable(ctx, w.conn, t)
+	if err != nil {
+		return err
+	}
+	w.holders = found.Holders
+	if len(w.holders) > 0 && !onlyFile {
+		return w.holder(ctx)
+	}
+	exemption, err := exemptionOf(ctx, w.conn, t.Digest)
+	if err != nil {
+		return err
+	}
+	w.exempt = exemption != nil
+	if !onlyFile {
+		if err := w.mayWithdrawFile(found.Withdrawals); err != nil {
+			return err
+		}
+	}
+	return w.file(ctx)
+}
+
+// holder withdraws a release that has the target as a file.
+func (w *withdrawing) holder(ctx context.Context) error {
+	h, err := holderOf(w.holders, w.target, w.statement)
+	if err != nil {
+		return err
+	}
+	w.Hint("%s is in release %v: %s", w.target.Given, h.Release, titleOf(h))
+	if w.items, err = lookup.Items(ctx, w.conn, h.Release.String()); err != nil {
+		return err
+	}
+	return w.release(ctx, h.Release)
+}
+
+func titleOf(h bus.Holder) string {
+	return words.Plain(fmt.Sprintf("%s %s %s (%s)", h.Source, h.Version, h.Architecture, h.Suite))
+}
+
+// result says what the accepted statement has stopped.
+func (w *withdrawing) result() *Withdrawn {
+	r := &Withdrawn{Withdrawal: w.statement}
+	items := w.items
+	if len(items) == 0 && w.target.Item != nil && !w.target.IsRelease() {
+		items = []bus.Item{*w.target.Item}
+	}
+	for _, item := range items {
+		if item.Kind == bus.ItemApproval {
+			r.Approved = words.Plain(item.Title)
+		}
+		if item.Kind == bus.ItemApproval || item.Kind == bus.ItemRelease {
+			r.Stopped = append(r.Stopped, fmt.Sprintf("%s, which was %s", lookup.Title(item), words.Plain(item.State)))
+		}
+	}
+	if r.File.IsZero() {
+		if r.Stopped == nil { // an older coordinator lists no items
+			r.Stopped = []string{"release " + r.Release.Short()}
+		}
+		return r
+	}
+	for _, h := range w.holders {
+		r.Stopped = append(r.Stopped, "a file of "+titleOf(h))
+	}
+	if w.exempt {
+		r.Stopped = append(r.Stopped, "an exempt file")
+	}
+	if r.Stopped == nil {
+		w.Warn("no decided release, no approval and no exemption has the bytes of %s; they are withdrawn, but check that you meant this file", w.target.Given)
+	}
+	return r
+}
+
+func (w *withdrawing) release(ctx context.Context, id attest.Digest) error {
+	w.statement.Release = id
+	_, err := w.submit(ctx)
+	return failure.Advise(err, "the release was not changed")
+}
+
+// file withdraws the bytes of the target, and no release.
+func (w *withdrawing) file(ctx context.Context) error {
+	if t := w.target; !t.Derived.IsZero() {
+		return failure.Advise(failure.Usagef("%s has an attached signature, so withdrawing these bytes would not stop the file that was built", t.Given),
+			"nothing was withdrawn; name its release, or the SHA-256 that reprosign verify prints for it; for exactly these bytes, name %v with --only-file", t.Digest)
+	}
+	w.statement.Release, w.statement.File = attest.Digest{}, w.target.Digest
+	reply, err := w.submit(ctx)
+	if bus.KindOf(err) == bus.KindInvalid {
+		return failure.Advise(err, "nothing was withdrawn: a coordinator that is older than this program withdraws only releases; upgrade the signer, then the coordinator")
+	}
+	if reply.Warning != "" {
+		w.Warn("%s", reply.Warning)
+	}
+	return failure.Advise(err, "nothing was withdrawn")
+}
+
+func (w *withdrawing) submit(ctx context.Context) (bus.WithdrawReply, error) {
+	if err := w.statement.Check(); err != nil {
+		return bus.WithdrawReply{}, failure.New(failure.Usage, err)
+	}
+	sealed, err := w.statement.Seal(w.key)
+	if err != nil {
+		return bus.WithdrawReply{}, err
+	}
+	return w.conn.Withdraw(ctx, bus.WithdrawRequest{Withdrawal: sealed})
+}
+
+// mayWithdrawFile says why a target that is in no decision cannot be withdrawn as a file.
+func (w *withdrawing) mayWithdrawFile(withdrawals []*attest.Envelope) error {
+	t := w.target
+	const byID = "a release is found by its files only after it is decided; until then, use the id that submit printed"
+	unknown := fmt.Errorf("%s: %w", t.Given, lookup.ErrUnknown)
+	namesFile := func(e *attest.Envelope) bool {
+		earlier, err := attest.ParseWithdrawal(e.Payload)
+		return err == nil && earlier.File == t.Digest
+	}
+	switch {
+	case len(w.items) > 0 && w.items[0].Kind == bus.ItemIndex:
+		return errIndex(t, w.items[0])
+	case w.statement.OnlyRelease:
+		return failure.Advise(unknown, byID)
+	case w.statement.Role != attest.RoleAdmin:
+		return failure.Advise(unknown, byID+"; an admin can withdraw any file")
+	case t.MayBeRelease() && !w.exempt && len(w.items) == 0 && !slices.ContainsFunc(withdrawals, namesFile):
+		return failure.Advise(unknown, "nothing was withdrawn; check the release id, or add --only-file if this is the SHA-256 of a file")
+	}
+	return nil
+}
+
+// holderOf chooses the release to withdraw for a file: the first that was decided with it, and
+// for a publisher the first of its own.
+func holderOf(holders []bus.Holder, t lookup.Target, w attest.Withdrawal) (bus.Holder, error) {
+	own := slices.DeleteFunc(slices.Clone(holders), func(h bus.Holder) bool { return w.Role == attest.RolePublisher && h.Publisher != w.By })
+	switch {
+	case len(own) == 0:
+		return bus.Holder{}, failure.Advise(fmt.Errorf("%s: no release that %s requested contains it", t.Given, w.By), "an admin can withdraw it everywhere")
+	case len(own) > 1 && w.OnlyRelease:
+		ids := make([]string, len(own))
+		for i, h := range own {
+			ids[i] = h.Release.String()
+		}
+		return bus.Holder{}, failure.Advise(failure.Usagef("%s is in %d releases, and --only-release withdraws one", t.Given, len(own)),
+			"name one of them: %s", strings.Join(ids, ", "))
+	}
+	return own[0], nil
+}

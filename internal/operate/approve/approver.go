@@ -1,0 +1,198 @@
+package approve
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/format/lookalike"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
+)
+
+// Approver acts for the person who approves.
+type Approver struct {
+	Keys []string // files with keys, which may be in ssh-agent
+	Dir  string   // where the repository of a tag is looked for
+
+	// Policy says who may approve. Only [Approver.Begin] requires it. Unless it is known to be the
+	// Newest, a rule that it lacks is only a warning: the signer decides.
+	Policy *policy.Version
+	Newest bool
+
+	// Out is the file for the result. Only [Approver.Begin] requires it. Force replaces one that exists.
+	Out   string
+	Force bool
+
+	Progress publisher.Progress
+	// Confirm shows what is approved, before any key is used. Its error stops the approval.
+	Confirm func(ctx context.Context, lines []string) error
+}
+
+// Request says what the first approver approves: a file, or else a tag.
+type Request struct {
+	File string
+	Tag  Tag
+
+	Suite, Reason string
+	ValidFor      time.Duration
+}
+
+// Copy is what a later approver compares with the approval.
+type Copy struct {
+	File          string // required unless it is about a tag
+	Suite, Commit string // if not empty, the approval must be about these
+}
+
+// Result is an approval that was written.
+type Result struct {
+	*Approval
+
+	File  string
+	Tally *policyedit.Tally // nil if it is not known who may approve
+}
+
+// Begin writes a new approval with the person's signature.
+func (p Approver) Begin(ctx context.Context, q Request) (*Result, error) {
+	if q.ValidFor < time.Second || q.ValidFor > attest.MaxApprovalAge {
+		return nil, failure.Usagef("--valid-for is %v, must be from 1s to %dd", q.ValidFor, attest.MaxApprovalAge/(24*time.Hour))
+	}
+	if err := p.checkOut(q.File); err != nil {
+		return nil, err
+	}
+	now := attest.At(time.Now())
+	a := &Approval{SigningApproval: attest.SigningApproval{
+		Log: p.Policy.Log.Origin, Suite: q.Suite, Reason: q.Reason, At: now, Until: now.Add(q.ValidFor),
+	}}
+	if q.File != "" {
+		return p.beginFile(ctx, a, q.File)
+	}
+	repository, err := gitsource.OpenLocal(ctx, p.Dir)
+	if err != nil {
+		return nil, err
+	}
+	if err := a.setTag(ctx, repository, q.Tag); err != nil {
+		return nil, err
+	}
+	return p.approve(ctx, a, "", func() ([]string, error) { return a.reviewTag(ctx, repository, "") })
+}
+
+func (p Approver) beginFile(ctx context.Context, a *Approval, path string) (*Result, error) {
+	if userfile.IsPiped(path) {
+		return nil, failure.Usagef("%s has no name to approve; name a file", path)
+	}
+	if Find(path) != nil {
+		return nil, failure.Advise(failure.Usagef("%s is an approval, and has its reason already", path), "to add your signature, leave out --reason")
+	}
+	// The digests stand in for the real ones, so that all else is checked before a long file is read.
+	a.Kind, a.Name, a.SHA256, a.SHA512 = attest.ApprovedFile, filepath.Base(path), attest.Digest{1}, attest.Digest512{1}
+	if err := attest.CheckArtifactName(a.Name); err != nil {
+		return nil, failure.Advise(failure.New(failure.Usage, err), "rename the file")
+	}
+	f, err := openFile(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return p.approve(ctx, a, "", func() ([]string, error) {
+		own, _, err := f.hash(ctx, a.Name, lookalike.CheckStrictly, p.Progress)
+		a.Size, a.SHA256, a.SHA512 = own.Size, own.SHA256, own.SHA512
+		return a.describeFile(path), err
+	})
+}
+
+// Join adds the person's signature to the approval in a file, if their own copy is what it approves.
+// It replaces that file, unless Approver.Out is set.
+func (p Approver) Join(ctx context.Context, path string, own Copy) (*Result, error) {
+	a, err := Read(path)
+	if errors.Is(err, errNoApproval) {
+		return nil, failure.Advise(err, "name the approval first; to approve a file as the first person, give --suite, --reason and --out")
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := cmp.Or(a.checkCopy(own.File), a.checkTerms(own), p.checkReplaced(path, own.File)); err != nil {
+		return nil, err
+	}
+	return p.approve(ctx, a, path, func() ([]string, error) {
+		if a.Kind == attest.ApprovedTag {
+			repository, err := gitsource.OpenLocal(ctx, p.Dir)
+			if err != nil {
+				return nil, err
+			}
+			return a.reviewTag(ctx, repository, own.Commit)
+		}
+		f, err := openFile(own.File)
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		_, err = f.compare(ctx, a, lookalike.CheckStrictly, p.Progress)
+		return a.describeFile(own.File), err
+	})
+}
+
+// checkTerms refuses an approval that has ended, or is not what the person expects.
+func (a *Approval) checkTerms(own Copy) error {
+	switch {
+	case own.Commit != "" && a.Kind != attest.ApprovedTag:
+		return failure.Usagef("--commit is for a tag, and the approval is for the %s", a.Subject())
+	case own.Suite != "" && own.Suite != a.Suite:
+		return a.refusal(fmt.Errorf("the approval is for the suite %s, not %s", a.Suite, own.Suite))
+	case attest.At(time.Now()) >= a.Until:
+		return a.refusal(fmt.Errorf("%w at %v; the approvers must make a new one", policy.ErrApprovalEnded, a.Until))
+	}
+	return nil
+}
+
+// reviewTag describes the tag, if it fits the repository. revision may be empty.
+func (a *Approval) reviewTag(ctx context.Context, repository *gitsource.Local, revision string) ([]string, error) {
+	commit, subject, err := a.checkTag(ctx, repository)
+	if err != nil {
+		return nil, err
+	}
+	if revision != "" {
+		switch own, _, err := repository.Commit(ctx, revision); {
+		case err != nil:
+			return nil, err
+		case own != commit:
+			return nil, a.refusal(fmt.Errorf("it names the commit %s, but %s is %s here", commit, revision, own))
+		}
+	}
+	return a.describeTag(commit, subject), nil
+}
+
+// approve signs and writes an approval. from is the file that it was read from, or empty. review
+// examines the person's copy, and comes after all checks that take no time.
+func (p Approver) approve(ctx context.Context, a *Approval, from string, review func() ([]string, error)) (*Result, error) {
+	if err := a.Check(); err != nil {
+		return nil, failure.New(failure.Usage, err)
+	}
+	team, err := p.team(a)
+	if err != nil {
+		return nil, err
+	}
+	keys, err := p.loadKeys(a, team)
+	if err != nil {
+		return nil, err
+	}
+	lines, err := review()
+	if err != nil {
+		return nil, err
+	}
+	if err := p.Confirm(ctx, append(lines, a.describeTerms(a.tally(team))...)); err != nil {
+		return nil, err
+	}
+	if err := p.store(ctx, a, from, keys); err != nil {
+		return nil, err
+	}
+	return &Result{a, cmp.Or(p.Out, from), a.tally(team)}, nil
+}

@@ -1,0 +1,242 @@
+package approve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
+)
+
+// Signing says where the approved file or tag is.
+type Signing struct {
+	File string // required unless the approval is about a tag
+	Dir  string // where the repository of a tag is looked for, and its evidence is written
+
+	// Force replaces a signature or evidence that was not made by approval.
+	Force bool
+	// Timeout limits the wait for the signature. It begins when the file has been read.
+	Timeout time.Duration
+}
+
+// Signed is a signature that was verified and written.
+type Signed struct {
+	// Report is about an earlier approval if the certificate had signed the same bytes already.
+	Report  *evidence.ApprovedReport
+	Written []string // files
+}
+
+// Sign has a file or a tag signed, verifies the evidence, and writes it. It writes the signature of a
+// file beside it, and creates a tag. The client needs its trust and the newest policy, but no key.
+func Sign(ctx context.Context, c *publisher.Client, a *Approval, s Signing) (*Signed, error) {
+	if err := a.checkCopy(s.File); err != nil {
+		return nil, err
+	}
+	q := &request{Client: c, approval: a, id: a.Envelope.Digest(), Signing: s}
+	if err := q.precheck(ctx); err != nil {
+		return nil, err
+	}
+	if a.Kind == attest.ApprovedTag {
+		return q.signTag(ctx)
+	}
+	return q.signFile(ctx)
+}
+
+// request is one call of [Sign].
+type request struct {
+	*publisher.Client
+	Signing
+
+	approval *Approval
+	id       attest.Digest
+}
+
+// precheck refuses a new approval as the signer would, before a long file is read. One that the
+// coordinator knows may be signed, and then gives its signature under any later policy.
+func (q *request) precheck(ctx context.Context) error {
+	_, err := q.Conn.ApprovedStatus(ctx, q.id, 0)
+	switch kind := bus.KindOf(err); {
+	case kind == bus.KindInvalid:
+		return failure.Advise(err, "the coordinator is older than this program; upgrade the signer, then the coordinator")
+	case kind != bus.KindNotFound:
+		return publisher.AdviseRetry(err)
+	}
+	_, err = q.Policy.Approve(q.approval.Envelope, attest.At(time.Now()))
+	if err == nil || errors.Is(err, policy.ErrApprovalEarly) || errors.Is(err, policy.ErrNotInForce) { // the signer's clock counts
+		return nil
+	}
+	return q.approval.refusal(err)
+}
+
+func (q *request) signFile(ctx context.Context) (*Signed, error) {
+	if userfile.IsPiped(q.File) {
+		return nil, failure.Usagef("no signature can be written beside %s; name a file", q.File)
+	}
+	f, err := openFile(q.File)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	out := outputs{signature: q.File + verify.ArmoredEnding, evidence: verify.ApprovedEvidenceOf(q.File), force: q.Force}
+	if err := out.check(); err != nil {
+		return nil, err
+	}
+	state, err := f.compare(ctx, q.approval, nil, q.Progress)
+	if err != nil {
+		return nil, err
+	}
+	e, err := q.obtain(ctx, state)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := e.report.CheckState(state); err != nil {
+		return nil, err
+	}
+	if err := q.checkName(e.report); err != nil {
+		return nil, err
+	}
+	if err := f.unchanged(os.Stat(q.File)); err != nil {
+		return nil, err
+	}
+	if err := out.write(ctx, e.data, openpgp.Armor(e.signature)); err != nil {
+		return nil, err
+	}
+	return &Signed{e.report, []string{out.signature, out.evidence}}, nil
+}
+
+// checkName refuses a file that users could not verify, because the evidence has another name for it.
+func (q *request) checkName(r *evidence.ApprovedReport) error {
+	name := r.Approval.Name
+	if filepath.Base(q.File) == name {
+		return nil
+	}
+	err := failure.Newf(failure.Refused, "the bytes of %s are signed under the name %s, and verify accepts no other; nothing was written", q.File, name)
+	err = failure.Advise(err, "rename the file to %s, and run the command again", name)
+	if name != q.approval.Name {
+		err = failure.Advise(err, "approval %v came first, and a certificate signs the same bytes only once; a second name requires other content", r.ID)
+	}
+	return err
+}
+
+func (q *request) signTag(ctx context.Context) (*Signed, error) {
+	repository, err := gitsource.OpenLocal(ctx, q.Dir)
+	if err != nil {
+		return nil, err
+	}
+	if _, _, err := q.approval.checkTag(ctx, repository); err != nil {
+		return nil, err
+	}
+	out := outputs{evidence: filepath.Join(q.Dir, verify.TagEvidence(q.approval.Name)), force: q.Force}
+	if err := out.check(); err != nil {
+		return nil, err
+	}
+	e, err := q.obtain(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	// The tag comes first: if it cannot be created, evidence of the tag that is there must stay.
+	if err := q.approval.createTag(ctx, repository, e.report.Tag()); err != nil {
+		return nil, err
+	}
+	if err := out.write(ctx, e.data, nil); err != nil {
+		return nil, err
+	}
+	return &Signed{e.report, []string{out.evidence}}, nil
+}
+
+// verified is evidence that was verified here.
+type verified struct {
+	data      []byte
+	signature []byte
+	report    *evidence.ApprovedReport
+}
+
+// obtain delivers the approval, waits for the signature, and verifies its evidence.
+func (q *request) obtain(ctx context.Context, state attest.State) (e verified, err error) {
+	q.SetTimeout(q.Timeout)
+	err = q.Conn.SubmitApproved(ctx, bus.ApprovedSubmission{Approval: q.approval.Envelope, State: state})
+	if publisher.IsRefusal(err) {
+		return e, q.refused(err)
+	}
+	if err == nil {
+		err = q.await(ctx)
+	}
+	if err == nil {
+		e.data, err = q.Conn.ApprovedEvidence(ctx, q.id)
+	}
+	if err != nil {
+		return e, publisher.AdviseRetry(err)
+	}
+	if e.data == nil { // it was withdrawn a moment ago
+		return e, failure.Advise(errors.New("the coordinator reported a signature, but has no evidence"), "run the command again")
+	}
+	e.data, err = q.WithProof(ctx, e.data, func(data []byte) error {
+		b, err := evidence.ParseApproved(data)
+		if err != nil {
+			return fmt.Errorf("%w: %w", evidence.ErrNotVerified, err)
+		}
+		e.signature = b.Signature
+		e.report, err = evidence.VerifyApproved(b, q.Trust)
+		return err
+	})
+	if err != nil {
+		return e, err
+	}
+	return e, q.checkAbout(e.report)
+}
+
+// await waits until the approval is signed or refused.
+func (q *request) await(ctx context.Context) error {
+	within, cancel := context.WithDeadline(ctx, q.Deadline)
+	defer cancel()
+	status, err := q.Conn.AwaitApproved(within, q.id)
+	if err != nil && within.Err() != nil && ctx.Err() == nil {
+		status, err = q.Conn.ApprovedStatus(ctx, q.id, 0) // for the reason
+	}
+	switch {
+	case ctx.Err() != nil:
+		return failure.Advise(context.Cause(ctx), "the %s may still be signed; run the command again to continue", q.approval.Subject())
+	case err != nil || status.State == bus.ApprovedSigned:
+		return err
+	case status.State == bus.ApprovedWaiting:
+		return publisher.Pendingf("%s: %s", q.approval.Subject(), status.Reason)
+	}
+	return q.refused(errors.New(status.Reason))
+}
+
+// refused returns a refusal of the coordinator or the signer.
+func (q *request) refused(cause error) error {
+	return q.approval.refusal(errors.New(publisher.WithoutAskers(cause.Error())))
+}
+
+// checkAbout refuses valid evidence that does not answer this approval. That of an earlier approval
+// does if it is about the same bytes, and its certificate signs for this suite.
+func (q *request) checkAbout(r *evidence.ApprovedReport) error {
+	a, signed := q.approval, r.Approval
+	if signed.Kind != a.Kind || signed.Size != a.Size || signed.SHA256 != a.SHA256 || signed.SHA512 != a.SHA512 {
+		return fmt.Errorf("%w: the evidence is about the %s with the SHA-256 %v", evidence.ErrNotVerified, signed.Subject(), signed.SHA256)
+	}
+	if signed.Suite == a.Suite {
+		return nil
+	}
+	suite, err := q.Policy.Suite(a.Suite)
+	if err == nil {
+		err = suite.MaySignApproved(r.Decision.Certificate)
+	}
+	if err != nil {
+		return fmt.Errorf("%w: the evidence is about the suite %s: %w", evidence.ErrNotVerified, signed.Suite, err)
+	}
+	return nil
+}

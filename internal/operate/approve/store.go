@@ -1,0 +1,104 @@
+package approve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+)
+
+// checkOut refuses to write the approval over another file. approved may be empty.
+func (p Approver) checkOut(approved string) error {
+	existing, err := os.Stat(p.Out)
+	if errors.Is(err, os.ErrNotExist) {
+		_, err = os.Stat(filepath.Dir(p.Out))
+		return failure.New(failure.Usage, err)
+	}
+	if err != nil {
+		return failure.New(failure.Usage, err)
+	}
+	switch other, _ := os.Stat(approved); {
+	case os.SameFile(existing, other):
+		return failure.Usagef("--out names %s, the file that is approved", approved)
+	case !existing.Mode().IsRegular():
+		return failure.Usagef("--out names %s, which is not a regular file", p.Out)
+	case !p.Force:
+		return failure.Advise(failure.Usagef("%s exists already and is not replaced", p.Out), "choose another place, or give --force")
+	}
+	return nil
+}
+
+// checkReplaced is checkOut for a later approver, whose result may replace the approval at a path.
+func (p Approver) checkReplaced(path, approved string) error {
+	if p.Out != "" && p.Out != path {
+		return p.checkOut(approved)
+	}
+	if userfile.IsPiped(path) {
+		return failure.Usagef("%s cannot be replaced; give --out", path)
+	}
+	if data, err := config.ReadJSON(path, evidence.MaxBundle); err == nil && evidence.IsApproved(data) {
+		return failure.Usagef("%s is evidence: what it approves is signed already", path)
+	}
+	return nil
+}
+
+// store signs the approval and writes it, whole or not at all. from is the file that it was read
+// from, or empty.
+func (p Approver) store(ctx context.Context, a *Approval, from string, keys []attest.SigningKey) error {
+	path, inPlace := p.Out, p.Out == "" || p.Out == from
+	if inPlace {
+		path = from
+	}
+	unlock, err := userfile.Lock(ctx, path)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if inPlace { // somebody else may have signed while this person's copy was read
+		switch now, err := Read(path); {
+		case err != nil:
+			return err
+		case now.SigningApproval != a.SigningApproval:
+			return failure.Advise(fmt.Errorf("%s was replaced by another approval while the command ran; nothing was signed", from), "run the command again")
+		default:
+			a.Envelope = now.Envelope
+		}
+	} else if err := p.checkOut(""); err != nil {
+		return err
+	}
+	if err := a.sign(keys); err != nil {
+		return err
+	}
+	data, err := a.Envelope.Encode()
+	if err == nil {
+		err = durable.File{Path: path, Data: append(data, '\n'), Mode: userfile.Mode, Preserve: true}.Write()
+	}
+	if err != nil {
+		return failure.Advise(fmt.Errorf("writing the approval: %w", err), "--out names another place for it")
+	}
+	return nil
+}
+
+func (a *Approval) sign(keys []attest.SigningKey) (err error) {
+	for _, key := range keys {
+		switch {
+		case a.Envelope == nil:
+			a.Envelope, err = a.Seal(key)
+		case !policyedit.HasSigned(a.Envelope, key.VerifierKey):
+			err = a.Envelope.AddSignature(key)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,280 @@
+package backup
+
+import (
+	"archive/tar"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"filippo.io/age"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/keys/hsmbackup"
+	"github.com/reprosign/reprosign/internal/operate/box"
+	"github.com/reprosign/reprosign/internal/operate/setup"
+)
+
+// Modes of files and directories.
+const (
+	public     fs.FileMode = 0o644
+	private    fs.FileMode = 0o600
+	publicDir  fs.FileMode = 0o755
+	privateDir fs.FileMode = 0o700
+)
+
+// promisesName is the signer's file of promises.
+const promisesName = "promises.jsonl"
+
+// Options say what [Write] does.
+type Options struct {
+	Dir string // of the installation, as in [setup.InitOptions]
+	// File is replaced if it is an earlier backup. If it is a directory, the backup gets a name
+	// with the time there, and only the newest Keep of those stay; zero keeps all.
+	File string
+	Keep int
+	// Recipients are age public keys, and RecipientFiles contain one on each line.
+	Recipients, RecipientFiles []string
+	// MoveTo is what [Prepare] returned at another place. The installation must be stopped, and
+	// does not start again.
+	MoveTo string
+	// Warn gets what is missing from the backup. It is required.
+	Warn func(format string, args ...any)
+}
+
+// Written describes a backup.
+type Written struct {
+	Record
+
+	Log     string `json:"log"`     // origin
+	Entries int64  `json:"entries"` // the backup has at least so many of the log
+	Bytes   int64  `json:"bytes"`
+	// Device is the address of an HSM whose keys are not in the backup.
+	Device string `json:"device,omitzero"`
+	// DeviceBackup is when that HSM's own backup was made, if the backup contains one.
+	DeviceBackup time.Time `json:"device_backup,omitzero"`
+}
+
+// Write makes a backup. The file is complete, or is as it was before.
+func Write(ctx context.Context, o Options) (w Written, err error) {
+	b := &writer{Options: o, manifest: manifest{Schema: schema, Time: time.Now().UTC(), MoveTo: o.MoveTo}}
+	recipients, err := b.check()
+	if err != nil {
+		return w, err
+	}
+	lock, err := lockBackups(b.in.Data)
+	if err != nil {
+		return w, err
+	}
+	defer lock.Close()
+	if b.database, err = openDatabase(ctx, b.in.Data.Database()); err != nil {
+		return w, err
+	}
+	defer func() { err = errors.Join(err, b.database.close()) }()
+	if err := b.guardMove(); err != nil {
+		return w, err
+	}
+	w.Time, w.File = b.manifest.Time.Truncate(time.Second), b.target.file
+	if w.Bytes, err = b.target.write(func(file io.Writer) error { return b.encrypt(ctx, file, recipients) }); err != nil {
+		return w, failure.Advise(fmt.Errorf("writing the backup %s: %w", w.File, err), "earlier backups are unchanged; run the command again")
+	}
+	w.Log, w.Entries = b.policies.Newest().Log.Origin, b.manifest.Entries
+	if b.in.HSM != setup.SoftwareHSM {
+		w.Device, w.DeviceBackup = b.in.HSM, b.device.Time
+		if s, err := setup.ReadSigner(b.in.Public(setup.SignerFile)); err == nil && s.Kind() == setup.NetHSM {
+			w.Device = s.NetHSM.URL // it may have been replaced
+		}
+	}
+	return w, errors.Join(w.store(b.in.Data), b.target.prune(o.Keep))
+}
+
+// writer is a backup while it is written.
+type writer struct {
+	Options
+
+	in       setup.Existing
+	target   target
+	database database
+	manifest manifest
+	policies *policy.Chain
+	promised int64            // size of the signer's promises before the dump, in bytes
+	device   hsmbackup.Stored // zero if the HSM has no intact backup
+}
+
+// check refuses bad options before anything changes.
+func (b *writer) check() ([]age.Recipient, error) {
+	place, err := setup.Locate(b.Dir)
+	if err != nil {
+		return nil, err
+	}
+	if b.in, err = setup.ReadExisting(place); err != nil {
+		return nil, err
+	}
+	b.manifest.Dir = place.Dir
+	if _, err := os.ReadDir(b.in.Private("", "")); err != nil {
+		return nil, failure.Advise(fmt.Errorf("reading the keys: %w", err), "run the command as the user who installed reprosign")
+	}
+	if b.target, err = targetOf(b.Options, place, b.manifest.Time); err != nil {
+		return nil, err
+	}
+	for _, file := range b.in.Outside {
+		b.Warn("%s is not in the backup, because it is outside %s; move it there, or keep a copy", file, place.Public(""))
+	}
+	if _, err := os.Stat(place.HSMBackupDue()); err == nil && b.in.HSM != setup.SoftwareHSM {
+		b.Warn("the last change of the HSM is in none of its backups; run reprosign hsm backup, and then this command again")
+	}
+	return b.recipients(place)
+}
+
+// guardMove blocks an installation that moves, before anything is read: an interrupted command
+// must not leave both a backup that continues the log and an installation that does.
+func (b *writer) guardMove() error {
+	moved := fmt.Sprintf("this installation has moved (ticket %s) and does not start again; if the move failed, run %s", b.MoveTo, inPlaceCommand(b.in.Place))
+	if err := box.CheckBlocked(b.in.Data.Coordinator); err != nil && err.Error() != moved {
+		return err
+	}
+	if b.MoveTo == "" {
+		return nil
+	}
+	if err := checkStopped(b.in, b.database); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(b.in.Data.Coordinator, privateDir); err != nil { // it may never have run
+		return err
+	}
+	return box.Block(b.in.Data.Coordinator, moved)
+}
+
+func (b *writer) encrypt(ctx context.Context, file io.Writer, recipients []age.Recipient) error {
+	encrypted, err := age.Encrypt(file, recipients...)
+	if err != nil {
+		return err
+	}
+	archive := archiveWriter{tar: tar.NewWriter(encrypted), now: b.manifest.Time}
+	if info, err := os.Lstat(filepath.Join(b.in.Data.Signer, promisesName)); err == nil {
+		b.promised = info.Size()
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := b.addDatabase(ctx, archive); err != nil {
+		return err
+	}
+	b.device, err = b.in.Data.HSMBackups.NewestIntact(func(why error) {
+		b.Warn("a backup of the HSM is left out, and earlier ones may lack keys: %v; run reprosign hsm backup, and then this command again", why)
+	})
+	if err != nil {
+		return err
+	}
+	for _, a := range b.areas() {
+		if err := b.addArea(ctx, archive, a); err != nil {
+			return fmt.Errorf("copying %s: %w", a.dir, err)
+		}
+	}
+	if err := archive.finish(b.manifest); err != nil {
+		return err
+	}
+	return encrypted.Close()
+}
+
+func (b *writer) addDatabase(ctx context.Context, archive archiveWriter) (err error) {
+	if b.manifest.Entries, err = b.database.entries(ctx); err != nil {
+		return err
+	}
+	if cluster := b.database.cluster; cluster != nil {
+		b.manifest.Postgres = cluster.Major()
+		dump := &pieces{archiveWriter: archive}
+		// If the disk is full, pg_dump only sees a closed pipe. The flush then has the cause.
+		if err := errors.Join(cluster.Dump(ctx, databaseName, dump), dump.flush()); err != nil {
+			return err
+		}
+	}
+	// After the dump, so that none of its policies is missing.
+	if b.policies, err = knownPolicies(ctx, b.in, b.database); err != nil {
+		return err
+	}
+	b.manifest.Policies = envelopes(b.policies)
+	return nil
+}
+
+// area is a directory of the installation, and its name in the archive.
+type area struct {
+	name, dir string
+	omit      func(path string) bool
+}
+
+// areas returns them in the order that the package comment explains.
+func (b *writer) areas() []area {
+	return []area{
+		{settingsArea, b.in.Public(""), omittedSetting},
+		{hsmArea, b.in.Data.HSM, func(string) bool { return false }},
+		{signerArea, b.in.Data.Signer, func(name string) bool {
+			return strings.HasSuffix(name, endedSuffix) || b.MoveTo == "" && slices.Contains(ledgerFiles, name)
+		}},
+		{spoolArea, b.in.Data.Spool, func(name string) bool {
+			return slices.Contains([]string{"lock", "out", "evidence", "log"}, path.Base(name))
+		}},
+		{deviceArea, string(b.in.Data.HSMBackups), func(name string) bool {
+			return name != "." && !slices.Contains(b.device.Files(), filepath.Join(string(b.in.Data.HSMBackups), name))
+		}},
+	}
+}
+
+// omittedSetting reports whether a path below the directory of the settings is in no backup.
+func omittedSetting(name string) bool {
+	return slices.ContainsFunc([]string{"state/", workDir + "/"}, func(dir string) bool { return strings.HasPrefix(name+"/", dir) })
+}
+
+// addArea follows no links: root reads here what the users of the services wrote. Files may vanish
+// meanwhile, and a process that runs elsewhere has no directory.
+func (b *writer) addArea(ctx context.Context, archive archiveWriter, a area) error {
+	root, err := box.OpenState(a.dir)
+	if err != nil {
+		return unlessMissing(err)
+	}
+	defer root.Close()
+	return fs.WalkDir(root.FS(), ".", func(name string, e fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return unlessMissing(err)
+		case e.IsDir() && a.omit(name):
+			return fs.SkipDir
+		case e.IsDir(), a.omit(name), durable.IsPartial(e.Name()):
+			return ctx.Err()
+		case !e.Type().IsRegular():
+			b.Warn("%s is not in the backup, because it is not a regular file", filepath.Join(a.dir, name))
+			return nil
+		}
+		file, err := root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+		if err != nil {
+			return unlessMissing(err)
+		}
+		defer file.Close()
+		info, err := file.Stat()
+		if err != nil {
+			return err
+		}
+		// Files are replaced in one step, or grow by lines, of which readers drop an incomplete last one.
+		size := info.Size()
+		if a.name == signerArea && name == promisesName {
+			size = min(size, b.promised)
+		}
+		return archive.file(a.name+"/"+name, info.Mode(), info.ModTime(), size, file)
+	})
+}
+
+func unlessMissing(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,120 @@
+package backup
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+
+	"filippo.io/age"
+
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/operate/setup"
+)
+
+// RecipientsFile is the name of the file, beside the settings, with the recipients that are used
+// if no others are named.
+const RecipientsFile = "backup-recipients.txt"
+
+// maxRecipients is the largest size of a file with recipients, in bytes.
+const maxRecipients = 1 << 20
+
+// recipients returns who can decrypt the backup.
+func (o Options) recipients(place setup.Place) ([]age.Recipient, error) {
+	texts, files := slices.Clone(o.Recipients), o.RecipientFiles
+	if o.MoveTo != "" {
+		texts = append(texts, o.MoveTo)
+	}
+	if len(texts)+len(files) == 0 {
+		files = []string{place.Public(RecipientsFile)}
+		if _, err := os.Stat(files[0]); errors.Is(err, fs.ErrNotExist) {
+			return nil, failure.Advise(failure.Usagef("a backup contains private keys, and requires a recipient to encrypt it to"),
+				"create one on another machine with age-keygen -o identity.txt, and give its public key with --recipient or in %s", files[0])
+		}
+	}
+	var all []age.Recipient
+	for _, text := range texts { // errors omit the text, which may be an identity by mistake
+		parsed, err := age.ParseRecipients(strings.NewReader(text))
+		if err != nil {
+			return nil, failure.Advise(failure.Usagef("a recipient is not an age public key (age1…)"), "age-keygen -y identity.txt prints the public key")
+		}
+		all = append(all, parsed...)
+	}
+	for _, file := range files {
+		data, err := config.ReadFile(file, maxRecipients)
+		if err != nil {
+			return nil, failure.New(failure.Usage, err)
+		}
+		parsed, err := age.ParseRecipients(bytes.NewReader(data))
+		if err != nil {
+			return nil, failure.Advise(failure.Usagef("%s: %w", file, err), "write one age public key (age1…) on each line; age-keygen -y identity.txt prints it")
+		}
+		all = append(all, parsed...)
+	}
+	if _, err := age.Encrypt(io.Discard, all...); err != nil { // post-quantum ones cannot be mixed with others
+		return nil, failure.New(failure.Usage, err)
+	}
+	return all, nil
+}
+
+func readIdentities(file string) ([]age.Identity, error) {
+	if hasRecipients(file) {
+		return nil, failure.Advise(failure.Usagef("%s is a public key (age1…), which cannot decrypt", file), "give --identity the file that age-keygen wrote")
+	}
+	data, err := config.ReadSecretFile(file)
+	if err != nil {
+		return nil, failure.New(failure.Usage, err)
+	}
+	defer clear(data)
+	identities, err := age.ParseIdentities(bytes.NewReader(data))
+	if err != nil {
+		return nil, failure.Advise(failure.Usagef("%s is not an age identity (AGE-SECRET-KEY-…)", file),
+			"give the file that age-keygen wrote; if it is encrypted, use age -d FILE | reprosign restore --identity /dev/stdin …")
+	}
+	return identities, nil
+}
+
+// hasRecipients reports whether a file has public keys. It leaves a pipe unread.
+func hasRecipients(file string) bool {
+	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	data, err := config.ReadFile(file, maxRecipients)
+	defer clear(data)
+	if err == nil {
+		_, err = age.ParseRecipients(bytes.NewReader(data))
+	}
+	return err == nil
+}
+
+// decrypt returns the archive in a backup, from its beginning.
+func decrypt(file *os.File, identities []age.Identity) (io.Reader, error) {
+	if _, err := file.Seek(0, io.SeekStart); err != nil {
+		return nil, failure.Usagef("the backup is read twice, and must be a regular file: %w", err)
+	}
+	archive, err := age.Decrypt(file, identities...)
+	if _, ok := errors.AsType[*age.NoIdentityMatchError](err); ok {
+		return nil, failure.Advise(failure.Usagef("%s is not encrypted to this identity", file.Name()),
+			"give --identity the file whose public key (age-keygen -y FILE) was a recipient of the backup")
+	}
+	if err != nil {
+		// The cause would quote the file, which may be a secret that was named by mistake.
+		return nil, fmt.Errorf("%w, or the file is no backup: it has no valid age header", errDamaged)
+	}
+	return archive, nil
+}
+
+// Timers returns the units that make backups of an installation under systemd. One requires a
+// [RecipientsFile], and the other a NetHSM with a user for backups.
+func Timers(in setup.Installation) []string {
+	var units []string
+	if _, err := os.Stat(in.Public(RecipientsFile)); err == nil {
+		units = append(units, "reprosign-backup.timer")
+	}
+	return append(units, in.HSMTimers()...)
+}

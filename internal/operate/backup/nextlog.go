@@ -1,0 +1,268 @@
+package backup
+
+import (
+	"context"
+	"crypto"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/operate/box"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+	"github.com/reprosign/reprosign/internal/operate/setup"
+)
+
+// The next policy, beside the settings, until enough admins have signed it.
+const (
+	unsignedDraft = "next-policy.yaml"
+	signedDraft   = "next-policy.json"
+)
+
+// stampLayout writes the time of a restore into the serial and the origin of the next policy.
+const stampLayout = "20060102150405"
+
+// ledgerFiles are the signer's copy of the log, which it can read again.
+var ledgerFiles = []string{"log.jsonl", "awaited.json", "forked.txt"}
+
+// NextLog is the policy that ends the log and begins the next one.
+type NextLog struct {
+	policy.Policy
+
+	File string
+	// Missing says which signatures it lacks, and is empty if it is in force. The admins then sign
+	// File, with the policy in Previous before it, and store the result as Signed.
+	Missing          string
+	Previous, Signed string
+}
+
+// checkAdminOptions adds the given policies to a chain, and checks that the given keys are of its
+// newest admins.
+func (o RestoreOptions) checkAdminOptions(chain *policy.Chain) error {
+	if err := addTrust(chain, o.Trust); err != nil {
+		return err
+	}
+	newest := chain.Newest()
+	if err := newest.InForce(attest.At(time.Now())); err != nil && attest.At(time.Now()) < newest.Issued {
+		return failure.Advise(err, "set the clock of this machine")
+	}
+	for _, file := range o.Keys {
+		if _, err := policyedit.LoadKeyOf(file, newest.Admins.Keys); errors.Is(err, policyedit.ErrUnknownKey) {
+			return failure.Usagef("--key: %s is not the key of an admin of policy %d: %s", file, newest.Serial, words.Names(newest.Admins.Keys))
+		} else if err != nil {
+			return failure.New(failure.Usage, err)
+		}
+	}
+	return checkExist(o.Evidence)
+}
+
+// nextLog gives an installation the next log.
+func (o RestoreOptions) nextLog(ctx context.Context, in setup.Existing) (r Restored, err error) {
+	db, err := openDatabase(ctx, in.Data.Database())
+	if err != nil {
+		return r, err
+	}
+	defer func() { err = errors.Join(err, db.close()) }()
+	if err := checkStopped(in, db); err != nil {
+		return r, err
+	}
+	chain, err := knownPolicies(ctx, in, db)
+	if err != nil {
+		return r, err
+	}
+	if err := o.checkAdminOptions(chain); err != nil {
+		return r, err
+	}
+	r = Restored{Installation: in.Installation, Before: chain.Newest()}
+	if r.Entries, err = db.entries(ctx); err != nil {
+		return r, err
+	}
+	if o.DryRun {
+		_, err = o.loadKeys(in.Place, policyedit.Draft{Policy: r.Before.Policy})
+		return r, err
+	}
+	if err := giveUpMove(in.Place); err != nil {
+		return r, err
+	}
+	if r.Lost, err = o.findLost(ctx, in, db, chain.Newest()); err != nil {
+		return r, err
+	}
+	if err := o.keepNames(in, r.Lost, chain); err != nil {
+		return r, err
+	}
+	if err := errors.Join(makeWorkDir(in.Place), os.MkdirAll(in.Data.Coordinator, privateDir)); err != nil {
+		return r, err
+	}
+	if err := box.Block(in.Data.Coordinator, "this installation waits for the policy of its next log; run "+inPlaceCommand(in.Place)); err != nil {
+		return r, err
+	}
+	if err := pin(ctx, in.Installation, chain); err != nil { // the next call may lack --trust
+		return r, err
+	}
+	r.Next, err = o.change(ctx, in, chain)
+	return r, err
+}
+
+// change signs the next policy, and brings it into force if it has enough signatures.
+func (o RestoreOptions) change(ctx context.Context, in setup.Existing, chain *policy.Chain) (next NextLog, err error) {
+	before := policyedit.Draft{Policy: chain.Newest().Policy, Envelope: chain.Newest().Envelope}
+	draft, err := nextDraft(ctx, in.Place, chain.Newest())
+	if err != nil {
+		return next, err
+	}
+	keys, err := o.loadKeys(in.Place, before)
+	if err != nil {
+		return next, err
+	}
+	if err := draft.Sign(keys, func(string) {}); err != nil {
+		return next, err
+	}
+	next = NextLog{Policy: draft.Policy, File: in.Public(unsignedDraft), Signed: in.Public(signedDraft)}
+	if draft.Envelope != nil {
+		next.File = next.Signed
+		if err := storeDraft(next.File, draft); err != nil {
+			return next, err
+		}
+	}
+	if tally := policyedit.Count(before.Admins, draft.Envelope); tally.Missing > 0 {
+		next.Missing, next.Previous = tally.String(), policyFile(in.Place, before.Serial)
+		return next, storeDraft(next.Previous, before)
+	}
+	if err := chain.Add(draft.Envelope); err != nil {
+		return next, fmt.Errorf("%s: %w", next.File, err)
+	}
+	next.File = policyFile(in.Place, draft.Serial)
+	if err := storeDraft(next.File, draft); err != nil {
+		return next, err
+	}
+	return next, commit(ctx, in, chain)
+}
+
+// commit prepares the processes for the newest policy. The coordinator logs a pinned policy before
+// it signs a checkpoint, and no longer has the old key.
+func commit(ctx context.Context, in setup.Existing, chain *policy.Chain) error {
+	key, err := os.ReadFile(workFile(in.Place, nextKeyName))
+	if err != nil {
+		return err
+	}
+	defer clear(key)
+	if err := in.ReplaceLogKey(ctx, key); err != nil {
+		return err
+	}
+	// The signer may know more of the old log than the database has. What it has stored about
+	// that is kept as evidence.
+	for _, name := range ledgerFiles {
+		file := filepath.Join(in.Data.Signer, name)
+		if err := unlessMissing(os.Rename(file, file+endedSuffix)); err != nil {
+			return err
+		}
+	}
+	if err := pin(ctx, in.Installation, chain); err != nil {
+		return err
+	}
+	if err := removeDrafts(in.Place); err != nil {
+		return err
+	}
+	return release(in)
+}
+
+// endedSuffix marks the signer's files about a log that has ended.
+const endedSuffix = ".ended"
+
+// nextDraft returns the policy that an earlier call has written and admins may have signed, or
+// else writes one.
+func nextDraft(ctx context.Context, p setup.Place, before *policy.Version) (policyedit.Draft, error) {
+	if key, err := config.LoadKey(workFile(p, nextKeyName), "next"); err == nil {
+		for _, name := range []string{signedDraft, unsignedDraft} {
+			d, err := policyedit.Read(p.Public(name))
+			if err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return d, err
+			}
+			if err == nil && d.Previous == before.Digest && d.Log.Key.Fingerprint() == key.Fingerprint() && attest.At(time.Now()) < d.Expires {
+				return d, nil
+			}
+		}
+	}
+	key, err := config.GenerateKey(attest.Ed25519)
+	if err != nil {
+		return policyedit.Draft{}, err
+	}
+	file := workFile(p, nextKeyName)
+	if err := errors.Join(removeDrafts(p), unlessMissing(os.Remove(file)), config.WriteKey(file, key)); err != nil {
+		return policyedit.Draft{}, err
+	}
+	proposal := policyedit.Proposal{Current: before, Out: p.Public(signedDraft), Review: func(_, _ policy.Policy) {}}
+	result, err := proposal.Edit(ctx, func(next *policy.Policy) error { return beginLog(next, key.Public()) })
+	return result.Draft, err
+}
+
+// beginLog gives the next policy a log key, and a serial and an origin that no lost policy has.
+// Two policies with one serial would halt everybody who knows the lost one.
+func beginLog(next *policy.Policy, key crypto.PublicKey) error {
+	stamp, err := strconv.ParseUint(next.Issued.Time().UTC().Format(stampLayout), 10, 64)
+	if err != nil {
+		return err
+	}
+	next.Serial = max(next.Serial, stamp)
+	next.Log.Origin = setup.RestoredOrigin(next.Serial, next.Log.Origin)
+	next.Log.Key, err = attest.NewVerifierKey(next.Log.Origin, key)
+	return err
+}
+
+// loadKeys returns the keys that sign the policy of the next log, and says whose they are.
+func (o RestoreOptions) loadKeys(p setup.Place, before policyedit.Draft) ([]attest.SigningKey, error) {
+	return before.LoadKeys(slices.Concat(adminKeys(p, before.Admins), o.Keys), &before, o.Hint)
+}
+
+// adminKeys returns the files of the installation that have the key of one of these admins.
+func adminKeys(p setup.Place, admins policy.Admins) []string {
+	entries, _ := os.ReadDir(p.Private("admin", "")) // the manual says to move it away
+	var files []string
+	for _, e := range entries {
+		file := p.Private("admin", e.Name())
+		if _, err := policyedit.LoadKeyOf(file, admins.Keys); err == nil {
+			files = append(files, file)
+		}
+	}
+	return files
+}
+
+func policyFile(p setup.Place, serial uint64) string {
+	return p.Public(fmt.Sprintf("policy-%d.json", serial))
+}
+
+func storeDraft(file string, d policyedit.Draft) error {
+	content, err := d.Content()
+	if err != nil {
+		return err
+	}
+	return durable.Install(file, content, public)
+}
+
+func removeDrafts(p setup.Place) error {
+	return errors.Join(unlessMissing(os.Remove(p.Public(unsignedDraft))), unlessMissing(os.Remove(p.Public(signedDraft))))
+}
+
+// pin makes a chain the pinned policy of all processes.
+func pin(ctx context.Context, in setup.Installation, chain *policy.Chain) error {
+	policies := envelopes(chain)
+	trust, err := evidence.Trust{Policy: chain.Newest().Envelope, History: policies[:len(policies)-1]}.Encode()
+	if err == nil {
+		err = in.Pin(ctx, trust)
+	}
+	if err != nil {
+		return fmt.Errorf("pinning policy %d: %w", chain.Newest().Serial, err)
+	}
+	return nil
+}

@@ -1,0 +1,85 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/operate/setup"
+)
+
+// knownPolicies returns those of the database, and newer ones that the coordinator has pinned.
+func knownPolicies(ctx context.Context, in setup.Existing, db database) (*policy.Chain, error) {
+	stored, err := db.policies(ctx)
+	if err != nil {
+		return nil, err
+	}
+	pinned, err := config.LoadPolicy(in.Pinned)
+	if err != nil || len(stored) == 0 {
+		return pinned, err
+	}
+	chain, err := chainOf(stored)
+	if err != nil {
+		return nil, err
+	}
+	for _, v := range pinned.Since(chain.Newest().Serial) {
+		if err := chain.Add(v.Envelope); err != nil {
+			return nil, fmt.Errorf("%s: %w", in.Pinned, err)
+		}
+	}
+	return chain, nil
+}
+
+// chainOf returns the last of some policies, with those before it that it names by digest.
+func chainOf(policies []*attest.Envelope) (*policy.Chain, error) {
+	if len(policies) == 0 || slices.Contains(policies, nil) {
+		return nil, errors.New("the policies are missing")
+	}
+	trust, err := evidence.Trust{Policy: policies[len(policies)-1]}.WithHistory(policies)
+	if err != nil {
+		return nil, err
+	}
+	return trust.Chain()
+}
+
+// addTrust adds the policies in trust files that were issued after the backup. None may be missing
+// between them: the log must contain each policy that a later one names.
+func addTrust(chain *policy.Chain, files []string) error {
+	var given []*policy.Version
+	for _, file := range files {
+		c, err := config.LoadPolicy(file)
+		if err != nil {
+			return failure.Usagef("--trust: %w", err)
+		}
+		given = append(given, c.Since(chain.Oldest().Serial-1)...)
+	}
+	slices.SortFunc(given, func(a, b *policy.Version) int { return cmp.Compare(a.Serial, b.Serial) })
+	for _, v := range given {
+		if _, known := chain.ByDigest(v.Digest); known {
+			continue
+		}
+		if newest := chain.Newest(); v.Previous != newest.Digest {
+			return failure.Advise(failure.Usagef("--trust: policy %d of %s does not follow policy %d of %s", v.Serial, v.Log.Origin, newest.Serial, newest.Log.Origin),
+				"give the newest trust.json of this installation, or --trust for each policy since then")
+		}
+		if err := chain.Add(v.Envelope); err != nil {
+			return failure.Usagef("--trust: %w", err)
+		}
+	}
+	return nil
+}
+
+// envelopes returns the signed policies of a chain, oldest first.
+func envelopes(chain *policy.Chain) (list []*attest.Envelope) {
+	for _, v := range chain.Since(0) {
+		list = append(list, v.Envelope)
+	}
+	return list
+}

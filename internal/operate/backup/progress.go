@@ -1,0 +1,147 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"filippo.io/age"
+	"github.com/go-json-experiment/json"
+
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/operate/setup"
+)
+
+// workDir, below the directory of the settings, exists from the start of a restore to its end.
+const workDir = "private/restore"
+
+// Its files.
+const (
+	ticketName   = "ticket.txt"    // age identity for one move
+	progressName = "progress.json" // see [progress]
+	nextKeyName  = "next-log.pem"  // until its policy is signed
+)
+
+func workFile(p setup.Place, name string) string { return p.Public(filepath.Join(workDir, name)) }
+
+func makeWorkDir(p setup.Place) error {
+	if err := durable.InstallDirectory(p.Public(""), publicDir); err != nil {
+		return err
+	}
+	return durable.InstallDirectory(workFile(p, ""), privateDir)
+}
+
+// removeWorkDir deletes the progress last: without it, a ticket could be used again.
+func removeWorkDir(p setup.Place) error {
+	if err := unlessMissing(os.Remove(workFile(p, ticketName))); err != nil {
+		return err
+	}
+	if err := unlessMissing(durable.SyncDirectory(workFile(p, ""))); err != nil {
+		return err
+	}
+	return os.RemoveAll(workFile(p, ""))
+}
+
+// progress says how far a restore has come. Its zero value says that none has begun.
+type progress struct {
+	Backup time.Time `json:"backup"` // identifies it
+	// Unpacked says that the files are complete. They are never written again, because the
+	// installation may have run since.
+	Unpacked bool `json:"unpacked"`
+	Moved    bool `json:"moved"` // the log continues; never set again once it is false
+}
+
+// allowsMove reports whether a backup may continue the log. The ticket counts only until the
+// restore has begun: a later call may lack the policy that showed that the move was given up.
+func (s progress) allowsMove(m manifest, ticket string) bool {
+	if s.Backup.IsZero() {
+		return ticket != "" && ticket == m.MoveTo
+	}
+	return s.Moved && s.Backup.Equal(m.Time)
+}
+
+// giveUpMove records that an unfinished move has become a restore into a next log.
+func giveUpMove(p setup.Place) error {
+	begun, err := readProgress(p)
+	if err != nil || !begun.Moved {
+		return err
+	}
+	begun.Moved = false
+	return begun.store(p)
+}
+
+func readProgress(p setup.Place) (read progress, err error) {
+	data, err := os.ReadFile(workFile(p, progressName))
+	if err != nil {
+		return read, unlessMissing(err)
+	}
+	if err := json.Unmarshal(data, &read); err != nil {
+		return read, fmt.Errorf("reading %s: %w", workFile(p, progressName), err)
+	}
+	return read, nil
+}
+
+func (s progress) store(p setup.Place) error {
+	data, err := json.Marshal(s)
+	if err != nil {
+		return err
+	}
+	return durable.Replace(workFile(p, progressName), data, private)
+}
+
+// Prepare makes an empty place ready for an installation that moves there, and returns the value
+// for [Options].MoveTo. A second call returns the same.
+func Prepare(dir string) (string, error) {
+	place, err := setup.Locate(dir)
+	if err != nil {
+		return "", err
+	}
+	if err := checkEmpty(place); err != nil {
+		return "", err
+	}
+	ticket, err := readTicket(place)
+	if err != nil {
+		return "", err
+	}
+	if ticket == nil {
+		if ticket, err = age.GenerateX25519Identity(); err != nil {
+			return "", err
+		}
+		if err := errors.Join(makeWorkDir(place), durable.Replace(workFile(place, ticketName), []byte(ticket.String()), private)); err != nil {
+			return "", fmt.Errorf("storing the ticket: %w", err)
+		}
+	}
+	return ticket.Recipient().String(), nil
+}
+
+// readTicket returns nil if the place has none.
+func readTicket(p setup.Place) (*age.X25519Identity, error) {
+	data, err := config.ReadSecretFile(workFile(p, ticketName))
+	if err != nil {
+		return nil, unlessMissing(err)
+	}
+	return age.ParseX25519Identity(string(data))
+}
+
+// checkEmpty fails if a place has any part of an installation.
+func checkEmpty(p setup.Place) error {
+	data := p.DefaultData()
+	paths := []string{p.Public(setup.AnswersFile), p.Public("policy.json"), p.Private("coordinator", ""), data.Coordinator, data.Signer, data.Spool, data.HSM}
+	for _, path := range paths {
+		entries, err := os.ReadDir(path)
+		if errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0 {
+			continue
+		}
+		if errors.Is(err, fs.ErrPermission) {
+			return err
+		}
+		return failure.Advise(failure.Usagef("%s belongs to an existing installation, and a restore never replaces one", path),
+			"choose a new directory with --dir, or stop that installation and move its files away; nothing was changed")
+	}
+	return nil
+}

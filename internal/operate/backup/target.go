@@ -1,0 +1,101 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/operate/setup"
+)
+
+// datedName is the name of a backup in a directory, as a layout of package time.
+const datedName = "reprosign-20060102T150405Z.age"
+
+// dated matches these names, and what an interrupted backup of an earlier version has left.
+var dated = regexp.MustCompile(`^reprosign-\d{8}T\d{6}Z\.age(\.new)?$`)
+
+// ageMagic begins every file that age has encrypted.
+const ageMagic = "age-encryption.org/"
+
+// target is where a backup goes.
+type target struct {
+	file  string // absolute
+	dated bool
+}
+
+func targetOf(o Options, place setup.Place, now time.Time) (t target, err error) {
+	if t.file, err = filepath.Abs(o.File); err != nil {
+		return t, err
+	}
+	info, err := os.Stat(t.file)
+	if t.dated = err == nil && info.IsDir(); t.dated {
+		t.file = filepath.Join(t.file, now.Format(datedName))
+	}
+	switch {
+	case o.Keep < 0, o.Keep > 0 && !t.dated:
+		return t, failure.Usagef("--keep requires a positive number, and an existing directory for the backups")
+	case place.Contains(t.file):
+		return t, failure.Advise(failure.Usagef("%s is inside the installation", o.File), "choose a place outside %s, preferably on another disk", place.Public(""))
+	case errors.Is(err, fs.ErrNotExist):
+		_, err = os.Stat(filepath.Dir(t.file))
+	case err == nil && !t.dated && (!info.Mode().IsRegular() || !encrypted(t.file)):
+		return t, failure.Advise(failure.Usagef("%s exists and is no backup", o.File), "choose another name")
+	}
+	return t, failure.New(failure.Usage, err)
+}
+
+func encrypted(file string) bool {
+	f, err := os.Open(file)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	start := make([]byte, len(ageMagic))
+	_, err = io.ReadFull(f, start)
+	return err == nil && string(start) == ageMagic
+}
+
+// write stores what fill writes, completely or not at all, and returns its size in bytes.
+func (t target) write(fill func(io.Writer) error) (int64, error) {
+	_ = durable.RemovePartial(filepath.Dir(t.file)) // in a shared directory they may be another user's
+	err := durable.File{Path: t.file, Mode: private, Fill: func(f *os.File) error { return fill(f) }}.Write()
+	if err != nil {
+		return 0, err
+	}
+	info, err := os.Stat(t.file)
+	if err != nil {
+		return 0, err
+	}
+	return info.Size(), nil
+}
+
+// prune deletes all but the newest backups in the directory. The one that was just written stays,
+// even if the clock was set back.
+func (t target) prune(keep int) error {
+	if keep == 0 {
+		return nil
+	}
+	dir := filepath.Dir(t.file)
+	entries, err := os.ReadDir(dir)
+	for _, e := range slices.Backward(entries) {
+		switch name := e.Name(); {
+		case !dated.MatchString(name) || name == filepath.Base(t.file):
+		case keep > 1 && filepath.Ext(name) == ".age":
+			keep--
+		default:
+			err = errors.Join(err, os.Remove(filepath.Join(dir, name)))
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("the backup is written, but deleting old ones failed: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,85 @@
+//go:build e2e
+
+package box_test
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/operate/box"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+func TestE2EKilledOwnerTakesPostgresWithIt(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(shortDir(t), "pg")
+	owner, line := own(t, "postgres", dir)
+	pid, _, ok := strings.Cut(line, "|")
+	if !ok {
+		t.Fatalf("the owner printed %q", line)
+	}
+	if _, err := os.Stat(filepath.Join("/proc", pid)); err != nil {
+		t.Fatalf("the server of a live owner: %v", err)
+	}
+	kill(t, owner)
+	testkit.Eventually(t, "the server to end", func() bool { return gone(pid) })
+
+	// The directory is free again, and what was committed is there.
+	pg := start(t, box.PostgresOptions{Dir: dir, Durable: true})
+	if got := query(t, pg, "postgres", "SELECT n FROM kept"); got != "5" {
+		t.Errorf("row after the kill: got %q, want 5", got)
+	}
+}
+
+func TestE2EDirectoryOfAKilledOwnerIsTakenOverOnlyWhenItsServerIsGone(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(shortDir(t), "pg")
+	owner, line := own(t, "postgres", dir)
+	number, _, _ := strings.Cut(line, "|")
+	pid, err := strconv.Atoi(number)
+	if err != nil {
+		t.Fatalf("the owner printed %q", line)
+	}
+	// A stopped process takes as long to end as this test wants it to.
+	if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
+		t.Fatal(err)
+	}
+	kill(t, owner)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // do not wait for it
+	_, err = box.StartPostgres(ctx, box.PostgresOptions{Dir: dir, Durable: true})
+	if err == nil || !strings.Contains(err.Error(), "in use by another process") {
+		t.Errorf("starting beside the old server: got error %v", err)
+	}
+	if err := syscall.Kill(pid, syscall.SIGCONT); err != nil {
+		t.Fatal(err)
+	}
+	start(t, box.PostgresOptions{Dir: dir, Durable: true}) // waits for it
+}
+
+func TestE2EThrowAwayClusterOfAKilledOwnerIsSweptByTheNext(t *testing.T) {
+	t.Parallel()
+	owner, line := own(t, "postgres", "")
+	pid, data, ok := strings.Cut(line, "|")
+	if !ok {
+		t.Fatalf("the owner printed %q", line)
+	}
+	bystander := start(t, box.PostgresOptions{}) // sweeps, but not what is in use
+	if gone(pid) {
+		t.Fatal("the server of a live owner ended")
+	}
+	kill(t, owner)
+	testkit.Eventually(t, "the server to end", func() bool { return gone(pid) })
+	start(t, box.PostgresOptions{})
+	if _, err := os.Stat(data); err == nil {
+		t.Errorf("cluster of the killed owner is still in %s", data)
+	}
+	if got := query(t, bystander, "postgres", "SELECT 1"); got != "1" {
+		t.Errorf("the bystander's answer: got %q", got)
+	}
+}

@@ -1,0 +1,65 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/service/health"
+)
+
+// agentsShown is up to how many agents that are well get a line each, with version, slots and disk.
+const agentsShown = 4
+
+// Brief orders findings for a person, so that they fit on a screen: first one line for each topic
+// that is well, then the others, the worst last.
+func Brief(findings []health.Finding) []health.Finding {
+	var topics []health.Topic
+	var others []health.Finding
+	well := map[health.Topic][]health.Finding{}
+	for _, f := range findings {
+		if f.Level != health.OK {
+			others = append(others, f)
+			continue
+		}
+		if well[f.Topic] == nil {
+			topics = append(topics, f.Topic)
+		}
+		well[f.Topic] = append(well[f.Topic], f)
+	}
+	var brief []health.Finding
+	for _, topic := range topics {
+		if topic == health.Agent && len(well[topic]) <= agentsShown {
+			brief = append(brief, well[topic]...)
+			continue
+		}
+		brief = append(brief, summarize(well[topic]))
+	}
+	slices.SortStableFunc(others, func(a, b health.Finding) int { return a.Level.Compare(b.Level) })
+	for i := 1; i < len(others); i++ {
+		if others[i-1].Advice == others[i].Advice { // once, after the last of them
+			others[i-1].Advice = ""
+		}
+	}
+	return append(brief, others...)
+}
+
+// summarize joins findings of one topic that are all well. Of those that end, it shows the first.
+func summarize(well []health.Finding) health.Finding {
+	shown := well[0]
+	names := make([]string, len(well))
+	for i, f := range well {
+		names[i] = f.Name
+		if !f.Ends.IsZero() && (shown.Ends.IsZero() || f.Ends < shown.Ends) {
+			shown = f
+		}
+	}
+	switch {
+	case len(well) == 1:
+	case shown.Topic == health.Process:
+		shown.Text = "these processes run: " + strings.Join(names, ", ")
+	default:
+		shown.Text += fmt.Sprintf(" (and %d more ok)", len(well)-1)
+	}
+	return shown
+}

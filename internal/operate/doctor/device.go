@@ -1,0 +1,192 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/keys/hsmbackup"
+	"github.com/reprosign/reprosign/internal/keys/pin"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/operate/setup"
+	"github.com/reprosign/reprosign/internal/service/health"
+)
+
+// pinTime is how long a try of a PIN may take. During one, its mark says nothing.
+const pinTime = 2 * time.Second
+
+// examineDevice reports what the files of this machine's signer say about its device. The device
+// is not asked: the signer does that.
+func (in installation) examineDevice(ctx context.Context, now time.Time) []health.Finding {
+	p, here := in.find(signer)
+	if !here {
+		return nil
+	}
+	s, err := setup.ReadSigner(p.file)
+	if err != nil { // keys in files, or no device, which the signer reports
+		return nil
+	}
+	findings := in.examineModes(s)
+	if s.Kind() != setup.NetHSM {
+		return slices.Concat(findings, []health.Finding{uncounted(s.Kind())}, examinePIN(ctx, string(s.State)))
+	}
+	backup := health.Merge(examineHSMBackupContent(s), examineHSMBackupSize(s), []health.Finding{ExamineHSMBackup(s, now)})[0]
+	if isSoftware(s.NetHSM.URL) && backup.Level != health.OK { // reprosign backup has its keys
+		backup.Level = health.Note
+	}
+	return slices.Concat(findings, []health.Finding{backup}, in.examineSealing(s), examineRotation(s.Place()), examineRestore(s.State))
+}
+
+// uncounted returns the note about a device that is no NetHSM. The settings do not say which keys of
+// gpg-agent are on a card.
+func uncounted(kind setup.Kind) health.Finding {
+	f := health.Uncounted
+	if kind == setup.GPGAgent {
+		f.Text = "gpg-agent counts signatures only for the signing key of an OpenPGP card; with any other key, no monitor can detect one that is made outside the signer"
+	}
+	return f
+}
+
+// isSoftware reports whether the address is that of the software HSM which init installs.
+func isSoftware(url string) bool { return strings.HasPrefix(url, "http://") }
+
+func exists(file string) bool {
+	_, err := os.Lstat(file)
+	return err == nil
+}
+
+// ExamineHSMBackup reports the age of the last backup of a signer's NetHSM. It warns also if there
+// is none: the device has the only copy of the keys.
+func ExamineHSMBackup(s *setup.Signer, now time.Time) health.Finding {
+	f := health.Finding{Level: health.Warning, Topic: health.Backup, Name: "hsm", Advice: "run `reprosign hsm backup` every day (docs/operate/hsm-backup.md)"}
+	if s.Place().Dir == setup.SystemSettings {
+		f.Advice = "enable reprosign-hsm-backup.timer (docs/operate/hsm-backup.md); `journalctl -u reprosign-hsm-backup` says why it fails"
+	}
+	last, err := s.HSMBackups().Newest()
+	f.Text = "the last backup of the HSM was made on " + last.Time.UTC().Format(backupTime)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		f.Text, f.Advice = "the HSM has no backup on this machine", "run `reprosign hsm backup` (docs/operate/hsm-backup.md)"
+	case err != nil:
+		f.Text, f.Detail = "the time of the HSM's last backup is not known", err.Error()
+	case exists(s.Place().HSMBackupDue()) && !exists(s.Place().HSMRotating()): // a rotation has its own finding
+		f.Text, f.Advice = "a change of the HSM has not ended with a backup", "run `reprosign hsm setup`, which ends with one (docs/operate/hsm-backup.md)"
+	case now.Sub(last.Time) <= oldBackup:
+		f.Level, f.Advice = health.OK, ""
+	}
+	return f
+}
+
+// examineRotation reports a rotation of the HSM's passphrases that has not ended with new shares.
+func examineRotation(p setup.Place) []health.Finding {
+	if !exists(p.HSMRotating()) {
+		return nil
+	}
+	return []health.Finding{{
+		Level: health.Problem, Topic: health.Security,
+		Text:   "a rotation of the HSM's passphrases is unfinished, so the old shares still open them",
+		Advice: "run `reprosign hsm rotate` again, with the same shares (docs/operate/hsm.md)",
+	}}
+}
+
+// examineHSMBackupContent reports a last backup that a restore would refuse, if this user may read it.
+func examineHSMBackupContent(s *setup.Signer) []health.Finding {
+	last, err := s.HSMBackups().Newest()
+	if err != nil { // see ExamineHSMBackup
+		return nil
+	}
+	if err = last.Check(); err == nil || errors.Is(err, fs.ErrPermission) {
+		return nil
+	}
+	return []health.Finding{{
+		Level: health.Warning, Topic: health.Backup, Name: "hsm", Text: "the last backup of the HSM cannot be used", Detail: err.Error(),
+		Advice: "run `reprosign hsm backup`, and check the disk",
+	}}
+}
+
+// examineHSMBackupSize repeats the warning of the last backup, which nobody sees if a timer made it.
+func examineHSMBackupSize(s *setup.Signer) []health.Finding {
+	shrunk := s.HSMBackups().Shrunk()
+	if shrunk == "" {
+		return nil
+	}
+	return []health.Finding{{
+		Level: health.Warning, Topic: health.Backup, Name: "hsm", Text: "the last backup of the HSM may lack keys", Detail: shrunk,
+		Advice: hsmbackup.ShrunkAdvice + "; then run `reprosign hsm backup`",
+	}}
+}
+
+// adminFiles returns the files that may hold passphrases of the HSM's administrators.
+func (in installation) adminFiles() []string {
+	files := setup.Installation{Place: in.Place}
+	return []string{files.HSMAdmin(), files.HSMNamespaceAdmin(), in.HSMBackupPassphrase()}
+}
+
+// examineSealing reports passphrases that one person can use alone.
+func (in installation) examineSealing(s *setup.Signer) []health.Finding {
+	var files []string
+	for _, file := range in.adminFiles() {
+		if exists(file) {
+			files = append(files, file)
+		}
+	}
+	f := health.Finding{
+		Level: health.Note, Topic: health.Security, Name: "hsm", Text: "administrator passphrases of the HSM are in files", Detail: strings.Join(files, ", "),
+		Advice: "seal them with `reprosign hsm setup --threshold K --holder NAME=KEYFILE …` (docs/operate/hsm.md)",
+	}
+	switch sealed := exists(in.HSMSecrets()); {
+	case len(files) == 0, !sealed && isSoftware(s.NetHSM.URL):
+		return nil
+	case sealed:
+		f.Level, f.Advice = health.Warning, "they should be only in the sealed file; `reprosign hsm setup` finishes an interrupted change"
+	}
+	return []health.Finding{f}
+}
+
+// examineModes reports passphrase files that others can read. Commands refuse them, but the signer
+// cannot see the file behind a credential.
+func (in installation) examineModes(s *setup.Signer) []health.Finding {
+	const others = 0o077
+	var findings []health.Finding
+	for _, file := range append(in.adminFiles(), in.HSMBackupUser(), s.OperatorPassphrase()) {
+		if info, err := os.Stat(file); err == nil && info.Mode().Perm()&others != 0 {
+			findings = append(findings, health.Finding{
+				Level: health.Warning, Topic: health.Security, Name: file, Text: "other users have access to a file with a passphrase or PIN", Detail: file,
+				Advice: "give it mode 0600, and change the secret if somebody may have read it",
+			})
+		}
+	}
+	return findings
+}
+
+func examineRestore(state signingkey.State) []health.Finding {
+	// Other users than root and the signer's cannot read the record.
+	if r, err := state.Restore(); err == nil && !r.Begun.IsZero() {
+		return []health.Finding{{
+			Level: health.Warning, Topic: health.Device, Name: "restore", Advice: "run `reprosign hsm restore` again",
+			Text: "a restore of the HSM began on " + r.Begun.UTC().Format(backupTime) + " and is not finished, so monitors do not compare its count of signatures",
+		}}
+	}
+	return nil
+}
+
+// examinePIN reports a PIN that the signer does not send again, also while the signer is down.
+func examinePIN(ctx context.Context, state string) []health.Finding {
+	if !exists(filepath.Join(state, pin.MarkFile)) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, pinTime)
+	defer cancel()
+	if err := pin.NewGuard(state).Check(ctx, nil); errors.Is(err, pin.ErrWithheld) {
+		return []health.Finding{{
+			Level: health.Stopped, Topic: health.Device, Text: "the signer does not send its PIN to the signing device", Detail: err.Error(),
+			Advice: "see docs/operate/troubleshooting.md, \"The HSM does not sign\"",
+		}}
+	}
+	return nil
+}

@@ -1,0 +1,190 @@
+package doctor
+
+import (
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/operate/box"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+	"github.com/reprosign/reprosign/internal/operate/setup"
+	"github.com/reprosign/reprosign/internal/service/health"
+)
+
+// examineFiles reports what no process reports, and in place of those that do not answer. known
+// is what the others have said.
+func (in installation) examineFiles(known []health.Finding, now time.Time) []health.Finding {
+	findings := in.examineDisks()
+	if p, here := in.find(coordinator); here && p.settings.State != "" {
+		findings = append(findings, in.examineState(p.settings.State, now)...)
+	}
+	if !reports(known, health.BusCertificate) {
+		findings = append(findings, in.examineBusCertificate(now)...)
+	}
+	newest, pinned, problems := in.newestPolicy()
+	if newest == nil {
+		return append(findings, problems...)
+	}
+	var dated []health.Finding
+	if !reports(known, health.Policy) {
+		dated = health.OfPolicy(newest, now)
+	}
+	if p, here := in.find(signer); here && !reports(known, health.Certificate) {
+		var held []health.Held
+		revocations := signingkey.Revocations(p.settings.Certificates, signingkey.State(p.settings.State))
+		for _, c := range p.settings.Certificates {
+			if h, err := health.ReadCertificate(c.File, revocations); err != nil {
+				problems = append(problems, health.Unusable(c.File, err))
+			} else {
+				held = append(held, h)
+			}
+		}
+		dated = append(dated, health.OfCertificates(newest, held, now)...)
+		// Only the signer can ask its device.
+		dated = append(dated, health.OfSecureBoot(newest, p.settings.SecureBoot, func(string, signingkey.X509) error { return nil })...)
+	}
+	dated = append(dated, examineTagRules(newest, now)...)
+	if pinned != "" {
+		dated = perhapsOutdated(pinned, dated)
+	}
+	return slices.Concat(findings, problems, dated, in.weaknesses(newest, pinned == ""))
+}
+
+func (in installation) examineDisks() []health.Finding {
+	var findings []health.Finding
+	for _, p := range in.parts {
+		switch s := p.settings; {
+		case p.kind == coordinator && s.State != "":
+			findings = append(findings, health.OfDisk(health.DatabaseDisk, filepath.Join(s.State, "postgresql")))
+		case p.kind == signer && s.State != "":
+			findings = append(findings, health.OfDisk(health.SignerDisk, s.State))
+		case p.kind == rebuilder && s.Spool != "":
+			f := health.OfDisk(health.SpoolDisk, s.Spool)
+			if f.Level == health.Stopped { // other rebuilders may be enough
+				f.Level = health.Problem
+			}
+			findings = append(findings, f)
+		}
+	}
+	return findings
+}
+
+// examineState reports on an installation with its own database, whose coordinator has this state
+// directory.
+func (in installation) examineState(state string, now time.Time) []health.Finding {
+	findings := []health.Finding{in.examineBackup(now)}
+	if err := box.CheckBlocked(state); err != nil && !errors.Is(err, fs.ErrPermission) {
+		findings = append(findings, health.Finding{Level: health.Stopped, Topic: health.Backup, Name: "restore", Text: err.Error()})
+	}
+	if in.System() && setup.DashboardSharesUser() {
+		findings = append(findings, health.Finding{
+			Level: health.Problem, Topic: health.Security, Name: dashboard, Advice: "run `reprosign upgrade` as root",
+			Text: "the dashboard runs as the coordinator's user, and so can change the database",
+		})
+	}
+	return findings
+}
+
+// examineBusCertificate reads the certificate that the processes trust the bus by. After init,
+// that is the bus's own.
+func (in installation) examineBusCertificate(now time.Time) []health.Finding {
+	for _, p := range in.parts {
+		if p.settings.NATS.CA == "" {
+			continue
+		}
+		data, _ := config.ReadFile(p.settings.NATS.CA, maxSettings) // the process reports a file that is missing
+		if block, rest := pem.Decode(data); block != nil && len(rest) == 0 {
+			if c, err := x509.ParseCertificate(block.Bytes); err == nil {
+				return []health.Finding{health.OfBusCertificate(c, now)}
+			}
+		}
+	}
+	return nil
+}
+
+// newestPolicy returns the policy that the coordinator had last. If that is not known, it returns
+// the newest pinned one, with its file. It also reports pinned policies that cannot be read.
+func (in installation) newestPolicy() (newest *policy.Policy, pinned string, problems []health.Finding) {
+	for _, p := range in.parts {
+		if p.settings.Policy == "" {
+			continue
+		}
+		trust, err := config.LoadPolicy(p.settings.Policy)
+		if err != nil {
+			problems = append(problems, health.Finding{
+				Level: health.Problem, Topic: health.Policy, Name: p.settings.Policy, Text: "the pinned policy cannot be read", Detail: err.Error(),
+				Advice: "put the file back; processes do not start without it",
+			})
+		} else if newest == nil || trust.Newest().Serial > newest.Serial {
+			newest, pinned = &trust.Newest().Policy, p.settings.Policy
+		}
+	}
+	if p, here := in.find(coordinator); here && p.settings.State != "" {
+		last, err := config.LoadPolicy(filepath.Join(p.settings.State, health.PolicyFile))
+		if err == nil && (newest == nil || last.Newest().Serial >= newest.Serial) {
+			return &last.Newest().Policy, "", problems
+		}
+	}
+	return newest, pinned, problems
+}
+
+// examineTagRules reports tag keys that end, and rules that a publisher can bypass.
+func examineTagRules(p *policy.Policy, now time.Time) (findings []health.Finding) {
+	for _, text := range policyedit.EndingTagKeys(p, attest.At(now)) {
+		findings = append(findings, health.Finding{
+			Level: health.Warning, Topic: health.Policy, Name: text, Text: text,
+			Advice: "ask its holder for the renewed key or a new one; an admin adds it with `reprosign policy edit --tag-key FILE`",
+		})
+	}
+	for i := range p.Suites {
+		if text, command := policyedit.BypassableTagRules(&p.Suites[i]); text != "" {
+			findings = append(findings, health.Finding{
+				Level: health.Warning, Topic: health.Policy, Name: text, Text: text, Advice: "an admin runs `" + command + "`",
+			})
+		}
+	}
+	return findings
+}
+
+// perhapsOutdated marks findings that follow from a pinned policy: a newer one may be in force.
+func perhapsOutdated(file string, findings []health.Finding) []health.Finding {
+	for i := range findings {
+		if f := &findings[i]; f.Level.AtLeast(health.Warning) {
+			f.Level, f.Detail = health.Warning, "according to "+file+"; a newer policy may be in force"
+		}
+	}
+	return findings
+}
+
+// weaknesses returns in one finding what init warned of and is still so. It judges the policy only
+// if that is current.
+func (in installation) weaknesses(p *policy.Policy, current bool) []health.Finding {
+	var weak []string
+	if s, here := in.find(signer); here {
+		if s.settings.Softkey.Directory != "" || isSoftware(s.settings.NetHSM.URL) {
+			weak = append(weak, "the signing key is in a file, not in an HSM")
+		}
+		if keys, _ := filepath.Glob(in.Private("admin", "*.pem")); slices.ContainsFunc(keys, func(file string) bool { return config.AgentKey(file) == nil }) {
+			weak = append(weak, "an admin key is on the signer's machine")
+		}
+	}
+	if current && p.Insecure {
+		weak = append(weak, "the policy is marked as insecure")
+	}
+	if current && p.Witnesses.IsZero() {
+		weak = append(weak, "the log has no witnesses")
+	}
+	if len(weak) == 0 {
+		return nil
+	}
+	return []health.Finding{{Level: health.Note, Topic: health.Security, Text: strings.Join(weak, "; ")}}
+}

@@ -1,0 +1,154 @@
+package doctor
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/pelletier/go-toml/v2"
+
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/operate/setup"
+)
+
+// maxSettings bounds a settings file, in bytes.
+const maxSettings = 1 << 20
+
+// The kinds of processes. Their settings files and systemd units are named after them.
+const (
+	coordinator = "coordinator"
+	signer      = "signer"
+	dashboard   = "dashboard"
+	rebuilder   = "rebuilder"
+	witness     = "witness"
+	monitor     = "monitor"
+)
+
+// part is a process of the installation.
+type part struct {
+	service
+
+	kind       string
+	file       string // of its settings
+	unit       string // if systemd runs it
+	settings   settings
+	unreadable error // why there are no settings
+}
+
+// settings are those of any process that the checks need.
+type settings struct {
+	Name    string `toml:"name"`
+	Policy  string `toml:"policy"`
+	Listen  string `toml:"listen"`
+	Metrics string `toml:"metrics"`
+	State   string `toml:"state"`
+	Spool   string `toml:"spool"`
+	Once    struct {
+		Every config.Duration `toml:"every"`
+	} `toml:"once"`
+	NATS struct {
+		URL  string `toml:"url"`
+		Seed string `toml:"seed"`
+		CA   string `toml:"ca"`
+	} `toml:"nats"`
+	NetHSM struct {
+		URL string `toml:"url"`
+	} `toml:"nethsm"`
+	Softkey struct {
+		Directory string `toml:"directory"`
+	} `toml:"softkey"`
+	Certificates []signingkey.Key `toml:"certificate"`
+	SecureBoot   []signingkey.Key `toml:"secure_boot"`
+}
+
+// installation is what is installed in one place of this machine.
+type installation struct {
+	setup.Place
+
+	parts []part
+}
+
+// IsInstallation reports whether a directory has the settings of processes.
+func IsInstallation(dir string) bool {
+	in, err := readInstallation(dir)
+	return err != nil || len(in.parts) > 0
+}
+
+// readInstallation finds the processes by their settings files. Without systemd it leaves out
+// those that reprosign run does not start.
+func readInstallation(dir string) (installation, error) {
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return installation{}, err
+	}
+	var in installation
+	if dir != setup.SystemSettings {
+		in.Dir = dir
+	}
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return in, nil
+	}
+	if err != nil {
+		return in, fmt.Errorf("reading the installation: %w", err)
+	}
+	var started []setup.Process
+	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == setup.ProcessesFile }) {
+		if started, err = setup.ReadProcesses(dir); err != nil {
+			return in, err
+		}
+	}
+	for _, e := range entries {
+		name, isSettings := strings.CutSuffix(e.Name(), ".toml")
+		kind, instance, _ := strings.Cut(name, "-")
+		isStarted := func(p setup.Process) bool {
+			return slices.ContainsFunc(p.Args, func(arg string) bool { return filepath.Base(arg) == e.Name() })
+		}
+		switch i := slices.IndexFunc(started, isStarted); {
+		case !isSettings, !slices.Contains([]string{coordinator, signer, dashboard, rebuilder, witness, monitor}, kind):
+		case started == nil && (instance == "" || kind == rebuilder):
+			in.parts = append(in.parts, in.readPart(name, kind, instance))
+		case i >= 0:
+			p := in.readPart(name, kind, instance)
+			p.absent = !in.System() && !started[i].MayRun(dir)
+			in.parts = append(in.parts, p)
+		}
+	}
+	return in, nil
+}
+
+func (in installation) readPart(name, kind, instance string) part {
+	p := part{service: service{name: name}, kind: kind, file: in.Public(name + ".toml")}
+	data, err := config.ReadFile(p.file, maxSettings)
+	if err == nil {
+		err = toml.Unmarshal(data, &p.settings)
+	}
+	p.unreadable = err
+	if p.address = p.settings.Metrics; kind == coordinator || kind == signer || kind == rebuilder {
+		p.address = p.settings.Listen
+	}
+	p.start = "the output of `reprosign run` says why it does not start"
+	if in.System() {
+		p.unit = "reprosign-" + kind
+		if kind == rebuilder {
+			p.unit += "@" + cmp.Or(instance, "1")
+		}
+		p.start = fmt.Sprintf("run `systemctl start %s`; if it fails, `journalctl -n 50 -u %[1]s` says why", p.unit)
+	}
+	return p
+}
+
+// find returns the first process of a kind whose settings can be read.
+func (in installation) find(kind string) (part, bool) {
+	i := slices.IndexFunc(in.parts, func(p part) bool { return p.kind == kind && p.unreadable == nil })
+	if i < 0 {
+		return part{}, false
+	}
+	return in.parts[i], true
+}

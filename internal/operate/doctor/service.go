@@ -1,0 +1,73 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+
+	"github.com/reprosign/reprosign/internal/service/health"
+	"github.com/reprosign/reprosign/internal/service/observe"
+)
+
+// service is a process that serves health checks.
+type service struct {
+	name    string
+	address string // of its health checks
+	start   string // advice if it does not run
+	absent  bool   // it was not started, so an answer at its address would be another's
+}
+
+// vital reports whether nothing is signed without the service.
+func (s service) vital() bool { return s.name == coordinator || s.name == signer }
+
+// answer is what a service said, or why it did not.
+type answer struct {
+	service
+	state observe.State
+	err   error
+}
+
+// listens reports whether the service may be what answered at the service's address.
+func (a answer) listens() bool { return !a.absent && !errors.Is(a.err, syscall.ECONNREFUSED) }
+
+// askAll asks the services side by side.
+func askAll(ctx context.Context, services []service) []answer {
+	answers := make([]answer, len(services))
+	var all sync.WaitGroup
+	for i, s := range services {
+		if answers[i].service = s; !s.absent {
+			all.Go(func() { answers[i].state, answers[i].err = observe.Ask(ctx, s.address) })
+		}
+	}
+	all.Wait()
+	return answers
+}
+
+// findings returns those of the service, and one about the process itself.
+func (a answer) findings() []health.Finding {
+	f := health.Finding{Level: health.Problem, Topic: health.Process, Name: a.name}
+	if a.vital() {
+		f.Level = health.Stopped
+	}
+	explained := slices.ContainsFunc(a.state.Findings, func(f health.Finding) bool { return f.Level == health.Stopped && f.Topic != health.Process })
+	switch {
+	case a.absent:
+		f.Text, f.Advice = "process "+a.name+" does not run", "start it with `reprosign run`"
+	case errors.Is(a.err, observe.ErrNoState):
+		f.Level = health.Problem
+		f.Text, f.Detail, f.Advice = "process "+a.name+" cannot be examined", a.err.Error(), "restart it if it was upgraded; otherwise see who listens at "+a.address
+	case errors.Is(a.err, context.DeadlineExceeded):
+		f.Text, f.Advice = "process "+a.name+" does not answer at "+a.address, "it is overloaded, suspended or hangs; if this lasts, restart it"
+	case a.err != nil:
+		f.Text, f.Advice = "process "+a.name+" does not answer at "+a.address, a.start
+	case !a.state.Started, len(a.state.Failing) > 0 && !explained:
+		f.Text, f.Detail = "process "+a.name+" is not ready", strings.Join(a.state.Failing, "; ")
+		f.Advice = "its log says what it waits for; see docs/operate/troubleshooting.md"
+	default:
+		f.Level, f.Text = health.OK, "process "+a.name+" runs"
+	}
+	return append(slices.Clone(a.state.Findings), f)
+}

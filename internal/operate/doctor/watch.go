@@ -1,0 +1,112 @@
+package doctor
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/base/process"
+	"github.com/reprosign/reprosign/internal/base/retry"
+	"github.com/reprosign/reprosign/internal/service/health"
+)
+
+const (
+	// The pauses between two looks grow from firstPause to longestPause.
+	firstPause   = 50 * time.Millisecond
+	longestPause = 2 * time.Second
+	// A finding is reported when it has lasted for findingGrace, and a process that is not ready
+	// for startGrace: processes start in any order, and a database takes some seconds.
+	findingGrace = 3 * time.Second
+	startGrace   = 20 * time.Second
+)
+
+// Watch follows the health checks of programs until stop is called. It calls ready when all have
+// become ready, and again after each repair. It calls tell for what stops signing or ends soon,
+// once each time that it begins. Neither is called concurrently.
+func Watch(ctx context.Context, programs []process.Kept, ready func(), tell func(health.Finding)) (stop func()) {
+	var services []service
+	for _, p := range programs {
+		if p.Health != "" {
+			services = append(services, service{name: p.Name, address: p.Health, start: "its lines above say why it does not start"})
+		}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		w := watcher{ready: ready, tell: tell}
+		pauses := retry.Pauses{First: firstPause, Longest: longestPause}
+		for {
+			answers := askAll(ctx, services)
+			if ctx.Err() != nil {
+				return
+			}
+			if w.take(answers, time.Now()); !w.saidReady && !w.saidStopped {
+				pauses.Reset() // somebody waits for the first word
+			}
+			if pauses.Wait(ctx) != nil {
+				return
+			}
+		}
+	})
+	return func() {
+		cancel()
+		watching.Wait()
+	}
+}
+
+// watcher decides what [Watch] says.
+type watcher struct {
+	ready func()
+	tell  func(health.Finding)
+
+	standing               map[subject]standing
+	saidReady, saidStopped bool // what was said last
+}
+
+// subject is what a finding is about. Its text may change while the fault stays.
+type subject struct {
+	level health.Level
+	topic health.Topic
+	name  string
+}
+
+type standing struct {
+	since time.Time
+	told  bool
+}
+
+func (w *watcher) take(answers []answer, now time.Time) {
+	ready := true
+	var findings []health.Finding
+	for _, a := range answers {
+		ready = ready && a.err == nil && a.state.Ready()
+		findings = append(findings, a.findings()...)
+	}
+	before := w.standing
+	w.standing = map[subject]standing{}
+	for _, f := range health.Merge(findings) {
+		if !f.ForEverybody() && (f.Topic != health.Process || f.Level == health.OK) {
+			continue
+		}
+		about, grace := subject{f.Level, f.Topic, f.Name}, findingGrace
+		if f.Topic == health.Process {
+			grace = startGrace
+		}
+		s, known := before[about]
+		if !known {
+			s.since = now
+		}
+		if !s.told && (ready || now.Sub(s.since) >= grace) {
+			s.told = true
+			w.tell(f)
+			if f.Level == health.Stopped || f.Topic == health.Process {
+				w.saidReady, w.saidStopped = false, true
+			}
+		}
+		w.standing[about] = s
+	}
+	if ready && !w.saidReady {
+		w.saidReady, w.saidStopped = true, false
+		w.ready()
+	}
+}

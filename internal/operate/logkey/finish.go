@@ -1,0 +1,114 @@
+package logkey
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+
+	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// finish waits for the first checkpoint under the next policy, and records the change.
+func (s *change) finish(ctx, deadline context.Context) error {
+	first, err := s.awaitFirst(ctx, deadline)
+	if err != nil {
+		return err
+	}
+	r, err := s.compare(ctx, first)
+	if err != nil {
+		return err
+	}
+	by := ""
+	if r.FirstBy != "" {
+		by = ", and cosigned by " + r.FirstBy
+	}
+	s.tell(Done, "the checkpoint of %d entries is signed with the key of %s%s", r.First.Size, s.next.Log.Key, by)
+	if r.Continues {
+		s.tell(Done, "it continues the last checkpoint under the old key, of %d entries", r.Last.Size)
+	}
+	if err := s.writeRecord(r); err != nil {
+		return err
+	}
+	s.tellLost(ctx)
+	if !r.Continues {
+		return failure.Advise(failure.Newf(failure.Unverified, "the log of %d entries does not continue the last checkpoint under the old key, of %d entries", r.First.Size, r.Last.Size),
+			"if the database was lost, publish %s, which records that; otherwise stop and find out what was changed", s.Dir)
+	}
+	return nil
+}
+
+// awaitFirst returns the first checkpoint that is signed with the new key. Until
+// then the log may show newer ones under the old key.
+func (s *change) awaitFirst(ctx, deadline context.Context) ([]byte, error) {
+	for told := false; ; told = true {
+		signed, err := s.Checkpoint(ctx)
+		var old translog.Checkpoint
+		if err == nil {
+			if _, err = openUnder(s.next, signed); err == nil {
+				return signed, nil
+			}
+			old, _ = openUnder(s.before, signed)
+		}
+		if ctx.Err() != nil {
+			return nil, fmt.Errorf("waiting for the first checkpoint under policy %d: %w", s.next.Serial, ctx.Err())
+		}
+		if old.Origin != "" && len(s.LastSeen) == 0 {
+			// If it cannot be compared now, the last one stays as it is.
+			if err := s.takeNewer(ctx, signed); failure.StatusOf(err) == failure.Unverified {
+				return nil, err
+			}
+		}
+		if !told {
+			s.tell(Todo, "waiting for a checkpoint with the new key at %s; coordinators need the key as next_log_key, and witnesses in logs", s.source)
+		}
+		s.tell(Waiting, "waiting for the new key's checkpoint: %v", err)
+		if err := s.pause(deadline, fmt.Errorf("waiting for the first checkpoint under policy %d: %w", s.next.Serial, err)); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// takeNewer makes a checkpoint under the old key the last one, unless it is older.
+// If it does not continue the last one, the old key has signed two histories, perhaps
+// because it was stolen. Then both checkpoints are written as proof.
+func (s *change) takeNewer(ctx context.Context, signed []byte) error {
+	was, err := openUnder(s.before, s.last)
+	if err != nil {
+		return err
+	}
+	now, err := openUnder(s.before, signed)
+	if err != nil || now.Size < was.Size {
+		return err
+	}
+	root, err := s.Tree(now).Root(ctx, was.Size)
+	if err != nil {
+		return fmt.Errorf("checking that the log of %d entries continues that of %d: %w", now.Size, was.Size, err)
+	}
+	if root == was.Root {
+		s.last = signed
+		return nil
+	}
+	if err := s.write(file{fileLast, s.last}, file{fileRival, signed}); err != nil {
+		return err
+	}
+	return failure.Advise(failure.Newf(failure.Unverified, "the old key signed two histories: the log of %d entries does not continue that of %d", now.Size, was.Size),
+		"stop, and publish %s and %s: together they prove it", filepath.Join(s.Dir, fileLast), filepath.Join(s.Dir, fileRival))
+}
+
+// tellLost names the releases that the change of the key has left unsigned, and that have no next attempt yet.
+func (s *change) tellLost(ctx context.Context) {
+	chain, err := s.Chain(ctx, s.before.Envelope)
+	var left []release
+	if err == nil {
+		left, err = s.unsigned(ctx, chain)
+	}
+	if err != nil {
+		s.tell(Lost, "listing unsigned releases failed: %v", err)
+	}
+	for _, r := range left {
+		if r.Policy.Serial <= s.before.Serial && r.State == logged {
+			s.tell(Lost, "%v, and must be built again: the coordinator opens its next attempt", r)
+		}
+	}
+}

@@ -1,0 +1,78 @@
+package logkey
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/monitor"
+)
+
+// Rotate returns the next policy, which gives the log another key and changes
+// nothing else. The admins have to sign it. The key must be named by the log's origin.
+//
+// The log must be under the newest policy, and its checkpoint as that policy wants it.
+func Rotate(ctx context.Context, log monitor.Source, newest *policy.Version, key attest.VerifierKey) (policy.Policy, error) {
+	return nextPolicy(ctx, log, newest, key, false)
+}
+
+// End is [Rotate] for a log that ends: the key is named by the origin of the next
+// log, which no log of these admins had before.
+func End(ctx context.Context, log monitor.Source, newest *policy.Version, key attest.VerifierKey) (policy.Policy, error) {
+	return nextPolicy(ctx, log, newest, key, true)
+}
+
+func nextPolicy(ctx context.Context, log monitor.Source, newest *policy.Version, key attest.VerifierKey, ends bool) (policy.Policy, error) {
+	s := newSite(log)
+	if err := s.inForce(ctx, newest); err != nil {
+		return policy.Policy{}, err
+	}
+	if _, err := s.checkpoint(ctx, newest); err != nil {
+		return policy.Policy{}, err
+	}
+	chain, err := s.Chain(ctx, newest.Envelope)
+	if err != nil {
+		return policy.Policy{}, fmt.Errorf("policies before policy %d: %w", newest.Serial, err)
+	}
+	return withKey(chain, key, ends, attest.At(time.Now()))
+}
+
+// withKey returns the newest policy with another key for the log. It refuses a key
+// or an origin that was in use before, which would else be found out only when all
+// admins have signed.
+func withKey(chain *policy.Chain, key attest.VerifierKey, ends bool, now attest.Time) (policy.Policy, error) {
+	newest := chain.Newest()
+	p := newest.Policy
+	same := key.Name() == p.Log.Origin
+	switch {
+	case now >= p.Expires:
+		return p, failure.Advise(failure.Usagef("policy %d expired at %v: what is logged under it cannot be signed any more", p.Serial, p.Expires),
+			"renew the policy first, wait until all releases are signed, and then change the log")
+	case !ends && !same:
+		return p, failure.Advise(failure.Usagef("--key: the key is named %q, the log %q", key.Name(), p.Log.Origin),
+			"to give this log another key: reprosign keygen --role log --name %s; to end it and open %s: reprosign log end", p.Log.Origin, key.Name())
+	case ends && same:
+		return p, failure.Advise(failure.Usagef("--key: the key is named %q, like the log that you are ending", key.Name()),
+			"the next log needs a name of its own; to give this log another key: reprosign log rotate")
+	}
+	for _, v := range chain.Since(0) {
+		if v.Log.Key.Fingerprint() == key.Fingerprint() {
+			return p, failure.Advise(failure.Usagef("--key: the log signed with this key under policy %d", v.Serial),
+				"create a new one with reprosign keygen --role log")
+		}
+		if ends && v.Log.Origin == key.Name() {
+			return p, failure.Advise(failure.Usagef("--key: %s was the log of policy %d, and has ended", key.Name(), v.Serial),
+				"the next log needs a name that no log had before")
+		}
+	}
+	p.Serial, p.Previous = newest.Serial+1, newest.Digest
+	p.Issued, p.Expires = now, now+(newest.Expires-newest.Issued)
+	p.Log.Key, p.Log.Origin = key, key.Name()
+	if err := p.Check(); err != nil {
+		return p, failure.Usagef("--key: %w", err)
+	}
+	return p, nil
+}

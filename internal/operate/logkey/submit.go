@@ -1,0 +1,170 @@
+package logkey
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+)
+
+// submit submits the next policy as soon as no release is lost by it, unless that
+// was done before. When it returns, the last checkpoint under the old key is known.
+func (s *change) submit(ctx, deadline context.Context) error {
+	conn, err := s.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	submitted, err := s.submitted(ctx, conn)
+	if err != nil {
+		return err
+	}
+	done := fmt.Sprintf("policy %d is submitted", s.next.Serial)
+	if submitted {
+		s.soFar = done
+		s.tell(Done, "policy %d is in force already", s.next.Serial)
+		return s.recall(ctx)
+	}
+	s.tell(Done, "%s", policyedit.DescribeSubmission(s.next, conn.Identity().Name))
+	if s.last, err = s.lastCheckpoint(ctx); err != nil {
+		return err
+	}
+	if err := s.awaitSigned(ctx, deadline); err != nil || s.DryRun {
+		return err
+	}
+	// The log may have grown while signatures were waited for.
+	if len(s.LastSeen) == 0 {
+		newest, err := s.lastCheckpoint(ctx)
+		if err != nil {
+			return err
+		}
+		if err := s.takeNewer(ctx, newest); err != nil {
+			return err
+		}
+	}
+	// On disk before the policy is sent: afterwards the log may not show it any more.
+	if err := s.write(file{fileLast, s.last}); err != nil {
+		return err
+	}
+	s.soFar = fmt.Sprintf("policy %d was sent, and may be in force", s.next.Serial)
+	if _, err := conn.SubmitPolicy(ctx, conn.Identity().Name, s.next.Envelope); err != nil {
+		return failure.Advise(err, "run the command again to find out whether policy %d was accepted", s.next.Serial)
+	}
+	s.soFar = done
+	s.tell(Done, "policy %d is accepted", s.next.Serial)
+	return nil
+}
+
+// submitted reports whether the next policy is in force. It is an error if another
+// one is that is newer than the policy before.
+func (s *change) submitted(ctx context.Context, conn *bus.Conn) (bool, error) {
+	reply, err := conn.Policies(ctx, bus.PolicyRequest{After: s.before.Serial})
+	if err != nil || len(reply.Policies) == 0 {
+		return false, err
+	}
+	newest := reply.Policies[len(reply.Policies)-1]
+	if newest.Digest() == s.next.Envelope.Digest() {
+		return true, nil
+	}
+	head, err := policy.ReadHead(newest.Payload)
+	if err != nil {
+		return false, err
+	}
+	return false, failure.Advise(fmt.Errorf("policy %d is superseded: policy %d is in force", s.before.Serial, head.Serial),
+		"start again from that policy, with log rotate or log end")
+}
+
+// lastCheckpoint returns the newest checkpoint under the policy before.
+func (s *change) lastCheckpoint(ctx context.Context) ([]byte, error) {
+	if len(s.LastSeen) == 0 {
+		return s.checkpoint(ctx, s.before)
+	}
+	own, _ := s.Checkpoint(ctx) // it may have the line of a witness that has gone on since
+	note, all, err := lastSeen(ctx, s.before, s.LastSeen, own)
+	s.seen = all
+	return note, err
+}
+
+// recall finds the last checkpoint that an interrupted call has written.
+func (s *change) recall(ctx context.Context) error {
+	from := s.LastSeen
+	if len(from) == 0 {
+		from = []string{filepath.Join(s.Dir, fileLast)}
+	}
+	written, _ := os.ReadFile(filepath.Join(s.Dir, fileLast)) // it may have lines that the sources lack
+	var err error
+	s.last, s.seen, err = lastSeen(ctx, s.before, from, written)
+	if errors.Is(err, fs.ErrNotExist) {
+		return failure.Advise(err,
+			"give the same --dir as when the policy was submitted, or use --last to name a file or witness with the last checkpoint of the old key")
+	}
+	return err
+}
+
+// awaitSigned returns when no release would be lost by a change of the key.
+func (s *change) awaitSigned(ctx, deadline context.Context) error {
+	if s.AtOnce {
+		s.tell(Lost, "releases that are agreed or logged must be built again")
+		return nil
+	}
+	chain, err := s.Chain(ctx, s.before.Envelope)
+	if err != nil {
+		return err
+	}
+	for told := false; ; told = true {
+		left, err := s.unsigned(ctx, chain)
+		if err != nil {
+			return err
+		}
+		if len(left) == 0 {
+			s.tell(Done, "no release is waiting for its signature")
+			return nil
+		}
+		if !told {
+			for _, r := range left {
+				s.tell(Lost, "%v", r)
+			}
+		}
+		releases := "1 release is"
+		if len(left) > 1 {
+			releases = fmt.Sprintf("%d releases are", len(left))
+		}
+		lost := fmt.Errorf("%s agreed or logged but not signed, and could not be signed after the change", releases)
+		if !s.Wait {
+			return failure.Advise(lost, "ask publishers to submit nothing, and use --wait; if the log's key was stolen, use --at-once")
+		}
+		s.tell(Waiting, "waiting for signatures: %v", left[0])
+		if err := s.pause(deadline, lost); err != nil {
+			return err
+		}
+	}
+}
+
+// ChangedBy reports whether a policy gives the log another key than the policy in
+// force. Then only [Switch] may submit it: decided releases could be lost.
+func ChangedBy(ctx context.Context, conn *bus.Conn, next policy.Policy) (bool, error) {
+	var known []*attest.Envelope
+	// The policy before has the serial before, unless serials were skipped.
+	for _, after := range []uint64{max(next.Serial, 2) - 2, 0} {
+		reply, err := conn.Policies(ctx, bus.PolicyRequest{After: after})
+		if err != nil {
+			return false, err
+		}
+		if known = reply.Policies; len(known) > 0 {
+			break
+		}
+	}
+	if len(known) == 0 {
+		return false, nil
+	}
+	newest, err := policy.Parse(known[len(known)-1].Payload)
+	return err == nil && newest.Log.Key.Fingerprint() != next.Log.Key.Fingerprint(), err
+}

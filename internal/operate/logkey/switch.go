@@ -1,0 +1,163 @@
+package logkey
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+	"github.com/reprosign/reprosign/monitor"
+)
+
+// ErrSameKey says that the next policy does not change the log's key.
+var ErrSameKey = errors.New("does not change the log's key")
+
+// Change is what [Switch] needs to know.
+type Change struct {
+	// Policies begins with the policy in force and ends with the one that gives the
+	// log another key.
+	Policies *policy.Chain
+	// Connect connects to the bus as a publisher. Switch closes the connection.
+	Connect func(context.Context) (*bus.Conn, error)
+	// Dir is the directory for the record. It is made if it is not there.
+	Dir string
+	// LastSeen are files with the last checkpoint under the old key, and addresses of
+	// witnesses to ask for it. It is for logs whose database was lost: the others are
+	// asked themselves.
+	LastSeen []string
+	// Wait waits until all decided releases are signed. Without it, Switch returns an
+	// error if one is not. AtOnce does not ask, and gives these releases up.
+	Wait, AtOnce bool
+	// DryRun stops before the policy is submitted, and writes nothing.
+	DryRun bool
+	// Timeout bounds the waiting. With 0, Switch looks once.
+	Timeout time.Duration
+	// Tell is told what happens meanwhile. It may be nil.
+	Tell func(Kind, string)
+}
+
+// ReadPolicies reads the files of two signed policies for [Change].Policies. The second must
+// follow the first.
+func ReadPolicies(inForce, next string) (*policy.Chain, error) {
+	first, err := policyedit.ReadSigned(inForce, "--policy")
+	if err != nil {
+		return nil, err
+	}
+	second, err := policyedit.ReadSigned(next, "--next")
+	if err != nil {
+		return nil, err
+	}
+	chain, err := policy.Pin(first.Envelope)
+	if err == nil {
+		err = chain.Add(second.Envelope)
+	}
+	return chain, failure.Advise(err, "reprosign policy check %s --previous %s shows why", next, inForce)
+}
+
+// Kind is the kind of a message to [Change].Tell.
+type Kind int
+
+// Kinds of messages.
+const (
+	Done    Kind = iota // a step is done
+	Lost                // a release is not signed yet, or never will be
+	Todo                // somebody has something to do
+	Waiting             // what is waited for; each such message replaces the one before
+)
+
+// Files of the record. README is written last: without it, the change is not complete.
+const (
+	fileLast         = "last-checkpoint"
+	fileRival        = "rival-checkpoint" // contradicts the last one; then there is no record
+	fileFirst        = "first-checkpoint"
+	fileContinuation = "continuation"
+	fileReadme       = "README"
+)
+
+// Switch brings the policy that gives a log another key into force, and records the
+// change. If it is interrupted, or ends with [failure.Timeout], the same call continues where
+// it stopped.
+func Switch(ctx context.Context, log monitor.Source, c Change) error {
+	s, err := begin(log, c)
+	if err != nil {
+		return err
+	}
+	s.tell(Done, "policy %d follows policy %d, and %s", s.next.Serial, s.before.Serial, s.what())
+	deadline, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	if err := s.submit(ctx, deadline); err != nil || c.DryRun {
+		return err
+	}
+	return s.finish(ctx, deadline)
+}
+
+// change is a [Change] while it happens.
+type change struct {
+	Change
+	site
+
+	before, next *policy.Version
+	last         []byte     // the newest checkpoint under the policy before
+	seen         []sighting // all checkpoints that LastSeen named
+	soFar        string     // for a person whose time is over
+}
+
+// begin checks what can be checked without the log and the bus.
+func begin(log monitor.Source, c Change) (*change, error) {
+	s := &change{Change: c, site: newSite(log), before: c.Policies.Oldest(), next: c.Policies.Newest(), soFar: "nothing was submitted"}
+	if s.next.Log.Key.Fingerprint() == s.before.Log.Key.Fingerprint() {
+		return nil, failure.Usagef("policy %d %w", s.next.Serial, ErrSameKey)
+	}
+	if attest.At(time.Now()) >= s.next.Expires {
+		return nil, fmt.Errorf("policy %d expired at %v", s.next.Serial, s.next.Expires)
+	}
+	if _, err := os.Stat(filepath.Join(c.Dir, fileReadme)); !errors.Is(err, fs.ErrNotExist) {
+		return nil, failure.Usagef("--dir: %s already contains the record of a change", c.Dir)
+	}
+	return s, nil
+}
+
+// ends reports whether the next log has another origin.
+func (s *change) ends() bool { return s.next.Log.Origin != s.before.Log.Origin }
+
+func (s *change) what() string {
+	if s.ends() {
+		return fmt.Sprintf("ends the log %s and opens %s", s.before.Log.Origin, s.next.Log.Key)
+	}
+	return fmt.Sprintf("gives %s the key %s", s.before.Log.Origin, s.next.Log.Key)
+}
+
+func (s *change) tell(kind Kind, format string, args ...any) {
+	if s.Tell != nil {
+		s.Tell(kind, fmt.Sprintf(format, args...))
+	}
+}
+
+// pause waits a little before the next look. When the time is over it returns an
+// error, which says what was waited for. The deadline ends nothing but these pauses:
+// a question that was asked gets its answer.
+func (s *change) pause(deadline context.Context, waiting error) error {
+	const between = 3 * time.Second
+	select {
+	case <-time.After(between):
+		return nil
+	case <-deadline.Done():
+	}
+	if !errors.Is(deadline.Err(), context.DeadlineExceeded) {
+		return waiting
+	}
+	status := failure.Timeout
+	if errors.Is(waiting, monitor.ErrUnreachable) {
+		status = failure.Unavailable
+	}
+	return failure.Advise(failure.Newf(status, "timeout after %v: %w", s.Timeout, waiting),
+		"%s; run the command again to continue", s.soFar)
+}

@@ -1,0 +1,183 @@
+package policyedit
+
+import (
+	"iter"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// AddApproved gives a suite its first certificate for what is approved. It adds no rule.
+func AddApproved(p *policy.Policy, suite string, key Signing) error {
+	s, err := p.Suite(suite)
+	if err != nil {
+		return err
+	}
+	if has := s.ApprovedCertificates(); has != nil {
+		return failure.Advise(failure.Usagef("suite %s signs what is approved with certificate %s already", s.Name, has[0].Fingerprint),
+			"to replace it, begin with reprosign policy edit --add-certificate NEW.asc --beside %s", has[0].Fingerprint)
+	}
+	c, err := key.entry(p, policy.UseApproved, "")
+	if err != nil {
+		return err
+	}
+	s.Certificates = append(s.Certificates, c)
+	return nil
+}
+
+// NewApprovalRule returns a rule. Without names it is for all admins. If the threshold is 0, more
+// than half of those who are named must approve, or as many admins as must sign a policy.
+func NewApprovalRule(kind attest.ApprovedKind, names []string, threshold int) policy.ApprovalRule {
+	if len(names) == 0 {
+		return policy.ApprovalRule{Kind: kind, Threshold: threshold}
+	}
+	if threshold == 0 {
+		threshold = majority(len(names))
+	}
+	return policy.ApprovalRule{Approvers: slices.Clone(names), Kind: kind, Threshold: threshold}
+}
+
+// SetApprovalRule adds a rule to a suite, or replaces the one of its kind.
+func SetApprovalRule(p *policy.Policy, suite string, rule policy.ApprovalRule) error {
+	s, err := p.Suite(suite)
+	if err != nil {
+		return err
+	}
+	for _, name := range rule.Approvers {
+		if indexOf(people(p), name) < 0 {
+			return failure.Advise(failure.Usagef("the policy has no admin or approver %q; it has %s", name, words.Names(people(p))),
+				"--approver adds the public key of a new approver")
+		}
+	}
+	if old := s.ApprovalRule(rule.Kind); old != nil {
+		*old = rule
+	} else {
+		s.Approvals = append(s.Approvals, rule)
+	}
+	return nil
+}
+
+// Approvals is a change of one suite's rules for approvals.
+type Approvals struct {
+	Suite  string   // may be empty if only one suite has a certificate for what is approved
+	Set    []string // KIND, or KIND=[THRESHOLD:][NAME,NAME…]
+	Remove []string // kinds
+}
+
+// IsZero reports whether nothing is to be changed.
+func (a Approvals) IsZero() bool { return len(a.Set)+len(a.Remove) == 0 }
+
+// Apply is a [Change] that comes after those of admins and approvers. It fails if these have left
+// a rule of any suite with too few.
+func (a Approvals) Apply(p *policy.Policy) error {
+	if !a.IsZero() {
+		if err := a.change(p); err != nil {
+			return err
+		}
+		tighten(p)
+	}
+	for s, rule := range approvalRules(p) {
+		if e := eligible(p, s, rule); len(e.Keys) < e.Threshold {
+			return failure.Advise(
+				failure.Usagef("suite %s would require %s for a %s, and only %d could approve", s.Name, words.Count(e.Threshold, "approver"), rule.Kind, len(e.Keys)),
+				"in the same command, name enough with --suite %s --approval %s=NAME,NAME, or remove the rule with --suite %[1]s --remove-approval %[2]s", s.Name, rule.Kind)
+		}
+	}
+	return nil
+}
+
+func (a Approvals) change(p *policy.Policy) error {
+	s, err := approvingSuite(p, a.Suite)
+	if err != nil {
+		return err
+	}
+	for _, kind := range a.Remove {
+		if s.ApprovalRule(attest.ApprovedKind(kind)) == nil {
+			return failure.Advise(failure.Usagef("--remove-approval: suite %s has no rule of kind %q", s.Name, kind), "the kinds are file and tag; reprosign policy show prints the rules")
+		}
+		s.Approvals = without(s.Approvals, func(r policy.ApprovalRule) bool { return string(r.Kind) == kind })
+	}
+	for _, arg := range a.Set {
+		rule, ok := parseApprovalRule(arg)
+		if !ok {
+			return failure.Advise(failure.Usagef("--approval %q is not of the form KIND[=[THRESHOLD:]NAME,NAME]", arg),
+				"the kinds are file and tag: --approval file lets the admins approve files, --approval tag=2:alice,carol,dave two of these three approve tags")
+		}
+		if err := SetApprovalRule(p, s.Name, rule); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func parseApprovalRule(arg string) (rule policy.ApprovalRule, ok bool) {
+	word, who, hasValue := strings.Cut(arg, "=")
+	kind := attest.ApprovedKind(word)
+	if !slices.Contains(attest.ApprovedKinds(), kind) || hasValue && who == "" {
+		return rule, false
+	}
+	threshold := 0
+	if number, rest, found := strings.Cut(who, ":"); found {
+		n, err := strconv.Atoi(number)
+		if err != nil || n < 1 {
+			return rule, false
+		}
+		threshold, who = n, rest
+	}
+	var names []string
+	if who != "" {
+		names = strings.Split(who, ",")
+	}
+	return NewApprovalRule(kind, names, threshold), true
+}
+
+// approvingSuite returns the suite with a name, or the only one that can sign what is approved.
+func approvingSuite(p *policy.Policy, name string) (*policy.Suite, error) {
+	var names []string
+	for i := range p.Suites {
+		if p.Suites[i].ApprovedCertificates() != nil {
+			names = append(names, p.Suites[i].Name)
+		}
+	}
+	const advice = "reprosign approvals enable creates one, and the first rule"
+	switch {
+	case name != "":
+	case len(names) == 0:
+		return nil, failure.Advise(failure.Usagef("no suite has a certificate for what is approved"), advice)
+	case len(names) > 1:
+		return nil, failure.Usagef("--suite must name the suite whose rule changes: %s", strings.Join(names, ", "))
+	default:
+		name = names[0]
+	}
+	s, err := p.Suite(name)
+	if err != nil {
+		return nil, failure.Usagef("--suite: %w", err)
+	}
+	if !slices.Contains(names, name) {
+		return nil, failure.Advise(failure.Usagef("suite %s has no certificate for what is approved", name), advice)
+	}
+	return s, nil
+}
+
+// approvalRules yields every rule for approvals with its suite.
+func approvalRules(p *policy.Policy) iter.Seq2[*policy.Suite, *policy.ApprovalRule] {
+	return func(yield func(*policy.Suite, *policy.ApprovalRule) bool) {
+		for i := range p.Suites {
+			for j := range p.Suites[i].Approvals {
+				if !yield(&p.Suites[i], &p.Suites[i].Approvals[j]) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func eligible(p *policy.Policy, s *policy.Suite, rule *policy.ApprovalRule) policy.Admins {
+	e, _ := p.Eligible(s.Name, rule.Kind) // the policy has both
+	return e
+}

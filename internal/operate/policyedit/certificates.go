@@ -1,0 +1,111 @@
+package policyedit
+
+import (
+	"slices"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// AddCertificate gives a certificate all uses of an old one. Both are fingerprints of signing keys.
+// The new one is listed after the old one, because the first is the one that all clients have.
+func AddCertificate(p *policy.Policy, added, old string) error {
+	n := uses(p, old)
+	if n == 0 {
+		return unknownCertificate(p, "--beside", old)
+	}
+	if uses(p, added) > 0 {
+		return failure.Advise(failure.Usagef("--add-certificate: the policy has certificate %s already", added),
+			"a certificate that was extended keeps its fingerprint, and needs no new policy")
+	}
+	for i := range p.Suites {
+		var list []policy.Certificate
+		for _, c := range p.Suites[i].Certificates {
+			list = append(list, c)
+			if c.Fingerprint == old {
+				c.Fingerprint, c.Shared = added, n > 1
+				list = append(list, c)
+			}
+		}
+		p.Suites[i].Certificates = list
+	}
+	return nil
+}
+
+// uses returns how many entries of a policy have a fingerprint.
+func uses(p *policy.Policy, fingerprint string) int {
+	suites, indexes := p.Uses(fingerprint)
+	return suites + indexes + p.ApprovedUses(fingerprint)
+}
+
+// RemoveCertificate takes all uses from the certificate with this fingerprint. For each use
+// another certificate must remain, for which canSign returns nil. A suite without rules for
+// approvals needs none for what is approved.
+func RemoveCertificate(p *policy.Policy, old string, canSign func(fingerprint string) error) error {
+	if uses(p, old) == 0 {
+		return unknownCertificate(p, "--remove-certificate", old)
+	}
+	isOld := func(c policy.Certificate) bool { return c.Fingerprint == old }
+	for i := range p.Suites {
+		s := &p.Suites[i]
+		for _, c := range s.Certificates {
+			if !isOld(c) || c.Use == policy.UseApproved && s.Approvals == nil {
+				continue
+			}
+			if err := checkSuccessor(s, c, canSign); err != nil {
+				return err
+			}
+		}
+		s.Certificates = slices.DeleteFunc(s.Certificates, isOld)
+	}
+	return nil
+}
+
+// checkSuccessor reports why no other certificate of a suite can take over a use.
+func checkSuccessor(s *policy.Suite, old policy.Certificate, canSign func(string) error) error {
+	what := signedWith(old, "the") + " of suite " + s.Name
+	err := failure.Advise(failure.Usagef("--remove-certificate: %s is the only certificate for %s", old.Fingerprint, what),
+		"first add its successor: --add-certificate NEW.asc --beside %s", old.Fingerprint)
+	for _, c := range s.Certificates {
+		if c.Use != old.Use || c.Index != old.Index || c.Fingerprint == old.Fingerprint {
+			continue
+		}
+		if err = canSign(c.Fingerprint); err == nil {
+			return nil
+		}
+		err = failure.Usagef("--remove-certificate: nothing could sign %s any more: %w", what, err)
+	}
+	return err
+}
+
+func unknownCertificate(p *policy.Policy, flag, fingerprint string) error {
+	err := failure.Usagef("%s: the policy has no certificate %s", flag, fingerprint)
+	for _, s := range p.Suites {
+		for _, c := range s.Certificates {
+			err = failure.Advise(err, "suite %s has %s for %s", s.Name, c.Fingerprint, signedWith(c, "its"))
+		}
+	}
+	return err
+}
+
+// signedWith names what a certificate signs in its suite, such as "the files".
+func signedWith(c policy.Certificate, article string) string {
+	switch c.Use {
+	case policy.UseIndex:
+		return "index " + c.Index
+	case policy.UseApproved:
+		return article + " approved files and tags"
+	default:
+		return article + " files"
+	}
+}
+
+// IndexKeysDiffer reports whether an index of both policies has other certificates in the later one.
+func IndexKeysDiffer(before, after policy.Policy) bool {
+	return slices.ContainsFunc(before.Suites, func(was policy.Suite) bool {
+		is, err := after.Suite(was.Name)
+		return err == nil && slices.ContainsFunc(was.Indexes, func(x policy.Index) bool {
+			return !slices.Equal(was.IndexCertificates(x.Name), is.IndexCertificates(x.Name))
+		})
+	})
+}

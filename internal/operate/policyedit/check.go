@@ -1,0 +1,180 @@
+package policyedit
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// renewal is how long before a policy expires its admins are reminded.
+const renewal = 30 * 24 * time.Hour
+
+// Checked is what [Check] has found out about a policy.
+type Checked struct {
+	Draft
+
+	Before   *Draft   // the previous policy, if one was named and the draft can follow it
+	Tally    Tally    // of the draft's own admins
+	Warnings []string // about what is valid but may surprise
+
+	Unusable    error // words that nothing can match, in a policy that is signed already
+	BadPrevious error // why the previous policy cannot be used
+	Unverified  error // why the signatures are not enough; nil for YAML
+}
+
+// Err returns why the policy cannot come into force.
+func (c Checked) Err() error { return errors.Join(c.BadPrevious, c.Unverified) }
+
+// Check checks the policy in a file, and that it follows the one in the file previous unless that
+// is empty. It fails if the policy cannot be read, or if it is YAML and has words that nothing can
+// match. Signed policies are not refused for such words, so that they stay readable. Backends
+// are the names of all back-ends.
+func Check(file, previous string, backends []string, now attest.Time) (Checked, error) {
+	d, err := Read(file)
+	if err != nil {
+		return Checked{}, err
+	}
+	c := Checked{Draft: d, Tally: Count(d.Admins, d.Envelope), Warnings: warnings(d.Policy, now), Unusable: unusable(d.Policy, backends)}
+	if c.Unusable != nil && d.Envelope == nil {
+		return c, failure.Advise(fmt.Errorf("%s: %w", file, c.Unusable), "no release could ever match this; fix it before the admins sign")
+	}
+	c.Before, c.BadPrevious = d.readPrevious(previous)
+	if d.Envelope != nil {
+		c.Unverified = d.verify(c.Before)
+	}
+	if c.Tally.Missing > 0 {
+		c.Unverified = failure.Advise(c.Unverified, "it needs %s", c.Tally)
+	}
+	return c, nil
+}
+
+// kinds are all that [packaging.KindOf] returns.
+var kinds = []string{
+	packaging.Deb, packaging.Executable, packaging.File, packaging.Pacman, packaging.RPM, packaging.Sdist, packaging.SourceRPM, packaging.Wheel,
+}
+
+// unusable reports the words in a policy that no rebuilder can report.
+func unusable(p policy.Policy, backends []string) error {
+	var all []error
+	for i := range p.Rebuilders {
+		r := &p.Rebuilders[i]
+		for _, a := range r.Architectures {
+			if strings.ContainsFunc(a, isSeparator) {
+				all = append(all, fmt.Errorf("rebuilder %s: architecture %q is not a single word; quote each one separately: [%s]", r.Key.Name(), a, quotedWords(a)))
+			}
+		}
+	}
+	for i := range p.Suites {
+		s := &p.Suites[i]
+		all = append(all, unknownWords(s.Name, "back-end", s.Backends, backends)...)
+		all = append(all, unknownWords(s.Name, "kind", s.Kinds, kinds)...)
+	}
+	return errors.Join(all...)
+}
+
+func unknownWords(suite, what string, given, known []string) []error {
+	var all []error
+	for _, word := range given {
+		if !slices.Contains(known, word) {
+			all = append(all, fmt.Errorf("suite %s: unknown %s %q, expected one of %s", suite, what, word, strings.Join(known, ", ")))
+		}
+	}
+	return all
+}
+
+func isSeparator(r rune) bool { return strings.ContainsRune(",; |/", r) }
+
+func quotedWords(s string) string {
+	words := strings.FieldsFunc(s, isSeparator)
+	for i, w := range words {
+		words[i] = fmt.Sprintf("%q", w)
+	}
+	return strings.Join(words, ", ")
+}
+
+func warnings(p policy.Policy, now attest.Time) []string {
+	var w []string
+	add := func(format string, args ...any) { w = append(w, fmt.Sprintf(format, args...)) }
+	if p.Insecure {
+		add("the policy is insecure: all results under it are marked as insecure")
+	}
+	switch {
+	case now >= p.Expires:
+		add("the policy has expired; nothing is signed under it until reprosign policy edit --renew creates the next one")
+	case now.Add(renewal) >= p.Expires:
+		add("the policy expires in %d days; sign the next one before then, with reprosign policy edit --renew", (p.Expires-now)/(24*60*60))
+	case now < p.Issued:
+		add("the policy is not in force before %v", p.Issued)
+	}
+	w = append(w, witnessWarnings(p)...)
+	if len(p.Admins.Keys) == p.Admins.Threshold {
+		add("all admins must sign: if one key is lost, the policy cannot be renewed")
+	}
+	w = append(w, endingKeys(p)...)
+	w = append(w, tagWarnings(&p, now)...)
+	w = append(w, approvalWarnings(&p)...)
+	w = append(w, secureBootWarnings(&p)...)
+	for i := range p.Suites {
+		s := &p.Suites[i]
+		if m := p.Operators(s); m == s.Threshold {
+			add("suite %s requires all of its %d operators: if one is unavailable, no release is signed", s.Name, m)
+		}
+	}
+	return w
+}
+
+// ChangeWarnings returns what may surprise the admins who sign the later of two policies.
+func ChangeWarnings(before, after policy.Policy) []string {
+	all := slices.Concat(endingKeys(after), tagWarnings(&after, after.Issued), approvalWarnings(&after), changedUses(&before, &after))
+	all = slices.Concat(all, secureBootWarnings(&after), secureBootChanges(&before, &after))
+	if reflect.DeepEqual(before.Witnesses, after.Witnesses) {
+		return all
+	}
+	if !after.Witnesses.IsZero() {
+		all = append(all, fmt.Sprintf("nothing is signed without %s from %s; make sure that the coordinator can reach each witness",
+			words.Count(after.Witnesses.Quorum, "cosignature"), words.Names(witnessKeys(&after))))
+	}
+	return append(all, witnessWarnings(after)...)
+}
+
+// witnessWarnings returns what is weak about a policy's witnesses.
+func witnessWarnings(p policy.Policy) []string {
+	switch {
+	case p.Witnesses.IsZero():
+		return []string{"the log has no witnesses: every verdict will say unwitnessed"}
+	case !p.Witnessed():
+		return []string{fmt.Sprintf("a quorum of %d witnesses is possible with fewer than two operators other than %s: every verdict will say unwitnessed", p.Witnesses.Quorum, p.Log.Operator)}
+	case p.Witnesses.Quorum == len(p.Witnesses.Keys):
+		return []string{fmt.Sprintf("all %d witnesses must cosign: if one is unavailable, no release is signed", p.Witnesses.Quorum)}
+	}
+	return nil
+}
+
+// endingKeys returns a warning for each rebuilder whose key expires before the policy.
+func endingKeys(p policy.Policy) (warnings []string) {
+	for i := range p.Rebuilders {
+		if r := &p.Rebuilders[i]; r.ValidUntil < p.Expires {
+			warnings = append(warnings, fmt.Sprintf("the key of rebuilder %s expires at %v, before the policy does", r.Key.Name(), r.ValidUntil))
+		}
+	}
+	return warnings
+}
+
+// WhyInsecure says which rule a policy that is marked as insecure breaks.
+func WhyInsecure(p policy.Policy) string {
+	p.Insecure = false
+	if err := p.Check(); err != nil {
+		// The policy itself is well-formed; only this copy is not.
+		return strings.Replace(strings.TrimPrefix(err.Error(), "policy: "), attest.ErrMalformed.Error()+": ", "", 1)
+	}
+	return "it is marked so, but meets all rules; remove the line insecure"
+}

@@ -1,0 +1,57 @@
+package policyedit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// PartiesDiffer reports whether two policies admit different parties to the bus.
+func PartiesDiffer(a, b policy.Policy) bool { return !slices.Equal(parties(a), parties(b)) }
+
+func parties(p policy.Policy) (all [][2]string) {
+	for _, c := range p.Coordinators {
+		all = append(all, [2]string{c.Key.Name(), c.NATS})
+	}
+	for _, s := range p.Signers {
+		all = append(all, [2]string{s.Key.Name(), s.NATS})
+	}
+	for _, r := range p.Rebuilders {
+		all = append(all, [2]string{r.Key.Name(), r.NATS})
+	}
+	for _, b := range p.Publishers {
+		all = append(all, [2]string{b.Key.Name(), b.NATS})
+	}
+	return all
+}
+
+// Newest returns the newest policy that the coordinator has. It verifies each step from the
+// pinned policy to that one.
+func Newest(ctx context.Context, conn *bus.Conn, pinned *attest.Envelope) (*policy.Version, error) {
+	chain, err := policy.Pin(pinned)
+	if err != nil {
+		return nil, err
+	}
+	serial := chain.Newest().Serial
+	reply, err := conn.Policies(ctx, bus.PolicyRequest{After: serial - 1}) // with its own, which shows another chain
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range reply.Policies {
+		err := chain.Add(e)
+		if errors.Is(err, policy.ErrNotSigned) || errors.Is(err, policy.ErrTwoPolicies) || errors.Is(err, policy.ErrBroken) {
+			err = failure.Advise(fmt.Errorf("the coordinator's policies do not follow from the trusted policy %d: %w", serial, err),
+				"check that the setting trust names a policy of this installation; the admins have its newest trust.json")
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return chain.Newest(), nil
+}

@@ -1,0 +1,58 @@
+package policyedit
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// Derived switches on or off what rebuilders vote on besides the files. Nil changes nothing.
+type Derived struct {
+	Relations  *bool // of each index that Suite and Index match; an empty name matches all
+	RPMHeaders *bool // of Suite, which may be empty if the policy has only one
+	Suite      string
+	Index      string
+}
+
+// IsZero reports whether nothing is to be changed.
+func (d Derived) IsZero() bool { return d.Relations == nil && d.RPMHeaders == nil }
+
+// Apply is a [Change].
+func (d Derived) Apply(p *policy.Policy) error { return All(d.setRelations, d.setRPMHeaders)(p) }
+
+func (d Derived) setRelations(p *policy.Policy) error {
+	if d.Relations == nil {
+		return nil
+	}
+	found := false
+	for _, s := range p.Suites {
+		for i := range s.Indexes {
+			if x := &s.Indexes[i]; cmp.Or(d.Suite, s.Name) == s.Name && cmp.Or(d.Index, x.Name) == x.Name {
+				x.Relations, found = *d.Relations, true
+			}
+		}
+	}
+	if found {
+		return nil
+	}
+	_, _, err := findIndex(p, d.Suite, d.Index) // for its advice
+	return err
+}
+
+func (d Derived) setRPMHeaders(p *policy.Policy) error {
+	if d.RPMHeaders == nil {
+		return nil
+	}
+	var names []string
+	for i := range p.Suites {
+		s := &p.Suites[i]
+		if s.Name == d.Suite || d.Suite == "" && len(p.Suites) == 1 {
+			s.RPMHeaders = *d.RPMHeaders
+			return nil
+		}
+		names = append(names, s.Name)
+	}
+	return failure.Advise(failure.Usagef("--rpm-headers requires --suite with a suite of the policy"), "it has %s", strings.Join(names, ", "))
+}

@@ -1,0 +1,129 @@
+// Package policyedit has the rules by which admins write, change and sign policies.
+//
+// A policy on its way is a [Draft]: YAML at first, then an envelope that collects signatures.
+// [Template] writes the first one. A [Proposal] creates each later one from the policy in force
+// and a [Change], signs it, and submits it when enough admins have signed.
+package policyedit
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// Draft is a policy as it is in a file: in YAML, or in an envelope with the signatures that it
+// has so far.
+type Draft struct {
+	policy.Policy
+
+	Envelope *attest.Envelope   // nil while it is YAML
+	History  []*attest.Envelope // the policies before it, oldest first, if the file is a trust file
+}
+
+// Read reads a policy in either form, whose signatures it does not verify, or the newest policy
+// of a trust file.
+func Read(path string) (Draft, error) {
+	data, err := config.ReadText(path, evidence.MaxTrust)
+	if err != nil {
+		return Draft{}, err
+	}
+	d, err := parse(data)
+	if err != nil {
+		return Draft{}, fmt.Errorf("%s: %w", path, err)
+	}
+	return d, nil
+}
+
+func parse(data []byte) (Draft, error) {
+	if !bytes.HasPrefix(bytes.TrimSpace(data), []byte("{")) {
+		p, err := policy.ParseYAML(data)
+		return Draft{Policy: p}, err
+	}
+	data, err := config.CanonicalJSON(data)
+	if err != nil {
+		return Draft{}, err
+	}
+	var t evidence.Trust
+	if bytes.HasPrefix(data, []byte(`{"mediaType":`)) {
+		t, err = evidence.ParseTrust(data)
+	} else {
+		t.Policy, err = attest.ParseEnvelope(data)
+	}
+	if err != nil {
+		return Draft{}, err
+	}
+	if t.Policy.PayloadType != attest.PolicyType {
+		return Draft{}, errors.New("the envelope does not contain a policy")
+	}
+	p, err := policy.Parse(t.Policy.Payload)
+	return Draft{p, t.Policy, t.History}, err
+}
+
+// ReadSigned reads a policy that enough of its own admins have signed. Flag is the flag that
+// named the file, for errors.
+func ReadSigned(path, flag string) (*policy.Version, error) {
+	var p Proposal
+	err := p.ReadCurrent(path, flag)
+	return p.Current, err
+}
+
+// ReadCurrent is [ReadSigned] for the policy in force. A trust file also has the earlier ones.
+func (p *Proposal) ReadCurrent(path, flag string) error {
+	d, err := Read(path)
+	if err != nil {
+		return err
+	}
+	if d.Envelope == nil {
+		return failure.Advise(failure.Usagef("%s: %s is not signed", flag, path), "use reprosign policy sign")
+	}
+	chain, err := policy.Pin(d.Envelope)
+	if err != nil {
+		return failure.Advise(fmt.Errorf("%s: %w", path, err), "reprosign policy check %s shows whose signatures are missing", path)
+	}
+	p.Current, p.Earlier = chain.Newest(), d.History
+	return nil
+}
+
+// readPrevious reads the signed policy that d follows. It returns nil if path is empty.
+func (d Draft) readPrevious(path string) (*Draft, error) {
+	if path == "" {
+		return nil, nil
+	}
+	before, err := Read(path)
+	if err != nil {
+		return nil, err
+	}
+	if before.Envelope == nil {
+		return nil, failure.Usagef("--previous must be a signed policy, not YAML")
+	}
+	if err := d.follows(before.Serial, before.Envelope.Digest()); err != nil {
+		return nil, err
+	}
+	return &before, nil
+}
+
+// follows reports why d cannot come after the policy with this serial and digest.
+func (d Draft) follows(serial uint64, digest attest.Digest) error {
+	if d.Serial <= serial {
+		return fmt.Errorf("policy %d cannot follow policy %d: serials must increase", d.Serial, serial)
+	}
+	if d.Serial == serial+1 && d.Previous != digest {
+		return failure.Advise(fmt.Errorf("policy %d does not name policy %d as the one before", d.Serial, serial), "set previous to %v", digest)
+	}
+	return nil
+}
+
+// Content returns the content of the draft's file: its envelope, or YAML if it is not signed.
+func (d Draft) Content() ([]byte, error) {
+	if d.Envelope == nil {
+		return d.YAML()
+	}
+	data, err := d.Envelope.Encode()
+	return append(data, '\n'), err
+}

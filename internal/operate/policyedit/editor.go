@@ -1,0 +1,67 @@
+package policyedit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/process"
+)
+
+const editorHeader = `# The next policy. Serial, previous, issued and expires are filled in.
+# docs/spec/policy.md explains every line. Save the file and exit the editor to continue.
+`
+
+// Editor is a text editor in which a person changes a policy.
+type Editor struct {
+	Command string // as in $EDITOR; it may include options
+	Streams process.Streams
+	// Retry gets the reason why the text is not a valid policy, and reports whether to open it
+	// again. If it is nil, the editor opens once.
+	Retry func(error) bool
+}
+
+// Edit replaces a policy by the valid one that the person saves. After an error the text stays in
+// a temporary file, which the advice names.
+func (e Editor) Edit(ctx context.Context, p *policy.Policy) error {
+	if e.Command == "" {
+		return failure.Advise(failure.Usagef("nothing to change: no flag names a change, and $EDITOR is not set"), "set EDITOR, or see reprosign policy edit --help")
+	}
+	text, err := p.YAML()
+	if err != nil {
+		return err
+	}
+	f, err := os.CreateTemp("", fmt.Sprintf("policy-%d-*.yaml", p.Serial))
+	if err == nil {
+		_, err = f.WriteString(editorHeader + string(text))
+		err = errors.Join(err, f.Close())
+	}
+	if err != nil {
+		return fmt.Errorf("writing the policy for the editor: %w", err)
+	}
+	if *p, err = e.untilValid(ctx, f.Name()); err != nil {
+		return failure.Advise(err, "what you typed is in %s", f.Name())
+	}
+	return os.Remove(f.Name())
+}
+
+func (e Editor) untilValid(ctx context.Context, file string) (policy.Policy, error) {
+	for {
+		if err := process.Run(ctx, e.Streams, "sh", "-c", e.Command+` "$1"`, "editor", file); err != nil {
+			return policy.Policy{}, err
+		}
+		d, err := Read(file)
+		if err == nil {
+			err = d.Check()
+		}
+		if err == nil || e.Retry == nil {
+			return d.Policy, err
+		}
+		if !e.Retry(err) {
+			return d.Policy, errors.New("the policy is not valid")
+		}
+	}
+}

@@ -1,0 +1,241 @@
+package policyedit
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// Validity is how long a new policy is in force.
+const Validity = 365 * 24 * time.Hour
+
+// Change changes the next policy, which shares no memory with the one in force.
+type Change func(*policy.Policy) error
+
+// All returns a change that makes these in their order. Without any, only the dates change.
+func All(changes ...Change) Change {
+	return func(p *policy.Policy) error {
+		for _, change := range changes {
+			if err := change(p); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+// State says how far the next policy has come. Programs read these words.
+type State string
+
+// The states, in their order.
+const (
+	Shown        State = "dry-run"       // nothing was signed or written
+	Unsigned     State = "unsigned"      // it is in YAML
+	PartlySigned State = "partly-signed" // signatures are missing
+	Signed       State = "signed"        // it has enough signatures, but was not submitted
+	Submitted    State = "submitted"     // the coordinator has accepted it
+)
+
+// Result is where a [Proposal] has stopped.
+type Result struct {
+	Draft
+
+	State State
+	File  string // that holds the draft; empty if Present is set, and after a dry run
+	Out   string // for the signed policy
+	// Unchanged says that nothing was written, because an earlier call got as far as State.
+	Unchanged bool
+	// Present names the change, such as "suite testing", if the policy in force has it already.
+	Present string
+}
+
+// Proposal creates the policy that follows the one in force, signs it, and submits it.
+type Proposal struct {
+	Current *policy.Version
+	Earlier []*attest.Envelope // policies before Current, not verified; see [Proposal.Known]
+	Keys    []string           // files with admins' keys; without any, the result is YAML for others to sign
+	Out     string             // file for the result; empty means policy-SERIAL.json
+	DryRun  bool               // stop before anything is signed, written or created
+
+	// Review shows what changes. It is called before anything is signed or written.
+	Review func(before, after policy.Policy)
+	// Hint is told whose key each of Keys is, before Confirm is called.
+	Hint func(format string, args ...any)
+	// Confirm asks whether to sign. If it is nil, nobody is asked.
+	Confirm func(ctx context.Context, serial uint64) (bool, error)
+	// SignedAlready gets each admin in Keys whose signature the policy has.
+	SignedAlready func(admin string)
+	// Submit sends the policy in a file to the coordinator. It may be nil.
+	Submit func(ctx context.Context, file string) error
+}
+
+// Edit proposes a change that a person makes once. It replaces no file.
+func (p Proposal) Edit(ctx context.Context, change Change) (Result, error) {
+	next, err := p.successor(attest.At(time.Now()), change)
+	if err != nil {
+		return Result{}, err
+	}
+	if err := next.Check(); err != nil {
+		return Result{}, failure.Advise(fmt.Errorf("the changed policy is not valid: %w", err),
+			"nothing was written; add the changes that make it valid, or give no flags to use $EDITOR")
+	}
+	return p.begin(ctx, next)
+}
+
+// Apply proposes a change that has the same effect each time. If an earlier call has written a
+// policy with exactly this change, that one is continued, and its signatures stay.
+func (p Proposal) Apply(ctx context.Context, change Change) (Result, error) {
+	p.Out = p.out(p.Current.Serial + 1)
+	if begun, ok := p.begun(p.Out, change); ok {
+		return p.complete(ctx, begun)
+	}
+	if begun, ok := p.begun(yamlFile(p.Out), change); ok && len(p.Keys) == 0 && !p.DryRun {
+		return Result{Draft: begun, State: Unsigned, File: yamlFile(p.Out), Out: p.Out, Unchanged: true}, nil
+	}
+	next, err := p.valid(attest.At(time.Now()), change)
+	if err != nil {
+		return Result{}, err
+	}
+	return p.begin(ctx, next)
+}
+
+// Try reports why [Proposal.Apply] would refuse a change. It writes nothing.
+func (p Proposal) Try(change Change) error {
+	_, err := p.valid(attest.At(time.Now()), change)
+	return err
+}
+
+// Continue adds signatures to the policy in a file, which is replaced unless Out names another.
+func (p Proposal) Continue(ctx context.Context, file string) (Result, error) {
+	next, err := Read(file)
+	if err != nil {
+		return Result{}, err
+	}
+	if next.Envelope != nil && next.Envelope.Digest() == p.Current.Digest {
+		return Result{Draft: next, State: Submitted, File: file, Unchanged: true}, nil
+	}
+	if err := next.follows(p.Current.Serial, p.Current.Digest); err != nil {
+		return Result{}, err
+	}
+	p.Out = cmp.Or(p.Out, file)
+	return p.complete(ctx, next)
+}
+
+// InForce returns the result for a change that the policy in force has already.
+func (p Proposal) InForce(change string) Result {
+	return Result{Draft: p.current(), State: Submitted, Unchanged: true, Present: change}
+}
+
+func (p Proposal) current() Draft {
+	return Draft{Policy: p.Current.Policy, Envelope: p.Current.Envelope}
+}
+
+func (p Proposal) out(serial uint64) string {
+	return cmp.Or(p.Out, fmt.Sprintf("policy-%d.json", serial))
+}
+
+func yamlFile(out string) string { return strings.TrimSuffix(out, ".json") + ".yaml" }
+
+// successor returns the next policy with a change, issued at a time. It may not be valid.
+func (p Proposal) successor(at attest.Time, change Change) (policy.Policy, error) {
+	next, err := policy.Parse(p.Current.Envelope.Payload) // a deep copy
+	if err != nil {
+		return next, err
+	}
+	next.Serial, next.Previous, next.Issued, next.Expires = p.Current.Serial+1, p.Current.Digest, at, at.Add(Validity)
+	for i := range next.Rebuilders {
+		// A key that ends before its policy was limited on purpose.
+		if r := &next.Rebuilders[i]; r.ValidUntil >= p.Current.Expires {
+			r.ValidUntil = max(r.ValidUntil, next.Expires)
+		}
+	}
+	err = change(&next)
+	return next, err
+}
+
+func (p Proposal) valid(at attest.Time, change Change) (policy.Policy, error) {
+	next, err := p.successor(at, change)
+	if err != nil {
+		return next, err
+	}
+	if err := next.Check(); err != nil {
+		return next, failure.Usagef("the changed policy is not valid: %w", err)
+	}
+	return next, nil
+}
+
+// begun returns the policy in a file if it has exactly this change.
+func (p Proposal) begun(file string, change Change) (Draft, bool) {
+	begun, err := Read(file)
+	if err != nil {
+		return begun, false
+	}
+	expected, err := p.valid(begun.Issued, change)
+	if err != nil {
+		return begun, false
+	}
+	// Both are valid, so both can be encoded.
+	got, _ := begun.Encode()
+	want, _ := expected.Encode()
+	return begun, bytes.Equal(got, want)
+}
+
+// begin completes a new policy, unless its file exists.
+func (p Proposal) begin(ctx context.Context, next policy.Policy) (Result, error) {
+	p.Out = p.out(next.Serial)
+	if _, err := os.Lstat(p.Out); err == nil {
+		return Result{}, failure.Advise(fmt.Errorf("%s exists already and is not replaced", p.Out),
+			"if it belongs to another change or installation, name a new file with --out FILE; to sign it, use reprosign policy edit %s", p.Out)
+	}
+	return p.complete(ctx, Draft{Policy: next})
+}
+
+// complete shows what changes, adds the signatures, and submits the policy when it has enough.
+func (p Proposal) complete(ctx context.Context, next Draft) (Result, error) {
+	p.Review(p.Current.Policy, next.Policy)
+	keys, err := next.LoadKeys(p.Keys, new(p.current()), p.Hint)
+	if err != nil {
+		return Result{}, err
+	}
+	if p.DryRun {
+		return Result{Draft: next, State: Shown, Out: p.Out}, nil
+	}
+	if len(keys) > 0 && p.Confirm != nil {
+		yes, err := p.Confirm(ctx, next.Serial)
+		if err != nil {
+			return Result{}, err
+		}
+		if !yes {
+			return Result{}, errors.New("not signed; nothing was written")
+		}
+	}
+	if err := next.Sign(keys, p.SignedAlready); err != nil {
+		return Result{}, err
+	}
+	r := Result{Draft: next, State: Unsigned, File: p.Out, Out: p.Out}
+	if next.Envelope == nil {
+		r.File = yamlFile(p.Out)
+		return r, next.write(r.File, false)
+	}
+	if err := p.store(ctx, next); err != nil {
+		return r, err
+	}
+	switch {
+	case Count(next.Admins, next.Envelope).Missing > 0, Count(p.Current.Admins, next.Envelope).Missing > 0:
+		r.State = PartlySigned
+	case p.Submit == nil:
+		r.State = Signed
+	default:
+		r.State, err = Submitted, p.Submit(ctx, r.File)
+	}
+	return r, err
+}

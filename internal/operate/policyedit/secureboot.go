@@ -1,0 +1,68 @@
+package policyedit
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// AddSecureBoot lets the X.509 certificate with a fingerprint sign the EFI programs of a suite,
+// and lets the suite admit such files.
+func AddSecureBoot(p *policy.Policy, suite, fingerprint string) error {
+	s, err := p.Suite(suite)
+	if err != nil {
+		return err
+	}
+	if !slices.Contains(s.SecureBoot, fingerprint) {
+		if len(s.SecureBoot) == policy.MaxSecureBootCertificates {
+			return failure.Advise(failure.Usagef("suite %s has %d certificates for Secure Boot, and can have no more", suite, len(s.SecureBoot)),
+				"first remove one, such as the oldest: reprosign secure-boot remove %s", s.SecureBoot[0])
+		}
+		s.SecureBoot = append(s.SecureBoot, fingerprint)
+	}
+	s.Kinds = with(s.Kinds, packaging.Executable)
+	return nil
+}
+
+// RemoveSecureBoot removes the X.509 certificate with a fingerprint from its suite.
+func RemoveSecureBoot(p *policy.Policy, fingerprint string) error {
+	unknown := failure.Usagef("the policy has no certificate %s for Secure Boot", fingerprint)
+	for i := range p.Suites {
+		s := &p.Suites[i]
+		for j, named := range s.SecureBoot {
+			if named == fingerprint {
+				s.SecureBoot = slices.Concat(s.SecureBoot[:j], s.SecureBoot[j+1:]) // nil if none is left
+				return nil
+			}
+			unknown = failure.Advise(unknown, "suite %s has %s", s.Name, named)
+		}
+	}
+	return unknown
+}
+
+// secureBootWarnings returns a warning for each suite whose certificate could sign nothing.
+func secureBootWarnings(p *policy.Policy) (warnings []string) {
+	for i := range p.Suites {
+		if s := &p.Suites[i]; s.SecureBoot != nil && !slices.Contains(s.Kinds, packaging.Executable) {
+			warnings = append(warnings, fmt.Sprintf("suite %s has a certificate for Secure Boot, but refuses EFI programs; add %s to its kinds", s.Name, packaging.Executable))
+		}
+	}
+	return warnings
+}
+
+// secureBootChanges says what a new policy cannot do: firmware reads none.
+func secureBootChanges(before, after *policy.Policy) (warnings []string) {
+	for i := range before.Suites {
+		was := &before.Suites[i]
+		for _, fingerprint := range was.SecureBoot {
+			if is, err := after.Suite(was.Name); err != nil || !slices.Contains(is.SecureBoot, fingerprint) {
+				warnings = append(warnings, fmt.Sprintf("certificate %s no longer signs for Secure Boot in suite %s; machines that have only this one refuse "+
+					"the suite's new programs, and start all that its key signs until it is removed from them", fingerprint, was.Name))
+			}
+		}
+	}
+	return warnings
+}

@@ -1,0 +1,134 @@
+package policyedit
+
+import (
+	"crypto"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// Tally says how far a group of admins is from having signed an envelope.
+type Tally struct {
+	Signed  []string // names of those who have signed
+	Pending []string // names of the others
+	Missing int      // further signatures required
+}
+
+// String says what is missing, such as "1 more signature from alice, bob".
+func (t Tally) String() string {
+	return words.Count(t.Missing, "more signature") + " from " + strings.Join(t.Pending, ", ")
+}
+
+// Count verifies the signatures of admins on an envelope, which may be nil.
+func Count(admins policy.Admins, e *attest.Envelope) Tally {
+	var t Tally
+	for _, k := range admins.Keys {
+		if HasSigned(e, k) {
+			t.Signed = append(t.Signed, k.Name())
+		} else {
+			t.Pending = append(t.Pending, k.Name())
+		}
+	}
+	t.Missing = max(0, admins.Threshold-len(t.Signed))
+	return t
+}
+
+// DescribeSubmission says whose keys bring a signed policy into force.
+func DescribeSubmission(v *policy.Version, publisher string) string {
+	return fmt.Sprintf("policy %d is signed by its admins %s; using the bus key of publisher %s", v.Serial, words.Names(v.Envelope.SignedBy(v.Admins.Keys)), publisher)
+}
+
+// HasSigned reports whether an envelope, which may be nil, has a valid signature by a key.
+func HasSigned(e *attest.Envelope, key attest.VerifierKey) bool {
+	return e != nil && len(e.SignedBy([]attest.VerifierKey{key})) > 0
+}
+
+// ErrUnknownKey is the error of [LoadKeyOf] for a key that belongs to none of the owners.
+var ErrUnknownKey = errors.New("unknown key")
+
+// LoadKeyOf reads a private key. Its file contains no name, so it gets that of the first owner
+// with the same public key.
+func LoadKeyOf(file string, owners []attest.VerifierKey) (attest.SigningKey, error) {
+	private, err := config.LoadPrivateKey(file)
+	if err != nil {
+		return attest.SigningKey{}, err
+	}
+	return KeyOf(file, private, owners)
+}
+
+// KeyOf is [LoadKeyOf] for a key that was read from the file already.
+func KeyOf(file string, private crypto.Signer, owners []attest.VerifierKey) (attest.SigningKey, error) {
+	unnamed, err := attest.NewSigningKey("owner", private)
+	if err != nil {
+		return attest.SigningKey{}, fmt.Errorf("%s: %w", file, err)
+	}
+	for _, owner := range owners {
+		if owner.Fingerprint() == unnamed.Fingerprint() {
+			return attest.NewSigningKey(owner.Name(), private)
+		}
+	}
+	return attest.SigningKey{}, ErrUnknownKey
+}
+
+// LoadKeys reads files with admins' keys: of the draft's own admins, or of those of the policy
+// before, which may be nil. It tells hint whose key each is.
+func (d Draft) LoadKeys(files []string, before *Draft, hint func(format string, args ...any)) ([]attest.SigningKey, error) {
+	admins := d.Admins.Keys
+	advice := "an admin of the previous policy signs with --previous"
+	if before != nil {
+		admins = slices.Concat(admins, before.Admins.Keys)
+		advice = "give --key the key of an admin: " + words.Names(d.Admins.Keys)
+	}
+	var keys []attest.SigningKey
+	for _, file := range files {
+		key, err := LoadKeyOf(file, admins)
+		if errors.Is(err, ErrUnknownKey) {
+			return nil, failure.Advise(fmt.Errorf("%s: the key does not belong to an admin of this policy", file), "%s", advice)
+		}
+		if err != nil {
+			return nil, err
+		}
+		hint("using the key of admin %s in %s", key.Name(), file)
+		keys = append(keys, key)
+	}
+	return keys, nil
+}
+
+// Sign adds a signature for each key of [Draft.LoadKeys]. It calls again for each admin who has
+// signed already.
+func (d *Draft) Sign(keys []attest.SigningKey, again func(admin string)) (err error) {
+	for _, key := range keys {
+		switch {
+		case d.Envelope == nil:
+			d.Envelope, err = d.Seal(key)
+		case HasSigned(d.Envelope, key.VerifierKey):
+			again(key.Name())
+		default:
+			err = d.Envelope.AddSignature(key)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// verify verifies that enough of a signed draft's own admins have signed it, and enough of those
+// of the policy before, unless that is nil.
+func (d Draft) verify(before *Draft) error {
+	if _, err := policy.Pin(d.Envelope); err != nil || before == nil {
+		return err
+	}
+	chain, err := policy.Pin(before.Envelope)
+	if err != nil {
+		return fmt.Errorf("--previous: %w", err)
+	}
+	return chain.Add(d.Envelope)
+}

@@ -1,0 +1,200 @@
+package policyedit
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// Theft declares keys stolen.
+type Theft struct {
+	// Keys are those of the policy in force or of an earlier one: each as NAME, as ROLE:NAME, or as
+	// the verifier key itself.
+	Keys  []string
+	Since int64 // the first entry of the log at which they no longer count
+}
+
+// Review warns if Since is so late that it affects no release. A publisher cannot read the log, so
+// the last decision among the newest releases stands in for its size.
+func (t Theft) Review(releases []*bus.ReleaseStatus, warn func(string, ...any)) {
+	last := int64(-1)
+	for _, r := range releases {
+		if r.LogIndex != nil {
+			last = max(last, *r.LogIndex)
+		}
+	}
+	if last >= 0 && t.Since > last+1 {
+		warn("the last release was decided at entry %d of the log, so with --since %d all releases stay valid, also those of the thief; "+
+			"if you do not mean that, run the command with an earlier entry", last, t.Since)
+	}
+}
+
+// holder is a key in a role, with the last policy that has it.
+type holder struct {
+	role   string
+	key    attest.VerifierKey
+	serial uint64
+}
+
+func (h holder) is(other holder) bool { return h.key.Fingerprint() == other.key.Fingerprint() }
+
+func (h holder) label() string { return h.role + ":" + h.key.Name() }
+
+func holders(p *policy.Policy) (all []holder) {
+	add := func(role string, keys ...attest.VerifierKey) {
+		for _, key := range keys {
+			all = append(all, holder{role, key, p.Serial})
+		}
+	}
+	add("rebuilder", rebuilderKeys(p)...)
+	add("admin", p.Admins.Keys...)
+	add("approver", p.Approvers...)
+	add("witness", witnessKeys(p)...)
+	add("log", p.Log.Key)
+	for _, c := range p.Coordinators {
+		add("coordinator", c.Key)
+	}
+	for _, s := range p.Signers {
+		add("signer", s.Key)
+	}
+	for _, b := range p.Publishers {
+		add("publisher", b.Key)
+	}
+	return all
+}
+
+// Change returns the declaration, made after a change of the operators. A rebuilder, admin, approver or
+// witness who then still has a stolen key is removed. Known are the policies so far, oldest first.
+func (t Theft) Change(o Operators, known []*policy.Version) Change {
+	return func(p *policy.Policy) error {
+		if err := o.Apply(p); err != nil {
+			return err
+		}
+		removal := Operators{Threshold: o.Threshold, WitnessQuorum: o.WitnessQuorum}
+		for _, name := range t.Keys {
+			h, err := findHolder(name, known, p)
+			if err != nil {
+				return err
+			}
+			if !t.declare(p, h.key) || !slices.ContainsFunc(holders(p), h.is) {
+				continue
+			}
+			if err := removal.remove(h); err != nil {
+				return err
+			}
+		}
+		if err := removal.Apply(p); err != nil {
+			return err
+		}
+		if removal.RemoveRebuilders != nil && len(p.Rebuilders) == 0 {
+			return failure.Advise(failure.Usagef("--stolen: the policy would have no rebuilder left"),
+				"create new keys with reprosign join in a new directory, and add --replace-key with its request.txt")
+		}
+		return nil
+	}
+}
+
+// declare lists a key as stolen, and reports whether it was not listed before.
+func (t Theft) declare(p *policy.Policy, key attest.VerifierKey) bool {
+	if i := slices.IndexFunc(p.Stolen, func(s policy.Stolen) bool { return s.Key.Fingerprint() == key.Fingerprint() }); i >= 0 {
+		p.Stolen[i].Since = t.Since
+		return false
+	}
+	p.Stolen = append(p.Stolen, policy.Stolen{Key: key, Since: t.Since})
+	return true
+}
+
+// remove adds a party to those who leave.
+func (o *Operators) remove(h holder) error {
+	names, ok := map[string]*[]string{
+		"rebuilder": &o.RemoveRebuilders, "admin": &o.RemoveAdmins, "approver": &o.RemoveApprovers, "witness": &o.RemoveWitnesses,
+	}[h.role]
+	if ok {
+		*names = append(*names, h.key.Name())
+		return nil
+	}
+	first := "reprosign policy edit, without flags"
+	if h.role == "log" {
+		first = "reprosign log end"
+	}
+	return failure.Advise(failure.Usagef("--stolen: %s %s must get a new key first", h.role, h.key.Name()),
+		"replace the key with %s; then run this command again with --stolen %v", first, h.key)
+}
+
+// findHolder returns the one key that has or had a name. Of several, it is the one that the next
+// policy is the first to lack.
+func findHolder(name string, known []*policy.Version, next *policy.Policy) (holder, error) {
+	found := holdersNamed(name, known)
+	current := known[len(known)-1]
+	replaced := slices.DeleteFunc(slices.Clone(found), func(h holder) bool {
+		return h.serial != current.Serial || slices.ContainsFunc(holders(next), h.is)
+	})
+	switch {
+	case len(found) == 1:
+		return found[0], nil
+	case len(replaced) == 1:
+		return replaced[0], nil
+	case len(found) == 0:
+		return holder{}, unknownHolder(name, known)
+	}
+	return holder{}, ambiguousHolder(name, found, current.Stolen)
+}
+
+// ambiguousHolder says how to name each of several keys. After a repeated command, one of them is
+// declared, and the other is its replacement.
+func ambiguousHolder(name string, found []holder, declared []policy.Stolen) error {
+	err := failure.Usagef("--stolen: %d keys have had the name %s; name each stolen one", len(found), name)
+	var advice []string
+	for _, h := range slices.Backward(found) {
+		flag := h.label()
+		if slices.ContainsFunc(found, func(other holder) bool { return other.label() == flag && !other.is(h) }) {
+			flag = h.key.String()
+		}
+		key := fmt.Sprintf("the key of %s %s in policy %d", h.role, h.key.Name(), h.serial)
+		if i := slices.IndexFunc(declared, func(s policy.Stolen) bool { return h.is(holder{key: s.Key}) }); i >= 0 {
+			err = failure.Usagef("--stolen: %s is declared stolen already, since entry %d", key, declared[i].Since)
+			advice = append(advice, fmt.Sprintf("to change the entry for %s: --stolen %s", key, flag))
+		} else {
+			advice = append(advice, fmt.Sprintf("only if %s is stolen: --stolen %s", key, flag))
+		}
+	}
+	for _, line := range advice {
+		err = failure.Advise(err, "%s", line)
+	}
+	return err
+}
+
+var openPGPFingerprint = regexp.MustCompile(`^[[:xdigit:]]{40}$`)
+
+func unknownHolder(name string, known []*policy.Version) error {
+	if openPGPFingerprint.MatchString(name) {
+		return failure.Advise(failure.Usagef("--stolen does not take an OpenPGP key"),
+			"replace it with reprosign-signer key rotate, and revoke it with reprosign-signer key revoke (docs/operate/stolen-key.md)")
+	}
+	oldest, current := known[0], known[len(known)-1]
+	advice := fmt.Sprintf("policy %d has %s", current.Serial, strings.Join(labels(&current.Policy), ", "))
+	if !oldest.Previous.IsZero() {
+		advice += "; for the keys of earlier policies, give --policy the trust.json of reprosign trust export"
+	}
+	return failure.Advise(failure.Usagef("--stolen: no key is called %q in the policies from %d on", name, oldest.Serial), "%s", advice)
+}
+
+// Known returns the policy in force after those that it leads back to, oldest first.
+func (p Proposal) Known() ([]*policy.Version, error) {
+	trust, err := evidence.Trust{Policy: p.Current.Envelope}.WithHistory(p.Earlier)
+	if err != nil {
+		return nil, err
+	}
+	chain, err := trust.Chain()
+	if err != nil {
+		return nil, err
+	}
+	return chain.Since(0), nil
+}

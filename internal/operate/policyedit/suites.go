@@ -1,0 +1,139 @@
+package policyedit
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+)
+
+// Signing is the certificate for a new suite or index.
+type Signing struct {
+	Fingerprint string
+	Shared      bool // it may have other uses in the policy
+}
+
+// entry returns the certificate's entry for one more use. If it has others, all are marked as shared.
+func (s Signing) entry(p *policy.Policy, use policy.Use, index string) (policy.Certificate, error) {
+	c := policy.Certificate{Fingerprint: s.Fingerprint, Use: use, Index: index, Shared: uses(p, s.Fingerprint) > 0}
+	if approved := p.ApprovedUses(s.Fingerprint) > 0; c.Shared && approved != (use == policy.UseApproved) {
+		return c, failure.Advise(failure.Usagef("certificate %s: one key cannot sign both what is approved and anything else, even with --shared", s.Fingerprint),
+			"use another key; users then choose by their keyring whether they accept what was not rebuilt")
+	}
+	if c.Shared && !s.Shared {
+		return c, failure.Advise(failure.Usagef("certificate %s: the policy has another use for this key", s.Fingerprint),
+			"give --shared to permit this; clients then cannot tell from the key what a signature is for")
+	}
+	for i := range p.Suites {
+		for j := range p.Suites[i].Certificates {
+			other := &p.Suites[i].Certificates[j]
+			other.Shared = other.Shared || other.Fingerprint == s.Fingerprint
+		}
+	}
+	return c, nil
+}
+
+// AddSuite adds a suite that has the rules of another one, but not its certificates, indexes
+// and approvals. The publishers that are named may request its releases.
+func AddSuite(p *policy.Policy, name string, like policy.Suite, publishers []string, key Signing) error {
+	c, err := key.entry(p, policy.UseArtifacts, "")
+	if err != nil {
+		return err
+	}
+	like.Name, like.Certificates, like.Indexes, like.Approvals = name, []policy.Certificate{c}, nil, nil
+	like.SecureBoot = nil
+	like.Tags = slices.Clone(like.Tags) // so that a key for the new suite does not reach the other
+	for i := range like.Tags {
+		like.Tags[i].Keys = slices.Clone(like.Tags[i].Keys)
+	}
+	p.Suites = append(p.Suites, like)
+	for _, who := range publishers {
+		entry, err := p.Publisher(who)
+		if err != nil {
+			return err
+		}
+		entry.Suites = with(entry.Suites, name)
+	}
+	return nil
+}
+
+// AddIndex adds an index to a suite. The suite then also allows building the packages of such an
+// index; otherwise none of them could ever be covered.
+func AddIndex(p *policy.Policy, suite string, x policy.Index, key Signing) error {
+	format, err := indexformat.Lookup(x.Format)
+	if err != nil {
+		return err
+	}
+	c, err := key.entry(p, policy.UseIndex, x.Name)
+	if err != nil {
+		return err
+	}
+	s, err := p.Suite(suite)
+	if err != nil {
+		return err
+	}
+	s.Indexes, s.Certificates = append(s.Indexes, x), append(s.Certificates, c)
+	// A suite that allows the kind has chosen its back-ends for it.
+	if !slices.Contains(s.Kinds, format.PackageKind) {
+		s.Kinds, s.Backends = with(s.Kinds, format.PackageKind), with(s.Backends, format.Backend)
+	}
+	return nil
+}
+
+// SetRule proposes another rule for an index. The names of suite and index may be empty if the
+// rest identifies one index.
+func (p Proposal) SetRule(ctx context.Context, suite, index string, rule attest.IndexRule) (Result, error) {
+	i, j, err := findIndex(&p.Current.Policy, suite, index)
+	if err != nil {
+		return Result{}, err
+	}
+	if s := &p.Current.Suites[i]; s.Indexes[j].Rule == rule {
+		return p.InForce(fmt.Sprintf("rule %s for index %s of suite %s", rule, s.Indexes[j].Name, s.Name)), nil
+	}
+	return p.Apply(ctx, func(next *policy.Policy) error {
+		next.Suites[i].Indexes[j].Rule = rule
+		return nil
+	})
+}
+
+// findIndex returns the positions of the one suite and index that have these names. An empty name
+// matches all.
+func findIndex(p *policy.Policy, suite, index string) (inPolicy, inSuite int, err error) {
+	var all, found []string // as flags
+	for i, s := range p.Suites {
+		for j, x := range s.Indexes {
+			flags := "--suite " + s.Name + " --index " + x.Name
+			all = append(all, flags)
+			if cmp.Or(suite, s.Name) == s.Name && cmp.Or(index, x.Name) == x.Name {
+				inPolicy, inSuite, found = i, j, append(found, flags)
+			}
+		}
+	}
+	switch {
+	case len(all) == 0:
+		err = failure.Advise(failure.Usagef("policy %d has no index", p.Serial), "reprosign index add adds one")
+	case len(found) == 0:
+		missing := strings.TrimSpace("index " + index)
+		if suite != "" {
+			missing += " in suite " + suite
+		}
+		err = failure.Advise(failure.Usagef("policy %d has no %s", p.Serial, missing), "name one that it has: %s", strings.Join(all, ", or "))
+	case len(found) > 1:
+		err = failure.Advise(failure.Usagef("policy %d has %d matching indexes", p.Serial, len(found)), "choose one: %s", strings.Join(found, ", or "))
+	}
+	return inPolicy, inSuite, err
+}
+
+// with returns a list that has the word.
+func with(list []string, word string) []string {
+	if slices.Contains(list, word) {
+		return list
+	}
+	return append(slices.Clip(list), word)
+}

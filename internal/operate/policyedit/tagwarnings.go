@@ -1,0 +1,87 @@
+package policyedit
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
+)
+
+// EndingTagKeys returns a warning for each tag key that cannot sign, or that ends within 30 days.
+func EndingTagKeys(p *policy.Policy, now attest.Time) (warnings []string) {
+	for i := range p.Suites {
+		s := &p.Suites[i]
+		for _, rule := range s.Tags {
+			for _, key := range rule.Keys {
+				if fault := tagKeyFault(key, now); fault != "" {
+					warnings = append(warnings, fmt.Sprintf("suite %s, tags of %s: %v %s", s.Name, rule.Source, key, fault))
+				}
+			}
+		}
+	}
+	return warnings
+}
+
+func tagKeyFault(key policy.TagKey, now attest.Time) string {
+	end, err := gitsource.CheckKey(key)
+	switch at := attest.At(end); {
+	case err != nil:
+		return fmt.Sprintf("verifies no tag: %v", err)
+	case end.IsZero() || at > now.Add(renewal):
+		return ""
+	case at > now:
+		return fmt.Sprintf("expires at %v", at)
+	default:
+		return fmt.Sprintf("expired at %v", at)
+	}
+}
+
+// BypassableTagRules returns a warning, and the command that ends it, if a suite has tag rules but
+// also releases sources without one. Otherwise both are empty.
+func BypassableTagRules(s *policy.Suite) (warning, command string) {
+	if s.Tags == nil || s.RequiresSignedTags() {
+		return "", ""
+	}
+	warning = fmt.Sprintf("suite %s also releases sources without tag keys, so a publisher alone can release a package that replaces %s", s.Name, s.Tags[0].Source)
+	return warning, fmt.Sprintf("reprosign policy edit --suite %s --signed-tags-only on", s.Name)
+}
+
+// tagWarnings returns what keeps tag rules from protecting their sources.
+func tagWarnings(p *policy.Policy, now attest.Time) []string {
+	warnings := EndingTagKeys(p, now)
+	for i := range p.Suites {
+		s := &p.Suites[i]
+		if warning, command := BypassableTagRules(s); warning != "" {
+			warnings = append(warnings, warning+"; to prevent this, run "+command)
+		}
+		for j := range p.Suites {
+			other := &p.Suites[j]
+			source, weaker := weakerRule(s, other)
+			if !weaker {
+				continue
+			}
+			if slices.ContainsFunc(s.Certificates, func(c policy.Certificate) bool {
+				return c.Use == policy.UseArtifacts && other.MaySign(c.Fingerprint) == nil
+			}) {
+				warnings = append(warnings, fmt.Sprintf("suite %s signs with the key of suite %s, but without its tag rule for %s: gpg cannot tell such files apart, "+
+					"only reprosign verify --suite %[2]s can; give both suites the rule, or keys of their own", other.Name, s.Name, source))
+			}
+			if slices.ContainsFunc(s.Indexes, func(x policy.Index) bool { return slices.Contains(x.Also, other.Name) }) {
+				warnings = append(warnings, fmt.Sprintf("an index of suite %s also counts the decisions of suite %s, which lacks its tag rule for %s", s.Name, other.Name, source))
+			}
+		}
+	}
+	return warnings
+}
+
+// weakerRule returns the source of a tag rule of s that the other suite does not enforce.
+func weakerRule(s, other *policy.Suite) (source string, found bool) {
+	for _, rule := range s.Tags {
+		if !rule.HasAll(other.TagKeys(rule.Source)) {
+			return rule.Source, true
+		}
+	}
+	return "", false
+}

@@ -1,0 +1,158 @@
+package policyedit
+
+import (
+	"bytes"
+	"cmp"
+	_ "embed" // the template
+	"fmt"
+	"strings"
+	"text/template"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+//go:embed policy.yaml.tmpl
+var templateText string
+
+// Template is a first policy with one suite, as the flags of reprosign policy new describe it.
+// Keys that are missing become placeholders in capital letters.
+type Template struct {
+	// Each party is a verifier key; all but admins also have an nkey after a comma.
+	Admins, Coordinators, Signers, Publishers, Rebuilders []string
+
+	Log, LogOperator string   // verifier key of the log, and who runs it
+	Witnesses        []string // see [ParseWitnesses]
+	WitnessQuorum    int      // 0 means a majority
+
+	Suite, Architecture string
+	Threshold           int // 0 means a majority
+	Backends, Kinds     []string
+	Certificate         string // fingerprint
+	Insecure            bool
+}
+
+// filled is what the template's text refers to. Its fields hide those of Template with the same names.
+type filled struct {
+	Template
+
+	Issued, Expires                                       attest.Time
+	Origin                                                string
+	AdminThreshold                                        int
+	MinIsolation                                          attest.Isolation
+	Witnesses                                             []policy.Witness
+	Admins, Coordinators, Signers, Publishers, Rebuilders []party
+}
+
+// party is a party's verifier key and public nkey, or placeholders for them.
+type party struct{ Name, Key, NATS string }
+
+// YAML returns the policy with comments, issued at a time. Errors name the flag that is wrong.
+func (t Template) YAML(now attest.Time) ([]byte, error) {
+	f, err := t.fill(now)
+	if err != nil {
+		return nil, err
+	}
+	text, err := template.New("policy").Funcs(template.FuncMap{"join": strings.Join}).Parse(templateText)
+	if err != nil {
+		return nil, err
+	}
+	var out bytes.Buffer
+	err = text.Execute(&out, f)
+	return out.Bytes(), err
+}
+
+func (t Template) fill(now attest.Time) (filled, error) {
+	f := filled{Template: t, Issued: now, Expires: now.Add(Validity), MinIsolation: attest.IsolationUID}
+	f.Certificate = cmp.Or(strings.ToUpper(strings.ReplaceAll(t.Certificate, " ", "")), "FINGERPRINT") // gpg shows it in groups
+	if t.Insecure {
+		f.MinIsolation = attest.IsolationNone
+	}
+	f.Log, f.Origin = "LOG-KEY", "LOG-ORIGIN"
+	if t.Log != "" {
+		key, err := attest.ParseVerifierKey(t.Log)
+		if err != nil {
+			return f, failure.Usagef("--log: %w", err)
+		}
+		f.Log, f.Origin = key.String(), key.Name()
+	}
+	witnesses, err := ParseWitnesses(t.Witnesses, t.WitnessQuorum)
+	if err != nil {
+		return f, err
+	}
+	if f.Witnesses = witnesses.Keys; len(f.Witnesses) > 0 && t.LogOperator == "" {
+		return f, failure.Usagef("--witness requires --log-operator, which shows which witnesses are independent of the log")
+	}
+	for _, role := range []struct {
+		name         string
+		given        []string
+		placeholders int
+		into         *[]party
+	}{
+		{"admin", t.Admins, 2, &f.Admins},
+		{"coordinator", t.Coordinators, 1, &f.Coordinators},
+		{"signer", t.Signers, 1, &f.Signers},
+		{"publisher", t.Publishers, 1, &f.Publishers},
+		{"rebuilder", t.Rebuilders, 3, &f.Rebuilders},
+	} {
+		for _, s := range orPlaceholders(role.given, strings.ToUpper(role.name), role.placeholders) {
+			p, err := parseParty(role.name, s)
+			if err != nil {
+				return f, err
+			}
+			*role.into = append(*role.into, p)
+		}
+	}
+	f.AdminThreshold = majority(len(f.Admins))
+	f.WitnessQuorum = cmp.Or(t.WitnessQuorum, majority(len(f.Witnesses)))
+	f.Threshold = cmp.Or(t.Threshold, majority(len(f.Rebuilders)))
+	return f, nil
+}
+
+// orPlaceholders returns what was given, or n placeholders.
+func orPlaceholders(given []string, word string, n int) []string {
+	if len(given) > 0 {
+		return given
+	}
+	for i := range n {
+		given = append(given, fmt.Sprintf("%s-%d-KEY,%[1]s-%[2]d-NKEY", word, i+1))
+	}
+	return given
+}
+
+// parseParty reads a verifier key, or a placeholder, and the nkey after the comma.
+func parseParty(role, s string) (party, error) {
+	key, nats, _ := strings.Cut(s, ",")
+	p := party{Name: strings.ToLower(strings.TrimSuffix(key, "-KEY")), Key: key}
+	if strings.Contains(key, "+") {
+		k, err := attest.ParseVerifierKey(key)
+		if err != nil {
+			return p, failure.Usagef("--%s: %w", role, err)
+		}
+		p.Name = k.Name()
+	} else if !strings.HasSuffix(key, "-KEY") {
+		return p, failure.Usagef("--%s: %q is not a verifier key, as reprosign keygen prints it", role, key)
+	}
+	p.NATS = cmp.Or(nats, strings.ToUpper(p.Name)+"-NKEY")
+	return p, nil
+}
+
+// ParseWitnesses reads the values of the flag --witness: a verifier key, a comma and an operator.
+func ParseWitnesses(list []string, quorum int) (policy.Witnesses, error) {
+	w := policy.Witnesses{Quorum: quorum}
+	for _, s := range list {
+		text, operator, ok := strings.Cut(s, ",")
+		key, err := attest.ParseVerifierKey(text)
+		switch {
+		case err != nil:
+			return w, failure.Usagef("--witness: %w", err)
+		case !key.Algorithm().Cosigns():
+			return w, failure.Usagef("--witness: %s is %v, not a witness's key", key.Name(), key.Algorithm())
+		case !ok:
+			return w, failure.Usagef("--witness: %s: name its operator after a comma", key.Name())
+		}
+		w.Keys = append(w.Keys, policy.Witness{Key: key, Operator: operator})
+	}
+	return w, nil
+}

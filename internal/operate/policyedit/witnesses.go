@@ -1,0 +1,77 @@
+package policyedit
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/status/joining"
+)
+
+// OperatorOf returns the usual name of a host's operator in a policy: example for log.example.org.
+func OperatorOf(host string) string {
+	labels := strings.Split(host, ".")
+	return labels[max(0, len(labels)-2)]
+}
+
+func witnessOf(r joining.Request) policy.Witness {
+	return policy.Witness{Key: r.Key, Operator: r.Operator, URL: r.URL}
+}
+
+func addWitness(p *policy.Policy, r joining.Request) error {
+	if indexOf(witnessKeys(p), r.Key.Name()) >= 0 {
+		return failure.Advise(failure.Usagef("the policy has a witness %s already", r.Key.Name()), "to give it a new key or address, use --replace-key")
+	}
+	p.Witnesses.Keys = append(p.Witnesses.Keys, witnessOf(r))
+	return nil
+}
+
+func replaceWitness(p *policy.Policy, r joining.Request) error {
+	i := indexOf(witnessKeys(p), r.Key.Name())
+	if i < 0 {
+		return failure.Advise(unknownWitness(p, "--replace-key", r.Key.Name()), "to add it, use --add")
+	}
+	p.Witnesses.Keys[i] = witnessOf(r)
+	return nil
+}
+
+func removeWitness(p *policy.Policy, name string) error {
+	i := indexOf(witnessKeys(p), name)
+	if i < 0 {
+		return unknownWitness(p, "--remove-witness", name)
+	}
+	p.Witnesses.Keys = slices.Delete(p.Witnesses.Keys, i, i+1)
+	return nil
+}
+
+func unknownWitness(p *policy.Policy, flag, name string) error {
+	return failure.Usagef("%s: the policy has no witness %q; it has %s", flag, name, cmp.Or(words.Names(witnessKeys(p)), "none"))
+}
+
+// setQuorum adjusts the witnesses' quorum to their number, and names the log's operator, whom a
+// policy with witnesses requires. WasMajority says whether the quorum was a simple majority.
+func (o Operators) setQuorum(p *policy.Policy, wasMajority bool) {
+	w := &p.Witnesses
+	p.Log.Operator = cmp.Or(o.LogOperator, p.Log.Operator)
+	if len(w.Keys) == 0 {
+		*w = policy.Witnesses{Quorum: o.WitnessQuorum} // not valid unless that is 0
+		return
+	}
+	if wasMajority || w.Quorum > len(w.Keys) {
+		w.Quorum = majority(len(w.Keys))
+	}
+	w.Quorum = cmp.Or(o.WitnessQuorum, w.Quorum)
+	p.Log.Operator = cmp.Or(p.Log.Operator, OperatorOf(p.Log.Origin))
+}
+
+func witnessKeys(p *policy.Policy) []attest.VerifierKey {
+	keys := make([]attest.VerifierKey, len(p.Witnesses.Keys))
+	for i, w := range p.Witnesses.Keys {
+		keys[i] = w.Key
+	}
+	return keys
+}

@@ -1,0 +1,345 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/keys/oldkey"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+)
+
+// Addition is how a suite, an index or approvals come into the policy, with one key. The key is that
+// of Certificate if that is set, otherwise the one to import, otherwise a new one.
+type Addition struct {
+	NewKey
+
+	Proposal policyedit.Proposal // for the next policy
+	// SignerIsHere says that the person has named the signer's settings. Otherwise the signer
+	// counts as being on another machine if its settings or its secrets are missing.
+	SignerIsHere bool
+	Certificate  string   // file with the certificate of a key that the signer has already
+	Shared       bool     // the key may have other uses in the policy
+	Publishers   []string // who may request the suite or index
+}
+
+// hasKey reports whether the key exists already, so that clients may trust it.
+func (a Addition) hasKey() bool { return a.Certificate != "" || a.Import.File != "" }
+
+func (a Addition) checkPublishers() error {
+	if len(a.Publishers) == 0 {
+		return failure.Usagef("no publisher could request it; give --publisher")
+	}
+	return nil
+}
+
+// Added is the result of an [Addition].
+type Added struct {
+	policyedit.Result
+
+	// Certificate has no File after a dry run, or if there was nothing to do and its file is not on this machine.
+	Certificate Certificate
+	// Repository describes an index. It is empty for a suite, and if Certificate has no File.
+	Repository Repository
+}
+
+// AddSuite proposes a policy with one more suite, which gets the rules of the suite like, or of
+// the first one if like is empty. It can be called again after an interruption.
+func (i Installer) AddSuite(ctx context.Context, a Addition, name, like string) (Added, error) {
+	it, err := suiteItem(a, name, like)
+	if err != nil {
+		return Added{}, err
+	}
+	return i.add(ctx, a, it)
+}
+
+func suiteItem(a Addition, name, like string) (item, error) {
+	current := a.Proposal.Current
+	like = cmp.Or(like, current.Suites[0].Name)
+	if _, err := current.Suite(like); err != nil {
+		return item{}, failure.Usagef("--like: %w", err)
+	}
+	it := item{
+		what: "suite " + name, suite: name, key: func(owner string) SigningKey { return suiteKey(name, owner) },
+		apply: func(next *policy.Policy, key additionKey) error {
+			rules, err := next.Suite(like) // of the copy, whose lists may be changed
+			if err != nil {
+				return err
+			}
+			return policyedit.AddSuite(next, name, *rules, a.Publishers, key.Signing)
+		},
+	}
+	if s, err := current.Suite(name); err == nil {
+		it.present = fileKeys(s)
+	}
+	return it, a.checkPublishers()
+}
+
+// AddIndex proposes a policy with one more index in a suite, whose name may be empty if the
+// policy has only one. It can be called again after an interruption.
+func (i Installer) AddIndex(ctx context.Context, a Addition, suite string, x policy.Index) (Added, error) {
+	current := a.Proposal.Current
+	s, err := chooseSuite(current, suite)
+	if err != nil {
+		return Added{}, err
+	}
+	it := item{
+		what: fmt.Sprintf("index %s of suite %s", x.Name, s.Name), suite: s.Name,
+		key: func(owner string) SigningKey { return indexKey(s.Name, x.Name, owner) },
+		apply: func(next *policy.Policy, key additionKey) error {
+			return policyedit.AddIndex(next, s.Name, x, key.Signing)
+		},
+	}
+	if existing, err := s.Index(x.Name); err != nil {
+		if err := a.checkPublishers(); err != nil {
+			return Added{}, err
+		}
+		x.Publishers, x.Rule, x.Relations = a.Publishers, cmp.Or(x.Rule, firstRule), true
+	} else {
+		if !matches(*existing, x) {
+			return Added{}, failure.Advise(failure.Usagef("policy %d has %s already, with other settings than the flags", current.Serial, it.what),
+				"change its rule with reprosign index rule, and other settings with reprosign policy edit")
+		}
+		c, _ := s.IndexCertificate(x.Name) // each index of a valid policy has one
+		x, it.present = *existing, []string{c.Fingerprint}
+	}
+	added, err := i.add(ctx, a, it)
+	if err != nil || added.Certificate.File == "" {
+		return added, err
+	}
+	c := added.Certificate
+	added.Repository, err = newRepository(s.Name, x, c, a.hasKey(), slices.Contains(fileKeys(s), c.Fingerprint()))
+	added.Repository.SharesKey = a.Shared && inUse(current, c)
+	return added, err
+}
+
+// chooseSuite returns the suite with a name, which may be empty if the policy has only one.
+func chooseSuite(current *policy.Version, name string) (*policy.Suite, error) {
+	if name == "" && len(current.Suites) > 1 {
+		return nil, failure.Usagef("policy %d has %d suites; name one with --suite", current.Serial, len(current.Suites))
+	}
+	s, err := current.Suite(cmp.Or(name, current.Suites[0].Name))
+	if err != nil {
+		return nil, failure.Usagef("--suite: %w", err)
+	}
+	return s, nil
+}
+
+// matches reports whether an index has all settings that are not empty in the flags.
+func matches(x, flags policy.Index) bool {
+	return x.Format == flags.Format && x.Rule == cmp.Or(flags.Rule, x.Rule) &&
+		x.PublishedAs == cmp.Or(flags.PublishedAs, x.PublishedAs) && x.Architecture == cmp.Or(flags.Architecture, x.Architecture)
+}
+
+// fileKeys returns the fingerprints of the keys that sign the files of a suite.
+func fileKeys(s *policy.Suite) []string {
+	var all []string
+	for _, c := range s.Certificates {
+		if c.Use == policy.UseArtifacts {
+			all = append(all, c.Fingerprint)
+		}
+	}
+	return all
+}
+
+// inUse reports whether a policy has a use for the key of a certificate.
+func inUse(p *policy.Version, c Certificate) bool {
+	suites, indexes := p.Uses(c.Fingerprint())
+	return suites+indexes+p.ApprovedUses(c.Fingerprint()) > 0
+}
+
+// item is what is added.
+type item struct {
+	what      string // for people
+	suite     string
+	present   []string // fingerprints of its certificates, if the policy in force has it
+	noClients bool     // it takes over no repository
+	key       func(owner string) SigningKey
+	apply     func(*policy.Policy, additionKey) error
+}
+
+// additionKey is the key of an item.
+type additionKey struct {
+	policyedit.Signing
+
+	certificate *openpgp.Certificate // nil while the change is tried without a key
+}
+
+// add gives the signer the key, then proposes the next policy.
+func (i Installer) add(ctx context.Context, a Addition, it item) (Added, error) {
+	c, old, err := i.existingKey(a)
+	if err != nil {
+		return Added{}, err
+	}
+	defer old.Forget()
+	if it.present != nil {
+		return addedBefore(a, it, c)
+	}
+	change := func(c Certificate) policyedit.Change {
+		key := additionKey{policyedit.Signing{Fingerprint: strings.Repeat("0", 40), Shared: a.Shared}, c.Certificate}
+		if c.Certificate != nil {
+			key.Fingerprint = c.Fingerprint()
+		}
+		return func(next *policy.Policy) error { return it.apply(next, key) }
+	}
+	// Mistakes are found before the HSM gets a key that nothing would use.
+	if err := a.Proposal.Try(change(c)); err != nil {
+		return Added{}, err
+	}
+	if !a.hasKey() && !it.noClients {
+		i.Warn("%s gets a new key, which the clients of an existing repository do not trust; "+
+			"to keep their key, give --import-key FILE, and --shared if the policy has that key already", it.what)
+	}
+	if a.Proposal.DryRun {
+		result, err := a.Proposal.Apply(ctx, change(i.previewKey(a, it, c)))
+		return Added{Result: result}, err
+	}
+	if a.Certificate == "" {
+		c, err = i.keyFor(ctx, a, it, old)
+	} else {
+		c, err = i.heldKeyFor(ctx, a, it, c)
+	}
+	if err != nil {
+		return Added{}, err
+	}
+	if n := len(a.Proposal.Current.Signers); n > 1 {
+		i.Warn("the policy has %d signers; each needs %s in a table [[certificate]] of its settings", n, c.File)
+	}
+	result, err := a.Proposal.Apply(ctx, change(c))
+	return Added{Result: result, Certificate: c}, err
+}
+
+// wouldCreate is what a dry run says of a key that does not exist yet.
+const wouldCreate = "the signer would get the new key %s; a placeholder stands for its fingerprint"
+
+// previewKey returns the certificate that an item would get, without asking the device. It is empty
+// for a key that must still be created.
+func (i Installer) previewKey(a Addition, it item, given Certificate) Certificate {
+	if a.hasKey() {
+		return given
+	}
+	id := it.key("").ID
+	if s, err := ReadSigner(a.Signer); err == nil {
+		if c, err := readCertificate(s.entryOf(id).File); err == nil { // an earlier call has created it
+			return c
+		}
+	}
+	i.Hint(wouldCreate, id)
+	return Certificate{}
+}
+
+// existingKey returns the certificate of the key that an addition names, which is empty if it
+// names none, and the key itself if it is to be imported.
+func (i Installer) existingKey(a Addition) (Certificate, *oldkey.Key, error) {
+	if a.Certificate != "" {
+		c, err := readCertificate(a.Certificate)
+		return c, nil, err
+	}
+	old, err := i.readKey(a.Import)
+	if old == nil {
+		return Certificate{}, nil, err
+	}
+	return Certificate{Certificate: old.Certificate()}, old, nil
+}
+
+// addedBefore is the result for an item that the policy in force has already. It must have the
+// key of c, unless that is empty.
+func addedBefore(a Addition, it item, c Certificate) (Added, error) {
+	current := a.Proposal.Current
+	if a.hasKey() && !slices.Contains(it.present, c.Fingerprint()) {
+		err := failure.Usagef("policy %d has %s already, with another key than %s", current.Serial, it.what, c.Fingerprint())
+		edit := fmt.Sprintf("run reprosign policy edit, and in the certificates of suite %s replace %s by %s", it.suite, it.present[0], c.Fingerprint())
+		if inUse(current, c) {
+			return Added{}, failure.Advise(err, "to change the key, %s; give every entry with that fingerprint the line shared: true", edit)
+		}
+		return Added{}, failure.Advise(err, "to change the key, give it to the signer with reprosign signer add-key; then %s", edit)
+	}
+	if s, err := ReadSigner(a.Signer); err == nil && c.File == "" {
+		c, _ = s.find(it.present[0])
+	}
+	return Added{Result: a.Proposal.InForce(it.what), Certificate: c}, nil
+}
+
+// RemoteSignerError says that the key of an [Addition] must first be created on another machine.
+type RemoteSignerError struct {
+	Command []string // to run on the signer's machine
+
+	what string
+}
+
+// Error implements error.
+func (e *RemoteSignerError) Error() string {
+	return fmt.Sprintf("the signer is not on this machine, so there is no key for %s yet", e.what)
+}
+
+// keyFor gives the signer the key of an item, or returns a [RemoteSignerError].
+func (i Installer) keyFor(ctx context.Context, a Addition, it item, old *oldkey.Key) (Certificate, error) {
+	answers, _ := readAnswers(Place{Dir: filepath.Dir(a.Signer)}) // they are there only after init
+	k := it.key(answers.UserID)
+	k.UserID, k.Type = cmp.Or(a.UserID, k.UserID), a.Type
+	s, here, err := a.signer()
+	if err != nil {
+		return Certificate{}, err
+	}
+	if here {
+		return i.addKey(ctx, s, k, old)
+	}
+	command := []string{"reprosign", "signer", "add-key", k.ID}
+	if old != nil {
+		command = append(command, "--import-key", "FILE", "--fingerprint", old.Certificate().Fingerprint())
+	} else {
+		command = append(command, "--user-id", cmp.Or(k.UserID, "NAME <ADDRESS>"))
+		if k.Approved {
+			command = append(command, "--approved")
+		}
+	}
+	if k.Type != "" {
+		command = append(command, "--key-type", string(k.Type))
+	}
+	return Certificate{}, remoteSigner(s, command, it.what, k.ID+".asc")
+}
+
+// signer returns the signer's settings, or nil if there are none, and whether it is on this machine.
+func (a Addition) signer() (s *Signer, here bool, err error) {
+	if s, err = ReadSigner(a.Signer); err == nil {
+		here, err = s.here()
+	}
+	if err != nil && (a.SignerIsHere || !errors.Is(err, fs.ErrNotExist)) {
+		return nil, false, err
+	}
+	return s, here || a.SignerIsHere, nil
+}
+
+// remoteSigner returns the [RemoteSignerError] for a command that writes a certificate to a file. s may be nil.
+func remoteSigner(s *Signer, command []string, what, file string) error {
+	if s != nil && s.file != (Place{}).Public(SignerFile) { // it has moved with its directory
+		command = append(command, "--signer-config", s.file)
+	}
+	return failure.Advise(&RemoteSignerError{command, what}, "copy %s from there, and run this command again with --certificate %[1]s", file)
+}
+
+// heldKeyFor gives a signer on this machine the key of a certificate, if its device is one whose
+// keys are made with other tools. Any other signer must have the certificate already.
+func (i Installer) heldKeyFor(ctx context.Context, a Addition, it item, c Certificate) (Certificate, error) {
+	s, err := ReadSigner(a.Signer)
+	held := err == nil && s.Kind() != NetHSM
+	if held && !a.SignerIsHere {
+		held, err = s.here()
+	}
+	if held {
+		return i.addKey(ctx, s, it.key(""), oldkey.Held(c.Certificate))
+	}
+	// Only a warning: an admin who brings a certificate need not have access to the signer's files.
+	if err != nil && (a.SignerIsHere || !errors.Is(err, fs.ErrNotExist)) {
+		i.Warn("%v; the signer cannot sign for %s unless its settings have %s in a table [[certificate]]", err, it.what, c.File)
+	}
+	return c, nil
+}

@@ -1,0 +1,103 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/keys/oldkey"
+)
+
+// signerTimeout is how long a running signer gets to load a certificate.
+const signerTimeout = 15 * time.Second
+
+// NewKey says how a signer gets one more key.
+type NewKey struct {
+	Signer string  // file with the signer's settings
+	UserID string  // of a key that the HSM creates
+	Type   KeyType // of that key
+	// Approved says that this key is for approvals. Its user id then says so.
+	Approved bool
+	Import   KeyImport
+}
+
+// AddKey has the HSM of the signer on this machine create or import a key with an id, adds its
+// certificate to the signer's settings, and waits until a running signer has loaded it.
+func (i Installer) AddKey(ctx context.Context, id string, k NewKey) (Certificate, error) {
+	s, err := ReadSigner(k.Signer)
+	if err != nil {
+		return Certificate{}, err
+	}
+	old, err := i.readKey(k.Import)
+	if err != nil {
+		return Certificate{}, err
+	}
+	defer old.Forget()
+	return i.addKey(ctx, s, SigningKey{ID: id, UserID: k.UserID, Type: k.Type, Approved: k.Approved}, old)
+}
+
+// addKey gives a signer the old key, or a new one if that is nil.
+func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *oldkey.Key) (Certificate, error) {
+	if err := cmp.Or(i.Driver.CheckID(k.ID), k.Type.Check(), s.uses().CheckOpenPGP(k.ID, nil)); err != nil {
+		return Certificate{}, failure.New(failure.Usage, err)
+	}
+	for _, held := range s.Certificates {
+		if held.Key == k.ID {
+			k.Type, k.UserID = cmp.Or(k.Type, held.Type), cmp.Or(k.UserID, held.UserID)
+		}
+	}
+	imported := ""
+	if k.Imported = old != nil; k.Imported {
+		imported = old.Certificate().Fingerprint()
+		if err := s.uses().CheckOpenPGP(k.ID, old.Certificate().SigningKey()); err != nil { // before its test signature
+			return Certificate{}, err
+		}
+	} else if strings.TrimSpace(k.UserID) == "" {
+		return Certificate{}, failure.Usagef("a new key needs --user-id, such as 'Example <packages@example.org>'")
+	} else if k.Approved {
+		k.UserID = withComment(k.UserID, approvedComment)
+	}
+	if d, ok := i.Devices[s.Kind()]; ok {
+		s.keyID = d.KeyID
+	}
+	c, err := s.addKey(ctx, k.ID, imported, func(ctx context.Context) ([]byte, error) {
+		hsm, err := i.openDevice(ctx, s)
+		if err != nil {
+			return nil, err
+		}
+		defer hsm.Close()
+		return i.provide(ctx, revocable{hsm, s.Place(), i.Hint}, k, old)
+	})
+	if err == nil && k.Imported {
+		err = old.KeepSubkeys(c.File, i.Hint)
+	}
+	if err != nil {
+		return c, failure.Advise(err, "nothing is lost: run the command again, and it continues")
+	}
+	return c, i.awaitSigner(ctx, s, c.Fingerprint())
+}
+
+// awaitSigner waits until a running signer has loaded a certificate. Its error is that of ctx.
+func (i Installer) awaitSigner(ctx context.Context, s *Signer, fingerprint string) error {
+	within, cancel := context.WithTimeout(ctx, signerTimeout)
+	defer cancel()
+	switch err := s.awaitCertificate(within, fingerprint); {
+	case errors.Is(err, syscall.ECONNREFUSED):
+		i.Hint("the signer is not running; it reads the certificate when it starts")
+	case err != nil && ctx.Err() == nil:
+		i.Warn("the signer has not loaded the certificate (%v); its log says why, and an older version needs a restart", err)
+	}
+	return ctx.Err()
+}
+
+// CreateKey has an HSM create a key that the settings name, unless it has it. It writes the key's
+// revocation certificate, and then its certificate.
+func (s *Signer) CreateKey(ctx context.Context, hsm HSM, held HeldCertificate, hint func(format string, args ...any)) (Certificate, error) {
+	return s.addKey(ctx, held.Key, "", func(ctx context.Context) ([]byte, error) {
+		return certify(ctx, revocable{hsm, s.Place(), hint}, SigningKey{ID: held.Key, UserID: held.UserID, Type: held.Type})
+	})
+}

@@ -1,0 +1,350 @@
+package setup
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/netip"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// AddressOptions name an installation and its new address.
+type AddressOptions struct {
+	Dir     string // as in [InitOptions]
+	Address string // an IP address of this machine
+}
+
+// Moved is the result of [Installer.ChangeAddress].
+type Moved struct {
+	Installation // with the new address
+
+	Changed   []string // files; none if an earlier call has done everything
+	Bus       string   // URL; empty if the bus has a server of its own
+	Dashboard string   // URL; empty if it does not listen at the address
+	Units     []string // of systemd, to restart
+}
+
+// busRenewal is how long before its end the certificate of the bus is replaced.
+const busRenewal = 90 * 24 * time.Hour
+
+// busDropIn hands the coordinator the TLS key of the bus. Its name sorts after [dropIn], which
+// clears the list of credentials.
+const busDropIn = "tls.conf"
+
+// ChangeAddress moves bus and dashboard of an installation that [Installer.Init] made to another
+// address of this machine. The bus has TLS unless that is a loopback address. Ports stay, and so
+// do settings that name another host than the installation's; Warn reports those.
+//
+// It restarts nothing. After an interruption it can be called again, with any address.
+func (i Installer) ChangeAddress(ctx context.Context, o AddressOptions) (Moved, error) {
+	m, err := beginMove(o)
+	if err != nil {
+		return Moved{}, err
+	}
+	if err := tryListen(ctx, m.at(0)); err != nil {
+		return Moved{}, failure.Advise(failure.Usagef("%s is not an address of this machine: %w", m.Address, err), "ip address lists them; nothing was changed")
+	}
+	m.warn = i.Warn
+	if err := m.plan(); err != nil {
+		return Moved{}, failure.Advise(err, "nothing was changed")
+	}
+	if err := m.checkPorts(ctx); err != nil {
+		return Moved{}, err
+	}
+	if m.System() {
+		err = makeDirectory(Directory{m.dropIns(), publicDir})
+	}
+	if err == nil {
+		m.Changed, err = rewrite(m.files...)
+	}
+	return m.Moved, failure.Advise(err, "run this command again, and it continues")
+}
+
+// move is a change of the address.
+type move struct {
+	Moved
+
+	warn        func(format string, args ...any)
+	coordinator *settingsFile
+	// former are the hosts that stand for the installation. An interrupted move has left its
+	// address in the coordinator's settings, which are therefore written before the others.
+	former      []string
+	listeners   []string // addresses at which no process of the installation listens yet
+	ca          string   // file with the certificate of the bus; empty without TLS
+	certificate []byte   // its content, unless the operator provides it
+	files       []content
+}
+
+func beginMove(o AddressOptions) (m *move, err error) {
+	address, err := netip.ParseAddr(o.Address)
+	if err != nil || address.IsUnspecified() || address.IsMulticast() || address.Zone() != "" {
+		return nil, failure.Advise(failure.Usagef("%q is not a specific IP address", o.Address), "give one of this machine, without a port; ip address lists them")
+	}
+	m = &move{}
+	if m.Place, err = placeOf(o.Dir); err == nil {
+		m.Answers, err = readAnswers(m.Place)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, failure.Advise(failure.Usagef("%s contains no installation of reprosign init", m.Public("")),
+			"name its directory with --dir; an operator who joined runs reprosign join with a new invitation instead")
+	}
+	if err != nil {
+		return nil, err
+	}
+	if m.coordinator, err = readSettings(m.coordinatorSettings()); err != nil {
+		return nil, failure.Advise(err, "if reprosign init was interrupted, run it again first")
+	}
+	m.former = []string{m.Address, address.Unmap().String()}
+	if host, _, err := net.SplitHostPort(m.coordinator.get("nats.listen")); err == nil && m.ownBus() {
+		m.former = append(m.former, host)
+	}
+	if m.Local() {
+		m.former = append(m.former, "localhost")
+	}
+	if m.System() {
+		for _, s := range m.services() {
+			m.Units = append(m.Units, s.Unit)
+		}
+		m.Units = slices.DeleteFunc(m.Units, func(unit string) bool { return unit == softHSMUnit })
+	}
+	m.Address = address.Unmap().String()
+	return m, nil
+}
+
+// plan collects the files in the order in which they must be written.
+func (m *move) plan() error {
+	for _, step := range []func() error{m.moveBus, m.moveOthers, m.invite, m.record} {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m *move) coordinatorSettings() string { return m.Public("coordinator.toml") }
+
+func (m *move) dropIns() string { return filepath.Join(unitPath, "reprosign-coordinator.service.d") }
+
+// ownBus reports whether the coordinator runs the bus.
+func (m *move) ownBus() bool { return m.coordinator.get("nats.url") == "" }
+
+// moveBus changes the coordinator's settings, and makes the TLS key of the bus.
+func (m *move) moveBus() error {
+	c := m.coordinator
+	m.moveURL(c, "public_url", "")
+	if !m.ownBus() {
+		m.warn("the bus has a server of its own, %s, and keeps its address", c.get("nats.url"))
+		return m.keep(c)
+	}
+	if c.get("nats.listen") == "" {
+		c.set("nats.listen", net.JoinHostPort(m.former[0], strconv.Itoa(DefaultPorts.Bus)))
+	}
+	listen := m.moveListener(c, "nats.listen")
+	if listen == "" {
+		return fmt.Errorf("%s: nats.listen is %q, expected HOST:PORT", c.path, c.get("nats.listen"))
+	}
+	m.Bus = "tls://" + listen
+	key, err := os.ReadFile(m.busKey())
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("reading the TLS key of the bus: %w", err)
+	}
+	ours := m.secret(coordinatorName, "bus.pem", "bus")
+	switch named := c.get("nats.certificate"); {
+	case named != "" && (named != ours || key != nil && madeForBus(key) == nil):
+		m.warn("the bus keeps your own TLS certificate, %s; it must be valid for %s", named, m.Address)
+		m.ca = c.get("nats.ca")
+	case m.Local():
+		m.Bus = "nats://" + listen
+		c.set("nats.certificate", "")
+	default:
+		if err := m.certify(key); err != nil {
+			return err
+		}
+		c.set("nats.certificate", ours)
+	}
+	c.set("nats.ca", m.ca)
+	return m.keep(c)
+}
+
+// certify gives the bus a TLS key for the address. One that it has stays, because the operators
+// who have its certificate then need no new one.
+func (m *move) certify(key []byte) (err error) {
+	if !certifies(key, m.Address) {
+		if key, err = NewBusKey(m.Address); err != nil {
+			return err
+		}
+	}
+	if m.certificate, err = BusCertificate(key); err != nil {
+		return err
+	}
+	m.ca = m.busCertificate()
+	m.files = append(m.files, content{Path: m.busKey(), Data: key, Mode: private}, content{Path: m.ca, Data: m.certificate, Mode: public})
+	if m.System() {
+		text := "# The TLS key of the bus, for other machines.\n[Service]\nLoadCredential=bus:" + m.busKey() + "\n"
+		m.files = append(m.files, content{Path: filepath.Join(m.dropIns(), busDropIn), Data: []byte(text), Mode: public})
+	}
+	return nil
+}
+
+// certifies reports whether what [NewBusKey] made is for an address, and does not end soon.
+func certifies(key []byte, address string) bool {
+	c := madeForBus(key)
+	return c != nil && c.VerifyHostname(address) == nil && time.Until(c.NotAfter) > busRenewal
+}
+
+// madeForBus returns the certificate in a file if [NewBusKey] made it, otherwise nil.
+func madeForBus(key []byte) *x509.Certificate {
+	text, err := BusCertificate(key)
+	if err != nil {
+		return nil
+	}
+	block, _ := pem.Decode(text)
+	if c, err := x509.ParseCertificate(block.Bytes); err == nil && c.Subject.CommonName == busSubject {
+		return c
+	}
+	return nil
+}
+
+// moveOthers changes the settings of the dashboard, and of all that connect to the bus.
+func (m *move) moveOthers() error {
+	files, err := m.readExisting(append(m.busClients(), "dashboard.toml"))
+	if err != nil {
+		return err
+	}
+	for _, f := range files {
+		if filepath.Base(f.path) == "dashboard.toml" {
+			if listen := m.moveListener(f, "listen"); listen != "" {
+				m.Dashboard = "http://" + listen
+			}
+		}
+		m.moveURL(f, "dashboard", "")
+		if scheme, _, _ := strings.Cut(m.Bus, "://"); m.ownBus() && m.moveURL(f, "nats.url", scheme) {
+			f.set("nats.ca", m.ca)
+		}
+		if err := m.keep(f); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// moveListener changes the host in a setting HOST:PORT, and returns the new value. It returns ""
+// if the setting is not about the installation's address.
+func (m *move) moveListener(f *settingsFile, name string) string {
+	host, port, err := net.SplitHostPort(f.get(name))
+	if err != nil || !m.isFormer(f, name, host) {
+		return ""
+	}
+	listen := net.JoinHostPort(m.Address, port)
+	if host != m.Address && host != "localhost" && host != "" && !net.ParseIP(host).IsUnspecified() {
+		m.listeners = append(m.listeners, listen)
+	}
+	f.set(name, listen)
+	return listen
+}
+
+// moveURL changes the host in a URL, and its scheme unless that is empty. It reports whether the
+// setting is about the installation's address.
+func (m *move) moveURL(f *settingsFile, name, scheme string) bool {
+	u, err := url.Parse(f.get(name))
+	if err != nil || u.Host == "" || !m.isFormer(f, name, u.Hostname()) {
+		return false
+	}
+	u.Host = strings.TrimSuffix(net.JoinHostPort(m.Address, u.Port()), ":")
+	if scheme != "" {
+		u.Scheme = scheme
+	}
+	f.set(name, u.String())
+	return true
+}
+
+func (m *move) isFormer(f *settingsFile, name, host string) bool {
+	if slices.Contains(m.former, host) {
+		return true
+	}
+	m.warn("%s: %s stays %s, because that is not the installation's address", f.path, name, f.get(name))
+	return false
+}
+
+func (m *move) keep(f *settingsFile) error {
+	m.files = append(m.files, f.content())
+	return f.err
+}
+
+// invite renews the invitation, with the newer one of its own policy and the pinned one.
+func (m *move) invite() error {
+	if !m.ownBus() {
+		return nil
+	}
+	pinned, err := config.LoadPolicy(m.coordinator.get("policy"))
+	if err != nil {
+		return err
+	}
+	newest := pinned.Newest()
+	if _, invited, err := readInvitation(m.InvitationFile()); err == nil && invited.Serial > newest.Serial {
+		newest = invited
+	}
+	var data []byte
+	if m.certificate == nil {
+		data, err = Invite(newest.Envelope, m.Bus, m.ca)
+	} else { // it is not written yet
+		data, err = Invitation{Bus: m.Bus, CA: string(m.certificate), Policy: newest.Envelope}.encode()
+	}
+	m.files = append(m.files, content{Path: m.InvitationFile(), Data: data, Mode: public})
+	return err
+}
+
+// record changes the answers. They come last: until then they have the former address.
+func (m *move) record() error {
+	f, err := readSettings(m.Public(answersFile))
+	if err != nil {
+		return err
+	}
+	f.set("address", m.Address)
+	return m.keep(f)
+}
+
+func (m *move) checkPorts(ctx context.Context) error {
+	for _, address := range m.listeners {
+		if err := tryListen(ctx, address); errors.Is(err, syscall.EADDRINUSE) {
+			return failure.Advise(fmt.Errorf("%s is in use", address),
+				"nothing was changed; stop the program that listens there, which may be this installation, or change the port in the settings")
+		}
+	}
+	return nil
+}
+
+// busClients returns the names of the settings files that may have a table [nats] with a URL.
+func (p Place) busClients() []string {
+	agents, _ := fs.Glob(os.DirFS(p.Public("")), "rebuilder*.toml") // the pattern is valid
+	return append([]string{SignerFile, commandSettings}, agents...)
+}
+
+// readExisting reads those of the settings files that exist.
+func (p Place) readExisting(names []string) (files []*settingsFile, err error) {
+	for _, name := range names {
+		f, err := readSettings(p.Public(name))
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, f)
+	}
+	return files, nil
+}

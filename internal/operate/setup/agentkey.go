@@ -1,0 +1,62 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/sshagent"
+)
+
+// keyFile is the file of a party's key: a new private key, or the OpenSSH public key of held, if
+// that is not nil. The path is the same, so units, settings and backups are too.
+func keyFile(path, what string, held *sshagent.Key) File {
+	if held == nil {
+		return File{path, what, private, newKey(attest.Ed25519)}
+	}
+	return File{path, what + "; only its public half, the key is in ssh-agent", public, func(context.Context) ([]byte, error) { return held.PublicFile(), nil }}
+}
+
+// agentKey reads the OpenSSH public key that a flag names, and returns nil if it names none. It
+// refuses to replace another key that is installed already.
+func agentKey(flag, file, installed string) (*sshagent.Key, error) {
+	if file == "" {
+		return nil, nil
+	}
+	secret, held, err := config.ReadKeyFile(file)
+	clear(secret)
+	if err != nil {
+		return nil, failure.Usagef("%s: %w", flag, err)
+	}
+	if held == nil {
+		return nil, failure.Usagef("%s: %s is not an OpenSSH public key; name the .pub file of a key in ssh-agent", flag, file)
+	}
+	secret, before, err := config.ReadKeyFile(installed)
+	clear(secret)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil:
+		return nil, err
+	case before == nil || before.String() != held.String():
+		return nil, failure.Advise(failure.Usagef("%s: you have joined with another key, which is in %s", flag, installed),
+			"join again with a new --dir, and ask an admin for reprosign policy edit --replace-key")
+	}
+	return held, nil
+}
+
+// useAgent takes over the keys in ssh-agent that the options name.
+func (o *Operator) useAgent(given JoinOptions) (err error) {
+	if o.heldKey, err = agentKey("--key", given.Key, o.Private(rebuilderName, "attestation.pem")); err != nil {
+		return err
+	}
+	if o.heldAdminKey, err = agentKey("--admin-key", given.AdminKey, o.AdminKey()); err != nil {
+		return err
+	}
+	if o.heldKey != nil && o.heldAdminKey != nil && o.heldKey.String() == o.heldAdminKey.String() {
+		return failure.Usagef("--key and --admin-key are the same key, but a policy allows each key only once")
+	}
+	return nil
+}

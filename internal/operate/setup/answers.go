@@ -1,0 +1,153 @@
+package setup
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/pelletier/go-toml/v2"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+)
+
+// SoftwareHSM is the value of [Answers].HSM for an imitation in software, which protects nothing.
+const SoftwareHSM = "software"
+
+// Answers are what a person decides about an installation. They are kept in it.
+type Answers struct {
+	Name     string `toml:"name"`      // host name that the log is known by, such as log.example.org
+	UserID   string `toml:"user_id"`   // of the OpenPGP certificate
+	Suite    string `toml:"suite"`     // name of the first suite
+	HSM      string `toml:"hsm"`       // URL of a NetHSM, SoftwareHSM, gpg-agent:SOCKET or a PKCS #11 URI
+	HSMTrust string `toml:"hsm_trust"` // how to recognize it
+	Address  string `toml:"address"`   // IP address for the bus and the pages
+
+	Repository  string `toml:"repository,omitempty"`   // format of the suite's index; empty if it has none
+	Rule        string `toml:"rule,omitempty"`         // of the index; empty means [firstRule]
+	PublishedAs string `toml:"published_as,omitempty"` // name of the index that clients know
+	Imported    bool   `toml:"imported,omitempty"`     // a key that users trust already is used
+	Shared      bool   `toml:"shared,omitempty"`       // one key signs files and index
+
+	KeyType KeyType `toml:"key_type,omitempty"` // of the keys that the HSM creates
+
+	Services DebianServices `toml:"debian,omitempty"`
+
+	Ports Ports `toml:"ports"`
+}
+
+// checkLogName says why the log cannot have a name.
+func checkLogName(name string) error {
+	if len(name) > attest.MaxText {
+		return fmt.Errorf("name has %d bytes, the limit is %d", len(name), attest.MaxText)
+	}
+	for label := range strings.SplitSeq(name, ".") {
+		if attest.CheckName(label) != nil {
+			return fmt.Errorf("name %q is not a host name in lower case, such as log.example.org", name)
+		}
+	}
+	return nil
+}
+
+// Check says which answer cannot be used.
+func (a Answers) Check() error {
+	if err := checkLogName(a.Name); err != nil {
+		return err
+	}
+	if err := attest.CheckName(a.Suite); err != nil {
+		return fmt.Errorf("suite: %w", err)
+	}
+	if strings.TrimSpace(a.UserID) == "" {
+		return errors.New("the signing key has no user id; give one such as Example <packages@example.org>")
+	}
+	if address, err := netip.ParseAddr(a.Address); err != nil || address.IsUnspecified() {
+		return fmt.Errorf("address %q is not a specific IP address of this machine", a.Address)
+	}
+	if a.Kind() == NetHSM && a.HSM != SoftwareHSM && !strings.HasPrefix(a.HSM, "https://") {
+		return fmt.Errorf("HSM %q is neither the https URL of a NetHSM nor the word %s, nor gpg-agent or a pkcs11: URI", a.HSM, SoftwareHSM)
+	}
+	if a.Kind() != NetHSM && a.HSMTrust != "" {
+		return errors.New("--hsm-trust is only for a NetHSM")
+	}
+	return cmp.Or(a.KeyType.Check(), a.Services.check(), a.checkRepository())
+}
+
+// Operator returns the name of the organisation in the policy: example for log.example.org.
+func (a Answers) Operator() string { return policyedit.OperatorOf(a.Name) }
+
+// Local reports whether only this machine can reach the installation.
+func (a Answers) Local() bool {
+	address, err := netip.ParseAddr(a.Address)
+	return err == nil && address.IsLoopback()
+}
+
+// own returns an address that other machines cannot reach.
+func (a Answers) own(port int) string {
+	if a.Local() {
+		return a.at(port)
+	}
+	return net.JoinHostPort(loopback, strconv.Itoa(port))
+}
+
+func (a Answers) at(port int) string { return net.JoinHostPort(a.Address, strconv.Itoa(port)) }
+
+// BusURL returns the address of the message bus. Other machines reach it with TLS only.
+func (a Answers) BusURL() string {
+	if a.Local() {
+		return "nats://" + a.at(a.Ports.Bus)
+	}
+	return "tls://" + a.at(a.Ports.Bus)
+}
+
+// PagesURL returns the address of the dashboard.
+func (a Answers) PagesURL() string { return "http://" + a.at(a.Ports.Dashboard) }
+
+// HSMURL returns the address of the device.
+func (a Answers) HSMURL() string {
+	if a.HSM == SoftwareHSM {
+		return "http://" + a.own(a.Ports.HSM)
+	}
+	return a.HSM
+}
+
+// answersFile is the name of the file with the [Answers].
+const answersFile = "init.toml"
+
+const answersHeader = `# The answers given to "reprosign init". It reads this file when it runs again. To change the
+# installation, edit the settings of its processes instead, or use "reprosign address".
+`
+
+// Encode writes the answers as TOML.
+func (a Answers) Encode() ([]byte, error) {
+	data, err := toml.Marshal(a)
+	return append([]byte(answersHeader), data...), err
+}
+
+// parseAnswers reads what Encode wrote.
+func parseAnswers(data []byte) (Answers, error) {
+	var a Answers
+	if err := toml.NewDecoder(bytes.NewReader(data)).DisallowUnknownFields().Decode(&a); err != nil {
+		return a, fmt.Errorf("not a file that reprosign init wrote: %w", err)
+	}
+	return a, a.Check()
+}
+
+// readAnswers reads the answers of an installation. If it has none, the error is [fs.ErrNotExist].
+func readAnswers(place Place) (Answers, error) {
+	file := place.Public(answersFile)
+	data, err := os.ReadFile(file)
+	if err != nil {
+		return Answers{}, fmt.Errorf("reading the earlier answers: %w", err)
+	}
+	a, err := parseAnswers(data)
+	if err != nil {
+		return a, fmt.Errorf("%s: %w", file, err)
+	}
+	return a, nil
+}

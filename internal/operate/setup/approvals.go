@@ -1,0 +1,202 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
+)
+
+// Approvals says what a suite signs on an approval, and who approves.
+type Approvals struct {
+	Suite string // may be empty if the policy has only one
+	Kinds []attest.ApprovedKind
+	// Approvers are names in the policy, public keys, or files with one. Without them a rule keeps
+	// its approvers, and a new one has the admins.
+	Approvers []string
+	Threshold int      // 0 means more than half of Approvers, or no change if there are none
+	TagKeyFor []string // sources whose tag key the certificate becomes
+}
+
+// EnableApprovals proposes a policy in which a suite has rules for approvals, and a key for them
+// unless it has one. It can be called again after an interruption.
+func (i Installer) EnableApprovals(ctx context.Context, a Addition, x Approvals) (Added, error) {
+	s, err := chooseSuite(a.Proposal.Current, x.Suite)
+	if err != nil {
+		return Added{}, err
+	}
+	if err := x.check(s); err != nil {
+		return Added{}, err
+	}
+	x.Suite = s.Name
+	it := item{
+		what: "approvals in suite " + s.Name, suite: s.Name, noClients: true,
+		key: func(owner string) SigningKey { return approvedKey(s.Name, owner) },
+		apply: func(next *policy.Policy, key additionKey) error {
+			if err := policyedit.AddApproved(next, s.Name, key.Signing); err != nil {
+				return err
+			}
+			return x.apply(next, key.certificate)
+		},
+	}
+	for _, c := range s.ApprovedCertificates() {
+		it.present = append(it.present, c.Fingerprint)
+	}
+	added, err := i.add(ctx, a, it)
+	switch {
+	case err != nil:
+	case it.present != nil:
+		added.Result, err = x.amend(ctx, a, it, added.Certificate)
+	case !a.Proposal.DryRun:
+		reviewApprovedKey(added.Certificate.Certificate, i.Warn)
+	}
+	return added, err
+}
+
+// check refuses what makes no sense for a suite.
+func (x Approvals) check(s *policy.Suite) error {
+	switch {
+	case x.Kinds == nil && (x.TagKeyFor == nil || x.Approvers != nil || x.Threshold != 0):
+		return failure.Usagef("say what may be approved: give --files, --tags or both")
+	case x.TagKeyFor == nil:
+	case slices.Contains(x.TagKeyFor, ""):
+		return failure.Usagef("--tag-key-for is empty; * stands for all sources")
+	case !slices.Contains(x.Kinds, attest.ApprovedTag) && s.ApprovalRule(attest.ApprovedTag) == nil:
+		return failure.Usagef("--tag-key-for: suite %s signs no tags; give --tags", s.Name)
+	case !slices.Contains(s.Backends, attest.GitBackend):
+		return failure.Advise(failure.Usagef("--tag-key-for: suite %s does not release from Git", s.Name),
+			"name a suite that does with --suite; reprosign suite add NAME --git adds one")
+	}
+	return nil
+}
+
+// amend proposes the rules and tag keys for a suite that has its key. given may be empty.
+func (x Approvals) amend(ctx context.Context, a Addition, it item, given Certificate) (policyedit.Result, error) {
+	current := a.Proposal.Current
+	var certificates []*openpgp.Certificate
+	for _, fingerprint := range it.present { // two while the key is replaced
+		if c := findCertificate(a, given, fingerprint); c != nil {
+			certificates = append(certificates, c)
+		} else if x.TagKeyFor != nil {
+			return policyedit.Result{}, failure.Advise(failure.Usagef("--tag-key-for: certificate %s was not found, or is revoked", fingerprint),
+				"give its file with --certificate, or run this on the signer's machine; remove a revoked one with reprosign policy edit --remove-certificate")
+		}
+	}
+	change := func(next *policy.Policy) error { return x.apply(next, certificates...) }
+	next, err := policy.Parse(current.Envelope.Payload) // a deep copy
+	if err == nil {
+		err = change(&next)
+	}
+	switch {
+	case err != nil:
+		return policyedit.Result{}, err
+	case reflect.DeepEqual(next, current.Policy):
+		return a.Proposal.InForce("these " + it.what), nil
+	}
+	return a.Proposal.Apply(ctx, change)
+}
+
+// findCertificate returns a certificate that the policy names and that is not revoked, or nil.
+func findCertificate(a Addition, given Certificate, fingerprint string) *openpgp.Certificate {
+	// First, because an outdated file must not undo an extension or a revocation.
+	if copies := signingkey.TagKeys(&a.Proposal.Current.Policy, fingerprint); len(copies) > 0 {
+		if _, revoked := copies[0].Revocation(); revoked {
+			return nil
+		}
+		return copies[0].Certificate()
+	}
+	if given.Certificate != nil && given.Fingerprint() == fingerprint {
+		return given.Certificate
+	}
+	s, err := ReadSigner(a.Signer)
+	if err != nil {
+		return nil
+	}
+	c, _ := s.find(fingerprint)
+	return c.Certificate
+}
+
+// apply writes the rules, and makes the certificates tag keys.
+func (x Approvals) apply(p *policy.Policy, certificates ...*openpgp.Certificate) error {
+	if err := x.setRules(p); err != nil {
+		return err
+	}
+	git := policyedit.Git{Suite: x.Suite}
+	for _, source := range x.TagKeyFor {
+		for _, c := range certificates {
+			keys, err := tagKeysOf(c)
+			if err != nil {
+				return err
+			}
+			git.TagKeys = append(git.TagKeys, policyedit.TagKeyFile{Source: source, Keys: keys})
+		}
+	}
+	return git.Apply(p)
+}
+
+// tagKeysOf returns a certificate as a policy stores it. For nil it returns a key that lets the
+// rest of a change be tried.
+func tagKeysOf(c *openpgp.Certificate) ([]policy.TagKey, error) {
+	if c == nil {
+		return []policy.TagKey{{OpenPGP: []byte{0}}}, nil
+	}
+	return gitsource.ReadKeys(c.Binary())
+}
+
+func (x Approvals) setRules(p *policy.Policy) error {
+	s, err := p.Suite(x.Suite)
+	if err != nil {
+		return err
+	}
+	names, err := addApprovers(p, x.Approvers)
+	if err != nil {
+		return err
+	}
+	for _, kind := range x.Kinds {
+		rule := policyedit.NewApprovalRule(kind, names, x.Threshold)
+		if before := s.ApprovalRule(kind); before != nil && names == nil {
+			rule.Approvers, rule.Threshold = before.Approvers, cmp.Or(x.Threshold, before.Threshold)
+		}
+		if err := policyedit.SetApprovalRule(p, x.Suite, rule); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addApprovers returns the names of approvers, and adds those that are given by their keys.
+func addApprovers(p *policy.Policy, approvers []string) (names []string, err error) {
+	for _, arg := range approvers {
+		named := func(k attest.VerifierKey) bool { return k.Name() == arg }
+		if slices.ContainsFunc(slices.Concat(p.Admins.Keys, p.Approvers), named) {
+			names = append(names, arg)
+			continue
+		}
+		key, err := policyedit.ReadApprover(arg)
+		if err == nil {
+			err = policyedit.AddApprover(p, key)
+		}
+		if err != nil {
+			return nil, failure.Advise(err, "--approver also takes a name that the policy has: %s", words.Names(slices.Concat(p.Admins.Keys, p.Approvers)))
+		}
+		names = append(names, key.Name())
+	}
+	return names, nil
+}
+
+// reviewApprovedKey warns if a key was not created for approvals.
+func reviewApprovedKey(c *openpgp.Certificate, warn func(string, ...any)) {
+	if !slices.ContainsFunc(c.UserIDs(), func(id string) bool { return strings.Contains(id, approvedComment) }) {
+		warn("no user id of key %s says %q, so gpg does not show it; everybody who trusts this key already will accept what is approved", c.Fingerprint(), approvedComment)
+	}
+}

@@ -1,0 +1,199 @@
+package setup
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// DebianServices are the services with which published Debian packages are rebuilt in their
+// recorded environments. Each is a URL, the word debian for Debian's own, or none.
+type DebianServices struct {
+	// Snapshots has the directories debian and debian-security. Empty changes nothing.
+	Snapshots string `toml:"snapshots,omitempty"`
+	// Buildinfo is a pool of .buildinfo files. Empty follows Snapshots if that is a word, and
+	// otherwise changes nothing.
+	Buildinfo string `toml:"buildinfo,omitempty"`
+}
+
+const (
+	answerDebian    = "debian"
+	debianSnapshots = "https://snapshot.debian.org/archive"
+	debianBuildinfo = "https://buildinfos.debian.net/buildinfo-pool"
+)
+
+// IsZero reports whether nothing is to change.
+func (s DebianServices) IsZero() bool { return s == DebianServices{} }
+
+// orDebian completes the answers for a new installation.
+func (s DebianServices) orDebian() DebianServices {
+	s.Snapshots = cmp.Or(s.Snapshots, answerDebian)
+	return s
+}
+
+// resolved returns the services with URLs in the place of the word debian.
+func (s DebianServices) resolved() DebianServices {
+	if s.Snapshots == answerDebian || s.Snapshots == answerNone {
+		s.Buildinfo = cmp.Or(s.Buildinfo, s.Snapshots)
+	}
+	url := func(answer, debian string) string {
+		if answer == answerDebian {
+			return debian
+		}
+		return strings.TrimRight(answer, "/")
+	}
+	return DebianServices{Snapshots: url(s.Snapshots, debianSnapshots), Buildinfo: url(s.Buildinfo, debianBuildinfo)}
+}
+
+// URLs returns the services that are used.
+func (s DebianServices) URLs() []string {
+	s = s.resolved()
+	return slices.DeleteFunc([]string{s.Buildinfo, s.Snapshots}, func(url string) bool { return url == "" || url == answerNone })
+}
+
+func (s DebianServices) check() error {
+	for _, url := range s.URLs() {
+		if err := attest.CheckURL(url + "/"); err != nil {
+			return failure.Usagef("the services for snapshots and .buildinfo files are each a URL, %s or %s: %w", answerDebian, answerNone, err)
+		}
+	}
+	return nil
+}
+
+// Apply gives the services to those archives of a policy that Debian's keys sign. With snapshots
+// come the earlier keys that this machine has, and the releases in which Debian builds.
+func (s DebianServices) Apply(p *policy.Policy) error {
+	if s.IsZero() {
+		return nil
+	}
+	if err := s.check(); err != nil {
+		return err
+	}
+	n, err := s.addTo(p.Archives, keyrings)
+	if err == nil && n == 0 {
+		return failure.Advise(errors.New("the policy has no archive with keys of Debian that this machine knows"),
+			"install debian-archive-keyring, or set snapshots and buildinfo in the editor of reprosign policy edit")
+	}
+	return err
+}
+
+// addTo changes Debian's archives, and returns their number.
+func (s DebianServices) addTo(archives []policy.Archive, keyrings string) (n int, err error) {
+	known, err := debianKeys(keyrings)
+	if err != nil {
+		return 0, err
+	}
+	s = s.resolved()
+	for i := range archives {
+		a := &archives[i]
+		at := slices.IndexFunc(known, func(k debianKey) bool { return slices.Contains(a.Keys, k.fingerprint) })
+		if at < 0 || a.Format != policy.IndexApt {
+			continue
+		}
+		n++
+		switch s.Buildinfo {
+		case "":
+		case answerNone:
+			a.Buildinfo = ""
+		default:
+			a.Buildinfo = s.Buildinfo
+		}
+		switch s.Snapshots {
+		case "":
+		case answerNone:
+			a.Snapshots, a.SnapshotKeys, a.BuiltIn = "", nil, nil
+		default:
+			addSnapshots(a, s.Snapshots, known[at].directory, known)
+		}
+	}
+	return n, nil
+}
+
+func addSnapshots(a *policy.Archive, service, directory string, known []debianKey) {
+	a.Snapshots = service + "/" + directory
+	for _, k := range known {
+		if k.directory == directory && k.automatic && !slices.Contains(a.Keys, k.fingerprint) && !slices.Contains(a.SnapshotKeys, k.fingerprint) {
+			a.SnapshotKeys = append(a.SnapshotKeys, k.fingerprint)
+		}
+	}
+	// Packages come to a release from unstable, and later from its proposed updates. Other archives
+	// are searched together with it.
+	if a.BuiltIn == nil && !strings.ContainsAny(a.Release, "-/") && !slices.Contains([]string{"sid", "unstable", "experimental"}, a.Release) {
+		a.BuiltIn = []string{a.Release + "-proposed-updates", "unstable"}
+	}
+}
+
+// debianKey is a key of one of Debian's archives.
+type debianKey struct {
+	fingerprint string
+	directory   string // of the archive, on mirrors and in snapshots
+	automatic   bool   // it signs every index, and not only those of one stable release
+}
+
+// retiredKeys are the archive keys since Debian 8, which signed the first builds with a .buildinfo.
+// debian-archive-keyring moves a retired key into one file with all others, weak ones among them.
+var retiredKeys = []debianKey{
+	{"126C0D24BD8A2942CC7DF8AC7638D0442B90D010", "debian", true}, // 8
+	{"D21169141CECD440F2EB8DDA9D6D8F6BC857C906", "debian-security", true},
+	{"E1CF20DDFFE4B89E802658F1E0B11894F66AEC98", "debian", true}, // 9
+	{"6ED6F5CB5FA6FB2F460AE88EEDA0D2388AE22BA9", "debian-security", true},
+	{"80D15823B7FD1561F9F7BCDDDC30D7C23CBBABEE", "debian", true}, // 10
+	{"5E61B217265DA9807A23C5FF4DFAB270CAA96DFA", "debian-security", true},
+	{"1F89983E0081FDE018F3CC9673A4F27B8DD47936", "debian", true}, // 11
+	{"AC530D520F2F3269F5E98313A48449044AAD5C5D", "debian-security", true},
+	{"B8B80B5B623EAB6AD8775C45B7C5D7D6350947F8", "debian", true}, // 12
+	{"05AB90340C0C5E797F44A8C8254CF3B5AEC0A8F0", "debian-security", true},
+}
+
+// debianKeys returns the keys that debian-archive-keyring has installed in a directory.
+func debianKeys(keyrings string) ([]debianKey, error) {
+	files, err := filepath.Glob(filepath.Join(keyrings, "debian-archive-*"))
+	if err != nil {
+		return nil, err
+	}
+	var keys []debianKey
+	for _, file := range files {
+		name := strings.TrimSuffix(filepath.Base(file), filepath.Ext(file))
+		retired, automatic := strings.HasSuffix(name, "-removed-keys"), strings.HasSuffix(name, "-automatic")
+		if !retired && !automatic && !strings.HasSuffix(name, "-stable") {
+			continue
+		}
+		fingerprints, err := fingerprintsIn(file)
+		if err != nil {
+			return nil, err
+		}
+		if retired {
+			keys = append(keys, slices.DeleteFunc(slices.Clone(retiredKeys), func(k debianKey) bool { return !slices.Contains(fingerprints, k.fingerprint) })...)
+			continue
+		}
+		directory := "debian"
+		if strings.Contains(name, "-security-") {
+			directory = "debian-security"
+		}
+		for _, fingerprint := range fingerprints {
+			keys = append(keys, debianKey{fingerprint, directory, automatic})
+		}
+	}
+	return keys, nil
+}
+
+func fingerprintsIn(file string) ([]string, error) {
+	data, err := os.ReadFile(file)
+	if err != nil || len(data) == 0 {
+		return nil, err
+	}
+	fingerprints, err := openpgp.Fingerprints(data)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	return fingerprints, nil
+}

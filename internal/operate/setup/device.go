@@ -1,0 +1,196 @@
+package setup
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"sync"
+
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/secrettext"
+	"github.com/reprosign/reprosign/internal/keys/pin"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
+)
+
+// Kind is a kind of signing device. Its value is the name of its table in the signer's settings.
+type Kind string
+
+// The kinds of device.
+const (
+	NetHSM   Kind = "nethsm" // also the software HSM
+	GPGAgent Kind = "gpg_agent"
+	PKCS11   Kind = "pkcs11"
+)
+
+// kinds describes the devices other than the NetHSM.
+var kinds = map[Kind]struct {
+	scheme  string // of the answer [Answers].HSM, before the colon
+	prefix  string // of that answer, which is not part of the location
+	setting string // that holds the location
+}{
+	GPGAgent: {scheme: "gpg-agent", prefix: "gpg-agent:", setting: "socket"},
+	PKCS11:   {scheme: "pkcs11", setting: "uri"},
+}
+
+// Device is what an [Installer] needs of a kind of device other than the NetHSM. Such a device has
+// no users to create: its owner has prepared it, and it has at most a PIN.
+type Device interface {
+	// Locate checks the location that a person gave, and completes it. It changes nothing.
+	Locate(ctx context.Context, location string) (string, error)
+	// PIN returns the PIN for a new installation. It is empty if the device needs none.
+	PIN(ctx context.Context, location string) ([]byte, error)
+	// KeyID returns the id in the device of the key with this name and public key.
+	KeyID(name string, public crypto.PublicKey) string
+	// Open opens the device. The ids that the result takes are the names of keys.
+	Open(context.Context, Attachment) (HSM, error)
+}
+
+// Attachment says how a signer reaches its [Device].
+type Attachment struct {
+	Location string
+	PIN      func() ([]byte, error) // its result is empty if there is none
+	// Stored says that the PIN is the signer's, so that a refusal must be recorded in State.
+	// Otherwise a person has just given it.
+	Stored bool
+	State  signingkey.State
+	Place  Place
+}
+
+// Kind returns the kind of the installation's device.
+func (a Answers) Kind() Kind {
+	scheme, _, _ := strings.Cut(a.HSM, ":")
+	for kind, k := range kinds {
+		if k.scheme == scheme {
+			return kind
+		}
+	}
+	return NetHSM
+}
+
+// location says where a device other than the NetHSM is. It is empty if only its kind was named.
+func (a Answers) location() string {
+	k := kinds[a.Kind()]
+	if a.HSM == k.scheme {
+		return ""
+	}
+	return strings.TrimPrefix(a.HSM, k.prefix)
+}
+
+// device returns the driver of a kind other than the NetHSM.
+func (i Installer) device(kind Kind) (Device, error) {
+	d, ok := i.Devices[kind]
+	if !ok {
+		return nil, fmt.Errorf("this program has no driver for devices of the kind %s", kind)
+	}
+	return d, nil
+}
+
+// locate returns the answer about a device other than the NetHSM in its complete form.
+func (i Installer) locate(ctx context.Context, place Place, a Answers) (string, error) {
+	d, err := i.device(a.Kind())
+	if err != nil {
+		return "", err
+	}
+	location := a.location()
+	if a.Kind() == GPGAgent && place.System() {
+		if location, err = agentOfService(location); err != nil {
+			return "", err
+		}
+	}
+	location, err = d.Locate(ctx, location)
+	return kinds[a.Kind()].prefix + location, err
+}
+
+// serviceAgent is the socket of reprosign-gpg-agent.service.
+const serviceAgent = "/var/lib/reprosign-gpg-agent/S.gpg-agent"
+
+// agentOfService returns the socket of gpg-agent for a signer that systemd runs. That signer is
+// another user than the person, and its unit hides the places of a person's agent.
+func agentOfService(given string) (string, error) {
+	socket, err := filepath.Abs(cmp.Or(given, serviceAgent))
+	for _, hidden := range []string{"/root/", "/home/", "/run/user/", "/tmp/", "/var/tmp/"} {
+		if strings.HasPrefix(socket, hidden) {
+			return "", failure.Advise(failure.Usagef("the signer's service could not reach the gpg-agent at %s", socket),
+				"use reprosign-gpg-agent.service as docs/operate/other-devices.md describes, or install for your own user with --dir")
+		}
+	}
+	return socket, err
+}
+
+// attach gives an installation the driver of its device, unless that is a NetHSM.
+func (i Installer) attach(ctx context.Context, in *Installation) (err error) {
+	if in.Kind() == NetHSM {
+		return nil
+	}
+	if in.device, err = i.device(in.Kind()); err != nil {
+		return err
+	}
+	in.pin = sync.OnceValues(func() ([]byte, error) { return in.device.PIN(ctx, in.location()) })
+	return nil
+}
+
+// checkGivenPIN reads the file of --hsm-pin before anything is created. It refuses a PIN that init would ignore.
+func (in Installation) checkGivenPIN() error {
+	if in.Kind() == NetHSM {
+		return failure.Usagef("--hsm-pin is only for gpg-agent and PKCS #11; the certificate of a NetHSM is pinned with --hsm-trust")
+	}
+	given, err := in.pin()
+	if err != nil || !exists(in.HSMOperator()) {
+		return err
+	}
+	stored, err := config.ReadOptionalSecret(in.HSMOperator())
+	if err != nil || bytes.Equal(secrettext.Passphrase(given), secrettext.Passphrase(stored)) {
+		return err
+	}
+	return failure.Advise(failure.Usagef("--hsm-pin differs from the stored PIN, which init does not replace"),
+		"copy the right PIN to %s, restart the signer if it runs, and then remove %s if it exists",
+		in.HSMOperator(), filepath.Join(string(in.SignerState()), pin.MarkFile))
+}
+
+// deviceTable returns the table of a device other than the NetHSM in the signer's settings.
+func (in Installation) deviceTable() table {
+	return table{kinds[in.Kind()].setting: in.location(), "pin": in.secret(signerName, "passphrase", "passphrase")}
+}
+
+// keyID returns the id of a key in the device. It may depend on the key's certificate, so it is
+// final only when that exists.
+func (in Installation) keyID(k SigningKey) string {
+	if in.device != nil {
+		if c, err := signingkey.Read(in.certificateOf(k.ID)); err == nil {
+			return in.device.KeyID(k.ID, c.Certificate().SigningKey())
+		}
+	}
+	return k.ID
+}
+
+// Kind returns the kind of the signer's device.
+func (s *Signer) Kind() Kind {
+	switch {
+	case s.GPGAgent.Socket != "":
+		return GPGAgent
+	case s.PKCS11.URI != "":
+		return PKCS11
+	default:
+		return NetHSM
+	}
+}
+
+// openDevice opens the device of a signer.
+func (i Installer) openDevice(ctx context.Context, s *Signer) (HSM, error) {
+	if s.Kind() == NetHSM {
+		return i.Driver.Open(ctx, s)
+	}
+	d, err := i.device(s.Kind())
+	if err != nil {
+		return nil, err
+	}
+	return d.Open(ctx, Attachment{
+		Location: cmp.Or(s.GPGAgent.Socket, s.PKCS11.URI), Stored: true, State: s.State, Place: s.Place(),
+		PIN: func() ([]byte, error) { return config.ReadOptionalSecret(s.OperatorPassphrase()) },
+	})
+}

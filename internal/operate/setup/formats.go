@@ -1,0 +1,72 @@
+package setup
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+)
+
+// instructions are the texts for people that depend on the format of an index.
+type instructions struct {
+	// nameQuestion asks for the name that clients know the index by.
+	nameQuestion string
+	// clientConfig returns the lines that users add to the configuration of their client.
+	clientConfig func(client) []string
+	// hookUsage returns how the usual tools have an index signed. Its published name may be empty.
+	hookUsage func(publishedAs string) []string
+}
+
+// client is what the configuration of a client depends on.
+type client struct {
+	suite         string
+	index         policy.Index
+	certificate   string // name of its file, without a directory
+	fingerprint   string // of the certificate's primary key
+	signsPackages bool   // the same key signs the files of the suite
+}
+
+// formatInstructions has one entry for each of [policy.IndexFormats].
+var formatInstructions = map[policy.IndexFormat]instructions{
+	policy.IndexApt:    {"Codename of the repository", aptConfig, aptHooks},
+	policy.IndexPacman: {"Name of the database, as in pacman.conf", pacmanConfig, pacmanHooks},
+}
+
+func instructionsFor(format policy.IndexFormat) (instructions, error) {
+	texts, ok := formatInstructions[format]
+	if !ok {
+		return texts, fmt.Errorf("%w %q, expected %s", indexformat.ErrUnknown, format, indexformat.Names())
+	}
+	return texts, nil
+}
+
+func aptConfig(c client) []string {
+	return []string{fmt.Sprintf("deb [signed-by=/etc/apt/keyrings/%s] https://repo.example.org/ %s main", c.certificate, cmp.Or(c.index.PublishedAs, c.suite))}
+}
+
+func aptHooks(publishedAs string) []string {
+	return []string{
+		"reprepro, in conf/distributions: SignWith: ! /usr/lib/reprosign/reprepro-sign",
+		"aptly: /usr/lib/reprosign/aptly-sign STAGING PUBLISHED " + cmp.Or(publishedAs, "DISTRIBUTION"),
+	}
+}
+
+func pacmanConfig(c client) []string {
+	// Unless it is told never to look, pacman refuses a package that an unknown key has signed.
+	packages, why := "PackageNever", "pacman needs no other signature"
+	if c.signsPackages {
+		packages, why = "PackageOptional", "a package's own signature is checked if it has one"
+	}
+	return []string{
+		fmt.Sprintf("# as root, once: pacman-key --add %s && pacman-key --lsign-key %s", c.certificate, c.fingerprint),
+		"[" + cmp.Or(c.index.PublishedAs, c.index.Name) + "]",
+		"# The signed database has the digest of each package; " + why + ".",
+		"SigLevel = " + packages + " DatabaseRequired",
+		"Server = https://repo.example.org/",
+	}
+}
+
+func pacmanHooks(publishedAs string) []string {
+	return []string{"/usr/lib/reprosign/repo-sign repo-add DIRECTORY/" + publishedAs + ".db.tar.gz"}
+}

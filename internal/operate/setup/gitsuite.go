@@ -1,0 +1,155 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"crypto/rsa"
+	"reflect"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+)
+
+// AddGitSuite is [Installer.AddSuite] for a suite that releases from Git tags. git names the
+// suite, and its first tag keys and images. With tag keys it releases only signed tags, unless git says otherwise.
+func (i Installer) AddGitSuite(ctx context.Context, a Addition, git policyedit.Git, like string) (Added, error) {
+	return i.addGitSuite(ctx, a, git, like, false)
+}
+
+// AddRPMSuite is [Installer.AddGitSuite] for a suite that signs only rpm packages, also inside.
+// A new key is an RSA key by default, which every rpm can verify.
+func (i Installer) AddRPMSuite(ctx context.Context, a Addition, git policyedit.Git, like string) (Added, error) {
+	if !a.hasKey() {
+		a.Type = cmp.Or(a.Type, RSA4096)
+	}
+	added, err := i.addGitSuite(ctx, a, git, like, true)
+	if c := added.Certificate.Certificate; err == nil && c != nil {
+		if _, isRSA := c.SigningKey().(*rsa.PublicKey); !isRSA {
+			i.Warn("the key of suite %s is not an RSA key, so older versions of rpm cannot verify its packages", git.Suite)
+		}
+	}
+	return added, err
+}
+
+func (i Installer) addGitSuite(ctx context.Context, a Addition, git policyedit.Git, like string, rpm bool) (Added, error) {
+	current := a.Proposal.Current
+	it, err := suiteItem(a, git.Suite, like)
+	if err != nil {
+		return Added{}, err
+	}
+	if it.present != nil {
+		if err := hasGitSuite(current, git, rpm); err != nil {
+			return Added{}, err
+		}
+		return i.add(ctx, a, it)
+	}
+	var local []policy.Archive
+	if len(aptArchives(&current.Policy, like)) == 0 {
+		if local, err = i.localArchives(git.Suite); err != nil {
+			return Added{}, err
+		}
+	}
+	it.noClients = true
+	addSuite := it.apply
+	it.apply = func(next *policy.Policy, key additionKey) error {
+		if err := addSuite(next, key); err != nil {
+			return err
+		}
+		next.Archives = append(next.Archives, local...)
+		s := &next.Suites[len(next.Suites)-1]
+		*s = policyedit.ForGit(*s)
+		s.Archives = aptArchives(next, like)
+		if rpm {
+			if err := forRPM(s, key); err != nil {
+				return err
+			}
+		}
+		if err := git.Apply(next); err != nil {
+			return err
+		}
+		// With a rule for * the member would change nothing, but older programs could not read the policy.
+		if git.SignedTagsOnly == nil && s.Tags != nil && !s.RequiresSignedTags() {
+			s.SignedTagsOnly = true
+		}
+		return nil
+	}
+	return i.add(ctx, a, it)
+}
+
+// forRPM allows no other files than packages, because dnf trusts the same key for repomd.xml.
+func forRPM(s *policy.Suite, key additionKey) error {
+	if key.certificate != nil {
+		if err := key.certificate.CheckRPM(); err != nil {
+			return failure.Advise(failure.New(failure.Usage, err), "use another key for suite %s", s.Name)
+		}
+	}
+	s.RPMHeaders, s.Kinds = true, []string{packaging.RPM, packaging.SourceRPM}
+	return nil
+}
+
+// aptArchives returns the archives for a new suite's lists of packages, which only apt
+// resolves: those of the suite like, else those of the first suite that has some, else all.
+func aptArchives(p *policy.Policy, like string) []string {
+	apt := func(archives []policy.Archive) (names []string) {
+		for _, a := range archives {
+			if a.Format == policy.IndexApt {
+				names = append(names, a.Name)
+			}
+		}
+		return names
+	}
+	var first []string
+	for i := range p.Suites {
+		names := apt(p.SuiteArchives(&p.Suites[i]))
+		if names != nil && (first == nil || p.Suites[i].Name == like) {
+			first = names
+		}
+	}
+	if first != nil {
+		return first
+	}
+	return apt(p.Archives)
+}
+
+// localArchives returns the archives of this machine's distribution, as init takes them.
+func (i Installer) localArchives(suite string) ([]policy.Archive, error) {
+	tools, err := findTools()
+	switch {
+	case err != nil:
+		return nil, err
+	case tools.Archives == nil:
+		i.Warn("the policy has no apt archives, so suite %s builds only in an image, or with submit --no-environment; "+
+			"for lists of packages, add archives with reprosign policy edit, as docs/spec/policy.md describes them", suite)
+	default:
+		i.Hint("the policy has no apt archives, so suite %s gets those of this machine's Debian release", suite)
+	}
+	return tools.Archives, nil
+}
+
+// hasGitSuite reports why a suite of the policy is not the one that is to be added.
+func hasGitSuite(current *policy.Version, git policyedit.Git, rpm bool) error {
+	s, err := current.Suite(git.Suite)
+	if err != nil || !slices.Contains(s.Backends, attest.GitBackend) {
+		return failure.Advise(failure.Usagef("policy %d has suite %s already, without the back-end git", current.Serial, git.Suite), "choose another name")
+	}
+	if rpm && !s.RPMHeaders {
+		return failure.Advise(failure.Usagef("policy %d has suite %s already, without signatures for rpm", current.Serial, git.Suite),
+			"choose another name, or run reprosign policy edit --suite %s --rpm-headers on", git.Suite)
+	}
+	next, err := policy.Parse(current.Envelope.Payload) // a deep copy
+	if err != nil {
+		return err
+	}
+	if err := git.Apply(&next); err != nil {
+		return err
+	}
+	if !reflect.DeepEqual(next.Suites, current.Suites) {
+		return failure.Advise(failure.Usagef("policy %d has suite %s already, with other tag keys or images", current.Serial, git.Suite),
+			"give the same flags to reprosign policy edit --suite %s", git.Suite)
+	}
+	return nil
+}

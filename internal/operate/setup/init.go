@@ -1,0 +1,117 @@
+package setup
+
+import (
+	"context"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/operate/box"
+)
+
+// InitOptions are what a person says about a new [Installation].
+type InitOptions struct {
+	Answers Answers // empty where nothing was said
+	Import  KeyImport
+	Dir     string // empty means the system's directories for root under systemd, otherwise ./reprosign
+	Seal    bool   // the driver has holders for the NetHSM's passphrases
+	PIN     bool   // the devices have a file with a PIN
+	DryRun  bool
+}
+
+// Init creates an installation with all processes, or completes one that was interrupted. It asks
+// for the answers that are missing. Under systemd it also starts the services.
+func (i Installer) Init(ctx context.Context, o InitOptions) (in Installation, out Outcome, err error) {
+	if in.Place, err = placeOf(o.Dir); err != nil {
+		return in, out, err
+	}
+	if in.Tools, err = findTools(); err != nil {
+		return in, out, err
+	}
+	if err := o.Import.readCertificate(); err != nil {
+		return in, out, err
+	}
+	if in.Answers, err = i.answers(ctx, in.Place, &o, in.Archives != nil); err != nil {
+		return in, out, err
+	}
+	if err := in.chooseSealing(o.Seal); err != nil {
+		return in, out, err
+	}
+	if err := i.attach(ctx, &in); err != nil {
+		return in, out, err
+	}
+	if o.PIN {
+		if err := in.checkGivenPIN(); err != nil {
+			return in, out, err
+		}
+	}
+	if _, err := in.Services.addTo(in.Archives, keyrings); err != nil {
+		return in, out, err
+	}
+	out.Plan = in.Plan()
+	if out.Missing, err = out.Plan.Missing(); err != nil || o.DryRun {
+		return in, out, err
+	}
+	if len(out.Missing) > 0 {
+		if err := i.install(ctx, in, o.Import); err != nil {
+			return in, out, err
+		}
+	}
+	if in.System() {
+		err = i.Start(ctx, in, in.HSMTimers()...)
+	}
+	return in, out, err
+}
+
+// chooseSealing sets Sealed. It refuses holders that init would ignore.
+func (in *Installation) chooseSealing(holders bool) error {
+	in.Sealed = exists(in.HSMSecrets())
+	switch {
+	case !holders || in.Sealed:
+		return nil
+	case in.Kind() != NetHSM:
+		return failure.Usagef("--holder is only for a NetHSM; reprosign seal seals any file, such as one with a PIN")
+	case exists(in.certificateOf(in.Keys()[0].ID)):
+		return failure.Advise(failure.Usagef("this installation was created without --holder"), "give --holder and --threshold to reprosign hsm setup")
+	}
+	in.Sealed = true
+	return nil
+}
+
+// install creates the files that are missing. The HSM is prepared only if a certificate is among them.
+func (i Installer) install(ctx context.Context, in Installation, key KeyImport) error {
+	if err := checkInstalled(in.Place, in.Plan()); err != nil {
+		return err
+	}
+	if err := box.CheckPostgres(ctx, in.databaseDir()); err != nil {
+		return err
+	}
+	old, err := i.readKey(key)
+	if err != nil {
+		return err
+	}
+	defer old.Forget()
+	var hsm HSM
+	defer func() {
+		if hsm != nil {
+			hsm.Close()
+		}
+	}()
+	in.Certify = func(ctx context.Context, k SigningKey) ([]byte, error) {
+		if k.Imported && old == nil {
+			return nil, failure.Usagef("this installation was started with --import-key; give the flag again, or --certificate if the device has the key")
+		}
+		if hsm == nil {
+			prepared, err := i.prepareHSM(ctx, in)
+			if err != nil {
+				return nil, err
+			}
+			hsm = prepared
+		}
+		if k.Imported {
+			if err := old.KeepSubkeys(in.certificateOf(k.ID), i.Hint); err != nil {
+				return nil, err
+			}
+		}
+		return i.provide(ctx, hsm, k, old)
+	}
+	return i.create(ctx, in.Plan(), "reprosign init")
+}

@@ -1,0 +1,99 @@
+package setup
+
+import (
+	"context"
+	"crypto"
+	"crypto/rand"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"math/big"
+	"net"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// newKey makes a private key for statements.
+func newKey(alg attest.Algorithm) func(context.Context) ([]byte, error) {
+	return func(context.Context) ([]byte, error) {
+		key, err := config.GenerateKey(alg)
+		if err != nil {
+			return nil, err
+		}
+		return encodeKey(key)
+	}
+}
+
+// encodeKey returns a private key as [config.LoadKey] reads it.
+func encodeKey(key crypto.Signer) ([]byte, error) {
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return nil, err
+	}
+	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), nil
+}
+
+// newSeed makes the key that a party connects to the bus with.
+func newSeed(context.Context) ([]byte, error) {
+	seed, _, err := bus.GenerateNKey()
+	return append(seed, '\n'), err
+}
+
+// newPassphrase makes a passphrase that nobody has to remember.
+func newPassphrase(context.Context) ([]byte, error) { return []byte(rand.Text() + "\n"), nil }
+
+// publicSeed returns the public half of a seed in a file.
+func publicSeed(path string) (string, error) {
+	seed, err := bus.LoadSeed(path)
+	return seed.Public(), err
+}
+
+// busLife is how long the certificate of the bus is valid. Clients trust this very certificate,
+// so a short life would protect nothing.
+const busLife = 20 * 365 * 24 * time.Hour
+
+const (
+	certificateBlock = "CERTIFICATE"
+	busSubject       = "message bus of reprosign"
+)
+
+// NewBusKey makes a TLS key for the message bus and its certificate for an IP address, in one
+// file. Clients get the certificate with the invitation, so no authority is needed.
+func NewBusKey(address string) ([]byte, error) {
+	key, err := config.GenerateKey(attest.ECDSAP256)
+	if err != nil {
+		return nil, err
+	}
+	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
+	if err != nil {
+		return nil, fmt.Errorf("creating the TLS certificate of the bus: %w", err)
+	}
+	now := time.Now()
+	template := &x509.Certificate{
+		SerialNumber: serial, Subject: pkix.Name{CommonName: busSubject},
+		NotBefore: now.Add(-time.Hour), NotAfter: now.Add(busLife),
+		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+		IPAddresses: []net.IP{net.ParseIP(address)},
+	}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	if err != nil {
+		return nil, fmt.Errorf("creating the TLS certificate of the bus: %w", err)
+	}
+	text, err := encodeKey(key)
+	return append(text, pem.EncodeToMemory(&pem.Block{Type: certificateBlock, Bytes: der})...), err
+}
+
+// BusCertificate returns the certificate in what [NewBusKey] made.
+func BusCertificate(data []byte) ([]byte, error) {
+	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type == certificateBlock {
+			return pem.EncodeToMemory(block), nil
+		}
+	}
+	return nil, errors.New("the file with the TLS key of the bus contains no certificate")
+}

@@ -1,0 +1,111 @@
+package setup
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// Place says where an installation keeps its files.
+type Place struct {
+	// Dir holds everything, as an absolute path. If it is empty, files are where the systemd
+	// units expect them: in /etc/reprosign and /var/lib.
+	Dir string
+}
+
+// SystemSettings is where the units read their settings.
+const SystemSettings = "/etc/reprosign"
+
+// System reports whether systemd runs the processes.
+func (p Place) System() bool { return p.Dir == "" }
+
+// Public returns the path of a file without secrets.
+func (p Place) Public(name string) string {
+	if p.System() {
+		return filepath.Join(SystemSettings, name)
+	}
+	return filepath.Join(p.Dir, name)
+}
+
+// Private returns the path of a file that only its owner can read.
+func (p Place) Private(of, name string) string { return p.Public(filepath.Join("private", of, name)) }
+
+// secret returns a secret file as the settings of a process name it.
+func (p Place) secret(of, name, credential string) string {
+	if p.System() {
+		return "credential:" + credential
+	}
+	return p.Private(of, name)
+}
+
+// state returns the path of data that a process keeps for itself.
+func (p Place) state(process string, name ...string) string {
+	dir := filepath.Join(p.Dir, "state", process)
+	if p.System() {
+		dir = "/var/lib/reprosign-" + process
+	}
+	return filepath.Join(append([]string{dir}, name...)...)
+}
+
+// systemdRuns exists if systemd manages the machine (sd_booted(3)).
+const systemdRuns = "/run/systemd/system"
+
+// placeOf returns where to install. A directory must be empty, or contain an installation.
+func placeOf(dir string) (Place, error) {
+	if dir == "" {
+		if _, err := os.Stat(systemdRuns); err == nil && os.Geteuid() == 0 {
+			return Place{}, nil
+		}
+		dir = "reprosign"
+	}
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return Place{}, fmt.Errorf("directory of the installation: %w", err)
+	}
+	entries, err := os.ReadDir(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return Place{}, fmt.Errorf("directory of the installation: %w", err)
+	}
+	ours := func(e fs.DirEntry) bool {
+		return slices.Contains([]string{answersFile, ProcessesFile, "private"}, e.Name())
+	}
+	if len(entries) > 0 && !slices.ContainsFunc(entries, ours) {
+		return Place{}, failure.Advise(failure.Usagef("directory %s contains other files", dir), "choose a new one with --dir")
+	}
+	return Place{Dir: dir}, nil
+}
+
+// SettingsOfKey returns the settings of the command reprosign in the installation that has an
+// admin's key. It returns "" if the key is not where init or join put it.
+func SettingsOfKey(key string) string {
+	dir, err := filepath.Abs(filepath.Dir(key))
+	p := Place{Dir: filepath.Dir(filepath.Dir(dir))}
+	if err != nil || dir != p.Private("admin", "") || !exists(p.Public(commandSettings)) {
+		return ""
+	}
+	return p.Public(commandSettings)
+}
+
+// KeyOfSettings is the reverse of [SettingsOfKey]. It returns "" unless there is exactly one key.
+func KeyOfSettings(settings string) string {
+	dir := Place{Dir: filepath.Dir(settings)}.Private("admin", "")
+	if keys, _ := fs.Glob(os.DirFS(dir), "*.pem"); len(keys) == 1 {
+		return filepath.Join(dir, keys[0])
+	}
+	return ""
+}
+
+// DirOfSettings returns the directory of the installation that has these settings of the command
+// reprosign, as [InitOptions] takes it. It is empty unless init created them in a directory.
+func DirOfSettings(settings string) string {
+	dir := filepath.Dir(settings)
+	if settings == "" || dir == SystemSettings || !exists(filepath.Join(dir, answersFile)) {
+		return ""
+	}
+	return dir
+}

@@ -1,0 +1,119 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/durable"
+)
+
+// Modes of files and directories.
+const (
+	public  fs.FileMode = 0o644
+	private fs.FileMode = 0o600
+
+	publicDir  fs.FileMode = 0o755
+	privateDir fs.FileMode = 0o700
+	// passableDir lets PostgreSQL and builds, which run as others if root starts them, through
+	// to their own directories. They cannot list it.
+	passableDir fs.FileMode = 0o711
+)
+
+// File is one file of an installation.
+type File struct {
+	Path string
+	What string // for people: what it is
+	Mode fs.FileMode
+	// Make returns the content. It is called only if the file is missing.
+	Make func(ctx context.Context) ([]byte, error)
+}
+
+// Secret reports whether only the owner can read the file.
+func (f File) Secret() bool { return f.Mode == private }
+
+// Directory is one directory of an installation.
+type Directory struct {
+	Path string
+	Mode fs.FileMode
+}
+
+// Service is a process of an installation.
+type Service struct {
+	Name      string   // as the log of `reprosign run` calls it
+	Unit      string   // of systemd
+	Addresses []string // on which it listens
+}
+
+// Template returns the file that describes the unit.
+func (s Service) Template() string {
+	before, _, ok := strings.Cut(s.Unit, "@")
+	if !ok {
+		return s.Unit
+	}
+	return before + "@.service"
+}
+
+// Plan is an installation, whether it is there already or not.
+type Plan struct {
+	Directories []Directory
+	Files       []File // in the order in which they are made; the last one completes the installation
+	Services    []Service
+}
+
+// Missing returns the files that are still to be made. There are none as soon as the last one
+// is there: what is missing then, a person has moved away, such as the admin's key.
+func (p Plan) Missing() ([]File, error) {
+	if _, err := os.Lstat(p.Files[len(p.Files)-1].Path); err == nil {
+		return nil, nil
+	}
+	var missing []File
+	for _, f := range p.Files {
+		_, err := os.Lstat(f.Path)
+		if errors.Is(err, fs.ErrNotExist) {
+			missing = append(missing, f)
+		} else if err != nil {
+			return nil, fmt.Errorf("checking the installed files: %w", err)
+		}
+	}
+	return missing, nil
+}
+
+// Make makes what is missing and returns the files that it made.
+func (p Plan) Make(ctx context.Context) ([]File, error) {
+	missing, err := p.Missing()
+	if err != nil || len(missing) == 0 {
+		return nil, err
+	}
+	for _, d := range p.Directories {
+		if err := makeDirectory(d); err != nil {
+			return nil, err
+		}
+	}
+	for i, f := range missing {
+		data, err := f.Make(ctx)
+		if err == nil {
+			err = durable.Install(f.Path, data, f.Mode)
+		}
+		if err != nil {
+			return missing[:i], fmt.Errorf("creating %s (%s): %w", f.Path, f.What, err)
+		}
+	}
+	return missing, nil
+}
+
+// makeDirectory makes a directory with its mode, whatever the umask. One that is there stays as it is.
+func makeDirectory(d Directory) error {
+	err := durable.InstallDirectory(filepath.Dir(d.Path), publicDir)
+	if err == nil {
+		err = durable.InstallDirectory(d.Path, d.Mode)
+	}
+	if err != nil {
+		return fmt.Errorf("creating a directory: %w", err)
+	}
+	return nil
+}

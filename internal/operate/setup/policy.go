@@ -1,0 +1,116 @@
+package setup
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+)
+
+// The rules of the first suite. Admins change them with `reprosign policy edit`.
+const (
+	quota    = 100
+	settle   = policy.Seconds(10 * 60)
+	deadline = policy.Seconds(24 * 60 * 60)
+	retries  = 3
+)
+
+// policy makes the first policy and signs it.
+func (in Installation) policy(context.Context) ([]byte, error) {
+	p, err := in.rules(attest.At(time.Now()))
+	if err != nil {
+		return nil, err
+	}
+	if err := p.Check(); err != nil {
+		return nil, err
+	}
+	admin, err := config.LoadPartyKey(in.AdminKey(), in.Operator())
+	if err != nil {
+		return nil, err
+	}
+	e, err := p.Seal(admin)
+	if err != nil {
+		return nil, err
+	}
+	return policyedit.Draft{Policy: p, Envelope: e}.Content()
+}
+
+// rules is the policy of an installation with one operator. It is always insecure.
+func (in Installation) rules(now attest.Time) (policy.Policy, error) {
+	files, err := readCertificate(in.certificateOf(in.FilesKey().ID))
+	if err != nil {
+		return policy.Policy{}, err
+	}
+	parties := publicHalves{place: in.Place}
+	end := now.Add(policyedit.Validity)
+	p := policy.Policy{
+		Serial: 1, Issued: now, Expires: end, Insecure: true,
+		Admins:       policy.Admins{Keys: []attest.VerifierKey{parties.key("admin", in.Operator()+".pem", in.Operator())}, Threshold: 1},
+		Log:          policy.Log{Origin: in.Name, Key: parties.key(coordinatorName, "log.pem", in.Name), Operator: in.Operator()},
+		Coordinators: []policy.Party{{Key: parties.key(coordinatorName, "opening.pem", coordinatorName), NATS: parties.seed(coordinatorName)}},
+		Signers:      []policy.Party{{Key: parties.key(signerName, "statement.pem", signerName), NATS: parties.seed(signerName)}},
+		Publishers: []policy.Publisher{{
+			Key: parties.key(publisherName, "publisher.pem", publisherName), NATS: parties.seed(publisherName),
+			Quota: quota, Sources: []string{"*"},
+		}},
+		Rebuilders: []policy.Rebuilder{{
+			Key: parties.key(rebuilderName, "attestation.pem", in.Operator()), NATS: parties.seed(rebuilderName),
+			Operator: in.Operator(), Architectures: []string{in.Architecture}, ValidFrom: now, ValidUntil: end,
+		}},
+		Archives: in.Archives,
+	}
+	suite := policy.Suite{
+		Mode: policy.ModeEnforce, Threshold: 1, Rebuilders: []string{in.Operator()},
+		Settle: settle, Deadline: deadline, Retries: retries, MinIsolation: attest.IsolationUID,
+		// A choice, not a list of all back-ends. Other operators may have tools that this machine lacks.
+		Backends: []string{"debian", "golang"}, Kinds: []string{packaging.Deb, packaging.Executable},
+	}
+	for _, a := range in.Archives {
+		suite.Archives = append(suite.Archives, a.Name)
+	}
+	if parties.err != nil {
+		return p, parties.err
+	}
+	if err := policyedit.AddSuite(&p, in.Suite, suite, []string{publisherName}, policyedit.Signing{Fingerprint: files.Fingerprint()}); err != nil || in.Repository == "" {
+		return p, err
+	}
+	index, err := readCertificate(in.certificateOf(in.IndexKey().ID))
+	if err == nil {
+		err = policyedit.AddIndex(&p, in.Suite, in.Index(), policyedit.Signing{Fingerprint: index.Fingerprint(), Shared: in.OneKey()})
+	}
+	return p, err
+}
+
+// publicHalves reads the public halves of private keys and keeps the first error.
+type publicHalves struct {
+	place Place
+	err   error
+}
+
+func (r *publicHalves) key(of, file, name string) attest.VerifierKey {
+	private, err := config.OpenKey(r.place.Private(of, file))
+	if err != nil {
+		r.keep(err)
+		return attest.VerifierKey{}
+	}
+	key, err := attest.NewVerifierKey(name, private.Public())
+	r.keep(err)
+	return key
+}
+
+func (r *publicHalves) seed(of string) string {
+	public, err := publicSeed(r.place.Private(of, seedFile))
+	r.keep(err)
+	return public
+}
+
+func (r *publicHalves) keep(err error) {
+	if err != nil && r.err == nil {
+		r.err = fmt.Errorf("reading the keys of the parties: %w", err)
+	}
+}

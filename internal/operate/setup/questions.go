@@ -1,0 +1,239 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+)
+
+// answerNone is the answer of a person who has no repository, or no key.
+const answerNone = "none"
+
+// answers returns what was decided about an installation: earlier, by flags, or now at the
+// terminal. The person may also name a key to import, which is then set in o. debian says that
+// the policy gets Debian's archives.
+func (i Installer) answers(ctx context.Context, place Place, o *InitOptions, debian bool) (Answers, error) {
+	a := o.Answers
+	a.Imported = o.Import.given()
+	earlier, err := readAnswers(place)
+	if err == nil {
+		return i.resume(ctx, place, earlier, a, o.DryRun)
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
+		return a, err
+	}
+	if held := o.Import.held; held != nil {
+		a.UserID = cmp.Or(a.UserID, held.Certificate().UserIDs()[0])
+	}
+	if err := i.askBasics(ctx, &a); err != nil {
+		return a, err
+	}
+	// With a flag for the repository the others have their defaults, so that nobody is asked
+	// who has said all that is required.
+	if a.Repository == "" && i.Ask != nil {
+		if err := i.askCertificate(ctx, a, &o.Import); err != nil {
+			return a, err
+		}
+		if err := i.askRepository(ctx, &a, &o.Import); err != nil {
+			return a, err
+		}
+		if debian && a.Services.IsZero() {
+			if err := i.askServices(ctx, &a.Services); err != nil {
+				return a, err
+			}
+		}
+	}
+	if debian {
+		a.Services = a.Services.orDebian()
+	} else if len(a.Services.URLs()) > 0 {
+		return a, failure.Usagef("--snapshots and --buildinfo are for Debian's archives, which require a Debian system with debian-archive-keyring")
+	}
+	if a.Repository == answerNone {
+		a.Repository = ""
+	}
+	a.Imported, a.Address = o.Import.given(), cmp.Or(a.Address, loopback)
+	if err := a.Check(); err != nil {
+		return a, failure.New(failure.Usage, err)
+	}
+	switch {
+	case a.HSM == SoftwareHSM:
+		a.HSMTrust, err = "insecure-plain-http", nil // within this machine
+	case a.Kind() == NetHSM:
+		a.HSMTrust, err = i.Driver.Trust(ctx, a.HSM, a.HSMTrust)
+	default:
+		a.HSM, err = i.locate(ctx, place, a)
+	}
+	if err != nil {
+		return a, err
+	}
+	a.Ports, err = freePorts(ctx, a.Address)
+	return a, err
+}
+
+// checkFlags refuses flags that contradict the answers of an installation that exists.
+func (a Answers) checkFlags(given Answers) error {
+	// The location was completed: found, or given further attributes.
+	if given.Kind() == a.Kind() && (given.location() == "" || strings.HasPrefix(a.HSM, given.HSM+"&")) {
+		given.HSM = a.HSM
+	}
+	if given.Kind() == PKCS11 && given.HSM != a.HSM { // not quoted, because such a URI can hold a PIN
+		return failure.Advise(failure.Usagef("--hsm differs from %q, which this installation was created with", a.HSM),
+			"omit the flag; if the token has moved, edit its URI in init.toml, and in signer.toml if that exists")
+	}
+	if given.Address != "" && given.Address != a.Address {
+		return failure.Advise(failure.Usagef("--address is %q, but this installation has %q", given.Address, a.Address), "reprosign address changes it")
+	}
+	if !given.Services.IsZero() && !slices.Equal(given.Services.orDebian().URLs(), a.Services.URLs()) {
+		return failure.Advise(failure.Usagef("--snapshots or --buildinfo differs from what this installation was created with"),
+			"give the flags to reprosign policy edit")
+	}
+	for _, f := range []struct{ flag, stored, given string }{
+		{"name", a.Name, given.Name},
+		{"user-id", a.UserID, given.UserID},
+		{"hsm", a.HSM, given.HSM},
+		{"hsm-trust", a.HSMTrust, given.HSMTrust},
+		{"suite", a.Suite, given.Suite},
+		{"key-type", string(cmp.Or(a.KeyType, Ed25519)), string(given.KeyType)},
+	} {
+		if f.given != "" && f.given != f.stored {
+			return failure.Advise(failure.Usagef("--%s is %q, but this installation was created with %q", f.flag, f.given, f.stored),
+				"omit the flag; to create another installation, name another --dir")
+		}
+	}
+	for _, f := range []struct {
+		flag    string
+		differs bool
+	}{
+		{"repository", given.Repository != "" && given.Repository != cmp.Or(a.Repository, answerNone)},
+		{"rule", given.Rule != "" && given.Rule != string(a.Index().Rule)},
+		{"published-as", given.PublishedAs != "" && given.PublishedAs != a.Index().PublishedAs},
+		{"import-key", given.Imported && !a.Imported},
+		{"shared", given.Shared && !a.OneKey()},
+	} {
+		if f.differs {
+			return failure.Advise(failure.Usagef("--%s differs from what this installation was created with", f.flag),
+				"omit the flag; reprosign index add and reprosign index rule change a running installation")
+		}
+	}
+	return nil
+}
+
+// ask asks for a value that no flag has set. Enter alone leaves it empty; usual says what that means.
+func (i Installer) ask(ctx context.Context, value *string, question, usual string) (err error) {
+	if *value == "" {
+		*value, err = i.Ask(ctx, fmt.Sprintf("%s [%s]", question, usual))
+	}
+	return err
+}
+
+// askBasics asks for the answers that every installation needs.
+func (i Installer) askBasics(ctx context.Context, a *Answers) error {
+	const firstSuite = "stable"
+	if i.Ask == nil {
+		a.Suite = cmp.Or(a.Suite, firstSuite)
+	}
+	var missing []string
+	for _, q := range []struct {
+		flag, text string
+		value      *string
+		usual      func() string // it may depend on the answers before
+	}{
+		{"--name", "Host name by which the log will be known", &a.Name, hostName},
+		{"--user-id", "Owner of the signing key, as users see it", &a.UserID, func() string {
+			return fmt.Sprintf("%s packages <packages@%s>", a.Operator(), a.Name)
+		}},
+		{"--hsm", "URL of your NetHSM, gpg-agent, a pkcs11: URI, or software for a simulated HSM that protects nothing", &a.HSM, func() string { return SoftwareHSM }},
+		{"--suite", "Name of the first suite", &a.Suite, func() string { return firstSuite }},
+	} {
+		switch {
+		case *q.value != "":
+		case i.Ask == nil:
+			missing = append(missing, q.flag)
+		default:
+			usual := q.usual()
+			if err := i.ask(ctx, q.value, q.text, usual); err != nil {
+				return err
+			}
+			*q.value = cmp.Or(*q.value, usual)
+		}
+	}
+	if missing != nil {
+		return failure.Advise(failure.Usagef("there is no terminal to ask at, and these flags are missing: %s", strings.Join(missing, ", ")),
+			"for a trial: reprosign init --name test --user-id Test --hsm software")
+	}
+	return nil
+}
+
+// askCertificate asks for a key that a device other than the NetHSM holds already.
+func (i Installer) askCertificate(ctx context.Context, a Answers, k *KeyImport) error {
+	if a.Kind() == NetHSM || k.given() {
+		return nil
+	}
+	err := i.ask(ctx, &k.Certificate, "File with the certificate of a key in the device, from gpg --export, or none for a new key", answerNone)
+	if k.Certificate == answerNone {
+		k.Certificate = ""
+	}
+	return cmp.Or(err, k.readCertificate())
+}
+
+// askRepository asks whether an index is signed, and if so for its name and an existing key.
+func (i Installer) askRepository(ctx context.Context, a *Answers, k *KeyImport) error {
+	ask := func(value *string, question, usual string) error {
+		err := i.ask(ctx, value, question, usual)
+		if *value == answerNone {
+			*value = ""
+		}
+		return err
+	}
+	if err := ask(&a.Repository, "Repository whose index is signed: "+RepositoryChoices(), answerNone); err != nil || a.Repository == "" {
+		return err
+	}
+	texts, err := instructionsFor(a.Index().Format)
+	if err != nil {
+		return failure.New(failure.Usage, err)
+	}
+	if err := ask(&a.PublishedAs, texts.nameQuestion, cmp.Or(a.Index().PublishedAs, "that of the first index")); err != nil {
+		return err
+	}
+	if k.given() || a.Kind() == GPGAgent {
+		return nil
+	}
+	return ask(&k.File, "File with the secret key that your users trust already, from gpg --export-secret-keys", answerNone)
+}
+
+// askServices proposes Debian's services.
+func (i Installer) askServices(ctx context.Context, s *DebianServices) error {
+	err := i.ask(ctx, &s.Snapshots, "Snapshots of Debian's archives, to rebuild published packages as they were built: a URL or "+answerNone, debianSnapshots)
+	if err != nil || s.Snapshots == answerNone {
+		return err
+	}
+	err = i.ask(ctx, &s.Buildinfo, "Service for the .buildinfo files of these packages: a URL or "+answerNone, debianBuildinfo)
+	s.Buildinfo = cmp.Or(s.Buildinfo, answerDebian)
+	return err
+}
+
+// RepositoryChoices lists the answers about the repository for people: "apt, pacman or none".
+func RepositoryChoices() string {
+	var names []string
+	for _, f := range indexformat.All() {
+		names = append(names, string(f.Name))
+	}
+	return strings.Join(names, ", ") + " or " + answerNone
+}
+
+// hostName returns this machine's name if it can be the log's.
+func hostName() string {
+	name, err := os.Hostname()
+	if name = strings.ToLower(name); err != nil || checkLogName(name) != nil {
+		return "reprosign"
+	}
+	return name
+}

@@ -1,0 +1,65 @@
+package setup
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// restoredPrefix matches the serial that a restore puts before the origin.
+var restoredPrefix = regexp.MustCompile(`^(\d{14})\.`)
+
+// RestoredOrigin returns the origin of the log that a restore begins with the policy of this
+// serial, which is a time in 14 digits. Witnesses recognize a restore by it.
+func RestoredOrigin(serial uint64, before string) string {
+	return fmt.Sprintf("%d.%s", serial, restoredPrefix.ReplaceAllString(before, ""))
+}
+
+// restoredAt returns the serial at which a restore began the log of a policy, or 0.
+func restoredAt(v *policy.Version) uint64 {
+	if m := restoredPrefix.FindStringSubmatch(v.Log.Origin); m != nil {
+		if serial, err := strconv.ParseUint(m[1], 10, 64); err == nil && serial <= v.Serial {
+			return serial
+		}
+	}
+	return 0
+}
+
+// endedLogs returns the log keys of the policies before the last restore. Only an old copy of
+// the installation still signs with them.
+func endedLogs(policies []*policy.Version) (keys []attest.VerifierKey) {
+	var last uint64
+	for _, v := range policies {
+		last = max(last, restoredAt(v))
+	}
+	for _, v := range policies {
+		if v.Serial < last {
+			keys = append(keys, v.Log.Key)
+		}
+	}
+	return keys
+}
+
+// checkDescent refuses newer policies that leave out the witness's own, as those from the restore
+// of an older backup do. Signatures do not show that, because serials may be skipped.
+func (w cosigner) checkDescent(pinned *policy.Version, offered *policy.Chain) error {
+	oldest, newest := offered.Oldest(), offered.Newest()
+	if _, has := offered.ByDigest(pinned.Digest); has || oldest.Previous == pinned.Digest {
+		return nil
+	}
+	if oldest.Serial <= pinned.Serial {
+		err := fmt.Errorf("policy %d does not follow from your policy %d: it is from the restore of an older backup", newest.Serial, pinned.Serial)
+		err = failure.Advise(err, "only if the admins confirm that those policies are lost: replace their keys in logs of %s by %v, and copy the file to %s",
+			w.Public(witnessSettings), newest.Log.Key, w.witnessFile(policyFile))
+		return failure.Advise(err, "nothing was changed; ask the admins to restore again with --trust and the newest trust file")
+	}
+	if restoredAt(pinned) > 0 && restoredAt(newest) > pinned.Serial {
+		return failure.Advise(fmt.Errorf("policy %d is from another restore, and the file does not show that it follows from your policy %d", newest.Serial, pinned.Serial),
+			"nothing was changed; ask the admins for policy.json of the restored installation, which has the policies between")
+	}
+	return nil
+}

@@ -1,0 +1,161 @@
+package setup
+
+import (
+	"errors"
+	"io/fs"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+)
+
+// Rotation is a change of the certificates in a policy. An old certificate is named by its file
+// or by the fingerprint of its signing key.
+type Rotation struct {
+	Add    string // file with a new certificate
+	Beside string // the old certificate whose uses Add gets
+	Remove []string
+
+	// Signer is the file with the signer's settings. If the signer is on this machine, it must
+	// have the certificates that are to sign. Otherwise Warn says that this was not checked.
+	Signer string
+	Warn   func(format string, args ...any)
+}
+
+// IsZero reports whether nothing is to be changed.
+func (r Rotation) IsZero() bool { return r.Add == "" && len(r.Remove) == 0 }
+
+// Apply is a [policyedit.Change]. It adds before it removes, so one policy can do both.
+func (r Rotation) Apply(p *policy.Policy) error {
+	canSign := func(fingerprint string) error { return r.checkSigner(fingerprint, p.Issued) }
+	if r.Add != "" {
+		if err := r.add(p); err != nil {
+			return err
+		}
+	}
+	for _, name := range r.Remove {
+		old, err := fingerprintOf(name)
+		if err != nil {
+			return err
+		}
+		refused := "the repository"
+		if p.ApprovedUses(old) > 0 {
+			refused = "what is approved from now on"
+		}
+		if err := policyedit.RemoveCertificate(p, old, canSign); err != nil {
+			return err
+		}
+		if err := r.removeTagKeys(p, old); err != nil {
+			return err
+		}
+		r.Warn("clients that trust only %s will refuse %s; make sure that they have its successor", old, refused)
+	}
+	return nil
+}
+
+func (r Rotation) add(p *policy.Policy) error {
+	old, err := fingerprintOf(r.Beside)
+	if err != nil {
+		return err
+	}
+	c, err := signingkey.Read(r.Add)
+	if err != nil {
+		return failure.Advise(err, "give --add-certificate the file that reprosign signer add-key wrote")
+	}
+	if err := checkValid(c, p.Issued); err != nil {
+		return err
+	}
+	if err := policyedit.AddCertificate(p, c.Fingerprint(), old); err != nil {
+		return err
+	}
+	if p.ApprovedUses(old) > 0 {
+		reviewApprovedKey(c.Certificate(), r.Warn)
+	}
+	if err := addTagKeysBeside(p, c.Certificate(), old); err != nil {
+		return err
+	}
+	return r.checkSigner(c.Fingerprint(), p.Issued)
+}
+
+// addTagKeysBeside makes a certificate a tag key wherever an old one is. Otherwise no release
+// could be made from the tags that it signs.
+func addTagKeysBeside(p *policy.Policy, c *openpgp.Certificate, old string) error {
+	for _, k := range signingkey.TagKeys(p, old) {
+		keys, err := tagKeysOf(c)
+		if err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(k.Rule.Keys, keys[0].Equal) {
+			k.Rule.Keys = append(k.Rule.Keys, keys[0])
+		}
+	}
+	return nil
+}
+
+// removeTagKeys removes the copies of a certificate from the tag keys. One that stayed would go on
+// admitting tags, even if its key was stolen.
+func (r Rotation) removeTagKeys(p *policy.Policy, old string) error {
+	for _, k := range signingkey.TagKeys(p, old) {
+		if k.Rule.Keys = slices.DeleteFunc(k.Rule.Keys, k.Key.Equal); len(k.Rule.Keys) == 0 {
+			return failure.Advise(failure.Usagef("--remove-certificate: %s is the only tag key for %s in suite %s", old, k.Rule.Source, k.Suite),
+				"first add another key with --suite %[1]s --tag-key '%[2]s=FILE', or remove the rule with --suite %[1]s --remove-tag-rule '%[2]s'", k.Suite, k.Rule.Source)
+		}
+		r.Warn("suite %s will release %s from no tag that %s has signed", k.Suite, k.Rule.Source, old)
+	}
+	return nil
+}
+
+// checkSigner reports why the signer could not sign with a certificate at a time.
+func (r Rotation) checkSigner(fingerprint string, at attest.Time) error {
+	here := false
+	s, err := ReadSigner(r.Signer)
+	if err == nil {
+		here, err = s.here()
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
+		return err
+	}
+	if !here {
+		r.Warn("the signer's keys cannot be checked from here; before you sign, make sure that it has %s, and that this certificate is valid", fingerprint)
+		return nil
+	}
+	for _, held := range s.Certificates {
+		if c, err := signingkey.Read(held.File); err == nil && c.Fingerprint() == fingerprint {
+			return checkValid(c.With(signingkey.Revocations(s.uses().OpenPGP, s.State)), at)
+		}
+	}
+	return failure.Advise(failure.Usagef("the signer does not have certificate %s: it is in no table [[certificate]] of %s", fingerprint, r.Signer),
+		"reprosign signer add-key gives the signer a key and its certificate")
+}
+
+// checkValid reports why a certificate cannot sign at a time.
+func checkValid(c signingkey.Certificate, at attest.Time) error {
+	if err := c.CheckNotRevoked(); err != nil {
+		return err
+	}
+	if end, ends := c.Certificate().Expires(); ends && !at.Time().Before(end) {
+		return failure.Advise(failure.Usagef("certificate %s expired on %s", c.File, end.Format(time.DateOnly)), "reprosign-signer key extend extends it")
+	}
+	return nil
+}
+
+// fingerprintOf returns the fingerprint that a person names directly, or by a certificate's file.
+func fingerprintOf(name string) (string, error) {
+	if plain := strings.ToUpper(strings.ReplaceAll(name, " ", "")); attest.CheckFingerprint(plain) == nil { // gpg shows it in groups
+		return plain, nil
+	}
+	if attest.IsX509(strings.ToUpper(name)) {
+		return "", failure.Advise(failure.Usagef("%s is the fingerprint of an X.509 certificate", name), "reprosign secure-boot adds and removes those")
+	}
+	c, err := signingkey.Read(name)
+	if err != nil {
+		return "", failure.Advise(err, "an old certificate can also be named by its fingerprint, which reprosign policy show prints")
+	}
+	return c.Fingerprint(), nil
+}

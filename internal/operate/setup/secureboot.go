@@ -1,0 +1,132 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+)
+
+// secureBootSuffix follows the suite's name in the id of its first key for Secure Boot. Names have
+// no underscores, so no other key has that id.
+const secureBootSuffix = "_secureboot"
+
+// noX509 stands for the fingerprint of a certificate that does not exist yet.
+var noX509 = strings.Repeat("00", sha256.Size)
+
+// EnableSecureBoot proposes a policy in which a suite signs EFI programs. A suite that has a
+// certificate gets a second one only if k names a key or a certificate. Of a, only the proposal and
+// the signer count. It can be called again after an interruption.
+func (i Installer) EnableSecureBoot(ctx context.Context, a Addition, suite string, k SecureBootKey) (policyedit.Result, error) {
+	s, err := chooseSuite(a.Proposal.Current, suite)
+	if err != nil {
+		return policyedit.Result{}, err
+	}
+	fingerprint, err := i.secureBootCertificate(ctx, a, s, k)
+	if err != nil {
+		return policyedit.Result{}, err
+	}
+	if slices.Contains(s.SecureBoot, fingerprint) && slices.Contains(s.Kinds, packaging.Executable) {
+		return a.Proposal.InForce(fmt.Sprintf("certificate %s for Secure Boot in suite %s", fingerprint, s.Name)), nil
+	}
+	if n := len(a.Proposal.Current.Signers); n > 1 {
+		i.Warn("the policy has %d signers; each needs the certificate in a table [[secure_boot]] of its settings", n)
+	}
+	result, err := a.Proposal.Apply(ctx, addSecureBoot(s, fingerprint))
+	if a.Proposal.DryRun {
+		return result, err
+	}
+	return result, failure.Advise(err, "the signer keeps its key and certificate; run the command again, and it continues")
+}
+
+func addSecureBoot(s *policy.Suite, fingerprint string) policyedit.Change {
+	return func(next *policy.Policy) error { return policyedit.AddSecureBoot(next, s.Name, fingerprint) }
+}
+
+// secureBootCertificate returns the fingerprint for the policy. A signer on this machine then has that certificate.
+func (i Installer) secureBootCertificate(ctx context.Context, a Addition, suite *policy.Suite, k SecureBootKey) (string, error) {
+	if suite.SecureBoot != nil && k.ID == "" && k.Certificate == "" && k.Import == "" {
+		return suite.SecureBoot[0], nil
+	}
+	k.ID = cmp.Or(k.ID, suite.Name+secureBootSuffix)
+	c, err := k.given()
+	if err != nil {
+		return "", err
+	}
+	s, here, err := a.signer()
+	switch {
+	case !here && k.Import != "":
+		return "", failure.Advise(cmp.Or(err, errors.New("the signer is not on this machine, so nothing was imported")),
+			"on its machine, run reprosign secure-boot add-key %s with --certificate and --import-key; then run this command without --import-key", k.ID)
+	case !here && c.Certificate != nil && (err == nil || !a.SignerIsHere): // an admin need not have access to the signer's files
+		i.Warn("the signer's keys cannot be checked from here; releases with an EFI program wait unless it has %s in a table [[secure_boot]]", c.File)
+		return c.Fingerprint(), nil
+	case err != nil:
+		return "", err
+	case !here:
+		command := []string{"reprosign", "secure-boot", "add-key", k.ID, "--subject", cmp.Or(k.subject(a.Signer), "NAME")}
+		return "", remoteSigner(s, command, "Secure Boot in suite "+suite.Name, k.ID+signingkey.X509Ending)
+	}
+	if k, c, err = i.resolve(s, k, c); err != nil {
+		return "", err
+	}
+	if err := trySecureBoot(a.Proposal, s, suite, c); err != nil {
+		return "", err
+	}
+	if c.Certificate != nil && k.Certificate == "" && !slices.Contains(suite.SecureBoot, c.Fingerprint()) {
+		i.Warn("key %s exists already and is used; for a new key, give another id with --key-id", k.ID)
+	}
+	if a.Proposal.DryRun {
+		if c.Certificate != nil {
+			return c.Fingerprint(), nil
+		}
+		i.Hint(wouldCreate, k.ID)
+		return noX509, nil
+	}
+	if c, err = i.holdX509(ctx, s, k, c); err != nil {
+		return "", err
+	}
+	i.Hint("the certificate is in %s; reprosign trust export writes it for firmware and mokutil", c.File)
+	return c.Fingerprint(), nil
+}
+
+// trySecureBoot finds mistakes before the signer gets a key that nothing would use.
+func trySecureBoot(p policyedit.Proposal, s *Signer, suite *policy.Suite, c signingkey.X509) error {
+	if c.Certificate == nil {
+		return p.Try(addSecureBoot(suite, noX509))
+	}
+	// A policy has only fingerprints, so it cannot see that two certificates have one key.
+	for i := range p.Current.Suites {
+		other := &p.Current.Suites[i]
+		for _, fingerprint := range other.SecureBoot {
+			if t, held, ok := s.findX509(fingerprint); ok && other.Name != suite.Name && held.HasKey(c.PublicKey()) {
+				return failure.Usagef("key %s signs for Secure Boot in suite %s; give suite %s a key of its own", t.ID, other.Name, suite.Name)
+			}
+		}
+	}
+	return p.Try(addSecureBoot(suite, c.Fingerprint()))
+}
+
+// RemoveSecureBoot proposes a policy without a certificate for Secure Boot, which is named by its
+// file or its fingerprint. The signer keeps it, so that monitors go on counting for its key.
+func RemoveSecureBoot(ctx context.Context, p policyedit.Proposal, name string) (policyedit.Result, error) {
+	fingerprint := strings.ToUpper(strings.ReplaceAll(name, ":", "")) // openssl shows it with colons
+	if !attest.IsX509(fingerprint) {
+		c, err := signingkey.ReadX509(name)
+		if err != nil {
+			return policyedit.Result{}, failure.Advise(err, "a certificate can also be named by its fingerprint, which reprosign policy show prints")
+		}
+		fingerprint = c.Fingerprint()
+	}
+	return p.Apply(ctx, func(next *policy.Policy) error { return policyedit.RemoveSecureBoot(next, fingerprint) })
+}

@@ -1,0 +1,194 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"crypto"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/keys/oldkey"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
+)
+
+// SecureBootKey says how a signer gets a certificate for Secure Boot.
+type SecureBootKey struct {
+	ID          string // the key's name; the device creates it unless Certificate is set
+	Subject     string // of a new certificate; empty means the installation's owner and ID
+	Certificate string // file with a certificate of a key that the device has already, or gets from Import
+	Import      string // file with the private key of Certificate
+
+	private crypto.Signer // what Import contains, once it is read
+}
+
+// given reads the files of Certificate and Import. Without them the result is zero.
+func (k *SecureBootKey) given() (signingkey.X509, error) {
+	switch {
+	case k.Certificate == "" && k.Import != "":
+		return signingkey.X509{}, failure.Usagef("--import-key requires --certificate, with the certificate that machines have enrolled")
+	case k.Certificate == "":
+		return signingkey.X509{}, nil
+	}
+	c, err := signingkey.ReadX509(k.Certificate)
+	if err != nil || k.Import == "" {
+		return c, err
+	}
+	private, err := oldkey.ReadRSA(k.Import)
+	if err != nil {
+		return c, err
+	}
+	if !c.HasKey(private.Public()) {
+		return c, failure.Usagef("%s is not the key of %s; nothing was imported", k.Import, k.Certificate)
+	}
+	k.private = private
+	return c, nil
+}
+
+// subject returns the name in a new certificate, or "" if the owner is not known.
+func (k SecureBootKey) subject(signerFile string) string {
+	answers, _ := readAnswers(Place{Dir: filepath.Dir(signerFile)}) // they are there only after init
+	if k.Subject != "" || answers.UserID == "" {
+		return k.Subject
+	}
+	owner, _, _ := strings.Cut(answers.UserID, " <")
+	return fmt.Sprintf("%s Secure Boot (%s)", owner, strings.TrimSuffix(k.ID, secureBootSuffix))
+}
+
+// AddSecureBootKey gives the signer with the settings in a file a certificate for Secure Boot, and
+// waits until a running signer has loaded it. It can be called again after an interruption.
+func (i Installer) AddSecureBootKey(ctx context.Context, signerFile string, k SecureBootKey) (signingkey.X509, error) {
+	s, err := ReadSigner(signerFile)
+	if err != nil {
+		return signingkey.X509{}, err
+	}
+	c, err := k.given()
+	if err != nil {
+		return c, err
+	}
+	if k, c, err = i.resolve(s, k, c); err != nil {
+		return c, err
+	}
+	return i.holdX509(ctx, s, k, c)
+}
+
+// resolve adds what the signer's files say to a key and its given certificate, which may be zero. It
+// changes nothing. The result has the file that the signer is to read, and no certificate if one
+// must still be made.
+func (i Installer) resolve(s *Signer, k SecureBootKey, given signingkey.X509) (SecureBootKey, signingkey.X509, error) {
+	if err := cmp.Or(i.Driver.CheckID(k.ID), s.uses().CheckSecureBoot(k.ID, nil)); err != nil {
+		return k, given, failure.New(failure.Usage, err)
+	}
+	if given.Certificate != nil {
+		k.ID, given.File = s.placeX509(k.ID, given)
+		return k, given, s.uses().CheckSecureBoot(k.ID, given.PublicKey())
+	}
+	file := s.Place().x509Of(k.ID)
+	if n := slices.IndexFunc(s.SecureBoot, func(t signingkey.Key) bool { return t.ID == k.ID || t.File == file }); n >= 0 {
+		c, err := signingkey.ReadX509(s.SecureBoot[n].File)
+		return k, c, failure.Advise(err, "copy the published certificate back, because a new one would have another fingerprint; or choose another id")
+	}
+	if c, err := signingkey.ReadX509(file); !errors.Is(err, fs.ErrNotExist) { // from a call that was interrupted
+		return k, c, err
+	}
+	k.Subject = k.subject(s.file)
+	if err := signingkey.CheckSubject(k.Subject); err != nil {
+		return k, given, failure.New(failure.Usage, err)
+	}
+	return k, signingkey.X509{File: file}, nil
+}
+
+// placeX509 returns the key's name and the file for a given certificate. A key that the signer has
+// keeps its name, because the device's count is right only for one copy.
+func (s *Signer) placeX509(name string, c signingkey.X509) (id, file string) {
+	if t, _, ok := s.findX509(c.Fingerprint()); ok {
+		return t.ID, t.File
+	}
+	if t, _, ok := signingkey.FindX509(s.SecureBoot, func(other signingkey.X509) bool { return other.HasKey(c.PublicKey()) }); ok {
+		name = t.ID
+	}
+	return name, s.Place().x509Of(name + "." + c.Fingerprint()[:16]) // a key can have several certificates
+}
+
+func (s *Signer) findX509(fingerprint string) (signingkey.Key, signingkey.X509, bool) {
+	return signingkey.FindX509(s.SecureBoot, func(c signingkey.X509) bool { return c.Fingerprint() == fingerprint })
+}
+
+func (p Place) x509Of(name string) string {
+	return p.Public("certificates/" + name + signingkey.X509Ending)
+}
+
+// holdX509 takes the results of [Installer.resolve]. First the device gets the key, then the
+// certificate is written, then the settings name it.
+func (i Installer) holdX509(ctx context.Context, s *Signer, k SecureBootKey, c signingkey.X509) (signingkey.X509, error) {
+	file := c.File
+	id, c, err := i.askForX509(ctx, s, k, c)
+	if err != nil {
+		return c, err
+	}
+	c.File = file
+	plan := Plan{
+		Directories: []Directory{{filepath.Dir(file), publicDir}},
+		Files:       []File{{file, "certificate for Secure Boot", public, func(context.Context) ([]byte, error) { return c.PEM(), nil }}},
+	}
+	_, err = plan.Make(ctx)
+	if _, _, listed := s.findX509(c.Fingerprint()); err == nil && !listed {
+		err = s.list("secure_boot", HeldCertificate{File: file, Key: id})
+	}
+	if err != nil {
+		return c, failure.Advise(err, "nothing is lost: run the command again, and it continues")
+	}
+	return c, i.awaitSigner(ctx, s, c.Fingerprint())
+}
+
+// askForX509 has the device make a certificate, import the key of one, or show that it has that key.
+// It returns the key's id.
+func (i Installer) askForX509(ctx context.Context, s *Signer, k SecureBootKey, c signingkey.X509) (string, signingkey.X509, error) {
+	stop, err := s.wakeSoftHSM(ctx)
+	if err != nil {
+		return "", c, err
+	}
+	defer stop()
+	hsm, err := i.openDevice(ctx, s)
+	if err != nil {
+		return "", c, err
+	}
+	defer hsm.Close()
+	if c.Certificate != nil {
+		c.File = cmp.Or(k.Certificate, c.File) // for errors
+		if k.private != nil {
+			id, err := i.importX509(ctx, hsm, k, c)
+			return id, c, err
+		}
+		id, err := hsm.FindX509(ctx, k.ID, c)
+		return id, c, failure.Advise(err, "the device must have the key of %s; if that is not key %s, name its id, or give the key with --import-key", c.File, k.ID)
+	}
+	id, c, err := hsm.CertifyX509(ctx, k.ID, func(signer crypto.Signer) (signingkey.X509, error) {
+		if err := s.uses().CheckSecureBoot(k.ID, signer.Public()); err != nil {
+			return signingkey.X509{}, err
+		}
+		return signingkey.SelfSign(signer, k.Subject, time.Now())
+	})
+	if err != nil {
+		return "", c, err
+	}
+	return id, c, hsm.Finish(ctx)
+}
+
+// importX509 brings the key of a certificate into the device, and returns its id there.
+func (i Installer) importX509(ctx context.Context, hsm HSM, k SecureBootKey, c signingkey.X509) (string, error) {
+	id, err := hsm.ImportX509(ctx, k.ID, c, k.private)
+	if err != nil {
+		return "", err
+	}
+	if err := hsm.Finish(ctx); err != nil {
+		return "", err
+	}
+	i.Warn("the device has the key now, but every other copy of it can still sign without a rebuild; delete those, or take them offline")
+	return id, nil
+}

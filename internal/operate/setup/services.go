@@ -1,0 +1,92 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/process"
+)
+
+// unitPaths are where packages and people install units.
+var unitPaths = []string{unitPath, "/usr/local/lib/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"}
+
+// checkUnits makes sure that the package of reprosign has installed its units.
+func checkUnits(plan Plan) error {
+	planned := map[string]bool{}
+	for _, f := range plan.Files {
+		planned[filepath.Base(f.Path)] = true
+	}
+	for _, s := range plan.Services {
+		unit := s.Template()
+		if planned[unit] {
+			continue
+		}
+		found := false
+		for _, dir := range unitPaths {
+			_, err := os.Stat(filepath.Join(dir, unit))
+			found = found || err == nil
+		}
+		if !found {
+			return failure.Advise(fmt.Errorf("the systemd unit %s is not installed", unit),
+				"install the reprosign package, or the files in deploy/systemd; or give --dir for an installation without services")
+		}
+	}
+	return nil
+}
+
+// servicesTimeout is how long init waits for services. The database needs some seconds.
+const servicesTimeout = time.Minute
+
+// startServices enables the units, starts them, and waits until they are ready: the command that
+// init names next needs them. Units that run are left alone.
+func (i Installer) startServices(ctx context.Context, plan Plan) error {
+	systemctl := func(ctx context.Context, args ...string) error {
+		return process.Run(ctx, process.Streams{Stdout: i.Output, Stderr: i.Output}, "systemctl", args...)
+	}
+	var units []string
+	for _, s := range plan.Services {
+		units = append(units, s.Unit)
+	}
+	err := systemctl(ctx, "daemon-reload")
+	if err == nil {
+		err = systemctl(ctx, append([]string{"enable"}, units...)...)
+	}
+	if err == nil {
+		err = systemctl(ctx, append([]string{"start", "--no-block"}, units...)...)
+	}
+	if err != nil {
+		return failure.Advise(err, "everything is installed; start the services manually, or run this command again")
+	}
+	i.Hint("waiting until the services are ready")
+	waiting, stop := context.WithTimeout(ctx, servicesTimeout)
+	defer stop()
+	if err := systemctl(waiting, append([]string{"start"}, units...)...); err != nil && ctx.Err() == nil {
+		i.Warn("not all services are ready; systemd keeps starting them, and journalctl -n 50 -u 'reprosign-*' says what is missing")
+	}
+	return ctx.Err()
+}
+
+// HSMTimers returns the unit that backs up the installation's NetHSM, if that has a user for backups.
+// The software HSM needs none, because a backup of the machine has its keys.
+func (in Installation) HSMTimers() []string {
+	if in.HSM == SoftwareHSM || !exists(in.HSMBackupUser()) {
+		return nil
+	}
+	return []string{"reprosign-hsm-backup.timer"}
+}
+
+// ErrNoService says that the signer is not the systemd service of this machine.
+var ErrNoService = errors.New("the signer is not a service of this machine")
+
+// Restart asks systemd to restart the signer if it runs, and does not wait for that. The error may be [ErrNoService].
+func (s *Signer) Restart(ctx context.Context) error {
+	if s.Place().Dir != SystemSettings || !exists(systemdRuns) {
+		return ErrNoService
+	}
+	return process.Run(ctx, process.Streams{}, "systemctl", "try-restart", "--no-block", "reprosign-signer.service")
+}

@@ -1,0 +1,215 @@
+package setup
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/pelletier/go-toml/v2"
+	"github.com/pelletier/go-toml/v2/unstable"
+
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/durable"
+)
+
+// maxSettings is the largest size of a settings file that is edited, in bytes.
+const maxSettings = 1 << 20
+
+// settingsFile edits strings in a TOML file. Everything else stays as its operator wrote it,
+// comments too. The first error of an edit is kept in err.
+type settingsFile struct {
+	path   string
+	text   []byte
+	values []setting
+	err    error
+}
+
+// setting is a string in a settings file. A list has one for each item.
+type setting struct {
+	name, value string // the name has dots: nats.url
+	start, end  int    // of the value in the text, with its quotes
+	prefix      string // of its key, as written: "nats." in a dotted key
+	inline      bool   // it is between braces
+}
+
+func readSettings(path string) (*settingsFile, error) {
+	text, err := config.ReadFile(path, maxSettings)
+	if err != nil {
+		return nil, err
+	}
+	f := &settingsFile{path: path}
+	f.parse(text)
+	return f, f.err
+}
+
+func (f *settingsFile) parse(text []byte) {
+	f.text, f.values = text, nil
+	// The parser below checks only the syntax.
+	if err := toml.Unmarshal(text, &table{}); err != nil {
+		f.fail(err)
+		return
+	}
+	var p unstable.Parser
+	var section []string
+	for p.Reset(text); p.NextExpression(); {
+		if e := p.Expression(); e.Kind == unstable.KeyValue {
+			f.collect(e, section, false)
+		} else {
+			section, _ = f.keyOf(e)
+		}
+	}
+}
+
+// keyOf returns the parts of a node's key, and the text before the last one.
+func (f *settingsFile) keyOf(n *unstable.Node) (parts []string, prefix string) {
+	var offsets []uint32
+	for it := n.Key(); it.Next(); {
+		parts, offsets = append(parts, string(it.Node().Data)), append(offsets, it.Node().Raw.Offset)
+	}
+	return parts, string(f.text[offsets[0]:offsets[len(offsets)-1]])
+}
+
+func (f *settingsFile) collect(pair *unstable.Node, section []string, inline bool) {
+	key, prefix := f.keyOf(pair)
+	key = slices.Concat(section, key)
+	add := func(n *unstable.Node) {
+		if n.Kind == unstable.String {
+			start := int(n.Raw.Offset)
+			f.values = append(f.values, setting{strings.Join(key, "."), string(n.Data), start, start + int(n.Raw.Length), prefix, inline})
+		}
+	}
+	value := pair.Value()
+	add(value)
+	for it := value.Children(); it.Next(); {
+		if n := it.Node(); n.Kind == unstable.KeyValue {
+			f.collect(n, key, true)
+		} else {
+			add(n)
+		}
+	}
+}
+
+func (f *settingsFile) fail(err error) {
+	if f.err == nil {
+		f.err = fmt.Errorf("%s: %w", f.path, err)
+	}
+}
+
+// last returns the last setting whose name matches.
+func (f *settingsFile) last(matches func(name string) bool) (setting, bool) {
+	for _, s := range slices.Backward(f.values) {
+		if matches(s.name) {
+			return s, true
+		}
+	}
+	return setting{}, false
+}
+
+func (f *settingsFile) find(name string) (setting, bool) {
+	return f.last(func(other string) bool { return other == name })
+}
+
+// get returns a string, which is empty if the file does not have it.
+func (f *settingsFile) get(name string) string {
+	s, _ := f.find(name)
+	return s.value
+}
+
+// set changes a string. One that is missing is added to its table, which must have another string.
+func (f *settingsFile) set(name, value string) {
+	s, found := f.find(name)
+	switch {
+	case s.value == value:
+	case found:
+		f.splice(s.start, s.end, "", value)
+	default:
+		f.insert(name, value)
+	}
+}
+
+// insert adds a setting in the form that the last one of its table has.
+func (f *settingsFile) insert(name, value string) {
+	section := name[:strings.LastIndex(name, ".")+1]
+	before, found := f.last(func(other string) bool { return other[:strings.LastIndex(other, ".")+1] == section })
+	if !found {
+		f.fail(fmt.Errorf("the table of setting %s is missing", name))
+		return
+	}
+	at, separator := before.end, ", "
+	if !before.inline {
+		rest, _, _ := bytes.Cut(f.text[at:], []byte("\n"))
+		at, separator = at+len(bytes.TrimSuffix(rest, []byte("\r"))), "\n"
+	}
+	f.splice(at, at, separator+before.prefix+strings.TrimPrefix(name, section)+" = ", value)
+}
+
+// include adds a string to a list that is not empty, unless the list has it.
+func (f *settingsFile) include(name, value string) {
+	last, found := f.find(name)
+	switch {
+	case !found:
+		f.fail(fmt.Errorf("setting %s is missing or empty", name))
+	case !slices.ContainsFunc(f.values, func(s setting) bool { return s.name == name && s.value == value }):
+		f.splice(last.end, last.end, ", ", value)
+	}
+}
+
+// exclude removes a string from a list, with the comma after it.
+func (f *settingsFile) exclude(name, value string) {
+	for _, s := range slices.Backward(f.values) {
+		if s.name == name && s.value == value {
+			rest := f.text[s.end:]
+			if before, after, found := bytes.Cut(rest, []byte(",")); found && len(bytes.TrimSpace(before)) == 0 {
+				rest = after
+			}
+			f.parse(slices.Concat(f.text[:s.start], bytes.TrimLeft(rest, " ")))
+		}
+	}
+}
+
+// splice replaces a part of the text by some syntax and a quoted value.
+func (f *settingsFile) splice(start, end int, syntax, value string) {
+	if !utf8.ValidString(value) { // the encoder would write another string
+		f.fail(fmt.Errorf("%q is not UTF-8, which TOML requires", value))
+		return
+	}
+	line, err := toml.Marshal(table{"v": value})
+	if err != nil {
+		f.fail(err)
+		return
+	}
+	_, quoted, _ := bytes.Cut(bytes.TrimSpace(line), []byte(" = "))
+	f.parse(slices.Concat(f.text[:start], []byte(syntax), quoted, f.text[end:]))
+}
+
+// content is what a file is to contain. Its mode is for a file that does not exist yet.
+type content = durable.File
+
+func (f *settingsFile) content() content { return content{Path: f.path, Data: f.text, Mode: public} }
+
+// rewrite gives files their contents in this order, and returns those that differed. Mode and
+// owner of a file stay, and so does a symbolic link to it.
+func rewrite(files ...content) (changed []string, err error) {
+	for _, f := range files {
+		if old, err := os.ReadFile(f.Path); err == nil && bytes.Equal(old, f.Data) {
+			continue
+		}
+		f.Preserve = true
+		f.IgnoreUmask = true
+		if err := f.Write(); err != nil {
+			return changed, fmt.Errorf("writing %s: %w", f.Path, err)
+		}
+		changed = append(changed, f.Path)
+	}
+	return changed, nil
+}
+
+// Rewrite gives a file its content in one step. If it exists, its mode and owner stay, and so does
+// a symbolic link to it.
+func Rewrite(f durable.File) error {
+	_, err := rewrite(f)
+	return err
+}

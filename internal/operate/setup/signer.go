@@ -1,0 +1,239 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"crypto"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/pelletier/go-toml/v2"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
+)
+
+// SignerFile is the name of the file with the signer's settings.
+const SignerFile = "signer.toml"
+
+// Signer is the part of a signer's settings that new keys need.
+type Signer struct {
+	Listen string           `toml:"listen"`
+	State  signingkey.State `toml:"state"`
+	NetHSM struct {
+		URL        string `toml:"url"`
+		Trust      string `toml:"trust"`
+		User       string `toml:"user"`
+		Passphrase string `toml:"passphrase"`
+		Tag        string `toml:"tag"`
+		Boot       string `toml:"boot"`
+	} `toml:"nethsm"`
+	GPGAgent struct {
+		Socket string `toml:"socket"`
+		PIN    string `toml:"pin"`
+	} `toml:"gpg_agent"`
+	PKCS11 struct {
+		URI string `toml:"uri"`
+		PIN string `toml:"pin"`
+	} `toml:"pkcs11"`
+	Certificates []HeldCertificate `toml:"certificate"`
+	SecureBoot   []signingkey.Key  `toml:"secure_boot"`
+
+	file  string
+	keyID func(name string, public crypto.PublicKey) string // nil if the id of a key is its name
+}
+
+// HeldCertificate is a table [[certificate]] of the signer's settings.
+type HeldCertificate struct {
+	File   string  `toml:"file"`
+	Key    string  `toml:"key"`
+	Type   KeyType `toml:"type,omitempty"`    // of the key; empty means any, and Ed25519 for a new one
+	UserID string  `toml:"user_id,omitempty"` // for a certificate that is still to be created
+}
+
+// ReadSigner reads the settings of a signer that has a device of any [Kind].
+func ReadSigner(file string) (*Signer, error) {
+	file, err := filepath.Abs(file)
+	if err != nil {
+		return nil, err
+	}
+	s := &Signer{file: file}
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, fmt.Errorf("reading the signer's settings: %w", err)
+	}
+	if err := toml.Unmarshal(text, s); err != nil {
+		return nil, fmt.Errorf("reading the signer's settings %s: %w", file, err)
+	}
+	if s.Kind() == NetHSM && s.NetHSM.URL == "" {
+		return nil, fmt.Errorf("%s names no HSM: set nethsm.url, gpg_agent.socket or pkcs11.uri, or name the settings of the signer", file)
+	}
+	return s, nil
+}
+
+// Place returns where the files beside the settings are.
+func (s *Signer) Place() Place { return Place{Dir: filepath.Dir(s.file)} }
+
+// OperatorPassphrase returns the file with the signer's passphrase or PIN. For a credential,
+// which only the unit gets, this is the file that the unit loads it from.
+func (s *Signer) OperatorPassphrase() string {
+	file := map[Kind]string{NetHSM: s.NetHSM.Passphrase, GPGAgent: s.GPGAgent.PIN, PKCS11: s.PKCS11.PIN}[s.Kind()]
+	if strings.HasPrefix(file, "credential:") {
+		return Installation{Place: s.Place()}.HSMOperator()
+	}
+	return file
+}
+
+// here reports whether the signer is on this machine. When it moves, its settings may stay
+// behind, but its secrets do not.
+func (s *Signer) here() (bool, error) {
+	_, err := os.Stat(cmp.Or(s.OperatorPassphrase(), s.GPGAgent.Socket))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("looking for the signer's passphrase: %w; run this as the user who installed the signer", err)
+	}
+	return true, nil
+}
+
+// uses returns the tables of both kinds.
+func (s *Signer) uses() signingkey.Uses {
+	u := signingkey.Uses{SecureBoot: s.SecureBoot}
+	for _, held := range s.Certificates {
+		u.OpenPGP = append(u.OpenPGP, signingkey.Key{File: held.File, ID: held.Key})
+	}
+	return u
+}
+
+// Certificate is a certificate and its file.
+type Certificate struct {
+	*openpgp.Certificate
+
+	File string
+}
+
+// readCertificate reads the file of a certificate, armored or binary. A revoked one is an error.
+func readCertificate(file string) (Certificate, error) {
+	c, err := signingkey.Read(file)
+	if err == nil {
+		err = c.CheckNotRevoked()
+	}
+	if err != nil {
+		return Certificate{}, err
+	}
+	return Certificate{c.Certificate(), file}, nil
+}
+
+// find returns the certificate with this fingerprint if the settings name it.
+func (s *Signer) find(fingerprint string) (Certificate, bool) {
+	for _, held := range s.Certificates {
+		// The settings may name files that are still to be made.
+		if c, err := readCertificate(held.File); err == nil && c.Fingerprint() == fingerprint {
+			return c, true
+		}
+	}
+	return Certificate{}, false
+}
+
+// entryOf returns the table of the settings for the key with this id, or the one that it would get.
+func (s *Signer) entryOf(id string) HeldCertificate {
+	entry := HeldCertificate{File: s.Place().certificateOf(id), Key: id}
+	for _, held := range s.Certificates {
+		if held.Key == id || s.keyID != nil && held.File == entry.File {
+			entry = held
+		}
+	}
+	return entry
+}
+
+// addKey gives the signer the key with this id: certify has the HSM make or import it, then the
+// certificate is written, then the settings name it. Steps that are done already are left out.
+//
+// Imported is the fingerprint of the key that certify would import, or empty. If the signer has
+// this key under another id, that one is used: the HSM's count is right only for one copy.
+func (s *Signer) addKey(ctx context.Context, id, imported string, certify func(context.Context) ([]byte, error)) (Certificate, error) {
+	if c, ok := s.find(imported); ok {
+		return c, nil
+	}
+	if err := s.uses().CheckOpenPGP(id, nil); err != nil {
+		return Certificate{}, err
+	}
+	entry := s.entryOf(id)
+	if s.keyID != nil && slices.Contains(s.Certificates, entry) {
+		certify = s.onlyFor(id, entry, certify)
+	}
+	plan := Plan{
+		Directories: []Directory{{filepath.Dir(entry.File), publicDir}},
+		Files:       []File{{entry.File, "OpenPGP certificate", public, certify}},
+	}
+	if _, err := plan.Make(ctx); err != nil {
+		return Certificate{}, err
+	}
+	c, err := readCertificate(entry.File)
+	if err != nil {
+		return c, err
+	}
+	if imported != "" && c.Fingerprint() != imported {
+		return c, fmt.Errorf("%s is the certificate of key %s, not of %s; choose another name", entry.File, c.Fingerprint(), imported)
+	}
+	if slices.Contains(s.Certificates, entry) {
+		return c, nil
+	}
+	if s.keyID != nil {
+		entry.Key = s.keyID(id, c.SigningKey())
+	}
+	if err := s.uses().CheckOpenPGP(entry.Key, c.SigningKey()); err != nil {
+		return c, err
+	}
+	if err := s.list("certificate", entry); err != nil {
+		return c, err
+	}
+	s.Certificates = append(s.Certificates, entry)
+	return c, nil
+}
+
+// onlyFor lets certify replace a lost certificate only by one of the key that its table names.
+func (s *Signer) onlyFor(name string, entry HeldCertificate, certify func(context.Context) ([]byte, error)) func(context.Context) ([]byte, error) {
+	return func(ctx context.Context) ([]byte, error) {
+		data, err := certify(ctx)
+		if err != nil {
+			return nil, err
+		}
+		c, err := signingkey.Parse(entry.File, data)
+		if err == nil && entry.Key != name && !strings.EqualFold(s.keyID(name, c.Certificate().SigningKey()), entry.Key) {
+			err = fmt.Errorf("the settings name this file for another key, %s; restore the file, or choose another name", entry.Key)
+		}
+		return data, err
+	}
+}
+
+// list appends a table to the settings. Comments, mode and owner of the file stay.
+func (s *Signer) list(name string, entry HeldCertificate) error {
+	if err := s.appendTable(name, entry); err != nil {
+		return fmt.Errorf("adding a table [[%s]] with file = %q and key = %q to %s: %w", name, entry.File, entry.Key, s.file, err)
+	}
+	return nil
+}
+
+func (s *Signer) appendTable(name string, entry HeldCertificate) error {
+	added, err := toml.Marshal(table{name: []HeldCertificate{entry}})
+	if err != nil {
+		return err
+	}
+	// Again: another command may have added a table while this one waited for the HSM.
+	text, err := os.ReadFile(s.file)
+	if err != nil {
+		return err
+	}
+	text = slices.Concat(text, []byte("\n"), added)
+	if err := toml.Unmarshal(text, &Signer{}); err != nil {
+		return err
+	}
+	return Rewrite(content{Path: s.file, Data: text, Mode: public})
+}

@@ -1,0 +1,303 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"net/url"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+	"github.com/reprosign/reprosign/internal/status/joining"
+	"github.com/reprosign/reprosign/witness"
+)
+
+const (
+	witnessName     = "witness"
+	witnessSettings = "witness.toml"
+
+	witnessPort = 8081 // as in the annotated settings
+	// witnessMetricsPort is far from [DefaultPorts]. A rebuilder that has joined on this machine and
+	// does not run yet may have chosen one of the ports after those.
+	witnessMetricsPort = 9581
+)
+
+// cosigner is the installation of a witness that joins an [Installation].
+type cosigner struct {
+	Place
+
+	name, operator  string
+	listen, metrics string
+	url             string // empty means that coordinators connect to the address in the settings
+	trusted         *policy.Version
+}
+
+// witnessFile returns a file of a witness. The system's directory may also have a rebuilder or
+// another installation, which have files with these names.
+func (p Place) witnessFile(name string) string {
+	if p.System() {
+		name = witnessName + "-" + name
+	}
+	return p.Public(name)
+}
+
+func (p Place) witnessKey() string { return p.Private(witnessName, "witness.pem") }
+
+func (p Place) hasOnlyWitness() bool {
+	return exists(p.Public(witnessSettings)) && !exists(p.Private(rebuilderName, seedFile))
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+func (i Installer) joinWitness(ctx context.Context, place Place, o JoinOptions) (Joined, error) {
+	j := Joined{Place: place}
+	offered, bus, err := readOffer(o.Invitation)
+	if err != nil {
+		return j, err
+	}
+	w, err := planWitness(ctx, place, o, bus)
+	if err != nil {
+		return j, err
+	}
+	w.trusted, j.Trusted = offered.Newest(), offered.Newest()
+	j.Outcome.Plan = w.plan()
+	if j.Outcome.Missing, err = j.Outcome.Plan.Missing(); err != nil || o.DryRun {
+		return j, err
+	}
+	if place.System() {
+		if err := checkUnits(j.Outcome.Plan); err != nil {
+			return j, err
+		}
+	}
+	if len(j.Outcome.Missing) == 0 && o.URL+o.Operator != "" {
+		request, err := w.request(ctx)
+		if err == nil {
+			_, err = rewrite(content{Path: w.witnessFile(requestFile), Data: request, Mode: public})
+		}
+		if err != nil {
+			return j, err
+		}
+	}
+	if err := i.complete(ctx, &j, w.witnessFile(requestFile)); err != nil {
+		return j, err
+	}
+	j.Trusted, j.Changed, err = w.follow(offered)
+	return j, err
+}
+
+// readOffer reads the policies in an invitation, a signed policy or a trust file. Only an
+// invitation has the URL of a bus.
+func readOffer(file string) (offered *policy.Chain, bus string, err error) {
+	i, _, err := readInvitation(file)
+	if err == nil {
+		offered, err = policy.Pin(i.Policy)
+		return offered, i.Bus, err
+	}
+	if !errors.Is(err, errNoInvitation) {
+		return nil, "", err
+	}
+	offered, err = config.LoadPolicy(file)
+	return offered, "", failure.Advise(err, "give an invitation, a policy that enough admins have signed, or a trust file")
+}
+
+// planWitness checks the options, and fills in their defaults.
+func planWitness(ctx context.Context, place Place, o JoinOptions, bus string) (w cosigner, err error) {
+	if err := checkWitnessPlace(place); err != nil {
+		return w, err
+	}
+	earlier, err := earlierRequest(place.witnessFile(requestFile), o)
+	if err != nil {
+		return w, err
+	}
+	w = cosigner{Place: place, name: cmp.Or(o.Name, earlier.Key.Name()), url: cmp.Or(strings.TrimSuffix(o.URL, "/"), earlier.URL), listen: o.Listen}
+	w.operator = cmp.Or(o.Operator, earlier.Operator, policyedit.OperatorOf(w.name))
+	if err := checkLogName(w.name); err != nil {
+		return w, failure.Usagef("--name: %w", err)
+	}
+	if err := attest.CheckName(w.operator); err != nil {
+		return w, failure.Usagef("--operator: %w", err)
+	}
+	if w.url != "" {
+		if err := policy.CheckWitnessURL(w.url); err != nil {
+			return w, failure.Usagef("--url: %w", err)
+		}
+	}
+	if !exists(place.Public(witnessSettings)) {
+		return w, w.chooseAddresses(ctx, bus)
+	}
+	f, err := readSettings(place.Public(witnessSettings))
+	if err != nil {
+		return w, err
+	}
+	w.listen, w.metrics = f.get("listen"), f.get("metrics")
+	if f.get("name") != w.name || cmp.Or(o.Listen, w.listen) != w.listen {
+		return w, failure.Advise(failure.Usagef("this witness is called %s and listens at %s", f.get("name"), w.listen),
+			"to move it, change listen in %s, and run this command with --url and the new address", f.path)
+	}
+	return w, nil
+}
+
+func checkWitnessPlace(p Place) error {
+	switch {
+	case !p.System() && (exists(p.Public(answersFile)) || exists(p.Private(rebuilderName, ""))):
+		return failure.Advise(failure.Usagef("%s contains another installation", p.Dir), "choose a new directory for the witness with --dir")
+	case exists(p.witnessKey()) && !exists(p.witnessFile(policyFile)):
+		return failure.Advise(failure.Usagef("%s has a witness that reprosign join did not create", p.Public("")),
+			"add the key of the log to logs in %s, or choose a directory for a second witness with --dir", p.Public(witnessSettings))
+	}
+	return nil
+}
+
+// chooseAddresses checks or chooses where a new witness listens. Without a proxy, the default
+// is the address from which this machine reaches the installation.
+func (w *cosigner) chooseAddresses(ctx context.Context, bus string) error {
+	given := w.listen != ""
+	if !given {
+		host := loopback
+		if w.url == "" {
+			if host = addressTowards(ctx, bus); host == "" {
+				return failure.Usagef("the witness's address is not known; give --listen IP:PORT, or --url with the address of a proxy")
+			}
+		}
+		port, err := freePort(ctx, host, witnessPort)
+		if err != nil {
+			return err
+		}
+		w.listen = net.JoinHostPort(host, strconv.Itoa(port))
+	}
+	listen, err := netip.ParseAddrPort(w.listen)
+	if err != nil || listen.Port() == 0 {
+		return failure.Usagef("--listen is %q, expected an IP address and a port, such as 192.0.2.2:%d", w.listen, witnessPort)
+	}
+	if listen.Addr().IsUnspecified() && w.url == "" {
+		return failure.Usagef("--listen %s requires --url, where coordinators reach the witness", w.listen)
+	}
+	if err := tryListen(ctx, w.listen); given && err != nil {
+		return failure.Usagef("--listen: %w", err)
+	}
+	// The ports keep their distance, so that two witnesses of a machine do not get the same one.
+	port, err := freePort(ctx, loopback, int(listen.Port()+witnessMetricsPort-witnessPort))
+	w.metrics = net.JoinHostPort(loopback, strconv.Itoa(port))
+	return err
+}
+
+// addressTowards returns the IP address from which this machine would connect to a URL, or "".
+// Nothing is sent there.
+func addressTowards(ctx context.Context, target string) string {
+	u, err := url.Parse(target)
+	if err != nil || u.Host == "" {
+		return ""
+	}
+	conn, err := new(net.Dialer).DialContext(ctx, "udp", u.Host)
+	if err != nil {
+		return ""
+	}
+	defer conn.Close()
+	host, _, _ := net.SplitHostPort(conn.LocalAddr().String())
+	return host
+}
+
+func (w cosigner) plan() Plan {
+	p := part{
+		name: witnessName, program: "reprosign witness", file: w.Public(witnessSettings), example: witnessSettings,
+		settings: table{
+			"name": w.name, "key": w.secret(witnessName, "witness.pem", witnessName), "logs": []string{w.trusted.Log.Key.String()},
+			"state": w.state(witnessName), "listen": w.listen, "metrics": w.metrics,
+		},
+	}
+	plan := Plan{
+		Directories: []Directory{{w.Public(""), publicDir}, {w.Public("private"), privateDir}, {w.Private(witnessName, ""), privateDir}},
+		Files: []File{
+			{w.witnessFile(policyFile), "policy that you trust", public, func(context.Context) ([]byte, error) { return encodePolicy(w.trusted.Envelope) }},
+			{w.witnessKey(), "key of the witness", private, newKey(attest.Cosignature)},
+			{p.file, "settings of " + p.program, public, func(ctx context.Context) ([]byte, error) {
+				if err := w.createState(); err != nil {
+					return nil, err
+				}
+				return p.encode(ctx)
+			}},
+		},
+		Services: []Service{{witnessName, "reprosign-witness.service", []string{w.listen, w.metrics}}},
+	}
+	if !w.System() {
+		process := Process{Name: witnessName, Program: "reprosign", Args: []string{witnessName, "--config", p.file}, Health: w.metrics}
+		plan.Files = append(plan.Files, File{w.Public(ProcessesFile), "processes that reprosign run starts", public, func(context.Context) ([]byte, error) {
+			return encodeProcesses([]Process{process})
+		}})
+	}
+	plan.Files = append(plan.Files, File{w.witnessFile(requestFile), "your request to the admins", public, w.request})
+	return plan
+}
+
+// createState is called only before the settings exist, when the key cannot have cosigned
+// anything: a witness that has lost its state must not get an empty one. Under systemd the
+// directory gets its owner at the start of the unit.
+func (w cosigner) createState() error {
+	if entries, _ := os.ReadDir(w.state(witnessName)); len(entries) > 0 {
+		return nil // the witness checks that it belongs to its key
+	}
+	key, err := config.LoadWitnessKey(w.witnessKey(), w.name)
+	if err != nil {
+		return err
+	}
+	return witness.Create(w.state(witnessName), key.VerifierKey)
+}
+
+func (w cosigner) request(context.Context) ([]byte, error) {
+	key, err := config.LoadWitnessKey(w.witnessKey(), w.name)
+	if err != nil {
+		return nil, err
+	}
+	return joining.Request{Key: key.VerifierKey, Operator: w.operator, URL: cmp.Or(w.url, "http://"+w.listen)}.Encode()
+}
+
+// follow verifies that the offered policies follow from the witness's own, and has it cosign the
+// log of the newest. The keys that it has stay, because that policy may not be in force yet,
+// except those of logs that a restore has ended.
+func (w cosigner) follow(offered *policy.Chain) (newest *policy.Version, changed []string, err error) {
+	own, err := config.LoadPolicy(w.witnessFile(policyFile))
+	if err != nil {
+		return nil, nil, err
+	}
+	pinned := own.Newest()
+	for _, v := range offered.Since(pinned.Serial - 1) {
+		if err := own.Add(v.Envelope); err != nil {
+			return nil, nil, failure.Advise(fmt.Errorf("policy %d does not follow from your policy %d: %w", v.Serial, pinned.Serial, err),
+				"nothing was changed; if it is of the same installation, first give this command the trust.json of reprosign trust export, which has the policies between")
+		}
+	}
+	if newest = own.Newest(); newest.Digest == pinned.Digest {
+		return pinned, nil, nil
+	}
+	if err := w.checkDescent(pinned, offered); err != nil {
+		return nil, nil, err
+	}
+	f, err := readSettings(w.Public(witnessSettings))
+	if err != nil {
+		return nil, nil, err
+	}
+	f.include("logs", newest.Log.Key.String())
+	for _, key := range endedLogs(append(offered.Since(0), pinned)) {
+		f.exclude("logs", key.String())
+	}
+	pin, err := encodePolicy(newest.Envelope)
+	if err = cmp.Or(f.err, err); err == nil {
+		changed, err = rewrite(f.content())
+	}
+	if err == nil {
+		_, err = rewrite(content{Path: w.witnessFile(policyFile), Data: pin, Mode: public})
+	}
+	return newest, changed, err
+}

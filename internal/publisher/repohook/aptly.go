@@ -1,0 +1,242 @@
+package repohook
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// aptly is a distribution that aptly wrote below staging, and that clients get below published.
+// There, dists/NAME is a symbolic link to the current one of its versions in dists/.NAME.
+type aptly struct {
+	staging, published string
+	staged, served     string // the directories of the distribution
+	versions           versions
+}
+
+// Aptly has a distribution signed that aptly published below staging, and publishes it with its
+// packages below published. Both are directories that contain dists and pool.
+func (h *Hook) Aptly(ctx context.Context, staging, published, distribution string) (err error) {
+	a, err := openAptly(staging, published, distribution)
+	if err != nil {
+		return err
+	}
+	if !exists(a.published) {
+		h.Warn("%s does not exist; creating it", a.published)
+		if err := os.MkdirAll(a.published, directoryMode); err != nil {
+			return err
+		}
+	}
+	// Distributions share the pool, and one may lie inside another.
+	unlock, err := h.lock(ctx, filepath.Join(a.published, ".aptly-sign.lock"))
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, unlock()) }()
+	dists := filepath.Dir(string(a.versions))
+	if !exists(dists) {
+		if err := os.Mkdir(dists, directoryMode); err != nil {
+			return err
+		}
+		defer func() { _ = os.Remove(dists) }() // fails unless it is still empty
+	}
+	p := publication{h, a.versions, "Release", a.publish}
+	if err := p.resume(ctx); err != nil {
+		return err
+	}
+	date := nextSecond(filepath.Join(a.served, "Release"))
+	return p.change(ctx, func(dir string) error {
+		if err := errors.Join(a.copyIndex(dir, date), a.keepPackages(dir)); err != nil {
+			return fmt.Errorf("copying %s: %w", a.staged, err)
+		}
+		if err := h.redate(ctx, filepath.Join(dir, "Release"), date); err != nil {
+			return err
+		}
+		if err := touch(date, filepath.Join(dir, "Release")); err != nil {
+			return err
+		}
+		// The old evidence shows whether the log still has the served index, until the new one replaces it.
+		if err := unlessMissing(copyFile(filepath.Join(a.served, releaseEvidence), filepath.Join(dir, releaseEvidence))); err != nil {
+			return err
+		}
+		return h.await(ctx, date)
+	})
+}
+
+func openAptly(staging, published, distribution string) (*aptly, error) {
+	if distribution = filepath.Clean(distribution); !filepath.IsLocal(distribution) || distribution[0] == '.' {
+		return nil, fmt.Errorf("%w: %q is not the name of a distribution", ErrUsage, distribution)
+	}
+	published, err := filepath.Abs(published)
+	if err != nil {
+		return nil, err
+	}
+	a := &aptly{
+		staging: staging, published: published,
+		staged: filepath.Join(staging, "dists", distribution), served: filepath.Join(published, "dists", distribution),
+		versions: versionsBelow(published, distribution),
+	}
+	from, err := os.Stat(filepath.Join(a.staged, "Release"))
+	if err != nil {
+		return nil, failure.Advise(fmt.Errorf("%w: %w", ErrUsage, err), "run aptly publish first; if you publish with a prefix, add it to both directories")
+	}
+	if to, err := os.Stat(filepath.Join(a.served, "Release")); err == nil && os.SameFile(from, to) {
+		return nil, failure.Advise(
+			fmt.Errorf("%w: %s and %s are the same", ErrUsage, a.staged, a.served),
+			"aptly changes the index before it is signed, so let it publish into a directory that clients do not read",
+		)
+	}
+	if versionsBelow(staging, distribution).has(a.staged) {
+		return nil, failure.Advise(
+			fmt.Errorf("%w: this hook has published %s, so it is not what aptly wrote", ErrUsage, a.staged),
+			"name the staging directory first, then the one that clients read",
+		)
+	}
+	return a, nil
+}
+
+func versionsBelow(published, distribution string) versions {
+	return versions(filepath.Join(published, "dists", "."+url.PathEscape(distribution)))
+}
+
+// isDistribution tells a distribution inside another one, such as stable/updates, from a
+// component. The Release files of components have no Date.
+func isDistribution(dir string) bool {
+	release, err := readRelease(filepath.Join(dir, "Release"))
+	return err == nil && !release.Date.IsZero()
+}
+
+func isByHash(name string) bool { return strings.Contains("/"+name, "/by-hash/") }
+
+// copyIndex copies what aptly wrote of the distribution into dir, and gives it the date.
+func (a *aptly) copyIndex(dir string, date time.Time) error {
+	return walk(a.staged, func(name string, e fs.DirEntry) error {
+		from, to := filepath.Join(a.staged, name), filepath.Join(dir, name)
+		switch {
+		case e.IsDir() && isDistribution(from):
+			return fs.SkipDir
+		case e.IsDir(), slices.Contains([]string{inRelease, releaseGPG, releaseEvidence}, name):
+			return nil
+		case isByHash(name) && !e.Type().IsRegular(): // aptly's own notes of what is newest
+			return nil
+		}
+		return errors.Join(copyFile(from, to), touch(date, to))
+	})
+}
+
+// publish serves the signed version in dir: first its packages, then the index.
+func (a *aptly) publish(dir string) error {
+	if err := a.publishPackages(dir); err != nil {
+		return err
+	}
+	date, err := os.Stat(filepath.Join(dir, "Release"))
+	if err != nil {
+		return err
+	}
+	if err := touch(date.ModTime(), filepath.Join(dir, inRelease), filepath.Join(dir, releaseGPG)); err != nil {
+		return err
+	}
+	if err := a.carryOver(dir); err != nil {
+		return err
+	}
+	return a.versions.promote(a.link)
+}
+
+// carryOver adds to the version in dir what clients still need of the served one: the lists
+// that its Release file names, by their hashes, and the distributions inside it.
+func (a *aptly) carryOver(dir string) error {
+	release, err := os.ReadFile(filepath.Join(a.served, "Release"))
+	if unlessMissing(err) != nil {
+		return err
+	}
+	var inner []string
+	return walk(a.served, func(name string, e fs.DirEntry) error {
+		from, to := filepath.Join(a.served, name), filepath.Join(dir, name)
+		if !e.Type().IsRegular() && isDistribution(from) {
+			inner = append(inner, name+"/")
+		}
+		isInner := slices.ContainsFunc(inner, func(prefix string) bool { return strings.HasPrefix(name+"/", prefix) })
+		isNamed := isByHash(name) && strings.Contains(string(release), "\n "+e.Name()+" ")
+		switch {
+		case e.IsDir(), !isInner && !isNamed, exists(to), !exists(from):
+			return nil
+		case isDistribution(from):
+			return copyLink(from, to)
+		default:
+			return linkFile(from, to)
+		}
+	})
+}
+
+// copyLink makes a symbolic link that leads where another one does.
+func copyLink(from, to string) error {
+	target, err := os.Readlink(from)
+	if err != nil {
+		return err
+	}
+	if !filepath.IsAbs(target) {
+		dir, err := filepath.EvalSymlinks(filepath.Dir(from))
+		if err != nil {
+			return err
+		}
+		target = filepath.Join(dir, target)
+	}
+	if target, err = relativeTo(to, target); err != nil {
+		return err
+	}
+	return durable.ReplaceLink(to, target)
+}
+
+// relativeTo returns what a symbolic link must say to lead to target, and makes the link's
+// directory. A relative link stays right in a mirror.
+func relativeTo(link, target string) (string, error) {
+	if err := os.MkdirAll(filepath.Dir(link), directoryMode); err != nil {
+		return "", err
+	}
+	from, err := filepath.EvalSymlinks(filepath.Dir(link))
+	if err != nil {
+		return "", err
+	}
+	to, err := filepath.EvalSymlinks(filepath.Dir(target))
+	if err != nil {
+		return "", err
+	}
+	return filepath.Rel(from, filepath.Join(to, filepath.Base(target)))
+}
+
+// link makes the served directory a link to the current version.
+func (a *aptly) link() error {
+	target, err := relativeTo(a.served, a.versions.path(current))
+	if err != nil {
+		return err
+	}
+	if info, err := os.Lstat(a.served); err != nil || !info.IsDir() {
+		return durable.ReplaceLink(a.served, target)
+	}
+	// No rename replaces a directory by a link, but Linux can exchange the two. The directory
+	// stays, because the operator may have put files into it.
+	before := a.versions.path("before-" + time.Now().UTC().Format("20060102-150405"))
+	if err := durable.ReplaceLink(before, target); err != nil {
+		return err
+	}
+	if unix.Renameat2(unix.AT_FDCWD, before, unix.AT_FDCWD, a.served, unix.RENAME_EXCHANGE) == nil {
+		return durable.SyncDirectory(filepath.Dir(a.served))
+	}
+	// NFS cannot. There the distribution is missing for a moment.
+	if err := errors.Join(os.Remove(before), os.Rename(a.served, before)); err != nil {
+		return err
+	}
+	return durable.ReplaceLink(a.served, target)
+}

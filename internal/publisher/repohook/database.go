@@ -1,0 +1,182 @@
+package repohook
+
+import (
+	"archive/tar"
+	"bufio"
+	"compress/gzip"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/base/durable"
+)
+
+// entries are the descriptions of the packages in a database, by their directories.
+type entries map[string]string
+
+var (
+	// pacman does not check the digest of a package whose entry has a signature, so the signer
+	// refuses such entries. Without it, pacman fetches the signature beside the package.
+	signatureField = regexp.MustCompile(`(?m)^%PGPSIG%\n(.+\n)*\n?`)
+	filenameField  = regexp.MustCompile(`(?m)^%FILENAME%\n(.+)$`)
+)
+
+// readEntries reads a database that is a plain archive. One that does not exist is empty.
+func readEntries(database string) (entries, error) {
+	all := entries{}
+	err := eachMember(database, func(entry, file string, _ int64, content io.Reader) error {
+		if file != "desc" && file != "depends" { // old versions of repo-add wrote both
+			return nil
+		}
+		text, err := io.ReadAll(content)
+		all[entry] += string(signatureField.ReplaceAll(text, nil))
+		return err
+	})
+	return all, err
+}
+
+// files returns the names of the package files.
+func (e entries) files() map[string]bool {
+	files := map[string]bool{}
+	for _, text := range e {
+		if found := filenameField.FindStringSubmatch(text); found != nil {
+			files[found[1]] = true
+		}
+	}
+	return files
+}
+
+func eachMember(database string, visit func(entry, file string, size int64, content io.Reader) error) error {
+	f, err := os.Open(database)
+	if err != nil {
+		return unlessMissing(err)
+	}
+	defer f.Close()
+	for archive := tar.NewReader(bufio.NewReader(f)); ; {
+		h, err := archive.Next()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err == nil && h.Typeflag == tar.TypeReg {
+			name := path.Clean(h.Name)
+			err = visit(path.Dir(name), path.Base(name), h.Size, archive)
+		}
+		if err != nil {
+			return fmt.Errorf("reading %s: %w", path.Base(database), err)
+		}
+	}
+}
+
+// writeDatabase writes a database of one kind with these entries. File lists come from the plain
+// archive that the tool wrote. Every member has the date: the signer does not sign the same
+// bytes again after others, and a repository must be able to return to an earlier state.
+func (r *pacman) writeDatabase(ctx context.Context, to, kind string, all entries, plain string, date time.Time) error {
+	if len(all) == 0 {
+		return errors.Join(writeFile(to, func(w io.Writer) error { return writeEmpty(w, date) }), touch(date, to))
+	}
+	dated := plain + ".dated"
+	err := writeFile(dated, func(w io.Writer) error {
+		d := database{tar.NewWriter(w), date, maps.Clone(all)}
+		if kind == filesKind {
+			if err := d.addFileLists(plain); err != nil {
+				return err
+			}
+			if len(d.left) > 0 {
+				r.Warn("%s has no file lists of %d packages; add these again to complete it", r.file(kind), len(d.left))
+			}
+		}
+		return d.finish(kind)
+	})
+	if err != nil {
+		return err
+	}
+	// bsdtar knows every ending that repo-add does.
+	if err := r.run(ctx, "bsdtar", "--format", "ustar", "-caf", to, "@"+dated); err != nil {
+		return err
+	}
+	f, err := os.Open(to)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close(), touch(date, to))
+}
+
+// writeEmpty writes a database without packages. repo-add would refuse any member in it, so the
+// date is in a gzip header, whatever the ending is. All readers go by the content.
+func writeEmpty(w io.Writer, date time.Time) error {
+	z := gzip.NewWriter(w)
+	z.ModTime = date
+	return errors.Join(tar.NewWriter(z).Close(), z.Close())
+}
+
+func writeFile(path string, write func(io.Writer) error) error {
+	fill := func(f *os.File) error {
+		w := bufio.NewWriter(f)
+		return errors.Join(write(w), w.Flush())
+	}
+	return durable.File{Path: path, Fill: fill, Mode: fileMode}.Write()
+}
+
+// database is an archive that is being written.
+type database struct {
+	archive *tar.Writer
+	date    time.Time
+	left    entries // not written yet
+}
+
+// addFileLists writes the entries that have a file list in another archive. The signer wants
+// the same packages in both databases, which repo-add does not ensure.
+func (d database) addFileLists(from string) error {
+	return eachMember(from, func(entry, file string, size int64, content io.Reader) error {
+		if _, listed := d.left[entry]; !listed || file != "files" {
+			return nil
+		}
+		return errors.Join(d.describe(entry), d.add(entry+"/files", size, content))
+	})
+}
+
+// finish writes the entries that are left, and the end of the archive.
+func (d database) finish(kind string) error {
+	const noFiles = "%FILES%\n"
+	for _, entry := range slices.Sorted(maps.Keys(d.left)) {
+		err := d.describe(entry)
+		if err == nil && kind == filesKind {
+			err = d.add(entry+"/files", int64(len(noFiles)), strings.NewReader(noFiles))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return d.archive.Close()
+}
+
+// maxDirectory is the longest name of a directory that fits into a ustar header. Readers do
+// not need the header of a directory.
+const maxDirectory = 99
+
+func (d database) describe(entry string) error {
+	text := d.left[entry]
+	delete(d.left, entry)
+	if len(entry) <= maxDirectory {
+		if err := d.archive.WriteHeader(&tar.Header{Format: tar.FormatUSTAR, Typeflag: tar.TypeDir, Name: entry + "/", Mode: 0o755, ModTime: d.date}); err != nil {
+			return err
+		}
+	}
+	return d.add(entry+"/desc", int64(len(text)), strings.NewReader(text))
+}
+
+func (d database) add(name string, size int64, content io.Reader) error {
+	if err := d.archive.WriteHeader(&tar.Header{Format: tar.FormatUSTAR, Name: name, Mode: 0o644, Size: size, ModTime: d.date}); err != nil {
+		return err
+	}
+	_, err := io.Copy(d.archive, content)
+	return err
+}

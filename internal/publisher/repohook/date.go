@@ -1,0 +1,97 @@
+package repohook
+
+import (
+	"context"
+	"os"
+	"regexp"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/durable"
+)
+
+// maxAhead is how far in the future a time of the served index is still respected. The signer
+// accepts no Date that is further ahead, so such a time comes from a wrong clock.
+const maxAhead = 5 * time.Minute
+
+// nextSecond returns the time for a new index: the next whole second that is also later than
+// the served index. No index is requested before its time (see [Hook.await]). So the result is
+// later than the time of every earlier request, also of one that left no trace here.
+//
+// The signer wants a later Date or other bytes, and HTTP compares times in whole seconds.
+func nextSecond(served string) time.Time {
+	now := time.Now()
+	latest := now
+	respect := func(at time.Time) {
+		if at.After(latest) && at.Before(now.Add(maxAhead)) {
+			latest = at
+		}
+	}
+	if info, err := os.Stat(served); err == nil {
+		respect(info.ModTime())
+	}
+	if release, err := readRelease(served); err == nil {
+		respect(release.Date)
+	}
+	return latest.UTC().Truncate(time.Second).Add(time.Second)
+}
+
+// await waits until the time of an index has come.
+func (h *Hook) await(ctx context.Context, date time.Time) error {
+	if time.Until(date) > 2*time.Second {
+		h.Warn("waiting until %s, because the served index is dated in the future", date.Format(time.RFC3339))
+	}
+	return pause(ctx, time.Until(date))
+}
+
+func pause(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+func readRelease(path string) (*repoindex.Release, error) {
+	text, err := readAtMost(path, repoindex.MaxRelease+1)
+	if err != nil {
+		return nil, err
+	}
+	return repoindex.ParseRelease(text)
+}
+
+var (
+	dateLine       = regexp.MustCompile(`(?im)^Date:.*\n`)
+	validUntilLine = regexp.MustCompile(`(?im)^Valid-Until:.*\n`)
+)
+
+// redate gives a Release file another Date. It stays valid for as long as the tool said, but
+// not longer than the policy allows: aptly has no setting for that.
+func (h *Hook) redate(ctx context.Context, path string, date time.Time) error {
+	validity, err := h.Signer.Find(ctx, path)
+	if err != nil {
+		return err
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	release, err := repoindex.ParseRelease(text)
+	if err != nil {
+		return err
+	}
+	if own := release.ValidUntil.Sub(release.Date); !release.ValidUntil.IsZero() && (validity == 0 || own < validity) {
+		validity = own
+	}
+	lines := "Date: " + date.Format(time.RFC1123) + "\n"
+	if validity > 0 {
+		lines += "Valid-Until: " + date.Add(validity).Format(time.RFC1123) + "\n"
+	}
+	text = dateLine.ReplaceAllLiteral(validUntilLine.ReplaceAll(text, nil), []byte(lines))
+	return durable.Replace(path, text, info.Mode().Perm())
+}

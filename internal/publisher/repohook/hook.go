@@ -1,0 +1,51 @@
+// Package repohook has the indexes signed that reprepro, aptly and repo-add write, and publishes
+// them. Fill a [Hook] and call the method for the tool.
+//
+// Each index gets a second of its own, so a hook can be called at any
+// speed. An index that is refused changes nothing that clients get. One whose signing was
+// interrupted is finished or replaced by the next call.
+package repohook
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+var (
+	// ErrUsage marks errors in the arguments of a hook.
+	ErrUsage = failure.Usagef("invalid arguments")
+	// ErrBusy says that another hook did not end in time.
+	ErrBusy = errors.New("another hook is changing the repository")
+)
+
+// Signer has indexes signed. Each method takes the path of a Release file or of a database.
+// Only after an error that wraps publisher.ErrRefused is it certain that an index is not signed.
+type Signer interface {
+	// Find looks for the index in the policy, and requests nothing. It returns the longest
+	// validity that the policy allows, or zero if the index need not expire.
+	Find(ctx context.Context, index string) (validity time.Duration, err error)
+	// Sign writes signatures and evidence beside the index, as reprosign index sign does.
+	Sign(ctx context.Context, index string) error
+	// Resume is Sign for an index that was requested before. It never waits for packages.
+	Resume(ctx context.Context, index string) error
+	// UpdatePackages updates the signatures beside the packages in dir that a database lists, see
+	// [publisher.Client.UpdatePackageSignatures].
+	UpdatePackages(ctx context.Context, database, dir string) error
+	// Verify checks a database against the evidence beside it.
+	Verify(ctx context.Context, database string) error
+}
+
+// Hook is what the hooks of all tools need.
+type Hook struct {
+	Signer Signer
+	// Timeout bounds the wait for another hook in the same repository.
+	Timeout time.Duration
+	// Stdout and Stderr get the output of the tools.
+	Stdout, Stderr io.Writer
+	// Warn tells the operator of something that does not stop the hook.
+	Warn func(format string, args ...any)
+}

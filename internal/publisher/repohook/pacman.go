@@ -1,0 +1,268 @@
+package repohook
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/process"
+)
+
+// A repository has two databases: one with the packages, and one with their file lists too.
+const (
+	packagesKind = ".db"
+	filesKind    = ".files"
+)
+
+var kinds = []string{packagesKind, filesKind}
+
+// Notes in a version, one name in each line. They let the next call finish an interrupted one.
+const (
+	obsoleteNote = ".obsolete" // package files to delete once the version is published
+	removedNote  = ".removed"  // the arguments of repo-remove
+)
+
+// pacman is a change of a database. What clients ask for are symbolic links into the current
+// one of its versions in the directory .NAME.
+type pacman struct {
+	*Hook
+	*pacmanCall
+
+	versions versions
+}
+
+// Pacman runs a command line of repo-add or repo-remove on a copy of the database, has the
+// result signed, and publishes it. Without packages it has the database signed as it is.
+func (h *Hook) Pacman(ctx context.Context, command []string) (err error) {
+	call, err := parsePacmanCall(command)
+	if err != nil {
+		return err
+	}
+	r := &pacman{h, call, versions(filepath.Join(call.dir, "."+call.name))}
+	unlock, err := h.lock(ctx, string(r.versions)+".lock")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, unlock()) }()
+	p := publication{h, r.versions, r.file(packagesKind), r.publish}
+	repeated := r.removes() && len(r.packages) > 0 && slices.Equal(readNote(r.versions.path(pending, removedNote)), r.packages)
+	interrupted, _ := os.Readlink(r.versions.path(pending))
+	if err := p.resume(ctx); err != nil {
+		return err
+	}
+	if now, _ := os.Readlink(r.versions.path(current)); repeated && now == interrupted {
+		return nil // repo-remove would fail, because the packages are gone now
+	}
+	date := nextSecond(r.served(packagesKind))
+	return p.change(ctx, func(dir string) error {
+		if err := r.write(ctx, dir, date); err != nil {
+			return err
+		}
+		if _, err := h.Signer.Find(ctx, filepath.Join(dir, p.index)); err != nil {
+			return err
+		}
+		if err := h.Signer.UpdatePackages(ctx, filepath.Join(dir, p.index), r.dir); err != nil {
+			return err
+		}
+		return h.await(ctx, date)
+	})
+}
+
+func (r *pacman) file(kind string) string   { return r.name + kind + r.ending }
+func (r *pacman) served(kind string) string { return filepath.Join(r.dir, r.file(kind)) }
+
+// write writes both new databases into dir.
+func (r *pacman) write(ctx context.Context, dir string, date time.Time) (err error) {
+	work := filepath.Join(dir, "work")
+	if err := os.Mkdir(work, directoryMode); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
+	// With this ending the tool spends no time on compression.
+	plain := func(kind string) string { return filepath.Join(work, r.name+kind+".tar") }
+	if err := r.verifyServed(ctx); err != nil {
+		return err
+	}
+	for _, kind := range kinds {
+		if exists(r.served(kind)) {
+			if err := r.run(ctx, "bsdtar", "-cf", plain(kind), "@"+r.served(kind)); err != nil {
+				return err
+			}
+		}
+	}
+	before, err := readEntries(plain(packagesKind))
+	if err != nil {
+		return err
+	}
+	if len(r.packages) > 0 {
+		if err := r.run(ctx, r.tool, slices.Concat(r.options, []string{plain(packagesKind)}, r.packages)...); err != nil {
+			return err
+		}
+	} else if !exists(r.served(packagesKind)) {
+		r.Warn("%s does not exist; creating an empty database", r.served(packagesKind))
+	}
+	after, err := readEntries(plain(packagesKind))
+	if err != nil {
+		return err
+	}
+	for _, kind := range kinds {
+		if err := r.writeDatabase(ctx, filepath.Join(dir, r.file(kind)), kind, after, plain(kind), date); err != nil {
+			return fmt.Errorf("writing %s: %w", r.file(kind), err)
+		}
+	}
+	// The old evidence says which index this database is, until the new one replaces it.
+	evidence := r.file(packagesKind) + evidenceEnding
+	if err := unlessMissing(copyFile(filepath.Join(r.dir, evidence), filepath.Join(dir, evidence))); err != nil {
+		return err
+	}
+	return r.writeNotes(dir, before, after)
+}
+
+func (r *pacman) run(ctx context.Context, program string, args ...string) error {
+	return process.Run(ctx, process.Streams{Stdout: r.Stdout, Stderr: r.Stderr}, program, args...)
+}
+
+// verifyServed does what the option --verify asks for. A database from before the first call
+// has no evidence, and gpg checks it as it would for the tool.
+func (r *pacman) verifyServed(ctx context.Context) error {
+	switch database := r.served(packagesKind); {
+	case !r.verify || !exists(database):
+		return nil
+	case exists(database + evidenceEnding):
+		return r.Signer.Verify(ctx, database)
+	case exists(database + signatureEnding):
+		return r.run(ctx, "gpg", "--verify", database+signatureEnding, database)
+	default:
+		r.Warn("%s has no signature to verify", database)
+		return nil
+	}
+}
+
+func (r *pacman) writeNotes(dir string, before, after entries) error {
+	notes := map[string][]string{}
+	if r.remove {
+		listed := after.files()
+		for file := range before.files() {
+			if !listed[file] {
+				notes[obsoleteNote] = append(notes[obsoleteNote], file)
+			}
+		}
+	}
+	if r.removes() {
+		notes[removedNote] = r.packages
+	}
+	for name, lines := range notes {
+		if err := durable.Replace(filepath.Join(dir, name), []byte(strings.Join(lines, "\n")), fileMode); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readNote returns no lines if there is no such note.
+func readNote(path string) []string {
+	text, _ := os.ReadFile(path)
+	return strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' })
+}
+
+// names returns what clients may ask for, each with the file of a version that answers.
+func (r *pacman) names() map[string]string {
+	names := map[string]string{}
+	for _, kind := range kinds {
+		file := r.file(kind)
+		for _, ending := range []string{"", signatureEnding} {
+			names[file+ending], names[r.name+kind+ending] = file+ending, file+ending
+		}
+		names[file+evidenceEnding] = file + evidenceEnding
+	}
+	return names
+}
+
+// publish serves the signed version in dir.
+func (r *pacman) publish(dir string) error {
+	date, err := os.Stat(filepath.Join(dir, r.file(packagesKind)))
+	if err != nil {
+		return err
+	}
+	for name, file := range r.names() {
+		if err := touch(date.ModTime(), filepath.Join(dir, file)); err != nil {
+			return err
+		}
+		if name != file {
+			if err := durable.ReplaceLink(filepath.Join(dir, name), file); err != nil {
+				return err
+			}
+		}
+	}
+	if err := r.adopt(); err != nil {
+		return err
+	}
+	return r.versions.promote(func() error { return r.tidy(dir) })
+}
+
+// adopt turns everything that clients ask for into links to the current version, so that one
+// rename can replace all of it. Files that are served become a version first: each name keeps
+// its content throughout.
+func (r *pacman) adopt() error {
+	target := func(name string) string { return filepath.Join("."+r.name, current, name) }
+	var strange []string
+	for name := range r.names() {
+		if to, _ := os.Readlink(filepath.Join(r.dir, name)); to != target(name) {
+			strange = append(strange, name)
+		}
+	}
+	if len(strange) == 0 {
+		return nil
+	}
+	dir, err := r.versions.create()
+	if err != nil {
+		return err
+	}
+	for name := range r.names() {
+		if err := unlessMissing(linkFile(filepath.Join(r.dir, name), filepath.Join(dir, name))); err != nil {
+			return err
+		}
+	}
+	if err := durable.ReplaceLink(r.versions.path(current), filepath.Base(dir)); err != nil {
+		return err
+	}
+	for _, name := range strange {
+		if err := durable.ReplaceLink(filepath.Join(r.dir, name), target(name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// tidy deletes what the published version in dir has made obsolete: package files, if the call
+// asked for that, and links that lead nowhere.
+func (r *pacman) tidy(dir string) error {
+	var obsolete []string
+	for _, file := range readNote(filepath.Join(dir, obsoleteNote)) {
+		file = filepath.Join(r.dir, filepath.Base(file))
+		obsolete = append(obsolete, file, file+signatureEnding)
+	}
+	files, err := os.ReadDir(r.dir)
+	for _, f := range files {
+		path := filepath.Join(r.dir, f.Name())
+		if f.Type() != fs.ModeSymlink || !strings.HasPrefix(f.Name(), r.name+".") || exists(path) {
+			continue
+		}
+		if to, _ := os.Readlink(path); strings.HasPrefix(to, "."+r.name+"/") {
+			obsolete = append(obsolete, path)
+		}
+	}
+	for _, path := range obsolete {
+		if err := unlessMissing(os.Remove(path)); err != nil {
+			r.Warn("%v", err) // an error would make every later call fail too
+		}
+	}
+	return err
+}

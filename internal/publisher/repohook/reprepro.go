@@ -1,0 +1,101 @@
+package repohook
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// Reprepro signs a Release file for reprepro, which publishes it afterwards. outputs are the
+// paths for the inline and the detached signature; an empty one is not wanted. getenv reads the
+// variables that reprepro sets for hooks.
+//
+// Nothing is kept of an interrupted call. reprepro's database has the change, so the next
+// export of the changed list contains it. reprepro also remembers which lists are served, so the
+// hook must not publish any itself.
+func (h *Hook) Reprepro(ctx context.Context, release string, outputs []string, getenv func(string) string) error {
+	if err := h.signForReprepro(ctx, release, outputs); err != nil {
+		return failure.Advise(err, "reprepro keeps the change in its database, and does not export it if you run the command again. "+
+			"Do not run deleteunreferenced before you have published it with: %s", exportCommand(release, getenv))
+	}
+	return nil
+}
+
+func (h *Hook) signForReprepro(ctx context.Context, release string, outputs []string) error {
+	dir, name := filepath.Split(release)
+	ending, named := strings.CutPrefix(name, "Release")
+	if !named {
+		return fmt.Errorf("%w: %s is not a Release file", ErrUsage, release)
+	}
+	date := nextSecond(dir + "Release")
+	if err := h.redate(ctx, release, date); err != nil {
+		return err
+	}
+	if err := h.await(ctx, date); err != nil {
+		return err
+	}
+	if err := h.Signer.Sign(ctx, release); err != nil {
+		return err
+	}
+	signatures := []string{dir + inRelease + ending, dir + releaseGPG + ending}
+	if err := touch(date, release, signatures[0], signatures[1]); err != nil {
+		return err
+	}
+	for i, output := range outputs {
+		var err error
+		if output == "" {
+			err = os.Remove(signatures[i])
+		} else {
+			err = os.Rename(signatures[i], output)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// exportCommand returns the command that exports the distribution of a Release file.
+func exportCommand(release string, getenv func(string) string) string {
+	absolute := func(path string) string {
+		if whole, err := filepath.Abs(path); err == nil {
+			return whole
+		}
+		return path
+	}
+	base := absolute(getenv("REPREPRO_BASE_DIR"))
+	out := absolute(cmp.Or(getenv("REPREPRO_OUT_DIR"), base))
+	conf := absolute(cmp.Or(getenv("REPREPRO_CONF_DIR"), filepath.Join(base, "conf")))
+	dists := absolute(cmp.Or(getenv("REPREPRO_DIST_DIR"), filepath.Join(out, "dists")))
+	words := []string{"reprepro", "-b", quote(base)}
+	for _, o := range []struct{ option, dir, usual string }{
+		{"--confdir", conf, filepath.Join(base, "conf")}, {"--outdir", out, base}, {"--distdir", dists, filepath.Join(out, "dists")},
+	} {
+		if o.dir != o.usual {
+			words = append(words, o.option, quote(o.dir))
+		}
+	}
+	words = append(words, "export")
+	// The directory is the Codename. The file may say another one, after FakeComponentPrefix.
+	if codename, below := strings.CutPrefix(filepath.Dir(absolute(release)), dists+"/"); below {
+		codename, _, _ = strings.Cut(codename, "/snapshots/")
+		words = append(words, quote(codename))
+	}
+	return strings.Join(words, " ")
+}
+
+var plainWord = regexp.MustCompile(`^[\w./+-]+$`)
+
+// quote makes one word for a shell.
+func quote(word string) string {
+	if plainWord.MatchString(word) {
+		return word
+	}
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+}

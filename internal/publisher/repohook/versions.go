@@ -1,0 +1,163 @@
+package repohook
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/publisher"
+)
+
+// versions is a directory with versions of one index, each in a directory of its own. Two
+// symbolic links in it name the version that clients get, and the one that was requested and
+// is neither published nor refused yet.
+type versions string
+
+const (
+	current     = "current"
+	pending     = "pending"
+	versionName = 8 // characters
+)
+
+func (v versions) path(names ...string) string {
+	return filepath.Join(string(v), filepath.Join(names...))
+}
+
+// has reports whether a path leads to one of the versions.
+func (v versions) has(path string) bool {
+	own, missing := os.Stat(string(v))
+	parent, err := os.Stat(path + "/..") // filepath.Join would not follow the link
+	return missing == nil && err == nil && os.SameFile(own, parent)
+}
+
+// create makes the directory of a new version. Whoever may write the repository's directory may
+// write it too: several users can share a repository.
+func (v versions) create() (string, error) {
+	parent, err := os.Stat(filepath.Dir(string(v)))
+	if err != nil {
+		return "", err
+	}
+	dir := v.path(rand.Text()[:versionName])
+	for _, path := range []string{string(v), dir} {
+		err := os.Mkdir(path, directoryMode)
+		if errors.Is(err, fs.ErrExist) && path != dir {
+			continue
+		}
+		if err != nil {
+			return "", err
+		}
+		if owner, ok := parent.Sys().(*syscall.Stat_t); ok {
+			_ = os.Chown(path, -1, int(owner.Gid)) // only members of the group can do this
+		}
+		if err := os.Chmod(path, parent.Mode()&(fs.ModeSetgid|0o020)|0o755); err != nil {
+			return "", err
+		}
+	}
+	return dir, nil
+}
+
+// discard deletes a version that was never published.
+func (v versions) discard(dir string) error {
+	if err := unlessMissing(os.Remove(v.path(pending))); err != nil {
+		return err
+	}
+	err := os.RemoveAll(dir)
+	_ = os.Remove(string(v)) // fails unless it is empty
+	return err
+}
+
+// promote makes the pending version the current one, and calls serve before it stops being
+// pending. Clients may still be reading the version before; all others are deleted.
+func (v versions) promote(serve func() error) error {
+	before, _ := os.Readlink(v.path(current)) // there may be none
+	now, err := os.Readlink(v.path(pending))
+	if err != nil {
+		return err
+	}
+	if err := durable.ReplaceLink(v.path(current), now); err != nil {
+		return err
+	}
+	if err := serve(); err != nil {
+		return err
+	}
+	if err := os.Remove(v.path(pending)); err != nil {
+		return err
+	}
+	entries, err := os.ReadDir(string(v))
+	for _, e := range entries {
+		if name := e.Name(); e.IsDir() && len(name) == versionName && name != now && name != before {
+			err = errors.Join(err, os.RemoveAll(v.path(name)))
+		}
+	}
+	return err
+}
+
+// publication is an index that is written as a copy, and published when it is signed.
+type publication struct {
+	*Hook
+
+	versions versions
+	index    string                 // name of the file that is signed
+	publish  func(dir string) error // serves the signed version in dir; may be repeated after a crash
+}
+
+// resume finishes what an interrupted hook left. The signer may have signed that index, and
+// would then compare the next one with it and not with the one that clients get.
+func (p publication) resume(ctx context.Context) error {
+	name, err := os.Readlink(p.versions.path(pending))
+	if err != nil {
+		return unlessMissing(err)
+	}
+	dir := p.versions.path(name)
+	if !exists(filepath.Join(dir, p.index)) {
+		return p.versions.discard(dir)
+	}
+	p.Warn("an earlier call was interrupted; finishing it first")
+	// Only the answer to this very request may cancel it, not a mistake in the settings.
+	if _, err := p.Signer.Find(ctx, filepath.Join(dir, p.index)); err != nil {
+		return failure.Advise(err, "to cancel the interrupted call instead, delete %s", p.versions.path(pending))
+	}
+	err = p.settle(ctx, dir, p.Signer.Resume)
+	if errors.Is(err, publisher.ErrRefused) {
+		p.Warn("the interrupted call is cancelled: %v", err)
+		return nil
+	}
+	return err
+}
+
+// change lets write fill the directory of a new version, has it signed, and publishes it.
+func (p publication) change(ctx context.Context, write func(dir string) error) error {
+	dir, err := p.versions.create()
+	if err != nil {
+		return fmt.Errorf("copying the index: %w", err)
+	}
+	if err = write(dir); err == nil {
+		err = durable.ReplaceLink(p.versions.path(pending), filepath.Base(dir))
+	}
+	if err != nil {
+		return errors.Join(err, p.versions.discard(dir))
+	}
+	return p.settle(ctx, dir, p.Signer.Sign)
+}
+
+// settle publishes the pending version if it is signed, and deletes it if it is refused.
+// Otherwise it stays for the next call.
+func (p publication) settle(ctx context.Context, dir string, sign func(context.Context, string) error) error {
+	switch err := sign(ctx, filepath.Join(dir, p.index)); {
+	case errors.Is(err, publisher.ErrRefused):
+		return failure.Advise(errors.Join(err, p.versions.discard(dir)), "clients still get the old index")
+	case err != nil:
+		return failure.Advise(err, "clients still get the old index; the next call of this hook finishes or cancels this change")
+	}
+	if err := p.publish(dir); err != nil {
+		return failure.Advise(fmt.Errorf("publishing the signed index: %w", err), "fix this and run the hook again")
+	}
+	return nil
+}

@@ -1,0 +1,135 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/config"
+)
+
+// Held is a certificate that a signer has.
+type Held struct {
+	*openpgp.Certificate
+
+	File    string // empty if it is not known
+	Revoked bool
+}
+
+// ReadCertificate reads a file that a signer's settings name. revocations are all that the signer knows.
+func ReadCertificate(file string, revocations openpgp.Revocations) (Held, error) {
+	data, err := config.ReadFile(file, openpgp.MaxPublishedFile)
+	if err != nil {
+		return Held{}, err
+	}
+	published, err := openpgp.ParsePublished(data)
+	if err != nil {
+		return Held{}, fmt.Errorf("certificate %s: %w", file, err)
+	}
+	_, revoked := published.WithRevocations(revocations).Revocation()
+	return Held{published.Certificate(), file, revoked}, nil
+}
+
+// Unusable is the finding that the signer cannot use a certificate file that its settings name.
+func Unusable(file string, why error) Finding {
+	name := filepath.Base(file)
+	return Finding{
+		Level: Problem, Topic: Certificate, Name: name, Text: "the signer cannot use the certificate file " + name, Detail: why.Error(),
+		Advice: "put a valid file there, or remove its table [[certificate]] from the signer's settings",
+	}
+}
+
+// OfCertificates reports on each certificate that a policy names: when it ends, or that it is
+// revoked, or that the signer lacks it. One that cannot sign is a [Problem] while some suite can
+// still sign its files and all its indexes, and [Stopped] otherwise. It also reports outdated
+// copies of held certificates among the tag keys.
+func OfCertificates(p *policy.Policy, held []Held, now time.Time) []Finding {
+	holds := map[string]Held{}
+	for _, h := range held {
+		holds[h.Fingerprint()] = h
+	}
+	suites := map[string][]string{} // by fingerprint
+	for i := range p.Suites {
+		for _, c := range p.Suites[i].Certificates {
+			suites[c.Fingerprint] = slices.Compact(append(suites[c.Fingerprint], p.Suites[i].Name))
+		}
+	}
+	found := map[string]Finding{}
+	for fingerprint, names := range suites {
+		found[fingerprint] = holds[fingerprint].at(fingerprint, "suite "+strings.Join(names, ", "), now)
+	}
+	someSuiteSigns := slices.ContainsFunc(p.Suites, func(s policy.Suite) bool { return signs(&s, holds, found) })
+	var findings []Finding
+	for _, f := range found {
+		if f.Level == Problem && !someSuiteSigns {
+			f.Level = Stopped
+		}
+		findings = append(findings, f)
+	}
+	for _, h := range held {
+		findings = append(findings, h.asTagKey(p, now)...)
+	}
+	return Merge(findings)
+}
+
+// signs reports whether a suite can sign. Its files need all their certificates. An index needs
+// the first of its own that is neither expired nor revoked. Neither needs one for approvals.
+func signs(s *policy.Suite, holds map[string]Held, found map[string]Finding) bool {
+	signed := map[string]bool{} // by index
+	for _, c := range s.Certificates {
+		usable := found[c.Fingerprint].Level != Problem
+		_, held := holds[c.Fingerprint]
+		switch {
+		case c.Use == policy.UseArtifacts && !usable, c.Use == policy.UseIndex && !held && !signed[c.Index]:
+			return false
+		case c.Use == policy.UseIndex && usable:
+			signed[c.Index] = true
+		}
+	}
+	return len(s.Certificates) > len(s.ApprovedCertificates()) && !slices.ContainsFunc(s.Certificates, func(c policy.Certificate) bool {
+		return c.Use == policy.UseIndex && !signed[c.Index]
+	})
+}
+
+// fileName returns how findings name a certificate. They are public, so it has no directory.
+func fileName(file, fingerprint string) string {
+	return filepath.Base(cmp.Or(file, fingerprint+".asc"))
+}
+
+// at reports on a certificate of users. h is zero if the signer lacks it.
+func (h Held) at(fingerprint, users string, now time.Time) Finding {
+	f := Finding{Level: Problem, Topic: Certificate, Name: fingerprint}
+	remove := "`reprosign policy edit --remove-certificate " + fingerprint + "`"
+	if h.Certificate == nil {
+		f.Text = fmt.Sprintf("the signer lacks certificate %s of %s", fingerprint, users)
+		f.Advice = "it needs a table [[certificate]] in the signer's settings, and its key in the device; or have an admin run " + remove
+		return f
+	}
+	file := fileName(h.File, fingerprint)
+	what := fmt.Sprintf("certificate %s of %s", file, users)
+	ends, expires := h.Expires()
+	switch {
+	case h.Revoked:
+		f.Text, f.Advice = what+" is revoked", "add another key (docs/operate/signing-key.md), then have an admin run "+remove
+		return f
+	case !expires:
+		f.Level, f.Text = OK, what+" does not expire"
+		return f
+	}
+	until := max(attest.At(ends), attest.At(now)).Time().UTC().AddDate(2, 0, 0).Format(time.DateOnly)
+	f = ending{
+		topic: Certificate, name: fingerprint, what: what, ends: attest.At(ends), notice: Notice, after: Problem,
+		advice: fmt.Sprintf("in the directory of the signer's certificates run `reprosign-signer key extend %s --until %s`, "+
+			"and give clients the result (docs/operate/signing-key.md)", file, until),
+	}.at(now)
+	if f.Level != OK {
+		f.Detail = h.File
+	}
+	return f
+}

@@ -1,0 +1,197 @@
+package health_test
+
+import (
+	"context"
+	"crypto/x509"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/service/health"
+)
+
+const day = 24 * time.Hour
+
+var now = time.Date(2040, 1, 1, 12, 0, 0, 0, time.UTC)
+
+func TestAPolicyWarnsFromNinetyDaysBeforeItsEndAndStopsAfterIt(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		left  time.Duration
+		level health.Level
+		text  string
+	}{
+		{90*day + time.Second, health.OK, "policy 7 is valid until 2040-03-31"},
+		{90 * day, health.Warning, "policy 7 expires on 2040-03-31, in 90 days"},
+		{time.Second, health.Warning, "policy 7 expires on 2040-01-01, in less than a day"},
+		{0, health.Stopped, "policy 7 expired on 2040-01-01"},
+	} {
+		f := health.OfPolicy(&policy.Policy{Serial: 7, Expires: attest.At(now.Add(test.left))}, now)[0]
+		warns := test.level != health.OK
+		if f.Level != test.level || f.Text != test.text || f.ForEverybody() != warns || strings.Contains(f.Advice, "`reprosign policy edit --renew`") != warns {
+			t.Errorf("%v before the end: %+v", test.left, f)
+		}
+	}
+}
+
+func rebuilder(name, operator string, left time.Duration, architectures ...string) policy.Rebuilder {
+	key, err := attest.NewSigningKey(name, evidencetest.Ed25519(name))
+	if err != nil {
+		panic(err)
+	}
+	return policy.Rebuilder{Key: key.VerifierKey, Operator: operator, Architectures: architectures, ValidUntil: attest.At(now.Add(left))}
+}
+
+func levels(findings []health.Finding) map[string]health.Level {
+	all := map[string]health.Level{}
+	for _, f := range findings {
+		all[f.Name] = f.Level
+	}
+	return all
+}
+
+func TestOnlyARebuildersKeyThatEndsBeforeThePolicyHasItsOwnWarning(t *testing.T) {
+	t.Parallel()
+	p := &policy.Policy{Expires: attest.At(now.Add(80 * day)), Rebuilders: []policy.Rebuilder{rebuilder("early", "a", day), rebuilder("same", "b", 80*day)}}
+	if diff := cmp.Diff(map[string]health.Level{"": health.Warning, "early": health.Warning}, levels(health.OfPolicy(p, now))); diff != "" {
+		t.Error(diff)
+	}
+}
+
+func TestAShortLivedCertificateOfTheBusWarnsOnlyInItsLastQuarter(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		life, left time.Duration
+		want       health.Level
+	}{{7300 * day, 91 * day, health.OK}, {7300 * day, 89 * day, health.Warning}, {90 * day, 30 * day, health.OK}, {90 * day, 20 * day, health.Warning}, {90 * day, -day, health.Stopped}} {
+		end := now.Add(test.left)
+		if f := health.OfBusCertificate(&x509.Certificate{NotBefore: end.Add(-test.life), NotAfter: end}, now); f.Level != test.want {
+			t.Errorf("%+v: %+v", test, f)
+		}
+	}
+}
+
+func certificate(t *testing.T, name string, left time.Duration) health.Held {
+	t.Helper()
+	c, err := openpgp.Certify(openpgp.NewCertificate{UserID: name, Created: now.Add(-400 * day), Lifetime: 400*day + left}, evidencetest.Ed25519(name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return health.Held{Certificate: c, File: "/etc/reprosign/certificates/" + name + ".asc"}
+}
+
+func TestCertificatesStopTheInstallationOnlyIfNoSuiteCanSign(t *testing.T) {
+	t.Parallel()
+	good, soon, expired, revoked, missing := certificate(t, "good", 91*day), certificate(t, "soon", 89*day), certificate(t, "expired", 0), certificate(t, "revoked", 91*day), certificate(t, "missing", 91*day)
+	revoked.Revoked = true
+	files := func(h health.Held) policy.Certificate {
+		return policy.Certificate{Fingerprint: h.Fingerprint(), Use: policy.UseArtifacts}
+	}
+	index := func(h health.Held) policy.Certificate {
+		return policy.Certificate{Fingerprint: h.Fingerprint(), Use: policy.UseIndex, Index: "apt"}
+	}
+	approved := func(h health.Held) policy.Certificate {
+		return policy.Certificate{Fingerprint: h.Fingerprint(), Use: policy.UseApproved}
+	}
+	for name, test := range map[string]struct {
+		suites [][]policy.Certificate
+		want   health.Level
+	}{
+		"valid":                        {[][]policy.Certificate{{files(good)}}, health.OK},
+		"ends soon":                    {[][]policy.Certificate{{files(soon)}}, health.Warning},
+		"expired":                      {[][]policy.Certificate{{files(expired)}}, health.Stopped},
+		"revoked":                      {[][]policy.Certificate{{files(revoked)}}, health.Stopped},
+		"missing":                      {[][]policy.Certificate{{files(good), files(missing)}}, health.Stopped},
+		"another suite signs":          {[][]policy.Certificate{{files(missing)}, {files(good)}}, health.Problem},
+		"another suite signs nothing":  {[][]policy.Certificate{{files(missing)}, {}}, health.Stopped},
+		"index without a certificate":  {[][]policy.Certificate{{files(good), index(expired)}}, health.Stopped},
+		"second of an index is valid":  {[][]policy.Certificate{{index(expired), index(good)}}, health.Problem},
+		"second of an index is absent": {[][]policy.Certificate{{index(good), index(missing)}}, health.Problem},
+		"only approvals cannot sign":   {[][]policy.Certificate{{files(good), approved(expired)}}, health.Problem},
+		"only approvals can sign":      {[][]policy.Certificate{{files(expired)}, {approved(good)}}, health.Stopped},
+		"first of an index is absent":  {[][]policy.Certificate{{index(missing), index(good)}}, health.Stopped},
+	} {
+		var p policy.Policy
+		for i, certificates := range test.suites {
+			p.Suites = append(p.Suites, policy.Suite{Name: string(rune('a' + i)), Certificates: certificates})
+		}
+		if found := health.OfCertificates(&p, []health.Held{good, soon, expired, revoked}, now); health.Worst(found) != test.want {
+			t.Errorf("%s: %+v, want %s", name, found, test.want)
+		}
+	}
+}
+
+func TestTheWarningOfACertificateNamesTheCommandAndNoPath(t *testing.T) {
+	t.Parallel()
+	soon := certificate(t, "stable", 31*day)
+	p := &policy.Policy{Suites: []policy.Suite{{Name: "stable", Certificates: []policy.Certificate{{Fingerprint: soon.Fingerprint(), Use: policy.UseArtifacts}}}}}
+	f := health.WithoutDetails(health.OfCertificates(p, []health.Held{soon}, now))[0]
+	if !strings.Contains(f.Advice, "`reprosign-signer key extend stable.asc --until 2042-02-01`") || strings.Contains(f.Summary()+f.Advice, "/etc") {
+		t.Errorf("got %+v", f)
+	}
+}
+
+func TestRebuildersCountOncePerOperatorAndArchitecture(t *testing.T) {
+	t.Parallel()
+	p := &policy.Policy{
+		Rebuilders: []policy.Rebuilder{
+			rebuilder("a1", "a", day, "amd64"), rebuilder("a2", "a", day, "amd64", "arm64"), rebuilder("b", "b", day, "amd64", "arm64"),
+			rebuilder("c", "c", day, "amd64"), rebuilder("lapsed", "d", 0, "amd64"),
+		},
+		Suites: []policy.Suite{{Name: "stable", Threshold: 2, Rebuilders: []string{"a1", "a2", "b", "c", "lapsed"}}},
+	}
+	for online, want := range map[string]health.Level{"a2 b": health.Note, "a1 a2": health.Problem, "a1 b c": health.Problem, "a2 lapsed": health.Problem} {
+		if f := health.OfRebuilders(p, func(name string) bool { return strings.Contains(" "+online+" ", " "+name+" ") }, now)[0]; f.Level != want {
+			t.Errorf("%s online: %+v, want %s", online, f, want)
+		}
+	}
+}
+
+func TestAProcessWhoseKeyWasReplacedOrRemovedStopsSigning(t *testing.T) {
+	t.Parallel()
+	own := rebuilder("signer", "", 0).Key
+	replaced, err := attest.NewSigningKey("signer", evidencetest.Ed25519("next"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, signers := range [][]policy.Party{{{Key: own}}, {{Key: replaced.VerifierKey}}, {}} {
+		p := &policy.Policy{Signers: signers}
+		if found := health.OfOwnKey("signer", own, p.SignerKey); (health.Worst(found) == health.Stopped) != (i > 0) {
+			t.Errorf("policy %d: %+v", i, found)
+		}
+	}
+}
+
+func TestMergeKeepsTheWorstFindingAboutEachThing(t *testing.T) {
+	t.Parallel()
+	forked, disk := health.Forked("why"), health.Finding{Level: health.OK, Topic: health.Disk}
+	got := health.Merge([]health.Finding{disk, {Level: health.OK, Topic: health.Log}}, []health.Finding{forked, health.Forked("later")})
+	if diff := cmp.Diff([]health.Finding{forked, disk}, got); diff != "" {
+		t.Error(diff)
+	}
+}
+
+func TestSlowChecksAreAnsweredWithTheResultBefore(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		results, calls := make(chan []health.Finding), 0
+		r := health.NewRecent(func(context.Context) []health.Finding { calls++; return <-results })
+		for range 2 {
+			if got := r.Findings(t.Context()); got[0] != health.Checking {
+				t.Errorf("before the first result: %+v", got)
+			}
+		}
+		results <- []health.Finding{health.Forked("why")}
+		synctest.Wait()
+		if got := r.Findings(t.Context()); got[0] != health.Forked("why") || calls != 1 {
+			t.Errorf("after %d checks: %+v", calls, got)
+		}
+	})
+}

@@ -1,0 +1,72 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// OfRebuilders reports for each suite whether enough operators have a rebuilder that is online
+// and may vote, for every architecture that enough of them build.
+func OfRebuilders(p *policy.Policy, online func(rebuilder string) bool, now time.Time) []Finding {
+	findings := make([]Finding, len(p.Suites))
+	for i := range p.Suites {
+		findings[i] = ofRebuilders(p, &p.Suites[i], online, attest.At(now))
+	}
+	return findings
+}
+
+func ofRebuilders(p *policy.Policy, s *policy.Suite, online func(string) bool, now attest.Time) Finding {
+	var away []string
+	operators := map[string]map[string]bool{} // by architecture, whether each is online
+	for i := range p.Rebuilders {
+		r := &p.Rebuilders[i]
+		if !slices.Contains(s.Rebuilders, r.Key.Name()) {
+			continue
+		}
+		votes := online(r.Key.Name()) && r.ValidFrom <= now && now < r.ValidUntil
+		if !votes {
+			away = append(away, r.Key.Name())
+		}
+		for _, architecture := range r.Architectures {
+			if operators[architecture] == nil {
+				operators[architecture] = map[string]bool{}
+			}
+			operators[architecture][r.Operator] = operators[architecture][r.Operator] || votes
+		}
+	}
+	fewest := len(s.Rebuilders) - len(away)
+	for _, of := range operators {
+		if len(of) >= s.Threshold {
+			fewest = min(fewest, countTrue(of))
+		}
+	}
+	f := Finding{
+		Level: OK, Topic: Rebuilders, Name: s.Name,
+		Text: fmt.Sprintf("suite %s has %s online, and requires %d", s.Name, words.Count(fewest, "operator"), s.Threshold),
+	}
+	if len(away) > 0 {
+		f.Level, f.Text = Note, f.Text+"; offline or without a valid key: "+strings.Join(away, ", ")
+	}
+	if fewest < s.Threshold {
+		f.Level, f.Advice = Problem, "ask their operators to run `reprosign doctor`; releases wait until their deadline"
+		if format := p.Format(); format > 1 {
+			f.Advice += fmt.Sprintf("; an agent that is too old for policy format %d halts, and needs an upgrade", format)
+		}
+	}
+	return f
+}
+
+func countTrue(set map[string]bool) (n int) {
+	for _, member := range set {
+		if member {
+			n++
+		}
+	}
+	return n
+}

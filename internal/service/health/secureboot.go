@@ -1,0 +1,49 @@
+package health
+
+import (
+	"fmt"
+	"path/filepath"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
+)
+
+// OfSecureBoot reports on each certificate for Secure Boot that a policy names, and on the tables
+// [[secure_boot]] of a signer. check says why the signer cannot use one whose file is intact.
+//
+// No finding is [Stopped], because releases without an EFI program are still signed.
+func OfSecureBoot(p *policy.Policy, tables []signingkey.Key, check func(id string, c signingkey.X509) error) []Finding {
+	var findings []Finding
+	files := map[string]string{} // by fingerprint
+	for _, k := range tables {
+		c, err := signingkey.ReadX509(k.File)
+		if err == nil {
+			err = check(k.ID, c)
+		}
+		if err != nil {
+			f := Unusable(k.File, err)
+			f.Advice = "`reprosign-signer check` names the cause; fix it, or remove its table [[secure_boot]] from the signer's settings"
+			findings = append(findings, f)
+			continue
+		}
+		files[c.Fingerprint()] = k.File
+	}
+	for i := range p.Suites {
+		for _, fingerprint := range p.Suites[i].SecureBoot {
+			findings = append(findings, ofX509(p.Suites[i].Name, fingerprint, files[fingerprint]))
+		}
+	}
+	return findings
+}
+
+// ofX509 reports on one certificate. file is empty if the signer lacks it.
+func ofX509(suite, fingerprint, file string) Finding {
+	f := Finding{Level: OK, Topic: Certificate, Name: fingerprint}
+	if file != "" {
+		f.Text = fmt.Sprintf("the signer has certificate %s for Secure Boot in suite %s", filepath.Base(file), suite)
+		return f
+	}
+	f.Level, f.Text = Problem, fmt.Sprintf("the signer lacks certificate %s for Secure Boot, which the EFI programs of suite %s require", fingerprint, suite)
+	f.Advice = "on its machine run `reprosign secure-boot add-key ID --certificate FILE`; or have an admin run `reprosign secure-boot remove " + fingerprint + "`"
+	return f
+}

@@ -1,0 +1,103 @@
+package observe
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+
+	"github.com/go-json-experiment/json"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/reprosign/reprosign/internal/service/health"
+)
+
+// maxState bounds the answer of /health, in bytes.
+const maxState = 1 << 20
+
+// State is what a process answers at /health.
+type State struct {
+	// Started says that the process has opened all that it needs, and is not stopping.
+	Started bool `json:"started"`
+	// Failing are the readiness checks that fail, each as "name: reason".
+	Failing  []string         `json:"failing"`
+	Findings []health.Finding `json:"findings"`
+}
+
+// Ready reports whether /readyz is ok.
+func (s State) Ready() bool {
+	return s.Started && len(s.Failing) == 0 && health.Worst(s.Findings) != health.Stopped
+}
+
+// Ask returns the state of the process that serves health checks at an address, host:port.
+func Ask(ctx context.Context, address string) (State, error) {
+	ctx, cancel := context.WithTimeout(ctx, 3*checkTimeout)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/health", http.NoBody)
+	if err != nil {
+		return State{}, err
+	}
+	transport := &http.Transport{DisableKeepAlives: true} // without a proxy
+	response, err := transport.RoundTrip(request)
+	if err != nil {
+		return State{}, err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return State{}, fmt.Errorf("%w: status %d", ErrNoState, response.StatusCode)
+	}
+	var s State
+	if err := json.UnmarshalRead(io.LimitReader(response.Body, maxState), &s); err != nil {
+		return State{}, fmt.Errorf("%w: %w", ErrNoState, err)
+	}
+	return s, nil
+}
+
+// ErrNoState says that a server answers, but not as a process of this version does.
+var ErrNoState = errors.New("an older version or another program answers")
+
+var (
+	findingsMetric = prometheus.NewDesc("reprosign_findings",
+		"What reprosign doctor would report of this process, by level: warning, problem or stopped. Alarm on any.", []string{"level"}, nil)
+	expiresMetric = prometheus.NewDesc("reprosign_expires_seconds",
+		"When the policy, a certificate or a rebuilder's key expires, Unix time.", []string{"topic", "name"}, nil)
+	expiringMetric = prometheus.NewDesc("reprosign_expiring",
+		"1 from 90 days before the policy, a certificate or a rebuilder's key expires. Alarm on 1; reprosign doctor names the command.", []string{"topic", "name"}, nil)
+)
+
+// findingsCollector turns findings into metrics.
+type findingsCollector func(context.Context) []health.Finding
+
+// Describe implements [prometheus.Collector].
+func (findingsCollector) Describe(to chan<- *prometheus.Desc) {
+	to <- findingsMetric
+	to <- expiresMetric
+	to <- expiringMetric
+}
+
+// Collect implements [prometheus.Collector].
+func (c findingsCollector) Collect(to chan<- prometheus.Metric) {
+	ctx, cancel := context.WithTimeout(context.Background(), checkTimeout)
+	defer cancel()
+	findings := health.Merge(c(ctx)) // a series must not occur twice
+	if len(findings) == 0 {
+		return // nothing was examined, which is not the same as all being well
+	}
+	count := map[health.Level]float64{}
+	for _, f := range findings {
+		count[f.Level]++
+		if f.Ends.IsZero() {
+			continue
+		}
+		expiring := 0.0
+		if f.Level != health.OK {
+			expiring = 1
+		}
+		to <- prometheus.MustNewConstMetric(expiresMetric, prometheus.GaugeValue, float64(f.Ends), string(f.Topic), f.Name)
+		to <- prometheus.MustNewConstMetric(expiringMetric, prometheus.GaugeValue, expiring, string(f.Topic), f.Name)
+	}
+	for _, level := range []health.Level{health.Warning, health.Problem, health.Stopped} {
+		to <- prometheus.MustNewConstMetric(findingsMetric, prometheus.GaugeValue, count[level], string(level))
+	}
+}

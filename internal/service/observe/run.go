@@ -1,0 +1,156 @@
+package observe
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/coreos/go-systemd/v22/daemon"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/reprosign/reprosign/internal/service/health"
+)
+
+const (
+	// httpPatience is how long open requests may take when the process stops.
+	httpPatience = 10 * time.Second
+	// headerTimeout bounds the reading of a request's header.
+	headerTimeout = 5 * time.Second
+	// responseTimeout bounds one request as a whole.
+	responseTimeout = 30 * time.Second
+)
+
+// Options are the options of [Run].
+type Options struct {
+	// Listen is the address for metrics and health checks, host:port; empty means none.
+	Listen string
+	// Listening, if set, is called with the address that the server really listens on,
+	// since Listen may have port 0.
+	Listening func(net.Addr)
+	// Registry has the metrics; nil means none.
+	Registry *prometheus.Registry
+	// Live are checks for faults that only a restart can fix: while one fails, systemd's
+	// watchdog gets no signal. Ready are checks for whether the process can do its work.
+	Live, Ready []Check
+	// Findings, if set, says what is wrong with the installation or ends soon, within two
+	// seconds. While one has the level [health.Stopped], /readyz is not ok. systemd is told that
+	// the process is ready nevertheless: it must run, so that the fault can be repaired.
+	Findings func(context.Context) []health.Finding
+	Logger   *slog.Logger // nil discards
+}
+
+// Run calls work and returns its error. Meanwhile it serves metrics and health checks,
+// and keeps systemd informed: READY=1 when work calls ready, regular signals for the
+// watchdog, and STOPPING=1 when ctx ends or work returns.
+//
+// When ctx ends, Run waits for work to return, however long that takes. Then it stops the
+// HTTP server, for which it takes at most ten seconds.
+func Run(ctx context.Context, o Options, work func(ctx context.Context, ready func()) error) error {
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	h := &checks{live: o.Live, ready: o.Ready, findings: o.Findings}
+	stopHTTP, err := serve(ctx, o, h)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var attendants sync.WaitGroup
+	attendants.Go(func() { feed(ctx, o, h) })
+	attendants.Go(func() {
+		<-ctx.Done()
+		h.enter(stopping)
+		notify(o.Logger, daemon.SdNotifyStopping)
+	})
+	var once sync.Once
+	err = work(ctx, func() {
+		once.Do(func() {
+			// Not if it is stopping already.
+			if h.phase.CompareAndSwap(int32(starting), int32(running)) {
+				notify(o.Logger, daemon.SdNotifyReady)
+			}
+		})
+	})
+	cancel()
+	attendants.Wait()
+	return errors.Join(err, stopHTTP())
+}
+
+// serve starts the HTTP server and returns what stops it.
+func serve(ctx context.Context, o Options, h *checks) (stop func() error, err error) {
+	if o.Listen == "" {
+		return func() error { return nil }, nil
+	}
+	var lc net.ListenConfig
+	listener, err := lc.Listen(ctx, "tcp", o.Listen)
+	if err != nil {
+		return nil, fmt.Errorf("serving metrics and health: %w", err)
+	}
+	server := &http.Server{
+		Handler:           h.handler(o.Registry),
+		ReadHeaderTimeout: headerTimeout,
+		WriteTimeout:      responseTimeout,
+		ErrorLog:          slog.NewLogLogger(o.Logger.Handler(), slog.LevelWarn),
+	}
+	serving, end := context.WithCancel(context.WithoutCancel(ctx))
+	ended := make(chan error, 1)
+	go func() { ended <- ServeHTTP(serving, server, listener, httpPatience) }()
+	o.Logger.InfoContext(ctx, "serving metrics and health checks", slog.String("address", listener.Addr().String()))
+	if o.Listening != nil {
+		o.Listening(listener.Addr())
+	}
+	return func() error {
+		end()
+		if err := <-ended; err != nil {
+			return fmt.Errorf("serving metrics and health: %w", err)
+		}
+		return nil
+	}, nil
+}
+
+// feed keeps systemd's watchdog quiet while the process is alive. Once it is
+// stopping, systemd counts TimeoutStopSec instead.
+func feed(ctx context.Context, o Options, h *checks) {
+	interval, err := daemon.SdWatchdogEnabled(false)
+	if err != nil {
+		o.Logger.WarnContext(ctx, "invalid systemd watchdog interval", slog.Any("error", err))
+	}
+	if err != nil || interval == 0 {
+		return
+	}
+	ticker := time.NewTicker(interval / 3)
+	defer ticker.Stop()
+	for {
+		alive := true
+		for _, r := range examine(ctx, h.live) {
+			if ctx.Err() != nil {
+				return // stopping, which also fails checks
+			}
+			if r.err != nil {
+				alive = false
+				o.Logger.ErrorContext(ctx, "liveness check failed", slog.String("check", r.name), slog.Any("error", r.err))
+			}
+		}
+		if alive {
+			notify(o.Logger, daemon.SdNotifyWatchdog)
+		}
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// notify tells systemd; without systemd it does nothing.
+func notify(logger *slog.Logger, state string) {
+	if _, err := daemon.SdNotify(false, state); err != nil {
+		logger.Warn("notifying systemd failed", slog.String("state", state), slog.Any("error", err))
+	}
+}

@@ -1,0 +1,147 @@
+package program
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+	"github.com/spf13/cobra"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// CheckTime is how long a check may wait for an answer from another machine.
+const CheckTime = 15 * time.Second
+
+// Checkup reports what a program needs, one thing after the other. It may run beside the program.
+type Checkup struct {
+	out    io.Writer
+	asJSON bool
+	failed int
+	found  []checked
+}
+
+// checked is one thing that was checked, for programs.
+type checked struct {
+	What  string `json:"what"`
+	OK    bool   `json:"ok"`
+	Found string `json:"found,omitzero"`
+	Error string `json:"error,omitzero"`
+}
+
+// Report prints what was found, or what is wrong. It returns whether all is well.
+func (c *Checkup) Report(what, found string, err error) bool {
+	one := checked{What: what, OK: err == nil, Found: found}
+	if err != nil {
+		c.failed++
+		one.Found, one.Error = "", strings.ReplaceAll(err.Error(), "\n", "; ")
+	}
+	switch {
+	case c.asJSON:
+		c.found = append(c.found, one)
+	case err != nil:
+		fmt.Fprintf(c.out, "FAILED  %s: %s\n", what, one.Error)
+	default:
+		fmt.Fprintf(c.out, "ok      %s: %s\n", what, found)
+	}
+	return err == nil
+}
+
+// Policy checks the pinned policy, and returns nil if it cannot be read. Each of recall adds
+// the policies that the program has stored, so that it is judged by the newest that it knows.
+func (c *Checkup) Policy(file string, recall ...func(*policy.Chain) error) *policy.Chain {
+	trust, err := config.LoadPolicy(file)
+	if !c.Report("policy", file, err) {
+		return nil
+	}
+	for _, add := range recall {
+		err := add(trust)
+		c.Report("stored policies", fmt.Sprintf("policy %d is the newest", trust.Newest().Serial), err)
+	}
+	newest := trust.Newest()
+	if now := attest.At(time.Now()); now >= newest.Expires {
+		// The program gets newer policies when it runs, so it can start with this one.
+		c.Report("validity of the policy", fmt.Sprintf("policy %d expired at %v; the program requires a newer one", newest.Serial, newest.Expires), nil)
+	}
+	return trust
+}
+
+// Key checks that a private key is the one that the policy has for a party. The lookup is
+// a method of the policy, such as [policy.Policy.SignerKey].
+func (c *Checkup) Key(what, file, name string, lookup func(string) (attest.VerifierKey, error)) {
+	key, err := config.LoadKey(file, name)
+	if err == nil {
+		var named attest.VerifierKey
+		named, err = lookup(name)
+		if err == nil && named.String() != key.VerifierKey.String() {
+			err = fmt.Errorf("the policy has another key for %s; ask the admins to replace it, or use the key that it names", name)
+		}
+	}
+	c.Report(what, file, err)
+}
+
+// Bus checks that a party can connect to the message bus.
+func (c *Checkup) Bus(ctx context.Context, role bus.Role, name string, s Bus) {
+	within, cancel := context.WithTimeout(ctx, CheckTime)
+	defer cancel()
+	conn, err := bus.Connect(within, bus.Config{
+		URL: s.URL, CAFile: s.CA, SeedFile: s.Seed, Once: true, Identity: bus.Identity{Role: role, Name: name},
+	})
+	if err == nil {
+		conn.Close()
+	}
+	c.Report("message bus", s.URL, err)
+}
+
+// end prints what is left to print, and returns an error if something failed.
+func (c *Checkup) end() error {
+	if c.asJSON {
+		data, err := json.Marshal(struct {
+			Schema string    `json:"schema"`
+			OK     bool      `json:"ok"`
+			Checks []checked `json:"checks"`
+		}{"reprosign/check/v1", c.failed == 0, c.found}, jsontext.WithIndent("  "))
+		if err != nil {
+			return fmt.Errorf("writing the result: %w", err)
+		}
+		fmt.Fprintln(c.out, string(data))
+	}
+	switch c.failed {
+	case 0:
+		return nil
+	case 1:
+		return errors.New("1 check failed")
+	default:
+		return fmt.Errorf("%d checks failed", c.failed)
+	}
+}
+
+// CheckCommand returns the command check of a program. It has the same settings as the
+// program, and judges them as the program would when it starts.
+func CheckCommand[S any](environ []string, short string, defaults S, check func(ctx context.Context, c *Checkup, settings S)) *cobra.Command {
+	var output string
+	c := &Checkup{}
+	cmd := Command(environ, "check", short, defaults, func(ctx context.Context, s S) error {
+		if output != "text" && output != "json" {
+			return &UsageError{fmt.Errorf("--output is %q, must be text or json", output)}
+		}
+		c.asJSON = output == "json"
+		check(ctx, c, s)
+		return c.end()
+	})
+	cmd.Flags().StringVarP(&output, "output", "o", "text", "output format: text or json")
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		c.out = cmd.OutOrStdout()
+		return run(cmd, args)
+	}
+	return cmd
+}

@@ -1,0 +1,125 @@
+package program_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprosign/reprosign/internal/service/program"
+)
+
+func TestExitStatusTellsMistakesFromFailures(t *testing.T) {
+	failed := errors.New("disk full")
+	for _, test := range []struct {
+		args   []string
+		ends   error
+		status int
+	}{
+		{nil, nil, 0},
+		{nil, failed, program.ExitFailed},
+		{nil, program.CheckRequired(program.Required{Setting: "name", What: "the key"}), program.ExitUsage},
+		{[]string{"--listne", "x"}, nil, program.ExitUsage},
+		{[]string{"--listen"}, nil, program.ExitUsage},
+	} {
+		cmd := program.Command(nil, "reprosign-test", "Test", settings{}, func(context.Context, settings) error { return test.ends })
+		cmd.SetErr(&bytes.Buffer{})
+		cmd.SetArgs(append([]string{}, test.args...))
+		if status := program.Main(cmd); status != test.status {
+			t.Errorf("%q, %v: status %d, want %d", test.args, test.ends, status, test.status)
+		}
+	}
+}
+
+func TestAnErrorCannotMoveTheCursor(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "escape.toml")
+	if err := os.WriteFile(file, []byte(`"na\u001b[31mme" = 1`+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cmd := program.Command(nil, "reprosign-test", "Test", settings{}, func(context.Context, settings) error { return nil })
+	var said bytes.Buffer
+	cmd.SetErr(&said)
+	cmd.SetArgs([]string{"--config", file})
+	if program.Main(cmd); !strings.HasSuffix(said.String(), `no such setting: na\x1b[31mme`+"\n") {
+		t.Errorf("got %q", said.String())
+	}
+}
+
+func TestAnInterruptedCommandExitsAsAShellExpects(t *testing.T) {
+	cmd := &cobra.Command{RunE: func(cmd *cobra.Command, _ []string) error {
+		if err := syscall.Kill(os.Getpid(), syscall.SIGINT); err != nil {
+			return err
+		}
+		<-cmd.Context().Done()
+		return errors.New("not finished")
+	}, SilenceErrors: true, SilenceUsage: true}
+	cmd.SetErr(&bytes.Buffer{})
+	cmd.SetArgs([]string{})
+	if status := program.Main(cmd); status != program.ExitInterrupted {
+		t.Errorf("status %d", status)
+	}
+}
+
+func TestAMistypedCommandIsAnsweredWithTheRightOne(t *testing.T) {
+	t.Parallel()
+	nothing := func(context.Context, settings) error { return nil }
+	cmd := program.Command(nil, "reprosign-test", "Test", settings{}, nothing)
+	cmd.AddCommand(program.Command(nil, "check", "Check", settings{}, nothing))
+	for typed, want := range map[string]string{
+		"chekc": `unknown command "chekc" for "reprosign-test"; did you mean check?`,
+		"other": `unknown command "other" for "reprosign-test"`,
+	} {
+		cmd.SetArgs([]string{typed})
+		if err := cmd.ExecuteContext(t.Context()); err == nil || err.Error() != want {
+			t.Errorf("got %v, want %s", err, want)
+		}
+	}
+}
+
+func TestAllMissingSettingsAreNamedAtOnce(t *testing.T) {
+	t.Parallel()
+	err := program.CheckRequired(
+		program.Required{Setting: "name", What: "the key"},
+		program.Required{Setting: "policy", Value: "policy.json", What: "the policy"},
+		program.Required{Setting: "nats.seed", What: "the seed"},
+	)
+	if want := "setting name is missing: it names the key\nsetting nats.seed is missing: it names the seed"; err == nil || err.Error() != want {
+		t.Errorf("got %v, want %s", err, want)
+	}
+}
+
+func TestACheckupGoesOnAfterAFailure(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	file := filepath.Join(dir, "file")
+	if err := os.WriteFile(file, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for output, want := range map[string][]string{
+		"text": {"FAILED  policy: reading the pinned policy: ", "ok      state: " + dir + "/new/state, which will be created\n", "FAILED  spool: stat " + file + "/spool: not a directory\n"},
+		"json": {`"schema": "reprosign/check/v1"`, `"ok": false`, `"found": "` + dir + `/new/state, which will be created"`},
+	} {
+		cmd := program.CheckCommand(nil, "Check", settings{}, func(_ context.Context, c *program.Checkup, _ settings) {
+			c.Policy("")
+			c.Directory("state", filepath.Join(dir, "new/state"))
+			c.Directory("spool", filepath.Join(file, "spool"))
+		})
+		var said bytes.Buffer
+		cmd.SetOut(&said)
+		cmd.SetArgs([]string{"-o", output})
+		if err := cmd.ExecuteContext(t.Context()); err == nil || err.Error() != "2 checks failed" {
+			t.Errorf("%s: got %v", output, err)
+		}
+		for _, line := range want {
+			if !strings.Contains(said.String(), line) {
+				t.Errorf("%s: no %q in\n%s", output, line, &said)
+			}
+		}
+	}
+}

@@ -1,0 +1,154 @@
+package program
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"sync"
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/service/health"
+	"github.com/reprosign/reprosign/internal/service/observe"
+)
+
+// Log has the settings of a program's log, which is written to standard error.
+type Log struct {
+	Format string `toml:"format" help:"text or json"`
+	Level  string `toml:"level" help:"debug, info, warn or error"`
+}
+
+// DefaultLog is text without debug messages.
+var DefaultLog = Log{Format: "text", Level: "info"}
+
+// Bus has the settings of a program's connection to the message bus.
+type Bus struct {
+	URL  string `toml:"url" help:"address of the message bus"`
+	Seed string `toml:"seed" help:"file with the nkey seed"`
+	CA   string `toml:"ca" help:"file with the certificate authority of the bus"`
+}
+
+// Program is a long-running program. Call Expect and Bus before Run; Measure, Live and
+// Diagnose may also be called while it runs.
+type Program struct {
+	// Log is the program's own log.
+	Log *slog.Logger
+
+	listen   string
+	registry *prometheus.Registry
+	ready    []observe.Check
+	diagnose atomic.Pointer[func(context.Context) []health.Finding]
+
+	mu   sync.Mutex
+	live []observe.Check
+}
+
+// New returns a program with a log. It will serve metrics and health checks at the
+// address listen, or not at all if that is empty.
+func New(log Log, listen string) (*Program, error) {
+	logger, err := observe.NewLogger(os.Stderr, log.Format, log.Level)
+	if err != nil {
+		return nil, err
+	}
+	return &Program{Log: logger, listen: listen, registry: prometheus.NewRegistry()}, nil
+}
+
+// Expect adds a readiness check. The check fails until met is called. From then on it
+// is the check that was given to met.
+func (p *Program) Expect(name string) (met func(check func(context.Context) error)) {
+	var current atomic.Pointer[func(context.Context) error]
+	p.ready = append(p.ready, observe.Check{Name: name, Run: func(ctx context.Context) error {
+		check := current.Load()
+		if check == nil {
+			return errors.New("not open")
+		}
+		return (*check)(ctx)
+	}})
+	return func(check func(context.Context) error) { current.Store(&check) }
+}
+
+// Live adds a liveness check, for faults that only a restart can fix. While it fails,
+// systemd's watchdog gets no signal, and systemd restarts the program.
+func (p *Program) Live(name string, check func(context.Context) error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.live = append(p.live, observe.Check{Name: name, Run: check})
+}
+
+// Diagnose sets the source of the program's findings, see [observe.Options].Findings.
+func (p *Program) Diagnose(findings func(context.Context) []health.Finding) {
+	p.diagnose.Store(&findings)
+}
+
+func (p *Program) findings(ctx context.Context) []health.Finding {
+	if findings := p.diagnose.Load(); findings != nil {
+		return (*findings)(ctx)
+	}
+	return nil
+}
+
+// alive runs the checks that there are by now.
+func (p *Program) alive(ctx context.Context) error {
+	p.mu.Lock()
+	live := p.live
+	p.mu.Unlock()
+	for _, c := range live {
+		if err := c.Run(ctx); err != nil {
+			return fmt.Errorf("%s: %w", c.Name, err)
+		}
+	}
+	return nil
+}
+
+// Bus adds a readiness check for the connection to the message bus. It returns the
+// function that connects, as the named party. The caller closes the connection.
+func (p *Program) Bus(role bus.Role, name string) (connect func(context.Context, Bus) (*bus.Conn, error)) {
+	met := p.Expect("nats")
+	return func(ctx context.Context, s Bus) (*bus.Conn, error) {
+		conn, err := bus.Connect(ctx, bus.Config{
+			URL: s.URL, CAFile: s.CA, SeedFile: s.Seed, Logger: p.Log,
+			Identity: bus.Identity{Role: role, Name: name},
+		})
+		if err != nil {
+			return nil, err
+		}
+		p.Measure(conn)
+		met(func(context.Context) error {
+			if !conn.Connected() {
+				return errors.New("not connected")
+			}
+			return nil
+		})
+		return conn, nil
+	}
+}
+
+// Measured is a part of a program that has metrics.
+type Measured interface {
+	Collectors() []prometheus.Collector
+}
+
+// Measure adds the metrics of these parts to those that the program serves.
+func (p *Program) Measure(parts ...Measured) {
+	for _, part := range parts {
+		p.registry.MustRegister(part.Collectors()...)
+	}
+}
+
+// Run calls work and returns its error, see [observe.Run]. If work returns
+// context.Canceled because ctx has ended, Run returns nil.
+func (p *Program) Run(ctx context.Context, work func(ctx context.Context, ready func()) error) error {
+	p.Log.InfoContext(ctx, "program started", slog.String("version", Version()), slog.Int("pid", os.Getpid()))
+	o := observe.Options{Listen: p.listen, Registry: p.registry, Live: []observe.Check{{Name: "work", Run: p.alive}}, Ready: p.ready, Findings: p.findings, Logger: p.Log}
+	return observe.Run(ctx, o, func(within context.Context, ready func()) error {
+		err := work(within, ready)
+		if ctx.Err() != nil && errors.Is(err, context.Canceled) {
+			return nil
+		}
+		return err
+	})
+}

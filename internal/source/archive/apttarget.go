@@ -1,0 +1,50 @@
+package archive
+
+import (
+	"cmp"
+	"path/filepath"
+	"runtime"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/format/purl"
+)
+
+func isBuildInfo(path string) bool { return strings.EqualFold(filepath.Ext(path), ".buildinfo") }
+
+// completeForApt chooses the machine and the packages to build by the architecture of a package
+// URL, or by a .buildinfo.
+func completeForApt(t *Target, arg string) error {
+	if !purl.Is(arg) {
+		return completeFromBuildInfo(t, arg)
+	}
+	switch arch := packaging.Architecture(t.Architecture); arch {
+	case "", purl.ArchSource:
+	case packaging.Independent:
+		t.Build.Packages = Independent
+	default:
+		if t.Machine = cmp.Or(t.Machine, arch); packaging.Architecture(t.Machine) != arch {
+			return failure.Usagef("--arch is %s, but %s names a package for %s", t.Machine, arg, t.Architecture)
+		}
+		t.Build.Packages = Dependent
+	}
+	t.Machine = cmp.Or(t.Machine, packaging.Architecture(runtime.GOARCH))
+	return nil
+}
+
+func completeFromBuildInfo(t *Target, path string) error {
+	data, err := config.ReadFile(path, MaxBuildInfo)
+	if err != nil {
+		return err
+	}
+	if t.BuildInfo, err = ReadBuildInfo(data); err != nil {
+		return failure.Usagef("%s: %w", path, err)
+	}
+	if t.Build.Packages != "" {
+		return failure.Usagef("--build is for a .dsc or a package URL; %s already says what was built", path)
+	}
+	t.Machine = cmp.Or(t.Machine, t.BuildInfo.Architecture)
+	return nil
+}

@@ -1,0 +1,167 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"os"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/fetch"
+)
+
+// Config says which archives to read, and how.
+type Config struct {
+	Archives     []policy.Archive // that the policy lets a suite build with, of any format
+	Architecture string           // of the machines that build, named as in any distribution
+	// Cache is a directory for what is downloaded. Several processes may use it. It also
+	// remembers how new each archive was.
+	Cache string
+	// Keyring is a file with the archives' certificates. If it is empty, those that the package
+	// manager uses on this machine are used.
+	Keyring string
+	// Packaging says where build scripts are that an archive does not have itself. For pacman it
+	// is the directory with a PKGBUILD, or the URL of a .tar.gz with it, in which {base} and {tag}
+	// stand for its name and version as Arch Linux writes them in URLs.
+	Packaging string
+
+	HTTP *http.Client // nil is the default of package fetch
+	// Progress is called while a file is downloaded, with sizes in bytes. It may be nil, and is
+	// called from several goroutines.
+	Progress func(url string, done, size int64)
+	// Waiting is as in [fetch.Client], and is called from several goroutines too. It is also called
+	// before snapshots are searched.
+	Waiting func(reason string)
+	// Warn is called with a message for the user if part of an archive is skipped. It may be nil.
+	Warn func(message string)
+}
+
+// only returns the configuration with the archives of one format. Having none is an error.
+func (c Config) only(format policy.IndexFormat) (Config, error) {
+	c.Archives = slices.DeleteFunc(slices.Clone(c.Archives), func(a policy.Archive) bool { return a.Format != format })
+	if len(c.Archives) == 0 {
+		return c, fmt.Errorf("the suite has no archive for %s; the admins must add one to the policy", format)
+	}
+	return c, nil
+}
+
+// client may read any file, since an archive of the policy may be a directory on this machine.
+func (c Config) client() fetch.Client {
+	return fetch.Client{HTTP: c.HTTP, OpenFile: os.Open, Progress: c.Progress, Waiting: c.Waiting}
+}
+
+func (c Config) warn(format string, args ...any) {
+	if c.Warn != nil {
+		c.Warn(fmt.Sprintf(format, args...))
+	}
+}
+
+// Catalog is the archives of a suite that have one format. Their indexes are read once, so it
+// is quick for many sources. It is not safe for concurrent use.
+type Catalog interface {
+	// Available returns the sources of which the archives have packages, sorted by name.
+	Available() []Available
+	// Find returns the source that Plan builds for a name and a version, if an index lists it.
+	Find(name, version string) (Available, bool)
+	// Builds returns the builds that make the published packages of a source. If the format
+	// builds them separately and only is not empty, it leaves out the others.
+	Builds(s Available, only Packages) []Packages
+	// Resolve checks what the package URL of a target says besides name and version, such as the
+	// vendor, and returns the target to plan. Its errors are usage errors.
+	Resolve(t Target) (Target, error)
+	// Plan returns the builds of a target, at least one.
+	Plan(ctx context.Context, t Target) ([]Plan, error)
+	// Next plans the try after one that did not give the published packages. It returns
+	// [ErrLastTry] if there is none.
+	Next(ctx context.Context, last Try) (*Plan, error)
+	// Close closes the connections to mirrors that are kept for further downloads.
+	Close()
+}
+
+// Available is a source package that can be rebuilt. Every format sets Archive, Name and Version.
+type Available struct {
+	Archive, Component string
+	Name, Version      string
+	// Rebuild is what the newest binary-only rebuild added to the version, such as +b1.
+	Rebuild string
+	// Dependent and Independent say whether there are packages of the architecture, and for all.
+	Dependent, Independent bool
+	Installer              bool  // some are for Debian's installer (.udeb)
+	Size                   int64 // of the published packages, in bytes
+}
+
+// Open reads the indexes of those archives that have a format. It fails if there are none, or
+// if the format is unknown.
+func Open(ctx context.Context, name policy.IndexFormat, c Config) (Catalog, error) {
+	f, err := formatNamed(name)
+	if err != nil {
+		return nil, err
+	}
+	return f.open(ctx, c)
+}
+
+// Catalogs are all archives of a suite, by format.
+type Catalogs map[policy.IndexFormat]Catalog
+
+// OpenAll reads the indexes of all archives, to plan any of their sources. It skips a format for
+// which the user has not given a required setting, with a warning, unless that is the only one.
+func OpenAll(ctx context.Context, c Config) (Catalogs, error) {
+	used := map[policy.IndexFormat]bool{}
+	for _, a := range c.Archives {
+		used[a.Format] = true
+	}
+	all := Catalogs{}
+	for _, name := range slices.Sorted(maps.Keys(used)) {
+		f, err := formatNamed(name)
+		if err == nil && f.checkForAll != nil {
+			err = f.checkForAll(c)
+		}
+		if errors.Is(err, errNotSet) && len(used) > 1 {
+			c.warn("skipping the %v", err)
+			continue
+		}
+		var catalog Catalog
+		if err == nil {
+			catalog, err = f.open(ctx, c)
+		}
+		if err != nil {
+			all.Close()
+			return nil, err
+		}
+		all[name] = catalog
+	}
+	return all, nil
+}
+
+// For returns the catalog that can plan a target.
+func (all Catalogs) For(t Target) (Catalog, error) {
+	f, err := formatNamed(t.Format)
+	if err != nil {
+		return nil, err
+	}
+	if all[t.Format] == nil {
+		return nil, failure.Usagef("the suite has no archive with packages of type %q", f.urlType)
+	}
+	return all[t.Format], nil
+}
+
+// Next is [Catalog.Next] of the first catalog that has another try.
+func (all Catalogs) Next(ctx context.Context, last Try) (*Plan, error) {
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if p, err := all[name].Next(ctx, last); !errors.Is(err, ErrLastTry) {
+			return p, err
+		}
+	}
+	return nil, ErrLastTry
+}
+
+// Close closes every catalog.
+func (all Catalogs) Close() {
+	for _, c := range all {
+		c.Close()
+	}
+}

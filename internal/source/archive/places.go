@@ -1,0 +1,121 @@
+package archive
+
+import (
+	"io/fs"
+	"net/url"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/fetch"
+)
+
+// snapshotDelays are how long after a mirror had a file its snapshots are tried. A snapshot service
+// answers with the last snapshot before a time, which lacks what has just been published.
+var snapshotDelays = []time.Duration{0, 6 * time.Hour, 24 * time.Hour, 4 * 24 * time.Hour}
+
+// Places returns the URLs at which a file of an archive may be: on the mirrors, and then in the
+// snapshots, for the case that the archive has removed it. file is its path below the archive's
+// URL. seen are times at which the mirrors had it; zero times are ignored. Only pacman's snapshots
+// depend on the architecture, such as x86_64.
+func Places(a policy.Archive, architecture, file string, seen ...time.Time) []string {
+	urls := fetch.URLs(a.URLs, file)
+	if a.Snapshots == "" {
+		return urls
+	}
+	var dirs []string
+	if a.Format == policy.IndexPacman {
+		file = path.Base(file)
+		if m := pacmanFile.FindStringSubmatch(file); m != nil {
+			dirs = append(dirs, pacmanPool(a, m[1]))
+		}
+	}
+	for _, at := range seen {
+		switch {
+		case at.IsZero():
+		case a.Format == policy.IndexPacman:
+			dirs = append(dirs, pacmanSnapshots(a, architecture, at)...)
+		default:
+			for _, delay := range snapshotDelays {
+				dirs = append(dirs, snapshotAt(a, at.Add(delay)))
+			}
+		}
+	}
+	for _, u := range fetch.URLs(dirs, file) {
+		if !slices.Contains(urls, u) {
+			urls = append(urls, u)
+		}
+	}
+	return urls
+}
+
+// pacmanFile matches NAME-VERSION-RELEASE-ARCHITECTURE.pkg.tar.zst. Only the name can have hyphens.
+var pacmanFile = regexp.MustCompile(`\A(.+)(?:-[^-]+){3}\z`)
+
+// snapshotAt returns the URL of an archive as it was at a time.
+func snapshotAt(a policy.Archive, at time.Time) string {
+	return a.Snapshots + "/" + at.UTC().Format(buildenv.SnapshotForm)
+}
+
+// pacmanSnapshots returns the URLs at which a pacman archive may be as it was at a time: in the
+// layout of the Arch Linux Archive, and in that of Debian's service.
+func pacmanSnapshots(a policy.Archive, architecture string, at time.Time) []string {
+	day := at.UTC().Format("2006/01/02")
+	return []string{inArchArchive(a, "repos", day, a.Release, "os", architecture), snapshotAt(a, at)}
+}
+
+// pacmanPool returns the URL of the directory with all versions of a package. The name is not empty.
+func pacmanPool(a policy.Archive, name string) string {
+	return inArchArchive(a, "packages", strings.ToLower(name[:1]), name)
+}
+
+// inArchArchive returns a URL below the top of the Arch Linux Archive. A policy may also name its directory repos.
+func inArchArchive(a policy.Archive, names ...string) string {
+	return fetch.URLs([]string{strings.TrimSuffix(a.Snapshots, "/repos")}, path.Join(names...))[0]
+}
+
+// WithSnapshots returns a copy of sources in which those that lie in one of the archives also have
+// its other [Places], after their own URLs. Archives without snapshots add nothing.
+func WithSnapshots(sources []attest.Source, archives []policy.Archive, architecture string, seen time.Time) []attest.Source {
+	sources = slices.Clone(sources)
+	for i, s := range sources {
+		urls := slices.Clone(s.URLs)
+		for _, a := range archives {
+			for _, from := range s.URLs {
+				file, ok := PathBelow(a, from)
+				if !ok || a.Snapshots == "" {
+					continue
+				}
+				for _, place := range Places(a, architecture, file, seen) {
+					if !slices.Contains(urls, place) {
+						urls = append(urls, place)
+					}
+				}
+			}
+		}
+		sources[i].URLs = urls
+	}
+	return sources
+}
+
+// PathBelow returns the path of a URL below one of an archive's mirrors or dated snapshots, and
+// whether it is there.
+func PathBelow(a policy.Archive, from string) (string, bool) {
+	bases := slices.Clone(a.URLs)
+	if rest, ok := strings.CutPrefix(from, a.Snapshots+"/"); ok && a.Snapshots != "" {
+		snapshot, _, _ := strings.Cut(rest, "/")
+		bases = append(bases, a.Snapshots+"/"+snapshot)
+	}
+	for _, base := range bases {
+		if escaped, ok := strings.CutPrefix(from, base+"/"); ok {
+			file, err := url.PathUnescape(escaped)
+			return file, err == nil && fs.ValidPath(file)
+		}
+	}
+	return "", false
+}

@@ -1,0 +1,150 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/fetch"
+)
+
+// Plan is one build of a source.
+type Plan struct {
+	Source, Version string
+	Architecture    string // of the machines that build, as the distribution names it
+	Recipe          attest.Recipe
+	List            buildenv.List // the build environment
+	// Files are what agents need and get from no URL. They are uploaded with the request.
+	Files []File
+	// Published are the files that the build must give. A build that a .buildinfo describes may
+	// have none in the archives.
+	Published []Published
+	Try       Try // zero unless other ways to build may follow
+	// Why says which packages are installed and why, if there was a choice: "the newest packages, because …".
+	Why string
+
+	client  fetch.Client
+	private bool   // the files in Published were built on this machine
+	scratch string // directory in the cache with what only this plan needs; may be empty
+}
+
+// File is a file on this machine.
+type File struct {
+	buildenv.File
+
+	Path string
+}
+
+// Published is a file that was built from a source.
+type Published struct {
+	buildenv.File
+
+	Name string
+	URLs []string // mirrors; none if the file is on this machine
+	path string   // on this machine
+}
+
+// String names the build for people.
+func (p *Plan) String() string {
+	if build := p.Recipe.Parameters["build"]; build != "" {
+		return p.Source + " " + p.Version + ", build " + build
+	}
+	return p.Source + " " + p.Version
+}
+
+// Request returns the request for the build. What the plan does not say is taken from like. It
+// is a usage error if like names another architecture.
+func (p *Plan) Request(like attest.Request) (attest.Request, error) {
+	r, built := like, packaging.Architecture(p.Architecture)
+	r.Source, r.Version, r.Recipe, r.Architecture = p.Source, p.Version, p.Recipe, cmp.Or(like.Architecture, built)
+	if built != packaging.Independent && built != packaging.Architecture(r.Architecture) {
+		return attest.Request{}, failure.Usagef("%s was built on %s, not on %s: give --arch %[2]s", p, built, r.Architecture)
+	}
+	if len(p.Published) > 0 {
+		r.ClaimPublic = !p.private
+	}
+	return r, nil
+}
+
+// Download returns the paths of the published files. It saves those in dir that are not on this
+// machine yet.
+func (p *Plan) Download(ctx context.Context, dir string) ([]string, error) {
+	paths := make([]string, len(p.Published))
+	for i, f := range p.Published {
+		if paths[i] = f.path; f.path != "" {
+			continue
+		}
+		paths[i] = filepath.Join(dir, f.Name)
+		err := attest.CheckArtifactName(f.Name)
+		if err == nil {
+			err = p.client.Save(ctx, f.URLs, f.File, paths[i])
+		}
+		if err != nil {
+			return nil, fmt.Errorf("downloading the published file %s: %w", f.Name, err)
+		}
+	}
+	return paths, nil
+}
+
+// Discard removes from the cache what only this plan needs. Call it once the release is
+// requested, or planning a whole archive fills the cache with it.
+func (p *Plan) Discard() error {
+	if p.scratch == "" {
+		return nil
+	}
+	return os.RemoveAll(p.scratch)
+}
+
+// Packages says which packages of a source are built.
+type Packages string
+
+// Debian's builders build the packages of an architecture apart from those for all.
+const (
+	Dependent   Packages = "any"
+	Independent Packages = "all"
+	Together    Packages = "binary"
+)
+
+// Build says how a source is to be built, if its format leaves a choice.
+type Build struct {
+	Packages Packages // empty: as the distribution's builders did, which may be two builds
+	Options  string   // words of DEB_BUILD_OPTIONS; empty: Way decides whether the tests run
+	Way      Way
+}
+
+// Way is how published packages are built: as recorded, or by a guess.
+type Way string
+
+// The ways, in the order in which they are tried. Files of import hold these words.
+const (
+	// RecordedWithoutTests installs what the .buildinfo lists. It skips the tests, which can take
+	// many times as long as the build.
+	RecordedWithoutTests Way = "in its recorded environment"
+	// Recorded also has the recorded options. No try follows.
+	Recorded Way = "exactly as recorded"
+	// Usual installs the newest packages, and skips the tests. A [Target] with it gets a recorded
+	// way if there is one.
+	Usual Way = ""
+	// WithoutUpdates also leaves out the source's own archive, if that is used with others. Some
+	// security updates were built with the release alone.
+	WithoutUpdates Way = "without other updates"
+	// WithTests runs the tests. Some of them change files that are packed.
+	WithTests Way = "with its tests"
+)
+
+// Try is one build of published packages, as a [Target] asks for it.
+type Try struct {
+	Build
+
+	Name, Version string
+}
+
+// ErrLastTry means that no other way to build is left.
+var ErrLastTry = errors.New("no other way to build it is left")

@@ -1,0 +1,143 @@
+package gitsource
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// Options are the choices of [Fetch].
+type Options struct {
+	// Commit is the full id of the commit that the tag must name. Empty accepts any.
+	Commit string
+	// Untagged accepts a checkout whose HEAD has no tag, if the target names none.
+	Untagged bool
+	// Progress gets one line before each download. It may be nil.
+	Progress io.Writer
+}
+
+// Source is a commit that [Fetch] has packed and checked.
+type Source struct {
+	*Tree
+	// Repository says where the commit is from, for the public. It has no credentials. For a
+	// repository on this machine it is the URL of its origin. Without one on a server, it is the
+	// file URL that the user gave, or else the name of the directory.
+	Repository string
+	// Name is the last element of Repository, without ".git".
+	Name string
+	// Packs are sorted by name, and have no URLs.
+	Packs []attest.Source
+	// Dirty says that the commit is the HEAD of a checkout with uncommitted changes or untracked
+	// files. These are not in the packs.
+	Dirty bool
+}
+
+// Fetch writes the packs of a target into the existing directory dir, and checks them as [Open]
+// does. The same objects always give the same bytes. A checkout and its initialized submodules
+// are read in place and not changed. From other repositories only the one commit is downloaded.
+//
+// The caller closes the source and removes dir, also after an error. Errors have a status of
+// package failure, and those about the source also wrap [ErrMalformed] or [ErrContradiction].
+func Fetch(ctx context.Context, t Target, dir string, o Options) (*Source, error) {
+	o.Commit = strings.ToLower(o.Commit)
+	if o.Commit != "" && !objectID.MatchString(o.Commit) {
+		return nil, failure.Advise(failure.Usagef("%q is not the full id of a commit", o.Commit), "git rev-parse 'TAG^{commit}' prints it.")
+	}
+	if err := requireGit(); err != nil {
+		return nil, err
+	}
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return nil, err
+	}
+	downloads, err := os.MkdirTemp(dir, "git-")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(downloads) //nolint:errcheck // the caller removes dir
+	f := fetcher{Options: o, dir: dir, downloads: downloads, repositories: map[string]*repository{}}
+	source, err := f.fetch(ctx, t)
+	if errors.Is(err, ErrMalformed) || errors.Is(err, ErrContradiction) {
+		err = failure.New(failure.Usage, err)
+	}
+	return source, err
+}
+
+// fetcher is the state of one [Fetch].
+type fetcher struct {
+	Options
+	dir, downloads string
+	repositories   map[string]*repository // by the commit that was packed from each
+}
+
+func (f *fetcher) fetch(ctx context.Context, t Target) (*Source, error) {
+	top, name, err := f.open(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	pin, err := top.resolve(ctx, t.Tag, f.Untagged)
+	if err != nil {
+		return nil, err
+	}
+	if f.Commit != "" && f.Commit != pin.commit {
+		return nil, failure.Advise(contradiction("tag %q names commit %s, not the expected %s: the tag was moved, or the expected commit is wrong", pin.tag, pin.commit, f.Commit),
+			"Find out who moved the tag. Release another commit under a new tag.")
+	}
+	s := &Source{Repository: name, Name: projectName(name), Dirty: top.dirty(ctx, pin.commit)}
+	s.Tree, err = load(ctx, pin.commit, pin.tag, func(ctx context.Context, want wanted) (string, error) {
+		r, tagObject := top, pin.tagObject
+		if want.parent != "" {
+			var err error
+			if r, err = f.submodule(ctx, want); err != nil {
+				return "", fmt.Errorf("submodule %q: %w", want.path, err)
+			}
+			tagObject = ""
+		}
+		f.repositories[want.commit] = r
+		pack, err := r.writePack(ctx, f.dir, want.commit, tagObject)
+		s.Packs = append(s.Packs, pack)
+		return filepath.Join(f.dir, pack.Name), err
+	})
+	if err != nil {
+		return nil, err
+	}
+	slices.SortFunc(s.Packs, func(a, b attest.Source) int { return strings.Compare(a.Name, b.Name) })
+	return s, nil
+}
+
+// open returns a repository with the target's tag, and its public name.
+func (f *fetcher) open(ctx context.Context, t Target) (r *repository, name string, err error) {
+	name = filepath.Base(t.Dir)
+	if t.URL != "" {
+		var ok bool
+		if name, ok = publicAddress(t.URL); !ok {
+			return nil, "", failure.Advise(failure.Usagef("the URL of the repository is invalid"), "If it has a password, give that to a credential helper of git instead.")
+		}
+	}
+	var origin string
+	switch {
+	case t.Dir == "":
+		r, err = f.downloadTag(ctx, t.URL, t.Tag)
+	case isCheckout(t.Dir):
+		if r, err = openCheckout(ctx, t.Dir); err == nil {
+			origin = r.url
+		}
+	default:
+		// Git may refuse to work in a bare repository (safe.bareRepository), but it fetches from one.
+		if r, err = f.downloadTag(ctx, fileURL(t.Dir), t.Tag); err == nil {
+			origin, err = r.output(ctx, "config", "--file", filepath.Join(t.Dir, "config"), "--default=", "--get", "remote.origin.url")
+		}
+	}
+	if public, ok := publicAddress(origin); ok && !strings.HasPrefix(public, "file:") {
+		name = public
+	}
+	return r, name, err
+}

@@ -1,0 +1,138 @@
+package gitsource
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/term"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/process"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// Limits of what is kept of git's output, in bytes. The longest output lists all objects.
+const (
+	maxOutput    = 65 * maxObjects
+	maxComplaint = 2 << 10
+)
+
+// repositoryVariables tell git which repository to use. They are set if reprosign runs in a hook.
+var repositoryVariables = []string{
+	"GIT_ALTERNATE_OBJECT_DIRECTORIES", "GIT_COMMON_DIR", "GIT_CONFIG", "GIT_DIR", "GIT_GRAFT_FILE", "GIT_IMPLICIT_WORK_TREE",
+	"GIT_INDEX_FILE", "GIT_NAMESPACE", "GIT_OBJECT_DIRECTORY", "GIT_PREFIX", "GIT_QUARANTINE_PATH", "GIT_SHALLOW_FILE", "GIT_WORK_TREE",
+}
+
+// repository is a repository on this machine, for the program git.
+type repository struct {
+	dir string
+	// temporary is true for a bare repository that a download made, and false for the user's checkout.
+	temporary bool
+	// byGitDir says that dir is the user's .git directory, or a bare repository of the user.
+	byGitDir bool
+	// url is where it came from. Relative URLs of submodules start there.
+	url string
+}
+
+func requireGit() error {
+	if process.Find("git") == "" {
+		return failure.Advise(errors.New("the program git is not in PATH"), "Install git.")
+	}
+	return nil
+}
+
+// gitError is a failure of git, with what it printed.
+type gitError struct {
+	command, complaint string
+	cause              error
+}
+
+func (e *gitError) Error() string {
+	if e.complaint == "" {
+		return fmt.Sprintf("git %s: %v", e.command, e.cause)
+	}
+	return fmt.Sprintf("git %s: %s", e.command, e.complaint)
+}
+
+func (e *gitError) Unwrap() error { return e.cause }
+
+// gitSaid reports whether git failed with a message that has one of the texts.
+func gitSaid(err error, texts ...string) bool {
+	e, ok := errors.AsType[*gitError](err)
+	return ok && slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(e.complaint, text) })
+}
+
+// run runs git with the user's settings for the network, but without hooks, replaced objects and
+// maintenance. Git asks for passwords only if a person is at the terminal.
+func (r *repository) run(ctx context.Context, stdin io.Reader, stdout io.Writer, env []string, args ...string) error {
+	where := []string{"-C", r.dir}
+	if r.temporary || r.byGitDir {
+		where = []string{"--git-dir", r.dir}
+	}
+	complaint := &cappedBuffer{limit: maxComplaint}
+	tool := process.Tool{
+		Program: "git",
+		Args: slices.Concat(where, []string{
+			"--no-replace-objects", "--no-optional-locks",
+			"-c", "core.hooksPath=" + os.DevNull, "-c", "core.fsmonitor=", "-c", "gc.auto=0", "-c", "maintenance.auto=false",
+		}, args),
+		Env: slices.DeleteFunc(os.Environ(), func(setting string) bool {
+			name, _, _ := strings.Cut(setting, "=")
+			return slices.Contains(repositoryVariables, name)
+		}),
+		Streams:  process.Streams{Stdin: stdin, Stdout: stdout, Stderr: complaint},
+		Detached: !term.IsTerminal(int(os.Stdin.Fd())),
+	}
+	// gitSaid needs English. If .git is damaged, git must not use a repository further up.
+	tool.Env = append(tool.Env, "LC_ALL=C", "GIT_CEILING_DIRECTORIES="+filepath.Dir(r.dir))
+	tool.Env = append(tool.Env, env...)
+	if tool.Detached {
+		tool.Env = append(tool.Env, "GIT_TERMINAL_PROMPT=0", "GCM_INTERACTIVE=never")
+	}
+	if err := tool.Run(ctx); err != nil {
+		if ctx.Err() != nil {
+			return err
+		}
+		text := complaint.kept.String()
+		if complaint.overflow {
+			// A URL that is cut off could keep its password.
+			text = text[:strings.LastIndexAny(text, " \n")+1]
+		}
+		return &gitError{args[0], words.Plain(withoutCredentials(strings.Join(strings.Fields(text), " "))), err}
+	}
+	return nil
+}
+
+// output runs git, and returns what it prints without the last line feed.
+func (r *repository) output(ctx context.Context, args ...string) (string, error) {
+	out := &cappedBuffer{limit: maxOutput}
+	if err := r.run(ctx, nil, out, nil, args...); err != nil {
+		return "", err
+	}
+	if out.overflow {
+		return "", malformed("the repository is too large: git %s printed more than %d bytes", args[0], maxOutput)
+	}
+	return strings.TrimSuffix(out.kept.String(), "\n"), nil
+}
+
+// cappedBuffer keeps the first bytes that are written to it.
+type cappedBuffer struct {
+	kept     bytes.Buffer
+	limit    int
+	overflow bool
+}
+
+// Write implements [io.Writer].
+func (c *cappedBuffer) Write(b []byte) (int, error) {
+	room := c.limit - c.kept.Len()
+	c.overflow = c.overflow || len(b) > room
+	c.kept.Write(b[:min(len(b), room)])
+	return len(b), nil
+}

@@ -1,0 +1,106 @@
+package gitsource
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// openCheckout returns the repository of a checkout.
+func openCheckout(ctx context.Context, dir string) (*repository, error) {
+	r := &repository{dir: dir}
+	var err error
+	if r.url, err = r.origin(ctx); err != nil {
+		return nil, err
+	}
+	if _, remote := parseAddress(r.url); !remote && !filepath.IsAbs(r.url) {
+		r.url = filepath.Join(dir, r.url)
+	}
+	return r, nil
+}
+
+// origin returns the URL of the only remote or of origin, and is empty without one.
+func (r *repository) origin(ctx context.Context) (string, error) {
+	// Unlike git config, this fails if git cannot use the repository, and says why.
+	remotes, err := r.output(ctx, "remote")
+	if err != nil {
+		return "", failure.Usagef("reading the checkout %q: %w", r.dir, err)
+	}
+	origin := "origin"
+	if names := strings.Fields(remotes); len(names) == 1 {
+		origin = names[0]
+	}
+	// git remote get-url would apply url.*.insteadOf, which adds tokens and private mirrors.
+	return r.output(ctx, "config", "--default=", "--get", "remote."+origin+".url")
+}
+
+// pin is a commit with its tag. tagObject is empty for a lightweight tag.
+type pin struct{ commit, tag, tagObject string }
+
+// resolve looks up a tag. For an empty one it takes the only tag of HEAD, or with untagged none.
+func (r *repository) resolve(ctx context.Context, tag string, untagged bool) (pin, error) {
+	args := []string{"for-each-ref", "--format=%(refname:strip=2) %(objecttype) %(objectname)", "refs/tags/" + tag}
+	var head string
+	if tag == "" {
+		var err error
+		if head, err = r.commitOf(ctx, "HEAD"); err != nil {
+			return pin{}, failure.Advise(failure.Usagef("the checkout %q has no commit: %w", r.dir, err), "Commit the files first.")
+		}
+		args = append(args, "--points-at="+head)
+	}
+	list, err := r.output(ctx, args...)
+	if err != nil {
+		return pin{}, err
+	}
+	var names []string
+	var objectKind, id string
+	for line := range strings.Lines(list) {
+		// The pattern also matches the tags below TAG/.
+		if fields := strings.Fields(line); len(fields) == 3 && (tag == "" || fields[0] == tag) {
+			names, objectKind, id = append(names, fields[0]), fields[1], fields[2]
+		}
+	}
+	switch {
+	case len(names) > 1:
+		return pin{}, failure.Advise(failure.Usagef("HEAD of %q has several tags: %q", r.dir, names), "Name one of them, as in DIRECTORY@TAG.")
+	case len(names) == 0 && tag != "":
+		return pin{}, failure.Advise(failure.Usagef("the checkout %q has no tag %q", r.dir, tag), "git tag lists the tags, and git fetch --tags downloads them.")
+	case len(names) == 0 && untagged:
+		return pin{commit: head}, nil
+	case len(names) == 0:
+		return pin{}, failure.Advise(failure.Usagef("HEAD of %q has no tag", r.dir),
+			"Tag it with git tag -s, or name a tag as in DIRECTORY@TAG. In a CI job, run git fetch --force --tags first.")
+	}
+	p := pin{tag: names[0]}
+	if objectKind == kindTag.String() {
+		p.tagObject = id
+	}
+	if p.commit, err = r.commitOf(ctx, id); gitSaid(err, "dereferences to") {
+		return pin{}, contradiction("tag %q does not name a commit", p.tag)
+	} else if err != nil {
+		return pin{}, fmt.Errorf("reading tag %q: %w", p.tag, err)
+	}
+	return p, nil
+}
+
+// commitOf returns the id of the commit that HEAD or an object id leads to.
+func (r *repository) commitOf(ctx context.Context, name string) (string, error) {
+	return r.output(ctx, "rev-parse", "--verify", name+"^{commit}")
+}
+
+// dirty reports whether commit is the HEAD of a checkout whose files differ from it. The answer
+// only serves for a warning, so a failure of git status, such as of a filter, stops no release.
+func (r *repository) dirty(ctx context.Context, commit string) bool {
+	if r.temporary {
+		return false
+	}
+	if head, err := r.commitOf(ctx, "HEAD"); err != nil || head != commit {
+		return false
+	}
+	changes := &cappedBuffer{limit: 1}
+	_ = r.run(ctx, nil, changes, nil, "status", "--porcelain", "--untracked-files=normal")
+	return changes.kept.Len() > 0
+}

@@ -1,0 +1,218 @@
+package gomodules
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"sync/atomic"
+
+	"golang.org/x/mod/module"
+	modzip "golang.org/x/mod/zip"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/fetch"
+)
+
+var (
+	// ErrDownload means that no proxy gave the expected file.
+	ErrDownload = errors.New("download failed")
+	// ErrTooLarge means that the dependencies exceed [MaxBytes].
+	ErrTooLarge = fmt.Errorf("the Go modules are larger than %d GiB together; run go mod tidy, or vendor the packages that the build uses", MaxBytes>>30)
+	// ErrSettings means that the settings name no proxy or no checksum database.
+	ErrSettings = errors.New("invalid settings for Go")
+)
+
+// MissingError says that the proxies answer, and do not have what the source pins. Probably the
+// source is wrong, but a proxy may also lag or lie. It wraps [ErrDownload].
+type MissingError struct {
+	// Remedy tells a publisher what is missing and what to do. It names no proxy, so it may be published.
+	Remedy string
+
+	err error
+}
+
+// Error implements error.
+func (e *MissingError) Error() string { return e.err.Error() + "; " + e.Remedy }
+
+// Unwrap returns the error of the download.
+func (e *MissingError) Unwrap() error { return e.err }
+
+// parallel is how many files are downloaded at once.
+const parallel = 8
+
+// client may open files, since only the operator's settings give it URLs.
+var client = fetch.Client{OpenFile: os.Open}
+
+// Downloader downloads toolchains and modules. It is safe for concurrent use.
+type Downloader struct {
+	// Proxy is a value of GOPROXY. Version control systems are never asked, so direct has no effect.
+	Proxy string
+	// SumDB is a value of GOSUMDB. With off, there is no toolchain.
+	SumDB string
+	// Dir keeps downloads for later builds, and is created if necessary. Empty keeps none.
+	Dir string
+	// Downloading is called before a module is downloaded, from several goroutines. It may be nil.
+	Downloading func(module string)
+}
+
+// Stored is a file that was downloaded and verified.
+type Stored struct {
+	File
+
+	SHA256 attest.Digest
+	Size   int64 // in bytes
+}
+
+// Download unpacks a toolchain for this machine into the new directory goroot, and writes the
+// dependencies of m into the directory proxy, which then serves as GOPROXY. It returns all that
+// it used. Errors that wrap none of this package are this machine's.
+func (d Downloader) Download(ctx context.Context, m *Module, toolchain, goroot, proxy string) ([]Stored, error) {
+	return d.download(ctx, m, toolchain, goroot, proxy, MaxBytes)
+}
+
+func (d Downloader) download(ctx context.Context, m *Module, toolchain, goroot, proxy string, limit int64) ([]Stored, error) {
+	if len(d.proxies()) == 0 {
+		return nil, fmt.Errorf("%w: the Go toolchain is downloaded from a module proxy, and none is named", ErrSettings)
+	}
+	defer client.Close()
+	stored := make([]Stored, 1+len(m.dependencies))
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(parallel)
+	g.Go(func() (err error) {
+		stored[0], err = d.toolchain(ctx, toolchain, goroot, proxy)
+		return err
+	})
+	var total atomic.Int64
+	for i, f := range m.dependencies {
+		g.Go(func() (err error) {
+			if stored[1+i], err = d.dependency(ctx, f, proxy); err != nil {
+				return err
+			}
+			if total.Add(stored[1+i].Size) > limit {
+				return ErrTooLarge
+			}
+			return nil
+		})
+	}
+	if err := errors.Join(g.Wait(), cache(d.Dir).trim(cacheBytes)); err != nil {
+		return nil, err
+	}
+	return stored, nil
+}
+
+// proxies returns the URLs of the setting. Every file is verified, so after any error the next one is asked.
+func (d Downloader) proxies() []string {
+	var urls []string
+	for url := range strings.FieldsFuncSeq(d.Proxy, func(r rune) bool { return r == ',' || r == '|' || r == ' ' }) {
+		if url == "off" || url == "direct" {
+			break
+		}
+		if !strings.Contains(url, "://") {
+			url = "https://" + url
+		}
+		urls = append(urls, strings.TrimSuffix(url, "/"))
+	}
+	return urls
+}
+
+func (d Downloader) dependency(ctx context.Context, f File, proxy string) (Stored, error) {
+	path := filepath.Join(proxy, f.Name())
+	stored, err := d.store(ctx, f, path)
+	switch {
+	case fetch.All(err, fetch.ErrNotFound):
+		return Stored{}, &MissingError{fmt.Sprintf("the module proxy does not have %.120s: if it is private, run go mod vendor and commit the directory vendor", f.Module), err}
+	case errors.Is(err, fetch.ErrMismatch):
+		return Stored{}, &MissingError{fmt.Sprintf("the module proxy's %.120s does not match go.sum: find out whether its tag was moved, and fix go.sum", f.Module), err}
+	case err != nil || f.Zip:
+		return stored, err
+	}
+	// go mod download requires this file. No sum pins a proxy's, so it is not downloaded.
+	info := fmt.Appendf(nil, `{"Version":%q}`, f.Module.Version)
+	return stored, os.WriteFile(strings.TrimSuffix(path, ".mod")+".info", info, 0o600)
+}
+
+func (d Downloader) toolchain(ctx context.Context, name, goroot, proxy string) (_ Stored, err error) {
+	f := File{Module: module.Version{Path: "golang.org/toolchain", Version: "v0.0.1-" + name + ".linux-" + runtime.GOARCH}, Zip: true}
+	path := filepath.Join(proxy, f.Name())
+	var stored Stored
+	if f.Sum, err = d.sumOf(ctx, f.Module); err == nil {
+		stored, err = d.store(ctx, f, path)
+	}
+	if fetch.All(err, fetch.ErrNotFound) {
+		return Stored{}, &MissingError{fmt.Sprintf("there is no toolchain %s for linux/%s: name a release of Go in go.mod", name, runtime.GOARCH), err}
+	}
+	if err != nil {
+		return Stored{}, err
+	}
+	if err := modzip.Unzip(goroot, f.Module, path); err != nil {
+		return Stored{}, fmt.Errorf("unpacking the Go toolchain: %w", err)
+	}
+	return stored, errors.Join(os.Remove(path), restore(goroot))
+}
+
+// restore gives a toolchain what the zip file of a module cannot contain: executable files,
+// and go.mod files in its directories. The go command does the same.
+func restore(goroot string) error {
+	root, err := os.OpenRoot(goroot)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	return fs.WalkDir(root.FS(), ".", func(name string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil || d.IsDir():
+			return err
+		case d.Name() == "_go.mod":
+			return root.Rename(name, filepath.Join(filepath.Dir(name), "go.mod"))
+		case strings.HasPrefix(name, "bin/") || strings.HasPrefix(name, "pkg/tool/"):
+			return root.Chmod(name, 0o555)
+		}
+		return nil
+	})
+}
+
+// store writes a verified file to path, from the cache or else from a proxy.
+func (d Downloader) store(ctx context.Context, f File, path string) (Stored, error) {
+	if err := cmp.Or(context.Cause(ctx), os.MkdirAll(filepath.Dir(path), 0o700)); err != nil {
+		return Stored{}, err
+	}
+	stored, key := Stored{File: f}, f.Name()+" "+f.Sum
+	write := func(_ string, content io.Reader) error {
+		h := sha256.New()
+		return fetch.StoreChecked(path, io.TeeReader(content, h), func(written *os.File) error {
+			info, err := written.Stat()
+			if err != nil {
+				return err
+			}
+			stored.SHA256, stored.Size = attest.Digest(h.Sum(nil)), info.Size()
+			return f.verify(written)
+		})
+	}
+	if kept, err := cache(d.Dir).open(key); err == nil {
+		defer kept.Close()
+		if write("", kept) == nil { // a damaged file is downloaded again
+			return stored, nil
+		}
+	}
+	if d.Downloading != nil && f.Zip {
+		d.Downloading(f.Module.String())
+	}
+	if err := client.Get(ctx, fetch.URLs(d.proxies(), f.Name()), f.limit(), write); err != nil {
+		return Stored{}, fmt.Errorf("%w: Go module %v: %w", ErrDownload, f.Module, err)
+	}
+	written, err := os.Open(path)
+	if err != nil {
+		return Stored{}, err
+	}
+	defer written.Close()
+	return stored, cache(d.Dir).put(key, written)
+}

@@ -1,0 +1,141 @@
+package gomodules
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"strings"
+
+	"golang.org/x/mod/module"
+	"golang.org/x/mod/sumdb"
+	"golang.org/x/mod/sumdb/note"
+
+	"github.com/reprosign/reprosign/internal/base/fetch"
+)
+
+// publicKey is the key of sum.golang.org, as the go command has it built in.
+const publicKey = "sum.golang.org+033de0ae+Ac4zctda0e5eza+HJyk9SxEdh+s3Ux18htTTAD8OuAn8"
+
+// maxAnswer bounds one answer of a checksum database, in bytes.
+const maxAnswer = 1 << 20
+
+// database is a checksum database.
+type database struct {
+	name, key string
+	url       string // empty if the setting gives none
+}
+
+// parseDatabase reads a value of GOSUMDB.
+func parseDatabase(setting string) (database, error) {
+	if setting == "sum.golang.google.cn" {
+		setting = "sum.golang.org https://sum.golang.google.cn"
+	}
+	key, url, _ := strings.Cut(strings.TrimSpace(setting), " ")
+	if key == "sum.golang.org" {
+		key = publicKey
+	}
+	verifier, err := note.NewVerifier(key)
+	if err != nil {
+		// go.sum does not pin the toolchain, so with "off" the proxy could choose the compiler.
+		return database{}, fmt.Errorf("%w: only a checksum database can verify the Go toolchain, and %q names none", ErrSettings, key)
+	}
+	return database{name: verifier.Name(), key: key, url: strings.TrimSuffix(strings.TrimSpace(url), "/")}, nil
+}
+
+// sumOf returns the sum that the checksum database has for a module's zip file.
+func (d Downloader) sumOf(ctx context.Context, m module.Version) (string, error) {
+	db, err := parseDatabase(d.SumDB)
+	if err != nil {
+		return "", err
+	}
+	// The database is append-only, so its answer is valid for ever.
+	key := db.key + " " + m.String()
+	if kept, err := cache(d.Dir).open(key); err == nil {
+		defer kept.Close()
+		sum, err := io.ReadAll(kept)
+		return string(sum), err
+	}
+	sum, err := d.lookUp(ctx, db, m)
+	if err != nil {
+		return "", fmt.Errorf("%w: looking up the Go toolchain in %s: %w", ErrDownload, db.name, err)
+	}
+	return sum, cache(d.Dir).put(key, strings.NewReader(sum))
+}
+
+func (d Downloader) lookUp(ctx context.Context, db database, m module.Version) (string, error) {
+	url, err := d.locate(ctx, db)
+	if err != nil {
+		return "", err
+	}
+	var unanswered error // the client keeps only the text of an error
+	read := func(path string) ([]byte, error) {
+		data, err := get(ctx, url+path)
+		if strings.HasPrefix(path, "/lookup/") { // asked once; tiles are read concurrently
+			unanswered = err
+		}
+		return data, err
+	}
+	lines, err := sumdb.NewClient(lookup{key: db.key, read: read}).Lookup(m.Path, m.Version)
+	if err != nil {
+		return "", cmp.Or(unanswered, err)
+	}
+	for f := range Sums([]byte(strings.Join(lines, "\n"))) {
+		if f.Zip && f.Module == m {
+			return f.Sum, nil
+		}
+	}
+	return "", errors.New("the answer has no sum")
+}
+
+// locate returns the URL of a database as go does: that of the setting, or of the first proxy
+// that serves the database, or the database's own.
+func (d Downloader) locate(ctx context.Context, db database) (string, error) {
+	if db.url != "" {
+		return db.url, nil
+	}
+	var failed error
+	for _, proxy := range d.proxies() {
+		url := proxy + "/sumdb/" + db.name
+		_, err := get(ctx, url+"/supported")
+		if err == nil {
+			return url, nil
+		}
+		if !errors.Is(err, fetch.ErrNotFound) {
+			failed = errors.Join(failed, err)
+		}
+	}
+	return "https://" + db.name, failed
+}
+
+func get(ctx context.Context, url string) (data []byte, err error) {
+	err = client.Get(ctx, []string{url}, maxAnswer, func(_ string, body io.Reader) error {
+		data, err = io.ReadAll(body)
+		return err
+	})
+	return data, err
+}
+
+// lookup is the [sumdb.ClientOps] of one lookup, which stores nothing. The client verifies the
+// database's signature, and the proof that its log contains the answer.
+type lookup struct {
+	key  string
+	read func(path string) ([]byte, error)
+}
+
+func (l lookup) ReadRemote(path string) ([]byte, error) { return l.read(path) }
+
+func (l lookup) ReadConfig(file string) ([]byte, error) {
+	if file == "key" {
+		return []byte(l.key), nil
+	}
+	return nil, nil // no earlier state of the log
+}
+
+func (lookup) WriteConfig(string, []byte, []byte) error { return nil }
+func (lookup) ReadCache(string) ([]byte, error)         { return nil, fs.ErrNotExist }
+func (lookup) WriteCache(string, []byte)                {}
+func (lookup) Log(string)                               {}
+func (lookup) SecurityError(string)                     {} // the lookup fails too

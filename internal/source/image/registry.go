@@ -1,0 +1,126 @@
+package image
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"os"
+	"strings"
+
+	"oras.land/oras-go/v2/registry"
+	"oras.land/oras-go/v2/registry/remote/auth"
+	"oras.land/oras-go/v2/registry/remote/errcode"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/internal/base/fetch"
+)
+
+// repository downloads the parts of one image, one at a time. Package fetch limits and retries
+// the downloads, and the library authenticates them.
+type repository struct {
+	url    string
+	fetch  fetch.Client
+	auth   *auth.Client
+	denied bool // the last response was 401 or 403
+}
+
+func (c Client) connect(ref Reference) (*repository, error) {
+	credential, err := c.credential(ref)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrCredentials, err)
+	}
+	base := url.URL{Scheme: "https", Host: registry.Reference{Registry: ref.Registry}.Host(), Path: "/v2/" + ref.Repository}
+	local := isLoopback(&base)
+	if local {
+		base.Scheme = "http"
+	}
+	r := &repository{url: base.String(), auth: &auth.Client{
+		Client:     &http.Client{Transport: encrypted{cmp.Or(c.Transport, http.DefaultTransport), local}},
+		Header:     http.Header{"User-Agent": {"reprosign"}, "Accept": {strings.Join(manifestTypes, ", ") + ", */*"}},
+		Credential: auth.StaticCredential(base.Host, credential),
+		Cache:      auth.NewCache(),
+	}}
+	r.fetch = fetch.Client{HTTP: &http.Client{Transport: r}, Waiting: func(reason string) { fmt.Fprintln(c.Log, reason) }}
+	return r, nil
+}
+
+// RoundTrip implements [http.RoundTripper]. It gets a token if the registry requires one, and
+// follows redirects. Its errors quote neither a response's body nor a redirect's URL, which may be signed.
+func (r *repository) RoundTrip(request *http.Request) (*http.Response, error) {
+	response, err := r.auth.Do(request)
+	if token, ok := errors.AsType[*errcode.ErrorResponse](err); ok {
+		response, err = &http.Response{StatusCode: token.StatusCode, Body: http.NoBody}, nil
+	} else if errors.Is(err, auth.ErrBasicCredentialNotFound) {
+		response, err = &http.Response{StatusCode: http.StatusUnauthorized, Body: http.NoBody}, nil
+	} else if failed, ok := errors.AsType[*url.Error](err); ok {
+		err = failed.Err
+	}
+	r.denied = err == nil && (response.StatusCode == http.StatusUnauthorized || response.StatusCode == http.StatusForbidden)
+	return response, err
+}
+
+// encrypted refuses plain HTTP, also after a redirect and for tokens, unless both the registry
+// and the request's host are this machine.
+type encrypted struct {
+	next          http.RoundTripper
+	localRegistry bool
+}
+
+// RoundTrip implements [http.RoundTripper].
+func (e encrypted) RoundTrip(request *http.Request) (*http.Response, error) {
+	if request.URL.Scheme != "https" && (!e.localRegistry || !isLoopback(request.URL)) {
+		if request.Body != nil {
+			_ = request.Body.Close()
+		}
+		return nil, fmt.Errorf("the registry refers to %q without https", request.URL.Host)
+	}
+	return e.next.RoundTrip(request)
+}
+
+func isLoopback(u *url.URL) bool {
+	address, err := netip.ParseAddr(u.Hostname())
+	return u.Hostname() == "localhost" || err == nil && address.IsLoopback()
+}
+
+// read downloads a small document from "manifests" or "blobs".
+func (r *repository) read(ctx context.Context, kind string, want attest.Digest) (data []byte, err error) {
+	err = r.get(ctx, kind, want, maxDocument, func(body io.Reader) (err error) {
+		if data, err = io.ReadAll(body); err == nil && attest.SHA256(data) != want {
+			return fmt.Errorf("%w: its SHA-256 is %v", fetch.ErrMismatch, attest.SHA256(data))
+		}
+		return err
+	})
+	return data, err
+}
+
+// save downloads a layer to the start of a file.
+func (r *repository) save(ctx context.Context, layer descriptor, to io.WriterAt) error {
+	want := buildenv.File{SHA256: layer.Digest.sha256, Size: layer.Size}
+	return r.get(ctx, "blobs", want.SHA256, want.Size, func(body io.Reader) error {
+		_, err := io.Copy(io.NewOffsetWriter(to, 0), fetch.Verified(body, want))
+		return err
+	})
+}
+
+func (r *repository) get(ctx context.Context, kind string, d attest.Digest, limit int64, use func(io.Reader) error) error {
+	from := r.url + "/" + kind + "/sha256:" + d.String()
+	err := r.fetch.Get(ctx, []string{from}, limit, func(_ string, body io.Reader) error { return use(body) })
+	_, disk := errors.AsType[*os.PathError](err)
+	switch {
+	case err == nil, disk, ctx.Err() != nil:
+		return err
+	case r.denied: // registries do not reveal which of the two it is
+		return &DownloadError{"the registry has no such image, or requires credentials for it", err}
+	case errors.Is(err, fetch.ErrNotFound):
+		return &DownloadError{"the registry has no such image", err}
+	case errors.Is(err, fetch.ErrMismatch):
+		return &DownloadError{"the registry sends other bytes than the digest names", err}
+	}
+	return &DownloadError{"the registry is unavailable", err}
+}

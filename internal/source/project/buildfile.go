@@ -1,0 +1,180 @@
+package project
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/url"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/goccy/go-yaml/ast"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
+	"github.com/reprosign/reprosign/internal/source/gomodules"
+)
+
+// FileName is the name of the build file, at the top of the tree.
+const FileName = ".reprosign.yaml"
+
+// Limits of a build file.
+const (
+	MaxFile    = 64 << 10 // bytes
+	MaxEntries = 128      // of each of its lists
+)
+
+// buildFile is what the file says. The zero value stands for a tree without one.
+type buildFile struct {
+	name     string
+	packages []string
+	image    string
+	command  string
+	outputs  []string
+	inputs   []Input
+	// These turn a built-in rule on or off. They are nil if the file does not have them.
+	tarball, python, golang *bool
+	goOptions               gomodules.Options
+}
+
+// Input is a file that the build requires besides the tree.
+type Input struct {
+	Name   string // in the directory of inputs, and among the recipe's sources
+	URL    string
+	SHA256 attest.Digest
+}
+
+func readBuildFile(tree fs.FS) (buildFile, error) {
+	data, found, err := readFile(tree, FileName, MaxFile)
+	if err != nil {
+		return buildFile{}, err
+	}
+	// To pass over a misspelt file would release other files than its author meant.
+	for _, other := range []string{".reprosign.yml", "reprosign.yml"} {
+		if !found && exists(tree, other) {
+			return buildFile{}, fmt.Errorf("the build file is named %s; rename it to %s", other, FileName)
+		}
+	}
+	f, err := parseBuildFile(data)
+	if err != nil {
+		return buildFile{}, fmt.Errorf("%s: %w", FileName, err)
+	}
+	return f, nil
+}
+
+func parseBuildFile(data []byte) (buildFile, error) {
+	var f buildFile
+	body, err := parseYAML(data)
+	if err != nil || body == nil {
+		return f, err
+	}
+	err = members(map[string]reader{
+		"name":     text(&f.name, checkName),
+		"packages": texts("packages", &f.packages, checkPackage),
+		"image":    text(&f.image, policy.CheckImage),
+		"command":  text(&f.command, checkCommand),
+		"outputs":  texts("outputs", &f.outputs, checkPattern),
+		"inputs":   list("inputs", MaxEntries, f.readInput),
+		"tarball":  boolean(&f.tarball),
+		"python":   boolean(&f.python),
+		"go":       f.readGo,
+	}).read("the file", body)
+	switch {
+	case err != nil:
+	case f.image != "" && f.packages != nil:
+		err = errors.New("it has both packages and image; nothing is installed into an image, so keep one of them")
+	case f.command != "" && f.outputs == nil:
+		err = errors.New("it has a command but no outputs; list the files to release, such as outputs: [dist/*]")
+	case f.command == "" && f.outputs != nil:
+		err = errors.New("it has outputs but no command that makes them")
+	}
+	return f, err
+}
+
+func (f *buildFile) readInput(n ast.Node) error {
+	var in Input
+	err := members(map[string]reader{
+		"name": text(&in.Name, checkInputName),
+		"url":  text(&in.URL, checkInputURL),
+		"sha256": scalar(func(s string) (err error) {
+			if in.SHA256, err = attest.ParseDigest(strings.ToLower(s)); err != nil {
+				return errors.New("expected 64 hexadecimal digits, as sha256sum prints them")
+			}
+			return nil
+		}),
+	})(n)
+	if err != nil {
+		return err
+	}
+	if in.URL == "" || in.SHA256.IsZero() {
+		return errors.New("each input requires url and sha256")
+	}
+	if in.Name == "" {
+		address, _, _ := strings.Cut(in.URL, "?")
+		in.Name, _ = url.PathUnescape(path.Base(address)) // empty if it fails
+		if checkInputName(in.Name) != nil {
+			return errors.New("the URL does not end in a usable file name; add a name")
+		}
+	}
+	if slices.ContainsFunc(f.inputs, func(other Input) bool { return other.Name == in.Name }) {
+		return fmt.Errorf("two inputs are named %s; give one of them another name", in.Name)
+	}
+	f.inputs = append(f.inputs, in)
+	return nil
+}
+
+func (f *buildFile) readGo(n ast.Node) error {
+	if _, ok := n.(*ast.BoolNode); ok {
+		return boolean(&f.golang)(n)
+	}
+	f.golang = new(true)
+	later := func(string) error { return nil }
+	err := members(map[string]reader{
+		"packages":  texts("packages", &f.goOptions.Packages, later),
+		"platforms": texts("platforms", &f.goOptions.Platforms, later),
+		"toolchain": text(&f.goOptions.Toolchain, later),
+	})(n)
+	if err != nil {
+		return err
+	}
+	return f.goOptions.Check()
+}
+
+var namePattern = regexp.MustCompile(`\A[A-Za-z0-9][A-Za-z0-9._+-]{0,99}\z`)
+
+// checkName admits names of sources that can begin a file name.
+func checkName(s string) error {
+	if !namePattern.MatchString(s) {
+		return fmt.Errorf("%.100q is not a name: expected a letter or digit, then at most 99 letters, digits and . _ + -", s)
+	}
+	return nil
+}
+
+func checkPackage(s string) error { return archive.CheckPackages([]string{s}) }
+
+func checkCommand(s string) error {
+	if strings.ContainsRune(s, 0) {
+		return errors.New("it contains a zero byte")
+	}
+	return nil
+}
+
+func checkInputName(s string) error {
+	if s == buildenv.SourceName || gitsource.IsPackName(s) {
+		return fmt.Errorf("the name %s is reserved", s)
+	}
+	return checkName(s)
+}
+
+// checkInputURL refuses file URLs, by which a tree could probe the files of whoever builds it.
+func checkInputURL(s string) error {
+	if attest.CheckURL(s) != nil || strings.HasPrefix(s, "file:") {
+		return errors.New("expected an https or http URL without user, password and fragment")
+	}
+	return nil
+}

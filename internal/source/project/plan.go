@@ -1,0 +1,162 @@
+package project
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/fetch"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
+)
+
+// Parameters of a recipe, beside those that [attest.Recipe.Git] reads.
+const (
+	ParamRules = "rules" // has the value [Rules]
+	ParamGo    = "go"    // the Go toolchain, such as go1.26.1, if [Project.Go] is set
+)
+
+// MaxInput is the size limit of each input of a build file, in bytes.
+const MaxInput = 4 << 30
+
+// Options are what a publisher adds to a source.
+type Options struct {
+	// Source and Version may be empty. They then are the tree's or else the repository's name, and the tag's version.
+	Source, Version string
+	// Architecture is that of the machines that build; see [Architecture].
+	Architecture string
+	// Fetch downloads the inputs.
+	Fetch fetch.Client
+}
+
+// Plan is all that a request says about a source from Git.
+type Plan struct {
+	Source, Version, Architecture string
+	// Recipe has no build environment until [Plan.SetEnvironment] adds one.
+	Recipe attest.Recipe
+	// Image is the container image that the tree names. Without one, the build requires Packages.
+	Image    string
+	Packages []string
+	// Builds says what is built, such as "a source tarball, an sdist and a wheel".
+	Builds string
+
+	project *Project
+}
+
+// NewPlan makes the request for a source, and refuses what the agents would refuse in its tree. It
+// downloads each input to check its digest and learn its size. Errors have a [failure] status.
+func NewPlan(ctx context.Context, src *gitsource.Source, o Options) (*Plan, error) {
+	p, err := Read(ctx, src)
+	if err != nil {
+		return nil, cmp.Or(context.Cause(ctx), failure.New(failure.Usage, err))
+	}
+	plan := &Plan{
+		Source:       cmp.Or(o.Source, p.Name(), src.Name),
+		Version:      cmp.Or(o.Version, gitsource.TagVersion(src.Tag)),
+		Architecture: o.Architecture,
+		Image:        p.Image, Packages: p.Packages(), Builds: p.builds(), project: p,
+		Recipe: attest.Recipe{
+			Backend:    attest.GitBackend,
+			Parameters: map[string]string{"repository": src.Repository, "tag": src.Tag, "commit": src.Commit, ParamRules: Rules},
+			Sources:    slices.Clone(src.Packs),
+		},
+	}
+	if err := gitsource.CheckVersion(src.Tag, plan.Version); err != nil {
+		return nil, failure.New(failure.Usage, err)
+	}
+	if err := p.CheckRelease(plan.Source, plan.Version); err != nil {
+		return nil, failure.New(failure.Usage, adviseOnContradiction(err, src.Tag))
+	}
+	if p.Image != "" {
+		plan.Recipe.Parameters["image"] = p.Image
+	}
+	if p.Go != nil {
+		plan.Recipe.Parameters[ParamGo] = p.Go.Toolchain()
+	}
+	for _, in := range p.Inputs {
+		source, err := in.measure(ctx, o.Fetch)
+		if err != nil {
+			return nil, fmt.Errorf("%s: input %s: %w", FileName, in.Name, err)
+		}
+		plan.add(source)
+	}
+	return plan, failure.New(failure.Usage, plan.Recipe.Check())
+}
+
+func adviseOnContradiction(err error, tag string) error {
+	c, ok := errors.AsType[*packaging.Contradiction](err)
+	switch {
+	case !ok:
+		return err
+	case c.What == "version":
+		return failure.Advise(err, "the version in %s must be that of the tag %q: fix one of them, and tag again", c.File, tag)
+	}
+	return failure.Advise(err, "leave out --source, or change the name in %s", c.File)
+}
+
+// measure downloads an input, and keeps nothing of it.
+func (in Input) measure(ctx context.Context, client fetch.Client) (attest.Source, error) {
+	source := attest.Source{Name: in.Name, URLs: []string{in.URL}}
+	err := client.Get(ctx, source.URLs, MaxInput, func(_ string, body io.Reader) (err error) {
+		h := sha256.New()
+		source.Size, err = io.Copy(h, body)
+		source.SHA256 = attest.Digest(h.Sum(nil))
+		return err
+	})
+	if err == nil && source.SHA256 != in.SHA256 {
+		err = failure.Usagef("%s has the SHA-256 %s, expected %s", fetch.Redacted(in.URL), source.SHA256, in.SHA256)
+	}
+	return source, err
+}
+
+func (p *Plan) add(s attest.Source) {
+	p.Recipe.Sources = append(p.Recipe.Sources, s)
+	slices.SortFunc(p.Recipe.Sources, func(a, b attest.Source) int { return strings.Compare(a.Name, b.Name) })
+}
+
+// SetEnvironment adds a list that was made for the plan's packages to the recipe. It fails if one
+// of them is too old for the project. Call it at most once, and not for a plan with an image.
+func (p *Plan) SetEnvironment(list buildenv.List) error {
+	if err := p.project.CheckVersions(list); err != nil {
+		return failure.New(failure.Usage, err)
+	}
+	data, err := list.Encode()
+	if err != nil {
+		return err
+	}
+	p.add(attest.Source{Name: buildenv.SourceName, SHA256: attest.SHA256(data), Size: int64(len(data))})
+	return nil
+}
+
+// Architecture returns the architecture of a request for which the user has named none: the
+// machine's if enough of the suite's operators build for it, else the first for which they do.
+//
+// It is never "all". A tarball and a pure wheel are built on some machine too, in an environment
+// for that machine, and are accepted under every architecture.
+func Architecture(p *policy.Policy, s *policy.Suite, machine string) string {
+	var listed []string
+	for _, r := range p.Rebuilders {
+		listed = append(listed, r.Architectures...)
+	}
+	// Rebuilders may have another name for the machine's, such as x86_64.
+	elsewhere := func(name string) bool { return packaging.Architecture(name) != packaging.Architecture(machine) }
+	for _, name := range slices.Concat(slices.DeleteFunc(slices.Clone(listed), elsewhere), listed) {
+		operators := map[string]bool{}
+		for _, r := range p.Invited(s, name) {
+			operators[r.Operator] = true
+		}
+		if len(operators) >= s.Threshold && packaging.Architecture(name) != packaging.Independent {
+			return name
+		}
+	}
+	return machine
+}

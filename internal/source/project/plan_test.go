@@ -1,0 +1,52 @@
+package project_test
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
+	"github.com/reprosign/reprosign/internal/source/gitsource/gitsourcetest"
+	"github.com/reprosign/reprosign/internal/source/project"
+)
+
+func TestAPublisherLearnsAtOnceWhatAgentsWouldRefuse(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "changed") }))
+	defer server.Close()
+	r := gitsourcetest.New(t, files{project.FileName: "name: hello\ninputs: {url: " + server.URL + "/a, sha256: " + digits + "}"})
+	r.Tag("v1.2")
+	src, err := gitsource.Fetch(t.Context(), gitsource.Target{Dir: r.Dir, Tag: "v1.2"}, t.TempDir(), gitsource.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer src.Close()
+	for want, o := range map[string]project.Options{
+		`"other" was requested, but found "hello"`:                     {Source: "other"},
+		`names version "1.2", not "1.3"`:                               {Version: "1.3"},
+		"has the SHA-256 " + attest.SHA256([]byte("changed")).String(): {},
+	} {
+		_, err := project.NewPlan(t.Context(), src, o)
+		wantError(t, err, want)
+	}
+}
+
+func TestNobodyHasToNameAnArchitecture(t *testing.T) {
+	t.Parallel()
+	var p policy.Policy
+	suite := policy.Suite{Threshold: 2}
+	for name, architectures := range map[string][]string{"a": {"all", "arm64", "x86_64", "riscv64"}, "b": {"all", "arm64", "x86_64"}} {
+		key := evidencetest.Ed25519Key(t, "rebuilder", name).VerifierKey
+		p.Rebuilders = append(p.Rebuilders, policy.Rebuilder{Key: key, Operator: name, Architectures: architectures})
+		suite.Rebuilders = append(suite.Rebuilders, key.Name())
+	}
+	for machine, want := range map[string]string{"amd64": "x86_64", "arm64": "arm64", "riscv64": "arm64", "s390x": "arm64"} {
+		if got := project.Architecture(&p, &suite, machine); got != want {
+			t.Errorf("on %s: got %s, want %s", machine, got, want)
+		}
+	}
+}

@@ -1,0 +1,213 @@
+package project
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"regexp"
+	"slices"
+
+	"golang.org/x/mod/modfile"
+	"golang.org/x/mod/module"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
+	"github.com/reprosign/reprosign/internal/source/gomodules"
+)
+
+// Project is how a tree is built.
+type Project struct {
+	// Image is the container image to build in, as NAME@sha256:DIGEST, or empty.
+	Image  string
+	Inputs []Input
+	// Go is the module for which the build gets a toolchain and the dependencies, or nil.
+	// GoPrograms says that the built-in rule builds its programs.
+	Go         *gomodules.Module
+	GoPrograms bool
+
+	// name is what the tree calls itself, in the file namedIn. Without one, likelyName may be a guess.
+	name, namedIn, likelyName string
+
+	tarball bool
+	python  *python // nil unless the built-in rule builds it
+	// sdistName says that NAME-VERSION.tar.gz is the name of the project's sdist.
+	sdistName    bool
+	command      string
+	outputs      []string
+	requirements []requirement
+}
+
+// Read reads the build file and the project's own metadata. Apart from errors of ctx and tree,
+// every error is the fault of the source, and names the file and the cause.
+func Read(ctx context.Context, tree fs.FS) (*Project, error) {
+	metered := &meter{ctx: ctx, tree: tree}
+	p, err := read(metered)
+	if metered.err != nil {
+		return nil, fmt.Errorf("finding out how the tree is built: %w", metered.err)
+	}
+	return p, err
+}
+
+func read(tree fs.FS) (*Project, error) {
+	f, err := readBuildFile(tree)
+	if err != nil {
+		return nil, err
+	}
+	p := &Project{
+		Image: f.image, Inputs: f.inputs, name: f.name, namedIn: FileName,
+		tarball: f.wants(f.tarball), command: f.command, outputs: f.outputs,
+	}
+	if err := p.addPython(tree, f); err != nil {
+		return nil, err
+	}
+	if err := p.addGo(tree, f); err != nil {
+		return nil, err
+	}
+	if !p.tarball && p.python == nil && !p.GoPrograms && p.command == "" {
+		return nil, fmt.Errorf("%s turns off the tarball, and there is nothing else to build; add a command", FileName)
+	}
+	if p.Image != "" {
+		return p, nil
+	}
+	// The built-in rules use git, and a command that runs git describe must not silently get no version.
+	for _, name := range append(f.packages, "git") {
+		p.requirements = append(p.requirements, requirement{name: name})
+	}
+	if p.python != nil {
+		p.requirements = append(p.requirements, p.python.requirements()...)
+	}
+	return p, nil
+}
+
+// Name returns what the tree calls itself, or is likely to be called. It is empty if nothing says so.
+func (p *Project) Name() string { return cmp.Or(p.name, p.likelyName) }
+
+// wants reports whether a built-in rule applies. Unless its setting says otherwise, a command replaces it.
+func (f buildFile) wants(setting *bool) bool {
+	if setting != nil {
+		return *setting
+	}
+	return f.command == ""
+}
+
+// nameBy takes a file's name for the project, unless an earlier file had one.
+func (p *Project) nameBy(file, name string) {
+	if p.name == "" && checkName(name) == nil {
+		p.name, p.namedIn = name, file
+	}
+}
+
+func (p *Project) addPython(tree fs.FS, f buildFile) error {
+	if isOff(f.python) {
+		return nil
+	}
+	found, err := readPython(tree)
+	switch {
+	case err != nil:
+		return fmt.Errorf("%w; fix the file, or write python: false in %s", err, FileName)
+	case found == nil && f.python != nil:
+		return fmt.Errorf("%s has python: true, but no pyproject.toml, setup.cfg or setup.py describes a package", FileName)
+	case found == nil:
+		return nil
+	}
+	p.nameBy(found.namedIn, found.name)
+	p.likelyName, p.sdistName = found.likelyName, true
+	if f.wants(f.python) {
+		p.python = found
+	}
+	return nil
+}
+
+func (p *Project) addGo(tree fs.FS, f buildFile) error {
+	if isOff(f.golang) {
+		return nil
+	}
+	data, found, err := readFile(tree, "go.mod", MaxMetadata)
+	switch {
+	case err != nil:
+		return err
+	case !found && f.golang != nil:
+		return fmt.Errorf("%s has the setting go, but there is no go.mod beside it", FileName)
+	case !found:
+		return nil
+	}
+	withoutMajor, _, _ := module.SplitPathVersion(modfile.ModulePath(data))
+	if p.likelyName == "" {
+		p.nameBy("go.mod", path.Base(withoutMajor))
+	}
+	if f.golang == nil && f.command != "" && f.image != "" {
+		return nil // the command uses the image's own tools
+	}
+	readModule := gomodules.Read
+	if f.command != "" {
+		readModule = gomodules.ReadRequirements
+	}
+	m, err := readModule(tree, f.goOptions)
+	if err != nil {
+		return err
+	}
+	if p.GoPrograms = len(m.Programs) > 0; p.GoPrograms || f.command != "" {
+		p.Go = m
+	}
+	return nil
+}
+
+var versionPattern = regexp.MustCompile(`\A[A-Za-z0-9][A-Za-z0-9._+~-]{0,99}\z`)
+
+// CheckRelease returns an error if the tree cannot be released under this name and version. If it
+// names others, the error is a *[packaging.Contradiction].
+func (p *Project) CheckRelease(source, version string) error {
+	if err := checkName(source); err != nil {
+		return fmt.Errorf("source name: %w; write a name into %s", err, FileName)
+	}
+	if !versionPattern.MatchString(version) {
+		return fmt.Errorf("version %.100q cannot be a part of a file name: expected letters, digits and . _ + ~ -", version)
+	}
+	// Python's tools take all spellings of a name for the same.
+	respelt := p.sdistName && policy.NormalName(source) == policy.NormalName(p.name)
+	if p.name != "" && source != p.name && !respelt {
+		return &packaging.Contradiction{File: p.namedIn, What: "source", Requested: source, Found: p.name}
+	}
+	switch py := p.python; {
+	case py == nil:
+	case py.name != "" && policy.NormalName(source) != policy.NormalName(py.name):
+		return &packaging.Contradiction{File: py.namedIn, What: "source", Requested: source, Found: py.name}
+	case py.version != "" && !gitsource.SameVersion(version, py.version):
+		return &packaging.Contradiction{File: py.namedIn, What: "version", Requested: version, Found: py.version}
+	}
+	return nil
+}
+
+// CheckRecipe returns an error unless a recipe has the tree's image and inputs, and a Go toolchain
+// that suits the tree. inputs are its sources apart from the packs and the list of packages.
+func (p *Project) CheckRecipe(parameters map[string]string, inputs []attest.Source) error {
+	if image := parameters["image"]; image != p.Image {
+		return fmt.Errorf("the request's image is not the one that %s names: %s", FileName, cmp.Or(p.Image, "none"))
+	}
+	for _, in := range p.Inputs {
+		if !slices.ContainsFunc(inputs, in.is) {
+			return fmt.Errorf("the request does not have the input %s with the URL and SHA-256 that %s names", in.Name, FileName)
+		}
+	}
+	for _, s := range inputs {
+		if !slices.ContainsFunc(p.Inputs, func(in Input) bool { return in.is(s) }) {
+			return fmt.Errorf("the request has the input %s, which %s does not name", s.Name, FileName)
+		}
+	}
+	switch toolchain := parameters[ParamGo]; {
+	case p.Go != nil:
+		return p.Go.CheckToolchain(toolchain)
+	case toolchain != "":
+		return errors.New("the request names a Go toolchain, but the tree is not built with Go")
+	}
+	return nil
+}
+
+func (in Input) is(s attest.Source) bool {
+	return s.Name == in.Name && s.SHA256 == in.SHA256 && slices.Equal(s.URLs, []string{in.URL})
+}

@@ -1,0 +1,49 @@
+package project
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
+)
+
+// Choices are what a publisher decides about the release of a tag.
+type Choices struct {
+	Source, Version, Tag string
+	// OnHosts says that the recipe has neither a list of packages nor an image.
+	OnHosts bool
+}
+
+// CheckSignedRelease refuses the choices by which a publisher could release something that the
+// tag's signer did not mean. Publishers and agents call it for a source that has tag keys.
+// archives are those of the suite. It does not check the signature.
+func CheckSignedRelease(c Choices, archives []policy.Archive) error {
+	version := gitsource.TagVersion(c.Tag)
+	switch {
+	case !isTagOf(c.Source, c.Tag, version):
+		return fmt.Errorf("the tag %q may be meant for another source than %s; sign a tag such as %q or %q", c.Tag, c.Source, "v"+version, c.Source+"-"+version)
+	case c.Version != version: // the spelling goes into the files and their names
+		return fmt.Errorf("the signed tag spells the version %q, not %q; leave out --version", version, c.Version)
+	case c.OnHosts && slices.ContainsFunc(archives, func(a policy.Archive) bool { return a.Format == policy.IndexApt }):
+		return errors.New("a signed tag must be built with the packages that its tree requires, or in its image; leave out --no-environment")
+	}
+	return nil
+}
+
+var tagSeparators = strings.NewReplacer("/", "-", "@", "-")
+
+// isTagOf reports whether a tag ends in its version, and has nothing before it but the source's
+// name and words that name no project. One key often signs the tags of several projects.
+func isTagOf(source, tag, version string) bool {
+	prefix, end := tag[:len(tag)-len(version)], tag[len(tag)-len(version):]
+	if strings.ReplaceAll(end, "_", ".") != strings.ReplaceAll(version, "_", ".") {
+		return false
+	}
+	word := `(` + regexp.QuoteMeta(policy.NormalName(source)) + `|releases?|rel|version|ver|v|r)`
+	ok, err := regexp.MatchString(`\A(`+word+`-?)*\z`, policy.NormalName(tagSeparators.Replace(prefix)))
+	return ok && err == nil
+}

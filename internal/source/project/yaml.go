@@ -1,0 +1,182 @@
+package project
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/goccy/go-yaml"
+	"github.com/goccy/go-yaml/ast"
+	"github.com/goccy/go-yaml/lexer"
+	"github.com/goccy/go-yaml/parser"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// maxTokens bounds the YAML parser, whose time grows with the square of the depth.
+const maxTokens = 4096
+
+// parseYAML returns the one document in data, or nil if there are only comments.
+func parseYAML(data []byte) (ast.Node, error) {
+	if !utf8.Valid(data) || bytes.IndexByte(data, 0) >= 0 {
+		return nil, errors.New("it is not UTF-8 text")
+	}
+	// A shell would take a carriage return for a part of the command.
+	text := strings.ReplaceAll(strings.TrimPrefix(string(data), "\ufeff"), "\r\n", "\n")
+	tokens := lexer.Tokenize(text)
+	if len(tokens) > maxTokens {
+		return nil, fmt.Errorf("%d YAML tokens, at most %d allowed", len(tokens), maxTokens)
+	}
+	file, err := parser.Parse(tokens, 0)
+	if syntax, ok := errors.AsType[yaml.Error](err); ok && syntax.GetToken() != nil {
+		message := syntax.GetMessage()
+		if strings.Contains(message, "'\t'") { // it would be shown as a space
+			message = "a tab is not allowed here; indent with spaces"
+		}
+		return nil, fmt.Errorf("line %d: %s", syntax.GetToken().Position.Line, attest.CleanReason(message))
+	}
+	if err != nil {
+		return nil, errors.New(attest.CleanReason(err.Error()))
+	}
+	var body ast.Node
+	for _, d := range file.Docs {
+		switch d.Body.(type) {
+		case nil, *ast.DirectiveNode, *ast.CommentGroupNode:
+			continue
+		}
+		if body != nil {
+			return nil, errorAt(d.Body, "a second YAML document begins; remove the line ---")
+		}
+		body = d.Body
+	}
+	return body, nil
+}
+
+// placedError is an error that names its line.
+type placedError struct {
+	line int
+	err  error
+}
+
+func (e *placedError) Error() string { return fmt.Sprintf("line %d: %v", e.line, e.err) }
+func (e *placedError) Unwrap() error { return e.err }
+
+func errorAt(n ast.Node, format string, args ...any) error {
+	return &placedError{n.GetToken().Position.Line, fmt.Errorf(format, args...)}
+}
+
+// reader checks and stores one value. The readers accept only what a value shows: no anchors,
+// aliases, tags or merge keys.
+type reader func(ast.Node) error
+
+// read calls r, and gives its error the place and name of the value unless it has a closer one.
+func (r reader) read(name string, n ast.Node) error {
+	err := r(n)
+	if _, placed := errors.AsType[*placedError](err); placed || err == nil {
+		return err
+	}
+	return errorAt(n, "%s: %w", name, err)
+}
+
+// members reads a mapping that may have these keys.
+func members(known map[string]reader) reader {
+	return func(n ast.Node) error {
+		expected := words.Or(slices.Sorted(maps.Keys(known)))
+		mapping, ok := n.(*ast.MappingNode)
+		if !ok {
+			return unexpected(n, "settings such as "+expected)
+		}
+		for _, pair := range mapping.Values {
+			key, ok := pair.Key.(*ast.StringNode)
+			if !ok || known[key.Value] == nil {
+				return errorAt(pair.Key, "unknown setting %.40q; expected %s", pair.Key.GetToken().Value, expected)
+			}
+			if err := known[key.Value].read(key.Value, pair.Value); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+// list reads at most limit items. A single item needs no brackets.
+func list(name string, limit int, item reader) reader {
+	return func(n ast.Node) error {
+		sequence, ok := n.(*ast.SequenceNode)
+		if !ok {
+			return item(n)
+		}
+		if len(sequence.Values) > limit {
+			return fmt.Errorf("%d entries, at most %d allowed", len(sequence.Values), limit)
+		}
+		for _, value := range sequence.Values {
+			if err := item.read(name, value); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+// scalar reads a value as it was typed, also if it looks like a number, as a digest can.
+func scalar(use func(string) error) reader {
+	return func(n ast.Node) error {
+		var s string
+		switch n := n.(type) {
+		case *ast.StringNode:
+			s = n.Value
+		case *ast.LiteralNode:
+			s = n.Value.Value
+		case *ast.IntegerNode, *ast.FloatNode, *ast.BoolNode:
+			s = n.GetToken().Value
+		default:
+			return unexpected(n, "text")
+		}
+		if strings.TrimSpace(s) == "" {
+			return errors.New("it is empty")
+		}
+		return use(s)
+	}
+}
+
+// text stores a scalar that check accepts.
+func text(to *string, check func(string) error) reader {
+	return scalar(func(s string) error {
+		*to = s
+		return check(s)
+	})
+}
+
+// texts stores a list of scalars that check accepts.
+func texts(name string, to *[]string, check func(string) error) reader {
+	return list(name, MaxEntries, scalar(func(s string) error {
+		*to = append(*to, s)
+		return check(s)
+	}))
+}
+
+func boolean(to **bool) reader {
+	return func(n ast.Node) error {
+		b, ok := n.(*ast.BoolNode)
+		if !ok {
+			return unexpected(n, "true or false")
+		}
+		*to = &b.Value
+		return nil
+	}
+}
+
+func unexpected(n ast.Node, expected string) error {
+	switch n.(type) {
+	case *ast.NullNode:
+		return fmt.Errorf("it has no value; expected %s", expected)
+	case *ast.AliasNode, *ast.AnchorNode, *ast.TagNode:
+		return errors.New("YAML aliases, anchors and tags are not supported; put text that begins with *, & or ! in quotes")
+	}
+	return fmt.Errorf("expected %s", expected)
+}

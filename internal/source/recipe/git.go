@@ -1,0 +1,62 @@
+package recipe
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
+	"github.com/reprosign/reprosign/internal/source/project"
+)
+
+// GitOptions say which commit is expected, and what is known about its release.
+type GitOptions struct {
+	Fetch gitsource.Options
+	Plan  project.Options
+}
+
+// Git is the recipe for a tag, with the files on this machine that it needs.
+type Git struct {
+	*project.Plan
+
+	Checked *gitsource.Source
+	// Files are all that a build needs and gets from no URL.
+	Files []archive.File
+}
+
+// FromGit packs a tag into an existing directory and makes its recipe, without a build
+// environment. Close the result.
+func FromGit(ctx context.Context, t gitsource.Target, dir string, o GitOptions) (*Git, error) {
+	source, err := gitsource.Fetch(ctx, t, dir, o.Fetch)
+	if err != nil {
+		return nil, err
+	}
+	g := &Git{Checked: source}
+	if g.Plan, err = project.NewPlan(ctx, source, o.Plan); err != nil {
+		return nil, errors.Join(err, source.Close())
+	}
+	for _, pack := range source.Packs {
+		g.Files = append(g.Files, archive.File{File: buildenv.File{SHA256: pack.SHA256, Size: pack.Size}, Path: filepath.Join(dir, pack.Name)})
+	}
+	return g, nil
+}
+
+// AddEnvironment pins the packages that the build requires. Call it at most once, and not for a
+// build in an image.
+func (g *Git) AddEnvironment(ctx context.Context, c archive.Config) error {
+	e, err := archive.PackageEnvironment(ctx, c, g.Packages)
+	if errors.Is(err, archive.ErrNotInstallable) {
+		return failure.Advise(failure.New(failure.Usage, err), "name packages of these archives, or an image, in %s", project.FileName)
+	}
+	if err != nil {
+		return err
+	}
+	g.Files = append(g.Files, e.Files...)
+	return g.SetEnvironment(e.List)
+}
+
+// Close closes the packs.
+func (g *Git) Close() error { return g.Checked.Close() }

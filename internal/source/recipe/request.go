@@ -1,0 +1,151 @@
+package recipe
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"path"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+
+	"golang.org/x/mod/module"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/base/config"
+)
+
+// Load reads a .dsc or a recipe into a request; "-" is standard input. If the request has no
+// source, version or architecture, Load takes it from the .dsc or the Go module. A request that
+// contradicts the .dsc is an error.
+func Load(r *attest.Request, file string, o DebianOptions) error {
+	if IsDSC(file) {
+		recipe, says, err := fromDSC(file, o)
+		if err != nil {
+			return err
+		}
+		r.Recipe = recipe
+		return fillFromDSC(r, filepath.Base(file), says)
+	}
+	if o != (DebianOptions{}) {
+		return fmt.Errorf("--url-base, --build and --build-options are for a .dsc; set them in recipe %s", file)
+	}
+	var err error
+	if r.Recipe, err = read(file); err != nil {
+		return err
+	}
+	switch r.Recipe.Backend {
+	case "debian":
+		name, says, err := dscAtHand(file, r.Recipe)
+		if err != nil {
+			return err
+		}
+		if name != "" {
+			return fillFromDSC(r, name, says)
+		}
+	case "golang":
+		fillFromModule(r)
+	}
+	for _, f := range []struct{ flag, value string }{{"source", r.Source}, {"version", r.Version}, {"arch", r.Architecture}} {
+		if f.value == "" {
+			return fmt.Errorf("--%s is required: neither recipe %s nor a .dsc beside it specifies it", f.flag, file)
+		}
+	}
+	return nil
+}
+
+// fillFromModule takes from the recipe of a Go module what no flag gives.
+func fillFromModule(r *attest.Request) {
+	p := r.Recipe.Parameters
+	if prefix, _, ok := module.SplitPathVersion(p["module"]); ok {
+		fill(&r.Source, path.Base(prefix))
+	}
+	fill(&r.Version, p["version"])
+	fill(&r.Architecture, packaging.Architecture(p["goarch"]))
+	fill(&r.Architecture, packaging.Architecture(runtime.GOARCH))
+}
+
+// fillFromDSC takes from a .dsc what no flag gives, and holds it against the flags.
+func fillFromDSC(r *attest.Request, name string, says packaging.SourcePackage) error {
+	fill(&r.Source, says.Name)
+	fill(&r.Version, says.Version)
+	if r.Architecture == "" {
+		var err error
+		if r.Architecture, err = architectureOf(name, says); err != nil {
+			return err
+		}
+	}
+	err := says.Check(name, *r)
+	var c *packaging.Contradiction
+	if errors.As(err, &c) {
+		flag := map[string]string{"source": "--source", "version": "--version", "architecture": "--arch"}[c.What]
+		return fmt.Errorf("%s is %q, but %s says %s %q", flag, c.Requested, c.File, c.What, c.Found)
+	}
+	if r.Recipe.Parameters["build"] == "any" && slices.Equal(says.Architectures, []string{packaging.Independent}) {
+		return fmt.Errorf("nothing would be built: the packages of %s are for all architectures, and the recipe's build is any; change it to all", name)
+	}
+	return err
+}
+
+// architectureOf returns this machine's architecture if the source builds for
+// it, else the one that it does build for.
+func architectureOf(name string, says packaging.SourcePackage) (string, error) {
+	here := attest.Request{Source: says.Name, Version: says.Version, Architecture: packaging.Architecture(runtime.GOARCH)}
+	if says.Check(name, here) == nil {
+		return here.Architecture, nil
+	}
+	if len(says.Architectures) == 1 && !strings.Contains(says.Architectures[0], "any") {
+		return says.Architectures[0], nil
+	}
+	return "", fmt.Errorf("%s builds for %s, not for this machine (%s); choose with --arch", name, strings.Join(says.Architectures, " "), here.Architecture)
+}
+
+// dscAtHand reads the .dsc of a recipe if it is on this machine: beside the
+// recipe, or where a file URL says. The name is empty if it is not.
+func dscAtHand(recipe string, r attest.Recipe) (string, packaging.SourcePackage, error) {
+	for _, s := range r.Sources {
+		if !IsDSC(s.Name) {
+			continue
+		}
+		places := []string{filepath.Join(filepath.Dir(recipe), s.Name)}
+		for _, from := range s.URLs {
+			if u, err := url.Parse(from); err == nil && u.Scheme == "file" {
+				places = append(places, u.Path)
+			}
+		}
+		for _, place := range places {
+			data, err := config.ReadFile(place, packaging.MaxDSC)
+			if err != nil || attest.SHA256(data) != s.SHA256 {
+				continue
+			}
+			says, err := packaging.ReadDSC(data)
+			if err == nil {
+				err = holdsAll(r, says.Files)
+			}
+			if err != nil {
+				return "", says, fmt.Errorf("%s: %w", place, err)
+			}
+			return s.Name, says, nil
+		}
+	}
+	return "", packaging.SourcePackage{}, nil
+}
+
+// holdsAll reports which file of a source package the recipe lacks.
+func holdsAll(r attest.Recipe, files []attest.Source) error {
+	for _, f := range files {
+		same := func(s attest.Source) bool { return s.Name == f.Name && s.SHA256 == f.SHA256 && s.Size == f.Size }
+		if !slices.ContainsFunc(r.Sources, same) {
+			return fmt.Errorf("the recipe lacks %s of %d bytes with SHA-256 %v, which the .dsc lists", f.Name, f.Size, f.SHA256)
+		}
+	}
+	return nil
+}
+
+func fill(value *string, from string) {
+	if *value == "" {
+		*value = from
+	}
+}

@@ -1,0 +1,206 @@
+// Package cause names the likely cause of a difference, from the text that diffoscope prints.
+//
+// The result is help for people and no evidence. The text may come from anybody, so the work on it is bounded.
+package cause
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// Kind is what differs. Kinds are stored, so their values must not change.
+type Kind string
+
+// The kinds that are recognised. The empty one stands for anything else.
+const (
+	Tool        Kind = "a tool version"
+	Path        Kind = "a path"
+	Date        Kind = "a date"
+	FileOrder   Kind = "the order of files"
+	LineOrder   Kind = "the order of lines"
+	Compression Kind = "the compression"
+	BuildID     Kind = "the build id"
+)
+
+// kinds has first what most often causes the others.
+var kinds = []Kind{Tool, Path, Date, FileOrder, LineOrder, Compression, BuildID}
+
+// Cause is what a comparison shows.
+type Cause struct {
+	// Sentence is one line without control characters. It begins with "Only" if the text is
+	// complete and shows nothing else.
+	Sentence string
+	// Kind is the likely cause.
+	Kind Kind
+}
+
+// Options say what is known about a text.
+type Options struct {
+	Published bool // the first file is a rebuilt one, and the second is the published one
+	Cut       bool // it is only the beginning
+}
+
+// CutNote is the last line of a text that was cut before it was stored.
+const CutNote = "[The rest of the output was cut.]\n"
+
+// Of returns what diffoscope's text shows. Any input gives a sentence.
+func Of(text []byte, o Options) Cause {
+	r := &report{incomplete: o.Cut, budget: maxExamined}
+	r.read(string(text))
+	var found []Kind
+	var others []string
+	only := !r.incomplete
+	for _, f := range r.files {
+		if len(f.examples) > 1 || f.unclear || f.other || f.moved {
+			delete(f.examples, BuildID) // it is a digest of the rest
+		}
+		for kind := range f.examples {
+			found = append(found, kind)
+		}
+		if f.other || len(f.examples) == 0 && (f.unclear || f.moved) {
+			others = append(others, f.name)
+		}
+		only = only && !f.unclear
+	}
+	found = slices.DeleteFunc(slices.Clone(kinds), func(k Kind) bool { return !slices.Contains(found, k) })
+	// Beside other differences, a build id is no cause.
+	if len(found) == 0 || found[0] == BuildID && len(others) > 0 {
+		return Cause{Sentence: attest.CleanReason(r.neutral(others) + r.caveat())}
+	}
+	sentence := subject(found, only && len(others) == 0) + r.where(found, o)
+	if len(others) > 0 {
+		sentence += " There are other differences in " + some(others) + "."
+	}
+	return Cause{Sentence: attest.CleanReason(sentence + r.caveat()), Kind: found[0]}
+}
+
+// KindOf returns the [Cause].Kind that belongs to a sentence. Only the sentence is sent to publishers.
+func KindOf(sentence string) Kind {
+	sentence = strings.TrimPrefix(strings.ToLower(sentence), "only ")
+	for _, k := range kinds {
+		if strings.HasPrefix(sentence, string(k)) {
+			return k
+		}
+	}
+	return ""
+}
+
+func subject(found []Kind, only bool) string {
+	var nouns []string
+	for _, k := range found {
+		nouns = append(nouns, string(k))
+	}
+	text := and(nouns) + " differ"
+	if len(found) == 1 {
+		text += "s"
+	}
+	if only {
+		return "Only " + text
+	}
+	return strings.ToUpper(text[:1]) + text[1:]
+}
+
+// where names the files with the kinds that were found, and gives an example of the first kind.
+func (r *report) where(found []Kind, o Options) string {
+	var names []string
+	var e example
+	for _, f := range r.files {
+		if len(f.examples) > 0 {
+			names = append(names, f.name)
+		}
+		if e == (example{}) {
+			e = f.examples[found[0]]
+		}
+	}
+	text := ", in " + some(names)
+	switch {
+	case e == example{}:
+		return text + "."
+	case o.Published:
+		return fmt.Sprintf(`%s: rebuilt "%s", published "%s".`, text, clip(e.first), clip(e.second))
+	}
+	return fmt.Sprintf(`%s: "%s" and "%s".`, text, clip(e.first), clip(e.second))
+}
+
+// neutral names the files that differ. Those that usually follow from others count if there is nothing else.
+func (r *report) neutral(names []string) string {
+	if len(names) == 0 {
+		for _, f := range r.files {
+			names = append(names, f.name)
+		}
+	}
+	if len(names) == 0 {
+		return "The comparison does not show what differs."
+	}
+	return "There are differences in " + some(names) + "."
+}
+
+func (r *report) caveat() string {
+	switch {
+	case r.lacks != "":
+		return " The comparison lacks details, because " + clip(r.lacks) + " is not installed where it was made."
+	case r.incomplete && len(r.files) > 0:
+		return " There may be more."
+	}
+	return ""
+}
+
+// some names the first of some files.
+func some(names []string) string {
+	const most = 2
+	var shown []string
+	for _, name := range names[:min(len(names), most)] {
+		shown = append(shown, clip(name))
+	}
+	if len(names) > most {
+		shown = append(shown, words.Count(len(names)-most, "more file"))
+	}
+	return and(shown)
+}
+
+func and(items []string) string {
+	last := len(items) - 1
+	if last == 0 {
+		return items[0]
+	}
+	return strings.Join(items[:last], ", ") + " and " + items[last]
+}
+
+// clip shortens a name or an example in the middle: both ends tell more.
+func clip(s string) string {
+	const half = 28
+	runes := []rune(s)
+	if len(runes) <= 2*half+1 {
+		return s
+	}
+	return string(runes[:half]) + "…" + string(runes[len(runes)-half:])
+}
+
+// Advice says what helps against a kind of difference, or is empty. published is whether one of the
+// files is a distribution's. It is worded as a hint: in lower case, and without a final period.
+func (k Kind) Advice(published bool) string {
+	const recorded = "; if the release was not made from its .buildinfo, submit that file"
+	switch {
+	case published && k == Date:
+		return "the package seems to record when it was built; a new version must take its dates from `SOURCE_DATE_EPOCH`"
+	case k == Date:
+		return "fix the build so that it takes dates from `SOURCE_DATE_EPOCH`, and submit a new version"
+	case k == FileOrder, k == LineOrder:
+		return "fix the build so that it sorts what it lists, in the C locale, and submit a new version"
+	case published && (k == Tool || k == Compression):
+		return "the published package was built with other versions of its tools" + recorded
+	case published && k == Path:
+		return "the published package was built with other paths" + recorded
+	case published && k == BuildID:
+		return "the published package has other debug information, usually from another build path or compiler" + recorded
+	case k == Tool, k == Compression:
+		return "give the recipe a build environment, so that every build has the same tools"
+	case k == Path, k == BuildID:
+		return "keep paths out of the files, for example with `-ffile-prefix-map` or `-trimpath`, and submit a new version"
+	}
+	return ""
+}

@@ -1,0 +1,113 @@
+package policydiff
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"reflect"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/go-json-experiment/json"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/status/joining"
+)
+
+// member is a field of one of the policy's structs.
+type member struct {
+	reflect.StructField
+
+	id string // such as Suite.Threshold
+}
+
+func membersOf(group reflect.Type) iter.Seq[member] {
+	return func(yield func(member) bool) {
+		for f := range group.Fields() {
+			if f.IsExported() && !yield(member{f, group.Name() + "." + f.Name}) {
+				return
+			}
+		}
+	}
+}
+
+func (m member) of(group reflect.Value) reflect.Value { return group.FieldByIndex(m.Index) }
+
+var capital = regexp.MustCompile(`\B[A-Z]`)
+
+// name returns the member's name in YAML.
+func (m member) name() string {
+	name, _, _ := strings.Cut(m.Tag.Get("json"), ",")
+	return strings.ToLower(capital.ReplaceAllString(cmp.Or(name, m.Name), "_$0"))
+}
+
+// item returns the word for one item of the member's list.
+func (m member) item() string {
+	switch m.Name {
+	case "Approvals":
+		return "approval of"
+	case "Indexes":
+		return "index"
+	case "Stolen":
+		return "stolen key"
+	case "Tags":
+		return "tag rule"
+	}
+	return strings.TrimSuffix(m.name(), "s")
+}
+
+// hasItems reports whether the member lists things that have more than a name.
+func (m member) hasItems() bool {
+	return m.Type.Kind() == reflect.Slice && m.Type.Elem().Kind() == reflect.Struct
+}
+
+// omitted reports whether a policy leaves the member out if it has this value.
+func (m member) omitted(v reflect.Value) bool {
+	return v.IsZero() && strings.HasSuffix(m.Tag.Get("json"), ",omitzero")
+}
+
+// defaults say what applies without a member, where "none" would mislead.
+var defaults = map[string]string{
+	"ApprovalRule.Approvers": "all admins",
+	"ApprovalRule.Threshold": "that of the admins",
+	"Suite.Recipes":          "any",
+	"Suite.KeepPackages":     fmt.Sprintf("the default of %v", policy.Seconds(policy.DefaultKeepPackages/time.Second)),
+	"Suite.MaxCheckpointAge": fmt.Sprintf("the default of %v", policy.Seconds(policy.DefaultMaxCheckpointAge/time.Second)),
+}
+
+// show returns a value of the member for people.
+func (m member) show(v reflect.Value) string {
+	if m.omitted(v) && v.Kind() != reflect.Bool {
+		return cmp.Or(defaults[m.id], "none")
+	}
+	return text(v)
+}
+
+// isGroup reports whether values of a type are compared member by member.
+func isGroup(t reflect.Type) bool {
+	return t.Kind() == reflect.Struct && !t.Implements(reflect.TypeFor[fmt.Stringer]())
+}
+
+// text returns a value for people. Different values have different texts.
+func text(v reflect.Value) string {
+	switch key := v.Interface().(type) {
+	case attest.VerifierKey:
+		return fmt.Sprintf("%s (checksum %s)", key.Name(), joining.KeyChecksum(key.String()))
+	case policy.TagKey:
+		if key.OpenPGP != nil { // a renewal keeps fingerprint and user ids
+			return fmt.Sprintf("%v, %d bytes with checksum %s", key, len(key.OpenPGP), joining.KeyChecksum(string(key.OpenPGP)))
+		}
+	}
+	switch v.Kind() {
+	case reflect.Slice:
+		return strings.Join(names(v), ", ")
+	case reflect.Pointer, reflect.Map, reflect.Interface: // fmt would print addresses
+		if data, err := json.Marshal(v.Interface(), json.Deterministic(true)); err == nil {
+			return string(data)
+		}
+	default:
+	}
+	return fmt.Sprint(v.Interface())
+}

@@ -1,0 +1,57 @@
+package search
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/purl"
+)
+
+// fitsRow compares the type, the source and the architecture of a package URL with a row. The
+// zero URL fits all.
+func fitsRow(u purl.URL, r Row) bool {
+	arch := packaging.Architecture(u.Arch)
+	switch {
+	case u.Type == "":
+		return true
+	case u.Source != "" && u.Source != r.Source:
+		return false
+	case r.By == bus.MatchedPackage:
+		return r.Package.Kind == u.Kind() && (arch == "" || arch == packaging.Architecture(r.Package.Architecture))
+	case arch == "" || arch == purl.ArchSource:
+		return true
+	case arch == packaging.Independent:
+		return r.Part != "any"
+	}
+	return r.Part != packaging.Independent && arch == packaging.Architecture(r.Architecture)
+}
+
+// fitsSuite compares the vendor, the distro and the repository of a package URL with the archives
+// of a suite. The note says why it does not fit, or what could not be checked.
+func fitsSuite(u purl.URL, p *policy.Policy, name string) (fits bool, note string) {
+	suite, err := p.Suite(name)
+	if u.Type == "" || err != nil {
+		return u.Type == "", ""
+	}
+	archives := p.SuiteArchives(suite)
+	if len(archives) == 0 { // its name is all that is known
+		archives = []policy.Archive{{Name: name, Release: name, Format: u.Format()}}
+	}
+	for _, a := range archives {
+		if a.Format != u.Format() {
+			continue
+		}
+		switch doubt, err := u.Check(purl.Archive{Archive: a}); {
+		case err == nil && doubt == "":
+			return true, ""
+		case err == nil:
+			fits, note = true, fmt.Sprintf("suite %s: %s", name, doubt)
+		case note == "":
+			note = fmt.Sprintf("suite %s does not match: %v", name, err)
+		}
+	}
+	return fits, cmp.Or(note, fmt.Sprintf("suite %s has no archive with packages of type %s", name, u.Type))
+}
