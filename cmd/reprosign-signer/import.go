@@ -77,7 +77,7 @@ func (m move) run(ctx context.Context, environ []string, stdout, stderr io.Write
 	if err != nil {
 		return err
 	}
-	old, err := oldkey.Read(oldkey.Source{File: m.secretKey, Fingerprint: m.fingerprint, Passphrase: func(ctx context.Context, question string) ([]byte, error) {
+	old, err := oldkey.ReadExisting(oldkey.ExistingSource{File: m.secretKey, Fingerprint: m.fingerprint, Passphrase: func(ctx context.Context, question string) ([]byte, error) {
 		return readPassphrase(ctx, m.passphrase, "passphrase", question)
 	}})
 	if err != nil {

@@ -102,7 +102,7 @@ func (d *attached) FindX509(ctx context.Context, name string, c signingkey.X509)
 }
 
 // Import implements [setup.HSM].
-func (d *attached) Import(ctx context.Context, name string, old *oldkey.Key) error {
+func (d *attached) Import(ctx context.Context, name string, old *oldkey.Existing) error {
 	c := old.Certificate()
 	id := d.keyID(name, c.SigningKey())
 	if _, err := d.device.Open(ctx, id); errors.Is(err, key.ErrMisconfigured) && old.HasSecret() {

@@ -42,7 +42,7 @@ For all packages of an index, use reprosign index check.` + releaseHelp,
 			if err := oneOf("output", output, "text", "json"); err != nil {
 				return err
 			}
-			t, err := query.ParseTarget(args[0])
+			t, err := query.ParseReleaseOrSource(args[0])
 			if err != nil {
 				return err
 			}

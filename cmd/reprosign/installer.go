@@ -30,8 +30,8 @@ func (a *app) installer(f hsmFlags) setup.Installer {
 				a.printFiles(files)
 			}
 		},
-		KeyRead: func(k *oldkey.Key) { k.Describe(a.stderr) },
-		KeyImported: func(k *oldkey.Key) {
+		KeyRead: func(k *oldkey.Existing) { k.Describe(a.stderr) },
+		KeyImported: func(k *oldkey.Existing) {
 			if !k.HasSecret() {
 				a.hint("the device signs with key %s; whoever else can use this key can sign anything, and the log does not show it", k.Certificate().Fingerprint())
 				return

@@ -136,7 +136,7 @@ func (w *world) write(t testing.TB, dir string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := joining.Request{Architectures: []string{"amd64"}, Key: evidencetest.Ed25519Key(t, word, "gamma").VerifierKey, NATS: nats, Operator: "gamma"}
+		r := joining.JoinRequest{Architectures: []string{"amd64"}, Key: evidencetest.Ed25519Key(t, word, "gamma").VerifierKey, NATS: nats, Operator: "gamma"}
 		data, err := r.Encode()
 		files.put(name, data, err)
 	}

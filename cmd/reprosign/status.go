@@ -97,7 +97,7 @@ func (a *app) status(ctx context.Context, conn *bus.Conn, t lookup.Target, outpu
 	if err != nil {
 		return err
 	}
-	d, err := query.Describe(ctx, conn, r)
+	d, err := query.DescribeFully(ctx, conn, r)
 	if err != nil {
 		return err
 	}

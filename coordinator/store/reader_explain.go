@@ -56,7 +56,7 @@ func (r *Reader) Comparisons(ctx context.Context, release attest.Digest) ([]coor
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (c coordinator.ComparisonView, err error) {
 		err = row.Scan(&c.Number, &c.Name, digest{&c.First}, digest{&c.Second}, &c.MadeBy, &c.Outcome, &c.Size, &c.Head, &c.Cause.Sentence, &c.Cause.Kind)
 		if c.Cause.Sentence == "" && c.Size > 0 { // it was stored by an earlier version
-			c.Cause = cause.Of(c.Head, cause.Options{Cut: c.Size > int64(len(c.Head))})
+			c.Cause = cause.CauseOf(c.Head, cause.Options{Cut: c.Size > int64(len(c.Head))})
 		}
 		return c, err
 	})

@@ -125,7 +125,7 @@ func (o *outDir) hasArtifact(a attest.Artifact) (bool, error) {
 // keepAttached accepts a file that differs from an artifact only by signatures of this release. It
 // gets no detached signature, which would not be valid for it.
 func (o *outDir) keepAttached(a attest.Artifact, f *os.File) error {
-	file, err := embedded.Read(f)
+	file, err := embedded.ReadSigned(f)
 	if err == nil {
 		_, err = file.Check(o.report, a.Name)
 	}

@@ -131,7 +131,7 @@ func typeOf(info nethsm.KeyInfo) setup.KeyType {
 }
 
 // Import implements [setup.HSM].
-func (d *Device) Import(ctx context.Context, id string, old *oldkey.Key) error {
+func (d *Device) Import(ctx context.Context, id string, old *oldkey.Existing) error {
 	held, err := d.enter(ctx, id)
 	if err != nil {
 		return err

@@ -73,7 +73,7 @@ func (m *machine) explain(ctx context.Context, different []Difference, firstDir,
 			m.Progress.Hintf("run it yourself: diffoscope %s %s", first, second)
 			return
 		}
-		found := cause.Of(report, cause.Options{})
+		found := cause.CauseOf(report, cause.Options{})
 		different[i].Report, different[i].Cause, different[i].Advice = string(report), found.Sentence, found.Kind.Advice(false)
 	}
 }

@@ -95,8 +95,8 @@ func (q Request) openEvidence() (*evidence.Bundle, *evidence.Report, error) {
 }
 
 // choose requires that a file is exactly as it was decided, and returns the signatures that go into it.
-func (q Request) choose(from *os.File, report *evidence.Report) (*embedded.File, *evidence.Embedded, error) {
-	file, err := embedded.Read(from)
+func (q Request) choose(from *os.File, report *evidence.Report) (*embedded.SignedFile, *evidence.Embedded, error) {
+	file, err := embedded.ReadSigned(from)
 	switch {
 	case errors.Is(err, embedded.ErrOtherFormat):
 		return nil, nil, failure.Advise(failure.New(failure.Usage, err), "other files have a detached signature, which reprosign evidence extract writes")
@@ -155,7 +155,7 @@ func (q Request) otherFile(report *evidence.Report) error {
 	return failure.Advise(err, "name the evidence of this file")
 }
 
-func alreadySigned(file *embedded.File, report *evidence.Report) error {
+func alreadySigned(file *embedded.SignedFile, report *evidence.Report) error {
 	signed, err := file.Check(report, "")
 	if err != nil {
 		return adviseFetch(failure.Usagef("it is already signed, and does not match this evidence"), report)

@@ -48,7 +48,7 @@ func (q Request) destination() (destination, error) {
 }
 
 // write gives the signed file its name only after it has read it back and verified it.
-func (to destination) write(ctx context.Context, file *embedded.File, chosen *evidence.Embedded, report *evidence.Report) error {
+func (to destination) write(ctx context.Context, file *embedded.SignedFile, chosen *evidence.Embedded, report *evidence.Report) error {
 	content, err := file.Signed(chosen.Signatures)
 	if err != nil {
 		return err
@@ -58,7 +58,7 @@ func (to destination) write(ctx context.Context, file *embedded.File, chosen *ev
 		if _, err := io.Copy(f, content); err != nil {
 			return err
 		}
-		written, err := embedded.Read(f)
+		written, err := embedded.ReadSigned(f)
 		if err == nil {
 			_, err = written.Check(report, chosen.File.Name)
 		}

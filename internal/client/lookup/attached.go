@@ -30,7 +30,7 @@ func FileTarget(path string) (Target, error) {
 	if t.Digest, err = digestOf(f); err != nil {
 		return Target{}, fmt.Errorf("hashing %s: %w", path, err)
 	}
-	if file, unfit := embedded.Read(f); unfit == nil && file.LooksAttached() {
+	if file, unfit := embedded.ReadSigned(f); unfit == nil && file.LooksAttached() {
 		t.Derived, err = digestOf(file.Value())
 		return t, err
 	}

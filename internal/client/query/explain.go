@@ -42,9 +42,9 @@ func (x *Explanation) notef(format string, args ...any) {
 	x.Notes = append(x.Notes, words.Plain(fmt.Sprintf(format, args...)))
 }
 
-// ParseTarget is [lookup.ParseRelease], but takes a name that no file has for the name of a
+// ParseReleaseOrSource is [lookup.ParseRelease], but takes a name that no file has for the name of a
 // source package. Such a target has no digest.
-func ParseTarget(s string) (lookup.Target, error) {
+func ParseReleaseOrSource(s string) (lookup.Target, error) {
 	t, err := lookup.ParseRelease(s)
 	if errors.Is(err, fs.ErrNotExist) {
 		return lookup.Target{Given: s}, nil
@@ -60,7 +60,7 @@ func (q Inquiry) Explain(ctx context.Context, t lookup.Target) (Explanation, err
 	if err != nil || status == nil {
 		return x, err
 	}
-	if x.Release, err = Describe(ctx, q.Conn, status); err != nil {
+	if x.Release, err = DescribeFully(ctx, q.Conn, status); err != nil {
 		return x, err
 	}
 	err = q.Complete(ctx, x.Release)

@@ -10,9 +10,9 @@ import (
 	"github.com/reprosign/reprosign/internal/client/lookup"
 )
 
-// Describe is [lookup.Describe] with the mark of an insecure policy, and the tag and the commit of
+// DescribeFully is [lookup.Describe] with the mark of an insecure policy, and the tag and the commit of
 // a release from Git. Like the rest, they are the coordinator's word.
-func Describe(ctx context.Context, conn *bus.Conn, status *bus.ReleaseStatus) (*lookup.Release, error) {
+func DescribeFully(ctx context.Context, conn *bus.Conn, status *bus.ReleaseStatus) (*lookup.Release, error) {
 	d := lookup.Describe(status)
 	rules, err := policyOf(ctx, conn, status)
 	if err != nil {

@@ -38,7 +38,7 @@ func (q Inquiry) Release(ctx context.Context, known *lookup.Release) (*lookup.Re
 	if err != nil {
 		return nil, err
 	}
-	d, err := Describe(ctx, q.Conn, status)
+	d, err := DescribeFully(ctx, q.Conn, status)
 	if err != nil {
 		return nil, err
 	}

@@ -28,7 +28,7 @@ func matchFile(report *evidence.Report, name string, f *os.File) (match, error) 
 	if !errors.Is(mismatch, evidence.ErrNotVerified) {
 		return match{}, mismatch
 	}
-	file, err := embedded.Read(f)
+	file, err := embedded.ReadSigned(f)
 	if err != nil && embedded.HasSignatureFor(report, name) {
 		return match{}, fmt.Errorf("%w; %w", mismatch, err)
 	}

@@ -20,8 +20,8 @@ import (
 // ErrOtherFormat says that a file has no place for a signature.
 var ErrOtherFormat = errors.New("it is neither an EFI program nor an rpm package")
 
-// File is an EFI program or an rpm package, signed or not.
-type File struct {
+// SignedFile is an EFI program or an rpm package, signed or not.
+type SignedFile struct {
 	Derivation attest.Derivation
 	Signatures [][]byte // not verified
 
@@ -31,9 +31,9 @@ type File struct {
 	rpm     *rpmfile.Package
 }
 
-// Read reads a whole file, which must stay open, and does not move its offset. The error is
+// ReadSigned reads a whole file, which must stay open, and does not move its offset. The error is
 // [ErrOtherFormat], or says how the file is damaged.
-func Read(f *os.File) (*File, error) {
+func ReadSigned(f *os.File) (*SignedFile, error) {
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err
@@ -52,7 +52,7 @@ func Read(f *os.File) (*File, error) {
 	return readProgram(f, info.Size())
 }
 
-func readPackage(r io.ReaderAt, size int64) (*File, error) {
+func readPackage(r io.ReaderAt, size int64) (*SignedFile, error) {
 	p, err := rpmfile.Read(r, size)
 	if err != nil {
 		return nil, err
@@ -60,10 +60,10 @@ func readPackage(r io.ReaderAt, size int64) (*File, error) {
 	if err := p.CheckPayload(); err != nil {
 		return nil, err
 	}
-	return &File{Derivation: attest.DeriveRPMHeader, Signatures: p.Signatures(), value: p.Header(), rpm: p}, nil
+	return &SignedFile{Derivation: attest.DeriveRPMHeader, Signatures: p.Signatures(), value: p.Header(), rpm: p}, nil
 }
 
-func readProgram(r io.ReaderAt, size int64) (*File, error) {
+func readProgram(r io.ReaderAt, size int64) (*SignedFile, error) {
 	p, err := efi.Read(r, size)
 	if err != nil {
 		return nil, err
@@ -73,14 +73,14 @@ func readProgram(r io.ReaderAt, size int64) (*File, error) {
 		return nil, err
 	}
 	value := io.NewSectionReader(bytes.NewReader(digest[:]), 0, int64(len(digest)))
-	return &File{Derivation: attest.DeriveAuthenticode, Signatures: p.Signatures(), value: value, program: p}, nil
+	return &SignedFile{Derivation: attest.DeriveAuthenticode, Signatures: p.Signatures(), value: value, program: p}, nil
 }
 
 // Value returns the derived value.
-func (f *File) Value() io.Reader { return io.NewSectionReader(f.value, 0, f.value.Size()) }
+func (f *SignedFile) Value() io.Reader { return io.NewSectionReader(f.value, 0, f.value.Size()) }
 
 // Room returns how many signatures the format takes.
-func (f *File) Room() int {
+func (f *SignedFile) Room() int {
 	if f.rpm != nil {
 		return 1
 	}
@@ -88,7 +88,7 @@ func (f *File) Room() int {
 }
 
 // Signed returns an unsigned file with 1 to [File.Room] signatures in it.
-func (f *File) Signed(signatures []evidence.EmbeddedSignature) (io.Reader, error) {
+func (f *SignedFile) Signed(signatures []evidence.EmbeddedSignature) (io.Reader, error) {
 	if f.rpm != nil {
 		return f.rpm.Signed(signatures[0].Data)
 	}
@@ -101,7 +101,7 @@ func (f *File) Signed(signatures []evidence.EmbeddedSignature) (io.Reader, error
 
 // LooksAttached reports whether a signature has the form that a signer of reprosign gives it. That
 // proves nothing.
-func (f *File) LooksAttached() bool {
+func (f *SignedFile) LooksAttached() bool {
 	return slices.ContainsFunc(f.Signatures, func(s []byte) bool {
 		if f.rpm != nil {
 			_, err := evidence.DecisionNamed(s)
@@ -115,7 +115,7 @@ func (f *File) LooksAttached() bool {
 // Check requires that a file is a decided one with signatures of the evidence in it, and nothing else.
 // An empty name allows any. The result has the signatures that the file has. A mismatch wraps
 // [evidence.ErrNotVerified].
-func (f *File) Check(report *evidence.Report, name string) (*evidence.Embedded, error) {
+func (f *SignedFile) Check(report *evidence.Report, name string) (*evidence.Embedded, error) {
 	decided, err := report.CheckDerived(name, f.Derivation, f.Value())
 	if err != nil {
 		return nil, err

@@ -9,7 +9,7 @@ import (
 )
 
 // Describe says which key moves, and what should be known of it before.
-func (k *Key) Describe(w io.Writer) {
+func (k *Existing) Describe(w io.Writer) {
 	c := k.Certificate()
 	what := "the primary key"
 	if c.Fingerprint() != c.PrimaryFingerprint() {
@@ -30,7 +30,7 @@ func (k *Key) Describe(w io.Writer) {
 }
 
 // Advise lists what the operator has to do after the move, because the device cannot.
-func (k *Key) Advise(w io.Writer) {
+func (k *Existing) Advise(w io.Writer) {
 	c := k.Certificate()
 	end := "The certificate does not expire"
 	if expires, ever := c.Expires(); ever {

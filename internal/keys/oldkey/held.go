@@ -9,12 +9,14 @@ import (
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 )
 
-// Held returns the key of a certificate, which a device holds already. It has no secret to use.
-func Held(c *openpgp.Certificate) *Key { return &Key{chosen: openpgp.SecretKey{Certificate: c}} }
+// ExistingOnDevice returns the key of a certificate, which a device holds already. It has no secret to use.
+func ExistingOnDevice(c *openpgp.Certificate) *Existing {
+	return &Existing{chosen: openpgp.SecretKey{Certificate: c}}
+}
 
-// ReadCertificate is [Held] for what gpg --export wrote. fingerprint names the key that signs, and may
+// ReadExistingCertificate is [Held] for what gpg --export wrote. fingerprint names the key that signs, and may
 // be empty unless several subkeys can. It refuses a certificate that is revoked or has expired.
-func ReadCertificate(file, fingerprint string) (*Key, error) {
+func ReadExistingCertificate(file, fingerprint string) (*Existing, error) {
 	data, err := config.ReadFile(file, openpgp.MaxPublishedFile)
 	if err != nil {
 		return nil, fmt.Errorf("reading certificate: %w", err)
@@ -32,7 +34,7 @@ func ReadCertificate(file, fingerprint string) (*Key, error) {
 	if err != nil {
 		return nil, withRepair(err, data, wanted)
 	}
-	return &Key{chosen: openpgp.SecretKey{Certificate: c.Certificate(), Public: data}}, nil
+	return &Existing{chosen: openpgp.SecretKey{Certificate: c.Certificate(), Public: data}}, nil
 }
 
 func signingSubkeys(certificate []byte) (fingerprints []string) {
@@ -52,4 +54,4 @@ func checkValid(c signingkey.Certificate) error {
 }
 
 // HasSecret reports whether the key came with its secret, so that it can be imported.
-func (k *Key) HasSecret() bool { return k.all != nil }
+func (k *Existing) HasSecret() bool { return k.all != nil }

@@ -19,28 +19,28 @@ import (
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 )
 
-// Source says where a key is.
-type Source struct {
+// ExistingSource says where a key is.
+type ExistingSource struct {
 	File        string // a pipe, or a file that only its owner can read
 	Fingerprint string // of the key in it; needed if several can sign
 	// Passphrase returns the one of a locked key. It gets the question for a person.
 	Passphrase func(ctx context.Context, question string) ([]byte, error)
 }
 
-// Key is one secret key that can sign.
-type Key struct {
-	source Source
+// Existing is one secret key that can sign.
+type Existing struct {
+	source ExistingSource
 	chosen openpgp.SecretKey
 	all    []openpgp.SecretKey // in the file
 }
 
-// Read reads a key. If none or several can sign, the error says what to do.
-func Read(from Source) (*Key, error) {
+// ReadExisting reads a key. If none or several can sign, the error says what to do.
+func ReadExisting(from ExistingSource) (*Existing, error) {
 	all, err := parseSecret(from.File, func(data []byte) ([]openpgp.SecretKey, error) { return openpgp.ParseSecretKeys(data, time.Now()) })
 	if err != nil {
 		return nil, err
 	}
-	k := &Key{source: from, all: all}
+	k := &Existing{source: from, all: all}
 	if k.chosen, err = choose(all, from.Fingerprint); err != nil {
 		k.Forget()
 		return nil, fmt.Errorf("%s: %w", from.File, err)
@@ -49,11 +49,11 @@ func Read(from Source) (*Key, error) {
 }
 
 // Certificate returns the certificate in which the key signs.
-func (k *Key) Certificate() *openpgp.Certificate { return k.chosen.Certificate }
+func (k *Existing) Certificate() *openpgp.Certificate { return k.chosen.Certificate }
 
 // KeepSubkeys stores the public part of the other subkeys beside file, which is for the key's
 // certificate. Users need them for what they signed. It tells note if it writes a file.
-func (k *Key) KeepSubkeys(file string, note func(format string, args ...any)) error {
+func (k *Existing) KeepSubkeys(file string, note func(format string, args ...any)) error {
 	c, err := signingkey.Parse(file, k.Certificate().Binary())
 	if err != nil {
 		return err
@@ -66,7 +66,7 @@ func (k *Key) KeepSubkeys(file string, note func(format string, args ...any)) er
 }
 
 // Use hands the private key to use, after asking for its passphrase if it has one.
-func (k *Key) Use(ctx context.Context, use func(crypto.Signer) error) error {
+func (k *Existing) Use(ctx context.Context, use func(crypto.Signer) error) error {
 	if !k.HasSecret() {
 		return fmt.Errorf("the device does not have key %s, and a certificate has no secret to import; use --import-key", k.Certificate().Fingerprint())
 	}
@@ -82,7 +82,7 @@ func (k *Key) Use(ctx context.Context, use func(crypto.Signer) error) error {
 }
 
 // Forget overwrites all secret keys of the file in memory. It does nothing for nil.
-func (k *Key) Forget() {
+func (k *Existing) Forget() {
 	if k == nil {
 		return
 	}

@@ -37,7 +37,7 @@ func TestE2EAKeyIsImportedWithThePassphraseFileThatGPGTakes(t *testing.T) {
 		}
 		gpg("--quick-generate-key", name, "ed25519")
 		pasted := bytes.ReplaceAll(gpg("--armor", "--export-secret-keys", name), []byte("\n"), []byte("\r\n  "))
-		k := testkit.Must(oldkey.Read(oldkey.Source{
+		k := testkit.Must(oldkey.ReadExisting(oldkey.ExistingSource{
 			File:       write("key", append([]byte("\ufeff"), pasted...)),
 			Passphrase: func(context.Context, string) ([]byte, error) { return config.ReadPassphraseFile(file) },
 		}))

@@ -99,12 +99,12 @@ func tighten(p *policy.Policy) {
 }
 
 // request reads a request and shows its checksum.
-func (o Operators) request(file string) (joining.Request, error) {
-	data, err := config.ReadFile(file, joining.MaxRequest)
+func (o Operators) request(file string) (joining.JoinRequest, error) {
+	data, err := config.ReadFile(file, joining.MaxJoinRequest)
 	if err != nil {
-		return joining.Request{}, err
+		return joining.JoinRequest{}, err
 	}
-	r, err := joining.ParseRequest(data)
+	r, err := joining.ParseJoinRequest(data)
 	if err != nil {
 		return r, fmt.Errorf("%s: %w", file, err)
 	}

@@ -18,11 +18,11 @@ func OperatorOf(host string) string {
 	return labels[max(0, len(labels)-2)]
 }
 
-func witnessOf(r joining.Request) policy.Witness {
+func witnessOf(r joining.JoinRequest) policy.Witness {
 	return policy.Witness{Key: r.Key, Operator: r.Operator, URL: r.URL}
 }
 
-func addWitness(p *policy.Policy, r joining.Request) error {
+func addWitness(p *policy.Policy, r joining.JoinRequest) error {
 	if indexOf(witnessKeys(p), r.Key.Name()) >= 0 {
 		return failure.Advise(failure.Usagef("the policy has a witness %s already", r.Key.Name()), "to give it a new key or address, use --replace-key")
 	}
@@ -30,7 +30,7 @@ func addWitness(p *policy.Policy, r joining.Request) error {
 	return nil
 }
 
-func replaceWitness(p *policy.Policy, r joining.Request) error {
+func replaceWitness(p *policy.Policy, r joining.JoinRequest) error {
 	i := indexOf(witnessKeys(p), r.Key.Name())
 	if i < 0 {
 		return failure.Advise(unknownWitness(p, "--replace-key", r.Key.Name()), "to add it, use --add")

@@ -23,7 +23,7 @@ type Installer struct {
 	// Created gets the files that were created, also if an error follows.
 	Created func([]File)
 	// KeyRead is called before a key is imported, and KeyImported when the HSM signs with it.
-	KeyRead, KeyImported func(*oldkey.Key)
+	KeyRead, KeyImported func(*oldkey.Existing)
 	// Output gets what systemctl prints.
 	Output io.Writer
 }

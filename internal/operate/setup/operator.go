@@ -152,7 +152,7 @@ func (o Operator) checkSameInstallation(invited *policy.Version, own attest.Veri
 
 func (o Operator) request(context.Context) ([]byte, error) {
 	keys := publicHalves{place: o.Place}
-	r := joining.Request{
+	r := joining.JoinRequest{
 		Architectures: []string{o.Architecture}, Key: keys.key(rebuilderName, "attestation.pem", o.Name), NATS: keys.seed(rebuilderName), Operator: o.Name,
 	}
 	if o.Admin {

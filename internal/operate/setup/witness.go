@@ -260,7 +260,7 @@ func (w cosigner) request(context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return joining.Request{Key: key.VerifierKey, Operator: w.operator, URL: cmp.Or(w.url, "http://"+w.listen)}.Encode()
+	return joining.JoinRequest{Key: key.VerifierKey, Operator: w.operator, URL: cmp.Or(w.url, "http://"+w.listen)}.Encode()
 }
 
 // follow verifies that the offered policies follow from the witness's own, and has it cosign the

@@ -47,8 +47,8 @@ type Options struct {
 // CutNote is the last line of a text that was cut before it was stored.
 const CutNote = "[The rest of the output was cut.]\n"
 
-// Of returns what diffoscope's text shows. Any input gives a sentence.
-func Of(text []byte, o Options) Cause {
+// CauseOf returns what diffoscope's text shows. Any input gives a sentence.
+func CauseOf(text []byte, o Options) Cause {
 	r := &report{incomplete: o.Cut, budget: maxExamined}
 	r.read(string(text))
 	var found []Kind

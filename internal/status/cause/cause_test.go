@@ -56,7 +56,7 @@ func TestTheCauseIsNamedWhereDiffoscopeShowsIt(t *testing.T) {
 		"files.240":           {"", "There are differences in the list of files."},
 		"mode.240":            {"", "There are differences in the list of files."},
 	} {
-		if got := cause.Of([]byte(recorded(t, name)), cause.Options{Published: true}); got.Kind != want.kind || !strings.HasPrefix(got.Sentence, want.begins) {
+		if got := cause.CauseOf([]byte(recorded(t, name)), cause.Options{Published: true}); got.Kind != want.kind || !strings.HasPrefix(got.Sentence, want.begins) {
 			t.Errorf("%s: got %+v, want %+v", name, got, want)
 		}
 		if got := cause.KindOf(want.begins); got != want.kind {
@@ -81,11 +81,11 @@ func TestOnlyIsNotSaidIfThereMayBeMore(t *testing.T) {
 		"a program that is missing":  date + "│ │ ├── ./usr/bin/demo\n│ │ │┄ 'readelf' not available in path. Falling back to binary comparison.\n",
 		"more lines than are looked": date + strings.Repeat("│ │ │ │ -2024-01-01 "+strings.Repeat(".", 4000)+"\n│ │ │ │ +2024-01-02 "+strings.Repeat(".", 4000)+"\n", 40),
 	} {
-		if got := cause.Of([]byte(text), cause.Options{}); strings.Contains(got.Sentence, "Only") {
+		if got := cause.CauseOf([]byte(text), cause.Options{}); strings.Contains(got.Sentence, "Only") {
 			t.Errorf("%s: %s", name, got.Sentence)
 		}
 	}
-	if got := cause.Of([]byte(date), cause.Options{Cut: true}); strings.Contains(got.Sentence, "Only") {
+	if got := cause.CauseOf([]byte(date), cause.Options{Cut: true}); strings.Contains(got.Sentence, "Only") {
 		t.Errorf("the beginning of a text: %s", got.Sentence)
 	}
 }
@@ -101,7 +101,7 @@ func TestANumberIsAYearOnlyWhereThatIsLikely(t *testing.T) {
 		strings.ReplaceAll(hello, "mov    $0x7e", "sub    $0x7e"):               "",
 		strings.Replace(hello, " \tmov    %rax,%rsi", "+\tmov    %rax,%rsi", 1): "",
 	} {
-		if got := cause.Of([]byte(text), cause.Options{}); got.Kind != want {
+		if got := cause.CauseOf([]byte(text), cause.Options{}); got.Kind != want {
 			t.Errorf("got %+v, want kind %q for:\n%s", got, want, text)
 		}
 	}
@@ -116,7 +116,7 @@ func TestAUnixTimeIsADate(t *testing.T) {
 		"-1798348886885636326\n+1798348886888529982\n":   cause.Date,
 		"-17983488861\n+17983488862\n":                   "",
 	} {
-		if got := cause.Of([]byte("--- a/built\n+++ b/built\n"+lines), cause.Options{}); got.Kind != want {
+		if got := cause.CauseOf([]byte("--- a/built\n+++ b/built\n"+lines), cause.Options{}); got.Kind != want {
 			t.Errorf("got %+v, want kind %q for:\n%s", got, want, lines)
 		}
 	}
@@ -144,7 +144,7 @@ func TestOnlyTheStartOfALongTitleIsRead(t *testing.T) {
 	t.Parallel()
 	long := "start" + strings.Repeat("x", 2<<10) + "end"
 	for _, text := range []string{"--- a\n+++ " + long + "\n-a\n+b\n", "--- a\n+++ b\n├── " + long + "\n│ ├── inner\n│ │ -a\n│ │ +b\n"} {
-		if got := cause.Of([]byte(text), cause.Options{}).Sentence; !strings.Contains(got, "start") || strings.Contains(got, "end") {
+		if got := cause.CauseOf([]byte(text), cause.Options{}).Sentence; !strings.Contains(got, "start") || strings.Contains(got, "end") {
 			t.Errorf("got %q, want only the start of the title", got)
 		}
 	}
@@ -159,7 +159,7 @@ func FuzzAnyTextGivesOneCleanLine(f *testing.F) {
 		if len(text) > 0 && len(cause.Excerpt(text)) == 0 {
 			t.Error("the excerpt is empty")
 		}
-		if got := cause.Of(text, cause.Options{}); got.Sentence != attest.CleanReason(got.Sentence) {
+		if got := cause.CauseOf(text, cause.Options{}); got.Sentence != attest.CleanReason(got.Sentence) {
 			t.Errorf("sentence %q", got.Sentence)
 		}
 	})

@@ -11,9 +11,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Request is what an operator sends to the admins to be added to the policy. It holds public
+// JoinRequest is what an operator sends to the admins to be added to the policy. It holds public
 // keys only. [Request.Checksum] shows whether it was changed on the way.
-type Request struct {
+type JoinRequest struct {
 	// Admin is the operator's key for signing policies, if there is one.
 	Admin         *attest.VerifierKey `json:"admin,omitzero"`
 	Architectures []string            `json:"architectures,omitzero"`
@@ -26,25 +26,25 @@ type Request struct {
 }
 
 // Witness reports whether the request is for a witness rather than a rebuilder.
-func (r Request) Witness() bool { return r.Key.Algorithm().Cosigns() }
+func (r JoinRequest) Witness() bool { return r.Key.Algorithm().Cosigns() }
 
 const (
 	requestSchema = "reprosign/join/v1"
 	// MaxRequest is the largest size of a request, in bytes.
-	MaxRequest = 16 << 10
+	MaxJoinRequest = 16 << 10
 )
 
 // Encode returns the request as one line.
-func (r Request) Encode() ([]byte, error) {
+func (r JoinRequest) Encode() ([]byte, error) {
 	r.Schema = requestSchema
 	data, err := attest.MarshalCanonical(r)
 	return append(data, '\n'), err
 }
 
-// ParseRequest reads a request. Whether its values can stand in a policy, the policy checks.
-func ParseRequest(data []byte) (Request, error) {
-	var r Request
-	err := attest.UnmarshalStrict(bytes.TrimSpace(data), MaxRequest, &r)
+// ParseJoinRequest reads a request. Whether its values can stand in a policy, the policy checks.
+func ParseJoinRequest(data []byte) (JoinRequest, error) {
+	var r JoinRequest
+	err := attest.UnmarshalStrict(bytes.TrimSpace(data), MaxJoinRequest, &r)
 	if err == nil && r.Schema != requestSchema {
 		err = fmt.Errorf("schema %.40q, expected %s", r.Schema, requestSchema)
 	}
@@ -59,7 +59,7 @@ func ParseRequest(data []byte) (Request, error) {
 }
 
 // Checksum returns 20 digits in groups, which two people can compare on the telephone.
-func (r Request) Checksum() (string, error) {
+func (r JoinRequest) Checksum() (string, error) {
 	data, err := r.Encode()
 	if err != nil {
 		return "", err

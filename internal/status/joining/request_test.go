@@ -9,14 +9,14 @@ import (
 
 func TestARequestArrivesAsItWasSentOrIsRefused(t *testing.T) {
 	admin := evidencetest.Ed25519Key(t, "admin", "gamma").VerifierKey
-	r := Request{
+	r := JoinRequest{
 		Admin: &admin, Architectures: []string{"amd64"}, Key: evidencetest.Ed25519Key(t, "rebuilder", "gamma").VerifierKey, NATS: "U", Operator: "gamma",
 	}
 	data, err := r.Encode()
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := ParseRequest(data)
+	got, err := ParseJoinRequest(data)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,8 +29,8 @@ func TestARequestArrivesAsItWasSentOrIsRefused(t *testing.T) {
 	if other, _ := got.Checksum(); other == first {
 		t.Error("another operator has the same checksum")
 	}
-	for _, broken := range []string{"", "{}", strings.Replace(string(data), "join/v1", "join/v2", 1), strings.Repeat(" ", MaxRequest) + string(data) + "x"} {
-		if _, err := ParseRequest([]byte(broken)); err == nil {
+	for _, broken := range []string{"", "{}", strings.Replace(string(data), "join/v1", "join/v2", 1), strings.Repeat(" ", MaxJoinRequest) + string(data) + "x"} {
+		if _, err := ParseJoinRequest([]byte(broken)); err == nil {
 			t.Errorf("accepted: %.60q", broken)
 		}
 	}

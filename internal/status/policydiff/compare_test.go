@@ -308,7 +308,7 @@ func TestAMemberWithoutARuleIsShownAsLoosening(t *testing.T) {
 func TestEveryAdminSeesTheChecksumThatJoinPrinted(t *testing.T) {
 	t.Parallel()
 	key := func(role, name string) attest.VerifierKey { return evidencetest.Ed25519Key(t, role, name).VerifierKey }
-	for name, r := range map[string]joining.Request{
+	for name, r := range map[string]joining.JoinRequest{
 		"a rebuilder":             {Key: key("rebuilder", "gamma")},
 		"an admin too":            {Key: key("rebuilder", "gamma"), Admin: new(key("admin", "gamma"))},
 		"new keys":                {Key: key("rebuilder", "holder")},
