@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/client/lookup"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
@@ -63,7 +62,7 @@ For all packages of an index, use reprosign index check.` + releaseHelp,
 }
 
 // explain asks a coordinator, unless --dashboard is given or only a dashboard is set.
-func (a *app) explain(ctx context.Context, t lookup.Target) (query.Explanation, error) {
+func (a *app) explain(ctx context.Context, t query.Target) (query.Explanation, error) {
 	if a.settingFlags.Changed("dashboard") || a.settings.Dashboard != "" && a.settings.NATS.URL == "" {
 		dashboard, err := query.OpenDashboard(a.settings.Dashboard)
 		if err != nil {
@@ -72,7 +71,7 @@ func (a *app) explain(ctx context.Context, t lookup.Target) (query.Explanation, 
 		for _, f := range dashboard.Findings(ctx) {
 			a.warnOf(f)
 		}
-		if t, err = t.Resolve(ctx, dashboard, lookup.ToShow, a.hint); err != nil {
+		if t, err = t.Resolve(ctx, dashboard, query.ToShow, a.hint); err != nil {
 			return query.Explanation{}, err
 		}
 		return dashboard.Explain(ctx, t)
@@ -83,7 +82,7 @@ func (a *app) explain(ctx context.Context, t lookup.Target) (query.Explanation, 
 	}
 	defer conn.Close()
 	defer a.watchHealth(ctx, conn)()
-	if t, err = t.Resolve(ctx, conn, lookup.ToShow, a.hint); err != nil {
+	if t, err = t.Resolve(ctx, conn, query.ToShow, a.hint); err != nil {
 		return query.Explanation{}, err
 	}
 	return a.inquiry(conn).Explain(ctx, t)
@@ -112,7 +111,7 @@ func (a *app) printExplanation(x query.Explanation) {
 
 func (a *app) printExplainedRelease(x query.Explanation) {
 	d := x.Release
-	state := lookup.Verdict(d.State, d.Insecure)
+	state := query.Verdict(d.State, d.Insecure)
 	switch {
 	case d.State == "signed", d.State == "withdrawn":
 		a.print("%s: %s", d.Title(), state)
@@ -169,7 +168,7 @@ func (a *app) printWithdrawals(withdrawals []query.Withdrawal) {
 }
 
 // printVoters names the rebuilders that have one of these views of a release.
-func (a *app) printVoters(what string, votes []lookup.Vote, views []policy.View) {
+func (a *app) printVoters(what string, votes []query.Vote, views []policy.View) {
 	var names []string
 	for _, v := range votes {
 		if slices.Contains(views, policy.View(v.View)) {

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/client/lookup"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/publisher"
 )
@@ -26,13 +25,13 @@ func (a *app) explainResults(ctx context.Context, c *publisher.Client, results [
 	defer cancel()
 	q := a.inquiry(c.Conn)
 	q.Until = time.Now().Add(patience)
-	q.Waiting = func(d *lookup.Release) {
+	q.Waiting = func(d *query.Release) {
 		a.waitingOn(d.Title(), "it will not be signed; waiting at most "+patience.Round(time.Second).String()+" for the comparison of its files")
 	}
 	for i := range results {
 		r := &results[i]
 		r.Err = explainError(ctx, q, r.Err)
-		if ended, ok := errors.AsType[*lookup.NotSignedError](r.Err); ok {
+		if ended, ok := errors.AsType[*query.NotSignedError](r.Err); ok {
 			r.Release = ended.Release
 		}
 	}
@@ -42,7 +41,7 @@ func (a *app) explainResults(ctx context.Context, c *publisher.Client, results [
 // explainError adds cause and page to the error about a release that will not be signed, and
 // returns other errors as they are.
 func explainError(ctx context.Context, q query.Inquiry, err error) error {
-	ended, ok := errors.AsType[*lookup.NotSignedError](err)
+	ended, ok := errors.AsType[*query.NotSignedError](err)
 	if !ok {
 		return err
 	}
@@ -54,7 +53,7 @@ func explainError(ctx context.Context, q query.Inquiry, err error) error {
 }
 
 // printOutcome prints the likely cause and the page of a release, if they are known.
-func (a *app) printOutcome(d *lookup.Release) {
+func (a *app) printOutcome(d *query.Release) {
 	switch {
 	case d.Cause != "":
 		a.print("  cause     %s", d.Cause)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
@@ -40,7 +40,7 @@ together. Agents keep them until 7 days after the release's deadline, unless the
 			if c.Trust, err = a.prepareWait(&w); err != nil {
 				return err
 			}
-			targets, err := lookup.ParseReleases(args)
+			targets, err := query.ParseReleases(args)
 			if err != nil {
 				return err
 			}
@@ -52,7 +52,7 @@ together. Agents keep them until 7 days after the release's deadline, unless the
 				a.warn("a signature may be by a retired key, because the newest policy is unavailable: %v", err)
 			}
 			defer a.watchHealth(ctx, c.Conn)()
-			if targets, err = lookup.ResolveAll(ctx, targets, c.Conn, lookup.ToWait, a.hint); err != nil {
+			if targets, err = query.ResolveAll(ctx, targets, c.Conn, query.ToWait, a.hint); err != nil {
 				return err
 			}
 			return a.printResults(w, a.explainResults(ctx, c, c.Wait(ctx, targets, w.WaitOptions)))

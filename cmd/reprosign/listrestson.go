@@ -7,7 +7,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/operate/admin"
 )
 
@@ -46,7 +46,7 @@ func (a *app) printItems(items []bus.Item, output string) error {
 			if item.LogIndex != nil {
 				entry = strconv.FormatInt(*item.LogIndex, 10)
 			}
-			a.print("%v  entry %-6s  %-9s  %s  %v", item.At, entry, words.Plain(item.State), lookup.Title(item), id)
+			a.print("%v  entry %-6s  %-9s  %s  %v", item.At, entry, words.Plain(item.State), query.Title(item), id)
 		case withdrawable:
 			a.print("%v", id)
 		default:

@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
@@ -42,7 +42,7 @@ func (a *app) newPublisher() (*publisher.Client, error) {
 func (a *app) newClient() *publisher.Client {
 	return &publisher.Client{
 		Name: a.settings.Name, CheckRecipe: backends.Check,
-		Progress: a.showProgress(), WatchWork: a.display != nil, Agents: new(lookup.MissingAgents),
+		Progress: a.showProgress(), WatchWork: a.display != nil, Agents: new(query.MissingAgents),
 	}
 }
 

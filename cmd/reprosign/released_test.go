@@ -4,14 +4,14 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/client/signstar"
 	"github.com/reprosign/reprosign/internal/test/wiretest"
 )
 
 func TestPrintedJSONHasTheMembersOfAReleasedVersion(t *testing.T) {
 	t.Parallel()
-	type releaseDocument lookup.Release // released versions list each document by the name of its type
+	type releaseDocument query.Release // released versions list each document by the name of its type
 	wiretest.WantAnswers(t, "../../internal/test/testdata/released/*/printed.txt",
 		wiretest.Full[releaseDocument](), wiretest.Full[submitDocument](), wiretest.Full[waitDocument](), wiretest.Full[verifyDocument](),
 		wiretest.Full[logVerifyDocument](), wiretest.Full[monitorDocument](), wiretest.Full[versionDocument](), wiretest.Full[approvalDocument](),

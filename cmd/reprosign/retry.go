@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
@@ -23,7 +23,7 @@ Only the publisher who made the old request can do this, with the same key. A wi
 		Example: `  reprosign retry "$RELEASE" --wait --trust policy.json`,
 		Args:    cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
-			t, err := lookup.ParseName(args[0])
+			t, err := query.ParseName(args[0])
 			if err != nil {
 				return fmt.Errorf("release id: %w", err)
 			}
@@ -37,7 +37,7 @@ Only the publisher who made the old request can do this, with the same key. A wi
 			}
 			defer c.Conn.Close()
 			defer a.watchHealth(ctx, c.Conn)()
-			if t, err = t.Resolve(ctx, c.Conn, lookup.ToChange, a.hint); err != nil {
+			if t, err = t.Resolve(ctx, c.Conn, query.ToChange, a.hint); err != nil {
 				return err
 			}
 			s, err := c.Retry(ctx, t.Digest)

@@ -14,7 +14,6 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/client/lookup"
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
@@ -49,7 +48,7 @@ This command prints what the coordinator answers. To verify the evidence, use re
 			if err := oneOf("output", output, "text", "json"); err != nil {
 				return err
 			}
-			t, noFile := lookup.ParseRelease(args[0])
+			t, noFile := query.ParseRelease(args[0])
 			if noFile != nil && (!errors.Is(noFile, fs.ErrNotExist) || strings.Contains(args[0], "/")) {
 				return noFile
 			}
@@ -63,10 +62,10 @@ This command prints what the coordinator answers. To verify the evidence, use re
 				if newest == nil {
 					return cmp.Or(err, failure.Advise(noFile, "no source of this name has a release either"))
 				}
-				t = lookup.Submitted(newest.Release, newest.Request)
+				t = query.Submitted(newest.Release, newest.Request)
 			}
 			err = a.statusOfAll(ctx, conn, t, output)
-			if other, ok := errors.AsType[*lookup.NoReleaseError](err); ok {
+			if other, ok := errors.AsType[*query.NoReleaseError](err); ok {
 				return a.printItems([]bus.Item{other.Item}, output)
 			}
 			return err
@@ -77,10 +76,10 @@ This command prints what the coordinator answers. To verify the evidence, use re
 	return cmd
 }
 
-func (a *app) statusOfAll(ctx context.Context, conn *bus.Conn, t lookup.Target, output string) (err error) {
-	targets := []lookup.Target{t}
+func (a *app) statusOfAll(ctx context.Context, conn *bus.Conn, t query.Target, output string) (err error) {
+	targets := []query.Target{t}
 	if output == "text" { // JSON is one document, about one release
-		if targets, err = lookup.ResolveAll(ctx, targets, conn, lookup.ToShow, a.hint); err != nil {
+		if targets, err = query.ResolveAll(ctx, targets, conn, query.ToShow, a.hint); err != nil {
 			return err
 		}
 	}
@@ -92,7 +91,7 @@ func (a *app) statusOfAll(ctx context.Context, conn *bus.Conn, t lookup.Target, 
 	return nil
 }
 
-func (a *app) status(ctx context.Context, conn *bus.Conn, t lookup.Target, output string) error {
+func (a *app) status(ctx context.Context, conn *bus.Conn, t query.Target, output string) error {
 	r, err := t.Show(ctx, conn, a.hint)
 	if err != nil {
 		return err
@@ -109,12 +108,12 @@ func (a *app) status(ctx context.Context, conn *bus.Conn, t lookup.Target, outpu
 		return a.printJSON(d)
 	}
 	a.printRelease(d)
-	new(lookup.MissingAgents).Warn(ctx, conn, r, a.warn)
+	new(query.MissingAgents).Warn(ctx, conn, r, a.warn)
 	return nil
 }
 
-func (a *app) printRelease(d *lookup.Release) {
-	a.print("%s: %s", d.Title(), lookup.Verdict(d.State, d.Insecure))
+func (a *app) printRelease(d *query.Release) {
+	a.print("%s: %s", d.Title(), query.Verdict(d.State, d.Insecure))
 	a.print("  release   %v, attempt %d", d.Release, d.Attempt)
 	if d.Newest != d.Release {
 		a.print("  newest    %v", d.Newest)

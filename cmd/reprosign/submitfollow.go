@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/publisher/importer"
 )
@@ -90,7 +90,7 @@ func (a *app) afterSubmit(ctx context.Context, c *publisher.Client, b publisher.
 // printSubmitted prints a release with its status, or with the reason why that is unknown.
 func (a *app) printSubmitted(s publisher.Submitted, status *bus.ReleaseStatus, unknown error, output string) error {
 	doc := submitDocument{Schema: schemaSubmit, Release: s.Release, Request: s.Request, Attempt: s.Attempt}
-	var release *lookup.Release
+	var release *query.Release
 	if status != nil {
 		release = s.Target().Describe(status)
 		doc.State, doc.Final, doc.Reason = release.State, release.Final, release.Reason
@@ -106,7 +106,7 @@ func (a *app) printSubmitted(s publisher.Submitted, status *bus.ReleaseStatus, u
 	case output == "json":
 	case release != nil && release.State != "building":
 		a.hint("%s is %s; %s", release.Title(), release.State, release.Advice())
-	case release != nil || errors.Is(unknown, lookup.ErrUnknown): // opened a moment ago, and not shown yet
+	case release != nil || errors.Is(unknown, query.ErrUnknown): // opened a moment ago, and not shown yet
 		a.hint("attempt %d at %s %s %s is open; reprosign wait %v returns when it is signed",
 			s.Attempt, s.Statement.Source, s.Statement.Version, s.Statement.Architecture, s.Release)
 	default:

@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
@@ -28,15 +28,15 @@ type waitDocument struct {
 }
 
 type waitResultDocument struct {
-	Target     string          `json:"target"`
-	Met        bool            `json:"met"`
-	Verified   bool            `json:"verified"`
-	Caveats    []string        `json:"caveats"`
-	Exit       int             `json:"exit"`
-	Error      string          `json:"error,omitzero"`
-	RetryAfter int             `json:"retry_after,omitzero"`
-	Release    *lookup.Release `json:"release,omitzero"`
-	Files      []string        `json:"files,omitzero"` // the artifacts in the directory of --out
+	Target     string         `json:"target"`
+	Met        bool           `json:"met"`
+	Verified   bool           `json:"verified"`
+	Caveats    []string       `json:"caveats"`
+	Exit       int            `json:"exit"`
+	Error      string         `json:"error,omitzero"`
+	RetryAfter int            `json:"retry_after,omitzero"`
+	Release    *query.Release `json:"release,omitzero"`
+	Files      []string       `json:"files,omitzero"` // the artifacts in the directory of --out
 }
 
 func waitResultOf(r publisher.WaitResult) waitResultDocument {

@@ -27,7 +27,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/source/recipe"
 )
 
@@ -54,7 +54,7 @@ type Client struct {
 	// WatchWork adds to [Waiting] events what the rebuilders are doing, if the coordinator tells.
 	WatchWork bool
 	// Agents, if not nil, warns of missing agents that a release waits for.
-	Agents *lookup.MissingAgents
+	Agents *query.MissingAgents
 }
 
 // SetTimeout sets the deadline. Until then, the client also retries if a server is unavailable.

@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 )
 
 const (
@@ -26,9 +26,9 @@ const (
 // logged or signed) or has ended, and returns its status. Nothing is verified.
 //
 // It asks at least once, even after the deadline. At the deadline the error wraps [ErrPending], and
-// also [lookup.ErrUnknown] if the release was never seen. With an error, the status is the last one
+// also [query.ErrUnknown] if the release was never seen. With an error, the status is the last one
 // seen, or nil.
-func (c *Client) Follow(ctx context.Context, t lookup.Target, until string, deadline time.Time) (*bus.ReleaseStatus, error) {
+func (c *Client) Follow(ctx context.Context, t query.Target, until string, deadline time.Time) (*bus.ReleaseStatus, error) {
 	f := follower{client: c, target: t, until: until, deadline: deadline, withWork: c.WatchWork && time.Now().Before(deadline)}
 	err := f.find(ctx)
 	if err == nil && f.withWork && !f.settled() { // the next answer may take maxLongPoll
@@ -44,7 +44,7 @@ func (c *Client) Follow(ctx context.Context, t lookup.Target, until string, dead
 // follower is one call of [Client.Follow].
 type follower struct {
 	client   *Client
-	target   lookup.Target
+	target   query.Target
 	until    string
 	deadline time.Time
 	withWork bool
@@ -63,7 +63,7 @@ func (f *follower) find(ctx context.Context) error {
 			}
 			return nil
 		}
-		if !errors.Is(err, lookup.ErrUnknown) {
+		if !errors.Is(err, query.ErrUnknown) {
 			return err
 		}
 		left := time.Until(f.deadline)
@@ -99,7 +99,7 @@ func (f *follower) await(ctx context.Context) error {
 func (f *follower) announce(ctx context.Context) {
 	why := "has ended"
 	// Without the reason, the wait can still go on.
-	if old, err := lookup.Submitted(f.known, f.last.Request).Find(ctx, f.client.Conn); err == nil && old.Reason != "" {
+	if old, err := query.Submitted(f.known, f.last.Request).Find(ctx, f.client.Conn); err == nil && old.Reason != "" {
 		why += ": " + old.Reason
 	}
 	f.client.Progress.Hintf("release %v %s; attempt %d is release %v", f.known, why, f.last.Attempt, f.last.Release)

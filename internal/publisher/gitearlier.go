@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 )
 
 // earlier is a release of the same commit that was requested before.
@@ -65,7 +65,7 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withPackages bool)
 			return c.resume(ctx, all[at], r.Claim)
 		}
 	}
-	failed := slices.DeleteFunc(all, func(e earlier) bool { return !lookup.Describe(e.status).EndedUnsigned() })
+	failed := slices.DeleteFunc(all, func(e earlier) bool { return !query.Describe(e.status).EndedUnsigned() })
 	if len(failed) > 0 {
 		c.Progress.Hintf("release %v of this commit was not signed (%s); requesting a new one", failed[0].status.Release, failed[0].status.State)
 	} else if len(outdated) > 0 {
@@ -136,7 +136,7 @@ func sameCommit(a, b attest.Request) bool {
 
 // confirm compares a claim with the verified evidence of a release that was signed without it.
 func (c *Client) confirm(ctx context.Context, s *bus.ReleaseStatus, claim *attest.Claim) error {
-	report, _, err := c.verifyRelease(ctx, lookup.Submitted(s.Release, s.Request), s)
+	report, _, err := c.verifyRelease(ctx, query.Submitted(s.Release, s.Request), s)
 	if err != nil {
 		return err
 	}

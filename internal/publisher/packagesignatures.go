@@ -18,7 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 )
 
 // packagesAtOnce bounds the packages whose signatures are looked up at one time.
@@ -160,7 +160,7 @@ func (c *Client) downloadSignature(ctx context.Context, e repoindex.Entry, named
 	if best == nil {
 		return nil, errRetired
 	}
-	_, data, err := c.verifyRelease(ctx, lookup.Target{File: path}, reply.Release)
+	_, data, err := c.verifyRelease(ctx, query.Target{File: path}, reply.Release)
 	if err != nil {
 		return nil, err
 	}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 )
 
 // EventKind says how an [Event] is meant to be shown.
@@ -33,7 +33,7 @@ type Event struct {
 	Kind    EventKind
 	Subject string // what is waited for or transferred; empty if the whole work waits
 	Text    string
-	Release *lookup.Release // that is waited for, if any
+	Release *query.Release // that is waited for, if any
 }
 
 // Progress receives events. It may be called concurrently. A nil Progress discards them.

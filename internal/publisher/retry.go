@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 )
 
 // Retry requests a release again that expired or ended in conflict. The new request depends only
@@ -27,7 +27,7 @@ func (c *Client) Retry(ctx context.Context, release attest.Digest) (Submitted, e
 	if err != nil {
 		return Submitted{}, err
 	}
-	if d := lookup.Describe(old.status); !d.EndedUnsigned() || d.State == "withdrawn" {
+	if d := query.Describe(old.status); !d.EndedUnsigned() || d.State == "withdrawn" {
 		statement, err := attest.ParseRequest(old.request.Payload)
 		return Submitted{Statement: statement, Request: old.request.Digest(), Release: d.Release, Attempt: d.Attempt}, err
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
@@ -29,13 +29,13 @@ type Submitted struct {
 	Release   attest.Digest
 	Attempt   int
 	Try       archive.Try // as in [Request]
-	Build     string      // as in [lookup.Target]
+	Build     string      // as in [query.Target]
 	Earlier   bool        // nothing was sent: a release of the same commit stands for the request
 }
 
 // Target returns the target for [Client.Wait], which then accepts evidence only for this request.
-func (s Submitted) Target() lookup.Target {
-	t := lookup.Submitted(s.Release, s.Request)
+func (s Submitted) Target() query.Target {
+	t := query.Submitted(s.Release, s.Request)
 	t.Build = s.Build
 	return t
 }

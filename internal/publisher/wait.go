@@ -16,7 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/export"
-	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/format/evidencefile"
 )
@@ -53,8 +53,8 @@ func (o WaitOptions) completed(file string) string {
 
 // WaitResult is what became of one target.
 type WaitResult struct {
-	Target  lookup.Target
-	Release *lookup.Release  // as last seen; nil if never
+	Target  query.Target
+	Release *query.Release   // as last seen; nil if never
 	Report  *evidence.Report // nil if nothing was verified
 	Err     error            // nil if the release has reached the state
 	Files   []string         // the paths of its artifacts in WaitOptions.OutDir, in the release's first result
@@ -65,7 +65,7 @@ type WaitResult struct {
 // Wait follows all targets until the client's deadline, and returns a result for each, in their
 // order. The evidence of a signed release is verified against Client.Trust, which must be set to
 // wait for the state signed.
-func (c *Client) Wait(ctx context.Context, targets []lookup.Target, o WaitOptions) []WaitResult {
+func (c *Client) Wait(ctx context.Context, targets []query.Target, o WaitOptions) []WaitResult {
 	defer c.Progress.Idle()
 	results := make([]WaitResult, len(targets))
 	var done atomic.Int64
@@ -97,7 +97,7 @@ func (c *Client) Wait(ctx context.Context, targets []lookup.Target, o WaitOption
 	return results
 }
 
-func (c *Client) waitFor(ctx context.Context, t lookup.Target, until string) WaitResult {
+func (c *Client) waitFor(ctx context.Context, t query.Target, until string) WaitResult {
 	r := WaitResult{Target: t}
 	status, err := c.Follow(ctx, t, until, c.Deadline)
 	if status != nil {

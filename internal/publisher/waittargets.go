@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
-	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/format/purl"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
@@ -22,14 +22,14 @@ import (
 
 // Targets is what the arguments of a command name.
 type Targets struct {
-	List []lookup.Target
+	List []query.Target
 	// Directories are the arguments that name one.
 	Directories []string
 	// Skipped are the paths of the files in these that are not in List, except signatures and evidence.
 	Skipped []string
 }
 
-// ExpandTargets reads targets for [Client.Wait]. Besides what [lookup.ParseRelease] takes, an argument
+// ExpandTargets reads targets for [Client.Wait]. Besides what [query.ParseRelease] takes, an argument
 // may be a pattern for file names, a repository index (the packages that it lists), or a directory:
 // the packages and programs below it, or with all, every file but their signatures and evidence.
 func ExpandTargets(args []string, all bool) (Targets, error) {
@@ -39,7 +39,7 @@ func ExpandTargets(args []string, all bool) (Targets, error) {
 		return t, err
 	}
 	for _, arg := range args {
-		var more []lookup.Target
+		var more []query.Target
 		skipped := len(t.Skipped)
 		info, err := os.Stat(arg)
 		switch {
@@ -48,7 +48,7 @@ func ExpandTargets(args []string, all bool) (Targets, error) {
 		case err == nil && isIndexName(filepath.Base(arg)):
 			more, err = listedIn(arg)
 		default:
-			more, err = lookup.ParseReleases([]string{arg})
+			more, err = query.ParseReleases([]string{arg})
 		}
 		if err != nil {
 			return t, err
@@ -81,9 +81,9 @@ func expandPatterns(args []string) (expanded []string, err error) {
 
 // below returns the files in a directory: all, or those that say themselves that they are packages
 // or programs. It records the others as skipped.
-func (t *Targets) below(dir string, all bool) ([]lookup.Target, error) {
+func (t *Targets) below(dir string, all bool) ([]query.Target, error) {
 	t.Directories = append(t.Directories, dir)
-	var targets []lookup.Target
+	var targets []query.Target
 	err := filepath.WalkDir(dir+string(filepath.Separator), func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() || accompanies(path) {
 			return err
@@ -101,7 +101,7 @@ func (t *Targets) below(dir string, all bool) ([]lookup.Target, error) {
 			t.Skipped = append(t.Skipped, path)
 			return nil
 		}
-		target, err := lookup.FileTarget(path)
+		target, err := query.FileTarget(path)
 		target.File = path // also below /dev/shm
 		targets = append(targets, target)
 		return err
@@ -143,17 +143,17 @@ func isIndexName(name string) bool {
 }
 
 // listedIn returns the packages of a repository index, by their digests.
-func listedIn(path string) ([]lookup.Target, error) {
+func listedIn(path string) ([]query.Target, error) {
 	x, err := ReadIndex(path)
 	if err != nil {
 		return nil, err
 	}
-	var targets []lookup.Target
+	var targets []query.Target
 	known := map[attest.Digest]bool{}
 	take := func(e repoindex.Entry) error {
 		if !known[e.SHA256] { // several lists may name a file
 			known[e.SHA256] = true
-			targets = append(targets, lookup.Target{Given: e.File, Digest: e.SHA256})
+			targets = append(targets, query.Target{Given: e.File, Digest: e.SHA256})
 		}
 		return nil
 	}

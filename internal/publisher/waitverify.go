@@ -9,13 +9,13 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/client/verify"
 )
 
 // verifyRelease downloads the evidence of a signed release, and verifies that it is about the
 // target. It returns the report and the bundle.
-func (c *Client) verifyRelease(ctx context.Context, t lookup.Target, status *bus.ReleaseStatus) (*evidence.Report, []byte, error) {
+func (c *Client) verifyRelease(ctx context.Context, t query.Target, status *bus.ReleaseStatus) (*evidence.Report, []byte, error) {
 	reply, err := c.Conn.Status(ctx, bus.StatusRequest{Release: status.Release, Evidence: true})
 	if err != nil {
 		return nil, nil, err
@@ -79,7 +79,7 @@ func describes(r *evidence.Report, s *bus.ReleaseStatus) error {
 }
 
 // covers reports why verified evidence is not about the target.
-func covers(r *evidence.Report, t lookup.Target, s *bus.ReleaseStatus) error {
+func covers(r *evidence.Report, t query.Target, s *bus.ReleaseStatus) error {
 	switch {
 	case t.File != "":
 		return verify.File(r, t.File)

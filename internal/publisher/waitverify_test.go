@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/source/archive/archivetest"
 )
 
@@ -24,16 +24,16 @@ func TestEvidenceCoversWhatWasAskedFor(t *testing.T) {
 	}
 	other := attest.SHA256([]byte("other"))
 	for name, test := range map[string]struct {
-		target  lookup.Target
+		target  query.Target
 		attempt int
 		covered bool
 	}{
-		"the release":                {lookup.Target{Digest: second.ID}, 2, true},
-		"an artifact":                {lookup.Target{Digest: second.Artifacts[1].SHA256}, 2, true},
-		"the request submitted":      {lookup.Target{Digest: first.ID, Request: second.Request.Digest()}, 2, true},
-		"another request":            {lookup.Target{Digest: second.ID, Request: other}, 2, false},
-		"an earlier attempt":         {lookup.Target{Digest: first.ID}, 2, true},
-		"another as a first attempt": {lookup.Target{Digest: other}, 1, false},
+		"the release":                {query.Target{Digest: second.ID}, 2, true},
+		"an artifact":                {query.Target{Digest: second.Artifacts[1].SHA256}, 2, true},
+		"the request submitted":      {query.Target{Digest: first.ID, Request: second.Request.Digest()}, 2, true},
+		"another request":            {query.Target{Digest: second.ID, Request: other}, 2, false},
+		"an earlier attempt":         {query.Target{Digest: first.ID}, 2, true},
+		"another as a first attempt": {query.Target{Digest: other}, 1, false},
 	} {
 		err := covers(report, test.target, &bus.ReleaseStatus{Release: second.ID, Attempt: test.attempt})
 		if test.covered && err != nil || !test.covered && !errors.Is(err, evidence.ErrNotVerified) {
@@ -74,7 +74,7 @@ func TestWaitTakesNoFileThatSaysItIsSomethingElse(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, covered := range []bool{true, false} {
-		err := covers(report, lookup.Target{File: filepath.Join(dir, r.Artifacts[i].Name)}, &bus.ReleaseStatus{Release: r.ID})
+		err := covers(report, query.Target{File: filepath.Join(dir, r.Artifacts[i].Name)}, &bus.ReleaseStatus{Release: r.ID})
 		if covered && err != nil || !covered && !errors.Is(err, evidence.ErrNotVerified) {
 			t.Errorf("%s: got %v, want covered %v", r.Artifacts[i].Name, err, covered)
 		}

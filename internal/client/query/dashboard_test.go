@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/client/lookup"
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
@@ -51,14 +50,14 @@ func TestAnExplanationIsAboutTheReleaseAndHasNoControlCharacters(t *testing.T) {
 	d := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, `{"release":"%v","builds":[{"rebuilder":"a\u001bb","log":{"url":"/log"}}]}`, release)
 	})
-	x, err := d.Explain(t.Context(), lookup.Target{Digest: release})
+	x, err := d.Explain(t.Context(), query.Target{Digest: release})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if b := x.Differences.Builds[0]; b.Rebuilder != "a b" || b.Log.URL != d.String()+"/log" {
 		t.Errorf("rebuilder %q, log %s", b.Rebuilder, b.Log.URL)
 	}
-	if _, err := d.Explain(t.Context(), lookup.Target{Digest: attest.Digest{1}}); err == nil {
+	if _, err := d.Explain(t.Context(), query.Target{Digest: attest.Digest{1}}); err == nil {
 		t.Error("a response about another release was accepted")
 	}
 }

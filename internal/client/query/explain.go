@@ -13,16 +13,15 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/client/lookup"
 	"github.com/reprosign/reprosign/monitor"
 )
 
 // Explanation is what is known about a package.
 type Explanation struct {
-	Target      string          `json:"target"`
-	Notes       []string        `json:"notes"`            // how the release was found
-	Release     *lookup.Release `json:"release,omitzero"` // nil if none was requested, and from a dashboard
-	Withdrawals []Withdrawal    `json:"withdrawals"`
+	Target      string       `json:"target"`
+	Notes       []string     `json:"notes"`            // how the release was found
+	Release     *Release     `json:"release,omitzero"` // nil if none was requested, and from a dashboard
+	Withdrawals []Withdrawal `json:"withdrawals"`
 	// Differences say why builds differ. They are nil until they are public.
 	Differences *bus.Differences `json:"differences,omitzero"`
 	Page        string           `json:"page,omitzero"` // URL of the release on the dashboard
@@ -42,19 +41,19 @@ func (x *Explanation) notef(format string, args ...any) {
 	x.Notes = append(x.Notes, words.Plain(fmt.Sprintf(format, args...)))
 }
 
-// ParseReleaseOrSource is [lookup.ParseRelease], but takes a name that no file has for the name of a
+// ParseReleaseOrSource is [ParseRelease], but takes a name that no file has for the name of a
 // source package. Such a target has no digest.
-func ParseReleaseOrSource(s string) (lookup.Target, error) {
-	t, err := lookup.ParseRelease(s)
+func ParseReleaseOrSource(s string) (Target, error) {
+	t, err := ParseRelease(s)
 	if errors.Is(err, fs.ErrNotExist) {
-		return lookup.Target{Given: s}, nil
+		return Target{Given: s}, nil
 	}
 	return t, err
 }
 
 // Explain asks a coordinator about a target. If no decision covers it, it explains the newest
 // release of the target's source package.
-func (q Inquiry) Explain(ctx context.Context, t lookup.Target) (Explanation, error) {
+func (q Inquiry) Explain(ctx context.Context, t Target) (Explanation, error) {
 	x := Explanation{Target: words.Plain(t.Given)}
 	status, err := x.find(ctx, q.Conn, t)
 	if err != nil || status == nil {
@@ -69,7 +68,7 @@ func (q Inquiry) Explain(ctx context.Context, t lookup.Target) (Explanation, err
 }
 
 // find returns the release that a target comes from, or nil, and notes its withdrawals.
-func (x *Explanation) find(ctx context.Context, conn *bus.Conn, t lookup.Target) (*bus.ReleaseStatus, error) {
+func (x *Explanation) find(ctx context.Context, conn *bus.Conn, t Target) (*bus.ReleaseStatus, error) {
 	if t.Digest.IsZero() {
 		return NewestOf(ctx, conn, t.Given)
 	}
@@ -78,17 +77,17 @@ func (x *Explanation) find(ctx context.Context, conn *bus.Conn, t lookup.Target)
 	}
 	status, err := t.Find(ctx, conn)
 	switch {
-	case errors.Is(err, lookup.ErrWithdrawn):
+	case errors.Is(err, ErrWithdrawn):
 		x.notef("%s: this file is withdrawn, so no index may list it and no release with it is signed", t.Given)
 		return nil, nil
-	case errors.Is(err, lookup.ErrUnknown):
+	case errors.Is(err, ErrUnknown):
 		x.notef("%s: no decision covers this file, so an index may list it only if its rule or the admins permit that", t.Given)
 		return x.findBySource(ctx, conn, t.File)
 	}
 	return status, err
 }
 
-func (x *Explanation) findWithdrawals(ctx context.Context, conn *bus.Conn, t lookup.Target) error {
+func (x *Explanation) findWithdrawals(ctx context.Context, conn *bus.Conn, t Target) error {
 	found, err := t.Withdrawable(ctx, conn)
 	switch {
 	case bus.KindOf(err) == bus.KindNotFound:
@@ -152,7 +151,7 @@ func describe(file string) (packaging.Description, error) {
 
 // Explain returns why the builds of a release differ. The target must be the release's id, and
 // the release must be decided or final.
-func (d Dashboard) Explain(ctx context.Context, t lookup.Target) (Explanation, error) {
+func (d Dashboard) Explain(ctx context.Context, t Target) (Explanation, error) {
 	x := Explanation{Target: words.Plain(t.Given)}
 	if t.Digest.IsZero() || t.File != "" {
 		return x, failure.Usagef("a dashboard can only explain a release that is named by its id, by NAME=VERSION or by a package URL")
@@ -180,7 +179,7 @@ func (d Dashboard) Explain(ctx context.Context, t lookup.Target) (Explanation, e
 	case shown.Release != t.Digest:
 		return x, fmt.Errorf("the response from %s is about another release", d)
 	}
-	x.notef("%s %s %s (%s): %s", shown.Source, shown.Version, shown.Architecture, shown.Suite, lookup.Verdict(shown.State, shown.Insecure))
+	x.notef("%s %s %s (%s): %s", shown.Source, shown.Version, shown.Architecture, shown.Suite, Verdict(shown.State, shown.Insecure))
 	x.notef("  %s", shown.Reason)
 	if g := shown.Git; g != nil {
 		x.notef("  commit %s, which the publisher names as tag %s of %s", g.Commit, g.Tag, g.Repository)

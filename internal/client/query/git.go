@@ -7,13 +7,12 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/client/lookup"
 )
 
-// DescribeFully is [lookup.Describe] with the mark of an insecure policy, and the tag and the commit of
+// DescribeFully is [Describe] with the mark of an insecure policy, and the tag and the commit of
 // a release from Git. Like the rest, they are the coordinator's word.
-func DescribeFully(ctx context.Context, conn *bus.Conn, status *bus.ReleaseStatus) (*lookup.Release, error) {
-	d := lookup.Describe(status)
+func DescribeFully(ctx context.Context, conn *bus.Conn, status *bus.ReleaseStatus) (*Release, error) {
+	d := Describe(status)
 	rules, err := policyOf(ctx, conn, status)
 	if err != nil {
 		return nil, err

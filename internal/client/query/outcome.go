@@ -10,7 +10,6 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/client/lookup"
 )
 
 // pollComparison is the pause between two questions about a comparison that is expected.
@@ -29,12 +28,12 @@ type Inquiry struct {
 	// Until is how long to wait for a comparison that is expected. Waiting is called before each
 	// pause, and can be nil if Until has passed.
 	Until   time.Time
-	Waiting func(*lookup.Release)
+	Waiting func(*Release)
 }
 
 // Release describes a release again as [Describe] does, and completes it.
-func (q Inquiry) Release(ctx context.Context, known *lookup.Release) (*lookup.Release, error) {
-	status, err := lookup.Submitted(known.Release, attest.Digest{}).Find(ctx, q.Conn)
+func (q Inquiry) Release(ctx context.Context, known *Release) (*Release, error) {
+	status, err := Submitted(known.Release, attest.Digest{}).Find(ctx, q.Conn)
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +47,7 @@ func (q Inquiry) Release(ctx context.Context, known *lookup.Release) (*lookup.Re
 
 // Complete adds the URL of its page to a release, and why its builds differ, as far as the
 // coordinator knows these. After an error the release has what was known until then.
-func (q Inquiry) Complete(ctx context.Context, d *lookup.Release) error {
+func (q Inquiry) Complete(ctx context.Context, d *Release) error {
 	reply, err := q.Conn.Status(ctx, bus.StatusRequest{Release: d.Release, Dashboard: true})
 	if err != nil && bus.KindOf(err) != bus.KindInvalid { // an older coordinator does not know the question
 		return err

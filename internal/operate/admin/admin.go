@@ -17,7 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 )
 
@@ -58,7 +58,7 @@ func nameKey(file string, private crypto.Signer, p *policy.Version, role attest.
 
 // withdrawable asks the coordinator what can be withdrawn or lifted for the digest of a file, a release
 // or a withdrawal.
-func withdrawable(ctx context.Context, conn *bus.Conn, t lookup.Target) (*bus.Withdrawable, error) {
+func withdrawable(ctx context.Context, conn *bus.Conn, t query.Target) (*bus.Withdrawable, error) {
 	found, err := t.Withdrawable(ctx, conn)
 	if bus.KindOf(err) == bus.KindInvalid {
 		return nil, failure.Advise(err, "a coordinator that is older than this program does not support this request; withdraw by the release id")

@@ -13,7 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 )
 
 // The scripts in cmd/reprosign/testdata/online test this package against a coordinator.
@@ -47,7 +47,7 @@ func TestAPublisherWithdrawsOnlyItsOwnReleaseOfAFile(t *testing.T) {
 		"third publisher":   {attest.Withdrawal{Role: attest.RolePublisher, By: "third"}, attest.Digest{}},
 	} {
 		holders := []bus.Holder{{Release: first, Publisher: "press"}, {Release: second, Publisher: "other"}}
-		if got, err := holderOf(holders, lookup.Target{}, c.withdrawal); got.Release != c.want || (err != nil) != c.want.IsZero() {
+		if got, err := holderOf(holders, query.Target{}, c.withdrawal); got.Release != c.want || (err != nil) != c.want.IsZero() {
 			t.Errorf("%s: got %v, %v; want %v", name, got.Release, err, c.want)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 )
 
 // Exempt signs an approval that exempts files from the rules of indexes, with each key in the
@@ -34,7 +34,7 @@ func (c Client) Exempt(ctx context.Context, what []string, until, reason string,
 	a.Effect = "exempt"
 	for _, file := range a.Digests {
 		name := cmp.Or(paths[file], "the file with SHA-256 "+file.String())
-		found, err := withdrawable(ctx, conn, lookup.Target{Digest: file})
+		found, err := withdrawable(ctx, conn, query.Target{Digest: file})
 		if err != nil {
 			return nil, nil, err
 		}
@@ -91,7 +91,7 @@ func (c Client) exemption(what []string, until, reason string) (*Approval, map[a
 }
 
 func newExemption(files []string, until, reason string, now attest.Time) (*Approval, map[attest.Digest]string, error) {
-	targets, err := lookup.ParseTargets(files)
+	targets, err := query.ParseTargets(files)
 	if err != nil { // its own advice is about releases
 		return nil, nil, failure.Advise(failure.Usagef("%v", err), "name package files or their SHA-256, or the approval that another admin has signed")
 	}

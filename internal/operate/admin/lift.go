@@ -8,7 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 )
 
 // Lift signs an approval that lifts withdrawals, with each key in the files keys, and submits it
@@ -43,9 +43,9 @@ func (c Client) Lift(ctx context.Context, what, reason string, keys []string) (*
 
 // newLift returns the approval that lifts all withdrawals of a target.
 func (c Client) newLift(ctx context.Context, conn *bus.Conn, what, reason string) (*Approval, error) {
-	t, err := lookup.ParseRelease(what)
+	t, err := query.ParseRelease(what)
 	if err == nil {
-		t, err = t.Identify(ctx, conn, lookup.ToChange, c.Hint)
+		t, err = t.Identify(ctx, conn, query.ToChange, c.Hint)
 	}
 	if err != nil {
 		return nil, err
@@ -70,7 +70,7 @@ func (c Client) newLift(ctx context.Context, conn *bus.Conn, what, reason string
 // reviewLift shows what the approval in a file lifts.
 func (c Client) reviewLift(ctx context.Context, conn *bus.Conn, file string, a *Approval) error {
 	for _, d := range a.Digests {
-		found, err := withdrawable(ctx, conn, lookup.Target{Digest: d})
+		found, err := withdrawable(ctx, conn, query.Target{Digest: d})
 		if err != nil {
 			return err
 		}

@@ -13,12 +13,12 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 )
 
 // Withdrawal says what to withdraw, and who does so.
 type Withdrawal struct {
-	Target lookup.Target
+	Target query.Target
 	Reason string // it is public
 
 	Role attest.Role // admin or publisher
@@ -39,7 +39,7 @@ type Withdrawn struct {
 
 // SetTarget sets the target from an argument. Call it after the role is set.
 func (q *Withdrawal) SetTarget(arg string) (err error) {
-	if q.Target, err = lookup.ParseRelease(arg); err != nil {
+	if q.Target, err = query.ParseRelease(arg); err != nil {
 		return err
 	}
 	if approved := q.Target.Approves(); approved != "" {
@@ -58,7 +58,7 @@ func (q *Withdrawal) checkFile(does string) error {
 
 // identify finds out what the target is, and whether only a file is withdrawn.
 func (q *Withdrawal) identify(ctx context.Context, conn *bus.Conn, hint func(string, ...any)) (err error) {
-	if q.Target, err = q.Target.Identify(ctx, conn, lookup.ToChange, hint); err != nil {
+	if q.Target, err = q.Target.Identify(ctx, conn, query.ToChange, hint); err != nil {
 		return err
 	}
 	switch t := q.Target; {
@@ -70,11 +70,11 @@ func (q *Withdrawal) identify(ctx context.Context, conn *bus.Conn, hint func(str
 		return errIndex(t, *t.Item)
 	}
 	q.OnlyFile = true
-	return q.checkFile("names the " + lookup.Title(*q.Target.Item))
+	return q.checkFile("names the " + query.Title(*q.Target.Item))
 }
 
-func errIndex(t lookup.Target, index bus.Item) error {
-	return failure.Advise(fmt.Errorf("%s names the %s, and an index cannot be withdrawn", t.Given, lookup.Title(index)),
+func errIndex(t query.Target, index bus.Item) error {
+	return failure.Advise(fmt.Errorf("%s names the %s, and an index cannot be withdrawn", t.Given, query.Title(index)),
 		"nothing was withdrawn; withdraw the packages that it must not list, and publish a newer index without them")
 }
 
@@ -130,7 +130,7 @@ type withdrawing struct {
 
 	conn      *bus.Conn
 	key       attest.SigningKey
-	target    lookup.Target
+	target    query.Target
 	statement attest.Withdrawal
 
 	// What the target is, as it was before the withdrawal.
@@ -141,7 +141,7 @@ type withdrawing struct {
 
 func (w *withdrawing) withdraw(ctx context.Context, onlyFile bool) (err error) {
 	t := w.target
-	if w.items, err = lookup.Items(ctx, w.conn, t.Digest.String()); err != nil {
+	if w.items, err = query.Items(ctx, w.conn, t.Digest.String()); err != nil {
 		return err
 	}
 	if t.MayBeRelease() && !onlyFile {
@@ -181,7 +181,7 @@ func (w *withdrawing) holder(ctx context.Context) error {
 		return err
 	}
 	w.Hint("%s is in release %v: %s", w.target.Given, h.Release, titleOf(h))
-	if w.items, err = lookup.Items(ctx, w.conn, h.Release.String()); err != nil {
+	if w.items, err = query.Items(ctx, w.conn, h.Release.String()); err != nil {
 		return err
 	}
 	return w.release(ctx, h.Release)
@@ -203,7 +203,7 @@ func (w *withdrawing) result() *Withdrawn {
 			r.Approved = words.Plain(item.Title)
 		}
 		if item.Kind == bus.ItemApproval || item.Kind == bus.ItemRelease {
-			r.Stopped = append(r.Stopped, fmt.Sprintf("%s, which was %s", lookup.Title(item), words.Plain(item.State)))
+			r.Stopped = append(r.Stopped, fmt.Sprintf("%s, which was %s", query.Title(item), words.Plain(item.State)))
 		}
 	}
 	if r.File.IsZero() {
@@ -262,7 +262,7 @@ func (w *withdrawing) submit(ctx context.Context) (bus.WithdrawReply, error) {
 func (w *withdrawing) mayWithdrawFile(withdrawals []*attest.Envelope) error {
 	t := w.target
 	const byID = "a release is found by its files only after it is decided; until then, use the id that submit printed"
-	unknown := fmt.Errorf("%s: %w", t.Given, lookup.ErrUnknown)
+	unknown := fmt.Errorf("%s: %w", t.Given, query.ErrUnknown)
 	namesFile := func(e *attest.Envelope) bool {
 		earlier, err := attest.ParseWithdrawal(e.Payload)
 		return err == nil && earlier.File == t.Digest
@@ -282,7 +282,7 @@ func (w *withdrawing) mayWithdrawFile(withdrawals []*attest.Envelope) error {
 
 // holderOf chooses the release to withdraw for a file: the first that was decided with it, and
 // for a publisher the first of its own.
-func holderOf(holders []bus.Holder, t lookup.Target, w attest.Withdrawal) (bus.Holder, error) {
+func holderOf(holders []bus.Holder, t query.Target, w attest.Withdrawal) (bus.Holder, error) {
 	own := slices.DeleteFunc(slices.Clone(holders), func(h bus.Holder) bool { return w.Role == attest.RolePublisher && h.Publisher != w.By })
 	switch {
 	case len(own) == 0:

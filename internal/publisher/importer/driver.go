@@ -11,7 +11,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/client/lookup"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/source/archive"
@@ -66,7 +65,7 @@ func (d *driver) drive(ctx context.Context, s *publisher.Submitted, deadline tim
 }
 
 // next submits the try that follows a release. It returns [archive.ErrLastTry] if none does.
-func (d *driver) next(ctx context.Context, r *lookup.Release, last archive.Try, deadline time.Time) (publisher.Submitted, error) {
+func (d *driver) next(ctx context.Context, r *query.Release, last archive.Try, deadline time.Time) (publisher.Submitted, error) {
 	if r.State != "conflict" || last.Name == "" {
 		return publisher.Submitted{}, archive.ErrLastTry
 	}
@@ -92,10 +91,10 @@ func (d *driver) next(ctx context.Context, r *lookup.Release, last archive.Try, 
 
 // awaitCause adds its differences to a release. It waits for their comparison, which is usually
 // faster than a useless build, but leaves most of the time until the deadline to that build.
-func (d *driver) awaitCause(ctx context.Context, r *lookup.Release, deadline time.Time) error {
+func (d *driver) awaitCause(ctx context.Context, r *query.Release, deadline time.Time) error {
 	const share = 10
 	patience := max(0, min(query.ComparisonWait, time.Until(deadline)/share))
-	waiting := func(*lookup.Release) {
+	waiting := func(*query.Release) {
 		d.client.Progress.WaitOn(r.Title(), "its files differ; waiting at most "+patience.Round(time.Second).String()+" for their comparison")
 	}
 	return query.Inquiry{Conn: d.client.Conn, Until: time.Now().Add(patience), Waiting: waiting}.Complete(ctx, r)

@@ -13,7 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
@@ -186,7 +186,7 @@ func (r *scheduler) lookAt(ctx context.Context, s *publisher.Submitted) (open bo
 		r.postponed = append(r.postponed, *s)
 		r.client.Progress.Warnf("%s %s could not be requested with other build settings, the next run retries it: %v", s.Try.Name, s.Try.Version, err)
 		return false, nil
-	case errors.Is(err, lookup.ErrUnknown) || bus.KindOf(err) == bus.KindNotFound:
+	case errors.Is(err, query.ErrUnknown) || bus.KindOf(err) == bus.KindNotFound:
 		// A new release is shown only once it is in the log.
 		if slices.ContainsFunc(r.requested, func(q Requested) bool { return q.Release == s.Release }) {
 			return true, nil

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
@@ -42,7 +42,7 @@ func Wait(ctx context.Context, c *publisher.Client, b publisher.Batch, o publish
 	if err := all.Wait(); err != nil {
 		return nil, err
 	}
-	var targets []lookup.Target
+	var targets []query.Target
 	for _, s := range releases {
 		targets = append(targets, s.Target())
 	}

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 )
 
 // Control sequences of ECMA-48 and the VT100.
@@ -62,7 +62,7 @@ func (d *Display) Activity(text string) {
 }
 
 // Follow shows a release, in place of an earlier state or attempt.
-func (d *Display) Follow(r *lookup.Release) {
+func (d *Display) Follow(r *query.Release) {
 	d.change(func() {
 		i := slices.IndexFunc(d.releases, sameRequest(r))
 		if i < 0 {
@@ -74,11 +74,11 @@ func (d *Display) Follow(r *lookup.Release) {
 }
 
 // Remove ends the display of a release.
-func (d *Display) Remove(r *lookup.Release) {
+func (d *Display) Remove(r *query.Release) {
 	d.change(func() { d.releases = slices.DeleteFunc(d.releases, sameRequest(r)) })
 }
 
-func sameRequest(r *lookup.Release) func(*release) bool {
+func sameRequest(r *query.Release) func(*release) bool {
 	return func(shown *release) bool { return shown.last.Request == r.Request }
 }
 

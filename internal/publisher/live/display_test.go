@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 )
 
 // screen is a terminal of 60 columns and 8 lines, with a display on it.
@@ -40,15 +40,15 @@ func (s *screen) want(t *testing.T, lines ...string) {
 	}
 }
 
-func building(id byte, votes ...lookup.Vote) *lookup.Release {
-	return &lookup.Release{
+func building(id byte, votes ...query.Vote) *query.Release {
+	return &query.Release{
 		Release: attest.Digest{id}, Request: attest.Digest{id}, Source: "dash", Version: "1", Architecture: "amd64", Suite: "stable",
 		State: "building", Votes: votes,
 	}
 }
 
-func vote(name, view, now string) lookup.Vote {
-	return lookup.Vote{Rebuilder: name, Operator: name, View: view, Now: now}
+func vote(name, view, now string) query.Vote {
+	return query.Vote{Rebuilder: name, Operator: name, View: view, Now: now}
 }
 
 func TestEachOperatorIsShownWithWhatItDoesAndForHowLong(t *testing.T) {

@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 )
 
 // release is a release on the display. A coordinator does not tell when a rebuilder began, so
 // times count from when a change was first seen here.
 type release struct {
-	last       *lookup.Release
+	last       *query.Release
 	state      phase
 	rebuilders map[string]phase
 }
@@ -34,7 +34,7 @@ func (p phase) then(what string) phase {
 
 func (p phase) age() time.Duration { return time.Since(p.since).Round(time.Second) }
 
-func (r *release) update(now *lookup.Release) {
+func (r *release) update(now *query.Release) {
 	if r.last == nil || r.last.Release != now.Release {
 		*r = release{rebuilders: map[string]phase{}}
 	}
@@ -49,7 +49,7 @@ func (r *release) update(now *lookup.Release) {
 	}
 }
 
-func pending(v lookup.Vote) bool { return policy.View(v.View) == policy.ViewPending }
+func pending(v query.Vote) bool { return policy.View(v.View) == policy.ViewPending }
 
 // lines returns the state, a line for each rebuilder, and the reason for the wait.
 func (r *release) lines(width int) []string {
@@ -70,7 +70,7 @@ func (r *release) lines(width int) []string {
 }
 
 // voter names the operator, and its rebuilder if that has another name.
-func voter(v lookup.Vote) string {
+func voter(v query.Vote) string {
 	if v.Rebuilder == v.Operator {
 		return v.Operator
 	}

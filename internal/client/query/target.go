@@ -1,8 +1,4 @@
-// Package lookup finds what a person names by any id or file that reprosign prints or writes, and
-// describes it for output.
-//
-// Everything here is what a coordinator answers. Nothing is verified.
-package lookup
+package query
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package lookup_test
+package query_test
 
 import (
 	"context"
@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 )
 
 // answer is a coordinator with one answer to every search.
@@ -30,25 +30,25 @@ func try(id, suite, part string) bus.Match {
 	}
 }
 
-func resolve(t *testing.T, given string, a answer, purpose lookup.Purpose) ([]lookup.Target, error) {
+func resolve(t *testing.T, given string, a answer, purpose query.Purpose) ([]query.Target, error) {
 	t.Helper()
-	targets, err := lookup.ParseReleases([]string{given})
+	targets, err := query.ParseReleases([]string{given})
 	if err != nil {
 		return nil, err
 	}
-	return lookup.ResolveAll(t.Context(), targets, a, purpose, t.Logf)
+	return query.ResolveAll(t.Context(), targets, a, purpose, t.Logf)
 }
 
 func TestANameMeansTheNewestTryOfEachBuild(t *testing.T) {
 	t.Parallel()
 	second, all := try("second", "stable", "any"), try("all", "stable", "all")
 	a := finds(second, all, try("first", "stable", "any"))
-	got, err := resolve(t, "hello=1.0", a, lookup.ToWait)
+	got, err := resolve(t, "hello=1.0", a, query.ToWait)
 	if err != nil || len(got) != 2 || got[0].Digest != second.Release || got[1].Digest != all.Release || got[0].Build != "any" || got[1].Build != "all" {
 		t.Errorf("got %+v, %v", got, err)
 	}
-	one, _ := lookup.ParseRelease("hello=1.0")
-	if _, err := one.Resolve(t.Context(), a, lookup.ToShow, t.Logf); failure.StatusOf(err) != failure.Usage {
+	one, _ := query.ParseRelease("hello=1.0")
+	if _, err := one.Resolve(t.Context(), a, query.ToShow, t.Logf); failure.StatusOf(err) != failure.Usage {
 		t.Errorf("one of two builds was chosen: %v", err)
 	}
 }
@@ -56,7 +56,7 @@ func TestANameMeansTheNewestTryOfEachBuild(t *testing.T) {
 func TestTheStartOfAFilesDigestIsWaitedForAsThatFile(t *testing.T) {
 	t.Parallel()
 	a := finds(bus.Match{By: bus.MatchedOther, Digest: artifact, Release: release})
-	for purpose, want := range map[lookup.Purpose]attest.Digest{lookup.ToShow: release, lookup.ToWait: artifact, lookup.ToChange: artifact} {
+	for purpose, want := range map[query.Purpose]attest.Digest{query.ToShow: release, query.ToWait: artifact, query.ToChange: artifact} {
 		if got, err := resolve(t, artifact.Short(), a, purpose); err != nil || got[0].Digest != want {
 			t.Errorf("purpose %d: got %+v, %v", purpose, got, err)
 		}
@@ -71,25 +71,25 @@ func TestAMatchThatIsNotCertainIsRefused(t *testing.T) {
 	for _, c := range []struct {
 		given   string
 		answer  answer
-		purpose lookup.Purpose
+		purpose query.Purpose
 		want    string
 	}{
-		{"hello=1.0", finds(one, try("other", "testing", "any")), lookup.ToWait, "has 2 matches"},
-		{"hello=1.0", finds(one, try("earlier", "stable", "any")), lookup.ToChange, "has 2 matches"},
-		{"hello=1.0", finds(one, try("all", "stable", "all")), lookup.ToChange, "has 2 matches"},
-		{"hello=1.0", answer{found: bus.Found{Matches: []bus.Match{one}, More: true}}, lookup.ToChange, "not certain"},
-		{"pkg:deb/other/hello@1.0", finds(doubtful), lookup.ToChange, "not certain"},
-		{"pkg:deb/debian/hello", finds(one), lookup.ToChange, "has no version"},
-		{release.String()[:11], finds(byID), lookup.ToChange, "requires 12 digits"},
-		{release.String()[:7], finds(byID), lookup.ToShow, "at least 8 digits"},
-		{artifact.Short(), finds(byID), lookup.ToShow, "answered with another digest"},
-		{release.Short(), answer{err: bus.Errorf(bus.KindInvalid, "unknown member")}, lookup.ToShow, "older than this program"},
+		{"hello=1.0", finds(one, try("other", "testing", "any")), query.ToWait, "has 2 matches"},
+		{"hello=1.0", finds(one, try("earlier", "stable", "any")), query.ToChange, "has 2 matches"},
+		{"hello=1.0", finds(one, try("all", "stable", "all")), query.ToChange, "has 2 matches"},
+		{"hello=1.0", answer{found: bus.Found{Matches: []bus.Match{one}, More: true}}, query.ToChange, "not certain"},
+		{"pkg:deb/other/hello@1.0", finds(doubtful), query.ToChange, "not certain"},
+		{"pkg:deb/debian/hello", finds(one), query.ToChange, "has no version"},
+		{release.String()[:11], finds(byID), query.ToChange, "requires 12 digits"},
+		{release.String()[:7], finds(byID), query.ToShow, "at least 8 digits"},
+		{artifact.Short(), finds(byID), query.ToShow, "answered with another digest"},
+		{release.Short(), answer{err: bus.Errorf(bus.KindInvalid, "unknown member")}, query.ToShow, "older than this program"},
 	} {
 		if got, err := resolve(t, c.given, c.answer, c.purpose); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %+v, %v; want …%s…", c.given, got, err, c.want)
 		}
 	}
-	if _, err := resolve(t, "hello=1.0", finds(), lookup.ToShow); !errors.Is(err, lookup.ErrUnknown) {
+	if _, err := resolve(t, "hello=1.0", finds(), query.ToShow); !errors.Is(err, query.ErrUnknown) {
 		t.Errorf("without a match: %v", err)
 	}
 }
@@ -100,7 +100,7 @@ func TestEvidenceMustBeAboutTheNameThatWasGiven(t *testing.T) {
 		"hello=1:1.0": true, "libhello1=1:1.0": true, "pkg:deb/debian/libhello1": true, release.Short(): true,
 		"hello=1:2.0": false, "libhello1=2.0": false, "other=1:1.0": false,
 	} {
-		target, err := lookup.ParseName(given)
+		target, err := query.ParseName(given)
 		if got := target.Names("hello", "1:1.0", []string{"libhello1_1.0_amd64.deb"}); err != nil || got != want {
 			t.Errorf("%s: got %v, %v", given, got, err)
 		}
@@ -109,19 +109,19 @@ func TestEvidenceMustBeAboutTheNameThatWasGiven(t *testing.T) {
 
 func TestAnArchitectureWithoutMatchesIsNamedAsTheCause(t *testing.T) {
 	t.Parallel()
-	target, err := lookup.ParseRelease("pkg:deb/debian/tzdata?arch=amd64")
+	target, err := query.ParseRelease("pkg:deb/debian/tzdata?arch=amd64")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = target.Resolve(t.Context(), finds(), lookup.ToShow, t.Logf)
-	if !errors.Is(err, lookup.ErrUnknown) || !strings.Contains(strings.Join(failure.Advice(err), " "), "try it without arch") {
+	_, err = target.Resolve(t.Context(), finds(), query.ToShow, t.Logf)
+	if !errors.Is(err, query.ErrUnknown) || !strings.Contains(strings.Join(failure.Advice(err), " "), "try it without arch") {
 		t.Errorf("got %v with advice %q", err, failure.Advice(err))
 	}
 }
 
 func TestTheErrorOfAWithdrawnReleaseSaysSoOnce(t *testing.T) {
 	t.Parallel()
-	err := (&lookup.Release{State: "withdrawn", Reason: "withdrawn: wrong upload"}).NotSigned()
+	err := (&query.Release{State: "withdrawn", Reason: "withdrawn: wrong upload"}).NotSigned()
 	if !strings.HasSuffix(err.Error(), "will not be signed: withdrawn: wrong upload") {
 		t.Error(err)
 	}

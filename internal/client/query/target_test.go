@@ -1,4 +1,4 @@
-package lookup_test
+package query_test
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/client/lookup"
+	"github.com/reprosign/reprosign/internal/client/query"
 )
 
 var (
@@ -50,10 +50,10 @@ func TestAReleaseIsFoundByItsIDADigestOrAFile(t *testing.T) {
 		release.String(): nil,
 		"sha256:" + strings.ToUpper(artifact.String()): nil,
 		file("artifact"):  nil,
-		file("release"):   lookup.ErrUnknown, // the digest of a file is never a release id
-		file("withdrawn"): lookup.ErrWithdrawn,
+		file("release"):   query.ErrUnknown, // the digest of a file is never a release id
+		file("withdrawn"): query.ErrWithdrawn,
 	} {
-		target, err := lookup.ParseTarget(given)
+		target, err := query.ParseTarget(given)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -61,21 +61,21 @@ func TestAReleaseIsFoundByItsIDADigestOrAFile(t *testing.T) {
 			t.Errorf("%s: got %+v, %v; want %v", given, got, err, want)
 		}
 	}
-	if _, err := lookup.Submitted(artifact, attest.Digest{}).Find(t.Context(), coordinator{}); !errors.Is(err, lookup.ErrUnknown) {
+	if _, err := query.Submitted(artifact, attest.Digest{}).Find(t.Context(), coordinator{}); !errors.Is(err, query.ErrUnknown) {
 		t.Errorf("a release id was taken for an artifact: %v", err)
 	}
 }
 
 func TestTheStartOfAnIDIsNotTakenForAMissingFile(t *testing.T) {
 	t.Parallel()
-	if _, err := lookup.ParseTarget(release.String()[:8]); failure.StatusOf(err) != failure.Usage || !strings.Contains(err.Error(), "all 64 digits") {
+	if _, err := query.ParseTarget(release.String()[:8]); failure.StatusOf(err) != failure.Usage || !strings.Contains(err.Error(), "all 64 digits") {
 		t.Errorf("got %v", err)
 	}
 }
 
 func TestAnAnswerCannotControlTheTerminal(t *testing.T) {
 	t.Parallel()
-	err := lookup.Describe(&bus.ReleaseStatus{Source: "\x1b[2J", State: "conflict\r", Final: true, Reason: "\x1b[2J"}).NotSigned()
+	err := query.Describe(&bus.ReleaseStatus{Source: "\x1b[2J", State: "conflict\r", Final: true, Reason: "\x1b[2J"}).NotSigned()
 	if failure.StatusOf(err) != failure.Refused || strings.ContainsAny(err.Error(), "\x1b\r") {
 		t.Errorf("status %d: %q", failure.StatusOf(err), err)
 	}
