@@ -16,7 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/prompt"
-	"github.com/reprosign/reprosign/internal/keys/oldkey"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
 )
@@ -77,7 +77,7 @@ func (m move) run(ctx context.Context, environ []string, stdout, stderr io.Write
 	if err != nil {
 		return err
 	}
-	old, err := oldkey.ReadExisting(oldkey.ExistingSource{File: m.secretKey, Fingerprint: m.fingerprint, Passphrase: func(ctx context.Context, question string) ([]byte, error) {
+	old, err := signingkey.ReadExisting(signingkey.ExistingSource{File: m.secretKey, Fingerprint: m.fingerprint, Passphrase: func(ctx context.Context, question string) ([]byte, error) {
 		return readPassphrase(ctx, m.passphrase, "passphrase", question)
 	}})
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/ProtonMail/go-crypto/openpgp/packet"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/internal/keys/oldkey"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -110,7 +110,7 @@ func TestE2EThePrintedCommandsRepairAnOldKeyAndKeepItsEarlierSignatures(t *testi
 		t.Run(name, func(t *testing.T) {
 			v := newVendor(t, test.history)
 			refusal := v.refusal(t, "--export-secret-keys")
-			if _, err := oldkey.ReadExistingCertificate(v.path("old.asc"), ""); err == nil || !strings.Contains(err.Error(), "--quick-set-expire "+v.fingerprints[0]) {
+			if _, err := signingkey.ReadExistingCertificate(v.path("old.asc"), ""); err == nil || !strings.Contains(err.Error(), "--quick-set-expire "+v.fingerprints[0]) {
 				t.Errorf("the certificate alone: got %v", err)
 			}
 			v.repair(t, refusal)
@@ -169,7 +169,7 @@ func TestE2EOnlyAnOldRPMRefusesACertificateWithCriticalSubpackets(t *testing.T) 
 	file := filepath.Join(t.TempDir(), "secret")
 	testkit.Check(t, os.WriteFile(file, secret.Bytes(), 0o600))
 	var said strings.Builder
-	testkit.Must(oldkey.ReadExisting(oldkey.ExistingSource{File: file})).Describe(&said)
+	testkit.Must(signingkey.ReadExisting(signingkey.ExistingSource{File: file})).Describe(&said)
 	wantText(t, said.String(), "warning: rpm cannot import")
 
 	v := newVendor(t, "gpg --import "+file)

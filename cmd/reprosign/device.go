@@ -13,7 +13,6 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/cmd/internal/hsm"
 	"github.com/reprosign/reprosign/internal/base/durable"
-	"github.com/reprosign/reprosign/internal/keys/oldkey"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/signer/key"
@@ -102,7 +101,7 @@ func (d *attached) FindX509(ctx context.Context, name string, c signingkey.X509)
 }
 
 // Import implements [setup.HSM].
-func (d *attached) Import(ctx context.Context, name string, old *oldkey.Existing) error {
+func (d *attached) Import(ctx context.Context, name string, old *signingkey.Existing) error {
 	c := old.Certificate()
 	id := d.keyID(name, c.SigningKey())
 	if _, err := d.device.Open(ctx, id); errors.Is(err, key.ErrMisconfigured) && old.HasSecret() {

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/keys/oldkey"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/monitor"
 )
@@ -34,7 +34,7 @@ func exitCode(err error) int {
 
 // report tells a person what went wrong and what to do.
 func (a *app) report(err error) {
-	repair, repairable := errors.AsType[*oldkey.RepairError](err)
+	repair, repairable := errors.AsType[*signingkey.RepairError](err)
 	for line := range strings.Lines(err.Error()) {
 		if command := strings.TrimSpace(line); repairable && slices.Contains(repair.Commands, command) {
 			fmt.Fprintln(a.stderr, "  "+command) // without a label, so that it can be pasted

@@ -8,7 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/prompt"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/keys/oldkey"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
@@ -30,8 +30,8 @@ func (a *app) installer(f hsmFlags) setup.Installer {
 				a.printFiles(files)
 			}
 		},
-		KeyRead: func(k *oldkey.Existing) { k.Describe(a.stderr) },
-		KeyImported: func(k *oldkey.Existing) {
+		KeyRead: func(k *signingkey.Existing) { k.Describe(a.stderr) },
+		KeyImported: func(k *signingkey.Existing) {
 			if !k.HasSecret() {
 				a.hint("the device signs with key %s; whoever else can use this key can sign anything, and the log does not show it", k.Certificate().Fingerprint())
 				return

@@ -11,7 +11,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/keys/oldkey"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/signer/nethsm"
@@ -131,7 +130,7 @@ func typeOf(info nethsm.KeyInfo) setup.KeyType {
 }
 
 // Import implements [setup.HSM].
-func (d *Device) Import(ctx context.Context, id string, old *oldkey.Existing) error {
+func (d *Device) Import(ctx context.Context, id string, old *signingkey.Existing) error {
 	held, err := d.enter(ctx, id)
 	if err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/keys/oldkey"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 )
 
@@ -238,7 +238,7 @@ func (i Installer) previewKey(a Addition, it item, given Certificate) Certificat
 
 // existingKey returns the certificate of the key that an addition names, which is empty if it
 // names none, and the key itself if it is to be imported.
-func (i Installer) existingKey(a Addition) (Certificate, *oldkey.Existing, error) {
+func (i Installer) existingKey(a Addition) (Certificate, *signingkey.Existing, error) {
 	if a.Certificate != "" {
 		c, err := readCertificate(a.Certificate)
 		return c, nil, err
@@ -281,7 +281,7 @@ func (e *RemoteSignerError) Error() string {
 }
 
 // keyFor gives the signer the key of an item, or returns a [RemoteSignerError].
-func (i Installer) keyFor(ctx context.Context, a Addition, it item, old *oldkey.Existing) (Certificate, error) {
+func (i Installer) keyFor(ctx context.Context, a Addition, it item, old *signingkey.Existing) (Certificate, error) {
 	answers, _ := readAnswers(Place{Dir: filepath.Dir(a.Signer)}) // they are there only after init
 	k := it.key(answers.UserID)
 	k.UserID, k.Type = cmp.Or(a.UserID, k.UserID), a.Type
@@ -335,7 +335,7 @@ func (i Installer) heldKeyFor(ctx context.Context, a Addition, it item, c Certif
 		held, err = s.here()
 	}
 	if held {
-		return i.addKey(ctx, s, it.key(""), oldkey.ExistingOnDevice(c.Certificate))
+		return i.addKey(ctx, s, it.key(""), signingkey.ExistingOnDevice(c.Certificate))
 	}
 	// Only a warning: an admin who brings a certificate need not have access to the signer's files.
 	if err != nil && (a.SignerIsHere || !errors.Is(err, fs.ErrNotExist)) {

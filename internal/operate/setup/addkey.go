@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/keys/oldkey"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
 )
 
 // signerTimeout is how long a running signer gets to load a certificate.
@@ -41,7 +41,7 @@ func (i Installer) AddKey(ctx context.Context, id string, k NewKey) (Certificate
 }
 
 // addKey gives a signer the old key, or a new one if that is nil.
-func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *oldkey.Existing) (Certificate, error) {
+func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *signingkey.Existing) (Certificate, error) {
 	if err := cmp.Or(i.Driver.CheckID(k.ID), k.Type.Check(), s.uses().CheckOpenPGP(k.ID, nil)); err != nil {
 		return Certificate{}, failure.New(failure.Usage, err)
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/process"
-	"github.com/reprosign/reprosign/internal/keys/oldkey"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 )
 
@@ -38,7 +37,7 @@ type HSM interface {
 	// Certify creates a key and its certificate, unless the id has them already.
 	Certify(ctx context.Context, k SigningKey, lifetime time.Duration) (*openpgp.Certificate, error)
 	// Import stores a key under an id, unless it is there already, and tests that it signs.
-	Import(ctx context.Context, id string, key *oldkey.Existing) error
+	Import(ctx context.Context, id string, key *signingkey.Existing) error
 	// Signer returns a key for one signature, which is recorded with its purpose.
 	Signer(ctx context.Context, id, purpose string) (crypto.Signer, error)
 	// CertifyX509 creates an [RSA2048] key unless the name has an RSA key, and lets selfSign make its
@@ -67,7 +66,7 @@ type KeyImport struct {
 	PassphraseFile string // empty means that the person is asked
 	Certificate    string // instead of File: from gpg --export, for a key that the device holds already
 
-	held *oldkey.Existing // what Certificate contains, once it is read
+	held *signingkey.Existing // what Certificate contains, once it is read
 }
 
 func (k KeyImport) given() bool { return k.File != "" || k.Certificate != "" }
@@ -75,13 +74,13 @@ func (k KeyImport) given() bool { return k.File != "" || k.Certificate != "" }
 // readCertificate reads the certificate, if there is one. It does so once, since it may be a pipe.
 func (k *KeyImport) readCertificate() (err error) {
 	if k.Certificate != "" && k.held == nil {
-		k.held, err = oldkey.ReadExistingCertificate(k.Certificate, k.Fingerprint)
+		k.held, err = signingkey.ReadExistingCertificate(k.Certificate, k.Fingerprint)
 	}
 	return err
 }
 
-// readKey reads the key that is to be imported, or returns nil. Call [oldkey.Key.Forget] after use.
-func (i Installer) readKey(k KeyImport) (*oldkey.Existing, error) {
+// readKey reads the key that is to be imported, or returns nil. Call [signingkey.Key.Forget] after use.
+func (i Installer) readKey(k KeyImport) (*signingkey.Existing, error) {
 	if k.Certificate != "" {
 		err := k.readCertificate()
 		if err == nil {
@@ -95,7 +94,7 @@ func (i Installer) readKey(k KeyImport) (*oldkey.Existing, error) {
 		}
 		return nil, nil
 	}
-	old, err := oldkey.ReadExisting(oldkey.ExistingSource{File: k.File, Fingerprint: k.Fingerprint, Passphrase: func(ctx context.Context, question string) ([]byte, error) {
+	old, err := signingkey.ReadExisting(signingkey.ExistingSource{File: k.File, Fingerprint: k.Fingerprint, Passphrase: func(ctx context.Context, question string) ([]byte, error) {
 		return i.KeyPassphrase(ctx, k.PassphraseFile, question)
 	}})
 	if err == nil {
@@ -105,7 +104,7 @@ func (i Installer) readKey(k KeyImport) (*oldkey.Existing, error) {
 }
 
 // provide has the HSM create a key, or import the old one, and returns its armored certificate.
-func (i Installer) provide(ctx context.Context, hsm HSM, k SigningKey, old *oldkey.Existing) ([]byte, error) {
+func (i Installer) provide(ctx context.Context, hsm HSM, k SigningKey, old *signingkey.Existing) ([]byte, error) {
 	if !k.Imported {
 		return certify(ctx, hsm, k)
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/process"
-	"github.com/reprosign/reprosign/internal/keys/oldkey"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
 )
 
 // Installer creates installations and adds to them. All fields but Ask are required.
@@ -23,7 +23,7 @@ type Installer struct {
 	// Created gets the files that were created, also if an error follows.
 	Created func([]File)
 	// KeyRead is called before a key is imported, and KeyImported when the HSM signs with it.
-	KeyRead, KeyImported func(*oldkey.Existing)
+	KeyRead, KeyImported func(*signingkey.Existing)
 	// Output gets what systemctl prints.
 	Output io.Writer
 }

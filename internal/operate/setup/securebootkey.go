@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/keys/oldkey"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 )
 
@@ -39,7 +38,7 @@ func (k *SecureBootKey) given() (signingkey.X509, error) {
 	if err != nil || k.Import == "" {
 		return c, err
 	}
-	private, err := oldkey.ReadRSA(k.Import)
+	private, err := signingkey.ReadRSA(k.Import)
 	if err != nil {
 		return c, err
 	}

@@ -1,4 +1,4 @@
-package oldkey
+package signingkey
 
 import (
 	"fmt"

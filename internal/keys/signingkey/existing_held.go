@@ -1,4 +1,4 @@
-package oldkey
+package signingkey
 
 import (
 	"fmt"
@@ -6,7 +6,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/base/config"
-	"github.com/reprosign/reprosign/internal/keys/signingkey"
 )
 
 // ExistingOnDevice returns the key of a certificate, which a device holds already. It has no secret to use.
@@ -27,7 +26,7 @@ func ReadExistingCertificate(file, fingerprint string) (*Existing, error) {
 			return nil, fmt.Errorf("%s: %w", file, errSeveral(subkeys))
 		}
 	}
-	c, err := signingkey.ParseKey(file, data, wanted)
+	c, err := ParseKey(file, data, wanted)
 	if err == nil {
 		err = checkValid(c)
 	}
@@ -46,7 +45,7 @@ func signingSubkeys(certificate []byte) (fingerprints []string) {
 	return fingerprints
 }
 
-func checkValid(c signingkey.Certificate) error {
+func checkValid(c Certificate) error {
 	if end, ever := c.Certificate().Expires(); ever && !time.Now().Before(end) && !c.Revoked() {
 		return fmt.Errorf("%s: the certificate expired on %s", c.File, end.Format(time.DateOnly))
 	}

@@ -1,6 +1,6 @@
 //go:build e2e
 
-package oldkey_test
+package signingkey_test
 
 import (
 	"bytes"
@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/base/config"
-	"github.com/reprosign/reprosign/internal/keys/oldkey"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -37,7 +37,7 @@ func TestE2EAKeyIsImportedWithThePassphraseFileThatGPGTakes(t *testing.T) {
 		}
 		gpg("--quick-generate-key", name, "ed25519")
 		pasted := bytes.ReplaceAll(gpg("--armor", "--export-secret-keys", name), []byte("\n"), []byte("\r\n  "))
-		k := testkit.Must(oldkey.ReadExisting(oldkey.ExistingSource{
+		k := testkit.Must(signingkey.ReadExisting(signingkey.ExistingSource{
 			File:       write("key", append([]byte("\ufeff"), pasted...)),
 			Passphrase: func(context.Context, string) ([]byte, error) { return config.ReadPassphraseFile(file) },
 		}))

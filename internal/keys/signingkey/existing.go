@@ -1,8 +1,4 @@
-// Package oldkey reads an OpenPGP key that users trust already, so that it can move into an HSM.
-//
-// Call [Read] with what gpg --export-secret-keys wrote, and [Key.Forget] when the key has moved.
-// [ReadRSA] reads a key for Secure Boot.
-package oldkey
+package signingkey
 
 import (
 	"context"
@@ -16,7 +12,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/base/secrettext"
-	"github.com/reprosign/reprosign/internal/keys/signingkey"
 )
 
 // ExistingSource says where a key is.
@@ -54,7 +49,7 @@ func (k *Existing) Certificate() *openpgp.Certificate { return k.chosen.Certific
 // KeepSubkeys stores the public part of the other subkeys beside file, which is for the key's
 // certificate. Users need them for what they signed. It tells note if it writes a file.
 func (k *Existing) KeepSubkeys(file string, note func(format string, args ...any)) error {
-	c, err := signingkey.Parse(file, k.Certificate().Binary())
+	c, err := Parse(file, k.Certificate().Binary())
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package oldkey_test
+package signingkey_test
 
 import (
 	"os/exec"
@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprosign/reprosign/internal/keys/oldkey"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -30,9 +30,9 @@ install -m 644 pkcs8 readable`)
 	if out, err := script.CombinedOutput(); err != nil {
 		t.Fatalf("%v (package openssl)\n%s", err, out)
 	}
-	want := testkit.Must(oldkey.ReadRSA(filepath.Join(dir, "pkcs8")))
+	want := testkit.Must(signingkey.ReadRSA(filepath.Join(dir, "pkcs8")))
 	for _, name := range []string{"pkcs1", "pkcs1.der", "pkcs8.der", "both", "crlf"} {
-		if got, err := oldkey.ReadRSA(filepath.Join(dir, name)); err != nil || !got.Equal(want) {
+		if got, err := signingkey.ReadRSA(filepath.Join(dir, name)); err != nil || !got.Equal(want) {
 			t.Errorf("%s: not the same key: %v", name, err)
 		}
 	}
@@ -40,7 +40,7 @@ install -m 644 pkcs8 readable`)
 		"encrypted8": "is encrypted", "encrypted1": "is encrypted", "two": "2 private keys", "readable": "chmod 600",
 		"ed25519": "not an unencrypted RSA", "certificate": "not an unencrypted RSA", "truncated": "not an unencrypted RSA",
 	} {
-		if _, err := oldkey.ReadRSA(filepath.Join(dir, name)); err == nil || !strings.Contains(err.Error(), cause) {
+		if _, err := signingkey.ReadRSA(filepath.Join(dir, name)); err == nil || !strings.Contains(err.Error(), cause) {
 			t.Errorf("%s: got %v, want %q", name, err, cause)
 		}
 	}
