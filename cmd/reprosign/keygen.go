@@ -8,7 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/operate/setup"
-	"github.com/reprosign/reprosign/internal/status/joining"
+	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
 func (a *app) keygenCommand() *cobra.Command {
@@ -56,7 +56,7 @@ and give its .pub file to --public, and wherever else a key or an nkey seed is n
 			}
 			var checksum string
 			if k.Role != "" {
-				checksum = joining.KeyChecksum(public)
+				checksum = policydiff.KeyChecksum(public)
 			}
 			if output == "json" {
 				return a.printJSON(keyDocument{"reprosign/key/v1", public, checksum, k.Role, k.Name, file})

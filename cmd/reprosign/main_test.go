@@ -17,7 +17,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/joining"
+	"github.com/reprosign/reprosign/internal/status/policydiff"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -136,7 +136,7 @@ func (w *world) write(t testing.TB, dir string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := joining.JoinRequest{Architectures: []string{"amd64"}, Key: evidencetest.Ed25519Key(t, word, "gamma").VerifierKey, NATS: nats, Operator: "gamma"}
+		r := policydiff.JoinRequest{Architectures: []string{"amd64"}, Key: evidencetest.Ed25519Key(t, word, "gamma").VerifierKey, NATS: nats, Operator: "gamma"}
 		data, err := r.Encode()
 		files.put(name, data, err)
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/status/joining"
+	"github.com/reprosign/reprosign/internal/status/policydiff"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -35,7 +35,7 @@ func TestThePageOfAPolicyShowsWhatLoosensFirst(t *testing.T) {
 	h := newHouse(t)
 	next := h.loosen()
 	page := h.page("/policies/2")
-	wantText(t, page, "<b>Looser:</b> suite stable: kinds gains <i>", joining.KeyChecksum(next.Signers[0].Key.String()))
+	wantText(t, page, "<b>Looser:</b> suite stable: kinds gains <i>", policydiff.KeyChecksum(next.Signers[0].Key.String()))
 	refuseText(t, page, "<i>")
 	if looser, other := strings.Index(page, "<b>Looser:</b> suite stable: retries"), strings.Index(page, "<li>serial changes from 1 to 2"); looser < 0 || other < looser {
 		t.Errorf("the loosening change is at %d, another one at %d", looser, other)

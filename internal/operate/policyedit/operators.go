@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/status/joining"
+	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
 // Operators is a change of who rebuilds, who witnesses, who administers and who approves.
@@ -99,12 +99,12 @@ func tighten(p *policy.Policy) {
 }
 
 // request reads a request and shows its checksum.
-func (o Operators) request(file string) (joining.JoinRequest, error) {
-	data, err := config.ReadFile(file, joining.MaxJoinRequest)
+func (o Operators) request(file string) (policydiff.JoinRequest, error) {
+	data, err := config.ReadFile(file, policydiff.MaxJoinRequest)
 	if err != nil {
-		return joining.JoinRequest{}, err
+		return policydiff.JoinRequest{}, err
 	}
-	r, err := joining.ParseJoinRequest(data)
+	r, err := policydiff.ParseJoinRequest(data)
 	if err != nil {
 		return r, fmt.Errorf("%s: %w", file, err)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
-	"github.com/reprosign/reprosign/internal/status/joining"
+	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
 // advance puts the next policy into force.
@@ -29,7 +29,7 @@ func advance(t *testing.T, p *policyedit.Proposal, change policyedit.Change) {
 	}
 }
 
-func writeRequest(t *testing.T, r joining.JoinRequest) []string {
+func writeRequest(t *testing.T, r policydiff.JoinRequest) []string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "request.txt")
 	data, err := r.Encode()
@@ -62,7 +62,7 @@ func TestAStolenKeyIsFoundInAnyPolicyAndStaysDeclared(t *testing.T) {
 	name := first.Key.Name()
 	replace := func(word string) policyedit.Operators {
 		key := evidencetest.Ed25519Key(t, word, name).VerifierKey
-		return operators(policyedit.Operators{ReplaceKey: writeRequest(t, joining.JoinRequest{Key: key, NATS: first.NATS, Operator: first.Operator})})
+		return operators(policyedit.Operators{ReplaceKey: writeRequest(t, policydiff.JoinRequest{Key: key, NATS: first.NATS, Operator: first.Operator})})
 	}
 	advance(t, &p, replace("second").Apply)
 	second := p.Current.Rebuilders[0].Key
@@ -142,7 +142,7 @@ func TestMoreThanHalfOfTheWitnessesMustCosignAsTheyComeAndGo(t *testing.T) {
 	p, admins := newProposal(t)
 	p.Keys = admins
 	request := func(name string) []string {
-		return writeRequest(t, joining.JoinRequest{Key: evidencetest.WitnessKey(t, name).VerifierKey, Operator: name, URL: "https://" + name + ".example.net"})
+		return writeRequest(t, policydiff.JoinRequest{Key: evidencetest.WitnessKey(t, name).VerifierKey, Operator: name, URL: "https://" + name + ".example.net"})
 	}
 	for i, step := range []struct {
 		policyedit.Operators

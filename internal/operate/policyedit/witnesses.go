@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/status/joining"
+	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
 // OperatorOf returns the usual name of a host's operator in a policy: example for log.example.org.
@@ -18,11 +18,11 @@ func OperatorOf(host string) string {
 	return labels[max(0, len(labels)-2)]
 }
 
-func witnessOf(r joining.JoinRequest) policy.Witness {
+func witnessOf(r policydiff.JoinRequest) policy.Witness {
 	return policy.Witness{Key: r.Key, Operator: r.Operator, URL: r.URL}
 }
 
-func addWitness(p *policy.Policy, r joining.JoinRequest) error {
+func addWitness(p *policy.Policy, r policydiff.JoinRequest) error {
 	if indexOf(witnessKeys(p), r.Key.Name()) >= 0 {
 		return failure.Advise(failure.Usagef("the policy has a witness %s already", r.Key.Name()), "to give it a new key or address, use --replace-key")
 	}
@@ -30,7 +30,7 @@ func addWitness(p *policy.Policy, r joining.JoinRequest) error {
 	return nil
 }
 
-func replaceWitness(p *policy.Policy, r joining.JoinRequest) error {
+func replaceWitness(p *policy.Policy, r policydiff.JoinRequest) error {
 	i := indexOf(witnessKeys(p), r.Key.Name())
 	if i < 0 {
 		return failure.Advise(unknownWitness(p, "--replace-key", r.Key.Name()), "to add it, use --add")

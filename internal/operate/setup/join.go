@@ -13,7 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/status/joining"
+	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
 // JoinOptions are what a person says about a new rebuilder or witness.
@@ -43,7 +43,7 @@ type Joined struct {
 	// The rest is empty after a dry run.
 
 	RequestFile string
-	Request     joining.JoinRequest
+	Request     policydiff.JoinRequest
 	// Line is the request as the admins need it, and Checksum is for confirming it over another channel.
 	Line, Checksum string
 	// AdminKey and Settings are the files that an admin gives to the commands. Others have none.
@@ -133,7 +133,7 @@ func planRebuilder(ctx context.Context, place Place, o JoinOptions) (op Operator
 
 // earlierRequest returns the request of an earlier call, which is empty if there was none. It
 // refuses options that contradict it.
-func earlierRequest(file string, o JoinOptions) (joining.JoinRequest, error) {
+func earlierRequest(file string, o JoinOptions) (policydiff.JoinRequest, error) {
 	r, _, err := readRequest(file)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && o.Name == "":
@@ -151,12 +151,12 @@ func earlierRequest(file string, o JoinOptions) (joining.JoinRequest, error) {
 	return r, nil
 }
 
-func readRequest(file string) (joining.JoinRequest, string, error) {
-	line, err := config.ReadFile(file, joining.MaxJoinRequest)
+func readRequest(file string) (policydiff.JoinRequest, string, error) {
+	line, err := config.ReadFile(file, policydiff.MaxJoinRequest)
 	if err != nil {
-		return joining.JoinRequest{}, "", err
+		return policydiff.JoinRequest{}, "", err
 	}
-	r, err := joining.ParseJoinRequest(line)
+	r, err := policydiff.ParseJoinRequest(line)
 	if err != nil {
 		return r, "", fmt.Errorf("%s: %w", file, err)
 	}

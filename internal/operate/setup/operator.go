@@ -13,7 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/sshagent"
-	"github.com/reprosign/reprosign/internal/status/joining"
+	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
 // Operator is the installation of a further operator: one rebuilder, which joins an [Installation].
@@ -152,7 +152,7 @@ func (o Operator) checkSameInstallation(invited *policy.Version, own attest.Veri
 
 func (o Operator) request(context.Context) ([]byte, error) {
 	keys := publicHalves{place: o.Place}
-	r := joining.JoinRequest{
+	r := policydiff.JoinRequest{
 		Architectures: []string{o.Architecture}, Key: keys.key(rebuilderName, "attestation.pem", o.Name), NATS: keys.seed(rebuilderName), Operator: o.Name,
 	}
 	if o.Admin {

@@ -17,7 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
-	"github.com/reprosign/reprosign/internal/status/joining"
+	"github.com/reprosign/reprosign/internal/status/policydiff"
 	"github.com/reprosign/reprosign/witness"
 )
 
@@ -260,7 +260,7 @@ func (w cosigner) request(context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return joining.JoinRequest{Key: key.VerifierKey, Operator: w.operator, URL: cmp.Or(w.url, "http://"+w.listen)}.Encode()
+	return policydiff.JoinRequest{Key: key.VerifierKey, Operator: w.operator, URL: cmp.Or(w.url, "http://"+w.listen)}.Encode()
 }
 
 // follow verifies that the offered policies follow from the witness's own, and has it cosign the

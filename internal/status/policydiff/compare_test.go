@@ -12,7 +12,6 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/status/joining"
 )
 
 // filled returns a policy in which every member has a value, and every list one item.
@@ -152,7 +151,7 @@ func TestEveryMemberThatChangesIsShownAndJudged(t *testing.T) {
 		eachMember(value, path, func(path string, v reflect.Value) {
 			want := strings.Trim(fmt.Sprint(v), "[]")
 			if key, ok := v.Interface().(attest.VerifierKey); ok {
-				want = joining.KeyChecksum(key.String())
+				want = KeyChecksum(key.String())
 			}
 			if shown := strings.Join(lines(up), "\n"); !strings.Contains(shown, want) && !strings.HasPrefix(want, "{") {
 				t.Errorf("%s: %s is not in:\n%s", path, want, shown)
@@ -308,7 +307,7 @@ func TestAMemberWithoutARuleIsShownAsLoosening(t *testing.T) {
 func TestEveryAdminSeesTheChecksumThatJoinPrinted(t *testing.T) {
 	t.Parallel()
 	key := func(role, name string) attest.VerifierKey { return evidencetest.Ed25519Key(t, role, name).VerifierKey }
-	for name, r := range map[string]joining.JoinRequest{
+	for name, r := range map[string]JoinRequest{
 		"a rebuilder":             {Key: key("rebuilder", "gamma")},
 		"an admin too":            {Key: key("rebuilder", "gamma"), Admin: new(key("admin", "gamma"))},
 		"new keys":                {Key: key("rebuilder", "holder")},

@@ -13,7 +13,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/status/joining"
 )
 
 // member is a field of one of the policy's structs.
@@ -94,10 +93,10 @@ func isGroup(t reflect.Type) bool {
 func text(v reflect.Value) string {
 	switch key := v.Interface().(type) {
 	case attest.VerifierKey:
-		return fmt.Sprintf("%s (checksum %s)", key.Name(), joining.KeyChecksum(key.String()))
+		return fmt.Sprintf("%s (checksum %s)", key.Name(), KeyChecksum(key.String()))
 	case policy.TagKey:
 		if key.OpenPGP != nil { // a renewal keeps fingerprint and user ids
-			return fmt.Sprintf("%v, %d bytes with checksum %s", key, len(key.OpenPGP), joining.KeyChecksum(string(key.OpenPGP)))
+			return fmt.Sprintf("%v, %d bytes with checksum %s", key, len(key.OpenPGP), KeyChecksum(string(key.OpenPGP)))
 		}
 	}
 	switch v.Kind() {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/status/joining"
 )
 
 // request is [comparison.joins] for a group whose member m changes, if that is its key.
@@ -20,20 +19,20 @@ func (c *comparison) request(group reflect.Value, m member) []string {
 // joins returns the checksum that reprosign join printed for a rebuilder or a witness, if v is
 // one. Only the first admin has the request, so it is put together again from the policy.
 func (c *comparison) joins(v reflect.Value) (lines []string) {
-	say := func(what string, request joining.JoinRequest) {
+	say := func(what string, request JoinRequest) {
 		if checksum, err := request.Checksum(); err == nil { // what stands in a valid policy can be encoded
 			lines = append(lines, what+": checksum "+checksum)
 		}
 	}
 	if w, ok := v.Interface().(policy.Witness); ok && w.URL != "" {
-		say("request of reprosign join --witness", joining.JoinRequest{Key: w.Key, Operator: w.Operator, URL: w.URL})
+		say("request of reprosign join --witness", JoinRequest{Key: w.Key, Operator: w.Operator, URL: w.URL})
 	}
 	r, ok := v.Interface().(policy.Rebuilder)
 	if !ok {
 		return lines
 	}
-	with := func(admin *attest.VerifierKey) joining.JoinRequest {
-		return joining.JoinRequest{Admin: admin, Architectures: r.Architectures, Key: r.Key, NATS: r.NATS, Operator: r.Operator}
+	with := func(admin *attest.VerifierKey) JoinRequest {
+		return JoinRequest{Admin: admin, Architectures: r.Architectures, Key: r.Key, NATS: r.NATS, Operator: r.Operator}
 	}
 	admin := adminOf(c.after, r.Key.Name())
 	if admin != nil {

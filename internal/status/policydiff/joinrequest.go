@@ -1,6 +1,4 @@
-// Package joining has what a new party sends to the admins, and the checksums with which
-// two people make sure that a key was not changed on its way.
-package joining
+package policydiff
 
 import (
 	"bytes"
