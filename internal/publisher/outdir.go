@@ -20,7 +20,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/client/export"
-	"github.com/reprosign/reprosign/internal/format/embedded"
+	"github.com/reprosign/reprosign/internal/format/derive"
 )
 
 var errOtherContent = errors.New("the content is not what was decided")
@@ -125,7 +125,7 @@ func (o *outDir) hasArtifact(a attest.Artifact) (bool, error) {
 // keepAttached accepts a file that differs from an artifact only by signatures of this release. It
 // gets no detached signature, which would not be valid for it.
 func (o *outDir) keepAttached(a attest.Artifact, f *os.File) error {
-	file, err := embedded.ReadSigned(f)
+	file, err := derive.ReadSigned(f)
 	if err == nil {
 		_, err = file.Check(o.report, a.Name)
 	}
@@ -231,7 +231,7 @@ func (o *outDir) finish() (paths []string, err error) {
 	for _, a := range o.artifacts {
 		path := filepath.Join(o.path, a.Name)
 		paths = append(paths, path)
-		if !o.attached[a.Name] && embedded.HasSignatureFor(o.report, a.Name) {
+		if !o.attached[a.Name] && derive.HasSignatureFor(o.report, a.Name) {
 			o.progress.Hintf("rpm and firmware read only a signature inside the file; before you publish it, run: reprosign attach %s", path)
 		}
 	}

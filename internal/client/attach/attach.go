@@ -17,7 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/verify"
-	"github.com/reprosign/reprosign/internal/format/embedded"
+	"github.com/reprosign/reprosign/internal/format/derive"
 )
 
 // Request says what to attach, and where the result goes.
@@ -95,10 +95,10 @@ func (q Request) openEvidence() (*evidence.Bundle, *evidence.Report, error) {
 }
 
 // choose requires that a file is exactly as it was decided, and returns the signatures that go into it.
-func (q Request) choose(from *os.File, report *evidence.Report) (*embedded.SignedFile, *evidence.Embedded, error) {
-	file, err := embedded.ReadSigned(from)
+func (q Request) choose(from *os.File, report *evidence.Report) (*derive.SignedFile, *evidence.Embedded, error) {
+	file, err := derive.ReadSigned(from)
 	switch {
-	case errors.Is(err, embedded.ErrOtherFormat):
+	case errors.Is(err, derive.ErrOtherFormat):
 		return nil, nil, failure.Advise(failure.New(failure.Usage, err), "other files have a detached signature, which reprosign evidence extract writes")
 	case err != nil:
 		return nil, nil, adviseFetch(failure.New(failure.Usage, err), report)
@@ -112,7 +112,7 @@ func (q Request) choose(from *os.File, report *evidence.Report) (*embedded.Signe
 	if err != nil {
 		return nil, nil, err
 	}
-	if !embedded.HasSignatureFor(report, built.Artifact.Name) {
+	if !derive.HasSignatureFor(report, built.Artifact.Name) {
 		return nil, nil, noSignature(file.Derivation, report)
 	}
 	chosen, err := report.CheckDerived(built.Artifact.Name, file.Derivation, file.Value())
@@ -155,7 +155,7 @@ func (q Request) otherFile(report *evidence.Report) error {
 	return failure.Advise(err, "name the evidence of this file")
 }
 
-func alreadySigned(file *embedded.SignedFile, report *evidence.Report) error {
+func alreadySigned(file *derive.SignedFile, report *evidence.Report) error {
 	signed, err := file.Check(report, "")
 	if err != nil {
 		return adviseFetch(failure.Usagef("it is already signed, and does not match this evidence"), report)
@@ -176,7 +176,7 @@ func noSignature(d attest.Derivation, report *evidence.Report) error {
 		what, how = "over its rpm header", "reprosign policy edit --suite "+suite+" --rpm-headers on --key ADMINKEY"
 	}
 	err := failure.Newf(failure.Refused, "its release has no signature %s", what)
-	if embedded.Allowed(report, d) {
+	if derive.Allowed(report, d) {
 		return failure.Advise(err, "the suite allows one, but the request did not ask for it; submit the source again with --trust and without "+
 			"the recipe's parameter %s, and use the evidence of that release", attest.DeriveParameter)
 	}

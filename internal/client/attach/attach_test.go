@@ -18,9 +18,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/client/attach"
 	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/format/derive/embeddedtest"
 	"github.com/reprosign/reprosign/internal/format/efi"
 	"github.com/reprosign/reprosign/internal/format/efi/efitest"
-	"github.com/reprosign/reprosign/internal/format/embedded/embeddedtest"
 	"github.com/reprosign/reprosign/internal/format/rpmfile/rpmtest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )

@@ -14,8 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/client/attach"
 	"github.com/reprosign/reprosign/internal/client/export"
 	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/format/derive/embeddedtest"
 	"github.com/reprosign/reprosign/internal/format/efi/efitest"
-	"github.com/reprosign/reprosign/internal/format/embedded/embeddedtest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/verify"
-	"github.com/reprosign/reprosign/internal/format/embedded"
+	"github.com/reprosign/reprosign/internal/format/derive"
 )
 
 // destination is where the signed file goes.
@@ -48,7 +48,7 @@ func (q Request) destination() (destination, error) {
 }
 
 // write gives the signed file its name only after it has read it back and verified it.
-func (to destination) write(ctx context.Context, file *embedded.SignedFile, chosen *evidence.Embedded, report *evidence.Report) error {
+func (to destination) write(ctx context.Context, file *derive.SignedFile, chosen *evidence.Embedded, report *evidence.Report) error {
 	content, err := file.Signed(chosen.Signatures)
 	if err != nil {
 		return err
@@ -58,7 +58,7 @@ func (to destination) write(ctx context.Context, file *embedded.SignedFile, chos
 		if _, err := io.Copy(f, content); err != nil {
 			return err
 		}
-		written, err := embedded.ReadSigned(f)
+		written, err := derive.ReadSigned(f)
 		if err == nil {
 			_, err = written.Check(report, chosen.File.Name)
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/format/embedded"
+	"github.com/reprosign/reprosign/internal/format/derive"
 )
 
 // FileTarget returns the target for a file or a pipe, which it hashes.
@@ -30,7 +30,7 @@ func FileTarget(path string) (Target, error) {
 	if t.Digest, err = digestOf(f); err != nil {
 		return Target{}, fmt.Errorf("hashing %s: %w", path, err)
 	}
-	if file, unfit := embedded.ReadSigned(f); unfit == nil && file.LooksAttached() {
+	if file, unfit := derive.ReadSigned(f); unfit == nil && file.LooksAttached() {
 		t.Derived, err = digestOf(file.Value())
 		return t, err
 	}

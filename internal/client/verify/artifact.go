@@ -14,8 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/format/derive"
 	"github.com/reprosign/reprosign/internal/format/efi"
-	"github.com/reprosign/reprosign/internal/format/embedded"
 )
 
 func openRelease(path string, data []byte, trust evidence.Trust) (*Evidence, error) {
@@ -76,9 +76,9 @@ func (r *Result) checkArtifact(report *evidence.Report, path, name string) error
 	r.addSignatures(file)
 	switch {
 	case r.Attached != "":
-	case embedded.HasSignatureFor(report, r.Artifact.Name):
+	case derive.HasSignatureFor(report, r.Artifact.Name):
 		r.Caveats = append(r.Caveats, "not attached: "+r.Artifact.Name+" does not contain its signature yet; reprosign attach puts it in")
-	case embedded.Allowed(report, attest.DeriveAuthenticode) && efi.Is(f, r.Artifact.Size):
+	case derive.Allowed(report, attest.DeriveAuthenticode) && efi.Is(f, r.Artifact.Size):
 		r.Caveats = append(r.Caveats, r.Artifact.Name+" is an EFI program, but its release has no signature for Secure Boot; reprosign attach says how to get one")
 	}
 	return nil

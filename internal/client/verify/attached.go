@@ -8,7 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/format/embedded"
+	"github.com/reprosign/reprosign/internal/format/derive"
 )
 
 // match is a file that is an artifact of a release.
@@ -28,8 +28,8 @@ func matchFile(report *evidence.Report, name string, f *os.File) (match, error) 
 	if !errors.Is(mismatch, evidence.ErrNotVerified) {
 		return match{}, mismatch
 	}
-	file, err := embedded.ReadSigned(f)
-	if err != nil && embedded.HasSignatureFor(report, name) {
+	file, err := derive.ReadSigned(f)
+	if err != nil && derive.HasSignatureFor(report, name) {
 		return match{}, fmt.Errorf("%w; %w", mismatch, err)
 	}
 	if err != nil || len(file.Signatures) == 0 {

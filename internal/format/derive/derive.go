@@ -21,7 +21,7 @@ var errSigned = errors.New("it is signed already; the build must leave it unsign
 func Value(d attest.Derivation, r io.ReaderAt, file attest.Artifact) (io.Reader, error) {
 	switch d {
 	case attest.DeriveAuthenticode:
-		return authenticode(r, file.Size)
+		return efiValue(r, file.Size)
 	case attest.DeriveRPMHeader:
 		return rpmHeader(r, file.Size)
 	default:
@@ -30,7 +30,7 @@ func Value(d attest.Derivation, r io.ReaderAt, file attest.Artifact) (io.Reader,
 	}
 }
 
-func authenticode(r io.ReaderAt, size int64) (io.Reader, error) {
+func efiValue(r io.ReaderAt, size int64) (io.Reader, error) {
 	if !efi.Is(r, size) {
 		return nil, nil
 	}

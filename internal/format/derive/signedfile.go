@@ -1,6 +1,4 @@
-// Package embedded treats alike the files that carry their signatures inside: EFI programs and rpm
-// packages. Such a signature is over a value that is derived from the file, and that signing does not change.
-package embedded
+package derive
 
 import (
 	"bytes"
