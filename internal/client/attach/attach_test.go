@@ -18,14 +18,14 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/client/attach"
 	"github.com/reprosign/reprosign/internal/client/verify"
-	"github.com/reprosign/reprosign/internal/format/derive/embeddedtest"
+	"github.com/reprosign/reprosign/internal/format/derive/derivetest"
 	"github.com/reprosign/reprosign/internal/format/efi"
 	"github.com/reprosign/reprosign/internal/format/efi/efitest"
 	"github.com/reprosign/reprosign/internal/format/rpmfile/rpmtest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-const program, rpm = embeddedtest.Program, embeddedtest.Package
+const program, rpm = derivetest.Program, derivetest.Package
 
 func write(t *testing.T, path string, data []byte) {
 	t.Helper()
@@ -35,7 +35,7 @@ func write(t *testing.T, path string, data []byte) {
 }
 
 // request is for a file in a new directory with the whole release.
-func request(t *testing.T, r *embeddedtest.Release, name string) attach.Request {
+func request(t *testing.T, r *derivetest.Release, name string) attach.Request {
 	t.Helper()
 	dir, bundle := r.Dist(t)
 	return attach.Request{File: filepath.Join(dir, name), Evidence: bundle, Trust: r.Trust}
@@ -76,7 +76,7 @@ func wantError(t *testing.T, err error, status int, text string) {
 
 func TestAProgramGetsAllSignaturesOrTheChosenOne(t *testing.T) {
 	t.Parallel()
-	r := embeddedtest.New(t)
+	r := derivetest.New(t)
 	for certificate, want := range map[string][][]byte{"": r.Signatures, strings.ToLower(r.Certificates[1].Fingerprint()): r.Signatures[1:]} {
 		q := request(t, r, program)
 		q.Certificate = certificate
@@ -88,7 +88,7 @@ func TestAProgramGetsAllSignaturesOrTheChosenOne(t *testing.T) {
 
 func TestBadInputIsRefusedWithItsCauseAndNothingChanges(t *testing.T) {
 	t.Parallel()
-	r := embeddedtest.New(t)
+	r := derivetest.New(t)
 	refused := func(q attach.Request, status int, cause string) {
 		t.Helper()
 		before := beside(q.File)
@@ -120,10 +120,10 @@ func TestBadInputIsRefusedWithItsCauseAndNothingChanges(t *testing.T) {
 		write(t, q.File, c.file)
 		refused(q, c.status, c.cause)
 	}
-	without := embeddedtest.With(t)
+	without := derivetest.With(t)
 	refused(request(t, without, program), failure.Refused, "secure-boot enable --suite stable")
 	refused(request(t, without, rpm), failure.Refused, "--rpm-headers on")
-	refused(request(t, embeddedtest.With(t, attest.DeriveRPMHeader), program), failure.Refused, "the request did not ask for it")
+	refused(request(t, derivetest.With(t, attest.DeriveRPMHeader), program), failure.Refused, "the request did not ask for it")
 
 	with := func(change func(*attach.Request)) attach.Request {
 		q := request(t, r, program)
@@ -140,7 +140,7 @@ func TestBadInputIsRefusedWithItsCauseAndNothingChanges(t *testing.T) {
 
 func TestAnInterruptedRunChangesNothingAndTheNextRemovesWhatAKilledOneLeft(t *testing.T) {
 	t.Parallel()
-	q := request(t, embeddedtest.New(t), rpm)
+	q := request(t, derivetest.New(t), rpm)
 	before := beside(q.File)
 	write(t, filepath.Join(filepath.Dir(q.File), ".reprosign-killed.partial"), nil)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -152,7 +152,7 @@ func TestAnInterruptedRunChangesNothingAndTheNextRemovesWhatAKilledOneLeft(t *te
 
 func TestReplacingKeepsTheModeTheLinksAndOtherPeoplesSignatures(t *testing.T) {
 	t.Parallel()
-	r := embeddedtest.New(t)
+	r := derivetest.New(t)
 	q := request(t, r, program)
 	file := q.File
 	q.File += ".symbolic"
@@ -171,7 +171,7 @@ func TestReplacingKeepsTheModeTheLinksAndOtherPeoplesSignatures(t *testing.T) {
 
 func TestOutLeavesTheFileAloneAndGivesTheSameBytesEachTime(t *testing.T) {
 	t.Parallel()
-	q := request(t, embeddedtest.New(t), program)
+	q := request(t, derivetest.New(t), program)
 	before := beside(q.File)
 	q.Out = filepath.Join(t.TempDir(), "BOOTX64.EFI")
 	first := attached(t, q)
@@ -183,7 +183,7 @@ func TestOutLeavesTheFileAloneAndGivesTheSameBytesEachTime(t *testing.T) {
 
 func TestWhatTheGateWouldRefuseIsSaid(t *testing.T) {
 	t.Parallel()
-	q := request(t, embeddedtest.New(t), program)
+	q := request(t, derivetest.New(t), program)
 	q.Out = filepath.Join(t.TempDir(), "BOOTX64.EFI")
 	write(t, q.Out+".sig", []byte("by the author"))
 	said := strings.Join(testkit.Must(attach.Attach(t.Context(), q)).Caveats, "\n")
@@ -194,7 +194,7 @@ func TestWhatTheGateWouldRefuseIsSaid(t *testing.T) {
 
 func TestAProgramThatGotNoSignatureForSecureBootIsNoted(t *testing.T) {
 	t.Parallel()
-	q := request(t, embeddedtest.With(t, attest.DeriveRPMHeader), program)
+	q := request(t, derivetest.With(t, attest.DeriveRPMHeader), program)
 	r := verify.Files([]string{q.File}, q.Evidence, q.Trust, verify.Options{})[0]
 	if !r.Verified || !strings.Contains(strings.Join(r.Caveats, "\n"), "no signature for Secure Boot") {
 		t.Errorf("verified: %v, with %q", r.Verified, r.Caveats)

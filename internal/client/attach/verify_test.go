@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/client/attach"
 	"github.com/reprosign/reprosign/internal/client/export"
 	"github.com/reprosign/reprosign/internal/client/verify"
-	"github.com/reprosign/reprosign/internal/format/derive/embeddedtest"
+	"github.com/reprosign/reprosign/internal/format/derive/derivetest"
 	"github.com/reprosign/reprosign/internal/format/efi/efitest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -25,7 +25,7 @@ func verified(q attach.Request, o verify.Options) *verify.Result {
 
 func TestASignedFileVerifiesUnderItsNameAndWithoutADetachedSignature(t *testing.T) {
 	t.Parallel()
-	r := embeddedtest.New(t)
+	r := derivetest.New(t)
 	for name, over := range map[string]attest.Derivation{program: attest.DeriveAuthenticode, rpm: attest.DeriveRPMHeader} {
 		q := request(t, r, name)
 		if got := verified(q, verify.Options{}); !got.Verified || !strings.Contains(strings.Join(got.Caveats, ""), "not attached") {
@@ -45,7 +45,7 @@ func TestASignedFileVerifiesUnderItsNameAndWithoutADetachedSignature(t *testing.
 
 func TestNoByteOfASignedFileCanChangeButTheChecksumOfAProgram(t *testing.T) {
 	t.Parallel()
-	r := embeddedtest.New(t)
+	r := derivetest.New(t)
 	report := testkit.Must(evidence.Verify(r.Bundle, r.Trust))
 	for name, want := range map[string][]int{program: {152, 153, 154, 155}, rpm: nil} {
 		q := request(t, r, name)
@@ -74,7 +74,7 @@ func TestNoByteOfASignedFileCanChangeButTheChecksumOfAProgram(t *testing.T) {
 
 func TestAProgramVerifiesOnlyWithItsOwnSignaturesAndNothingElse(t *testing.T) {
 	t.Parallel()
-	r := embeddedtest.New(t)
+	r := derivetest.New(t)
 	q, built, good := request(t, r, program), r.Files[program], r.Signatures[0]
 	for cause, file := range map[string][]byte{
 		"signature 2 in":       withSignatures(built, good, []byte("foreign")),
@@ -91,7 +91,7 @@ func TestAProgramVerifiesOnlyWithItsOwnSignaturesAndNothingElse(t *testing.T) {
 
 func TestTheGateAcceptsSignedFilesButNoDetachedSignatureBesideThem(t *testing.T) {
 	t.Parallel()
-	q := request(t, embeddedtest.New(t), program)
+	q := request(t, derivetest.New(t), program)
 	dir, detached := filepath.Dir(q.File), testkit.Must(os.ReadFile(q.File+".asc"))
 	gate := func() *verify.Gate {
 		return testkit.Must(verify.Directory(dir, q.Trust, verify.Expected{}, verify.Approvals{}))
@@ -110,7 +110,7 @@ func TestTheGateAcceptsSignedFilesButNoDetachedSignatureBesideThem(t *testing.T)
 
 func TestEvidenceIsFoundBesideAFileUnlessSeveralReleasesHaveIt(t *testing.T) {
 	t.Parallel()
-	q := request(t, embeddedtest.New(t), program)
+	q := request(t, derivetest.New(t), program)
 	if got, err := verify.EvidenceBeside(q.File, ""); got != q.Evidence {
 		t.Errorf("got %q, %v", got, err)
 	}
@@ -123,7 +123,7 @@ func TestEvidenceIsFoundBesideAFileUnlessSeveralReleasesHaveIt(t *testing.T) {
 
 func TestDerivedValuesAreNeitherShownNorExtractedAsFiles(t *testing.T) {
 	t.Parallel()
-	r := embeddedtest.New(t)
+	r := derivetest.New(t)
 	shown := testkit.Must(verify.ContentsOf(r.Bundle, nil))
 	if len(shown.Artifacts) != len(r.Files) || slices.ContainsFunc(shown.Signatures, func(s verify.SignedArtifact) bool { return r.Files[s.Artifact] == nil }) {
 		t.Errorf("shown: %v, %v", shown.Artifacts, shown.Signatures)

@@ -1,5 +1,5 @@
-// Package embeddedtest makes a signed release with an EFI program and an rpm package, for tests.
-package embeddedtest
+// Package derivetest makes a signed release with an EFI program and an rpm package, for tests.
+package derivetest
 
 import (
 	"bytes"
