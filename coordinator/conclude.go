@@ -8,12 +8,12 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/cause"
+	"github.com/reprosign/reprosign/internal/format/diffoscope"
 )
 
 // conclude fills in the likely cause of a release's differences, and what helps.
 func conclude(d *bus.Differences, comparisons []ComparisonView) {
-	var kind cause.Kind
+	var kind diffoscope.Kind
 	if f, c := leading(d.Files); c.Cause != "" {
 		kind = comparisons[slices.IndexFunc(comparisons, func(v ComparisonView) bool { return v.Number == c.Number })].Cause.Kind
 		d.Cause, d.Advice = causeOf(d.Files, f, c), kind.Advice(slices.ContainsFunc(f.Versions, onlyPublished))
@@ -62,7 +62,7 @@ func onlyPublished(v bus.FileVersion) bool { return len(v.Rebuilders) == 0 }
 
 // retryUseless reports whether the same request would end in the same way. A retry uses the same
 // source and the same build environment, so it helps only against faults of machines.
-func retryUseless(d *bus.Differences, kind cause.Kind) bool {
+func retryUseless(d *bus.Differences, kind diffoscope.Kind) bool {
 	var built, failed, differ int
 	for _, b := range d.Builds {
 		switch {
@@ -83,5 +83,5 @@ func retryUseless(d *bus.Differences, kind cause.Kind) bool {
 		return true
 	}
 	// An operator can change a machine's tools, but not what the source records about its build.
-	return kind == cause.Date || kind == cause.FileOrder || kind == cause.LineOrder
+	return kind == diffoscope.Date || kind == diffoscope.FileOrder || kind == diffoscope.LineOrder
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/cause"
+	"github.com/reprosign/reprosign/internal/format/diffoscope"
 )
 
 // BuildView is the statement by which a rebuilder's build of a release is shown.
@@ -31,11 +31,11 @@ type ComparisonView struct {
 	Number        int
 	Name          string // of the artifact
 	First, Second attest.Digest
-	MadeBy        string      // the rebuilder that took it last
-	Outcome       string      // as in [bus.ComparisonResult]; empty until it is made
-	Size          int64       // of the text
-	Head          []byte      // its beginning
-	Cause         cause.Cause // what it shows; zero without a text
+	MadeBy        string           // the rebuilder that took it last
+	Outcome       string           // as in [bus.ComparisonResult]; empty until it is made
+	Size          int64            // of the text
+	Head          []byte           // its beginning
+	Cause         diffoscope.Cause // what it shows; zero without a text
 }
 
 // BuildReader reads what is public of the builds of a release: nothing before its embargo
@@ -253,7 +253,7 @@ func comparisonsOf(f bus.DifferingFile, all []ComparisonView) []bus.ComparisonOf
 		}
 		shown := bus.ComparisonOf{Number: c.Number, First: letters[c.First], Second: letters[c.Second], Outcome: c.Outcome}
 		if c.Outcome != "" {
-			shown.MadeBy, shown.Size, shown.Head = c.MadeBy, c.Size, head(cause.Excerpt(c.Head))
+			shown.MadeBy, shown.Size, shown.Head = c.MadeBy, c.Size, head(diffoscope.Excerpt(c.Head))
 		}
 		if c.Outcome == bus.Compared {
 			shown.Cause = c.Cause.Sentence

@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/cause"
+	"github.com/reprosign/reprosign/internal/format/diffoscope"
 )
 
 var _ coordinator.BuildFileReader = (*Reader)(nil)
@@ -56,7 +56,7 @@ func (r *Reader) Comparisons(ctx context.Context, release attest.Digest) ([]coor
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (c coordinator.ComparisonView, err error) {
 		err = row.Scan(&c.Number, &c.Name, digest{&c.First}, digest{&c.Second}, &c.MadeBy, &c.Outcome, &c.Size, &c.Head, &c.Cause.Sentence, &c.Cause.Kind)
 		if c.Cause.Sentence == "" && c.Size > 0 { // it was stored by an earlier version
-			c.Cause = cause.CauseOf(c.Head, cause.Options{Cut: c.Size > int64(len(c.Head))})
+			c.Cause = diffoscope.CauseOf(c.Head, diffoscope.Options{Cut: c.Size > int64(len(c.Head))})
 		}
 		return c, err
 	})

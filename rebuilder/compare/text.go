@@ -5,7 +5,7 @@ import (
 	"unicode"
 
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/cause"
+	"github.com/reprosign/reprosign/internal/format/diffoscope"
 )
 
 // textOf returns what diffoscope printed as a text that is safe to show, after a sentence
@@ -19,10 +19,10 @@ func textOf(note string, printed []byte, cut bool) []byte {
 		text = append([]byte(note+"\n"), printed...)
 	}
 	text = clean(text)
-	if room := bus.MaxComparison - len(cause.CutNote); cut || len(text) > room {
+	if room := bus.MaxComparison - len(diffoscope.CutNote); cut || len(text) > room {
 		text = text[:min(len(text), room)]
 		text = text[:bytes.LastIndexByte(text, '\n')+1] // at the end of a line
-		return append(text, cause.CutNote...)
+		return append(text, diffoscope.CutNote...)
 	}
 	return text
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/process"
-	"github.com/reprosign/reprosign/internal/status/cause"
+	"github.com/reprosign/reprosign/internal/format/diffoscope"
 	"github.com/reprosign/reprosign/rebuilder/compare"
 )
 
@@ -73,7 +73,7 @@ func (m *machine) explain(ctx context.Context, different []Difference, firstDir,
 			m.Progress.Hintf("run it yourself: diffoscope %s %s", first, second)
 			return
 		}
-		found := cause.CauseOf(report, cause.Options{})
+		found := diffoscope.CauseOf(report, diffoscope.Options{})
 		different[i].Report, different[i].Cause, different[i].Advice = string(report), found.Sentence, found.Kind.Advice(false)
 	}
 }

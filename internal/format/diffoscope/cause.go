@@ -1,7 +1,7 @@
-// Package cause names the likely cause of a difference, from the text that diffoscope prints.
+// Package diffoscope names the likely cause of a difference, from the text that diffoscope prints.
 //
 // The result is help for people and no evidence. The text may come from anybody, so the work on it is bounded.
-package cause
+package diffoscope
 
 import (
 	"fmt"
