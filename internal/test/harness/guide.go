@@ -112,15 +112,29 @@ var (
 
 const ctrlC = "# Ctrl-C in reprosign run\n"
 
-// Follow runs the blocks of a page in their order. Before is called with each. It returns how many
-// commands there were, and what they printed.
+// readPage returns a page of docs, or for "page.md#anchor" that section with its subsections.
+func readPage(t *testing.T, page string) string {
+	t.Helper()
+	name, anchor, _ := strings.Cut(page, "#")
+	data, err := os.ReadFile(testkit.Path("docs", name))
+	testkit.Check(t, err)
+	if anchor == "" {
+		return string(data)
+	}
+	title := strings.ReplaceAll(anchor, "-", `[^\w\n]+`)
+	heading := regexp.MustCompile(`(?ims)^(##+) ` + title + `\n(.*)`).FindStringSubmatch(string(data))
+	if heading == nil {
+		t.Fatalf("%s has no heading #%s", name, anchor)
+	}
+	next := regexp.MustCompile(fmt.Sprintf(`(?m)^#{2,%d} `, len(heading[1])))
+	return next.Split(heading[2], 2)[0]
+}
+
+// Follow runs the blocks of a page, or of its section "page.md#anchor", in their order. Before is
+// called with each. It returns how many commands there were, and what they printed.
 func (g *Guide) Follow(t *testing.T, page string, before func(m *Machine, text string)) (commands int, printed string) {
 	t.Helper()
-	data, err := os.ReadFile(testkit.Path("docs", page))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, b := range block.FindAllStringSubmatch(string(data), -1) {
+	for _, b := range block.FindAllStringSubmatch(readPage(t, page), -1) {
 		m, text := g.Machines[b[1]], b[2]
 		if m == nil && slices.Contains(g.Others, b[1]) {
 			continue
