@@ -8,15 +8,15 @@
 // A vote passes through these files. Package store has the same ones, with jobs.go for
 // the signatures.
 //
-//   - ingest.go verifies votes, has the store count them, and answers with receipts.
-//   - evaluate.go applies the policy's rule to the votes. If enough operators agree,
+//   - vote_ingest.go verifies votes, has the store count them, and answers with receipts.
+//   - release_evaluate.go applies the policy's rule to the votes. If enough operators agree,
 //     the vote set closes.
-//   - decide.go sends closed releases to the signer, and checks and stores its
+//   - release_decide.go sends closed releases to the signer, and checks and stores its
 //     decisions. Package sequencer brings them into the log.
-//   - sign.go has the signer sign what is in the log, and builds the evidence.
+//   - release_sign.go has the signer sign what is in the log, and builds the evidence.
 //
-// Repository indexes (index.go, indexsign.go) and approved files and tags (approved.go,
-// approvedsign.go) have no votes. queue.go has the steps that they share.
+// Repository indexes (index.go, index_sign.go) and approved files and tags (approval.go,
+// approval_sign.go) have no votes. job_queue.go has the steps that they share.
 //
 // Call [New] first, then [Coordinator.Prepare] and [Coordinator.Run].
 package coordinator

@@ -33,9 +33,9 @@ var fileRules = []struct {
 		"rebuilder/backend", "rebuilder/compare/compare.go", "rebuilder/roots", "rebuilder/sandbox",
 		// Temporary files.
 		"internal/operate/box/lock.go", "internal/base/config/file.go", "internal/source/image/image.go", "internal/operate/policyedit/editor.go",
-		"rebuilder/explainfiles.go",
+		"rebuilder/explain_files.go",
 		// Files that grow, and devices.
-		"cmd/reprosign/waitresult.go", "internal/keys/signingkey/state.go", "internal/base/userfile/write.go", "monitor/state.go", "rebuilder/spool.go",
+		"cmd/reprosign/wait_result.go", "internal/keys/signingkey/state.go", "internal/base/userfile/write.go", "monitor/state.go", "rebuilder/spool.go",
 		// The soft HSM saves its state at each signature, and need not survive a power cut.
 		"signer/nethsm/nethsmtest/contents.go",
 	}},

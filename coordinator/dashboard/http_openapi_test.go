@@ -109,7 +109,7 @@ func TestTheDescriptionOfTheAPIFitsEveryAnswer(t *testing.T) {
 	routes := regexp.MustCompile(`serve\(mux, "(/api/[^"]+|/[^"]+\.json)"`).FindAllStringSubmatch(string(source), -1)
 	for _, route := range routes {
 		if _, ok := api.Paths[route[1]]; !ok {
-			t.Errorf("%s is not described; add it to operations in openapi.go", route[1])
+			t.Errorf("%s is not described; add it to operations in http_openapi.go", route[1])
 		}
 	}
 	if len(routes) != len(api.Paths) {
