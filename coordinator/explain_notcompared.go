@@ -13,21 +13,21 @@ import (
 
 // How long a file is expected soon.
 const (
-	// requestWait is for one that no agent was asked for. An agent asks within seconds after its build.
+	// requestWait is for one that no rebuilder was asked for. A rebuilder asks within seconds after its build.
 	requestWait = 30 * time.Second
-	// uploadWait is for one that an agent was asked for. It may have to download it first.
+	// uploadWait is for one that a rebuilder was asked for. It may have to download it first.
 	uploadWait = 10 * time.Minute
 )
 
 const (
-	valueNotCompared = "The files are equal, but the derived value %s is not. An agent is faulty or was changed; tell the operators."
+	valueNotCompared = "The files are equal, but the derived value %s is not. A rebuilder is faulty or was changed; tell the operators."
 	claimNotCompared = "The builds differ from the publisher's files. There is no comparison, because the coordinators have only the digests of these files. " +
 		"Read the build logs on the dashboard, or run diffoscope on the publisher's file and a rebuilt one. " +
 		"For a release from Git, reprosign build git+URL@TAG --suite SUITE --out DIR builds it as the rebuilders do. " +
-		"Otherwise an operator finds it in the agent's spool, for up to a week."
-	agentsUpload = "Agents ask every ten minutes what to upload, if they run a current version with the setting explain. " +
+		"Otherwise an operator finds it in the rebuilder's spool, for up to a week."
+	agentsUpload = "Rebuilders ask every ten minutes what to upload, if they run a current version with the setting explain. " +
 		"They keep a build for a week after its deadline; after that, request the release again."
-	nobodyCompares = "The files that differ are stored, but no agent compares files. Install the package diffoscope-minimal on an agent's machine. " +
+	nobodyCompares = "The files that differ are stored, but no rebuilder compares files. Install the package diffoscope-minimal on a rebuilder's machine. " +
 		"reprosign-rebuilder check then says whether its settings and sandbox allow it."
 )
 
@@ -76,7 +76,7 @@ func (x Explained) whyNot(f bus.DifferingFile, v bus.FileVersion) (reason string
 	pair := []bus.FileVersion{f.Versions[0], v}
 	not := f.Name + " is not compared. "
 	if i := slices.IndexFunc(pair, badSize); i >= 0 {
-		return not + fmt.Sprintf("Its version %s has %d bytes; agents compare files of 1 byte to %d MiB. An operator can run diffoscope on the file in the agent's spool.",
+		return not + fmt.Sprintf("Its version %s has %d bytes; rebuilders compare files of 1 byte to %d MiB. An operator can run diffoscope on the file in the rebuilder's spool.",
 			pair[i].Letter, pair[i].Size, bus.MaxOutput>>20), false
 	}
 	i := slices.IndexFunc(f.Comparisons, func(c bus.ComparisonOf) bool { return c.First == v.Letter || c.Second == v.Letter })
@@ -88,20 +88,20 @@ func (x Explained) whyNot(f bus.DifferingFile, v bus.FileVersion) (reason string
 	case x.Listed:
 		return not + fmt.Sprintf("A release gets at most %d comparisons, of %d GiB together.", maxPairs, MaxReleaseFiles>>30), false
 	case x.Ended < requestWait:
-		return "Waiting for the agents to upload " + f.Name + ".", true
+		return "Waiting for the rebuilders to upload " + f.Name + ".", true
 	}
-	return not + "No agent has offered its build. " + agentsUpload, false
+	return not + "No rebuilder has offered its build. " + agentsUpload, false
 }
 
 // whyNoText says why a comparison that has ended shows nothing.
 func whyNoText(not string, c bus.ComparisonOf) string {
 	switch {
 	case c.Outcome == bus.ComparisonTimeout:
-		return not + "diffoscope did not end in time on the agent of " + c.MadeBy + ". Run it yourself on both versions."
+		return not + "diffoscope did not end in time on rebuilder " + c.MadeBy + ". Run it yourself on both versions."
 	case c.Outcome == bus.ComparisonFailed && c.Size > 0:
-		return not + "diffoscope failed on the agent of " + c.MadeBy + "; its output says why."
+		return not + "diffoscope failed on rebuilder " + c.MadeBy + "; its output says why."
 	case c.Outcome == bus.ComparisonFailed:
-		return not + "Agents tried it three times without a result; the log of the agent of " + c.MadeBy + " says why."
+		return not + "Rebuilders tried it three times without a result; the log of rebuilder " + c.MadeBy + " says why."
 	case c.Size == 0:
 		return not + "Its comparison was removed to make room for newer ones."
 	}
@@ -121,18 +121,18 @@ func (x Explained) whatLacks(name string, pair []bus.FileVersion) (reason string
 		case f.Dropped:
 			return not + "It was removed to make room for newer files.", false
 		case f.Requested && f.Idle < uploadWait, f.Problem == "" && f.Idle < requestWait:
-			waiting = "Waiting for an agent to upload " + which + " of " + name + "."
+			waiting = "Waiting for a rebuilder to upload " + which + " of " + name + "."
 		case f.Problem != "":
 			return not + fmt.Sprintf("Rebuilder %s could not upload %s: %s.", f.FailedBy, which, strings.TrimSuffix(words.Plain(f.Problem), ".")), false
 		default:
-			return not + "No agent has uploaded " + which + ". " + agentsUpload, false
+			return not + "No rebuilder has uploaded " + which + ". " + agentsUpload, false
 		}
 	}
 	switch {
 	case waiting != "":
 		return waiting, true
 	case x.Comparing:
-		return fmt.Sprintf("Waiting for an agent to compare %s. A large file takes minutes, and an interrupted comparison is repeated after %d hours.",
+		return fmt.Sprintf("Waiting for a rebuilder to compare %s. A large file takes minutes, and an interrupted comparison is repeated after %d hours.",
 			name, comparisonLease/time.Hour), true
 	}
 	return not + nobodyCompares, false

@@ -8,7 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Check reports why the policy is not valid (docs/spec/policy.md, "Validity").
+// Check reports why the policy is not valid (docs/reference/policy.md, "Validity").
 // The error says which entry to change.
 func (p Policy) Check() error {
 	for _, check := range []func() error{p.checkHead, p.checkAdmins, p.checkLog, p.checkWitnesses, p.checkParties, p.checkApprovers, p.checkKeys, p.checkStolen, p.checkArchives, p.checkSuites} {

@@ -13,7 +13,7 @@ import (
 // later says what came with each format after the first: later[i] reports
 // whether a policy uses something that only readers of format i+2 understand, a
 // member or a new value of an old one. Whoever adds such a thing adds a format
-// here, in docs/spec/policy.md and in the table of CHANGELOG.md, unless the newest
+// here, in docs/reference/policy.md and in the table of CHANGELOG.md, unless the newest
 // one was not released yet.
 var later = []func(*Policy) bool{
 	// 2: indexes of a suite, and the certificates that sign them; witnesses' keys of type

@@ -217,7 +217,7 @@ func (d *duration) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// ParseYAML reads a policy as admins type it (docs/spec/policy.md). What it
+// ParseYAML reads a policy as admins type it (docs/reference/policy.md). What it
 // returns is valid, but signed by nobody.
 func ParseYAML(data []byte) (Policy, error) {
 	value, lines, err := jsonOfYAML(data)

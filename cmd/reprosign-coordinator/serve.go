@@ -20,9 +20,9 @@ import (
 
 // settings are the coordinator's; deploy/config/coordinator.toml explains each.
 type settings struct {
-	Name       string      `toml:"name" help:"name of the opening key in the policy"`
+	Name       string      `toml:"name" help:"name of this coordinator in the policy"`
 	Policy     string      `toml:"policy" help:"file with the pinned, signed policy"`
-	OpeningKey string      `toml:"opening_key" help:"file with the opening key"`
+	OpeningKey string      `toml:"opening_key" help:"file with the key that signs the start of each release, and receipts"`
 	LogKey     string      `toml:"log_key" help:"file with the log's checkpoint key"`
 	NextLogKey string      `toml:"next_log_key" help:"file with the log key that the next policy names"`
 	State      string      `toml:"state" help:"state directory, for the private database and bus of a single machine"`

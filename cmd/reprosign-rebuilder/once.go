@@ -35,7 +35,7 @@ func onceCommand(environ []string) *cobra.Command {
 	})
 	cmd.Long = `Build the releases that are waiting, get the receipts, upload what the coordinators
 want, and end. It is for a scheduled job or a laptop. It takes the settings of the
-permanent agent, and listens on no port. The spool may be empty at each start.
+permanent rebuilder, and listens on no port. The spool may be empty at each start.
 
 Exit status:
   0  every task was answered or skipped, or none was waiting; a source that does not

@@ -24,10 +24,10 @@ type settings struct {
 	Name    string          `toml:"name" help:"the rebuilder's name in the policy"`
 	Policy  string          `toml:"policy" help:"file with the pinned, signed policy"`
 	Key     string          `toml:"key" help:"file with the attestation key, or with the OpenSSH public key of one in ssh-agent"`
-	Spool   string          `toml:"spool" help:"directory of this agent's spool"`
+	Spool   string          `toml:"spool" help:"directory for the statements and outputs of this process"`
 	Slots   int             `toml:"slots" help:"number of builds at the same time"`
 	Timeout config.Duration `toml:"timeout" help:"timeout of one build"`
-	Drain   config.Duration `toml:"drain" help:"how long running builds may continue when the agent stops"`
+	Drain   config.Duration `toml:"drain" help:"how long running builds may continue when the rebuilder stops"`
 	Listen  string          `toml:"listen" help:"address for metrics and health checks"`
 	Replay  bool            `toml:"replay" help:"request all receipts again and resend what the coordinator lost; use it once after a restore"`
 	Keep    int             `toml:"keep" help:"size limit of the logs and outputs of finished builds in GB"`
@@ -44,7 +44,7 @@ type settings struct {
 		WorkDir  string   `toml:"work_dir" help:"directory for builds"`
 		Secrets  []string `toml:"secrets" help:"more files that no build may read"`
 		ReadOnly []string `toml:"read_only" help:"more directories of the host that builds may read"`
-		UIDBase  int      `toml:"uid_base" help:"first user id for builds, if the agent runs as root"`
+		UIDBase  int      `toml:"uid_base" help:"first user id for builds, if the rebuilder runs as root"`
 		UIDCount int      `toml:"uid_count" help:"number of user ids for builds"`
 	} `toml:"sandbox"`
 	Sources struct {
@@ -54,8 +54,8 @@ type settings struct {
 		Dir                 string   `toml:"dir" help:"directory for the packages of build environments; empty disables build environments"`
 		Limit               int      `toml:"limit" help:"size limit of the stored packages in GB"`
 		Environments        int      `toml:"environments" help:"how many installed build environments are kept"`
-		Listen              string   `toml:"listen" help:"address that serves the stored packages to other agents of this operator"`
-		Peers               []string `toml:"peers" help:"URLs of other agents of this operator that serve packages"`
+		Listen              string   `toml:"listen" help:"address that serves the stored packages to other rebuilders of this operator"`
+		Peers               []string `toml:"peers" help:"URLs of other rebuilders of this operator that serve packages"`
 		RegistryCredentials string   `toml:"registry_credentials" help:"file with the credentials for container registries, as skopeo login writes it"`
 	} `toml:"packages"`
 	Diffoscope struct {

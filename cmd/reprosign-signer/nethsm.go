@@ -14,7 +14,7 @@ import (
 // netHSMSettings is the table [nethsm].
 type netHSMSettings struct {
 	URL        string `toml:"url" help:"address of the NetHSM"`
-	Trust      string `toml:"trust" help:"sha256:<pin>, system or insecure-plain-http"`
+	Trust      string `toml:"trust" help:"sha256:<TLS fingerprint>, system or insecure-plain-http"`
 	User       string `toml:"user" help:"name of the operator on the NetHSM"`
 	Passphrase string `toml:"passphrase" help:"file with the operator's passphrase"`
 	Workers    int    `toml:"workers" help:"number of signatures at the same time, 1 to 4"`

@@ -47,7 +47,7 @@ Unlike a NetHSM, it is not locked after a restart. To rehearse unlocking, set bo
 the signer's settings, and run reprosign hsm setup. It then starts locked.
 
 When it is ready, it prints one line on standard output: "listening", the URL, and what a client should trust. That is the
-SHA-256 pin of the self-signed certificate, or insecure-plain-http with --plain. SIGTERM and SIGINT end the program.`,
+TLS fingerprint of the self-signed certificate, or insecure-plain-http with --plain. SIGTERM and SIGINT end the program.`,
 		Args:          cobra.NoArgs,
 		SilenceUsage:  true,
 		SilenceErrors: true,

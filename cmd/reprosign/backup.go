@@ -20,8 +20,8 @@ func (a *app) backupCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
 		Short: "Write an encrypted backup of the installation on this machine",
-		Long: `Write a backup of an installation that reprosign init created: database, settings, keys, the signer's promises and
-the agent's statements, and the newest intact backup of a NetHSM. The installation may be running. Caches, build outputs,
+		Long: `Write a backup of an installation that reprosign init created: database, settings, keys, the signer's record of signatures,
+the rebuilder's statements, and the newest intact backup of a NetHSM. The installation may be running. Caches, build outputs,
 the published repository and the keys in other devices are not included.
 
 The file is encrypted with age. Create an identity on another machine with age-keygen, and name its public key here or in

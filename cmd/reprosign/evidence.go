@@ -30,7 +30,7 @@ func (a *app) evidenceShowCommand() *cobra.Command {
 		Short: "Show what a bundle contains",
 		Long: `Show what the evidence of a release or of an approval contains. With --trust the bundle is verified first, except for
 the files. Without --trust nothing is checked.`,
-		Example: `  reprosign evidence show hello.evidence.json --trust policy.json`,
+		Example: `  reprosign evidence show hello.evidence.json --trust trust.json`,
 		Args:    cobra.ExactArgs(1),
 		RunE: a.do(func(_ context.Context, args []string) error {
 			if err := oneOf("output", output, "text", "json"); err != nil {

@@ -19,7 +19,7 @@ func (a *app) evidenceAnchorCommand() *cobra.Command {
 release's page links to: a Sigstore bundle with the proof of the other log. Get that log's public key (PEM) and its
 origin, which is the first line of its checkpoints, from its operators. The evidence bundle is verified first,
 except for the files.`,
-		Example: `  reprosign evidence anchor hello.anchor.sigstore.json hello.evidence.json --trust policy.json \
+		Example: `  reprosign evidence anchor hello.anchor.sigstore.json hello.evidence.json --trust trust.json \
     --key rekor.pem --origin rekor.example.org`,
 		Args: cobra.ExactArgs(2),
 		RunE: a.do(func(_ context.Context, args []string) error {

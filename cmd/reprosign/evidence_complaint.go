@@ -12,16 +12,16 @@ import (
 func (a *app) evidenceComplaintCommand() *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
-		Use:   "complaint COMPLAINT BUNDLE --trust POLICY",
+		Use:   "complaint COMPLAINT BUNDLE --trust FILE",
 		Short: "Check a rebuilder's complaint about a decision",
 		Long: `Check a rebuilder's complaint that a decision leaves out one of its statements, although the coordinator had
-confirmed with its signature that the statement counts. COMPLAINT is a file from the spool of the agent; receipt
+confirmed with its signature that the statement counts. COMPLAINT is a file from the rebuilder's spool; receipt
 and statement are in it. BUNDLE is the evidence of the release, which is verified first, except for the files. It may
 be the evidence of a decision that the log's witnesses saw too late, if nothing was signed on it.
 
 A justified complaint proves that the decision was made without a statement that counted. It does not prove whose
 fault that was, or that the decision would have been different.`,
-		Example: `  reprosign evidence complaint complaint.json hello.evidence.json --trust policy.json`,
+		Example: `  reprosign evidence complaint complaint.json hello.evidence.json --trust trust.json`,
 		Args:    cobra.ExactArgs(2),
 		RunE: a.do(func(_ context.Context, args []string) error {
 			if err := oneOf("output", output, "text", "json"); err != nil {

@@ -38,7 +38,7 @@ The parts of an approval's evidence have other names, so that no check of a rebu
 
 reprosign trust export writes a README, which says what each check with other tools proves and what it does
 not. Existing files are replaced only with --force.`,
-		Example: `  reprosign evidence extract hello.evidence.json --dir hello.evidence --trust policy.json
+		Example: `  reprosign evidence extract hello.evidence.json --dir hello.evidence --trust trust.json
   cosign verify-blob-attestation --bundle hello.evidence/decision.sigstore.json \
     --trusted-root trust/trusted_root.json --key trust/statement-SIGNER.pub \
     --type https://slsa.dev/verification_summary/v1 hello_2.10-3_amd64.deb`,

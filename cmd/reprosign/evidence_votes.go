@@ -26,7 +26,7 @@ comes from the release's page on the dashboard. This works for releases that end
 
 This does not prove that the file contains all statements. Evidence bundles prove more; they exist for decided releases.`,
 		Example: `  curl -O "$DASHBOARD/api/v1/releases/$RELEASE/votes"
-  reprosign evidence votes votes --trust policy.json`,
+  reprosign evidence votes votes --trust trust.json`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(_ context.Context, args []string) error {
 			if err := oneOf("output", output, "text", "json"); err != nil {

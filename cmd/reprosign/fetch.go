@@ -26,10 +26,10 @@ package also gets NAME.sig. Files that are there already are checked and not dow
 the same name is an error. After an interruption, run the command again. A file that reprosign attach has signed
 is kept, and gets no NAME.asc.
 
-The files come from an agent that built them, through the coordinators. Those of one release may have 8 GiB
-together. Agents keep them until 7 days after the release's deadline, unless they run out of space.` + releaseHelp,
-		Example: `  reprosign fetch "$RELEASE" --out dist --trust policy.json
-  reprosign verify --dir dist --trust policy.json`,
+The files come from a rebuilder that built them, through the coordinators. Those of one release may have 8 GiB
+together. Rebuilders keep them until 7 days after the release's deadline, unless they run out of space.` + releaseHelp,
+		Example: `  reprosign fetch "$RELEASE" --out dist --trust trust.json
+  reprosign verify --dir dist --trust trust.json`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
 			if w.OutDir == "" {

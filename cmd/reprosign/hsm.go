@@ -48,9 +48,9 @@ func (a *app) withHSM(f signerFlags, work func(*hsm.Device) error) error {
 func (a *app) hsmPinCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "pin URL",
-		Short: "Print the pin of a NetHSM's TLS certificate",
-		Long: `Print the SHA-256 digest of the TLS certificate that a device presents, as the setting nethsm.trust and the flag
---hsm-trust take it. No passphrase is sent.
+		Short: "Print the TLS fingerprint of a NetHSM",
+		Long: `Print the TLS fingerprint of a device: the SHA-256 of the certificate that it presents. The setting nethsm.trust and
+the flag --hsm-trust take it. It is not a PIN and not secret. No passphrase is sent.
 
 Whoever answers at the address gets your trust. Use a direct cable or a network that only you control.`,
 		Example: `  reprosign hsm pin https://192.168.1.1`,

@@ -40,7 +40,7 @@ With one operator there is no quorum, so the policy is marked as insecure. The c
 to type next. --dry-run lists the files and processes.
 
 Run it again after an interruption: it continues. If nothing is missing, it changes nothing. Until the device has
-a signing key, flags can correct its address and pin, and the user id and type of the key.`,
+a signing key, flags can correct its address and TLS fingerprint, and the user id and type of the key.`,
 		Example: `  reprosign init
   reprosign init --name log.example.org --user-id 'Example <packages@example.org>' --hsm https://192.168.1.1
   gpg --export-secret-keys FINGERPRINT | reprosign init --name log.example.org --user-id Example --hsm software --repository apt --import-key /dev/stdin
@@ -64,7 +64,7 @@ a signing key, flags can correct its address and pin, and the user id and type o
 					return nil, err
 				}
 				if urls := in.Services.URLs(); len(urls) > 0 && len(outcome.Missing) > 0 {
-					a.hint("to rebuild published Debian packages, publishers and agents download from %s; reprosign policy edit --snapshots none ends that", strings.Join(urls, " and "))
+					a.hint("to rebuild published Debian packages, publishers and rebuilders download from %s; reprosign policy edit --snapshots none ends that", strings.Join(urls, " and "))
 				}
 				if o.DryRun {
 					a.printPlan(in.Place, outcome)

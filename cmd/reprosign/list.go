@@ -68,7 +68,7 @@ This command prints what the server answers. To verify the evidence, use reprosi
 	f := cmd.Flags()
 	f.StringVar(&filter.Suite, "suite", "", "only releases of this suite")
 	f.StringVar(&filter.Source, "source", "", "only releases of this source")
-	f.StringVar(&filter.State, "state", "", "only releases in this state, such as building or signed")
+	f.StringVar(&filter.State, "state", "", "only releases in this state, such as building, logged (shown as decided on the dashboard) or signed")
 	f.StringVar(&since, "since", "", "only releases opened since a date such as 2027-03-01, a time in RFC 3339, or a duration such as 7d")
 	f.IntVar(&filter.Limit, "limit", bus.MaxList, "how many releases to list; 0 lists all")
 	f.StringArrayVar(&keys, "rests-on", nil, "list all that rests on this `KEY`; may be given several times")

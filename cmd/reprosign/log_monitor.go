@@ -54,7 +54,7 @@ The monitor continues where it stopped; its state is in the directory --state. E
 of this program, in its metrics, and to the webhook. With --once it checks once and exits. The exit status is then 7 if there
 is an alarm, and 5 if a log, the HSM's count or an index could not be read.`
 	cmd.Example = `  reprosign log monitor --config /etc/reprosign/monitor.toml
-  reprosign log monitor --once --state ./monitor --trust policy.json https://log.example.org https://mirror.example.net/log`
+  reprosign log monitor --once --state ./monitor --trust trust.json https://log.example.org https://mirror.example.net/log`
 	cmd.AddCommand(checkOf(a, "  reprosign log monitor check --config monitor.toml", "Check whether a monitor could start with these settings", defaults, logwatch.CheckMonitor))
 	cmd.Flags().BoolVar(&once, "once", false, "check once and exit")
 	outputFlag(cmd, &output, "text", "json")

@@ -51,8 +51,8 @@ rebuilders. Each file or Git tag that was approved and not rebuilt is listed as 
 
 Nothing that the server sends is trusted without a check, and nothing is written. The command sends one request for
 each statement. To watch a large log, use reprosign log monitor, which reads only what is new.`,
-		Example: `  reprosign log verify https://log.example.org --trust policy.json
-  reprosign log verify ./mirror --trust policy.json --without-evidence -o json`,
+		Example: `  reprosign log verify https://log.example.org --trust trust.json
+  reprosign log verify ./mirror --trust trust.json --without-evidence -o json`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
 			if err := oneOf("output", output, "text", "json"); err != nil {

@@ -2,7 +2,7 @@
 // releases, waits for them, verifies evidence offline, and makes policies and keys.
 //
 //	$ reprosign submit --suite stable --source hello --version 2.10-3 --arch amd64 --recipe hello.json --wait
-//	$ reprosign verify hello_2.10-3_amd64.deb hello.evidence.json --trust policy.json
+//	$ reprosign verify hello_2.10-3_amd64.deb hello.evidence.json --trust trust.json
 //
 // Results are printed on standard output, and everything else on standard error.
 // `reprosign help exit-codes` lists the exit statuses.

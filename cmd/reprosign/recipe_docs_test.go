@@ -12,7 +12,7 @@ import (
 
 func TestRecipesInTheDocumentationAreComplete(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/guides/recipes.md")
+	page, err := os.ReadFile("../../docs/reference/recipes.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,7 +20,7 @@ cause. The new request has the same content as the old one, claim included. If y
 opens no further release, but prints the state of this one.
 
 Only the publisher who made the old request can do this, with the same key. A withdrawn release cannot be retried.` + exactReleaseHelp,
-		Example: `  reprosign retry "$RELEASE" --wait --trust policy.json`,
+		Example: `  reprosign retry "$RELEASE" --wait --trust trust.json`,
 		Args:    cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
 			t, err := query.ParseName(args[0])

@@ -26,8 +26,8 @@ const systemConfig = "/etc/reprosign/config.toml"
 type settings struct {
 	Role  string `toml:"role" help:"role on the bus: publisher or rebuilder"`
 	Name  string `toml:"name" help:"name on the bus, as in the policy"`
-	Key   string `toml:"key" help:"file with the publisher key"`
-	Trust string `toml:"trust" help:"trust file: a signed policy from its admins, or the output of reprosign trust new"`
+	Key   string `toml:"key" help:"file with the publisher key; withdraw also takes an admin key"`
+	Trust string `toml:"trust" help:"trust file: the admins' newest trust.json or signed policy; an older one may still trust stolen keys"`
 	Color string `toml:"color" help:"auto, always or never"`
 	// Dashboard is asked where no identity is needed.
 	Dashboard string `toml:"dashboard" help:"URL of the dashboard; list uses it instead of the bus, and so does explain if no bus is set"`

@@ -27,8 +27,8 @@ log that you choose yourself.
 They replace the witnesses in the policy. Evidence is then accepted only if enough of your
 witnesses have cosigned the log, and their times are used.
 
-If you trust the witnesses in the policy, you do not need this: the signed policy is a trust file.`,
-		Example: `  reprosign trust new policy.json --witness "$W1,example" --witness "$W2,university" --witness-quorum 2 >trust.json`,
+If you trust the witnesses in the policy, you do not need this: what you got is a trust file.`,
+		Example: `  reprosign trust new trust.json --witness "$W1,example" --witness "$W2,university" --witness-quorum 2 >my-trust.json`,
 		Args:    cobra.ExactArgs(1),
 		RunE: a.do(func(_ context.Context, args []string) error {
 			p, err := policyedit.Read(args[0])

@@ -64,7 +64,7 @@ rules have changed since, the evidence needs a proof, which reprosign evidence u
 		Example: `  reprosign verify hello_2.10-3_amd64.deb hello.evidence.json --trust trust.json
   reprosign verify hello_2.10-3_amd64.deb hello.evidence.json --trust trust.json --signature hello_2.10-3_amd64.deb.sig -o json
   reprosign verify *.deb hello.evidence.json --trust trust.json
-  reprosign verify --dir dist --trust policy.json --source hello --version 1.2
+  reprosign verify --dir dist --trust trust.json --source hello --version 1.2
   reprosign verify dists/stable/InRelease InRelease.evidence.json --trust trust.json
   reprosign verify image.iso --accept-approved --trust trust.json
   reprosign verify --tag v1.2 --accept-approved --trust trust.json`,

@@ -47,10 +47,10 @@ evidence to verify: the result is what the coordinator says, and a warning remin
 A file or digest that is unknown may belong to a release that is not decided yet, so the command waits.
 --timeout=0 checks once, and a negative value waits for a week. -o github also writes to $GITHUB_OUTPUT and
 $GITHUB_STEP_SUMMARY. For the exit status see reprosign help exit-codes.` + releaseHelp,
-		Example: `  reprosign wait "$RELEASE" --trust policy.json
-  reprosign wait dist/*.deb --trust policy.json --timeout=2h --evidence dist
-  reprosign wait dist --all --trust policy.json --evidence dist
-  reprosign wait dists/bookworm/Release --trust policy.json --timeout=0
+		Example: `  reprosign wait "$RELEASE" --trust trust.json
+  reprosign wait dist/*.deb --trust trust.json --timeout=2h --evidence dist
+  reprosign wait dist --all --trust trust.json --evidence dist
+  reprosign wait dists/bookworm/Release --trust trust.json --timeout=0
   reprosign wait "$RELEASE" --for=agreed --timeout=0 -o json`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {

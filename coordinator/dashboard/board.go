@@ -111,7 +111,7 @@ func New(c Config) (*Board, error) {
 // Collectors returns the board's metrics.
 func (b *Board) Collectors() []prometheus.Collector { return []prometheus.Collector{b.seconds} }
 
-// Handler returns the handler for all URLs in docs/spec/http.md. Their paths begin at the root
+// Handler returns the handler for all URLs in docs/reference/http.md. Their paths begin at the root
 // of the host name.
 func (b *Board) Handler() http.Handler {
 	mux := http.NewServeMux()

@@ -1,5 +1,5 @@
 // Package dashboard serves the public web pages, the same contents as JSON, and the public
-// log as C2SP tlog-tiles (docs/spec/http.md). It is read-only and needs no key.
+// log as C2SP tlog-tiles (docs/reference/http.md). It is read-only and needs no key.
 //
 // Call [New] with a [Reader] first, then serve [Board.Handler].
 //

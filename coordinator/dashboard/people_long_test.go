@@ -143,7 +143,7 @@ func TestLongAUserLearnsWhetherAFileIsTheAgreedOne(t *testing.T) {
 		}
 	}
 	w.reads("user-agreed", "This is the agreed file: hello_1.0_amd64.deb with this SHA-256 is exactly what the rebuilders agreed on.",
-		"reprosign verify hello_1.0_amd64.deb hello_1.0_amd64.evidence.json --trust policy.json", "gpg --verify hello_1.0_amd64.deb.sig hello_1.0_amd64.deb")
+		"reprosign verify hello_1.0_amd64.deb hello_1.0_amd64.evidence.json --trust trust.json", "gpg --verify hello_1.0_amd64.deb.sig hello_1.0_amd64.deb")
 	w.reach("Check it yourself")
 	w.do(chromedp.KeyEvent(kb.Enter))
 	if top := w.eval("Math.round(document.querySelector('#check').getBoundingClientRect().top)"); len(top) > 2 {

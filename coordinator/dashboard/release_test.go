@@ -24,7 +24,7 @@ func TestPageOfASignedReleaseSaysSoFirst(t *testing.T) {
 	page := h.page(path)
 	const sentence = "3 of 4 operators agree; operator-4 differs."
 	wantText(t, page, "<b>Signed:</b> "+sentence, b.artifacts[0].SHA256.String(), "not in this build", "differs", "agrees",
-		"reprosign verify hello_1.0_amd64.deb hello_1.0_amd64.evidence.json --trust policy.json",
+		"reprosign verify hello_1.0_amd64.deb hello_1.0_amd64.evidence.json --trust trust.json",
 		"gpg --verify hello_1.0_amd64.deb.sig hello_1.0_amd64.deb", "Unwitnessed", `<th scope="row">rebuilder-1</th>`,
 		`class="cell good"`, `class="cell notice"`)
 	if strings.Index(page, sentence) > strings.Index(page, "<table") {

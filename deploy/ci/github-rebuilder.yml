@@ -50,7 +50,7 @@ jobs:
           sudo install -d -m 711 "$STATE"
           sudo tar -xzf reprosign.tar.gz -C "$STATE" --strip-components=1
 
-      # This is a step of its own, so that the keys are not in the environment of the agent.
+      # This is a step of its own, so that the keys are not in the environment of the rebuilder.
       - name: Write the keys to files
         env:
           ATTESTATION_KEY: ${{ secrets.ATTESTATION_KEY }}
@@ -59,7 +59,7 @@ jobs:
           printenv ATTESTATION_KEY | sudo install -m 600 /dev/stdin "$STATE/attestation.pem"
           printenv NATS_SEED | sudo install -m 600 /dev/stdin "$STATE/nats.seed"
 
-      # As root the agent gives each build a user of its own, which cannot read the runner's files.
+      # As root the rebuilder gives each build a user of its own, which cannot read the runner's files.
       - name: Build what is waiting
         run: |
           sudo "$STATE/bin/reprosign-rebuilder" once --once-every "$EVERY" --timeout 4h --drain 0s --debian-enabled \

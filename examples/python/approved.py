@@ -49,7 +49,7 @@ class ApprovedEvidence(Decided):
         need(seen < self.approval["until"], "the approval had ended when the witnesses saw the decision")
 
     def judge(self) -> None:
-        """Verifies that the policy accepts the approval (docs/spec/policy.md, "Approvals"), and
+        """Verifies that the policy accepts the approval (docs/reference/policy.md, "Approvals"), and
         that the decision says so correctly."""
         p, d, a = self.policy, self.decision.value, self.approval
         need(a["log"] == p.origin, f"the approval is for another log, {a['log']}")

@@ -100,7 +100,7 @@ def cosigned(witness: Key, at: int, text: bytes) -> bytes:
 
 
 def cosigners(note: Note, witnesses: Witnesses | None) -> list[tuple[int, str]]:
-    """Verifies that enough witnesses have cosigned (docs/spec/policy.md, "Witnesses"), and
+    """Verifies that enough witnesses have cosigned (docs/reference/policy.md, "Witnesses"), and
     returns their times and names. A bad cosignature by a trusted witness is an error. Witnesses
     with keys that the installed package does not support are not counted."""
     if witnesses is None:

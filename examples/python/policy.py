@@ -1,4 +1,4 @@
-"""Reads a policy and checks that it is valid (docs/spec/policy.md, "Members", "Validity",
+"""Reads a policy and checks that it is valid (docs/reference/policy.md, "Members", "Validity",
 "Witnesses" and "Approvals")."""
 
 import base64

@@ -1,4 +1,4 @@
-"""The rules of a suite for releases from Git: tag keys and images (docs/spec/policy.md, "Git tags")."""
+"""The rules of a suite for releases from Git: tag keys and images (docs/reference/policy.md, "Git tags")."""
 
 import re
 from collections.abc import Callable

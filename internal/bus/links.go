@@ -7,7 +7,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Link sets the URL of everything that is stored to its path on a dashboard (docs/spec/http.md).
+// Link sets the URL of everything that is stored to its path on a dashboard (docs/reference/http.md).
 func (d *Differences) Link(release attest.Digest) {
 	at := "/releases/" + release.String()
 	if d.Packages != nil {

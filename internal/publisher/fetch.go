@@ -126,12 +126,12 @@ func (c *Client) stalled(out *outDir, d bus.Delivery) error {
 		reason = fmt.Sprintf("no agent of %s uploads the files; those that built them are stopped, have lost them, or are too old", strings.Join(d.Asked, ", "))
 	}
 	if time.Now().Before(c.Deadline) {
-		c.Progress.send(Waiting, out.report.Release.String(), reason+"; if no agent has them any more, "+out.ownCopyAdvice())
+		c.Progress.send(Waiting, out.report.Release.String(), reason+"; if no rebuilder has them any more, "+out.ownCopyAdvice())
 		return nil
 	}
 	// Not Pendingf: its advice to run the command again does not help if the files are lost.
-	err := failure.Advise(fmt.Errorf("%w: %s", ErrPending, reason), "if no agent has the files any more, as after a restore, %s", out.ownCopyAdvice())
-	return failure.Advise(err, "if an agent still has the files, its operator must start or upgrade it; --timeout sets how long this command waits")
+	err := failure.Advise(fmt.Errorf("%w: %s", ErrPending, reason), "if no rebuilder has the files any more, as after a restore, %s", out.ownCopyAdvice())
+	return failure.Advise(err, "if a rebuilder still has the files, its operator must start or upgrade it; --timeout sets how long this command waits")
 }
 
 // downloadStored returns the artifacts that are still missing afterwards.

@@ -119,7 +119,7 @@ func hasFile(dir, name string, want bus.RepositoryFile) (bool, error) {
 func indexesOf(list File, cache string) ([]File, error) {
 	if list.absent != nil {
 		return nil, failure.Advise(failure.Usagef("source %q has no URL, and there is no file %s", buildenv.SourceName, list.Path),
-			"put the file there; it names further files that agents require")
+			"put the file there; it names further files that rebuilders require")
 	}
 	data, err := config.ReadFile(list.Path, buildenv.MaxList)
 	if err != nil {

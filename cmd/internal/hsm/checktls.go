@@ -39,7 +39,7 @@ func (c *check) tlsKey(ctx context.Context) (trusted bool, err error) {
 	}
 	if others := slices.DeleteFunc(pins, func(pin string) bool { return pin == shown.String() }); len(others) > 0 {
 		c.add(health.Note, health.Security, "nethsm.trust also accepts "+strings.Join(others, " and ")+", which the HSM does not present",
-			"a restored HSM changes its certificate when it restarts; after that restart, keep only the pin that it presents")
+			"a restored HSM changes its certificate when it restarts; after that restart, keep only the TLS fingerprint that it presents")
 	}
 	return true, nil
 }

@@ -26,7 +26,7 @@ const (
 	MaxExport = 1 << 30
 )
 
-// Dashboard is a client of a dashboard's JSON routes (docs/spec/http.md). If the dashboard is
+// Dashboard is a client of a dashboard's JSON routes (docs/reference/http.md). If the dashboard is
 // unavailable, errors wrap [monitor.ErrUnreachable].
 type Dashboard struct{ source monitor.Source }
 

@@ -177,6 +177,6 @@ func (y Ceremony) advisePublishing(c Certificate) {
 	}
 	y.notef("Then publish it to your users (docs/operate/trust-files.md):\n  %s", exportCommand)
 	if copies := TagKeys(y.Policy(), c.Fingerprint()); len(copies) > 0 {
-		y.notef("The policy has a copy of it as a tag key, which is all that agents see. Have the admins replace it:\n  %s --key KEY", copies[0].RenewCommand(c.File))
+		y.notef("The policy has a copy of it as a tag key, which is all that rebuilders see. Have the admins replace it:\n  %s --key KEY", copies[0].RenewCommand(c.File))
 	}
 }

@@ -12,7 +12,7 @@ import (
 )
 
 const editorHeader = `# The next policy. Serial, previous, issued and expires are filled in.
-# docs/spec/policy.md explains every line. Save the file and exit the editor to continue.
+# docs/reference/policy.md explains every line. Save the file and exit the editor to continue.
 `
 
 // Editor is a text editor in which a person changes a policy.

@@ -123,7 +123,7 @@ func (i Installer) localArchives(suite string) ([]policy.Archive, error) {
 		return nil, err
 	case tools.Archives == nil:
 		i.Warn("the policy has no apt archives, so suite %s builds only in an image, or with submit --no-environment; "+
-			"for lists of packages, add archives with reprosign policy edit, as docs/spec/policy.md describes them", suite)
+			"for lists of packages, add archives with reprosign policy edit, as docs/reference/policy.md describes them", suite)
 	default:
 		i.Hint("the policy has no apt archives, so suite %s gets those of this machine's Debian release", suite)
 	}

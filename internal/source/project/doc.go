@@ -3,5 +3,5 @@
 //
 // A publisher makes its request with [NewPlan]. Each agent calls [Read] on the tree that it has
 // checked itself, and compares the request with the result, so the publisher chooses neither the
-// command nor an input. Nothing of the tree runs in this package. See docs/spec/git-backend.md.
+// command nor an input. Nothing of the tree runs in this package. See docs/reference/build-file.md.
 package project

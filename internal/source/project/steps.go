@@ -22,7 +22,7 @@ var (
 )
 
 // Step is a script for sh -e, with its arguments. It starts in the checkout, whose parent
-// directory it may write to, and has the variables that docs/spec/git-backend.md lists.
+// directory it may write to, and has the variables that docs/reference/build-file.md lists.
 type Step struct {
 	Script string
 	Args   []string

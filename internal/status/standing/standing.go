@@ -1,6 +1,6 @@
 // Package standing decides what became of a package: which of its versions is the newest, which
 // of that version's releases count, and their result. Every share, chart and badge of the
-// dashboard shows this result (docs/spec/http.md). It has no part in any decision.
+// dashboard shows this result (docs/reference/http.md). It has no part in any decision.
 package standing
 
 import (

@@ -281,7 +281,7 @@ func TestE2EAPublishedFileThatNobodyRebuiltIsComparedOrTheReasonIsGiven(t *testi
 
 	wantWanted(t, "an earlier agent", wantedFiles(t, h, first.Rebuilder, release), output)
 	asks(first, output, download, info(first))
-	says("Waiting for an agent to upload", true)
+	says("Waiting for a rebuilder to upload", true)
 	must(uploadFile(t, h, first.Rebuilder, output, rebuilt.Files[0]))
 	record := []byte("Format: 1.0\n")
 	must(uploadFile(t, h, first.Rebuilder, file(bus.FileBuildInfo, first.Rebuilder, record), record))
@@ -293,11 +293,11 @@ func TestE2EAPublishedFileThatNobodyRebuiltIsComparedOrTheReasonIsGiven(t *testi
 		t.Errorf("a file that is not the claimed one: %v, want a conflict", err)
 	}
 	must(uploadFile(t, h, second.Rebuilder, download, published.Files[0]))
-	says("no agent compares files", false)
+	says("no rebuilder compares files", false)
 
 	c, err := first.ClaimComparison(t.Context())
 	must(err)
-	says("Waiting for an agent to compare", true)
+	says("Waiting for a rebuilder to compare", true)
 	text := []byte("--- a/hello.deb\n+++ b/hello.deb\n├── notes\n│ -made 2024-01-01\n│ +made 2023-01-01\n")
 	result := bus.ComparisonResult{Release: release, Number: c.Number, Try: c.Try, Outcome: bus.Compared, Text: harness.RepositoryFile(string(text))}
 	must(first.FinishComparison(t.Context(), result))

@@ -224,7 +224,7 @@ func TestE2EFilesThatNobodyHasEndTheDownload(t *testing.T) {
 		_, missed := agent.OfferArtifacts(t.Context(), bus.Offer{Release: release, Missing: gone.name})
 		testkit.Check(t, errors.Join(err, offered, missed))
 	}
-	waiting := d.startFetch(t, release, "if no agent has them any more, get them from")
+	waiting := d.startFetch(t, release, "if no rebuilder has them any more, get them from")
 	d.serveOutputs(t)
 	if waiting.Wait() == nil {
 		t.Error("the command that waited has succeeded")
