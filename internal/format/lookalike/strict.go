@@ -16,6 +16,9 @@ var (
 	repomd = regexp.MustCompile(`(?s)^\x{feff}?\s*(?:<\?.*?\?>\s*|<!.*?>\s*)*<(?:\w+:)?repomd[\s>]`)
 )
 
+// ErrRepomd refuses the index of an rpm repository, which no command signs.
+var ErrRepomd = &Error{"dnf would read it as the index repomd.xml", "publish it unsigned"}
+
 // CheckStrictly is [Check] for a file that nobody rebuilds. It also refuses dnf's repomd.xml, objects
 // as Git stores them, and indexes and objects that are compressed. For these it only reads the
 // beginning of the file.
@@ -33,7 +36,7 @@ func checkHead(head []byte) error {
 	text, _, _ := bytes.Cut(head, []byte{0})
 	switch {
 	case repomd.Match(text):
-		return &Error{"dnf would read it as the index repomd.xml", remedy}
+		return ErrRepomd
 	case checkGit(bufio.NewReader(bytes.NewReader(text))) != nil:
 		return &Error{"it is a compressed Git object", remedy}
 	case checkApt(bufio.NewReader(bytes.NewReader(text))) != nil:

@@ -110,6 +110,17 @@ func TestALaterApproverChecksAllThatTheFirstShouldHave(t *testing.T) {
 	expectError(t, err, failure.Refused, "Git would read")
 }
 
+func TestTheIndexOfAnRPMRepositoryIsNotSentToIndexSign(t *testing.T) {
+	t.Parallel()
+	d := newDesk(t, evidencetest.Options{})
+	_, err := d.begin("", approve.Request{File: d.write("repomd.xml", "<repomd></repomd>")})
+	expectError(t, err, failure.Refused, "dnf would read")
+	advice := strings.Join(failure.Advice(err), "\n")
+	if strings.Contains(advice, "index sign") || !strings.Contains(advice, "docs/guides/rpm.md") {
+		t.Errorf("got the advice %q, want the guide for rpm", advice)
+	}
+}
+
 func TestASignatureThatIsAddedMeanwhileIsKept(t *testing.T) {
 	t.Parallel()
 	d := newDesk(t, evidencetest.Options{})

@@ -45,8 +45,11 @@ func (f *file) hash(ctx context.Context, name string, inspect inspection, progre
 	a, state, err := hashOnce(ctx, f, size, name, inspect, func(done int64) { progress.Transfer("reading "+f.path, done, size) })
 	if refusal, refused := errors.AsType[*lookalike.Error](err); refused {
 		// Its remedy is for those who build a file.
-		return a, nil, failure.Advise(failure.Newf(failure.Refused, "%s cannot be approved as a file: %s", f.path, refusal.Reason),
-			"approve a tag with --tag, and have an index signed with reprosign index sign; put any other such file into a tar archive")
+		advice := "approve a tag with --tag, and have an index signed with reprosign index sign; put any other such file into a tar archive"
+		if errors.Is(err, lookalike.ErrRepomd) {
+			advice = "reprosign signs rpm packages, but not their index; docs/guides/rpm.md#publish has the settings for dnf and zypper"
+		}
+		return a, nil, failure.Advise(failure.Newf(failure.Refused, "%s cannot be approved as a file: %s", f.path, refusal.Reason), "%s", advice)
 	}
 	if err != nil {
 		return a, nil, fmt.Errorf("reading %s: %w", f.path, err)
