@@ -92,6 +92,11 @@ bench: ## Measure: benchmarks, then the load tests (build tag bench)
 	$(GO) test -run '^$$' -bench . -benchmem ./...
 	$(GO) test -tags e2e,bench -run '^TestBench' -v -p 1 -timeout 3h ./...
 
+.PHONY: screenshots
+screenshots: static ## As root on Debian 12: make the manual's pictures of the dashboard
+	@.ci/setup screenshots
+	.ci/screenshots bin docs/guides
+
 .PHONY: setup
 setup: ## Install what any target needs
 	@.ci/setup all
