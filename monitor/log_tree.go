@@ -10,9 +10,9 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// tower builds the tiles of a tree from its leaves, level upon level, and
+// treeBuilder builds the tiles of a tree from its leaves, level upon level, and
 // compares each with the one that the log serves. It holds one tile of each level.
-type tower struct {
+type treeBuilder struct {
 	log    *Log
 	edge   translog.Range
 	levels [][]byte // of each level the hashes of the tile that is not full yet
@@ -21,13 +21,13 @@ type tower struct {
 }
 
 // add appends the leaves of the next full or last entry bundle.
-func (w *tower) add(ctx context.Context, leaves [][]byte) error {
+func (b *treeBuilder) add(ctx context.Context, leaves [][]byte) error {
 	for _, leaf := range leaves {
 		h := translog.LeafHash(leaf)
-		if err := w.edge.Append(h); err != nil {
+		if err := b.edge.Append(h); err != nil {
 			return err
 		}
-		if err := w.push(ctx, 0, h); err != nil {
+		if err := b.push(ctx, 0, h); err != nil {
 			return err
 		}
 	}
@@ -36,34 +36,34 @@ func (w *tower) add(ctx context.Context, leaves [][]byte) error {
 
 // push adds a hash to a level, and the root of the level's tile to the one above
 // when that makes it full.
-func (w *tower) push(ctx context.Context, level int, h tlog.Hash) error {
-	if level == len(w.levels) {
-		w.levels, w.full = append(w.levels, nil), append(w.full, 0)
+func (b *treeBuilder) push(ctx context.Context, level int, h tlog.Hash) error {
+	if level == len(b.levels) {
+		b.levels, b.full = append(b.levels, nil), append(b.full, 0)
 	}
-	w.levels[level] = append(w.levels[level], h[:]...)
-	if len(w.levels[level]) < tileBytes {
+	b.levels[level] = append(b.levels[level], h[:]...)
+	if len(b.levels[level]) < tileBytes {
 		return nil
 	}
-	if err := w.compare(ctx, level, translog.TileWidth); err != nil {
+	if err := b.compare(ctx, level, translog.TileWidth); err != nil {
 		return err
 	}
 	var subtree translog.Range
 	for i := 0; i < tileBytes; i += tlog.HashSize {
-		if err := subtree.Append(tlog.Hash(w.levels[level][i:])); err != nil {
+		if err := subtree.Append(tlog.Hash(b.levels[level][i:])); err != nil {
 			return err
 		}
 	}
-	w.levels[level], w.full[level] = nil, w.full[level]+1
-	return w.push(ctx, level+1, subtree.Root())
+	b.levels[level], b.full[level] = nil, b.full[level]+1
+	return b.push(ctx, level+1, subtree.Root())
 }
 
 // finish compares the partial tiles along the right edge.
-func (w *tower) finish(ctx context.Context) error {
-	for level, hashes := range w.levels {
+func (b *treeBuilder) finish(ctx context.Context) error {
+	for level, hashes := range b.levels {
 		if len(hashes) == 0 {
 			continue
 		}
-		if err := w.compare(ctx, level, len(hashes)/tlog.HashSize); err != nil {
+		if err := b.compare(ctx, level, len(hashes)/tlog.HashSize); err != nil {
 			return err
 		}
 	}
@@ -71,15 +71,15 @@ func (w *tower) finish(ctx context.Context) error {
 }
 
 // compare reads a tile as it is served.
-func (w *tower) compare(ctx context.Context, level, width int) error {
-	n := w.full[level]
-	served, err := w.log.tile(ctx, tlog.Tile{H: translog.TileHeight, L: level, N: n, W: width})
+func (b *treeBuilder) compare(ctx context.Context, level, width int) error {
+	n := b.full[level]
+	served, err := b.log.tile(ctx, tlog.Tile{H: translog.TileHeight, L: level, N: n, W: width})
 	if err != nil {
 		return err
 	}
-	want := w.levels[level]
+	want := b.levels[level]
 	if bytes.Equal(served, want) {
-		w.tiles++
+		b.tiles++
 		return nil
 	}
 	i := 0

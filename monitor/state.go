@@ -68,7 +68,7 @@ type state struct {
 	Pending []pending `json:"pending"`
 	// Complaints were read and not judged yet.
 	Complaints []complaint             `json:"complaints,omitzero"`
-	Alarms     []raised                `json:"alarms"`
+	Alarms     []alarmRecord           `json:"alarms"`
 	Device     map[string]deviceRecord `json:"device,omitzero"` // by certificate
 	// Restoring is since when the device is being restored; zero if it is not.
 	Restoring attest.Time `json:"restoring,omitzero"`
@@ -87,16 +87,16 @@ type pending struct {
 	Next       attest.Time  `json:"next"`                // when to ask for its evidence again
 }
 
-// raised is an alarm with what became of it.
-type raised struct {
+// alarmRecord is an alarm with what became of it.
+type alarmRecord struct {
 	Alarm
 
 	Stands bool `json:"stands"` // its condition holds
 	Told   bool `json:"told"`   // the webhook took it
 }
 
-// memory is the directory of one log.
-type memory struct {
+// stateDir is the directory of one log.
+type stateDir struct {
 	dir   string
 	lock  *durable.Locked
 	facts *os.File
@@ -104,8 +104,8 @@ type memory struct {
 
 // openMemory opens or makes the memory of a log, which stays locked until it is
 // closed, and has the facts that it holds learned.
-func openMemory(dir string, trust attest.Digest, learn func(translog.Fact) error) (*memory, *state, error) {
-	m := &memory{dir: dir}
+func openMemory(dir string, trust attest.Digest, learn func(translog.Fact) error) (*stateDir, *state, error) {
+	m := &stateDir{dir: dir}
 	s, err := m.open(trust, learn)
 	if err != nil {
 		return nil, nil, errors.Join(fmt.Errorf("opening the monitor's state directory %s: %w", dir, err), m.close())
@@ -113,28 +113,28 @@ func openMemory(dir string, trust attest.Digest, learn func(translog.Fact) error
 	return m, s, nil
 }
 
-func (m *memory) open(trust attest.Digest, learn func(translog.Fact) error) (*state, error) {
-	if err := os.MkdirAll(m.dir, dirMode); err != nil {
+func (d *stateDir) open(trust attest.Digest, learn func(translog.Fact) error) (*state, error) {
+	if err := os.MkdirAll(d.dir, dirMode); err != nil {
 		return nil, err
 	}
 	var err error
-	if m.lock, err = durable.OpenAppend(m.path(lockFile), fileMode); err != nil {
+	if d.lock, err = durable.OpenAppend(d.path(lockFile), fileMode); err != nil {
 		return nil, err
 	}
-	s, err := m.load(trust)
+	s, err := d.load(trust)
 	if err != nil {
 		return nil, err
 	}
-	if m.facts, err = os.OpenFile(m.path(factsFile), os.O_RDWR|os.O_CREATE, fileMode); err != nil {
+	if d.facts, err = os.OpenFile(d.path(factsFile), os.O_RDWR|os.O_CREATE, fileMode); err != nil {
 		return nil, err
 	}
-	return s, m.replay(s, learn)
+	return s, d.replay(s, learn)
 }
 
-func (m *memory) path(file string) string { return filepath.Join(m.dir, file) }
+func (d *stateDir) path(file string) string { return filepath.Join(d.dir, file) }
 
-func (m *memory) load(trust attest.Digest) (*state, error) {
-	data, err := os.ReadFile(m.path(stateFile))
+func (d *stateDir) load(trust attest.Digest) (*state, error) {
+	data, err := os.ReadFile(d.path(stateFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return &state{Schema: stateSchema, Trust: trust, Device: map[string]deviceRecord{}}, nil
 	}
@@ -175,8 +175,8 @@ func parseState(data []byte) (*state, error) {
 
 // replay reads the facts that count. Lines behind them were written by a pass
 // that did not happen; the next one writes over them.
-func (m *memory) replay(s *state, each func(translog.Fact) error) error {
-	lines := bufio.NewReader(io.NewSectionReader(m.facts, 0, s.Facts))
+func (d *stateDir) replay(s *state, each func(translog.Fact) error) error {
+	lines := bufio.NewReader(io.NewSectionReader(d.facts, 0, s.Facts))
 	if err := eachFact(lines, s.Entries, each); err != nil {
 		return err
 	}
@@ -187,14 +187,14 @@ func (m *memory) replay(s *state, each func(translog.Fact) error) error {
 }
 
 // eachOf reads the facts of the first entries. There are at least so many.
-func (m *memory) eachOf(size int64, each func(translog.Fact) error) error {
-	return eachFact(bufio.NewReader(io.NewSectionReader(m.facts, 0, math.MaxInt64)), size, each)
+func (d *stateDir) eachOf(size int64, each func(translog.Fact) error) error {
+	return eachFact(bufio.NewReader(io.NewSectionReader(d.facts, 0, math.MaxInt64)), size, each)
 }
 
 // root returns the root of the tree of the first entries.
-func (m *memory) root(size int64) (tlog.Hash, error) {
+func (d *stateDir) root(size int64) (tlog.Hash, error) {
 	var edge translog.Range
-	err := m.eachOf(size, func(f translog.Fact) error {
+	err := d.eachOf(size, func(f translog.Fact) error {
 		return edge.Append(tlog.Hash(f.Leaf))
 	})
 	return edge.Root(), err
@@ -220,14 +220,14 @@ func eachFact(lines *bufio.Reader, n int64, each func(translog.Fact) error) erro
 
 // save makes facts and then the state durable: afterwards the pass has happened,
 // before it has not.
-func (m *memory) save(s *state, facts []translog.Fact) error {
-	if err := m.write(s, facts); err != nil {
-		return fmt.Errorf("saving the monitor's state in %s: %w", m.dir, err)
+func (d *stateDir) save(s *state, facts []translog.Fact) error {
+	if err := d.write(s, facts); err != nil {
+		return fmt.Errorf("saving the monitor's state in %s: %w", d.dir, err)
 	}
 	return nil
 }
 
-func (m *memory) write(s *state, facts []translog.Fact) error {
+func (d *stateDir) write(s *state, facts []translog.Fact) error {
 	var lines bytes.Buffer
 	for i := range facts {
 		line, err := facts[i].Encode()
@@ -237,10 +237,10 @@ func (m *memory) write(s *state, facts []translog.Fact) error {
 		lines.Write(append(line, '\n'))
 	}
 	if lines.Len() > 0 {
-		if _, err := m.facts.WriteAt(lines.Bytes(), s.Facts); err != nil {
+		if _, err := d.facts.WriteAt(lines.Bytes(), s.Facts); err != nil {
 			return err
 		}
-		if err := m.facts.Sync(); err != nil {
+		if err := d.facts.Sync(); err != nil {
 			return err
 		}
 	}
@@ -251,7 +251,7 @@ func (m *memory) write(s *state, facts []translog.Fact) error {
 	if err != nil {
 		return err
 	}
-	if err := durable.Replace(m.path(stateFile), data, fileMode); err != nil {
+	if err := durable.Replace(d.path(stateFile), data, fileMode); err != nil {
 		return err
 	}
 	*s = next
@@ -259,7 +259,7 @@ func (m *memory) write(s *state, facts []translog.Fact) error {
 }
 
 // forgetOldest drops alarms that are over and told, the oldest first, above a number.
-func forgetOldest(alarms []raised) []raised {
+func forgetOldest(alarms []alarmRecord) []alarmRecord {
 	excess := len(alarms) - maxAlarms
 	if excess <= 0 {
 		return alarms
@@ -276,13 +276,13 @@ func forgetOldest(alarms []raised) []raised {
 }
 
 // keepCopy copies the state and the facts into a directory beside them, and returns its path.
-func (m *memory) keepCopy(name string) (string, error) {
-	dir := m.path(name)
+func (d *stateDir) keepCopy(name string) (string, error) {
+	dir := d.path(name)
 	if err := os.MkdirAll(dir, dirMode); err != nil {
 		return "", err
 	}
 	for _, file := range []string{stateFile, factsFile} {
-		f, err := os.Open(m.path(file))
+		f, err := os.Open(d.path(file))
 		if err != nil {
 			return "", err
 		}
@@ -312,13 +312,13 @@ func memoryDir(parent, origin string, place attest.Digest) string {
 }
 
 // close lets another process have the memory.
-func (m *memory) close() error {
+func (d *stateDir) close() error {
 	var errs []error
-	if m.facts != nil {
-		errs = append(errs, m.facts.Close())
+	if d.facts != nil {
+		errs = append(errs, d.facts.Close())
 	}
-	if m.lock != nil {
-		errs = append(errs, m.lock.Close())
+	if d.lock != nil {
+		errs = append(errs, d.lock.Close())
 	}
 	return errors.Join(errs...)
 }

@@ -215,7 +215,7 @@ func (v *verification) witnesses(context.Context) (string, error) {
 
 // tree reads every entry bundle, and every tile that they make.
 func (v *verification) tree(ctx context.Context) (string, error) {
-	t, w := v.log.Tree(v.report.Checkpoint), tower{log: v.log}
+	t, w := v.log.Tree(v.report.Checkpoint), treeBuilder{log: v.log}
 	bundles := int64(0)
 	for ; t.Width(bundles) > 0; bundles++ {
 		leaves, err := v.log.bundle(ctx, bundles, t.Width(bundles))

@@ -26,7 +26,7 @@ type watch struct {
 	logger   *slog.Logger
 	metrics  *metrics
 
-	memory  *memory
+	memory  *stateDir
 	state   *state
 	auditor *auditor // nil until the log has answered once
 
@@ -151,14 +151,14 @@ func (w *watch) time() attest.Time { return attest.At(w.now()) }
 // raise notes an alarm whose cause happened, once and for all: a log that is read
 // anew tells nothing that was told before.
 func (w *watch) raise(a Alarm) {
-	if !slices.ContainsFunc(w.state.Alarms, func(old raised) bool { return old.Kind == a.Kind && old.Cause == a.Cause }) {
+	if !slices.ContainsFunc(w.state.Alarms, func(old alarmRecord) bool { return old.Kind == a.Kind && old.Cause == a.Cause }) {
 		w.note(a, false)
 	}
 }
 
 // stands notes an alarm whose condition holds: once, until it is over.
 func (w *watch) stands(a Alarm) {
-	if !slices.ContainsFunc(w.state.Alarms, func(old raised) bool { return old.Stands && old.Kind == a.Kind && old.Cause == a.Cause }) {
+	if !slices.ContainsFunc(w.state.Alarms, func(old alarmRecord) bool { return old.Stands && old.Kind == a.Kind && old.Cause == a.Cause }) {
 		w.note(a, true)
 	}
 }
@@ -175,7 +175,7 @@ func (w *watch) standsAs(a Alarm) {
 
 func (w *watch) note(a Alarm, stands bool) {
 	a.Log, a.At = w.Source.String(), w.time()
-	w.state.Alarms = append(w.state.Alarms, raised{Alarm: a, Stands: stands})
+	w.state.Alarms = append(w.state.Alarms, alarmRecord{Alarm: a, Stands: stands})
 	w.found.Raised = append(w.found.Raised, a)
 	say := w.logger.Warn
 	if a.Kind.Announces() {
@@ -205,7 +205,7 @@ func (w *watch) overOf(kind Kind, cause string) {
 	}
 }
 
-func (w *watch) end(a *raised) {
+func (w *watch) end(a *alarmRecord) {
 	a.Stands = false
 	w.logger.Info("alarm resolved", slog.String("kind", string(a.Kind)), slog.String("what", a.What))
 }
@@ -444,7 +444,7 @@ func (w *watch) readBundle(ctx context.Context, tree Tree) (done bool, err error
 // pass at the first one that it does not take.
 func (w *watch) tell(ctx context.Context) error {
 	before := len(w.state.Alarms)
-	untold := slices.ContainsFunc(w.state.Alarms, func(a raised) bool { return !a.Told })
+	undelivered := slices.ContainsFunc(w.state.Alarms, func(a alarmRecord) bool { return !a.Told })
 	left := 0
 	for i := range w.state.Alarms {
 		a := &w.state.Alarms[i]
@@ -464,8 +464,8 @@ func (w *watch) tell(ctx context.Context) error {
 			a.Told = true
 		}
 	}
-	w.metrics.untold.WithLabelValues(w.Source.String()).Set(float64(left))
-	if !untold || before == 0 {
+	w.metrics.undelivered.WithLabelValues(w.Source.String()).Set(float64(left))
+	if !undelivered || before == 0 {
 		return nil
 	}
 	return w.memory.save(w.state, nil)
@@ -479,10 +479,10 @@ func (w *watch) measure() {
 	}
 	if w.auditor != nil {
 		w.metrics.read.WithLabelValues(log).Set(float64(w.auditor.follower.Size()))
-		w.metrics.known.WithLabelValues(log).Set(float64(w.auditor.follower.Chain().Newest().Serial))
+		w.metrics.policySerial.WithLabelValues(log).Set(float64(w.auditor.follower.Chain().Newest().Serial))
 	}
 	w.metrics.pending.WithLabelValues(log).Set(float64(len(w.state.Pending)))
-	w.metrics.last.WithLabelValues(log).Set(float64(w.state.Answered))
+	w.metrics.lastResponse.WithLabelValues(log).Set(float64(w.state.Answered))
 	w.metrics.standing.DeletePartialMatch(map[string]string{"log": log})
 	for _, a := range w.state.Alarms {
 		if a.Stands {

@@ -149,7 +149,7 @@ func (a *Agent) upload(ctx context.Context, f bus.BuildFile) error {
 		upload = a.uploadBuildInfo
 	}
 	err := upload(ctx, f)
-	if m, ok := errors.AsType[*missing](err); ok {
+	if m, ok := errors.AsType[*missingFileError](err); ok {
 		return errors.Join(err, a.explainClient().ReportMissingFile(ctx, bus.MissingFile{File: f, Reason: attest.CleanReason(m.reason)}))
 	}
 	if errors.Is(err, fs.ErrNotExist) {

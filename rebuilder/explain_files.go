@@ -47,13 +47,13 @@ func (d *downloads) allow(f bus.BuildFile, now time.Time) bool {
 	return d.count[key] <= maxDownloads
 }
 
-// missing is why a file cannot be uploaded, in words that may be published.
-type missing struct {
+// missingFileError is why a file cannot be uploaded, in words that may be published.
+type missingFileError struct {
 	reason string
 	err    error // for the agent's log; may be nil
 }
 
-func (m *missing) Error() string { return errors.Join(errors.New(m.reason), m.err).Error() }
+func (e *missingFileError) Error() string { return errors.Join(errors.New(e.reason), e.err).Error() }
 
 // uploadPublished downloads a published file from the archives of the release's suite, and uploads
 // it. The coordinators give only its name and digest, so they cannot direct the agent anywhere else.
@@ -63,7 +63,7 @@ func (a *Agent) uploadPublished(ctx context.Context, f bus.BuildFile) error {
 		return err
 	}
 	if !a.downloads.allow(f, time.Now()) {
-		return &missing{reason: fmt.Sprintf("it was requested more than %d times within an hour; the agent's log says what failed", maxDownloads)}
+		return &missingFileError{reason: fmt.Sprintf("it was requested more than %d times within an hour; the agent's log says what failed", maxDownloads)}
 	}
 	file, err := os.CreateTemp(a.Spool.path(f.Release), ".download-")
 	if err != nil {
@@ -73,7 +73,7 @@ func (a *Agent) uploadPublished(ctx context.Context, f bus.BuildFile) error {
 	if err := os.Remove(file.Name()); err != nil { // so that a crash leaves nothing
 		return err
 	}
-	within, cancel := context.WithTimeoutCause(ctx, publishedTimeout, &missing{reason: fmt.Sprintf("the download took longer than %v", publishedTimeout)})
+	within, cancel := context.WithTimeoutCause(ctx, publishedTimeout, &missingFileError{reason: fmt.Sprintf("the download took longer than %v", publishedTimeout)})
 	defer cancel()
 	err = fetch.Client{}.Get(within, urls, f.File.Size, func(_ string, body io.Reader) error {
 		_, err := io.Copy(io.NewOffsetWriter(file, 0), fetch.Verified(body, buildenv.File(f.File)))
@@ -87,7 +87,7 @@ func (a *Agent) uploadPublished(ctx context.Context, f bus.BuildFile) error {
 		case fetch.All(err, fetch.ErrNotFound):
 			remedy = "if it was removed or is published elsewhere, the admins can add snapshots or that archive to the policy"
 		}
-		return &missing{fmt.Sprintf("the download from the suite's archives failed (%s); %s", summary.Text, remedy), err}
+		return &missingFileError{fmt.Sprintf("the download from the suite's archives failed (%s); %s", summary.Text, remedy), err}
 	}
 	if err != nil {
 		return err
@@ -118,13 +118,13 @@ func (a *Agent) publishedURLs(f bus.BuildFile) ([]string, error) {
 	p := a.Trust.Newest()
 	suite, err := p.Suite(j.request.Suite)
 	if err != nil {
-		return nil, &missing{reason: "the policy no longer has the suite"}
+		return nil, &missingFileError{reason: "the policy no longer has the suite"}
 	}
 	urls := archive.PublishedFile{
 		Request: j.request, Name: f.Name, Requested: j.opening.Opened.Time(), Made: debDate(filepath.Join(a.Spool.Outputs(f.Release), f.Name)),
 	}.URLs(p.SuiteArchives(suite))
 	if len(urls) == 0 {
-		return nil, &missing{reason: "agents download only from the suite's archives, and none of them has files of this kind; " +
+		return nil, &missingFileError{reason: "agents download only from the suite's archives, and none of them has files of this kind; " +
 			"download the rebuilt file and run diffoscope yourself"}
 	}
 	return urls, nil
@@ -156,7 +156,7 @@ func (a *Agent) uploadBuildInfo(ctx context.Context, f bus.BuildFile) error {
 		return err
 	}
 	if len(text) == 0 || len(text) > bus.MaxBuildInfo {
-		return &missing{reason: fmt.Sprintf("the build left no .buildinfo of up to %d bytes", bus.MaxBuildInfo)}
+		return &missingFileError{reason: fmt.Sprintf("the build left no .buildinfo of up to %d bytes", bus.MaxBuildInfo)}
 	}
 	f.File = bus.RepositoryFile{SHA256: attest.SHA256(text), Size: int64(len(text))}
 	return a.explainClient().UploadBuildFile(ctx, f, bytes.NewReader(text))

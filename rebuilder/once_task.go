@@ -24,7 +24,7 @@ func (j *job) String() string {
 // error ends the run. ctx ends only the build: what is known then is still delivered.
 func (r *run) answer(ctx context.Context, task bus.Task) (ended bool, err error) {
 	j, err := r.verify(ctx, task)
-	if _, later := errors.AsType[*notYet](err); later {
+	if _, later := errors.AsType[*retryLaterError](err); later {
 		return false, err
 	}
 	if err != nil {

@@ -36,7 +36,7 @@ func (a *Agent) handle(ctx, builds context.Context, m bus.TaskMessage) {
 func (a *Agent) take(ctx context.Context, m bus.TaskMessage) (again time.Duration) {
 	log := a.Log.With(slog.Any("release", m.Task.Opening.Digest()))
 	j, err := a.verify(ctx, m.Task)
-	var later *notYet
+	var later *retryLaterError
 	switch {
 	case errors.As(err, &later):
 		log.InfoContext(ctx, "task postponed", slog.Any("reason", err))

@@ -40,11 +40,11 @@ func jobOf(t bus.Task) (*job, error) {
 	return j, nil
 }
 
-// notYet is the reason to put a task back: it may be good in a moment.
-type notYet struct{ err error }
+// retryLaterError is the reason to put a task back: it may be good in a moment.
+type retryLaterError struct{ err error }
 
-func (n *notYet) Error() string { return n.err.Error() }
-func (n *notYet) Unwrap() error { return n.err }
+func (e *retryLaterError) Error() string { return e.err.Error() }
+func (e *retryLaterError) Unwrap() error { return e.err }
 
 // verify checks opening and request against the agent's own policy, before
 // anything of the task is run. It refuses what could never be decided: the
@@ -102,7 +102,7 @@ func (a *Agent) invited(p *policy.Version, s *policy.Suite, architecture string,
 		case r.Key.String() != a.Key.VerifierKey.String():
 			a.workChanged() // the next heartbeat says so
 			// The task is good: it is for this agent after a restart with the right key, or for another one.
-			return &notYet{a.wrongKey(p)}
+			return &retryLaterError{a.wrongKey(p)}
 		case at < r.ValidFrom || at >= r.ValidUntil:
 			return fmt.Errorf("policy %d lets rebuilder %s vote from %v until %v only", p.Serial, a.Name, r.ValidFrom, r.ValidUntil)
 		}
@@ -116,7 +116,7 @@ func (a *Agent) invited(p *policy.Version, s *policy.Suite, architecture string,
 // dropped may be in anybody's hands.
 func (a *Agent) policyOf(ctx context.Context, digest attest.Digest) (*policy.Version, error) {
 	if err := a.Ready(ctx); err != nil {
-		return nil, &notYet{err}
+		return nil, &retryLaterError{err}
 	}
 	if _, ok := a.Trust.ByDigest(digest); !ok {
 		if err := a.refresh(ctx); err != nil {
@@ -148,16 +148,16 @@ func (a *Agent) refresh(ctx context.Context) error {
 	}
 	reply, err := a.Bus.Policies(ctx, bus.PolicyRequest{After: known})
 	if err != nil {
-		return &notYet{fmt.Errorf("asking for the policies after %d: %w", known, err)}
+		return &retryLaterError{fmt.Errorf("asking for the policies after %d: %w", known, err)}
 	}
 	for _, e := range reply.Policies {
 		err := a.Spool.Learn(a.Trust, e)
 		if errors.Is(err, policy.ErrUnreadable) {
 			a.halt(err)
-			return &notYet{err}
+			return &retryLaterError{err}
 		}
 		if err != nil && a.Trust.Check(e) == nil {
-			return &notYet{err} // the policy is valid, and the fault is this machine's
+			return &retryLaterError{err} // the policy is valid, and the fault is this machine's
 		}
 		if err != nil {
 			return fmt.Errorf("policies after %d: %w", known, err)

@@ -26,7 +26,7 @@ func (s *Signer) DecideApproved(ctx context.Context, approval *attest.Envelope, 
 	if decision := reply.Approved.Decision; decision != nil {
 		s.ledger.Own(translog.OwnLeaf(decision, s.key.VerifierKey))
 		s.metrics.decisions.Inc()
-		s.log.InfoContext(ctx, "approval decided", slog.Any("approval", approval.Digest()), slog.Any("decision", decision.Digest()))
+		s.logger.InfoContext(ctx, "approval decided", slog.Any("approval", approval.Digest()), slog.Any("decision", decision.Digest()))
 	}
 	return reply
 }

@@ -43,7 +43,7 @@ func (s *Signer) SignApproved(ctx context.Context, decision *attest.Envelope, st
 		return s.refuseApproved(ctx, refusal(bus.KindInternal, "%w", err))
 	}
 	s.ledger.Own(translog.OwnLeaf(made, s.key.VerifierKey))
-	s.log.InfoContext(ctx, "signed by approval", approval, named, slog.String("subject", w.named.Approval.Subject()), slog.String("certificate", d.Certificate))
+	s.logger.InfoContext(ctx, "signed by approval", approval, named, slog.String("subject", w.named.Approval.Subject()), slog.String("certificate", d.Certificate))
 	return bus.SignReply{Signatures: signatures, Made: made, Certificate: w.certificate.encoded()}
 }
 

@@ -14,7 +14,7 @@ import (
 func (s *Signer) guard(ctx context.Context, do func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			s.log.ErrorContext(ctx, "work on a request panicked", slog.Any("panic", p), slog.String("stack", string(debug.Stack())))
+			s.logger.ErrorContext(ctx, "work on a request panicked", slog.Any("panic", p), slog.String("stack", string(debug.Stack())))
 			err = refusal(bus.KindInternal, "internal error, logged by the signer")
 		}
 	}()

@@ -234,7 +234,7 @@ func (s *Signer) decideIndex(ctx context.Context, request *attest.Envelope, chec
 	}
 	s.ledger.Own(translog.OwnLeaf(out.Decision, s.key.VerifierKey))
 	s.metrics.decisions.Inc()
-	s.log.InfoContext(ctx, "index decided", slog.String("suite", c.suite.Name), slog.String("index", c.rules.Name),
+	s.logger.InfoContext(ctx, "index decided", slog.String("suite", c.suite.Name), slog.String("index", c.rules.Name),
 		slog.Int("packages", result.Counts.Packages), slog.Int("covered", result.Counts.Covered), slog.Any("decision", out.Decision.Digest()))
 	return out, nil
 }

@@ -45,7 +45,7 @@ func (s *Signer) signIndex(ctx context.Context, request *attest.Envelope, decisi
 	}
 	d := w.decision.Decision
 	s.signedIndexes.Store([2]string{d.Suite, d.Index}, w.decision.Statement)
-	s.log.InfoContext(ctx, "index signed", slog.String("suite", d.Suite), slog.String("index", d.Index), slog.Any("decision", w.decision.Statement))
+	s.logger.InfoContext(ctx, "index signed", slog.String("suite", d.Suite), slog.String("index", d.Index), slog.Any("decision", w.decision.Statement))
 	return reply, nil
 }
 

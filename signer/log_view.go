@@ -29,8 +29,8 @@ type Ledger interface {
 	Own(leaf []byte)
 }
 
-// recollection is what the log says, at one moment, of what one release needs.
-type recollection struct {
+// logView is what the log says, at one moment, of what one release needs.
+type logView struct {
 	translog.Release
 	status
 
@@ -77,9 +77,9 @@ func (s *Signer) judge(ctx context.Context, ready func(ledger.View) bool, use fu
 	return refused
 }
 
-// recollect picks out of a view what is about a release and its artifacts.
-func (s *Signer) recollect(v ledger.View, opening *attest.Envelope, artifacts attest.Artifacts) *recollection {
-	m := &recollection{status: statusOf(v)}
+// viewLog picks out of a view what is about a release and its artifacts.
+func (s *Signer) viewLog(v ledger.View, opening *attest.Envelope, artifacts attest.Artifacts) *logView {
+	m := &logView{status: statusOf(v)}
 	if opening == nil {
 		return m
 	}
@@ -124,12 +124,12 @@ func (m status) inForce(suite *policy.Suite, at attest.Time) error {
 }
 
 // objections are those that the log raises against the release.
-func (m *recollection) objections() []policy.Objection {
+func (v *logView) objections() []policy.Objection {
 	var out []policy.Objection
-	for _, rebuilder := range m.Equivocators {
+	for _, rebuilder := range v.Equivocators {
 		out = append(out, policy.Objection{Kind: policy.ObjectionEquivocation, Rebuilder: rebuilder})
 	}
-	if m.Withdrawn {
+	if v.Withdrawn {
 		out = append(out, policy.Objection{Kind: policy.ObjectionWithdrawal})
 	}
 	return out

@@ -12,24 +12,24 @@ import (
 // witnessed returns when the witnesses of the release's own policy saw its
 // opening and its decision. The request proves both under checkpoints of the
 // coordinator's choice: the earliest ones, whose times are the best.
-func (m *recollection) witnessed(req bus.SignRequest, coordinator, signer string) (policy.Seen, error) {
+func (v *logView) witnessed(req bus.SignRequest, coordinator, signer string) (policy.Seen, error) {
 	var seen policy.Seen
-	opener, err := m.Policy.CoordinatorKey(coordinator)
+	opener, err := v.Policy.CoordinatorKey(coordinator)
 	if err != nil {
 		return seen, err
 	}
-	if seen.Opening, err = m.seenAt("opening", translog.OwnLeaf(req.Opening, opener), m.Index, req.OpeningProof); err != nil {
+	if seen.Opening, err = v.seenAt("opening", translog.OwnLeaf(req.Opening, opener), v.Index, req.OpeningProof); err != nil {
 		return seen, err
 	}
-	decider, err := m.Policy.SignerKey(signer)
+	decider, err := v.Policy.SignerKey(signer)
 	if err != nil {
 		return seen, err
 	}
-	seen.Decision, err = m.seenAt("decision", translog.OwnLeaf(req.Decision, decider), m.Decision.Index, req.Proof)
+	seen.Decision, err = v.seenAt("decision", translog.OwnLeaf(req.Decision, decider), v.Decision.Index, req.Proof)
 	return seen, err
 }
 
-func (m *recollection) seenAt(what string, leaf []byte, index int64, shown bus.LogProof) (attest.Time, error) {
+func (v *logView) seenAt(what string, leaf []byte, index int64, shown bus.LogProof) (attest.Time, error) {
 	if shown.Index != index {
 		return 0, refusal(bus.KindDenied, "%s is at entry %d of the log, the proof is of entry %d", what, index, shown.Index)
 	}
@@ -37,10 +37,10 @@ func (m *recollection) seenAt(what string, leaf []byte, index int64, shown bus.L
 	for _, h := range shown.Hashes {
 		proof.Hashes = append(proof.Hashes, tlog.Hash(h))
 	}
-	if _, err := proof.Verify(leaf, m.Policy.Log.Key); err != nil {
+	if _, err := proof.Verify(leaf, v.Policy.Log.Key); err != nil {
 		return 0, refusal(bus.KindDenied, "%s in the log: %w", what, err)
 	}
-	at, _, err := translog.WitnessesOf(m.Policy.Witnesses).Time(shown.Checkpoint)
+	at, _, err := translog.WitnessesOf(v.Policy.Witnesses).Time(shown.Checkpoint)
 	if err != nil {
 		return 0, refusal(bus.KindDenied, "%s in the log: %w", what, err)
 	}

@@ -12,37 +12,37 @@ import (
 // the case, still without votes, with the rules of its suite. Nothing on which it rests
 // is stopped. The opening's signature was verified with its entry in the
 // log, and its digest is the release's id.
-func (m *recollection) openCase(request, opening *attest.Envelope, claim *attest.Claim, at attest.Time) (*policy.Case, *policy.Suite, error) {
+func (v *logView) openCase(request, opening *attest.Envelope, claim *attest.Claim, at attest.Time) (*policy.Case, *policy.Suite, error) {
 	if request == nil || opening == nil {
 		return nil, nil, refusal(bus.KindInvalid, "request or opening missing")
 	}
-	k := &policy.Case{Policy: m.Policy, RequestDigest: request.Digest(), Release: opening.Digest(), Claim: claim, Objections: m.objections()}
-	if !m.logged {
+	k := &policy.Case{Policy: v.Policy, RequestDigest: request.Digest(), Release: opening.Digest(), Claim: claim, Objections: v.objections()}
+	if !v.logged {
 		return nil, nil, refusal(bus.KindNotReady, "opening of release %s is not in the published log", k.Release.Short())
 	}
 	var err error
 	if k.Opening, err = attest.ParseOpening(opening.Payload); err != nil {
 		return nil, nil, err
 	}
-	if k.Request, err = attest.OpenRequest(request, m.Policy.PublisherKey); err != nil {
+	if k.Request, err = attest.OpenRequest(request, v.Policy.PublisherKey); err != nil {
 		return nil, nil, err
 	}
 	switch {
 	case k.Opening.Request != k.RequestDigest:
 		return nil, nil, fmt.Errorf("opening is of request %s, not of %s", k.Opening.Request.Short(), k.RequestDigest.Short())
-	case m.stopped != nil:
-		return nil, nil, m.stopped
+	case v.stopped != nil:
+		return nil, nil, v.stopped
 	case k.Opening.Opened > at.Add(MaxClockSkew):
 		return nil, nil, refusal(bus.KindNotReady, "opening is from %v, which is later than the signer's clock (%v)", k.Opening.Opened, at)
 	}
-	if err := m.Policy.Admit(k.Request); err != nil {
+	if err := v.Policy.Admit(k.Request); err != nil {
 		return nil, nil, err
 	}
-	suite, err := m.Policy.Suite(k.Request.Suite)
+	suite, err := v.Policy.Suite(k.Request.Suite)
 	if err != nil {
 		return nil, nil, err
 	}
-	return k, suite, m.inForce(suite, at)
+	return k, suite, v.inForce(suite, at)
 }
 
 // openVotes verifies every statement. One that does not verify spoils the

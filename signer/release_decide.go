@@ -30,10 +30,10 @@ func (s *Signer) Decide(ctx context.Context, req bus.DecideRequest) bus.DecideRe
 		return fail(refusal(bus.KindInvalid, "%d cases, at most %d allowed", len(req.Cases), MaxCases))
 	}
 	// One look at the log for all cases.
-	log := make([]*recollection, len(req.Cases))
+	log := make([]*logView, len(req.Cases))
 	err := s.recall(ctx, func(v ledger.View) bool { return allOpened(v, req.Cases) }, func(v ledger.View) {
 		for i, c := range req.Cases {
-			log[i] = s.recollect(v, c.Opening, c.Artifacts)
+			log[i] = s.viewLog(v, c.Opening, c.Artifacts)
 		}
 	})
 	if err != nil {
@@ -53,7 +53,7 @@ func (s *Signer) Decide(ctx context.Context, req bus.DecideRequest) bus.DecideRe
 	return reply
 }
 
-func (s *Signer) answerCase(ctx context.Context, c bus.DecideCase, log *recollection) bus.DecideResult {
+func (s *Signer) answerCase(ctx context.Context, c bus.DecideCase, log *logView) bus.DecideResult {
 	if ctx.Err() != nil {
 		return bus.DecideResult{Error: answer(refusal(bus.KindUnavailable, "signer is stopping"))}
 	}
@@ -65,11 +65,11 @@ func (s *Signer) answerCase(ctx context.Context, c bus.DecideCase, log *recollec
 	if err != nil {
 		e := answer(err)
 		s.metrics.refused.WithLabelValues("decide", string(e.Kind)).Inc()
-		s.log.WarnContext(ctx, "decision refused", slog.Any("release", caseID(c)), slog.Any("reason", err))
+		s.logger.WarnContext(ctx, "decision refused", slog.Any("release", caseID(c)), slog.Any("reason", err))
 		return bus.DecideResult{Error: e}
 	}
 	s.metrics.decisions.Inc()
-	s.log.InfoContext(ctx, "decided", slog.Any("release", caseID(c)), slog.Any("decision", decision.Digest()))
+	s.logger.InfoContext(ctx, "decided", slog.Any("release", caseID(c)), slog.Any("decision", decision.Digest()))
 	return bus.DecideResult{Decision: decision}
 }
 
@@ -91,7 +91,7 @@ func allOpened(v ledger.View, cases []bus.DecideCase) bool {
 	})
 }
 
-func (s *Signer) decide(c bus.DecideCase, log *recollection) (*attest.Envelope, error) {
+func (s *Signer) decide(c bus.DecideCase, log *logView) (*attest.Envelope, error) {
 	at := attest.At(s.now())
 	k, suite, err := log.openCase(c.Request, c.Opening, c.Claim, at)
 	if err != nil {
@@ -154,15 +154,15 @@ func kindOf(v policy.Verdict) bus.Kind {
 
 // mayDecide refuses decisions under any other policy than the newest: who may
 // vote or request is what the admins say now. And a release is decided once.
-func (m *recollection) mayDecide(own attest.SigningKey) error {
-	newest := m.newest
-	if newest.Digest != m.Policy.Digest {
-		return refusal(bus.KindDenied, "policy %d is superseded by policy %d; open the release again", m.Policy.Serial, newest.Serial)
+func (v *logView) mayDecide(own attest.SigningKey) error {
+	newest := v.newest
+	if newest.Digest != v.Policy.Digest {
+		return refusal(bus.KindDenied, "policy %d is superseded by policy %d; open the release again", v.Policy.Serial, newest.Serial)
 	}
 	if err := mayState(own, newest); err != nil {
 		return err
 	}
-	if d := m.Decision; d != nil {
+	if d := v.Decision; d != nil {
 		return refusal(bus.KindDenied, "release %s is decided already, at log entry %d", d.Release.Short(), d.Index)
 	}
 	return nil

@@ -15,7 +15,7 @@ func (s *Signer) links(ctx context.Context, w *releaseWarrant) ([][]byte, error)
 		return nil, nil
 	}
 	if s.linkKey.Fingerprint() != w.linkKey.Fingerprint() {
-		s.log.WarnContext(ctx, "release gets no attestations for repro-threshold; set link_key to the key that the policy names",
+		s.logger.WarnContext(ctx, "release gets no attestations for repro-threshold; set link_key to the key that the policy names",
 			slog.Any("release", w.decision.Release), slog.Any("key", w.linkKey))
 		return nil, nil
 	}

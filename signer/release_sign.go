@@ -44,7 +44,7 @@ func (s *Signer) Sign(ctx context.Context, req bus.SignRequest) bus.SignReply {
 	if err != nil {
 		return bus.SignReply{Error: answer(refusal(bus.KindInternal, "%w", err))}
 	}
-	s.log.InfoContext(ctx, "signed", slog.Any("release", w.decision.Release), certificate, slog.Any("signatures", len(signatures)))
+	s.logger.InfoContext(ctx, "signed", slog.Any("release", w.decision.Release), certificate, slog.Any("signatures", len(signatures)))
 	return bus.SignReply{Signatures: signatures, Links: links, Made: made, Certificate: w.certificate.encoded()}
 }
 
@@ -63,10 +63,10 @@ func (s *Signer) releaseWarrant(ctx context.Context, req bus.SignRequest) (*rele
 	if req.Decision == nil || req.Opening == nil {
 		return nil, refusal(bus.KindInvalid, "decision or opening missing")
 	}
-	var log *recollection
+	var log *logView
 	named := map[attest.Digest512]naming{}
 	err := s.recall(ctx, func(v ledger.View) bool { return v.Size() > req.Proof.Index }, func(v ledger.View) {
-		log = s.recollect(v, req.Opening, req.Artifacts)
+		log = s.viewLog(v, req.Opening, req.Artifacts)
 		for _, a := range req.Artifacts {
 			named[a.SHA512] = s.named(v, req.Certificate, a.SHA512)
 		}
@@ -85,7 +85,7 @@ func (s *Signer) releaseWarrant(ctx context.Context, req bus.SignRequest) (*rele
 		}},
 	}}
 	w.stopped = func(v ledger.View) error {
-		now := s.recollect(v, req.Opening, req.Artifacts)
+		now := s.viewLog(v, req.Opening, req.Artifacts)
 		if err := w.Quorum(now.newest, *k, d); err != nil {
 			return refusal(bus.KindDenied, "%w; %s", err, againAdvice)
 		}
@@ -105,19 +105,19 @@ func (s *Signer) releaseWarrant(ctx context.Context, req bus.SignRequest) (*rele
 }
 
 // decidedCase verifies all that a request for signatures says, under the release's own policy.
-func (m *recollection) decidedCase(req bus.SignRequest, at attest.Time) (k *policy.Case, d attest.Decision, err error) {
-	k, suite, err := m.openCase(req.Request, req.Opening, req.Claim, at)
+func (v *logView) decidedCase(req bus.SignRequest, at attest.Time) (k *policy.Case, d attest.Decision, err error) {
+	k, suite, err := v.openCase(req.Request, req.Opening, req.Claim, at)
 	if err != nil {
 		return nil, d, err
 	}
-	if d, err = m.loggedDecision(req); err != nil {
+	if d, err = v.loggedDecision(req); err != nil {
 		return nil, d, err
 	}
 	if err := d.Decides(req.Artifacts); err != nil {
 		return nil, d, err
 	}
 	k.Lists = map[attest.Digest]attest.Artifacts{d.Set: req.Artifacts}
-	if err := m.follows(d, req, k); err != nil {
+	if err := v.follows(d, req, k); err != nil {
 		return nil, d, err
 	}
 	if err := suite.CheckRelease(k.Request.Source, req.Artifacts); err != nil {
@@ -128,11 +128,11 @@ func (m *recollection) decidedCase(req bus.SignRequest, at attest.Time) (k *poli
 
 // loggedDecision returns the decision, if exactly it stands in the log where the request
 // says. Its signature was verified with its entry.
-func (m *recollection) loggedDecision(req bus.SignRequest) (none attest.Decision, _ error) {
-	d, release := m.Decision, req.Opening.Digest().Short()
+func (v *logView) loggedDecision(req bus.SignRequest) (none attest.Decision, _ error) {
+	d, release := v.Decision, req.Opening.Digest().Short()
 	switch {
-	case d == nil && m.Refused != "":
-		return none, refusal(bus.KindDenied, "the log has no valid decision about release %s: %s", release, m.Refused)
+	case d == nil && v.Refused != "":
+		return none, refusal(bus.KindDenied, "the log has no valid decision about release %s: %s", release, v.Refused)
 	case d == nil:
 		return none, refusal(bus.KindNotReady, "the published log has no decision about release %s", release)
 	case d.Statement != req.Decision.Digest() || d.Index != req.Proof.Index:
@@ -145,17 +145,17 @@ func (m *recollection) loggedDecision(req bus.SignRequest) (none attest.Decision
 // with what the log has against them since, and by the time of the witnesses.
 // Its signature says so already; but a statement key that got out must not be
 // enough for a signature.
-func (m *recollection) follows(d attest.Decision, req bus.SignRequest, k *policy.Case) error {
+func (v *logView) follows(d attest.Decision, req bus.SignRequest, k *policy.Case) error {
 	if err := openVotes(k, req.Votes); err != nil {
 		return fmt.Errorf("decision does not follow from the votes: %w", err)
 	}
 	if verdict, err := policy.Follows(*k, d); err != nil {
 		return refusal(kindOf(verdict), "decision does not follow from the votes: %w", err)
 	}
-	if m.Policy.Witnesses.IsZero() {
+	if v.Policy.Witnesses.IsZero() {
 		return nil
 	}
-	seen, err := m.witnessed(req, k.Opening.Coordinator, d.Signer)
+	seen, err := v.witnessed(req, k.Opening.Coordinator, d.Signer)
 	if err != nil {
 		return err
 	}

@@ -12,18 +12,18 @@ import (
 // some 3 MiB.
 const mostMade = 1 << 12
 
-// made remembers the newest signatures. Who asks again, because the answer got
+// signatureCache remembers the newest signatures. Who asks again, because the answer got
 // lost or came too late, or because a coordinator was restarted, is told the same
 // without the device: it counts what it makes, and the log explains each once.
-type made struct {
+type signatureCache struct {
 	mu         sync.Mutex
-	signatures map[string]*making // by subject
-	oldest     []string           // subjects of what was made, in a ring
+	signatures map[string]*cachedSignature // by subject
+	oldest     []string                    // subjects of what was made, in a ring
 	next       int
 }
 
-// making is a signature that is made, or was.
-type making struct {
+// cachedSignature is a signature that is made, or was.
+type cachedSignature struct {
 	done      chan struct{} // closed when the others are settled
 	signature []byte
 	err       error
@@ -32,17 +32,17 @@ type making struct {
 // errUnfinished is what the others get of a making that panicked.
 var errUnfinished = refusal(bus.KindInternal, "making a signature was interrupted")
 
-func newMade() *made {
-	return &made{signatures: map[string]*making{}, oldest: make([]string, mostMade)}
+func newSignatureCache() *signatureCache {
+	return &signatureCache{signatures: map[string]*cachedSignature{}, oldest: make([]string, mostMade)}
 }
 
 // signature returns the signature about a subject, and has it made unless it is
 // known. Who asks while it is being made waits for the same one.
-func (m *made) signature(ctx context.Context, subject string, sign func() ([]byte, error)) ([]byte, error) {
+func (c *signatureCache) signature(ctx context.Context, subject string, sign func() ([]byte, error)) ([]byte, error) {
 	for {
-		s, own := m.join(subject)
+		s, own := c.join(subject)
 		if own {
-			defer m.settle(subject, s)
+			defer c.settle(subject, s)
 			s.signature, s.err = sign()
 			return s.signature, s.err
 		}
@@ -59,25 +59,25 @@ func (m *made) signature(ctx context.Context, subject string, sign func() ([]byt
 }
 
 // has reports whether the signature about a subject is made and still remembered.
-func (m *made) has(subject string) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.settled(subject)
+func (c *signatureCache) has(subject string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.settled(subject)
 }
 
 // forget drops the signature about a subject, and reports whether there was one.
-func (m *made) forget(subject string) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if !m.settled(subject) {
+func (c *signatureCache) forget(subject string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.settled(subject) {
 		return false
 	}
-	delete(m.signatures, subject)
+	delete(c.signatures, subject)
 	return true
 }
 
-func (m *made) settled(subject string) bool {
-	s, known := m.signatures[subject]
+func (c *signatureCache) settled(subject string) bool {
+	s, known := c.signatures[subject]
 	if !known {
 		return false
 	}
@@ -90,27 +90,27 @@ func (m *made) settled(subject string) bool {
 }
 
 // join returns the making of a subject, and whether it is the caller's to do.
-func (m *made) join(subject string) (s *making, own bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if s, known := m.signatures[subject]; known {
+func (c *signatureCache) join(subject string) (s *cachedSignature, own bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s, known := c.signatures[subject]; known {
 		return s, false
 	}
-	s = &making{done: make(chan struct{}), err: errUnfinished}
-	m.signatures[subject] = s
+	s = &cachedSignature{done: make(chan struct{}), err: errUnfinished}
+	c.signatures[subject] = s
 	return s, true
 }
 
 // settle keeps what was made, in the place of the oldest, and forgets a failure.
-func (m *made) settle(subject string, s *making) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+func (c *signatureCache) settle(subject string, s *cachedSignature) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	close(s.done)
 	if s.err != nil {
-		delete(m.signatures, subject)
+		delete(c.signatures, subject)
 		return
 	}
-	delete(m.signatures, m.oldest[m.next])
-	m.oldest[m.next] = subject
-	m.next = (m.next + 1) % mostMade
+	delete(c.signatures, c.oldest[c.next])
+	c.oldest[c.next] = subject
+	c.next = (c.next + 1) % mostMade
 }

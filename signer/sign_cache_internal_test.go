@@ -12,7 +12,7 @@ import (
 
 func TestTheImpatienceOfOneIsNotTheFailureOfAnother(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newMade()
+		m := newSignatureCache()
 		hasty, leave := context.WithCancel(t.Context())
 		go func() {
 			_, err := m.signature(hasty, "subject", func() ([]byte, error) {
@@ -36,7 +36,7 @@ func TestTheImpatienceOfOneIsNotTheFailureOfAnother(t *testing.T) {
 }
 
 func TestWhoIsTiredOfWaitingMayAskAgain(t *testing.T) {
-	m := newMade()
+	m := newSignatureCache()
 	made := make(chan struct{})
 	defer close(made)
 	begun := make(chan struct{})
@@ -56,7 +56,7 @@ func TestWhoIsTiredOfWaitingMayAskAgain(t *testing.T) {
 }
 
 func TestOldSignaturesMakeRoomForNewOnes(t *testing.T) {
-	m := newMade()
+	m := newSignatureCache()
 	for i := range mostMade + 10 {
 		if _, err := m.signature(t.Context(), strconv.Itoa(i), func() ([]byte, error) { return []byte("signature"), nil }); err != nil {
 			t.Fatal(err)
@@ -74,7 +74,7 @@ func TestOldSignaturesMakeRoomForNewOnes(t *testing.T) {
 
 func TestAMakingThatEndsHalfwayIsAFailureForTheOthersToo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newMade()
+		m := newSignatureCache()
 		fall := make(chan struct{})
 		go func() {
 			defer func() { _ = recover() }()

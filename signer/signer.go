@@ -79,7 +79,7 @@ type Signer struct {
 	lost        lostnames.Set
 	pending     pending
 	pendingTags pendingTags
-	made        *made
+	made        *signatureCache
 	files       Files
 	listings    listings
 	// signedIndexes has the decision that was signed last, by suite and index. The next index
@@ -90,7 +90,7 @@ type Signer struct {
 	certificates  sync.Map // Certificate or secureBoot, by fingerprint
 	rsaKeys       sync.Map // the first fingerprint that each modulus was held for
 	now           func() time.Time
-	log           *slog.Logger
+	logger        *slog.Logger
 	metrics       *metrics
 }
 
@@ -109,8 +109,8 @@ func New(c Config) (*Signer, error) {
 			slog.String("signer", c.Key.Name()), slog.Uint64("policy", newest.Serial))
 	}
 	s := &Signer{
-		ledger: c.Ledger, promises: c.Promises, pending: pending{names: map[suiteName]claimed{}}, made: newMade(), files: c.Files, key: c.Key,
-		pendingTags: pendingTags{names: map[tagName]pendingTag{}}, linkKey: c.LinkKey, now: c.Now, log: c.Log, metrics: newMetrics(),
+		ledger: c.Ledger, promises: c.Promises, pending: pending{names: map[suiteName]claimed{}}, made: newSignatureCache(), files: c.Files, key: c.Key,
+		pendingTags: pendingTags{names: map[tagName]pendingTag{}}, linkKey: c.LinkKey, now: c.Now, logger: c.Log, metrics: newMetrics(),
 	}
 	if c.State != "" {
 		var err error
@@ -134,7 +134,7 @@ func (s *Signer) refuse(ctx context.Context, step, message string, err error, ab
 	} else {
 		s.metrics.refused.WithLabelValues(step, string(e.Kind)).Inc()
 	}
-	s.log.LogAttrs(ctx, level, message, append(about, slog.Any("reason", err))...) //nolint:sloglint // all callers give constants
+	s.logger.LogAttrs(ctx, level, message, append(about, slog.Any("reason", err))...) //nolint:sloglint // all callers give constants
 	return bus.SignReply{Error: e}
 }
 

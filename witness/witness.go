@@ -72,7 +72,7 @@ type Config struct {
 // Witness cosigns the checkpoints of logs. It is safe for concurrent use.
 type Witness struct {
 	key     attest.SigningKey
-	memory  *memory
+	memory  *stateDir
 	logs    map[string]*watched // by origin
 	byName  map[string]*watched // by the name over HTTP
 	now     func() time.Time

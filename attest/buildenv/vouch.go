@@ -116,7 +116,7 @@ func (Index) vouchPacman(_ policy.Archive, keys openpgp.Keyring, packages map[st
 			if err != nil {
 				return nil, err
 			}
-			return &closing{file}, nil
+			return &closeAtEOF{file}, nil
 		})
 		if errors.Is(err, openpgp.ErrNotVouched) {
 			err = unvouched("%w", err)
@@ -149,10 +149,10 @@ func (p Package) isIn(open func(File) (io.ReadCloser, error)) error {
 	return nil
 }
 
-// closing closes a file at its end.
-type closing struct{ io.ReadCloser }
+// closeAtEOF closes a file at its end.
+type closeAtEOF struct{ io.ReadCloser }
 
-func (c *closing) Read(p []byte) (int, error) {
+func (c *closeAtEOF) Read(p []byte) (int, error) {
 	n, err := c.ReadCloser.Read(p)
 	if err != nil {
 		_ = c.Close()

@@ -37,7 +37,7 @@ type Listing struct {
 // listed is one package file of an index.
 type listed struct {
 	path   string
-	called called // by its first entry
+	called packageKey // by its first entry
 	// irregular says why no decision can cover the file as it is listed, "" if one can.
 	irregular string
 	aliases   *attest.Digest // of what other entries call it; nil if they agree with the first
@@ -50,27 +50,27 @@ type listed struct {
 	beside, instead attest.Key
 }
 
-// called is what an entry says of a package: name, architecture, version, source and its
+// packageKey is what an entry says of a package: name, architecture, version, source and its
 // version. One string takes much less memory than five. No entry has a NUL.
-type called string
+type packageKey string
 
-func callAs(name, architecture, version, source, sourceVersion string) called {
-	return called(strings.Join([]string{name, architecture, version, source, sourceVersion}, "\x00"))
+func callAs(name, architecture, version, source, sourceVersion string) packageKey {
+	return packageKey(strings.Join([]string{name, architecture, version, source, sourceVersion}, "\x00"))
 }
 
-func (c called) part(n int) string {
-	part, rest := "", string(c)
+func (k packageKey) part(n int) string {
+	part, rest := "", string(k)
 	for range n + 1 {
 		part, rest, _ = strings.Cut(rest, "\x00")
 	}
 	return part
 }
 
-func (c called) name() string          { return c.part(0) }
-func (c called) architecture() string  { return c.part(1) }
-func (c called) version() string       { return c.part(2) }
-func (c called) source() string        { return c.part(3) }
-func (c called) sourceVersion() string { return c.part(4) }
+func (k packageKey) name() string          { return k.part(0) }
+func (k packageKey) architecture() string  { return k.part(1) }
+func (k packageKey) version() string       { return k.part(2) }
+func (k packageKey) source() string        { return k.part(3) }
+func (k packageKey) sourceVersion() string { return k.part(4) }
 
 // Architectures in keys of packages.
 const (

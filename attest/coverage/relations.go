@@ -47,15 +47,15 @@ func (e *evaluation) compareRelations(p, earlier *listed, s standing) standing {
 func (e *evaluation) votedRelations(p *listed) (voted attest.Digest, excused bool) {
 	file := p.file()
 	for _, suite := range e.suites {
-		voted, hasVote := e.log.DecidedFile(suite, attest.DeriveRelations.NameFor(file))
-		if voted == p.relations { // the text has the file's digest, so this is the same file
-			return voted, false
+		decidedRelations, hasVote := e.log.DecidedFile(suite, attest.DeriveRelations.NameFor(file))
+		if decidedRelations == p.relations { // the text has the file's digest, so this is the same file
+			return decidedRelations, false
 		}
 		if sha256, decided := e.log.DecidedFile(suite, file); !decided || sha256 != p.sha256 {
 			continue
 		}
 		if hasVote {
-			return voted, false
+			return decidedRelations, false
 		}
 		if log, ok := e.log.(policyHistory); ok && !log.DecidedPolicy(suite, file).ComparesRelations(suite) {
 			excused = true

@@ -81,14 +81,14 @@ func build(in Parts) (*Bundle, error) {
 	return b, b.check()
 }
 
-// rulebook finds the keys that a decision is made and logged with.
-type rulebook struct {
+// keyFinder finds the keys that a decision is made and logged with.
+type keyFinder struct {
 	byDigest map[attest.Digest]*policy.Policy
 	last     *policy.Policy
 }
 
-func readPolicies(envelopes []*attest.Envelope) (*rulebook, error) {
-	r := &rulebook{byDigest: map[attest.Digest]*policy.Policy{}}
+func readPolicies(envelopes []*attest.Envelope) (*keyFinder, error) {
+	r := &keyFinder{byDigest: map[attest.Digest]*policy.Policy{}}
 	for _, e := range envelopes {
 		if e == nil {
 			return nil, malformed("policy missing")
@@ -105,7 +105,7 @@ func readPolicies(envelopes []*attest.Envelope) (*rulebook, error) {
 	return r, nil
 }
 
-func (r *rulebook) sigstore(l Logged) (*Sigstore, error) {
+func (f *keyFinder) sigstore(l Logged) (*Sigstore, error) {
 	if l.Envelope == nil {
 		return nil, malformed("missing")
 	}
@@ -113,18 +113,18 @@ func (r *rulebook) sigstore(l Logged) (*Sigstore, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.prove(l, d.Policy, d.Signer)
+	return f.prove(l, d.Policy, d.Signer)
 }
 
 // prove makes the Sigstore bundle of a decision under a policy, by the signer it names.
-func (r *rulebook) prove(l Logged, under attest.Digest, signer string) (*Sigstore, error) {
-	p := r.last
-	if own, known := r.byDigest[under]; known {
+func (f *keyFinder) prove(l Logged, under attest.Digest, signer string) (*Sigstore, error) {
+	p := f.last
+	if own, known := f.byDigest[under]; known {
 		p = own
 	}
 	key, err := p.SignerKey(signer)
 	if err != nil {
 		return nil, err
 	}
-	return NewSigstore(l.Envelope, key, r.last.Log.Key, l.Proof)
+	return NewSigstore(l.Envelope, key, f.last.Log.Key, l.Proof)
 }

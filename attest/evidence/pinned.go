@@ -17,15 +17,15 @@ var ErrStolen = errors.New("the decision depends on a stolen key")
 // decidedCase is a release, an index or an approval that was verified under its own policy.
 // What is left is to hold it against the pinned one.
 type decidedCase interface {
-	footing() footing
+	requiredEntries() requiredEntries
 	// holds reports why the decision does not follow from the rules of a policy, by the
 	// time of some witnesses, and with only the keys of rebuilders or approvers that count and
 	// that these rules have under the same name. The dates of the policy do not matter.
 	holds(rules *policy.Policy, witnesses policy.Witnesses, counts func(attest.VerifierKey) bool) error
 }
 
-// footing is the entry of a decision, and those without whose signatures there is none.
-type footing struct {
+// requiredEntries is the entry of a decision, and those without whose signatures there is none.
+type requiredEntries struct {
 	decision *Sigstore
 	entry    int64
 	authors  []author
@@ -53,7 +53,7 @@ func (p *path) againstPinned(c decidedCase) ([]Step, error) {
 // notStolen verifies that the decision holds without the keys that were stolen at its entry.
 // That the entry is where the evidence says is for [path.stillCounts].
 func (p *path) notStolen(c decidedCase) (string, error) {
-	f := c.footing()
+	f := c.requiredEntries()
 	entry := f.entry
 	if !p.ended() {
 		entry = math.MaxInt64 // it comes after the declaration, whatever its log says
@@ -97,7 +97,7 @@ func (p *path) notStolen(c decidedCase) (string, error) {
 // keys that the pinned policy has given up.
 func (p *path) stillCounts(c decidedCase) (string, error) {
 	if why := p.satisfiesPinned(c); why != nil {
-		return p.proven(c.footing(), why)
+		return p.proven(c.requiredEntries(), why)
 	}
 	return fmt.Sprintf("the decision under policy %d satisfies the keys and rules of the pinned policy %d too", p.own.Serial, p.pinned.Serial), nil
 }
@@ -105,7 +105,7 @@ func (p *path) stillCounts(c decidedCase) (string, error) {
 // satisfiesPinned reports why the decision could not have been made under the pinned policy.
 // If it could, its age does not matter: whoever can forge it can forge one of today.
 func (p *path) satisfiesPinned(c decidedCase) error {
-	for _, a := range c.footing().authors {
+	for _, a := range c.requiredEntries().authors {
 		if !p.kept(a) {
 			return fmt.Errorf("the key of %s %s is no longer valid", a.role, a.name)
 		}

@@ -8,8 +8,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-func (v *approvedVerifier) footing() footing {
-	return footing{decision: v.bundle.Decision, entry: v.report.LogIndex, authors: []author{
+func (v *approvedVerifier) requiredEntries() requiredEntries {
+	return requiredEntries{decision: v.bundle.Decision, entry: v.report.LogIndex, authors: []author{
 		{"signer", v.report.Decision.Signer, (*policy.Policy).SignerKey},
 	}}
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-func (v *indexVerifier) footing() footing {
+func (v *indexVerifier) requiredEntries() requiredEntries {
 	r := v.report
-	return footing{decision: v.bundle.Decision, entry: r.LogIndex, authors: []author{
+	return requiredEntries{decision: v.bundle.Decision, entry: r.LogIndex, authors: []author{
 		{"publisher", r.Request.Publisher, (*policy.Policy).PublisherKey},
 		{"signer", r.Decision.Signer, (*policy.Policy).SignerKey},
 	}}

@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-func (v *verifier) footing() footing {
-	return footing{decision: v.bundle.Decision, entry: v.decided.index, authors: []author{
+func (v *verifier) requiredEntries() requiredEntries {
+	return requiredEntries{decision: v.bundle.Decision, entry: v.decided.index, authors: []author{
 		{"publisher", v.c.Request.Publisher, (*policy.Policy).PublisherKey},
 		{"coordinator", v.c.Opening.Coordinator, (*policy.Policy).CoordinatorKey},
 		{"signer", v.decided.Signer, (*policy.Policy).SignerKey},

@@ -96,7 +96,7 @@ func (e staleError) Unwrap() []error { return []error{e.error, policy.ErrStale} 
 
 // proven verifies that a decision was logged before its policy ended. why says what keeps it
 // from counting without that.
-func (p *path) proven(f footing, why error) (string, error) {
+func (p *path) proven(f requiredEntries, why error) (string, error) {
 	if p.proof == nil {
 		return "", needsProof("it was decided under policy %d, and by the pinned policy %d %v", p.own.Serial, p.pinned.Serial, why)
 	}
@@ -124,7 +124,7 @@ func (p *path) trusts(checkpoint []byte) ([]translog.Cosignature, bool) {
 }
 
 // before verifies the two proofs of an inclusion, and their order.
-func (p *path) before(f footing, decision, end translog.Proof) (string, error) {
+func (p *path) before(f requiredEntries, decision, end translog.Proof) (string, error) {
 	leaf, err := f.decision.Leaf()
 	if err != nil {
 		return "", err

@@ -74,7 +74,7 @@ func Evaluate(c Case, at attest.Time) Verdict { return evaluate(c, at, c.Opening
 // evaluate is Evaluate, but that a key must have been valid since a time, not
 // later than the opening's.
 func evaluate(c Case, at, since attest.Time) Verdict {
-	suite, err := c.lawful()
+	suite, err := c.validate()
 	if err != nil && !c.withdrawn() {
 		reason := "the policy does not admit this release: " + err.Error()
 		return Verdict{Outcome: Conflict, Explanation: reason, Progress: reason}
@@ -95,8 +95,8 @@ func (c *Case) withdrawn() bool {
 	return slices.ContainsFunc(c.Objections, func(o Objection) bool { return o.Kind == ObjectionWithdrawal })
 }
 
-// lawful is rule 5.
-func (c *Case) lawful() (*Suite, error) {
+// validate is rule 5.
+func (c *Case) validate() (*Suite, error) {
 	p, o := c.Policy, &c.Opening
 	if p == nil || o.Policy != p.Digest || o.PolicySerial != p.Serial {
 		return nil, fmt.Errorf("the opening names another policy, %d", o.PolicySerial)

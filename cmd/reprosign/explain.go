@@ -69,7 +69,7 @@ func (a *app) explain(ctx context.Context, t query.Target) (query.Explanation, e
 			return query.Explanation{}, err
 		}
 		for _, f := range dashboard.Findings(ctx) {
-			a.warnOf(f)
+			a.printWarning(f)
 		}
 		if t, err = t.Resolve(ctx, dashboard, query.ToShow, a.hint); err != nil {
 			return query.Explanation{}, err

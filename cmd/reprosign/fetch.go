@@ -13,7 +13,7 @@ import (
 )
 
 func (a *app) fetchCommand() *cobra.Command {
-	w := waiting{WaitOptions: publisher.WaitOptions{Until: "signed"}}
+	w := waitFlags{WaitOptions: publisher.WaitOptions{Until: "signed"}}
 	cmd := &cobra.Command{
 		Use:   "fetch RELEASE…",
 		Short: "Download the files of releases, with their signatures and evidence",
@@ -65,7 +65,7 @@ together. Rebuilders keep them until 7 days after the release's deadline, unless
 }
 
 // checkOut refuses at once what would keep the files from the directory of --out after a long wait.
-func (a *app) checkOut(w *waiting) error {
+func (a *app) checkOut(w *waitFlags) error {
 	switch info, err := os.Stat(w.OutDir); {
 	case w.OutDir == "":
 	case w.Until != "signed":

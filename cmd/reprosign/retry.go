@@ -11,7 +11,7 @@ import (
 )
 
 func (a *app) retryCommand() *cobra.Command {
-	var w afterwards
+	var w afterSubmit
 	cmd := &cobra.Command{
 		Use:   "retry RELEASE",
 		Short: "Retry a release that was not signed",

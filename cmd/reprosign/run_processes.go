@@ -36,7 +36,7 @@ The file processes.toml in the directory lists the processes. Name some of them 
 				return err
 			}
 			a.hint("starting %s; Ctrl-C stops all of them", words.Count(len(programs), "process"))
-			return a.keep(ctx, programs)
+			return a.supervise(ctx, programs)
 		}),
 	}
 }

@@ -14,7 +14,7 @@ func (a *app) submitCommand() *cobra.Command {
 	var s publisher.Source
 	var policyFile string
 	var dryRun bool
-	var after afterwards
+	var after afterSubmit
 	var cmd *cobra.Command
 	cmd = &cobra.Command{
 		Use:   "submit ((git+URL@TAG | PACKAGE-URL | DSC | BUILDINFO | DIRECTORY | RECIPE) --suite SUITE | --policy FILE)",
@@ -108,7 +108,7 @@ While the new release is open, the same command continues with it.
 	return cmd
 }
 
-func (a *app) submit(ctx context.Context, s publisher.Source, after afterwards) error {
+func (a *app) submit(ctx context.Context, s publisher.Source, after afterSubmit) error {
 	c, err := a.publisherFor(&after)
 	if err != nil {
 		return err

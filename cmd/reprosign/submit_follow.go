@@ -15,10 +15,10 @@ import (
 	"github.com/reprosign/reprosign/internal/publisher/importer"
 )
 
-// afterwards is what a command does once its request is submitted: it waits for
+// afterSubmit is what a command does once its request is submitted: it waits for
 // the release, or says how it stands.
-type afterwards struct {
-	waiting
+type afterSubmit struct {
+	waitFlags
 
 	wait bool
 }
@@ -36,18 +36,18 @@ type submitDocument struct {
 
 const schemaSubmit = "reprosign/submit/v1"
 
-func (w *afterwards) flags(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&w.wait, "wait", false, "wait for the release, as reprosign wait does")
-	w.waiting.flags(cmd)
+func (s *afterSubmit) flags(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&s.wait, "wait", false, "wait for the release, as reprosign wait does")
+	s.waitFlags.flags(cmd)
 }
 
 // publisherFor checks the flags before anything is sent, and returns the client for them.
-func (a *app) publisherFor(w *afterwards) (*publisher.Client, error) {
+func (a *app) publisherFor(w *afterSubmit) (*publisher.Client, error) {
 	var trust evidence.Trust
 	var err error
 	switch {
 	case w.wait:
-		trust, err = a.prepareWait(&w.waiting)
+		trust, err = a.prepareWait(&w.waitFlags)
 	case w.EvidenceDir != "":
 		err = failure.Usagef("--evidence is for a release that is signed; add --wait")
 	case w.OutDir != "":
@@ -68,14 +68,14 @@ func (a *app) publisherFor(w *afterwards) (*publisher.Client, error) {
 
 // afterSubmit waits for the releases, or prints their state: the same request may have been
 // submitted long ago.
-func (a *app) afterSubmit(ctx context.Context, c *publisher.Client, b publisher.Batch, w afterwards) error {
+func (a *app) afterSubmit(ctx context.Context, c *publisher.Client, b publisher.Batch, w afterSubmit) error {
 	if w.wait {
 		c.SetTimeout(w.timeout) // downloads and uploads do not count
 		results, err := importer.Wait(ctx, c, b, w.WaitOptions)
 		if err != nil {
 			return err
 		}
-		return a.printResults(w.waiting, a.explainResults(ctx, c, results))
+		return a.printResults(w.waitFlags, a.explainResults(ctx, c, results))
 	}
 	var failures []error
 	for _, s := range b.Releases {

@@ -47,7 +47,7 @@ func (a *app) sendPolicy(ctx context.Context, file, output string) error {
 		if err == nil {
 			query.WatchHealth(ctx, conn, func(f health.Finding) {
 				if !f.FromPolicy() { // these are about the policy that is being replaced
-					a.warnOf(f)
+					a.printWarning(f)
 				}
 			})()
 		}
@@ -59,7 +59,7 @@ func (a *app) sendPolicy(ctx context.Context, file, output string) error {
 	}
 	for _, f := range health.OfPolicy(&p.Policy, time.Now()) {
 		if f.ForEverybody() {
-			a.warnOf(f)
+			a.printWarning(f)
 		}
 	}
 	if output == "json" {

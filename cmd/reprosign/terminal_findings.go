@@ -12,13 +12,13 @@ import (
 
 // watchHealth warns of what stops signing or ends soon, now and until stop is called.
 func (a *app) watchHealth(ctx context.Context, conn *bus.Conn) (stop func()) {
-	return query.WatchHealth(ctx, conn, a.warnOf)
+	return query.WatchHealth(ctx, conn, a.printWarning)
 }
 
-// warnOf tells of a finding on standard error.
-func (a *app) warnOf(f health.Finding) { a.tellOf("warning", f) }
+// printWarning prints a finding to standard error.
+func (a *app) printWarning(f health.Finding) { a.printFinding("warning", f) }
 
-func (a *app) tellOf(word string, f health.Finding) {
+func (a *app) printFinding(word string, f health.Finding) {
 	text := f.Summary()
 	if f.Level == health.Stopped && f.Topic != health.Process {
 		text += "; nothing can be signed"
@@ -29,15 +29,16 @@ func (a *app) tellOf(word string, f health.Finding) {
 	}
 }
 
-// keep runs programs until ctx ends. It says when all are ready, and what is wrong if they are not.
-func (a *app) keep(ctx context.Context, programs []process.Kept) error {
+// supervise runs programs until ctx ends. It says when all are ready, and what is wrong if they are not.
+func (a *app) supervise(ctx context.Context, programs []process.Kept) error {
 	ready := func() { a.printStep("ok", "all processes are ready") }
-	defer doctor.Watch(ctx, programs, ready, func(f health.Finding) {
+	stop := doctor.Watch(ctx, programs, ready, func(f health.Finding) {
 		if f.Level == health.Stopped || f.Topic == health.Process {
-			a.tellOf("error", f)
+			a.printFinding("error", f)
 		} else {
-			a.warnOf(f)
+			a.printWarning(f)
 		}
-	})()
+	})
+	defer stop()
 	return process.Keep(ctx, a.stdout, programs)
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
-// waiting is what the flags of wait say.
-type waiting struct {
+// waitFlags is what the flags of wait say.
+type waitFlags struct {
 	publisher.WaitOptions
 
 	timeout time.Duration
@@ -22,7 +22,7 @@ type waiting struct {
 }
 
 func (a *app) waitCommand() *cobra.Command {
-	var w waiting
+	var w waitFlags
 	var all bool
 	cmd := &cobra.Command{
 		Use:   "wait RELEASE|SHA256|FILE|DIRECTORY|INDEX…",
@@ -87,7 +87,7 @@ $GITHUB_STEP_SUMMARY. For the exit status see reprosign help exit-codes.` + rele
 	return cmd
 }
 
-func (w *waiting) flags(cmd *cobra.Command) {
+func (w *waitFlags) flags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&w.Until, "for", "signed", "state to wait for: agreed, logged or signed")
 	cmd.Flags().StringVar(&w.EvidenceDir, "evidence", "", "directory to store verified evidence bundles in, as RELEASE.evidence.json; created if it does not exist")
 	cmd.Flags().StringVar(&w.OutDir, "out", "", "directory to store the files in, with their signatures and evidence, as reprosign fetch does")
@@ -95,14 +95,14 @@ func (w *waiting) flags(cmd *cobra.Command) {
 	w.timeoutAndOutputFlags(cmd)
 }
 
-func (w *waiting) timeoutAndOutputFlags(cmd *cobra.Command) {
+func (w *waitFlags) timeoutAndOutputFlags(cmd *cobra.Command) {
 	durationFlag(cmd, &w.timeout, "timeout", 30*time.Minute, "how long to wait, such as 90s, 2h or 1d; 0 checks once, negative is a week")
 	outputFlag(cmd, &w.output, "text", "json", "github")
 }
 
 // prepareWait checks the flags and starts the time-out. It returns the trust to verify evidence
 // against, which is required only to wait for signatures.
-func (a *app) prepareWait(w *waiting) (evidence.Trust, error) {
+func (a *app) prepareWait(w *waitFlags) (evidence.Trust, error) {
 	if err := cmp.Or(oneOf("output", w.output, "text", "json", "github"), oneOf("for", w.Until, "agreed", "logged", "signed")); err != nil {
 		return evidence.Trust{}, err
 	}

@@ -54,7 +54,7 @@ func waitResultOf(r publisher.WaitResult) waitResultDocument {
 }
 
 // printResults prints what became of all targets and returns the worst error.
-func (a *app) printResults(w waiting, results []publisher.WaitResult) error {
+func (a *app) printResults(w waitFlags, results []publisher.WaitResult) error {
 	var failures []error
 	for _, r := range results {
 		if r.Err != nil {

@@ -41,20 +41,20 @@ type Board struct {
 	withdrawals  WithdrawalReader
 	standings    standingReader
 	approved     approvedReader
-	marks        *marks
+	marks        *insecureMarks
 	proofs       EvidenceReader   // nil if the reader is none
 	revocations  revocationReader // the same
-	waiting      *waiting
+	waiting      *longPoll
 	updates      *stream
-	kept         kept
+	kept         pageCache
 	inventories  *inventories
 	log          *slog.Logger
-	looks        *looks
+	looks        *templates
 	policies     policies
-	recent       remembered[overview]
-	concerning   remembered[concerns]
-	queued       remembered[[]queuedJob]
-	found        remembered[[]health.Finding]
+	recent       valueCache[overview]
+	concerning   valueCache[concerns]
+	queued       valueCache[[]queuedJob]
+	found        valueCache[[]health.Finding]
 	readFindings func(context.Context) ([]health.Finding, error)
 	sending      *semaphore.Weighted // bytes of large files
 	seconds      *prometheus.HistogramVec
@@ -95,12 +95,12 @@ func New(c Config) (*Board, error) {
 		return nil, fmt.Errorf("loading the dashboard's pages: %w", err)
 	}
 	return &Board{
-		reader: reader, withdrawals: withdrawals, proofs: proofs, revocations: revocations, standings: standings, approved: approved, marks: &marks{reader: reader},
+		reader: reader, withdrawals: withdrawals, proofs: proofs, revocations: revocations, standings: standings, approved: approved, marks: &insecureMarks{reader: reader},
 		waiting: newWaiting(c.Changes), updates: newStream(reader), inventories: newInventories(reader), log: c.Logger, looks: looks,
-		policies: policies{read: c.Reader.Policies}, recent: remembered[overview]{fresh: overviewFresh, usable: overviewFresh},
-		concerning: remembered[concerns]{fresh: overviewFresh, usable: overviewFresh},
-		queued:     remembered[[]queuedJob]{fresh: queueFresh, usable: 2 * queueFresh}, sending: semaphore.NewWeighted(maxSending),
-		found: remembered[[]health.Finding]{fresh: findingsFresh, usable: 2 * findingsFresh}, readFindings: findingsOf(c.Reader),
+		policies: policies{read: c.Reader.Policies}, recent: valueCache[overview]{fresh: overviewFresh, usable: overviewFresh},
+		concerning: valueCache[concerns]{fresh: overviewFresh, usable: overviewFresh},
+		queued:     valueCache[[]queuedJob]{fresh: queueFresh, usable: 2 * queueFresh}, sending: semaphore.NewWeighted(maxSending),
+		found: valueCache[[]health.Finding]{fresh: findingsFresh, usable: 2 * findingsFresh}, readFindings: findingsOf(c.Reader),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "reprosign_dashboard_request_seconds", Help: "Time to answer a request, by route and status.",
 			Buckets: []float64{.001, .003, .01, .03, .1, .3, 1, 3, 10},

@@ -14,15 +14,15 @@ const (
 	maxKept = 256
 )
 
-// kept holds the pages that were made since the last change, so that many browsers that
+// pageCache holds the pages that were made since the last change, so that many browsers that
 // ask for a page at the same time cost one reading of the database.
-type kept struct {
+type pageCache struct {
 	mu    sync.Mutex
-	pages map[string]*filled // by URL; nil while nobody tells of changes
+	pages map[string]*cachedPage // by URL; nil while nobody tells of changes
 }
 
-// filled is what a page shows, and the page once it is made.
-type filled struct {
+// cachedPage is what a page shows, and the page once it is made.
+type cachedPage struct {
 	since time.Time
 	ready chan struct{} // closed when value and err are there
 	value any
@@ -33,32 +33,32 @@ type filled struct {
 }
 
 // forget has all pages made anew.
-func (k *kept) forget() {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.pages = map[string]*filled{}
+func (c *pageCache) forget() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.pages = map[string]*cachedPage{}
 }
 
 // stop keeps nothing from here on.
-func (k *kept) stop() {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.pages = nil
+func (c *pageCache) stop() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.pages = nil
 }
 
 // fill answers like another fill. Those who ask for the same page meanwhile wait for
 // one answer. Files are not kept.
-func (k *kept) fill(fill fill) fill {
+func (c *pageCache) fill(fill fill) fill {
 	return func(r *http.Request) (any, error) {
 		if kindOf(r.URL.Path) != kindPage {
 			return fill(r)
 		}
-		f, mine := k.find(r)
+		f, mine := c.find(r)
 		if f == nil {
 			return fill(r)
 		}
 		if mine {
-			k.make(f, r, fill)
+			c.make(f, r, fill)
 		}
 		select {
 		case <-f.ready:
@@ -83,56 +83,56 @@ func urlOf(r *http.Request) string {
 }
 
 // find returns the page of a URL, nil if none are kept, and whether the caller has to make it.
-func (k *kept) find(r *http.Request) (f *filled, mine bool) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.pages == nil {
+func (c *pageCache) find(r *http.Request) (f *cachedPage, mine bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.pages == nil {
 		return nil, false
 	}
 	url := urlOf(r)
-	if f = k.pages[url]; f != nil && time.Since(f.since) < keepFor {
+	if f = c.pages[url]; f != nil && time.Since(f.since) < keepFor {
 		return f, false
 	}
-	if len(k.pages) >= maxKept {
-		clear(k.pages)
+	if len(c.pages) >= maxKept {
+		clear(c.pages)
 	}
-	f = &filled{since: time.Now(), ready: make(chan struct{}), err: errFault} // the error of a panic
-	k.pages[url] = f
+	f = &cachedPage{since: time.Now(), ready: make(chan struct{}), err: errFault} // the error of a panic
+	c.pages[url] = f
 	return f, true
 }
 
 // make fills a page for all who wait for it, also when the one who asked first has gone.
-func (k *kept) make(f *filled, r *http.Request, fill fill) {
+func (c *pageCache) make(f *cachedPage, r *http.Request, fill fill) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), requestTime)
 	defer cancel()
 	defer func() {
 		close(f.ready)
 		switch f.value.(type) {
 		case file, link, nil:
-			k.drop(f, urlOf(r))
+			c.drop(f, urlOf(r))
 		}
 	}()
 	f.value, f.err = fill(r.WithContext(ctx))
 }
 
-func (k *kept) drop(f *filled, url string) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.pages[url] == f {
-		delete(k.pages, url)
+func (c *pageCache) drop(f *cachedPage, url string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.pages[url] == f {
+		delete(c.pages, url)
 	}
 }
 
 // show returns the page, which render makes once.
-func (f *filled) show(render func(value any) (file, error)) (file, error) {
-	f.making.Lock()
-	defer f.making.Unlock()
-	if f.page != nil {
-		return *f.page, nil
+func (p *cachedPage) show(render func(value any) (file, error)) (file, error) {
+	p.making.Lock()
+	defer p.making.Unlock()
+	if p.page != nil {
+		return *p.page, nil
 	}
-	page, err := render(f.value)
+	page, err := render(p.value)
 	if err == nil {
-		f.page = &page
+		p.page = &page
 	}
 	return page, err
 }

@@ -10,10 +10,10 @@ import (
 	"golang.org/x/sync/singleflight"
 )
 
-// remembered is a value that many pages show and that costs some work. When it is older than
+// valueCache is a value that many pages show and that costs some work. When it is older than
 // fresh, it is made again while pages show the old one. They wait for it only when it is
 // older than usable, because nobody asked for so long.
-type remembered[T any] struct {
+type valueCache[T any] struct {
 	fresh, usable time.Duration
 
 	making singleflight.Group
@@ -25,25 +25,25 @@ type remembered[T any] struct {
 }
 
 // forget has the value made anew. A reading that has begun is not used for later requests.
-func (r *remembered[T]) forget() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.value, r.round = nil, r.round+1
+func (c *valueCache[T]) forget() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.value, c.round = nil, c.round+1
 }
 
 // get returns the value, or makes it with read. All who wait for it share one reading, and
 // its error.
-func (r *remembered[T]) get(ctx context.Context, read func(context.Context) (*T, error)) (*T, error) {
-	value, age, round := r.known()
-	if value != nil && age < r.fresh {
+func (c *valueCache[T]) get(ctx context.Context, read func(context.Context) (*T, error)) (*T, error) {
+	value, age, round := c.known()
+	if value != nil && age < c.fresh {
 		return value, nil
 	}
-	made := r.making.DoChan(strconv.Itoa(round), func() (any, error) {
+	made := c.making.DoChan(strconv.Itoa(round), func() (any, error) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTime)
 		defer cancel()
-		return r.make(ctx, round, read)
+		return c.make(ctx, round, read)
 	})
-	if value != nil && age < r.usable {
+	if value != nil && age < c.usable {
 		return value, nil // who waits for the next one is told of an error that stays
 	}
 	select {
@@ -55,7 +55,7 @@ func (r *remembered[T]) get(ctx context.Context, read func(context.Context) (*T,
 	}
 }
 
-func (r *remembered[T]) make(ctx context.Context, round int, read func(context.Context) (*T, error)) (value *T, err error) {
+func (c *valueCache[T]) make(ctx context.Context, round int, read func(context.Context) (*T, error)) (value *T, err error) {
 	defer func() {
 		if p := recover(); p != nil { // nobody else would, and the program would end
 			err = fmt.Errorf("panic: %v", p)
@@ -64,16 +64,16 @@ func (r *remembered[T]) make(ctx context.Context, round int, read func(context.C
 	if value, err = read(ctx); err != nil {
 		return nil, err
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if round == r.round {
-		r.value, r.made = value, time.Now()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if round == c.round {
+		c.value, c.made = value, time.Now()
 	}
 	return value, nil
 }
 
-func (r *remembered[T]) known() (value *T, age time.Duration, round int) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.value, time.Since(r.made), r.round
+func (c *valueCache[T]) known() (value *T, age time.Duration, round int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.value, time.Since(c.made), c.round
 }

@@ -12,7 +12,7 @@ import (
 func TestPagesShowTheOldNumbersWhileNewOnesAreMade(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		r := remembered[int]{fresh: 5 * time.Second, usable: time.Minute}
+		r := valueCache[int]{fresh: 5 * time.Second, usable: time.Minute}
 		n := 0
 		read := func(ctx context.Context) (*int, error) {
 			<-time.After(time.Second)
@@ -48,7 +48,7 @@ func TestPagesShowTheOldNumbersWhileNewOnesAreMade(t *testing.T) {
 func TestNobodyWaitsForAPageLongerThanItsRequestMayTake(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		var r remembered[int]
+		var r valueCache[int]
 		hangs := func(ctx context.Context) (*int, error) { // as a database that is away
 			<-ctx.Done()
 			return nil, ctx.Err()
@@ -72,7 +72,7 @@ func TestNobodyWaitsForAPageLongerThanItsRequestMayTake(t *testing.T) {
 func TestNothingThatWasReadBeforeAChangeIsShownAfterIt(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		r := remembered[int]{fresh: time.Hour, usable: time.Hour}
+		r := valueCache[int]{fresh: time.Hour, usable: time.Hour}
 		reading := func(n int, takes time.Duration) func(context.Context) (*int, error) {
 			return func(context.Context) (*int, error) {
 				<-time.After(takes)

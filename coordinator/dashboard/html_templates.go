@@ -33,18 +33,18 @@ const (
 	compared = "templates/compared.html"
 )
 
-// looks are the parsed pages and the files they load.
-type looks struct {
+// templates are the parsed pages and the files they load.
+type templates struct {
 	pages  map[string]*template.Template
 	assets map[string]file // by file name with digest
 	paths  map[string]string
 }
 
 // sharedLooks parses the embedded pages once for all boards of a process.
-var sharedLooks = sync.OnceValues(loadLooks)
+var sharedLooks = sync.OnceValues(loadTemplates)
 
-func loadLooks() (*looks, error) {
-	l := &looks{pages: map[string]*template.Template{}, assets: map[string]file{}, paths: map[string]string{}}
+func loadTemplates() (*templates, error) {
+	l := &templates{pages: map[string]*template.Template{}, assets: map[string]file{}, paths: map[string]string{}}
 	if err := l.loadAssets(); err != nil {
 		return nil, err
 	}
@@ -67,7 +67,7 @@ func loadLooks() (*looks, error) {
 
 // loadAssets gives each file a name with its digest in it, so that it can be
 // kept for ever and a new version is seen at once.
-func (l *looks) loadAssets() error {
+func (ts *templates) loadAssets() error {
 	types := map[string]string{".css": "text/css; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".svg": "image/svg+xml"}
 	entries, err := content.ReadDir("assets")
 	if err != nil {
@@ -81,14 +81,14 @@ func (l *looks) loadAssets() error {
 		end := path.Ext(e.Name())
 		sum := sha256.Sum256(data)
 		named := strings.TrimSuffix(e.Name(), end) + "-" + hex.EncodeToString(sum[:6]) + end
-		l.assets[named] = file{data: data, contentType: types[end], cache: cacheForever}
-		l.paths[e.Name()] = "/assets/" + named
+		ts.assets[named] = file{data: data, contentType: types[end], cache: cacheForever}
+		ts.paths[e.Name()] = "/assets/" + named
 	}
 	return nil
 }
 
-func (l *looks) asset(r *http.Request) (any, error) {
-	f, ok := l.assets[r.PathValue("file")]
+func (ts *templates) asset(r *http.Request) (any, error) {
+	f, ok := ts.assets[r.PathValue("file")]
 	if !ok {
 		return nil, errNoPage
 	}
@@ -109,8 +109,8 @@ type frame struct {
 
 // render makes a page as a whole, so that an error in the middle shows nothing
 // of it.
-func (l *looks) render(name string, value frame) ([]byte, error) {
-	page, ok := l.pages[name]
+func (ts *templates) render(name string, value frame) ([]byte, error) {
+	page, ok := ts.pages[name]
 	if !ok {
 		return nil, fmt.Errorf("no page %q", name)
 	}
@@ -122,9 +122,9 @@ func (l *looks) render(name string, value frame) ([]byte, error) {
 }
 
 // functions are what templates call.
-func (l *looks) functions() template.FuncMap {
+func (ts *templates) functions() template.FuncMap {
 	return template.FuncMap{
-		"asset":    func(name string) string { return l.paths[name] },
+		"asset":    func(name string) string { return ts.paths[name] },
 		"state":    lookOfState,
 		"view":     lookOfView,
 		"signing":  lookOfIndex,

@@ -54,9 +54,9 @@ type link string
 // page returns a writer of an HTML page.
 func (b *Board) page(name string) write {
 	return func(w http.ResponseWriter, r *http.Request, value any) error {
-		f, ok := value.(*filled)
+		f, ok := value.(*cachedPage)
 		if !ok {
-			f = &filled{since: time.Now(), value: value}
+			f = &cachedPage{since: time.Now(), value: value}
 		}
 		if _, elsewhere := f.value.(link); elsewhere {
 			return redirect(w, r, f.value)
@@ -83,7 +83,7 @@ func (b *Board) render(ctx context.Context, name string, value any, read time.Ti
 	if _, home := value.(Home); !home { // it lists all findings
 		framed.Stopped = stopped(b.findings(ctx))
 	}
-	if open, ok := value.(followed); ok {
+	if open, ok := value.(livePage); ok {
 		framed.Topic = open.topic()
 		_, framed.Live = b.updates.newest()
 	}

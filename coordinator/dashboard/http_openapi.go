@@ -82,7 +82,7 @@ type object = map[string]any
 // answers are made of.
 func (b *Board) description(*http.Request) (any, error) {
 	s := schemas{}
-	failure := object{"description": "an error", "content": object{typeJSON: object{"schema": s.of(reflect.TypeFor[failed]())}}}
+	failure := object{"description": "an error", "content": object{typeJSON: object{"schema": s.of(reflect.TypeFor[problemJSON]())}}}
 	paths := object{}
 	for _, o := range operations {
 		var in []object

@@ -18,8 +18,8 @@ type problem struct {
 	Text   string `json:"message"`
 }
 
-// failed is a problem as JSON.
-type failed struct {
+// problemJSON is a problem as JSON.
+type problemJSON struct {
 	Error *problem `json:"error"`
 }
 
@@ -85,7 +85,7 @@ func (b *Board) fail(w http.ResponseWriter, r *http.Request, err error) {
 	switch kindOf(r.URL.Path) {
 	case kindJSON:
 		h.Set("Content-Type", typeJSON)
-		body, err = marshal(failed{p})
+		body, err = marshal(problemJSON{p})
 	case kindPlain:
 		h.Set("Content-Type", typeText)
 		body, err = []byte(p.Text+"\n"), nil

@@ -35,8 +35,8 @@ var badgeParameters = parameters{
 	"architecture": "the package for this architecture",
 }
 
-// shown is what a badge says.
-type shown struct {
+// badgeContent is what a badge says.
+type badgeContent struct {
 	version  string
 	result   coordinator.Result
 	state    coordinator.State
@@ -64,41 +64,41 @@ func (b *Board) badge(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var s shown
+	var s badgeContent
 	if len(found) > 0 {
 		worse := []coordinator.Result{coordinator.ResultEqual, coordinator.ResultWaiting, coordinator.ResultFailed, coordinator.ResultDiffers}
-		s = slices.MaxFunc(found, func(a, b shown) int {
+		s = slices.MaxFunc(found, func(a, b badgeContent) int {
 			return cmp.Or(packaging.CompareVersions(a.version, b.version), slices.Index(worse, a.result)-slices.Index(worse, b.result))
 		})
-		s.insecure = slices.ContainsFunc(found, func(other shown) bool { return other.insecure && other.version == s.version })
+		s.insecure = slices.ContainsFunc(found, func(other badgeContent) bool { return other.insecure && other.version == s.version })
 	}
 	return file{data: s.draw(), contentType: typeSVG, cache: cacheBadge}, nil
 }
 
 // badgesOfSource returns the results with which the shares count a source. If there are none, it
 // looks for the names in lower case.
-func (b *Board) badgesOfSource(ctx context.Context, q query) ([]shown, error) {
+func (b *Board) badgesOfSource(ctx context.Context, q query) ([]badgeContent, error) {
 	standings, err := b.standings.Standings(ctx, coordinator.Filter{Suite: q["suite"], Source: q["source"], Architecture: q["architecture"]}, maxLimit)
 	if low, changed := q.lower("suite", "source", "architecture"); err == nil && len(standings) == 0 && changed {
 		return b.badgesOfSource(ctx, low)
 	}
-	var found []shown
+	var found []badgeContent
 	for _, s := range standings {
-		found = append(found, shown{s.Version, s.Result, s.State, s.Insecure})
+		found = append(found, badgeContent{s.Version, s.Result, s.State, s.Insecure})
 	}
 	return found, err
 }
 
 // badgesOfFiles returns the results of the newest files of a binary package. If a file has none
 // of its own, it has that of its source.
-func (b *Board) badgesOfFiles(ctx context.Context, q query) ([]shown, error) {
+func (b *Board) badgesOfFiles(ctx context.Context, q query) ([]badgeContent, error) {
 	files, _, err := b.findPackages(ctx, q, coordinator.PackagePosition{}, maxLimit)
 	if err != nil {
 		return nil, err
 	}
-	var found []shown
+	var found []badgeContent
 	for _, p := range files {
-		s := shown{version: p.Version, result: p.Result, state: p.State}
+		s := badgeContent{version: p.Version, result: p.Result, state: p.State}
 		if p.Result == coordinator.ResultUnknown {
 			s.result = p.Counted
 		}
@@ -111,30 +111,30 @@ func (b *Board) badgesOfFiles(ctx context.Context, q query) ([]shown, error) {
 }
 
 // words says in a few words what is known of a package.
-func (s shown) words() (text, color string) {
+func (c badgeContent) words() (text, color string) {
 	switch {
-	case s.state == coordinator.Withdrawn:
-		return "withdrawn " + s.version, badgeNotice
-	case s.result == coordinator.ResultEqual && s.insecure:
-		return "reproducible: " + lookOfState(s.state).Word + " " + s.version, badgeNotice
-	case s.result == coordinator.ResultEqual:
-		return "reproducible: " + lookOfState(s.state).Word + " " + s.version, badgeGood
-	case s.result == coordinator.ResultDiffers:
+	case c.state == coordinator.Withdrawn:
+		return "withdrawn " + c.version, badgeNotice
+	case c.result == coordinator.ResultEqual && c.insecure:
+		return "reproducible: " + lookOfState(c.state).Word + " " + c.version, badgeNotice
+	case c.result == coordinator.ResultEqual:
+		return "reproducible: " + lookOfState(c.state).Word + " " + c.version, badgeGood
+	case c.result == coordinator.ResultDiffers:
 		return "does not reproduce yet", badgeCalm
-	case s.result == coordinator.ResultFailed:
-		return "rebuild failed: " + s.version, badgeCalm
-	case s.result == coordinator.ResultWaiting:
-		return "rebuild waiting: " + s.version, badgeCalm
+	case c.result == coordinator.ResultFailed:
+		return "rebuild failed: " + c.version, badgeCalm
+	case c.result == coordinator.ResultWaiting:
+		return "rebuild waiting: " + c.version, badgeCalm
 	}
 	return "not rebuilt", badgeCalm
 }
 
-func (s shown) draw() []byte {
-	text, color := s.words()
+func (c badgeContent) draw() []byte {
+	text, color := c.words()
 	if runes := []rune(text); len(runes) > maxBadge {
 		text = string(runes[:maxBadge-1]) + "…"
 	}
-	text += markOf(s.insecure)
+	text += markOf(c.insecure)
 	var escaped bytes.Buffer
 	_ = xml.EscapeText(&escaped, []byte(text)) // a buffer takes everything
 	width := letters * utf8.RuneCountInString(text) / 10

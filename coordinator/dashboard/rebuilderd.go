@@ -88,13 +88,13 @@ type inventory struct {
 // inventories makes and keeps the newest inventory.
 type inventories struct {
 	reader ListReader
-	marks  marks
+	marks  insecureMarks
 	making chan struct{} // holds one while somebody looks for changes
 	newest *inventory
 }
 
 func newInventories(reader ListReader) *inventories {
-	return &inventories{reader: reader, marks: marks{reader: reader}, making: make(chan struct{}, 1)}
+	return &inventories{reader: reader, marks: insecureMarks{reader: reader}, making: make(chan struct{}, 1)}
 }
 
 func (s *inventories) get(ctx context.Context) (*inventory, error) {

@@ -64,20 +64,20 @@ func (b *Board) buildFile(w http.ResponseWriter, r *http.Request, _ any) error {
 	if strings.Contains(r.Header.Get("Range"), ",") {
 		r.Header.Del("Range") // each of many ranges would cost a query
 	}
-	http.ServeContent(w, r, "", time.Time{}, io.NewSectionReader(patient{content, w}, 0, f.Size))
+	http.ServeContent(w, r, "", time.Time{}, io.NewSectionReader(deadlineReader{content, w}, 0, f.Size))
 	return nil
 }
 
-// patient gives a client more time whenever it has taken something.
-type patient struct {
+// deadlineReader gives a client more time whenever it has taken something.
+type deadlineReader struct {
 	content io.ReaderAt
 	w       http.ResponseWriter
 }
 
 // ReadAt implements io.ReaderAt.
-func (p patient) ReadAt(data []byte, offset int64) (int, error) {
-	resume(p.w, 0)
-	return p.content.ReadAt(data, offset)
+func (r deadlineReader) ReadAt(data []byte, offset int64) (int, error) {
+	resume(r.w, 0)
+	return r.content.ReadAt(data, offset)
 }
 
 // withBuildFiles returns the release that a URL names, if its embargo is over, and the reader of its files.

@@ -30,7 +30,7 @@ func (b *Board) complaintsOf(ctx context.Context, release attest.Digest) ([]Comp
 	var out []Complaint
 	for _, c := range all {
 		out = append(out, Complaint{
-			Rebuilder: c.Rebuilder, Operator: c.Operator, Sentence: grievance(c), At: c.At, Index: c.LogIndex,
+			Rebuilder: c.Rebuilder, Operator: c.Operator, Sentence: describeComplaint(c), At: c.At, Index: c.LogIndex,
 			Entry:     fmt.Sprintf("/log/%d", c.LogIndex),
 			Complaint: fmt.Sprintf("/body/%v", c.Complaint), Receipt: fmt.Sprintf("/body/%v", c.Receipt), Statement: fmt.Sprintf("/body/%v", c.Statement),
 		})
@@ -38,8 +38,8 @@ func (b *Board) complaintsOf(ctx context.Context, release attest.Digest) ([]Comp
 	return out, nil
 }
 
-// grievance says in one sentence what a rebuilder complains about.
-func grievance(c coordinator.ComplaintView) string {
+// describeComplaint says in one sentence what a rebuilder complains about.
+func describeComplaint(c coordinator.ComplaintView) string {
 	what := "report"
 	if c.Vote {
 		what = "vote"

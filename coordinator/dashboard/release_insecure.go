@@ -10,16 +10,16 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// marks remembers which policies are marked as insecure. Every verdict is shown with the mark of
+// insecureMarks remembers which policies are marked as insecure. Every verdict is shown with the mark of
 // its own policy, so a later policy does not make it look better.
-type marks struct {
+type insecureMarks struct {
 	reader Reader
 	known  sync.Map // by the digest of a policy, whether it is insecure
 }
 
 // insecure reports whether a stored policy is marked as insecure. The digest is zero if the
 // [Reader] does not tell the policy.
-func (m *marks) insecure(ctx context.Context, policy attest.Digest) (bool, error) {
+func (m *insecureMarks) insecure(ctx context.Context, policy attest.Digest) (bool, error) {
 	if marked, ok := m.known.Load(policy); ok || policy.IsZero() {
 		return marked == true, nil
 	}

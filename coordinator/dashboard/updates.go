@@ -2,8 +2,8 @@ package dashboard
 
 import "slices"
 
-// followed is the value of a page that can show something that is open.
-type followed interface {
+// livePage is the value of a page that can show something that is open.
+type livePage interface {
 	// topic returns which updates can change the page; empty if nothing on it is open.
 	topic() string
 }

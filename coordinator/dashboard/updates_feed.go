@@ -50,8 +50,8 @@ type feedEntry struct {
 	Summary string   `xml:"summary"`
 }
 
-// happening is what a feed tells: what a release, or a rebuilder's build of it, came to.
-type happening struct {
+// feedEvent is what a feed tells: what a release, or a rebuilder's build of it, came to.
+type feedEvent struct {
 	of   *coordinator.View
 	by   string // the rebuilder, if it is about a build
 	came string // as in the API
@@ -105,11 +105,11 @@ func (b *Board) packageFeed(r *http.Request) (any, error) {
 
 // outcomes tells what became of releases. Those that are still open, or that are attempted
 // again, are left out.
-func outcomes(found []*coordinator.View) []happening {
-	var all []happening
+func outcomes(found []*coordinator.View) []feedEvent {
+	var all []feedEvent
 	for _, v := range found {
 		if v.Final || v.State == coordinator.Signed {
-			all = append(all, happening{v, "", string(v.State), lookOfState(v.State).Word, cmp.Or(v.EndedAt, v.SignedAt, v.LoggedAt)})
+			all = append(all, feedEvent{v, "", string(v.State), lookOfState(v.State).Word, cmp.Or(v.EndedAt, v.SignedAt, v.LoggedAt)})
 		}
 	}
 	return all
@@ -152,10 +152,10 @@ func (b *Board) rebuilderFeed(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var all []happening
+	var all []feedEvent
 	for _, v := range found {
 		a := answers[v.Release]
-		all = append(all, happening{v, name, string(a.View), lookOfView(a.View).Word, a.At})
+		all = append(all, feedEvent{v, name, string(a.View), lookOfView(a.View).Word, a.At})
 	}
 	return b.feed(r, "Builds of "+name+" that failed or differ", all)
 }
@@ -171,12 +171,12 @@ func feedOf(r *http.Request) (string, error) {
 
 // feed writes what happened, newest first. Ids never change: a reader that knows one does not
 // show it again. What happens to the same release later has another id.
-func (b *Board) feed(r *http.Request, title string, all []happening) (any, error) {
+func (b *Board) feed(r *http.Request, title string, all []feedEvent) (any, error) {
 	installation, err := b.installation(r.Context())
 	if err != nil {
 		return nil, err
 	}
-	slices.SortStableFunc(all, func(a, b happening) int { return cmp.Compare(b.at, a.at) })
+	slices.SortStableFunc(all, func(a, b feedEvent) int { return cmp.Compare(b.at, a.at) })
 	f := feed{
 		ID: urn(installation, r.URL.Path), Title: title, Updated: attest.Time(0).String(), Author: "reprosign",
 		Links: []feedLink{{"self", r.URL.EscapedPath()}, {"alternate", "/"}},

@@ -47,7 +47,7 @@ type stream struct {
 	signal
 
 	reader ListReader
-	marks  marks
+	marks  insecureMarks
 	places chan struct{} // holds one for each client
 	old    chan struct{} // holds one for each client that reads old updates from the database
 
@@ -66,7 +66,7 @@ type event struct {
 }
 
 func newStream(reader ListReader) *stream {
-	return &stream{signal: newSignal(), reader: reader, marks: marks{reader: reader}, places: make(chan struct{}, maxStreams), old: make(chan struct{}, lookers)}
+	return &stream{signal: newSignal(), reader: reader, marks: insecureMarks{reader: reader}, places: make(chan struct{}, maxStreams), old: make(chan struct{}, lookers)}
 }
 
 // Update is something that happened to a release, as streams tell it.
@@ -197,15 +197,15 @@ func (s *stream) after(ctx context.Context, number int64) ([]event, int64, error
 	return events, since, err // older ones may be gone
 }
 
-// following is what a client wants to hear of.
-type following struct {
+// subscription is what a client wants to hear of.
+type subscription struct {
 	about func(event) bool
 	after int64 // the last update that it got, -1 if it got none
 }
 
 // follow reads which updates a client wants: ?topic=, and from where on.
 func follow(r *http.Request) (any, error) {
-	f := following{after: -1}
+	f := subscription{after: -1}
 	topic := r.URL.Query().Get("topic")
 	suite, isSuite := strings.CutPrefix(topic, topicSuite)
 	id, isRelease := strings.CutPrefix(topic, topicRelease)
@@ -236,7 +236,7 @@ func follow(r *http.Request) (any, error) {
 
 // events sends updates until the client goes, is too slow, or the board stops.
 func (b *Board) events(w http.ResponseWriter, r *http.Request, value any) error {
-	f, ok := value.(following)
+	f, ok := value.(subscription)
 	if !ok {
 		return errFault
 	}
@@ -267,7 +267,7 @@ func (b *Board) events(w http.ResponseWriter, r *http.Request, value any) error 
 }
 
 // send is the work of stream once the answer has begun.
-func (b *Board) send(w http.ResponseWriter, r *http.Request, f following) {
+func (b *Board) send(w http.ResponseWriter, r *http.Request, f subscription) {
 	connection := http.NewResponseController(w)
 	// A number without data: the client notes it, and proxies see that the stream lives. Not
 	// all clients of a board that stopped come back in the same moment.

@@ -50,8 +50,8 @@ func (s signal) tell() {
 // wait returns a channel that is closed when something happens from now on.
 func (s signal) wait() <-chan struct{} { return *s.next.Load() }
 
-// waiting lets clients wait for an answer that is not the one they have.
-type waiting struct {
+// longPoll lets clients wait for an answer that is not the one they have.
+type longPoll struct {
 	signal // that there is a change
 
 	changes <-chan struct{} // something may be another; nil never tells
@@ -60,8 +60,8 @@ type waiting struct {
 	ended   chan struct{} // closed when nobody may wait any more
 }
 
-func newWaiting(changes <-chan struct{}) *waiting {
-	return &waiting{
+func newWaiting(changes <-chan struct{}) *longPoll {
+	return &longPoll{
 		signal: newSignal(), changes: changes, places: make(chan struct{}, maxWaiters), lookers: make(chan struct{}, lookers),
 		ended: make(chan struct{}),
 	}
@@ -98,7 +98,7 @@ func (b *Board) Run(ctx context.Context) {
 
 // await answers like fill, but if the client has that answer already, only when
 // there is another or its patience is at an end.
-func (w *waiting) await(answer http.ResponseWriter, r *http.Request, fill fill) (any, error) {
+func (p *longPoll) await(answer http.ResponseWriter, r *http.Request, fill fill) (any, error) {
 	patience := patienceOf(r)
 	if patience == 0 {
 		return fill(r)
@@ -110,14 +110,14 @@ func (w *waiting) await(answer http.ResponseWriter, r *http.Request, fill fill) 
 		}
 		return jsonOf(value)
 	}
-	change := w.wait() // before the look, so that none falls between
+	change := p.wait() // before the look, so that none falls between
 	f, err := look()
 	if err != nil || !has(r, f) {
 		return f, err
 	}
 	select {
-	case w.places <- struct{}{}:
-		defer func() { <-w.places }()
+	case p.places <- struct{}{}:
+		defer func() { <-p.places }()
 	default:
 		answer.Header().Set("Retry-After", fullAgain)
 		return f, nil
@@ -132,16 +132,16 @@ func (w *waiting) await(answer http.ResponseWriter, r *http.Request, fill fill) 
 		case <-change:
 		case <-timer.C:
 			more = false // a last look: not every change is told
-		case <-w.ended:
+		case <-p.ended:
 			more = false
 		case <-r.Context().Done():
 			return nil, r.Context().Err()
 		}
-		change = w.wait()
+		change = p.wait()
 		select {
-		case w.lookers <- struct{}{}:
+		case p.lookers <- struct{}{}:
 			f, err = look()
-			<-w.lookers
+			<-p.lookers
 		case <-r.Context().Done():
 			return nil, r.Context().Err()
 		}

@@ -40,7 +40,7 @@ func (s *Sequencer) examineLog(err error) health.Finding {
 		return health.Forked(f.why)
 	}
 	f := health.Finding{Level: health.Stopped, Topic: health.Log}
-	var lacks *missing
+	var lacks *missingError
 	switch {
 	case err == nil:
 		f.Level, f.Text = health.OK, fmt.Sprintf("log %s has size %d", s.key.Name(), s.signed.Size)

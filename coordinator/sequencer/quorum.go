@@ -19,11 +19,11 @@ import (
 // comes later is kept out of the checkpoint, not out of our memory.
 const courtesy = 50 * time.Millisecond
 
-// missing says which witnesses a checkpoint waits for. It is an error that
+// missingError says which witnesses a checkpoint waits for. It is an error that
 // passes by itself.
-type missing struct{ what string }
+type missingError struct{ what string }
 
-func (m *missing) Error() string { return m.what }
+func (e *missingError) Error() string { return e.what }
 
 // answer is how an exchange with a witness ended.
 type answer struct {
@@ -183,5 +183,5 @@ func lacking(what string, want int, all []*witness, there map[*witness][]byte) e
 			fmt.Fprintf(&said, ", %s %s", w.key.Name(), w.trouble())
 		}
 	}
-	return &missing{said.String()}
+	return &missingError{said.String()}
 }

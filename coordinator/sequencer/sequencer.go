@@ -196,7 +196,7 @@ func (s *Sequencer) report(ctx context.Context, err error, pause time.Duration) 
 	if f, ok := errors.AsType[*fork](err); ok && f.note != nil {
 		s.log.ErrorContext(ctx, "checkpoint of another history", slog.String("checkpoint", string(f.note)))
 	}
-	var lacks *missing
+	var lacks *missingError
 	switch {
 	case errors.Is(err, coordinator.ErrForked):
 		s.log.ErrorContext(ctx, "log forked, nothing is signed any more", slog.Any("reason", err))
@@ -258,7 +258,7 @@ func (s *Sequencer) publish(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	err := s.publishLocked(ctx)
-	var lacks *missing
+	var lacks *missingError
 	switch {
 	case err == nil:
 		s.delay.Store("")

@@ -56,8 +56,8 @@ func every(ctx context.Context, pause time.Duration, do func()) {
 // to any table. As with those that read, a connection is not kept for long.
 func (r *Reader) listen(ctx context.Context, tell func()) {
 	for again := true; again; {
-		life, cancel := context.WithTimeout(ctx, r.patience.life)
-		_ = listen(life, r.pool, r.patience, `SELECT`, tell, func(string) { tell() }) // compare finds what is missed
+		life, cancel := context.WithTimeout(ctx, r.timeouts.life)
+		_ = listen(life, r.pool, r.timeouts, `SELECT`, tell, func(string) { tell() }) // compare finds what is missed
 		again = ctx.Err() == nil && life.Err() != nil
 		cancel()
 	}

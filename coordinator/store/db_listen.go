@@ -89,13 +89,12 @@ func (w *Writer) listenAlways(ctx context.Context, heard chan<- coordinator.Topi
 	}
 }
 
-// writable is refused, with the connection, by a server that cannot be written to.
-// It finds and locks nothing.
+// writable fails on a read-only replica. It finds and locks nothing.
 const writable = `SELECT FROM log_state WHERE false FOR UPDATE`
 
 // listenOnce listens until the connection breaks.
 func (w *Writer) listenOnce(ctx context.Context, heard chan<- coordinator.Topic, connected func()) error {
-	return classify(listen(ctx, w.pool, w.patience, writable, func() {
+	return classify(listen(ctx, w.pool, w.timeouts, writable, func() {
 		connected()
 		for _, t := range topics {
 			heard <- t
@@ -106,7 +105,7 @@ func (w *Writer) listenOnce(ctx context.Context, heard chan<- coordinator.Topic,
 // listen listens on a connection of its own, outside the pool, until it breaks or
 // ctx ends. A connection that is quiet may be dead, or be to a server that nobody
 // notifies any more: it is asked something from time to time.
-func listen(ctx context.Context, pool *pgxpool.Pool, p patience, ask string, connected func(), heard func(payload string)) error {
+func listen(ctx context.Context, pool *pgxpool.Pool, p timeouts, pingSQL string, connected func(), heard func(payload string)) error {
 	conn, err := pgx.ConnectConfig(ctx, pool.Config().ConnConfig)
 	if err != nil {
 		return err
@@ -132,7 +131,7 @@ func listen(ctx context.Context, pool *pgxpool.Pool, p patience, ask string, con
 			return err
 		default:
 			asking, cancel := context.WithTimeout(ctx, p.connect)
-			_, err := conn.Exec(asking, ask)
+			_, err := conn.Exec(asking, pingSQL)
 			cancel()
 			if err != nil {
 				return err

@@ -51,13 +51,13 @@ func AdmitReader(ctx context.Context, dsn, login string) error {
 }
 
 // openOwner connects as the login that the connection string names, with all its rights.
-func openOwner(ctx context.Context, dsn string, p patience) (*pgxpool.Pool, error) {
+func openOwner(ctx context.Context, dsn string, p timeouts) (*pgxpool.Pool, error) {
 	return open(ctx, dsn, settings{
-		searchPath: schema, name: "reprosign-migrate", connections: migrateConnections, patience: p,
+		searchPath: schema, name: "reprosign-migrate", connections: migrateConnections, timeouts: p,
 	})
 }
 
-func withMigrations(ctx context.Context, dsn string, p patience, run func(*goose.Provider) error) (err error) {
+func withMigrations(ctx context.Context, dsn string, p timeouts, run func(*goose.Provider) error) (err error) {
 	pool, err := openOwner(ctx, dsn, p)
 	if err != nil {
 		return err

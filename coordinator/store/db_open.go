@@ -37,12 +37,12 @@ const (
 
 // How long is waited for a server.
 var (
-	writerPatience = patience{connect: 5 * time.Second, statement: time.Minute, quiet: 10 * time.Second, life: time.Hour}
+	writerPatience = timeouts{connect: 5 * time.Second, statement: time.Minute, quiet: 10 * time.Second, life: time.Hour}
 	// Pages must not show for long what a server knows that the connection string
 	// would not choose any more, as it is a replica by now, or read-only.
-	readerPatience = patience{connect: 5 * time.Second, statement: 10 * time.Second, quiet: 10 * time.Second, life: time.Minute}
+	readerPatience = timeouts{connect: 5 * time.Second, statement: 10 * time.Second, quiet: 10 * time.Second, life: time.Minute}
 	// A migration may write a table anew.
-	ownerPatience = patience{connect: 5 * time.Second, statement: time.Hour, life: time.Hour}
+	ownerPatience = timeouts{connect: 5 * time.Second, statement: time.Hour, life: time.Hour}
 )
 
 // Writer is the coordinator's read-write store. It is safe for concurrent use.
@@ -50,7 +50,7 @@ type Writer struct {
 	pool *pgxpool.Pool
 	log  *slog.Logger
 
-	patience patience
+	timeouts timeouts
 	diskFull atomic.Int64 // when a transaction last failed for that reason, Unix time
 	marks    *sync.Map    // by the digest of a policy, whether it is insecure
 }
@@ -67,18 +67,18 @@ func OpenWriter(ctx context.Context, dsn string, logger *slog.Logger) (*Writer, 
 	return openWriter(ctx, dsn, logger, writerPatience)
 }
 
-func openWriter(ctx context.Context, dsn string, logger *slog.Logger, p patience) (*Writer, error) {
+func openWriter(ctx context.Context, dsn string, logger *slog.Logger, p timeouts) (*Writer, error) {
 	if logger == nil {
 		logger = slog.New(slog.DiscardHandler)
 	}
 	pool, err := open(ctx, dsn, settings{
 		role: writerRole, searchPath: schema, name: "reprosign-coordinator",
-		connections: writerConnections, patience: p, byKey: true,
+		connections: writerConnections, timeouts: p, byKey: true,
 	})
 	if err != nil {
 		return nil, err
 	}
-	return &Writer{pool: pool, log: logger, patience: p, marks: new(sync.Map)}, nil
+	return &Writer{pool: pool, log: logger, timeouts: p, marks: new(sync.Map)}, nil
 }
 
 // Close ends all connections. It waits for those in use.
@@ -94,7 +94,7 @@ func (w *Writer) Now(ctx context.Context) (time.Time, error) {
 type settings struct {
 	role, searchPath, name string
 	connections            int32
-	patience               patience
+	timeouts               timeouts
 	reads                  bool // and never writes: any server will do
 	// byKey: every query finds its rows by an index. Until the first ANALYZE the
 	// planner takes a table that has just been filled for a small one, or an array
@@ -110,18 +110,18 @@ func open(ctx context.Context, dsn string, s settings) (*pgxpool.Pool, error) {
 		return nil, err
 	}
 	config.MaxConns = s.connections
-	config.MaxConnLifetime = s.patience.life
-	config.MaxConnLifetimeJitter = s.patience.life / 10
-	config.PingTimeout = s.patience.connect
-	limits := &limits{answer: s.patience.answer()}
+	config.MaxConnLifetime = s.timeouts.life
+	config.MaxConnLifetimeJitter = s.timeouts.life / 10
+	config.PingTimeout = s.timeouts.connect
+	limits := &limits{answer: s.timeouts.answer()}
 	conn := config.ConnConfig
 	conn.Tracer = limits
 	conn.OnNotice = noteCancelledWait
 	conn.DialFunc = dial
-	conn.ConnectTimeout = s.patience.connect
+	conn.ConnectTimeout = s.timeouts.connect
 	// Not as parameters of the connection, which poolers refuse or drop.
 	conn.AfterConnect = func(ctx context.Context, c *pgconn.PgConn) error {
-		ctx, cancel := context.WithTimeout(ctx, s.patience.connect)
+		ctx, cancel := context.WithTimeout(ctx, s.timeouts.connect)
 		defer cancel()
 		if _, err := c.Exec(ctx, s.session()).ReadAll(); err != nil {
 			return &sessionError{err}
@@ -156,7 +156,7 @@ func (s *settings) session() string {
 		{"application_name", s.name},
 		{"client_min_messages", "warning"}, // see noteCancelledWait
 		{"timezone", "UTC"},
-		{"statement_timeout", fmt.Sprint(s.patience.statement.Milliseconds())},
+		{"statement_timeout", fmt.Sprint(s.timeouts.statement.Milliseconds())},
 		{"idle_in_transaction_session_timeout", fmt.Sprint(idleTransaction.Milliseconds())},
 	}
 	if s.role == "" {

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// patience is how long a server is waited for.
-type patience struct {
+// timeouts is how long a server is waited for.
+type timeouts struct {
 	connect   time.Duration // for a new connection, and for the answer to a ping
 	statement time.Duration // until the server ends a statement
 	quiet     time.Duration // until a connection that only listens is asked whether it still hears
@@ -23,7 +23,7 @@ type patience struct {
 }
 
 // answer bounds a call: what the server ended itself has arrived by then.
-func (p patience) answer() time.Duration { return p.statement + p.connect }
+func (t timeouts) answer() time.Duration { return t.statement + t.connect }
 
 // gone is after how long without any sign of the other machine the kernel ends a
 // connection. It does not notice a server that hangs on a machine that does not.

@@ -18,7 +18,7 @@ func Unmigrate(ctx context.Context, dsn string, version int64) error {
 
 // hasty waits for a server no longer than a test can. With less time to connect, it would pass
 // over a healthy server on a busy machine.
-var hasty = patience{connect: 2 * time.Second, statement: time.Second, quiet: 20 * time.Millisecond, life: time.Second}
+var hasty = timeouts{connect: 2 * time.Second, statement: time.Second, quiet: 20 * time.Millisecond, life: time.Second}
 
 // OpenHastyWriter, OpenHastyReader and MigrateHastily wait for a server no longer than a test can.
 func OpenHastyWriter(ctx context.Context, dsn string) (*Writer, error) {

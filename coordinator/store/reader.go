@@ -17,7 +17,7 @@ import (
 // applied there, not here. It is safe for concurrent use.
 type Reader struct {
 	pool     *pgxpool.Pool
-	patience patience
+	timeouts timeouts
 }
 
 var _ coordinator.StatusReader = (*Reader)(nil)
@@ -28,10 +28,10 @@ func OpenReader(ctx context.Context, dsn string) (*Reader, error) {
 	return openReader(ctx, dsn, readerPatience)
 }
 
-func openReader(ctx context.Context, dsn string, p patience) (*Reader, error) {
+func openReader(ctx context.Context, dsn string, p timeouts) (*Reader, error) {
 	pool, err := open(ctx, dsn, settings{
 		role: readerRole, searchPath: publicSchema, name: "reprosign-reader",
-		connections: readerConnections, patience: p, reads: true,
+		connections: readerConnections, timeouts: p, reads: true,
 	})
 	if err != nil {
 		return nil, err

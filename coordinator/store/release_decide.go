@@ -195,7 +195,7 @@ func bindNames(ctx context.Context, tx pgx.Tx, due []verdict) (bound []verdict, 
 		refused = append(refused, v.Release)
 		lost = append(lost, move{release: v.Release, Transition: p.transition(0)})
 	}
-	c := wishColumns(r.wishes)
+	c := nameColumns(r.wanted)
 	if _, err := tx.Exec(ctx, `
 		UPDATE names n SET bound = true
 		  FROM unnest($1::text[], $2::text[], $3::bytea[], $4::text[], $5::bytea[]) AS u (suite, name, sha256, source, release)

@@ -13,23 +13,23 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// wish is a file name that a closing release needs in its suite.
-type wish struct {
+// wantedName is a file name that a closing release needs in its suite.
+type wantedName struct {
 	release             attest.Digest
 	suite, source, name string
 	sha256              attest.Digest
 	unversioned         bool // a Go program whose name is the same in every version
 }
 
-// reservation is what the closing releases of one transaction wish for.
-type reservation struct{ wishes []wish }
+// reservation is what the closing releases of one transaction ask for.
+type reservation struct{ wanted []wantedName }
 
-// add wishes for the names of a release. The recipe only improves the advice in a conflict,
+// add asks for the names of a release. The recipe only improves the advice in a conflict,
 // and may be zero.
 func (r *reservation) add(release attest.Digest, suite, source string, recipe attest.Recipe, artifacts attest.Artifacts) {
 	unversioned := recipe.Backend == "golang" && recipe.Parameters["names"] == ""
 	for _, a := range artifacts {
-		r.wishes = append(r.wishes, wish{release, suite, source, a.Name, a.SHA256, unversioned})
+		r.wanted = append(r.wanted, wantedName{release, suite, source, a.Name, a.SHA256, unversioned})
 	}
 }
 
@@ -61,7 +61,7 @@ func (p problem) transition(now attest.Time) coordinator.Transition {
 // same content of the same source may be shared: that is what architecture
 // independent packages do.
 func (r *reservation) reserve(ctx context.Context, tx pgx.Tx) (map[attest.Digest]problem, error) {
-	if len(r.wishes) == 0 {
+	if len(r.wanted) == 0 {
 		return nil, nil
 	}
 	c := r.distinct()
@@ -100,8 +100,8 @@ func (r *reservation) confirm(ctx context.Context, tx pgx.Tx) (map[attest.Digest
 	if err := readOwners(rows, err, owners); err != nil {
 		return nil, err
 	}
-	free := func(w wish) bool { return !owners[fileName{w.suite, w.name}].held }
-	if slices.ContainsFunc(r.wishes, free) {
+	free := func(w wantedName) bool { return !owners[fileName{w.suite, w.name}].held }
+	if slices.ContainsFunc(r.wanted, free) {
 		return r.reserve(ctx, tx)
 	}
 	return r.problems(ctx, tx, owners)
@@ -131,11 +131,11 @@ func readOwners(rows pgx.Rows, err error, into map[fileName]owner) error {
 	return err
 }
 
-// problems tells who of those that wish for names cannot have them, and whose files
+// problems tells which of the releases that ask for names cannot have them, and whose files
 // were withdrawn.
 func (r *reservation) problems(ctx context.Context, tx pgx.Tx, owners map[fileName]owner) (map[attest.Digest]problem, error) {
 	problems := map[attest.Digest]problem{}
-	for _, w := range r.wishes {
+	for _, w := range r.wanted {
 		o := owners[fileName{w.suite, w.name}]
 		p := problem{name: w.name, bound: o.bound, advice: ": publish it under another name or version"}
 		switch {
@@ -160,26 +160,26 @@ func (r *reservation) problems(ctx context.Context, tx pgx.Tx, owners map[fileNa
 	return problems, err
 }
 
-// distinct returns the wishes with one for each name, in one order for all
+// distinct returns the wanted names with one for each name, in one order for all
 // transactions, so that they wait for and not on each other.
 func (r *reservation) distinct() columns {
-	slices.SortFunc(r.wishes, func(a, b wish) int {
+	slices.SortFunc(r.wanted, func(a, b wantedName) int {
 		return cmp.Or(strings.Compare(a.suite, b.suite), strings.Compare(a.name, b.name),
 			strings.Compare(string(a.release[:]), string(b.release[:])))
 	})
-	return wishColumns(slices.CompactFunc(slices.Clone(r.wishes), func(a, b wish) bool { return a.suite == b.suite && a.name == b.name }))
+	return nameColumns(slices.CompactFunc(slices.Clone(r.wanted), func(a, b wantedName) bool { return a.suite == b.suite && a.name == b.name }))
 }
 
-// columns holds wishes column by column.
+// columns holds wanted names column by column.
 type columns struct {
 	suites, names, sources []string
 	sha256s, releases      [][]byte
 }
 
-func wishColumns(wishes []wish) columns {
+func nameColumns(wanted []wantedName) columns {
 	var c columns
-	for i := range wishes {
-		w := &wishes[i]
+	for i := range wanted {
+		w := &wanted[i]
 		c.suites, c.names, c.sources = append(c.suites, w.suite), append(c.names, w.name), append(c.sources, w.source)
 		c.sha256s, c.releases = append(c.sha256s, w.sha256[:]), append(c.releases, w.release[:])
 	}

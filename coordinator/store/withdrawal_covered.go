@@ -31,10 +31,10 @@ func scanCovered(row pgx.CollectableRow) (covered, error) {
 	return c, err
 }
 
-// coveredFiles returns for releases that wish to be decided the first of their
+// coveredFiles returns for releases that are to be decided the first of their
 // files that a withdrawal covers.
 func (r *reservation) coveredFiles(ctx context.Context, tx pgx.Tx) ([]covered, error) {
-	c := wishColumns(r.wishes)
+	c := nameColumns(r.wanted)
 	// Nearly always there is none, which is told for less.
 	var some bool
 	if err := tx.QueryRow(ctx, `SELECT EXISTS (SELECT FROM withdrawn_files WHERE sha256 = ANY($1))`, c.sha256s).Scan(&some); err != nil || !some {

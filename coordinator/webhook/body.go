@@ -46,25 +46,25 @@ type approvedBody struct {
 }
 
 // bodyOf returns the id of the release or the approval, and the body of the notice.
-func (o *outlet) bodyOf(n coordinator.Notice) (about attest.Digest, body any) {
+func (s *sender) bodyOf(n coordinator.Notice) (about attest.Digest, body any) {
 	if a := n.Approved; a != nil {
 		return a.Approval, approvedBody{
 			Schema: approvedSchema, Approval: a.Approval, Suite: n.Suite, Kind: a.Kind, Name: a.Name, Source: n.Source, SHA256: a.SHA256,
-			Result: n.State, Reason: n.Reason, At: n.At, Insecure: n.Insecure, Link: o.link("approvals", a.Approval),
+			Result: n.State, Reason: n.Reason, At: n.At, Insecure: n.Insecure, Link: s.link("approvals", a.Approval),
 		}
 	}
 	return n.Release, releaseBody{
 		Schema: releaseSchema, Release: n.Release, Suite: n.Suite, Source: n.Source, Version: n.Version, Architecture: n.Architecture,
-		State: n.State, Reason: n.Reason, At: n.At, Insecure: n.Insecure, Link: o.link("releases", n.Release),
+		State: n.State, Reason: n.Reason, At: n.At, Insecure: n.Insecure, Link: s.link("releases", n.Release),
 	}
 }
 
 // link returns the address of a page of the dashboard, "" if that is not known.
-func (o *outlet) link(below string, id attest.Digest) string {
-	if o.public == nil {
+func (s *sender) link(below string, id attest.Digest) string {
+	if s.public == nil {
 		return ""
 	}
-	return o.public.JoinPath(below, id.String()).String()
+	return s.public.JoinPath(below, id.String()).String()
 }
 
 // subjectOf names in the log what a notice is about.

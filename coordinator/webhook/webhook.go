@@ -81,7 +81,7 @@ func New(c Config) (*Sender, error) {
 	}
 	known := map[string]bool{}
 	for i, r := range c.Receivers {
-		out, err := newOutlet(r, public)
+		out, err := newSender(r, public)
 		if err != nil {
 			return nil, fmt.Errorf("webhook %d: %w", i+1, err)
 		}
@@ -91,7 +91,7 @@ func New(c Config) (*Sender, error) {
 		known[out.endpoint] = true
 		log := c.Log.With(slog.String("webhook", out.host), slog.String("endpoint", out.endpoint))
 		s.receivers = append(s.receivers, &receiver{
-			outlet: out, suites: r.Suites, store: c.Store, metrics: s.metrics, log: log, wake: make(chan struct{}, 1),
+			sender: out, suites: r.Suites, store: c.Store, metrics: s.metrics, log: log, wake: make(chan struct{}, 1),
 		})
 	}
 	return s, nil
@@ -129,7 +129,7 @@ func (s *Sender) Run(ctx context.Context) error {
 
 // receiver is served apart from all others.
 type receiver struct {
-	*outlet
+	*sender
 
 	suites  []string
 	store   Store

@@ -57,7 +57,7 @@ type Config struct {
 type Conn struct {
 	id      Identity
 	log     *slog.Logger
-	repeats repeats
+	repeats retryPolicy
 	nc      *nats.Conn
 	js      jetstream.JetStream
 	denials denials
@@ -84,7 +84,7 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 	c := &Conn{
 		id:      cfg.Identity,
 		log:     cfg.Logger,
-		repeats: repeats{patience: cfg.Patience, waiting: cfg.Waiting, lost: make(chan struct{})},
+		repeats: retryPolicy{patience: cfg.Patience, waiting: cfg.Waiting, lost: make(chan struct{})},
 		metrics: newMetrics(),
 		closed:  make(chan struct{}),
 	}

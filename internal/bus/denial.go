@@ -12,12 +12,12 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// deed is what the server may refuse, in its own words.
-type deed string
+// operation is what the server may refuse, in its own words.
+type operation string
 
 const (
-	publishing  deed = "Publish"
-	subscribing deed = "Subscription"
+	publishing  operation = "Publish"
+	subscribing operation = "Subscription"
 )
 
 // A refusal reads: Permissions Violation for Publish to "vote.beta".
@@ -32,9 +32,9 @@ type denials struct {
 }
 
 type watcher struct {
-	deed   deed
-	prefix string // of the subject
-	tell   func(error)
+	operation operation
+	prefix    string // of the subject
+	tell      func(error)
 }
 
 // report tells everybody concerned about a refusal.
@@ -46,7 +46,7 @@ func (d *denials) report(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for w := range d.watchers {
-		if strings.EqualFold(match[1], string(w.deed)) && strings.HasPrefix(match[2], w.prefix) {
+		if strings.EqualFold(match[1], string(w.operation)) && strings.HasPrefix(match[2], w.prefix) {
 			w.tell(err)
 		}
 	}
@@ -67,8 +67,8 @@ func (d *denials) watch(w *watcher) (stop func()) {
 }
 
 // guard returns a context that ends, with an error of KindDenied as its cause,
-// as soon as the server refuses the deed on a subject with the prefix.
-func (c *Conn) guard(ctx context.Context, what deed, prefix string) (context.Context, context.CancelFunc) {
+// as soon as the server refuses the operation on a subject with the prefix.
+func (c *Conn) guard(ctx context.Context, what operation, prefix string) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	verb := "publish to"
 	if what == subscribing {

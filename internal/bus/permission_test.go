@@ -73,7 +73,7 @@ func TestTypedCallsUnderAnothersNameAreDeniedAtOnce(t *testing.T) {
 	}
 }
 
-// refusals reports what the server refuses, one message for each deed.
+// refusals reports what the server refuses, one message for each operation.
 func refusals(t *testing.T, c *bus.Conn) <-chan string {
 	t.Helper()
 	refused := make(chan string, 64)

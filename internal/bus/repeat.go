@@ -14,8 +14,8 @@ import (
 // errLost says that a question or its answer was lost with the connection.
 var errLost = errors.New("the connection to NATS was lost")
 
-// repeats says for how long questions are repeated. Every question of the API may be asked twice.
-type repeats struct {
+// retryPolicy says for how long questions are repeated. Every question of the API may be asked twice.
+type retryPolicy struct {
 	patience time.Duration       // see Config.Patience
 	waiting  func(reason string) // see Config.Waiting
 
@@ -33,34 +33,34 @@ func (c *Conn) RepeatUntil(deadline time.Time) {
 }
 
 // left returns how much longer a question is repeated that was first asked at begun.
-func (r *repeats) left(begun time.Time) time.Duration {
+func (r *retryPolicy) left(begun time.Time) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return max(r.patience-time.Since(begun), time.Until(r.until))
 }
 
 // wanted reports whether the caller has set a time for which questions are repeated.
-func (r *repeats) wanted() bool {
+func (r *retryPolicy) wanted() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.patience > 0 || !r.until.IsZero()
 }
 
-func (r *repeats) tell(reason string) {
+func (r *retryPolicy) tell(reason string) {
 	if r.waiting != nil {
 		r.waiting(reason)
 	}
 }
 
 // disconnected ends the questions that are under way.
-func (r *repeats) disconnected() {
+func (r *retryPolicy) disconnected() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	close(r.lost)
 	r.lost = make(chan struct{})
 }
 
-func (r *repeats) nextLoss() <-chan struct{} {
+func (r *retryPolicy) nextLoss() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.lost

@@ -18,52 +18,52 @@ const (
 	sweepTimeout = 10 * time.Second
 )
 
-// broom removes from the stream of votes what the coordinators have stored. A
+// sweeper removes from the stream of votes what the coordinators have stored. A
 // stream that forgets a message when it is acknowledged (a work queue) would do
 // the same at twice the time and 40 % more processor time: with every write
 // synced, it syncs every acknowledgement (nats-server 2.15.2).
-type broom struct {
+type sweeper struct {
 	stored atomic.Int64  // since the last removal
 	enough chan struct{} // holds one sign that it is time
 }
 
-// newBroom returns a broom that has work to do: what a coordinator stored
+// newSweeper returns a sweeper that has work to do: what a coordinator stored
 // before it crashed.
-func newBroom() *broom {
-	b := &broom{enough: make(chan struct{}, 1)}
+func newSweeper() *sweeper {
+	b := &sweeper{enough: make(chan struct{}, 1)}
 	b.note(sweepEvery)
 	return b
 }
 
 // note tells that votes have been stored.
-func (b *broom) note(votes int) {
-	if b.stored.Add(int64(votes)) < sweepEvery {
+func (s *sweeper) note(votes int) {
+	if s.stored.Add(int64(votes)) < sweepEvery {
 		return
 	}
 	select {
-	case b.enough <- struct{}{}:
+	case s.enough <- struct{}{}:
 	default:
 	}
 }
 
 // sweep removes until ctx ends.
-func (b *broom) sweep(ctx context.Context, c *Conn, consumer jetstream.Consumer) {
+func (s *sweeper) sweep(ctx context.Context, c *Conn, consumer jetstream.Consumer) {
 	ticker := time.NewTicker(sweepPause)
 	defer ticker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-b.enough:
+		case <-s.enough:
 		case <-ticker.C:
 		}
-		votes := b.stored.Swap(0)
+		votes := s.stored.Swap(0)
 		if votes == 0 {
 			continue
 		}
 		if err := c.removeStored(ctx, consumer); err != nil && ctx.Err() == nil {
 			c.log.WarnContext(ctx, "removing stored votes from the bus failed, retrying", slog.Any("error", err))
-			b.stored.Add(votes)
+			s.stored.Add(votes)
 		}
 	}
 }

@@ -48,7 +48,7 @@ func (c *Conn) Votes(ctx context.Context, batch int, handle func(context.Context
 		room := semaphore.NewWeighted(maxBatchBytes)
 		broken := make(chan error, 1)
 		ctx, stop := context.WithCancel(ctx)
-		tidy := newBroom()
+		tidy := newSweeper()
 		var sweeping sync.WaitGroup
 		sweeping.Go(func() { tidy.sweep(ctx, c, consumer) })
 		defer sweeping.Wait()

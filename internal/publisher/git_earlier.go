@@ -13,14 +13,14 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
-// earlier is a release of the same commit that was requested before.
-type earlier struct {
+// earlierRelease is a release of the same commit that was requested before.
+type earlierRelease struct {
 	status  *bus.ReleaseStatus
 	request attest.Request
 	sealed  *attest.Envelope // the request
 }
 
-func (e earlier) hasPackages() bool {
+func (e earlierRelease) hasPackages() bool {
 	return slices.ContainsFunc(e.request.Recipe.Sources, func(s attest.Source) bool { return s.Name == buildenv.SourceName })
 }
 
@@ -48,24 +48,26 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withPackages bool)
 	}
 	given := r.Statement.Inputs
 	tries := inputsOfTries(given, len(all)+len(outdated)+1)
-	decided := func(e earlier) bool { return bus.Reached(e.status.State, "agreed") }
-	alike := func(e earlier) bool {
+	decided := func(e earlierRelease) bool { return bus.Reached(e.status.State, "agreed") }
+	alike := func(e earlierRelease) bool {
 		// Other inputs ask for another release.
 		otherInputs := !given.IsZero() && !slices.Contains(tries, e.request.Inputs)
 		return e.request.Publisher == c.Name && e.request.Claim == claim && e.hasPackages() == withPackages && !otherInputs
 	}
-	for _, stands := range []func(earlier) bool{
-		func(e earlier) bool { return decided(e) && (r.Claim == nil || e.request.Claim == claim) },
-		func(e earlier) bool { return e.status.State == "signed" }, // with another claim, which resume compares
-		func(e earlier) bool { return !e.status.Final && alike(e) },
+	for _, stands := range []func(earlierRelease) bool{
+		func(e earlierRelease) bool { return decided(e) && (r.Claim == nil || e.request.Claim == claim) },
+		func(e earlierRelease) bool { return e.status.State == "signed" }, // with another claim, which resume compares
+		func(e earlierRelease) bool { return !e.status.Final && alike(e) },
 		// A job that is restarted must not undo a withdrawal.
-		func(e earlier) bool { return e.status.State == "withdrawn" && (alike(e) || e.status.LogIndex != nil) },
+		func(e earlierRelease) bool {
+			return e.status.State == "withdrawn" && (alike(e) || e.status.LogIndex != nil)
+		},
 	} {
 		if at := slices.IndexFunc(all, stands); at >= 0 {
 			return c.resume(ctx, all[at], r.Claim)
 		}
 	}
-	failed := slices.DeleteFunc(all, func(e earlier) bool { return !query.Describe(e.status).EndedUnsigned() })
+	failed := slices.DeleteFunc(all, func(e earlierRelease) bool { return !query.Describe(e.status).EndedUnsigned() })
 	if len(failed) > 0 {
 		c.Progress.Hintf("release %v of this commit was not signed (%s); requesting a new one", failed[0].status.Release, failed[0].status.State)
 	} else if len(outdated) > 0 {
@@ -73,13 +75,13 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withPackages bool)
 	}
 	replaced := slices.Concat(failed, outdated)
 	r.Statement.Inputs = tries[slices.IndexFunc(tries, func(inputs attest.Digest) bool {
-		return !slices.ContainsFunc(replaced, func(e earlier) bool { return e.request.Inputs == inputs })
+		return !slices.ContainsFunc(replaced, func(e earlierRelease) bool { return e.request.Inputs == inputs })
 	})]
 	return nil, nil
 }
 
 // resume returns an earlier release as the result of a request, unless it contradicts the claim.
-func (c *Client) resume(ctx context.Context, e earlier, claim *attest.Claim) (*Submitted, error) {
+func (c *Client) resume(ctx context.Context, e earlierRelease, claim *attest.Claim) (*Submitted, error) {
 	s := e.status
 	if claim != nil && e.request.Claim != claim.Digest() && s.State == "signed" {
 		if err := c.confirm(ctx, s, claim); err != nil {
@@ -95,8 +97,8 @@ func (c *Client) resume(ctx context.Context, e earlier, claim *attest.Claim) (*S
 }
 
 // earlierReleases returns the newest attempt at each request for the same release and commit, newest first.
-func (c *Client) earlierReleases(ctx context.Context, q attest.Request) ([]earlier, error) {
-	var all []earlier
+func (c *Client) earlierReleases(ctx context.Context, q attest.Request) ([]earlierRelease, error) {
+	var all []earlierRelease
 	for page := (bus.ListRequest{Suite: q.Suite, Source: q.Source}); ; {
 		listed, err := c.Conn.ListReleases(ctx, page)
 		if err != nil {
@@ -111,7 +113,7 @@ func (c *Client) earlierReleases(ctx context.Context, q attest.Request) ([]earli
 			if err != nil {
 				return nil, err
 			}
-			e := earlier{status: o.status, sealed: o.request}
+			e := earlierRelease{status: o.status, sealed: o.request}
 			if e.request, err = attest.ParseRequest(o.request.Payload); err != nil {
 				return nil, err
 			}

@@ -38,11 +38,11 @@ func (c *Client) unusedInputs(ctx context.Context, q attest.Request) (attest.Dig
 // againGit is [Client.continueGit] for [Source].Again: only an open release stands for the request.
 // If the newest one is signed, againGit repeats its request, because today's packages might give
 // other bytes. It returns nil if the request must be made with today's.
-func (c *Client) againGit(ctx context.Context, r *Request, withPackages bool, all []earlier) (*Submitted, error) {
-	alike := func(e earlier) bool {
+func (c *Client) againGit(ctx context.Context, r *Request, withPackages bool, all []earlierRelease) (*Submitted, error) {
+	alike := func(e earlierRelease) bool {
 		return e.request.Publisher == c.Name && e.hasPackages() == withPackages && (r.Claim == nil || e.request.Claim == r.Claim.Digest())
 	}
-	if at := slices.IndexFunc(all, func(e earlier) bool { return alike(e) && !e.status.Final }); at >= 0 {
+	if at := slices.IndexFunc(all, func(e earlierRelease) bool { return alike(e) && !e.status.Final }); at >= 0 {
 		return c.resume(ctx, all[at], r.Claim)
 	}
 	if len(all) == 0 || !withPackages || !r.Statement.Inputs.IsZero() {

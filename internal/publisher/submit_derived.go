@@ -31,7 +31,7 @@ func (c *Client) addDerivations(r *Request) (err error) {
 
 // splitOutdated sets apart the releases to which only a new one can add a derived value or a signature
 // over it. The new one gives the same files, or ends in conflict.
-func (c *Client) splitOutdated(ctx context.Context, all []earlier) (current, outdated []earlier, err error) {
+func (c *Client) splitOutdated(ctx context.Context, all []earlierRelease) (current, outdated []earlierRelease, err error) {
 	for _, e := range all {
 		lacks, err := c.lacksSignature(ctx, e)
 		switch {
@@ -48,7 +48,7 @@ func (c *Client) splitOutdated(ctx context.Context, all []earlier) (current, out
 
 // lacksSignature reports whether the suite has got another certificate for a derived value since a
 // release was signed. Machines that trust only the new one would refuse its files.
-func (c *Client) lacksSignature(ctx context.Context, e earlier) (bool, error) {
+func (c *Client) lacksSignature(ctx context.Context, e earlierRelease) (bool, error) {
 	if _, derives := e.request.Recipe.Parameters[attest.DeriveParameter]; !derives || e.status.State != "signed" || e.status.Policy == c.Policy.Digest {
 		return false, nil
 	}

@@ -151,7 +151,7 @@ func (r *Report) run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot
 			r.Environment[name] = printable(version)
 		}
 	}
-	said := &ending{}
+	said := &tailBuffer{}
 	result, err := b.Build(ctx, job, site, io.MultiWriter(o.Log, said))
 	if !result.Finished.IsZero() {
 		r.Log, r.LogTruncated = result.LogDigest, result.LogTruncated
@@ -183,7 +183,7 @@ var lacksNetwork = regexp.MustCompile(`(?i)could not resolve host|temporary fail
 func failed(result sandbox.Result) bool { return result.ExitCode != 0 && !result.TimedOut }
 
 // judge says what the end of the build command means if the machine had no part in it.
-func judge(result sandbox.Result, said *ending) error {
+func judge(result sandbox.Result, said *tailBuffer) error {
 	switch {
 	case result.TimedOut:
 		return failure(attest.TimedOut, "build timed out after %v", result.Finished.Sub(result.Started).Round(time.Second))

@@ -222,7 +222,7 @@ func (c command) Build(ctx context.Context, job Job, site *Site, log io.Writer) 
 	}
 	args := []string{site.path(commandExecutable), site.path(path.Join(commandSources, input))}
 	network := c.executables[job.Recipe.Parameters["command"]].Network
-	said := &ending{}
+	said := &tailBuffer{}
 	result, err := site.run(ctx, io.MultiWriter(log, said), `exec "$1" "$2"`, args, func(spec *sandbox.Spec) {
 		spec.Network = network
 		spec.RootInside = true

@@ -58,13 +58,13 @@ for f in *.buildinfo *.changes; do if [ -f "$f" ]; then cp -- "$f" "$evidence/";
 // the machine, not of the source, and gone once it is.
 const unmetDependencies = 75
 
-// ending keeps the last bytes that were written to it.
-type ending struct{ kept []byte }
+// tailBuffer keeps the last bytes that were written to it.
+type tailBuffer struct{ kept []byte }
 
-func (e *ending) Write(p []byte) (int, error) {
+func (b *tailBuffer) Write(p []byte) (int, error) {
 	const enough = 16 << 10
-	e.kept = append(e.kept, p...)
-	e.kept = e.kept[max(0, len(e.kept)-enough):]
+	b.kept = append(b.kept, p...)
+	b.kept = b.kept[max(0, len(b.kept)-enough):]
 	return len(p), nil
 }
 
@@ -72,9 +72,9 @@ func (e *ending) Write(p []byte) (int, error) {
 // reads it, and a source could print anything.
 var unmet = regexp.MustCompile(`(?m)^dpkg-checkbuilddeps: error: ((?i)unmet build dependencies|(?:unmet )?build conflicts): ([A-Za-z0-9+.:~(<>=)|, -]+)$`)
 
-func (e *ending) remedy() string {
+func (b *tailBuffer) remedy() string {
 	var steps []string
-	for _, m := range unmet.FindAllSubmatch(e.kept, -1) {
+	for _, m := range unmet.FindAllSubmatch(b.kept, -1) {
 		step := "remove "
 		if strings.EqualFold(string(m[1]), "unmet build dependencies") {
 			step = "install "
@@ -170,7 +170,7 @@ func (debian) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sa
 		return buildInRoot(ctx, job, site, log, dsc, kind)
 	}
 	args := []string{site.path(path.Join(inPath, dsc)), site.path(outPath), site.path(evidencePath), kind}
-	said := &ending{}
+	said := &tailBuffer{}
 	result, err := site.run(ctx, io.MultiWriter(log, said), debianScript, args, func(spec *sandbox.Spec) {
 		// Packages that chown need uid 0 or fakeroot, and fakeroot does not work in a user namespace.
 		spec.RootInside = true

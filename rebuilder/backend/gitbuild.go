@@ -53,7 +53,7 @@ func (git) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sandb
 		steps = append([]project.Step{{Script: programs}}, steps...) // while the checkout is clean
 	}
 	calls, args := callsOf(steps)
-	said := &ending{}
+	said := &tailBuffer{}
 	result, err := site.run(ctx, io.MultiWriter(log, said), strings.Join(append(script, calls...), "\n"), args, func(spec *sandbox.Spec) { spec.Env = env })
 	switch {
 	case failed(result) && result.Fault.Cause == "":

@@ -99,7 +99,7 @@ func (s *Site) run(ctx context.Context, log io.Writer, script string, args []str
 	if adapt != nil {
 		adapt(&spec)
 	}
-	said := &ending{}
+	said := &tailBuffer{}
 	if spec.Log == nil {
 		spec.Log = io.Discard
 	}

@@ -75,7 +75,8 @@ func (s *session) read(inquire inquirer) (reply, error) {
 			r.status[keyword] = value
 		case word == "D":
 			data, err := url.PathUnescape(rest)
-			if r.data = append(r.data, data...); err != nil || len(r.data) > maxData {
+			r.data = append(r.data, data...)
+			if err != nil || len(r.data) > maxData {
 				return reply{}, fmt.Errorf("%w: data with a wrong escape, or of more than %d bytes", errProtocol, maxData)
 			}
 		case word == "INQUIRE":

@@ -33,7 +33,7 @@ type module struct {
 	process           *process.Process
 	requests, answers *os.File
 	conn              *cryptoki.Conn
-	output            beginning // read it only after stop
+	output            headBuffer // read it only after stop
 	timeout           time.Duration
 }
 
@@ -127,10 +127,10 @@ func (m *module) stop() {
 	_ = m.answers.Close()
 }
 
-// beginning keeps the first [maxOutputBytes] that are written to it.
-type beginning []byte
+// headBuffer keeps the first [maxOutputBytes] that are written to it.
+type headBuffer []byte
 
-func (b *beginning) Write(p []byte) (int, error) {
+func (b *headBuffer) Write(p []byte) (int, error) {
 	*b = append(*b, p[:min(len(p), maxOutputBytes-len(*b))]...)
 	return len(p), nil
 }

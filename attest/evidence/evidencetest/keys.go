@@ -26,8 +26,8 @@ func seed(what string) []byte {
 var made sync.Map
 
 // once returns what make returned when it was first asked for; it is shared.
-func once[T any](what string, make func() T) T {
-	v, _ := made.LoadOrStore(what, sync.OnceValue(make))
+func once[T any](what string, create func() T) T {
+	v, _ := made.LoadOrStore(what, sync.OnceValue(create))
 	value, _ := v.(func() T) // nil, which panics, if a name stands for two types
 	return value()
 }

@@ -98,8 +98,8 @@ func soundSuccessions() []Sound {
 	all := []step{changeSigner, endLog, rotateLog, renew}
 	var out []Sound
 	for _, c := range []struct {
-		name string
-		make func(tb testing.TB, w *World) *evidence.Bundle
+		name  string
+		build func(tb testing.TB, w *World) *evidence.Bundle
 	}{
 		{"chain of policies", succeeded(renew)},
 		{"the log's key was rotated", succeeded(rotateLog)},
@@ -114,8 +114,8 @@ func soundSuccessions() []Sound {
 	} {
 		world := Options{Witnesses: 3}
 		out = append(out,
-			Sound{Name: c.name, World: world, Make: c.make},
-			Sound{Name: c.name + ", the newest policy pinned", World: world, Make: c.make, Trust: newest})
+			Sound{Name: c.name, World: world, Make: c.build},
+			Sound{Name: c.name + ", the newest policy pinned", World: world, Make: c.build, Trust: newest})
 	}
 	return out
 }

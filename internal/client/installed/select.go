@@ -48,38 +48,38 @@ func (s System) where(is func(Package) bool) []Package {
 	return slices.DeleteFunc(slices.Clone(s.Packages), func(p Package) bool { return !is(p) })
 }
 
-// wanted describes packages. Empty members fit all.
-type wanted struct{ name, source, architecture, version, kind string }
+// selector describes packages. Empty members fit all.
+type selector struct{ name, source, architecture, version, kind string }
 
-func parseName(arg string) (w wanted) {
+func parseName(arg string) (w selector) {
 	w.name, w.version, _ = strings.Cut(arg, "=")
 	w.name, w.architecture, _ = strings.Cut(w.name, ":")
 	return w
 }
 
-func (w wanted) fits(p Package) bool {
+func (s selector) fits(p Package) bool {
 	matches := func(pattern, name string) bool {
 		ok, _ := path.Match(strings.ToLower(pattern), strings.ToLower(name)) // a malformed pattern matches nothing
 		return ok || pattern == ""
 	}
-	return matches(w.name, p.Name) && matches(w.source, cmp.Or(p.source, p.Name)) &&
-		slices.Contains([]string{"", packaging.Architecture(p.Architecture)}, packaging.Architecture(w.architecture)) &&
-		slices.Contains([]string{"", p.Version, p.fileVersion}, w.version) && slices.Contains([]string{"", p.kind}, w.kind)
+	return matches(s.name, p.Name) && matches(s.source, cmp.Or(p.source, p.Name)) &&
+		slices.Contains([]string{"", packaging.Architecture(p.Architecture)}, packaging.Architecture(s.architecture)) &&
+		slices.Contains([]string{"", p.Version, p.fileVersion}, s.version) && slices.Contains([]string{"", p.kind}, s.kind)
 }
 
 // named returns the packages that fit. If none has the name, it is taken for that of a source.
-func (s System) named(arg string, w wanted) ([]Package, error) {
+func (s System) named(arg string, w selector) ([]Package, error) {
 	if w.name == "" && w.source == "" {
 		return nil, failure.Usagef("%q has no name of a package", arg)
 	}
-	if w.source == "" && !slices.ContainsFunc(s.Packages, wanted{name: w.name}.fits) {
+	if w.source == "" && !slices.ContainsFunc(s.Packages, selector{name: w.name}.fits) {
 		w.name, w.source = "", w.name
 	}
 	if found := s.where(w.fits); len(found) > 0 {
 		return found, nil
 	}
 	err := failure.Usagef("%s is not installed", arg)
-	if others := s.where(wanted{name: w.name, source: w.source}.fits); len(others) > 0 {
+	if others := s.where(selector{name: w.name, source: w.source}.fits); len(others) > 0 {
 		return nil, failure.Advise(err, "installed is %s %s %s", others[0].Name, others[0].Version, others[0].Architecture)
 	}
 	return nil, adviseOnFile(err, arg)
@@ -109,7 +109,7 @@ func (s System) ofURL(arg string, warn func(format string, args ...any)) ([]Pack
 	case doubt != "" || system.Name == "" || u.Repository != "":
 		warn("%v: it is not known where the installed package comes from", u)
 	}
-	w := wanted{name: u.Name, source: u.Source, architecture: u.Arch, version: u.Version, kind: u.Kind()}
+	w := selector{name: u.Name, source: u.Source, architecture: u.Arch, version: u.Version, kind: u.Kind()}
 	if u.Arch == purl.ArchSource {
 		w.name, w.source, w.architecture = "", u.Name, ""
 	}

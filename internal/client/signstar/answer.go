@@ -37,7 +37,7 @@ type Service struct {
 func (s Service) Answer(ctx context.Context, r Request, now time.Time) (_ Response, caveats []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
-	a := answering{Request: r, suite: s.Suite}
+	a := exchange{Request: r, suite: s.Suite}
 	if err := a.open(ctx, s, now); err != nil {
 		return Response{}, nil, fmt.Errorf("%s: %w", unavailable, err)
 	}
@@ -51,8 +51,8 @@ func (s Service) Answer(ctx context.Context, r Request, now time.Time) (_ Respon
 	return responseOf(signature), caveats, nil
 }
 
-// answering is the work on one request.
-type answering struct {
+// exchange is the work on one request.
+type exchange struct {
 	Request
 
 	suite       string
@@ -62,35 +62,35 @@ type answering struct {
 }
 
 // open reads the service's files and the policies, and checks that they fit together.
-func (a *answering) open(ctx context.Context, s Service, now time.Time) error {
+func (e *exchange) open(ctx context.Context, s Service, now time.Time) error {
 	published, err := readCertificate(s.Certificate, now)
 	if err != nil {
 		return err
 	}
-	a.certificate = published.Certificate()
+	e.certificate = published.Certificate()
 	trust, err := verify.ReadTrust(s.Trust)
 	if err != nil {
 		return err
 	}
-	if a.dashboard, err = query.OpenDashboard(s.Dashboard); err != nil {
+	if e.dashboard, err = query.OpenDashboard(s.Dashboard); err != nil {
 		return err
 	}
-	if a.trusts, err = verify.Trusts(ctx, a.dashboard, trust); err != nil {
+	if e.trusts, err = verify.Trusts(ctx, e.dashboard, trust); err != nil {
 		return err
 	}
-	chain, err := a.trusts[0].Chain()
+	chain, err := e.trusts[0].Chain()
 	if err != nil {
 		return err
 	}
 	suite, err := chain.Newest().Suite(s.Suite)
 	if err == nil {
-		err = suite.MaySign(a.certificate.Fingerprint())
+		err = suite.MaySign(e.certificate.Fingerprint())
 	}
 	if err != nil {
 		return failure.Advise(fmt.Errorf("policy %d: %w", chain.Newest().Serial, err),
 			"the operator must correct --suite or --certificate in the forced command, as after a rotation")
 	}
-	served, err := a.dashboard.Certificate(ctx, a.certificate.Fingerprint())
+	served, err := e.dashboard.Certificate(ctx, e.certificate.Fingerprint())
 	if err != nil && !errors.Is(err, monitor.ErrMissing) {
 		return err
 	}
@@ -133,13 +133,13 @@ func readCertificate(file string, now time.Time) (*openpgp.Published, error) {
 
 // answer tries the suite's releases of the file, newest first. If none gives a signature, the error
 // is that of the newest.
-func (a *answering) answer(ctx context.Context) (signature []byte, caveats []string, err error) {
-	releases, err := a.dashboard.ReleasesWith(ctx, a.SHA512, a.suite)
+func (e *exchange) answer(ctx context.Context) (signature []byte, caveats []string, err error) {
+	releases, err := e.dashboard.ReleasesWith(ctx, e.SHA512, e.suite)
 	if err != nil {
 		return nil, nil, err
 	}
 	if len(releases) == 0 {
-		return nil, nil, a.undecided(ctx)
+		return nil, nil, e.undecided(ctx)
 	}
 	var errs []error
 	for _, release := range releases {
@@ -147,7 +147,7 @@ func (a *answering) answer(ctx context.Context) (signature []byte, caveats []str
 			errs = append(errs, unsigned(release))
 			continue
 		}
-		signature, caveats, err := a.stored(ctx, release)
+		signature, caveats, err := e.stored(ctx, release)
 		if err == nil || errors.Is(err, monitor.ErrUnreachable) {
 			return signature, caveats, err
 		}
@@ -157,8 +157,8 @@ func (a *answering) answer(ctx context.Context) (signature []byte, caveats []str
 }
 
 // stored returns the signature in the evidence of a release. It trusts nothing that the dashboard said.
-func (a *answering) stored(ctx context.Context, release query.Listed) (signature []byte, caveats []string, err error) {
-	data, err := a.dashboard.Evidence(ctx, release.Release)
+func (e *exchange) stored(ctx context.Context, release query.Listed) (signature []byte, caveats []string, err error) {
+	data, err := e.dashboard.Evidence(ctx, release.Release)
 	if errors.Is(err, monitor.ErrMissing) {
 		return nil, nil, unsigned(release)
 	}
@@ -170,30 +170,30 @@ func (a *answering) stored(ctx context.Context, release query.Listed) (signature
 		return nil, nil, notVerified(release, err)
 	}
 	var report *evidence.Report
-	for _, trust := range a.trusts {
+	for _, trust := range e.trusts {
 		if report, err = evidence.Verify(bundle, trust); err != nil {
 			return nil, nil, notVerified(release, verify.Explain(err))
 		}
 	}
-	if report.Request.Suite != a.suite {
+	if report.Request.Suite != e.suite {
 		return nil, nil, notVerified(release, fmt.Errorf("it is about suite %s", report.Request.Suite))
 	}
-	file := slices.IndexFunc(bundle.Artifacts, func(f attest.Artifact) bool { return !attest.IsDerived(f.Name) && a.State.Check(f) == nil })
+	file := slices.IndexFunc(bundle.Artifacts, func(f attest.Artifact) bool { return !attest.IsDerived(f.Name) && e.State.Check(f) == nil })
 	if file < 0 {
 		return nil, nil, notVerified(release, errors.New("it is not about this file"))
 	}
 	signed := slices.IndexFunc(bundle.Signatures, func(s evidence.Signature) bool {
-		return s.Artifact == bundle.Artifacts[file].Name && s.Certificate == a.certificate.Fingerprint()
+		return s.Artifact == bundle.Artifacts[file].Name && s.Certificate == e.certificate.Fingerprint()
 	})
 	switch {
 	case signed < 0 && report.Unsigned():
 		return nil, nil, unsigned(release)
 	case signed < 0:
-		return nil, nil, failure.Advise(refusef(otherKey, "%s was signed, but not by certificate %s", title(release), a.certificate.Fingerprint()),
+		return nil, nil, failure.Advise(refusef(otherKey, "%s was signed, but not by certificate %s", title(release), e.certificate.Fingerprint()),
 			"a new key signs only later releases; use the account of the earlier key, or submit a new version")
 	}
 	signature = bundle.Signatures[signed].Signature
-	if _, err := openpgp.VerifyState(a.certificate, signature, a.State); err != nil {
+	if _, err := openpgp.VerifyState(e.certificate, signature, e.State); err != nil {
 		return nil, nil, notVerified(release, err)
 	}
 	return signature, report.Caveats(), nil

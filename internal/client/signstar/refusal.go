@@ -56,37 +56,37 @@ func unsigned(r query.Listed) error {
 }
 
 // undecided explains a file that no decision of the suite has.
-func (a *answering) undecided(ctx context.Context) error {
-	r, named, err := a.releaseByName(ctx)
+func (e *exchange) undecided(ctx context.Context) error {
+	r, named, err := e.releaseByName(ctx)
 	if err != nil {
 		return err
 	}
-	elsewhere, err := a.dashboard.ReleasesWith(ctx, a.SHA512, "")
-	switch own := slices.IndexFunc(elsewhere, func(r query.Listed) bool { return r.Suite == a.suite }); {
+	elsewhere, err := e.dashboard.ReleasesWith(ctx, e.SHA512, "")
+	switch own := slices.IndexFunc(elsewhere, func(r query.Listed) bool { return r.Suite == e.suite }); {
 	case err != nil:
 		return err
 	case own >= 0: // it was decided just now
 		return unsigned(elsewhere[own])
 	case named:
-		return a.explainByName(r)
+		return e.explainByName(r)
 	}
-	open, err := a.openWithVersion(ctx)
+	open, err := e.openWithVersion(ctx)
 	switch {
 	case err != nil:
 		return err
 	case len(open) > 0:
 		return explainByVersion(open[0])
 	case len(elsewhere) > 0:
-		return failure.Advise(refusef(otherSuite, "the file was decided in suite %s, but this account is for suite %s", elsewhere[0].Suite, a.suite),
-			"use the account of that suite, or submit the source to suite %s", a.suite)
+		return failure.Advise(refusef(otherSuite, "the file was decided in suite %s, but this account is for suite %s", elsewhere[0].Suite, e.suite),
+			"use the account of that suite, or submit the source to suite %s", e.suite)
 	}
-	return failure.Advise(refusef(unknown, "no decision in the log has a file with SHA-512 %.16s…", a.SHA512.String()),
+	return failure.Advise(refusef(unknown, "no decision in the log has a file with SHA-512 %.16s…", e.SHA512.String()),
 		"a file is known only after the rebuilders agree on it; if its source is submitted, reprosign list shows the state; otherwise run reprosign submit --wait, and retry")
 }
 
 // explainByName says what became of the release that the name of the file points to. The answer is
 // the same for all bytes, so it does not tell what a rebuilder has voted for.
-func (a *answering) explainByName(r query.Listed) error {
+func (e *exchange) explainByName(r query.Listed) error {
 	say := func(kind, advice string) error {
 		return failure.Advise(refusef(kind, "by its name, the file is of %s: %s", title(r), r.Reason), "%s", advice)
 	}
@@ -123,9 +123,9 @@ func isPublic(r query.Listed) bool { return r.State == "logged" || r.State == "s
 var versioned = regexp.MustCompile(`^(.+?)[-_](v?[0-9]+(?:\.[0-9]+)*)`)
 
 // parseName returns what the name of the file says, which may be nothing.
-func (a *answering) parseName() packaging.FileName {
-	file, ok := packaging.ParseFileName(a.FileName)
-	if m := versioned.FindStringSubmatch(a.FileName); !ok && m != nil {
+func (e *exchange) parseName() packaging.FileName {
+	file, ok := packaging.ParseFileName(e.FileName)
+	if m := versioned.FindStringSubmatch(e.FileName); !ok && m != nil {
 		file.Name, file.Version = m[1], m[2]
 	}
 	return file
@@ -137,14 +137,14 @@ const maxOpen = 200
 // openWithVersion returns the suite's open releases that have the version in the name of
 // the file, first those whose source is a part of that name. It finds what releaseByName cannot: a
 // package may be named differently from its source, and the names of deb and rpm files omit the epoch.
-func (a *answering) openWithVersion(ctx context.Context) ([]query.Listed, error) {
-	file := a.parseName()
+func (e *exchange) openWithVersion(ctx context.Context) ([]query.Listed, error) {
+	file := e.parseName()
 	if file.Version == "" {
 		return nil, nil
 	}
 	var named, others []query.Listed
 	for _, state := range []string{"building", "held", "agreed"} { // in the order in which a release passes them
-		open, err := a.dashboard.List(ctx, query.Filter{Suite: a.suite, State: state, Limit: maxOpen})
+		open, err := e.dashboard.List(ctx, query.Filter{Suite: e.suite, State: state, Limit: maxOpen})
 		if err != nil {
 			return nil, err
 		}
@@ -163,17 +163,17 @@ func (a *answering) openWithVersion(ctx context.Context) ([]query.Listed, error)
 
 // releaseByName returns the suite's newest release with the name and version in the name of the file.
 // Before a decision, nothing public leads from a digest to a release.
-func (a *answering) releaseByName(ctx context.Context) (_ query.Listed, found bool, err error) {
-	file := a.parseName()
+func (e *exchange) releaseByName(ctx context.Context) (_ query.Listed, found bool, err error) {
+	file := e.parseName()
 	q, err := search.Parse(file.Name + "=" + file.Version)
 	if err != nil {
 		return query.Listed{}, false, nil //nolint:nilerr // the name says nothing
 	}
-	results, err := a.dashboard.Search(ctx, q.String())
+	results, err := e.dashboard.Search(ctx, q.String())
 	if err != nil {
 		return query.Listed{}, false, err
 	}
-	matches := slices.DeleteFunc(results.Matches, func(m bus.Match) bool { return m.Suite != a.suite })
+	matches := slices.DeleteFunc(results.Matches, func(m bus.Match) bool { return m.Suite != e.suite })
 	if len(matches) == 0 {
 		return query.Listed{}, false, nil
 	}
@@ -181,8 +181,8 @@ func (a *answering) releaseByName(ctx context.Context) (_ query.Listed, found bo
 		if file.Architecture == packaging.Independent {
 			return m.Part != "any"
 		}
-		return m.Part != "all" && strings.Contains(a.FileName, m.Architecture)
+		return m.Part != "all" && strings.Contains(e.FileName, m.Architecture)
 	})
-	r, names, err := a.dashboard.ReleaseFiles(ctx, matches[max(best, 0)].Release)
-	return r, err == nil && (!isPublic(r) || slices.Contains(names, a.FileName)), err
+	r, names, err := e.dashboard.ReleaseFiles(ctx, matches[max(best, 0)].Release)
+	return r, err == nil && (!isPublic(r) || slices.Contains(names, e.FileName)), err
 }

@@ -103,7 +103,7 @@ func (c Client) Withdraw(ctx context.Context, q Withdrawal) (*Withdrawn, error) 
 	if err != nil {
 		return nil, err
 	}
-	w := &withdrawing{Client: c, conn: conn, key: key, target: q.Target, statement: attest.Withdrawal{
+	w := &withdrawalDraft{Client: c, conn: conn, key: key, target: q.Target, statement: attest.Withdrawal{
 		Role: q.Role, By: key.Name(), Reason: q.Reason, At: attest.At(time.Now()), OnlyRelease: q.OnlyRelease,
 	}}
 	if err := w.withdraw(ctx, q.OnlyFile); err != nil {
@@ -124,8 +124,8 @@ func (c Client) author(ctx context.Context, conn *bus.Conn, q Withdrawal, privat
 	return nameKey(q.Key, private, newest, q.Role)
 }
 
-// withdrawing is a withdrawal whose release or file is still to be found.
-type withdrawing struct {
+// withdrawalDraft is a withdrawal whose release or file is still to be found.
+type withdrawalDraft struct {
 	Client
 
 	conn      *bus.Conn
@@ -139,13 +139,13 @@ type withdrawing struct {
 	exempt  bool
 }
 
-func (w *withdrawing) withdraw(ctx context.Context, onlyFile bool) (err error) {
-	t := w.target
-	if w.items, err = query.Items(ctx, w.conn, t.Digest.String()); err != nil {
+func (d *withdrawalDraft) withdraw(ctx context.Context, onlyFile bool) (err error) {
+	t := d.target
+	if d.items, err = query.Items(ctx, d.conn, t.Digest.String()); err != nil {
 		return err
 	}
 	if t.MayBeRelease() && !onlyFile {
-		if err := w.release(ctx, t.Digest); bus.KindOf(err) != bus.KindNotFound {
+		if err := d.release(ctx, t.Digest); bus.KindOf(err) != bus.KindNotFound {
 			return err
 		}
 	}
@@ -153,38 +153,38 @@ func (w *withdrawing) withdraw(ctx context.Context, onlyFile bool) (err error) {
 		return failure.Advise(fmt.Errorf("%s: the coordinator has no release %v", t.Given, t.Digest),
 			"nothing was withdrawn; if it is of another installation, or was lost in a restore, name each of its files")
 	}
-	found, err := withdrawable(ctx, w.conn, t)
+	found, err := withdrawable(ctx, d.conn, t)
 	if err != nil {
 		return err
 	}
-	w.holders = found.Holders
-	if len(w.holders) > 0 && !onlyFile {
-		return w.holder(ctx)
+	d.holders = found.Holders
+	if len(d.holders) > 0 && !onlyFile {
+		return d.holder(ctx)
 	}
-	exemption, err := exemptionOf(ctx, w.conn, t.Digest)
+	exemption, err := exemptionOf(ctx, d.conn, t.Digest)
 	if err != nil {
 		return err
 	}
-	w.exempt = exemption != nil
+	d.exempt = exemption != nil
 	if !onlyFile {
-		if err := w.mayWithdrawFile(found.Withdrawals); err != nil {
+		if err := d.mayWithdrawFile(found.Withdrawals); err != nil {
 			return err
 		}
 	}
-	return w.file(ctx)
+	return d.file(ctx)
 }
 
 // holder withdraws a release that has the target as a file.
-func (w *withdrawing) holder(ctx context.Context) error {
-	h, err := holderOf(w.holders, w.target, w.statement)
+func (d *withdrawalDraft) holder(ctx context.Context) error {
+	h, err := holderOf(d.holders, d.target, d.statement)
 	if err != nil {
 		return err
 	}
-	w.Hint("%s is in release %v: %s", w.target.Given, h.Release, titleOf(h))
-	if w.items, err = query.Items(ctx, w.conn, h.Release.String()); err != nil {
+	d.Hint("%s is in release %v: %s", d.target.Given, h.Release, titleOf(h))
+	if d.items, err = query.Items(ctx, d.conn, h.Release.String()); err != nil {
 		return err
 	}
-	return w.release(ctx, h.Release)
+	return d.release(ctx, h.Release)
 }
 
 func titleOf(h bus.Holder) string {
@@ -192,11 +192,11 @@ func titleOf(h bus.Holder) string {
 }
 
 // result says what the accepted statement has stopped.
-func (w *withdrawing) result() *Withdrawn {
-	r := &Withdrawn{Withdrawal: w.statement}
-	items := w.items
-	if len(items) == 0 && w.target.Item != nil && !w.target.IsRelease() {
-		items = []bus.Item{*w.target.Item}
+func (d *withdrawalDraft) result() *Withdrawn {
+	r := &Withdrawn{Withdrawal: d.statement}
+	items := d.items
+	if len(items) == 0 && d.target.Item != nil && !d.target.IsRelease() {
+		items = []bus.Item{*d.target.Item}
 	}
 	for _, item := range items {
 		if item.Kind == bus.ItemApproval {
@@ -212,55 +212,55 @@ func (w *withdrawing) result() *Withdrawn {
 		}
 		return r
 	}
-	for _, h := range w.holders {
+	for _, h := range d.holders {
 		r.Stopped = append(r.Stopped, "a file of "+titleOf(h))
 	}
-	if w.exempt {
+	if d.exempt {
 		r.Stopped = append(r.Stopped, "an exempt file")
 	}
 	if r.Stopped == nil {
-		w.Warn("no decided release, no approval and no exemption has the bytes of %s; they are withdrawn, but check that you meant this file", w.target.Given)
+		d.Warn("no decided release, no approval and no exemption has the bytes of %s; they are withdrawn, but check that you meant this file", d.target.Given)
 	}
 	return r
 }
 
-func (w *withdrawing) release(ctx context.Context, id attest.Digest) error {
-	w.statement.Release = id
-	_, err := w.submit(ctx)
+func (d *withdrawalDraft) release(ctx context.Context, id attest.Digest) error {
+	d.statement.Release = id
+	_, err := d.submit(ctx)
 	return failure.Advise(err, "the release was not changed")
 }
 
 // file withdraws the bytes of the target, and no release.
-func (w *withdrawing) file(ctx context.Context) error {
-	if t := w.target; !t.Derived.IsZero() {
+func (d *withdrawalDraft) file(ctx context.Context) error {
+	if t := d.target; !t.Derived.IsZero() {
 		return failure.Advise(failure.Usagef("%s has an attached signature, so withdrawing these bytes would not stop the file that was built", t.Given),
 			"nothing was withdrawn; name its release, or the SHA-256 that reprosign verify prints for it; for exactly these bytes, name %v with --only-file", t.Digest)
 	}
-	w.statement.Release, w.statement.File = attest.Digest{}, w.target.Digest
-	reply, err := w.submit(ctx)
+	d.statement.Release, d.statement.File = attest.Digest{}, d.target.Digest
+	reply, err := d.submit(ctx)
 	if bus.KindOf(err) == bus.KindInvalid {
 		return failure.Advise(err, "nothing was withdrawn: a coordinator that is older than this program withdraws only releases; upgrade the signer, then the coordinator")
 	}
 	if reply.Warning != "" {
-		w.Warn("%s", reply.Warning)
+		d.Warn("%s", reply.Warning)
 	}
 	return failure.Advise(err, "nothing was withdrawn")
 }
 
-func (w *withdrawing) submit(ctx context.Context) (bus.WithdrawReply, error) {
-	if err := w.statement.Check(); err != nil {
+func (d *withdrawalDraft) submit(ctx context.Context) (bus.WithdrawReply, error) {
+	if err := d.statement.Check(); err != nil {
 		return bus.WithdrawReply{}, failure.New(failure.Usage, err)
 	}
-	sealed, err := w.statement.Seal(w.key)
+	sealed, err := d.statement.Seal(d.key)
 	if err != nil {
 		return bus.WithdrawReply{}, err
 	}
-	return w.conn.Withdraw(ctx, bus.WithdrawRequest{Withdrawal: sealed})
+	return d.conn.Withdraw(ctx, bus.WithdrawRequest{Withdrawal: sealed})
 }
 
 // mayWithdrawFile says why a target that is in no decision cannot be withdrawn as a file.
-func (w *withdrawing) mayWithdrawFile(withdrawals []*attest.Envelope) error {
-	t := w.target
+func (d *withdrawalDraft) mayWithdrawFile(withdrawals []*attest.Envelope) error {
+	t := d.target
 	const byID = "a release is found by its files only after it is decided; until then, use the id that submit printed"
 	unknown := fmt.Errorf("%s: %w", t.Given, query.ErrUnknown)
 	namesFile := func(e *attest.Envelope) bool {
@@ -268,13 +268,13 @@ func (w *withdrawing) mayWithdrawFile(withdrawals []*attest.Envelope) error {
 		return err == nil && earlier.File == t.Digest
 	}
 	switch {
-	case len(w.items) > 0 && w.items[0].Kind == bus.ItemIndex:
-		return errIndex(t, w.items[0])
-	case w.statement.OnlyRelease:
+	case len(d.items) > 0 && d.items[0].Kind == bus.ItemIndex:
+		return errIndex(t, d.items[0])
+	case d.statement.OnlyRelease:
 		return failure.Advise(unknown, byID)
-	case w.statement.Role != attest.RoleAdmin:
+	case d.statement.Role != attest.RoleAdmin:
 		return failure.Advise(unknown, byID+"; an admin can withdraw any file")
-	case t.MayBeRelease() && !w.exempt && len(w.items) == 0 && !slices.ContainsFunc(withdrawals, namesFile):
+	case t.MayBeRelease() && !d.exempt && len(d.items) == 0 && !slices.ContainsFunc(withdrawals, namesFile):
 		return failure.Advise(unknown, "nothing was withdrawn; check the release id, or add --only-file if this is the SHA-256 of a file")
 	}
 	return nil

@@ -19,8 +19,8 @@ import (
 	"github.com/reprosign/reprosign/monitor"
 )
 
-// sighting is a checkpoint that somebody has seen.
-type sighting struct {
+// seenCheckpoint is a checkpoint that somebody has seen.
+type seenCheckpoint struct {
 	translog.Checkpoint
 
 	where string
@@ -33,7 +33,7 @@ const twoHistories = "the log's key has signed two histories: publish both check
 // seen it. A larger one may have reached some witnesses and never have been published.
 //
 // The log's key must have signed each. The notes in more only add lines.
-func lastSeen(ctx context.Context, p *policy.Version, from []string, more ...[]byte) (note []byte, all []sighting, err error) {
+func lastSeen(ctx context.Context, p *policy.Version, from []string, more ...[]byte) (note []byte, all []seenCheckpoint, err error) {
 	notes := map[translog.Checkpoint][]byte{}
 	for _, where := range from {
 		signed, err := readSeen(ctx, p.Log.Origin, where)
@@ -44,18 +44,18 @@ func lastSeen(ctx context.Context, p *policy.Version, from []string, more ...[]b
 		if err != nil {
 			return nil, nil, failure.Newf(failure.Unverified, "%s: %w", where, err)
 		}
-		if i := slices.IndexFunc(all, func(s sighting) bool { return s.Size == c.Size && s.Root != c.Root }); i >= 0 {
+		if i := slices.IndexFunc(all, func(s seenCheckpoint) bool { return s.Size == c.Size && s.Root != c.Root }); i >= 0 {
 			return nil, nil, failure.Advise(failure.Newf(failure.Unverified, "%s: the tree of %d entries has root %v, but another source shows root %v", where, c.Size, c.Root, all[i].Root),
 				twoHistories)
 		}
-		all, notes[c] = append(all, sighting{c, where}), withLines(notes[c], signed)
+		all, notes[c] = append(all, seenCheckpoint{c, where}), withLines(notes[c], signed)
 	}
 	for _, signed := range more {
 		if c, err := translog.OpenCheckpoint(signed, p.Log.Key); err == nil && notes[c] != nil {
 			notes[c] = withLines(notes[c], signed)
 		}
 	}
-	slices.SortStableFunc(all, func(a, b sighting) int { return cmp.Compare(b.Size, a.Size) })
+	slices.SortStableFunc(all, func(a, b seenCheckpoint) int { return cmp.Compare(b.Size, a.Size) })
 	for _, s := range all {
 		if _, err := openUnder(p, notes[s.Checkpoint]); err == nil {
 			return notes[s.Checkpoint], all, nil
@@ -67,7 +67,7 @@ func lastSeen(ctx context.Context, p *policy.Version, from []string, more ...[]b
 }
 
 // dropped returns the checkpoints that a tree of a size does not continue.
-func dropped(ctx context.Context, tree monitor.Tree, size int64, seen []sighting) (list []sighting, err error) {
+func dropped(ctx context.Context, tree monitor.Tree, size int64, seen []seenCheckpoint) (list []seenCheckpoint, err error) {
 	for _, c := range seen {
 		var root tlog.Hash
 		if c.Size <= size {

@@ -105,9 +105,9 @@ type change struct {
 	site
 
 	before, next *policy.Version
-	last         []byte     // the newest checkpoint under the policy before
-	seen         []sighting // all checkpoints that LastSeen named
-	soFar        string     // for a person whose time is over
+	last         []byte           // the newest checkpoint under the policy before
+	seen         []seenCheckpoint // all checkpoints that LastSeen named
+	soFar        string           // for a person whose time is over
 }
 
 // begin checks what can be checked without the log and the bus.

@@ -33,8 +33,8 @@ type Template struct {
 	Insecure            bool
 }
 
-// filled is what the template's text refers to. Its fields hide those of Template with the same names.
-type filled struct {
+// templateData is what the template's text refers to. Its fields hide those of Template with the same names.
+type templateData struct {
 	Template
 
 	Issued, Expires                                       attest.Time
@@ -63,8 +63,8 @@ func (t Template) YAML(now attest.Time) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-func (t Template) fill(now attest.Time) (filled, error) {
-	f := filled{Template: t, Issued: now, Expires: now.Add(Validity), MinIsolation: attest.IsolationUID}
+func (t Template) fill(now attest.Time) (templateData, error) {
+	f := templateData{Template: t, Issued: now, Expires: now.Add(Validity), MinIsolation: attest.IsolationUID}
 	f.Certificate = cmp.Or(strings.ToUpper(strings.ReplaceAll(t.Certificate, " ", "")), "FINGERPRINT") // gpg shows it in groups
 	if t.Insecure {
 		f.MinIsolation = attest.IsolationNone

@@ -25,7 +25,7 @@ const pollInterval = 5 * time.Second
 type scheduler struct {
 	driver
 
-	memory       *memory
+	memory       *stateFile
 	maxOpen      int
 	buildOptions string
 

@@ -26,23 +26,23 @@ var (
 	ErrUntrusted = errors.New("tag is not signed by a key of the policy")
 )
 
-// classed gives an error one of the classes above, and leaves its text as it is.
-type classed struct {
+// classifiedError gives an error one of the classes above, and leaves its text as it is.
+type classifiedError struct {
 	error
 	class error
 }
 
 // Unwrap is for [errors.Is].
-func (c classed) Unwrap() []error { return []error{c.class, c.error} }
+func (c classifiedError) Unwrap() []error { return []error{c.class, c.error} }
 
 func malformed(format string, args ...any) error {
-	return classed{fmt.Errorf(format, args...), ErrMalformed}
+	return classifiedError{fmt.Errorf(format, args...), ErrMalformed}
 }
 
 func contradiction(format string, args ...any) error {
-	return classed{fmt.Errorf(format, args...), ErrContradiction}
+	return classifiedError{fmt.Errorf(format, args...), ErrContradiction}
 }
 
 func untrusted(format string, args ...any) error {
-	return classed{fmt.Errorf(format, args...), ErrUntrusted}
+	return classifiedError{fmt.Errorf(format, args...), ErrUntrusted}
 }

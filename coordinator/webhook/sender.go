@@ -32,8 +32,8 @@ const (
 	maxAnswer   = 4 << 10 // read, so that the connection can be used again
 )
 
-// outlet posts notices to one URL, signed as Standard Webhooks says.
-type outlet struct {
+// sender posts notices to one URL, signed as Standard Webhooks says.
+type sender struct {
 	http     *http.Client
 	url      string
 	host     string // all that is said of the URL, which may hold a secret
@@ -43,7 +43,7 @@ type outlet struct {
 	public   *url.URL // of the pages; nil for none
 }
 
-func newOutlet(r Receiver, public *url.URL) (*outlet, error) {
+func newSender(r Receiver, public *url.URL) (*sender, error) {
 	u, err := checkURL(r.URL)
 	if err != nil {
 		return nil, err
@@ -54,7 +54,7 @@ func newOutlet(r Receiver, public *url.URL) (*outlet, error) {
 	}
 	const idBytes = 8
 	id := sha256.Sum256([]byte(r.URL))
-	return &outlet{
+	return &sender{
 		http: &http.Client{
 			Transport: &http.Transport{
 				Proxy:                  http.ProxyFromEnvironment,
@@ -90,8 +90,8 @@ func checkURL(s string) (*url.URL, error) {
 }
 
 // send delivers one notice. Any status of the 200s says that it was taken.
-func (o *outlet) send(ctx context.Context, n coordinator.Notice) error {
-	about, b := o.bodyOf(n)
+func (s *sender) send(ctx context.Context, n coordinator.Notice) error {
+	about, b := s.bodyOf(n)
 	data, err := json.Marshal(b, json.Deterministic(true))
 	if err != nil {
 		return err
@@ -99,11 +99,11 @@ func (o *outlet) send(ctx context.Context, n coordinator.Notice) error {
 	// The same at each attempt, so that receivers know what they have.
 	id := fmt.Sprintf("%v-%d", about, n.Sequence)
 	at := strconv.FormatInt(time.Now().Unix(), 10)
-	signatures, err := o.sign(id, at, data)
+	signatures, err := s.sign(id, at, data)
 	if err != nil {
 		return err
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, o.url, bytes.NewReader(data))
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, s.url, bytes.NewReader(data))
 	if err != nil {
 		return errors.New("its URL is invalid")
 	}
@@ -112,7 +112,7 @@ func (o *outlet) send(ctx context.Context, n coordinator.Notice) error {
 	request.Header.Set("Webhook-Id", id)
 	request.Header.Set("Webhook-Timestamp", at)
 	request.Header.Set("Webhook-Signature", signatures)
-	answer, err := o.http.Do(request)
+	answer, err := s.http.Do(request)
 	if failed, ok := errors.AsType[*url.Error](err); ok {
 		return failed.Err // without the URL
 	}
@@ -130,14 +130,14 @@ func (o *outlet) send(ctx context.Context, n coordinator.Notice) error {
 // sign signs in both asymmetric forms of Standard Webhooks: v1a of its
 // specification 1.0.0, and v2a, which is bound to the endpoint and which its newer
 // libraries verify.
-func (o *outlet) sign(id, at string, data []byte) (string, error) {
+func (s *sender) sign(id, at string, data []byte) (string, error) {
 	content := append([]byte(id+"."+at+"."), data...)
-	first, err := o.key.Sign(content)
+	first, err := s.key.Sign(content)
 	if err != nil {
 		return "", err
 	}
-	digest := sha256.Sum256(append([]byte(o.endpoint+"."), content...))
-	second, err := o.key.Sign(digest[:])
+	digest := sha256.Sum256(append([]byte(s.endpoint+"."), content...))
+	second, err := s.key.Sign(digest[:])
 	if err != nil {
 		return "", err
 	}

@@ -16,11 +16,11 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
-// memory is a file with a line for each build that was requested: the source's name, its
+// stateFile is a file with a line for each build that was requested: the source's name, its
 // version with that of a binary-only rebuild, and any, all or (for pacman) binary. A line without
 // the last word, as earlier versions wrote it, stands for both builds. Lines that begin
 // with # are marks, which earlier versions take for unknown sources.
-type memory struct {
+type stateFile struct {
 	file *durable.Locked
 	seen map[string]bool
 }
@@ -34,7 +34,7 @@ const (
 
 // openMemory opens the file, or makes it. fresh says that no run has left anything in it, or
 // only a part of what [memory.start] writes.
-func openMemory(path string) (m *memory, fresh bool, err error) {
+func openMemory(path string) (m *stateFile, fresh bool, err error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, false, err
 	}
@@ -45,7 +45,7 @@ func openMemory(path string) (m *memory, fresh bool, err error) {
 	if err != nil {
 		return nil, false, err
 	}
-	m = &memory{file: file, seen: map[string]bool{}}
+	m = &stateFile{file: file, seen: map[string]bool{}}
 	lines := bufio.NewReader(file)
 	for {
 		line, err := durable.ReadLine(lines, maxLine)
@@ -69,28 +69,28 @@ func openMemory(path string) (m *memory, fresh bool, err error) {
 
 // start remembers what is published before the first run, which may be nothing. Whatever is
 // published later is a change.
-func (m *memory) start(sources []source) error {
-	if err := m.write(markStarting); err != nil {
+func (sf *stateFile) start(sources []source) error {
+	if err := sf.write(markStarting); err != nil {
 		return err
 	}
 	for _, s := range sources {
-		if err := m.add(s, s.builds()...); err != nil {
+		if err := sf.add(s, s.builds()...); err != nil {
 			return err
 		}
 	}
 	// The mark must not reach the disk before the lines.
-	if err := m.file.Sync(); err != nil {
+	if err := sf.file.Sync(); err != nil {
 		return err
 	}
-	return m.write(markStarted)
+	return sf.write(markStarted)
 }
 
-func (m *memory) write(line string) error {
-	if m.seen[line] {
+func (sf *stateFile) write(line string) error {
+	if sf.seen[line] {
 		return nil
 	}
-	m.seen[line] = true
-	_, err := m.file.WriteString(line + "\n")
+	sf.seen[line] = true
+	_, err := sf.file.WriteString(line + "\n")
 	return err
 }
 
@@ -98,37 +98,37 @@ func remembered(s source) string { return s.Name + " " + s.Version + s.Rebuild }
 
 // hasBuild reports whether a build was requested. A binary-only rebuild leaves the packages for
 // all architectures as they are.
-func (m *memory) hasBuild(s source, b archive.Packages) bool {
+func (sf *stateFile) hasBuild(s source, b archive.Packages) bool {
 	if plain := s; b == archive.Independent && s.Rebuild != "" {
-		if plain.Rebuild = ""; m.hasBuild(plain, b) {
+		if plain.Rebuild = ""; sf.hasBuild(plain, b) {
 			return true
 		}
 	}
-	return m.seen[remembered(s)] || m.seen[remembered(s)+" "+string(b)]
+	return sf.seen[remembered(s)] || sf.seen[remembered(s)+" "+string(b)]
 }
 
 // missing returns the builds of a source that are still to be requested.
-func (m *memory) missing(s source) []archive.Packages {
-	return slices.DeleteFunc(s.builds(), func(b archive.Packages) bool { return m.hasBuild(s, b) })
+func (sf *stateFile) missing(s source) []archive.Packages {
+	return slices.DeleteFunc(s.builds(), func(b archive.Packages) bool { return sf.hasBuild(s, b) })
 }
 
 // has reports whether nothing of a source is left to request.
-func (m *memory) has(s source) bool {
+func (sf *stateFile) has(s source) bool {
 	if len(s.builds()) == 0 { // the archives may have removed it since it was requested
-		return m.hasBuild(s, archive.Dependent) || m.hasBuild(s, archive.Independent)
+		return sf.hasBuild(s, archive.Dependent) || sf.hasBuild(s, archive.Independent)
 	}
-	return len(m.missing(s)) == 0
+	return len(sf.missing(s)) == 0
 }
 
 // add remembers builds of a source. What a crash loses of the last seconds is requested
 // again, and then is the same release if the archive has not changed.
-func (m *memory) add(s source, builds ...archive.Packages) error {
+func (sf *stateFile) add(s source, builds ...archive.Packages) error {
 	for _, b := range builds {
 		of := s
 		if b == archive.Independent {
 			of.Rebuild = ""
 		}
-		if err := m.write(remembered(of) + " " + string(b)); err != nil {
+		if err := sf.write(remembered(of) + " " + string(b)); err != nil {
 			return err
 		}
 	}
@@ -137,11 +137,11 @@ func (m *memory) add(s source, builds ...archive.Packages) error {
 
 // addPart is add while other builds of the source may follow. It leaves out a version that no index
 // lists: [memory.has] would take one of its builds for all.
-func (m *memory) addPart(s source, b archive.Packages) error {
+func (sf *stateFile) addPart(s source, b archive.Packages) error {
 	if len(s.builds()) == 0 {
 		return nil
 	}
-	return m.add(s, b)
+	return sf.add(s, b)
 }
 
 // tryFormat is how a try follows the release on its line.
@@ -158,10 +158,10 @@ func parseOpenRelease(line string) (s publisher.Submitted, err error) {
 
 // openPath names a second file, with a line for each release that may still be open. The lock
 // on the first file guards it too.
-func (m *memory) openPath() string { return m.file.Name() + ".open" }
+func (sf *stateFile) openPath() string { return sf.file.Name() + ".open" }
 
-func (m *memory) openReleases() ([]publisher.Submitted, error) {
-	data, err := os.ReadFile(m.openPath())
+func (sf *stateFile) openReleases() ([]publisher.Submitted, error) {
+	data, err := os.ReadFile(sf.openPath())
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	}
@@ -172,21 +172,21 @@ func (m *memory) openReleases() ([]publisher.Submitted, error) {
 		}
 		release, err := parseOpenRelease(line)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w; remove the file to count open releases from zero", m.openPath(), err)
+			return nil, fmt.Errorf("%s: %w; remove the file to count open releases from zero", sf.openPath(), err)
 		}
 		releases = append(releases, release)
 	}
 	return releases, nil
 }
 
-func (m *memory) setOpenReleases(releases []publisher.Submitted) error {
+func (sf *stateFile) setOpenReleases(releases []publisher.Submitted) error {
 	var data []byte
 	for _, s := range releases {
 		t := s.Try
 		data = fmt.Appendf(data, "%v "+tryFormat+"\n", s.Release, t.Name, t.Version, t.Packages, t.Options, t.Way)
 	}
-	return durable.Replace(m.openPath(), data, 0o600)
+	return durable.Replace(sf.openPath(), data, 0o600)
 }
 
 // Close ends the use of the file.
-func (m *memory) Close() error { return errors.Join(m.file.Sync(), m.file.Close()) }
+func (sf *stateFile) Close() error { return errors.Join(sf.file.Sync(), sf.file.Close()) }

@@ -45,9 +45,9 @@ func Create(dir string, key attest.VerifierKey) error {
 	return nil
 }
 
-// memory is the directory: for each log a file with the last checkpoint that
+// stateDir is the directory: for each log a file with the last checkpoint that
 // was cosigned, and its cosignature.
-type memory struct {
+type stateDir struct {
 	dir  string
 	key  attest.VerifierKey
 	lock *durable.Locked
@@ -56,7 +56,7 @@ type memory struct {
 	cosigned []string // origins, as cosignedFile has them
 }
 
-func openMemory(dir string, key attest.VerifierKey) (*memory, error) {
+func openMemory(dir string, key attest.VerifierKey) (*stateDir, error) {
 	owner, err := os.ReadFile(filepath.Join(dir, keyFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("opening the witness's state directory: %s is not initialized. If the key %s has never cosigned anything, run `reprosign witness init`; "+
@@ -72,7 +72,7 @@ func openMemory(dir string, key attest.VerifierKey) (*memory, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening the witness's state directory %s: %w", dir, err)
 	}
-	m := &memory{dir: dir, key: key, lock: lock}
+	m := &stateDir{dir: dir, key: key, lock: lock}
 	list, err := os.ReadFile(m.listPath())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // none yet, or of a time without it
 		return nil, errors.Join(fmt.Errorf("opening the witness's state directory: %w", err), m.close())
@@ -81,34 +81,34 @@ func openMemory(dir string, key attest.VerifierKey) (*memory, error) {
 	return m, nil
 }
 
-func (m *memory) close() error { return m.lock.Close() }
+func (d *stateDir) close() error { return d.lock.Close() }
 
 // path returns the file of a log, named as it is called over HTTP.
-func (m *memory) path(origin string) string {
-	return filepath.Join(m.dir, name(origin)+".checkpoint")
+func (d *stateDir) path(origin string) string {
+	return filepath.Join(d.dir, name(origin)+".checkpoint")
 }
 
-func (m *memory) listPath() string { return filepath.Join(m.dir, cosignedFile) }
+func (d *stateDir) listPath() string { return filepath.Join(d.dir, cosignedFile) }
 
 // mark lists a log among those that were cosigned. When it returns, the disk has it.
-func (m *memory) mark(origin string) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if slices.Contains(m.cosigned, origin) {
+func (d *stateDir) mark(origin string) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if slices.Contains(d.cosigned, origin) {
 		return nil
 	}
-	list := slices.Concat(m.cosigned, []string{origin})
-	if err := durable.Replace(m.listPath(), []byte(strings.Join(list, "\n")+"\n"), fileMode); err != nil {
+	list := slices.Concat(d.cosigned, []string{origin})
+	if err := durable.Replace(d.listPath(), []byte(strings.Join(list, "\n")+"\n"), fileMode); err != nil {
 		return fmt.Errorf("state of log %q: %w", origin, err)
 	}
-	m.cosigned = list
+	d.cosigned = list
 	return nil
 }
 
-func (m *memory) marked(origin string) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return slices.Contains(m.cosigned, origin)
+func (d *stateDir) marked(origin string) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.Contains(d.cosigned, origin)
 }
 
 // name is what a log is called where its origin cannot stand.
@@ -120,37 +120,37 @@ func name(origin string) string {
 // load returns the last checkpoint of a log that was cosigned, and nil if none
 // was. What this witness did not cosign itself is an error, for the file was changed,
 // and so is a file that is gone.
-func (m *memory) load(origin string) (note []byte, c translog.Checkpoint, at attest.Time, err error) {
-	note, err = os.ReadFile(m.path(origin))
-	if errors.Is(err, fs.ErrNotExist) && !m.marked(origin) {
+func (d *stateDir) load(origin string) (note []byte, c translog.Checkpoint, at attest.Time, err error) {
+	note, err = os.ReadFile(d.path(origin))
+	if errors.Is(err, fs.ErrNotExist) && !d.marked(origin) {
 		return nil, translog.Checkpoint{}, 0, nil
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, translog.Checkpoint{}, 0, fmt.Errorf("state of log %q: %s is missing, but this witness has cosigned the log: "+
-			"find the latest version of the file or create a new key, because a witness without its state would cosign any history", origin, m.path(origin))
+			"find the latest version of the file or create a new key, because a witness without its state would cosign any history", origin, d.path(origin))
 	}
 	if err != nil {
 		return nil, translog.Checkpoint{}, 0, fmt.Errorf("state of log %q: %w", origin, err)
 	}
-	own := translog.Witnesses{Keys: []attest.VerifierKey{m.key}, Quorum: 1}
+	own := translog.Witnesses{Keys: []attest.VerifierKey{d.key}, Quorum: 1}
 	if at, _, err = own.Time(note); err != nil {
-		return nil, translog.Checkpoint{}, 0, fmt.Errorf("state of log %q: %s was changed: %w", origin, m.path(origin), err)
+		return nil, translog.Checkpoint{}, 0, fmt.Errorf("state of log %q: %s was changed: %w", origin, d.path(origin), err)
 	}
 	if c, err = translog.ReadForeign(note); err != nil {
-		return nil, translog.Checkpoint{}, 0, fmt.Errorf("state of log %q: %s is not a valid checkpoint: %w", origin, m.path(origin), err)
+		return nil, translog.Checkpoint{}, 0, fmt.Errorf("state of log %q: %s is not a valid checkpoint: %w", origin, d.path(origin), err)
 	}
 	if c.Origin != origin {
 		return nil, translog.Checkpoint{}, 0, fmt.Errorf("state of log %q: %s contains a checkpoint of log %q: "+
-			"put the latest files back in place, or create a new key", origin, m.path(origin), c.Origin)
+			"put the latest files back in place, or create a new key", origin, d.path(origin), c.Origin)
 	}
-	return note, c, at, m.mark(origin) // a crash may have come before it
+	return note, c, at, d.mark(origin) // a crash may have come before it
 }
 
 // store remembers a cosigned checkpoint. When it returns, the disk has it, and has
 // it that there must be one.
-func (m *memory) store(origin string, note []byte) error {
-	if err := durable.Replace(m.path(origin), note, fileMode); err != nil {
+func (d *stateDir) store(origin string, note []byte) error {
+	if err := durable.Replace(d.path(origin), note, fileMode); err != nil {
 		return fmt.Errorf("state of log %q: %w", origin, err)
 	}
-	return m.mark(origin)
+	return d.mark(origin)
 }
