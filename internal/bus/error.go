@@ -3,6 +3,8 @@ package bus
 import (
 	"errors"
 	"fmt"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
 // Kind classes an error on the bus for programs.
@@ -28,6 +30,18 @@ type Error struct {
 // Error implements error.
 func (e *Error) Error() string { return e.Message }
 
+// ExitStatus returns the status of a command that ends with this error.
+func (e *Error) ExitStatus() int {
+	switch e.Kind {
+	case KindDenied:
+		return failure.Denied
+	case KindUnavailable:
+		return failure.Unavailable
+	default:
+		return failure.Failed
+	}
+}
+
 // Errorf returns an Error of a kind.
 func Errorf(kind Kind, format string, args ...any) *Error {
 	return &Error{Kind: kind, Message: fmt.Sprintf(format, args...)}
@@ -50,32 +64,32 @@ func KindOf(err error) Kind {
 // in the NATS server, and says nothing about the question.
 func Answered(err error) bool {
 	var answer *Error
-	var own *failure
+	var own *localError
 	return errors.As(err, &answer) && !errors.As(err, &own) && !errors.As(err, &Unanswered{})
 }
 
-// failure is an Error that arose on this side, with its cause.
-type failure struct {
+// localError is an Error that arose on this side, with its cause.
+type localError struct {
 	as    *Error
 	cause error
 }
 
 func failed(cause error, kind Kind, format string, args ...any) error {
-	return &failure{Errorf(kind, format, args...), cause}
+	return &localError{Errorf(kind, format, args...), cause}
 }
 
 // Error implements error.
-func (f *failure) Error() string {
-	if f.cause == nil {
-		return f.as.Message
+func (e *localError) Error() string {
+	if e.cause == nil {
+		return e.as.Message
 	}
-	return f.as.Message + ": " + f.cause.Error()
+	return e.as.Message + ": " + e.cause.Error()
 }
 
 // Unwrap makes both the kind and the cause visible to errors.As and errors.Is.
-func (f *failure) Unwrap() []error {
-	if f.cause == nil {
-		return []error{f.as}
+func (e *localError) Unwrap() []error {
+	if e.cause == nil {
+		return []error{e.as}
 	}
-	return []error{f.as, f.cause}
+	return []error{e.as, e.cause}
 }

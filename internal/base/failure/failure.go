@@ -7,7 +7,6 @@ import (
 	"fmt"
 
 	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // The exit statuses of reprosign. Scripts rely on them; none ever changes its meaning.
@@ -61,14 +60,16 @@ func StatusOf(err error) int {
 	if errors.Is(err, evidence.ErrNotVerified) {
 		return Unverified
 	}
-	switch bus.KindOf(err) {
-	case bus.KindDenied:
-		return Denied
-	case bus.KindUnavailable:
-		return Unavailable
-	default:
-		return Failed
+	if e, ok := errors.AsType[exitStatuser](err); ok {
+		return e.ExitStatus()
 	}
+	return Failed
+}
+
+// exitStatuser is an error that knows its status, as those of the bus do.
+type exitStatuser interface {
+	error
+	ExitStatus() int
 }
 
 // advisor is an error with advice, which may be empty. Packages that cannot import this one
