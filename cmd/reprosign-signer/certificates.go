@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/retry"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/signer"
 	"github.com/reprosign/reprosign/signer/key"
@@ -88,7 +89,7 @@ func (l *loader) loadAll(ctx context.Context, s settings) error {
 	// First, because loading a file can fail, or wait for the device.
 	errs := []error{l.revoke(ctx)}
 	for _, entry := range s.Certificates {
-		data, err := config.ReadFile(entry.File, openpgp.MaxPublishedFile)
+		data, err := userfile.ReadFile(entry.File, openpgp.MaxPublishedFile)
 		if digest := sha256.Sum256(data); err == nil && digest != l.loaded[entry] {
 			if err = l.load(ctx, entry, data); err == nil {
 				l.loaded[entry] = digest

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/keys/sealed"
 	"github.com/reprosign/reprosign/internal/service/program"
 )
@@ -76,7 +76,7 @@ func (a *app) readContent(path string) ([]byte, error) {
 	if path == "-" && a.interactive() {
 		return nil, failure.Usagef("standard input is a terminal, which would show the secret; use a pipe or a file")
 	}
-	content, err := config.ReadFile(path, sealed.MaxContent)
+	content, err := userfile.ReadFile(path, sealed.MaxContent)
 	if err == nil && len(content) == 0 && isStream(path) {
 		// gpg exports nothing for an unknown key and succeeds. The owner might then delete the only copy.
 		return nil, failure.Advise(failure.Usagef("the pipe is empty, so nothing was sealed"), "check the command before it")

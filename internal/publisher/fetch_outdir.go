@@ -15,7 +15,6 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
@@ -172,7 +171,7 @@ func (o *outDir) compare(f export.File) (there, outdated bool, err error) {
 	if there, err := isFile(path); err != nil || !there {
 		return false, false, err
 	}
-	old, err := config.ReadFile(path, evidence.MaxBundle)
+	old, err := userfile.ReadFile(path, evidence.MaxBundle)
 	switch {
 	case err != nil:
 		return false, false, err

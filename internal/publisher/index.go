@@ -16,8 +16,8 @@ import (
 	"github.com/reprosign/reprosign/attest/coverage"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
@@ -39,7 +39,7 @@ type Index struct {
 
 // ReadIndex reads an index file of any known format, and finds the lists that it names.
 func ReadIndex(path string) (*Index, error) {
-	data, err := config.ReadFile(path, attest.MaxIndex)
+	data, err := userfile.ReadFile(path, attest.MaxIndex)
 	if err != nil {
 		return nil, err
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
@@ -219,7 +219,7 @@ func (x *Index) wasSignedAs() func(IndexTarget) bool {
 
 // readEvidence reads evidence that was verified when it was written.
 func readEvidence(path string) (*evidence.IndexBundle, attest.IndexRequest, error) {
-	data, err := config.ReadFile(path, evidence.MaxBundle)
+	data, err := userfile.ReadFile(path, evidence.MaxBundle)
 	if err != nil {
 		return nil, attest.IndexRequest{}, err
 	}

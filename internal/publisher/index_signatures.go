@@ -14,7 +14,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
@@ -102,7 +101,7 @@ func (q *indexRequest) verify(data []byte) (*evidence.IndexBundle, *evidence.Ind
 // VerifyDatabase verifies a pacman database against the evidence that [Client.SignIndex] has
 // written beside it. It calls connect only if the evidence needs a proof from the coordinator.
 func VerifyDatabase(ctx context.Context, path string, trust evidence.Trust, connect func(context.Context) (*Client, error)) error {
-	data, err := config.ReadFile(path+indexformat.EvidenceEnding, evidence.MaxBundle)
+	data, err := userfile.ReadFile(path+indexformat.EvidenceEnding, evidence.MaxBundle)
 	if err != nil {
 		return err
 	}

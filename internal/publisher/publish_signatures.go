@@ -14,8 +14,8 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
@@ -115,7 +115,7 @@ func (c *Client) updateSignature(ctx context.Context, e repoindex.Entry, named [
 // readOwnSignatures returns a file and its packets; nothing unless all are signatures that name a
 // decision.
 func readOwnSignatures(path string) (data []byte, packets [][]byte) {
-	data, err := config.ReadFile(path, openpgp.MaxSignature)
+	data, err := userfile.ReadFile(path, openpgp.MaxSignature)
 	if err == nil {
 		packets, err = openpgp.SplitSignatures(data)
 	}

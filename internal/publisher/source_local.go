@@ -14,7 +14,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/bus"
@@ -121,7 +120,7 @@ func indexesOf(list File, cache string) ([]File, error) {
 		return nil, failure.Advise(failure.Usagef("source %q has no URL, and there is no file %s", buildenv.SourceName, list.Path),
 			"put the file there; it names further files that rebuilders require")
 	}
-	data, err := config.ReadFile(list.Path, buildenv.MaxList)
+	data, err := userfile.ReadFile(list.Path, buildenv.MaxList)
 	if err != nil {
 		return nil, err
 	}

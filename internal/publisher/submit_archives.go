@@ -10,8 +10,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/source/archive"
@@ -154,7 +154,7 @@ func (c *Client) addEnvironment(ctx context.Context, s Source, r *Request) error
 	if err != nil {
 		return err
 	}
-	dsc, err := config.ReadFile(s.Name, packaging.MaxDSC)
+	dsc, err := userfile.ReadFile(s.Name, packaging.MaxDSC)
 	if err != nil {
 		return err
 	}

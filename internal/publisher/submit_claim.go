@@ -11,7 +11,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/client/verify"
@@ -32,7 +31,7 @@ func (c *Client) claimFiles(r attest.Request, files []string) (*attest.Claim, er
 
 // claimSet claims all files of a build on another machine. It reads their set, in canonical JSON.
 func (c *Client) claimSet(r *Request, path string) error {
-	data, err := config.ReadJSON(path, attest.MaxArtifactList)
+	data, err := userfile.ReadJSON(path, attest.MaxArtifactList)
 	if err != nil {
 		return fmt.Errorf("claim: %w", err)
 	}
@@ -132,7 +131,7 @@ func claimedSet(files []string, r attest.Request) (attest.Artifacts, error) {
 }
 
 func hashFile(path string, r attest.Request) (attest.Artifact, error) {
-	f, err := config.Open(path)
+	f, err := userfile.Open(path)
 	if err != nil {
 		return attest.Artifact{}, err
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/client/query"
@@ -113,7 +112,7 @@ func (t *Targets) below(dir string, all bool) ([]query.Target, error) {
 }
 
 func isPackageOrProgram(path string) (bool, error) {
-	f, err := config.Open(path)
+	f, err := userfile.Open(path)
 	if err != nil {
 		return false, err
 	}

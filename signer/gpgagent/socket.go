@@ -10,7 +10,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/signer/key"
 )
 
@@ -43,7 +43,7 @@ func redirected(path string) (string, error) {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return path, nil //nolint:nilerr // connecting gives the reason
 	}
-	data, err := config.ReadFile(path, maxRedirect)
+	data, err := userfile.ReadFile(path, maxRedirect)
 	target, found := strings.CutPrefix(string(data), "%Assuan%\nsocket=")
 	if target = strings.TrimSuffix(target, "\n"); err != nil || !found || target == "" || strings.Contains(target, "\n") {
 		return "", fmt.Errorf("%s is neither a socket nor a readable file that names one; gpgconf --list-dirs agent-socket prints the right path", path)

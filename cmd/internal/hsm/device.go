@@ -18,9 +18,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/keys/sealed"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/signer/nethsm"
@@ -146,7 +146,7 @@ func (d *Device) Close() {
 // Expected returns the id of the device that was set up or restored, or "" if none is recorded.
 func (d *Device) Expected() (string, error) {
 	const maxID = 1 << 10
-	data, err := config.ReadFile(d.place.HSMDeviceID(), maxID)
+	data, err := userfile.ReadFile(d.place.HSMDeviceID(), maxID)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("reading the id of the expected HSM: %w", err)
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/keys/hsmbackup"
 )
 
@@ -28,7 +28,7 @@ func (d *Device) restoringFile() string { return d.place.Private("hsm", "restori
 // readRestoring returns the zero value if no restore is unfinished.
 func (d *Device) readRestoring() (p restoring, err error) {
 	const maxSize = 2 << 20
-	data, err := config.ReadFile(d.restoringFile(), maxSize)
+	data, err := userfile.ReadFile(d.restoringFile(), maxSize)
 	if err == nil {
 		err = json.Unmarshal(data, &p)
 	}

@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/process"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/project"
 )
@@ -77,7 +77,7 @@ const notBuilt = "the checkout has uncommitted changes or untracked files, which
 // workingBuildFile reads the build file of a checkout, and reports whether the commit has
 // another one or none. A file that was deleted counts as unchanged.
 func workingBuildFile(dir string, commit fs.FS) (data []byte, changed bool, err error) {
-	data, err = config.ReadFile(filepath.Join(dir, project.FileName), project.MaxFile)
+	data, err = userfile.ReadFile(filepath.Join(dir, project.FileName), project.MaxFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, false, nil
 	}

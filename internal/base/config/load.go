@@ -11,6 +11,8 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 	"github.com/spf13/pflag"
+
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 // FileVariable names the configuration file of the command reprosign. It is no setting, and
@@ -92,7 +94,7 @@ func expandHome(v reflect.Value, environ []string) error {
 }
 
 func loadFile(path string, into any) error {
-	data, err := ReadText(path, maxFile)
+	data, err := userfile.ReadText(path, maxFile)
 	if err != nil {
 		return fmt.Errorf("reading the configuration: %w", err)
 	}

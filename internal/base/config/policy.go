@@ -5,20 +5,21 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 // LoadPolicy reads the policy that a process trusts from the start, the pinned policy. It is
 // the newest of the chain. The file is a signed policy, or a trust file, which may have the
 // policies before it. A process uses the witnesses of its policies, not those of a trust file.
 func LoadPolicy(path string) (*policy.Chain, error) {
-	data, err := ReadText(path, evidence.MaxTrust+maxSpaces)
+	data, err := userfile.ReadText(path, evidence.MaxTrust+userfile.MaxSpaces)
 	if err != nil {
 		return nil, fmt.Errorf("reading the pinned policy: %w", err)
 	}
 	if _, err := policy.ParseYAML(data); err == nil {
 		return nil, fmt.Errorf("pinned policy %s: it is not signed; the admins sign it with reprosign policy sign", path)
 	}
-	if data, err = CanonicalJSON(data); err != nil {
+	if data, err = userfile.CanonicalJSON(data); err != nil {
 		return nil, fmt.Errorf("pinned policy %s: %w", path, err)
 	}
 	trust, err := evidence.ParseTrust(data)

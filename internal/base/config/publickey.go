@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 const (
@@ -19,7 +20,7 @@ const (
 // LoadPublicKey reads a public key and gives it a name. The file contains one PEM block,
 // with an Ed25519 or ECDSA P-256 key.
 func LoadPublicKey(path, name string) (attest.VerifierKey, error) {
-	data, err := ReadText(path, maxPublicKey)
+	data, err := userfile.ReadText(path, maxPublicKey)
 	if err != nil {
 		return attest.VerifierKey{}, fmt.Errorf("loading the public key of %q: %w", name, err)
 	}

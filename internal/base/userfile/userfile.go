@@ -1,5 +1,6 @@
-// Package userfile handles the files that a person names on a command line. To read one, use
-// [config.ReadFile] or [config.Open], which also take "-" and pipes.
+// Package userfile reads and writes the public files that a person names on a command line or in
+// settings. [ReadFile] and [Open] also take "-" and pipes. Reading works on every system, for
+// offline verification; writing requires Unix.
 package userfile
 
 import (
@@ -11,7 +12,6 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
@@ -42,7 +42,7 @@ func Expand(patterns []string) ([]string, error) {
 
 // Digest hashes a file of any size.
 func Digest(path string) (attest.Digest, error) {
-	f, err := config.Open(path)
+	f, err := Open(path)
 	if err != nil {
 		return attest.Digest{}, err
 	}

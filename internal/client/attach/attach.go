@@ -13,8 +13,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/format/derive"
@@ -48,7 +48,7 @@ type Result struct {
 
 // Attach writes the signed file. After an error no file has changed.
 func Attach(ctx context.Context, q Request) (*Result, error) {
-	from, err := config.Open(q.File)
+	from, err := userfile.Open(q.File)
 	if err != nil {
 		return nil, err
 	}

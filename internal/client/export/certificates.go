@@ -11,8 +11,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/monitor"
@@ -97,7 +97,7 @@ func (k *keys) shareRevocations() {
 
 // readKeyring takes the certificates in a file that a policy names, and ignores others beside them.
 func (k *keys) readKeyring(path string, source map[string]bool) error {
-	data, err := config.ReadFile(path, openpgp.MaxKeyring)
+	data, err := userfile.ReadFile(path, openpgp.MaxKeyring)
 	if err != nil {
 		return err
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 const (
@@ -33,7 +33,7 @@ type manifest struct {
 // readManifest returns the zero value if a directory has none.
 func readManifest(dir string) (manifest, error) {
 	name := filepath.Join(dir, manifestFile)
-	data, err := config.ReadFile(name, maxManifest)
+	data, err := userfile.ReadFile(name, maxManifest)
 	if errors.Is(err, fs.ErrNotExist) {
 		return manifest{}, nil
 	}

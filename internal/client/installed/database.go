@@ -12,8 +12,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest/deb822"
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 // System is what is installed on a machine.
@@ -67,7 +67,7 @@ func ReadDpkg(file string) (System, error) {
 
 // readDpkg reads the status file of dpkg, which also has packages that were removed.
 func readDpkg(file string) ([]Package, error) {
-	f, err := config.Open(file)
+	f, err := userfile.Open(file)
 	if err != nil {
 		return nil, err
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/monitor"
 )
@@ -35,7 +35,7 @@ type Export struct {
 // list of approved files.
 func LoadExport(ctx context.Context, file, dashboard, suite string, packages []Package) (Export, error) {
 	if file != "" {
-		data, err := config.ReadFile(file, query.MaxExport)
+		data, err := userfile.ReadFile(file, query.MaxExport)
 		return Export{From: file, Data: data, Dashboard: dashboard}, err
 	}
 	if dashboard == "" {

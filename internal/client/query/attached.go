@@ -10,7 +10,6 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/derive"
@@ -18,7 +17,7 @@ import (
 
 // FileTarget returns the target for a file or a pipe, which it hashes.
 func FileTarget(path string) (Target, error) {
-	f, err := config.Open(path)
+	f, err := userfile.Open(path)
 	if err != nil {
 		return Target{}, err
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/evidencefile"
 )
@@ -57,7 +57,7 @@ func readDocument(f io.ReaderAt) (*document, error) {
 
 // parseJSON reads evidence, a statement, a Sigstore bundle, or the output of a command.
 func parseJSON(saved []byte) *document {
-	data, _ := config.CanonicalJSON(saved) // after an error nothing below parses
+	data, _ := userfile.CanonicalJSON(saved) // after an error nothing below parses
 	if f, err := evidencefile.Parse(data); err == nil {
 		return aboutEvidence(f)
 	}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/monitor"
@@ -137,7 +137,7 @@ func describe(file string) (packaging.Description, error) {
 	if file == "" {
 		return packaging.Description{}, nil
 	}
-	f, err := config.Open(file)
+	f, err := userfile.Open(file)
 	if err != nil {
 		return packaging.Description{}, err
 	}

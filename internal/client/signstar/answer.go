@@ -12,8 +12,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/monitor"
@@ -108,7 +108,7 @@ func checkNotRevoked(p *openpgp.Published) error {
 
 // readCertificate returns a certificate whose signatures clients accept now.
 func readCertificate(file string, now time.Time) (*openpgp.Published, error) {
-	data, err := config.ReadFile(file, openpgp.MaxPublishedFile)
+	data, err := userfile.ReadFile(file, openpgp.MaxPublishedFile)
 	if err != nil {
 		return nil, err
 	}

@@ -3,7 +3,7 @@ package verify
 import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 // Anchored is the place of a release's decision in another transparency log.
@@ -25,7 +25,7 @@ func Anchor(anchor, bundle string, trust evidence.Trust, log attest.VerifierKey)
 	if err != nil {
 		return Anchored{}, err
 	}
-	data, err := config.ReadJSON(anchor, evidence.MaxAnchor)
+	data, err := userfile.ReadJSON(anchor, evidence.MaxAnchor)
 	if err != nil {
 		return Anchored{}, err
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
@@ -118,7 +117,7 @@ func (r *Result) checkApproved(report *evidence.ApprovedReport, path, name strin
 	if !userfile.IsPiped(path) { // a pipe has no name
 		name = cmp.Or(name, filepath.Base(path))
 	}
-	f, err := config.Open(path)
+	f, err := userfile.Open(path)
 	if err != nil {
 		return err
 	}

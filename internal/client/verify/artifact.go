@@ -11,8 +11,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/format/derive"
 	"github.com/reprosign/reprosign/internal/format/efi"
@@ -56,7 +56,7 @@ func File(report *evidence.Report, path string) error {
 
 func (r *Result) checkArtifact(report *evidence.Report, path, name string) error {
 	name = cmp.Or(name, decidedName(report, path))
-	f, err := config.Open(path)
+	f, err := userfile.Open(path)
 	if err != nil {
 		return err
 	}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
@@ -79,7 +79,7 @@ func DetachedBeside(path, artifact string, b *evidence.Bundle) (paths []string) 
 		if info, err := os.Stat(path + ending); err != nil || !info.Mode().IsRegular() {
 			continue
 		}
-		if data, err := config.ReadFile(path+ending, maxSignatureFile); err == nil && isAmong(b.Signatures, artifact, ending, data) {
+		if data, err := userfile.ReadFile(path+ending, maxSignatureFile); err == nil && isAmong(b.Signatures, artifact, ending, data) {
 			paths = append(paths, path+ending)
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
@@ -31,7 +31,7 @@ func Complaint(complaint, bundle string, trust evidence.Trust) (Justified, error
 	if err != nil {
 		return Justified{}, err
 	}
-	data, err := config.ReadJSON(complaint, bus.MaxRequest)
+	data, err := userfile.ReadJSON(complaint, bus.MaxRequest)
 	if err != nil {
 		return Justified{}, err
 	}

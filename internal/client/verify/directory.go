@@ -14,7 +14,6 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
@@ -256,7 +255,7 @@ func (d *directory) checkBeside(of *GateFile, ending string, compare func(f *Gat
 		return f
 	}
 	f.Kind = KindSignature
-	switch data, err := config.ReadFile(d.pathOf(f), maxSignatureFile); {
+	switch data, err := userfile.ReadFile(d.pathOf(f), maxSignatureFile); {
 	case errors.Is(err, fs.ErrPermission):
 		f.err = err
 	case err != nil:

@@ -8,7 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 // maxSignatureFile bounds a detached signature, in bytes. An armored one has a few thousand.
@@ -79,7 +79,7 @@ func (r *Result) checkDetached(path string, compare func(signature []byte) error
 	if path == "" {
 		return nil
 	}
-	data, err := config.ReadFile(path, maxSignatureFile)
+	data, err := userfile.ReadFile(path, maxSignatureFile)
 	if err != nil {
 		return err
 	}

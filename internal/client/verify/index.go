@@ -5,7 +5,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 func openIndex(path string, data []byte, trust evidence.Trust) (*Evidence, error) {
@@ -41,7 +41,7 @@ func openIndex(path string, data []byte, trust evidence.Trust) (*Evidence, error
 }
 
 func (r *Result) checkIndex(report *evidence.IndexReport, path string) error {
-	f, err := config.Open(path)
+	f, err := userfile.Open(path)
 	if err != nil {
 		return err
 	}

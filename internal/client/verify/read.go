@@ -6,13 +6,13 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 // ReadTrust reads a trust file: a signed policy, or what reprosign trust export or trust new writes.
 func ReadTrust(path string) (evidence.Trust, error) {
-	data, err := config.ReadJSON(path, evidence.MaxTrust)
+	data, err := userfile.ReadJSON(path, evidence.MaxTrust)
 	if errors.Is(err, attest.ErrMalformed) {
 		return evidence.Trust{}, failure.Advise(fmt.Errorf("parsing trust file: %w", err),
 			"a trust file is the signed policy, as reprosign policy sign writes it, the trust.json of trust export, or the output of trust new")
@@ -73,7 +73,7 @@ func errNoRelease(path string) error {
 
 // readEvidence returns a file of evidence in canonical form.
 func readEvidence(path string) ([]byte, error) {
-	data, err := config.ReadJSON(path, evidence.MaxBundle)
+	data, err := userfile.ReadJSON(path, evidence.MaxBundle)
 	if errors.Is(err, attest.ErrMalformed) {
 		return nil, invalid("not an evidence bundle", err)
 	}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
@@ -21,7 +21,7 @@ type Vote struct {
 // Votes verifies a file with the votes of a release, as the dashboard serves it. That does
 // not prove that the file contains all of them.
 func Votes(path string, trust evidence.Trust) (release attest.Digest, votes []Vote, err error) {
-	data, err := config.ReadFile(path, evidence.MaxBundle)
+	data, err := userfile.ReadFile(path, evidence.MaxBundle)
 	if err != nil {
 		return release, nil, err
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
@@ -24,7 +24,7 @@ import (
 // packages of the index beside it. A signer of one of the policies must have signed its decision.
 // Nothing else is verified, because the decision's own policy may be lost too, and a name permits nothing.
 func InEvidence(file string, policies []*policy.Version) ([]Name, error) {
-	data, err := config.ReadFile(file, evidence.MaxBundle)
+	data, err := userfile.ReadFile(file, evidence.MaxBundle)
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +142,7 @@ func readIndex(file string, rules *policy.Index, d attest.IndexDecision) (*index
 	if err != nil {
 		return nil, err
 	}
-	data, err := config.ReadFile(file, attest.MaxIndex)
+	data, err := userfile.ReadFile(file, attest.MaxIndex)
 	if err != nil {
 		return nil, err
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 const (
@@ -62,7 +62,7 @@ type Set struct {
 func Read(directory string) (Set, error) {
 	path := filepath.Join(directory, fileName)
 	var names []Name
-	data, err := config.ReadFile(path, maxFile)
+	data, err := userfile.ReadFile(path, maxFile)
 	if err == nil {
 		err = json.Unmarshal(data, &names, json.RejectUnknownMembers(true))
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 const (
@@ -67,7 +67,7 @@ func (b Backup) describe() ([]byte, error) {
 
 // Read reads a backup, and its description if one is beside it. It refuses a backup that is
 // incomplete or has changed: a device would store the first part before it noticed.
-func Read(file string) (Backup, error) { return read(file, config.ReadFile) }
+func Read(file string) (Backup, error) { return read(file, userfile.ReadFile) }
 
 func read(file string, readFile func(file string, limit int64) ([]byte, error)) (Backup, error) {
 	data, err := readFile(file, maxSize)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/go-json-experiment/json"
 
-	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 // ShrunkAdvice says what to do about a result of [Dir.Shrunk].
@@ -37,7 +37,7 @@ func (s Stored) entries() int {
 		return 0
 	}
 	var d document
-	if text, err := config.ReadFile(file, maxDescription); err != nil || json.Unmarshal(text, &d) != nil {
+	if text, err := userfile.ReadFile(file, maxDescription); err != nil || json.Unmarshal(text, &d) != nil {
 		return 0
 	}
 	return d.Entries

@@ -13,8 +13,8 @@ import (
 	"filippo.io/age/tag"
 	"golang.org/x/crypto/ssh"
 
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 // MaxKeyFile is the size of the largest file with a holder's public keys, in bytes.
@@ -38,7 +38,7 @@ func ReadHolder(name, keyFile string, warn func(format string, args ...any)) (Ho
 	if _, err := parseKey(keyFile); err == nil {
 		return Holder{}, failure.Usagef("the key of %s was given in place of a file; write it to a file, and name that", name)
 	}
-	text, err := config.ReadText(keyFile, MaxKeyFile)
+	text, err := userfile.ReadText(keyFile, MaxKeyFile)
 	if err != nil {
 		return Holder{}, failure.Usagef("the key of %s: %w", name, err)
 	}

@@ -8,14 +8,14 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 // Read reads a sealed file, which may be a pipe or "-".
 func Read(path string) (*File, error) {
-	data, err := config.ReadFile(path, MaxFile)
+	data, err := userfile.ReadFile(path, MaxFile)
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +57,7 @@ func (o *Opened) save(path string) error {
 	case o.stored == nil || !old.Mode().IsRegular():
 		return failure.Advise(errors.New("it exists already and is not replaced"), "choose another name")
 	}
-	current, err := config.ReadFile(path, MaxFile)
+	current, err := userfile.ReadFile(path, MaxFile)
 	if err != nil {
 		return err
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 // Certificate is a published certificate and the file that it is from.
@@ -19,7 +19,7 @@ type Certificate struct {
 
 // Read reads the file of a certificate, armored or binary. It may be expired or revoked.
 func Read(file string) (Certificate, error) {
-	data, err := config.ReadFile(file, openpgp.MaxPublishedFile)
+	data, err := userfile.ReadFile(file, openpgp.MaxPublishedFile)
 	if err != nil {
 		return Certificate{}, fmt.Errorf("reading certificate: %w", err)
 	}
@@ -99,7 +99,7 @@ func (c Certificate) name() string {
 
 // readAddition reads a file for [Certificate.merge]. It may be a pipe.
 func readAddition(file string) ([]byte, error) {
-	data, err := config.ReadFile(file, openpgp.MaxKeyring)
+	data, err := userfile.ReadFile(file, openpgp.MaxKeyring)
 	if err != nil {
 		return nil, fmt.Errorf("reading certificate: %w", err)
 	}
@@ -130,7 +130,7 @@ func date(t time.Time) string { return t.UTC().Format(time.DateOnly) }
 
 // Fingerprint returns what a policy names the certificate in a file by, which is OpenPGP or X.509.
 func Fingerprint(file string) (string, error) {
-	data, err := config.ReadFile(file, openpgp.MaxPublishedFile)
+	data, err := userfile.ReadFile(file, openpgp.MaxPublishedFile)
 	if err != nil {
 		return "", fmt.Errorf("reading certificate: %w", err)
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 // ExistingOnDevice returns the key of a certificate, which a device holds already. It has no secret to use.
@@ -16,7 +16,7 @@ func ExistingOnDevice(c *openpgp.Certificate) *Existing {
 // ReadExistingCertificate is [Held] for what gpg --export wrote. fingerprint names the key that signs, and may
 // be empty unless several subkeys can. It refuses a certificate that is revoked or has expired.
 func ReadExistingCertificate(file, fingerprint string) (*Existing, error) {
-	data, err := config.ReadFile(file, openpgp.MaxPublishedFile)
+	data, err := userfile.ReadFile(file, openpgp.MaxPublishedFile)
 	if err != nil {
 		return nil, fmt.Errorf("reading certificate: %w", err)
 	}

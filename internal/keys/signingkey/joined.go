@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 // joinedEnding follows the fingerprint of a primary key in the name of the file with all its subkeys.
@@ -22,7 +22,7 @@ const joinedEnding = ".all.asc"
 // it to apt or make it a tag key, and those accept every subkey in it.
 func (c Certificate) KeepSubkeys(keyrings ...[]byte) (changed string, err error) {
 	file := filepath.Join(filepath.Dir(c.File), c.primary()+joinedEnding)
-	before, err := config.ReadFile(file, openpgp.MaxPublishedFile)
+	before, err := userfile.ReadFile(file, openpgp.MaxPublishedFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("reading the other subkeys: %w", err)
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 // Merging names the files of a merge.
@@ -120,7 +120,7 @@ func (y Ceremony) warnOfLapse(merged, before Certificate) {
 func (y Ceremony) readAdmins(files []string) ([]openpgp.Certifier, error) {
 	var admins []openpgp.Certifier
 	for _, file := range files {
-		data, err := config.ReadFile(file, openpgp.MaxKeyring)
+		data, err := userfile.ReadFile(file, openpgp.MaxKeyring)
 		if err != nil {
 			return nil, fmt.Errorf("reading an administrator's certificate: %w", err)
 		}

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 // Revocations returns all that a signer knows: those in the files of its keys, in the joined
@@ -27,7 +27,7 @@ func Revocations(keys []Key, state State) openpgp.Revocations {
 	slices.Sort(files)
 	var all openpgp.Revocations
 	for _, file := range slices.Compact(files) {
-		if data, err := config.ReadFile(file, openpgp.MaxPublishedFile); err == nil {
+		if data, err := userfile.ReadFile(file, openpgp.MaxPublishedFile); err == nil {
 			all.Collect(data)
 		}
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 // State is the signer's state directory. Commands use it while the signer runs.
@@ -98,7 +98,7 @@ func (s State) append(line []byte) error {
 
 // records returns the lines of the record that are not damaged.
 func (s State) records() ([]record, error) {
-	data, err := config.ReadFile(s.path(recordFile), maxRecord)
+	data, err := userfile.ReadFile(s.path(recordFile), maxRecord)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("reading the recorded signatures: %w", err)
 	}

@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"github.com/reprosign/reprosign/attest/authenticode"
-	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 const (
@@ -28,7 +28,7 @@ type X509 struct {
 
 // ReadX509 reads a file with one certificate, in PEM or DER.
 func ReadX509(file string) (X509, error) {
-	data, err := config.ReadFile(file, MaxX509File)
+	data, err := userfile.ReadFile(file, MaxX509File)
 	if err != nil {
 		return X509{}, fmt.Errorf("reading certificate: %w", err)
 	}

@@ -5,7 +5,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/bus"
@@ -37,7 +36,7 @@ func parseApproval(path string) *Approval {
 	if userfile.IsPiped(path) { // it can be read only once
 		return nil
 	}
-	data, err := config.ReadJSON(path, attest.MaxEnvelope)
+	data, err := userfile.ReadJSON(path, attest.MaxEnvelope)
 	if err != nil {
 		return nil
 	}

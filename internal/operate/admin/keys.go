@@ -11,8 +11,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
@@ -109,7 +109,7 @@ func fingerprintsOfFile(file string) (all []string) {
 	if fingerprint, err := signingkey.Fingerprint(file); err == nil {
 		all = append(all, fingerprint)
 	}
-	data, err := config.ReadFile(file, openpgp.MaxKeyring)
+	data, err := userfile.ReadFile(file, openpgp.MaxKeyring)
 	if err != nil {
 		return all
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 var errNoApproval = errors.New("is not an approval of a file or a tag")
@@ -30,7 +30,7 @@ type Approval struct {
 
 // Read reads a file that [Approver.Begin] has written, or the approval in a file of evidence.
 func Read(path string) (*Approval, error) {
-	data, err := config.ReadJSON(path, evidence.MaxBundle)
+	data, err := userfile.ReadJSON(path, evidence.MaxBundle)
 	if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
 		return nil, failure.New(failure.Usage, err)
 	}

@@ -9,8 +9,8 @@ import (
 	"os"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/format/lookalike"
 	"github.com/reprosign/reprosign/internal/publisher"
 )
@@ -24,7 +24,7 @@ type file struct {
 }
 
 func openFile(path string) (*file, error) {
-	f, err := config.Open(path)
+	f, err := userfile.Open(path)
 	if err != nil {
 		return nil, failure.New(failure.Usage, err)
 	}

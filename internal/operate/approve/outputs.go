@@ -9,7 +9,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
@@ -34,13 +33,13 @@ func (o outputs) check() error {
 		}
 	}
 	return checkReplaceable(o.evidence, "evidence", func(data []byte) bool {
-		data, err := config.CanonicalJSON(data)
+		data, err := userfile.CanonicalJSON(data)
 		return err == nil && evidence.IsApproved(data)
 	})
 }
 
 func checkReplaceable(path, what string, byApproval func([]byte) bool) error {
-	data, err := config.ReadFile(path, evidence.MaxBundle)
+	data, err := userfile.ReadFile(path, evidence.MaxBundle)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil

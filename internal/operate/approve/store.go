@@ -9,7 +9,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
@@ -45,7 +44,7 @@ func (p Approver) checkReplaced(path, approved string) error {
 	if userfile.IsPiped(path) {
 		return failure.Usagef("%s cannot be replaced; give --out", path)
 	}
-	if data, err := config.ReadJSON(path, evidence.MaxBundle); err == nil && evidence.IsApproved(data) {
+	if data, err := userfile.ReadJSON(path, evidence.MaxBundle); err == nil && evidence.IsApproved(data) {
 		return failure.Usagef("%s is evidence: what it approves is signed already", path)
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
@@ -46,7 +47,7 @@ func (o Options) recipients(place setup.Place) ([]age.Recipient, error) {
 		all = append(all, parsed...)
 	}
 	for _, file := range files {
-		data, err := config.ReadFile(file, maxRecipients)
+		data, err := userfile.ReadFile(file, maxRecipients)
 		if err != nil {
 			return nil, failure.New(failure.Usage, err)
 		}
@@ -84,7 +85,7 @@ func hasRecipients(file string) bool {
 	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
 		return false
 	}
-	data, err := config.ReadFile(file, maxRecipients)
+	data, err := userfile.ReadFile(file, maxRecipients)
 	defer clear(data)
 	if err == nil {
 		_, err = age.ParseRecipients(bytes.NewReader(data))

@@ -16,8 +16,8 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/format/lostnames"
 	"github.com/reprosign/reprosign/internal/operate/logkey"
 	"github.com/reprosign/reprosign/internal/operate/setup"
@@ -133,7 +133,7 @@ func (o RestoreOptions) evidenceFiles() (files []string) {
 
 // readDecision returns the decision in the evidence of a release, an index or an approval. Nothing is verified.
 func readDecision(file string) (*evidence.Sigstore, error) {
-	data, err := config.ReadFile(file, evidence.MaxBundle)
+	data, err := userfile.ReadFile(file, evidence.MaxBundle)
 	if err != nil {
 		return nil, err
 	}

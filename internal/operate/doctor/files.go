@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/operate/box"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
@@ -101,7 +102,7 @@ func (in installation) examineBusCertificate(now time.Time) []health.Finding {
 		if p.settings.NATS.CA == "" {
 			continue
 		}
-		data, _ := config.ReadFile(p.settings.NATS.CA, maxSettings) // the process reports a file that is missing
+		data, _ := userfile.ReadFile(p.settings.NATS.CA, maxSettings) // the process reports a file that is missing
 		if block, rest := pem.Decode(data); block != nil && len(rest) == 0 {
 			if c, err := x509.ParseCertificate(block.Bytes); err == nil {
 				return []health.Finding{health.OfBusCertificate(c, now)}

@@ -13,6 +13,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
@@ -125,7 +126,7 @@ func readInstallation(dir string) (installation, error) {
 
 func (in installation) readPart(name, kind, instance string) part {
 	p := part{service: service{name: name}, kind: kind, file: in.Public(name + ".toml")}
-	data, err := config.ReadFile(p.file, maxSettings)
+	data, err := userfile.ReadFile(p.file, maxSettings)
 	if err == nil {
 		err = toml.Unmarshal(data, &p.settings)
 	}

@@ -8,8 +8,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
@@ -33,7 +33,7 @@ func ReadApprover(arg string) (attest.VerifierKey, error) {
 }
 
 func readKeyFile(file string) (attest.VerifierKey, error) {
-	data, err := config.ReadFile(file, maxApproverFile)
+	data, err := userfile.ReadFile(file, maxApproverFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return attest.VerifierKey{}, failure.Usagef("approver %q is neither a public key nor a file", file)
 	}

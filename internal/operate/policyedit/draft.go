@@ -13,8 +13,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 // Draft is a policy as it is in a file: in YAML, or in an envelope with the signatures that it
@@ -29,7 +29,7 @@ type Draft struct {
 // Read reads a policy in either form, whose signatures it does not verify, or the newest policy
 // of a trust file.
 func Read(path string) (Draft, error) {
-	data, err := config.ReadText(path, evidence.MaxTrust)
+	data, err := userfile.ReadText(path, evidence.MaxTrust)
 	if err != nil {
 		return Draft{}, err
 	}
@@ -45,7 +45,7 @@ func parse(data []byte) (Draft, error) {
 		p, err := policy.ParseYAML(data)
 		return Draft{Policy: p}, err
 	}
-	data, err := config.CanonicalJSON(data)
+	data, err := userfile.CanonicalJSON(data)
 	if err != nil {
 		return Draft{}, err
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
@@ -39,7 +39,7 @@ func ReadTagKeys(args []string) ([]TagKeyFile, error) {
 		} else if source == "" {
 			return nil, failure.Usagef("--tag-key %s: the source before = is empty; * stands for all sources", arg)
 		}
-		data, err := config.ReadFile(file, openpgp.MaxKeyring)
+		data, err := userfile.ReadFile(file, openpgp.MaxKeyring)
 		if err != nil {
 			return nil, fmt.Errorf("--tag-key: %w", err)
 		}

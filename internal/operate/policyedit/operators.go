@@ -6,8 +6,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
@@ -100,7 +100,7 @@ func tighten(p *policy.Policy) {
 
 // request reads a request and shows its checksum.
 func (o Operators) request(file string) (policydiff.JoinRequest, error) {
-	data, err := config.ReadFile(file, policydiff.MaxJoinRequest)
+	data, err := userfile.ReadFile(file, policydiff.MaxJoinRequest)
 	if err != nil {
 		return policydiff.JoinRequest{}, err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 // Invitation is what an operator needs to join: one file, which an admin hands over. It holds no
@@ -63,7 +64,7 @@ func encodePolicy(e *attest.Envelope) ([]byte, error) {
 var errNoInvitation = errors.New("not an invitation; expected the file invitation.json that reprosign init writes")
 
 func readInvitation(file string) (Invitation, *policy.Version, error) {
-	data, err := config.ReadFile(file, maxInvitation)
+	data, err := userfile.ReadFile(file, maxInvitation)
 	if err != nil {
 		return Invitation{}, nil, err
 	}

@@ -11,8 +11,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
@@ -152,7 +152,7 @@ func earlierRequest(file string, o JoinOptions) (policydiff.JoinRequest, error) 
 }
 
 func readRequest(file string) (policydiff.JoinRequest, string, error) {
-	line, err := config.ReadFile(file, policydiff.MaxJoinRequest)
+	line, err := userfile.ReadFile(file, policydiff.MaxJoinRequest)
 	if err != nil {
 		return policydiff.JoinRequest{}, "", err
 	}

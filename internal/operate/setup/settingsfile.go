@@ -11,8 +11,8 @@ import (
 	"github.com/pelletier/go-toml/v2"
 	"github.com/pelletier/go-toml/v2/unstable"
 
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 // maxSettings is the largest size of a settings file that is edited, in bytes.
@@ -36,7 +36,7 @@ type setting struct {
 }
 
 func readSettings(path string) (*settingsFile, error) {
-	text, err := config.ReadFile(path, maxSettings)
+	text, err := userfile.ReadFile(path, maxSettings)
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 // Held is a certificate that a signer has.
@@ -24,7 +24,7 @@ type Held struct {
 
 // ReadCertificate reads a file that a signer's settings name. revocations are all that the signer knows.
 func ReadCertificate(file string, revocations openpgp.Revocations) (Held, error) {
-	data, err := config.ReadFile(file, openpgp.MaxPublishedFile)
+	data, err := userfile.ReadFile(file, openpgp.MaxPublishedFile)
 	if err != nil {
 		return Held{}, err
 	}

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/format/purl"
 )
 
@@ -35,7 +35,7 @@ func completeForApt(t *Target, arg string) error {
 }
 
 func completeFromBuildInfo(t *Target, path string) error {
-	data, err := config.ReadFile(path, MaxBuildInfo)
+	data, err := userfile.ReadFile(path, MaxBuildInfo)
 	if err != nil {
 		return err
 	}

@@ -15,9 +15,9 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/fetch"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 // pacmanKeyrings are where Arch Linux and Debian install the keys of Arch's packagers.
@@ -61,7 +61,7 @@ func OpenPacman(ctx context.Context, c Config) (*Pacman, error) {
 func (a *Pacman) readKeys() error {
 	exists := func(file string) bool { _, err := os.Stat(file); return err == nil }
 	file := cmp.Or(a.config.Keyring, pacmanKeyrings[max(0, slices.IndexFunc(pacmanKeyrings, exists))])
-	data, err := config.ReadFile(file, openpgp.MaxKeyring)
+	data, err := userfile.ReadFile(file, openpgp.MaxKeyring)
 	if err != nil {
 		return failure.Advise(err, "install archlinux-keyring, or give --archive-keyring FILE with the certificates of the packagers")
 	}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
@@ -46,7 +45,7 @@ func fromDSC(path string, o DebianOptions) (attest.Recipe, packaging.SourcePacka
 	fail := func(err error) (attest.Recipe, packaging.SourcePackage, error) {
 		return attest.Recipe{}, packaging.SourcePackage{}, fmt.Errorf("%s: %w", path, err)
 	}
-	data, err := config.ReadFile(path, packaging.MaxDSC)
+	data, err := userfile.ReadFile(path, packaging.MaxDSC)
 	if err != nil {
 		return attest.Recipe{}, packaging.SourcePackage{}, err
 	}

@@ -9,7 +9,6 @@ import (
 	"golang.org/x/mod/module"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
@@ -62,7 +61,7 @@ func Golang(m GoModule, check Checker) (attest.Recipe, error) {
 // download -json, which must be about this module.
 func downloadedZip(path, mod, version string) (string, error) {
 	const most = 1 << 20
-	data, err := config.ReadFile(path, most)
+	data, err := userfile.ReadFile(path, most)
 	if err != nil {
 		return "", err
 	}
@@ -82,7 +81,7 @@ func downloadedZip(path, mod, version string) (string, error) {
 }
 
 func zipSource(path, version string, urls []string) (attest.Source, error) {
-	f, err := config.Open(path)
+	f, err := userfile.Open(path)
 	if err != nil {
 		return attest.Source{}, err
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
@@ -25,7 +25,7 @@ const maxFile = 4 * attest.MaxRecipe
 // read reads a recipe in JSON or YAML; "-" is standard input. Sources
 // may stand in any order.
 func read(path string) (attest.Recipe, error) {
-	data, err := config.ReadFile(path, maxFile)
+	data, err := userfile.ReadFile(path, maxFile)
 	if err != nil {
 		return attest.Recipe{}, err
 	}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 // Load reads a .dsc or a recipe into a request; "-" is standard input. If the request has no
@@ -116,7 +116,7 @@ func dscAtHand(recipe string, r attest.Recipe) (string, packaging.SourcePackage,
 			}
 		}
 		for _, place := range places {
-			data, err := config.ReadFile(place, packaging.MaxDSC)
+			data, err := userfile.ReadFile(place, packaging.MaxDSC)
 			if err != nil || attest.SHA256(data) != s.SHA256 {
 				continue
 			}

@@ -32,7 +32,7 @@ var fileRules = []struct {
 		"internal/source/gitsource/packwrite.go", "internal/source/gomodules/download.go",
 		"rebuilder/backend", "rebuilder/compare/compare.go", "rebuilder/roots", "rebuilder/sandbox",
 		// Temporary files.
-		"internal/operate/box/lock.go", "internal/base/config/file.go", "internal/source/image/image.go", "internal/operate/policyedit/editor.go",
+		"internal/operate/box/lock.go", "internal/base/userfile/read.go", "internal/source/image/image.go", "internal/operate/policyedit/editor.go",
 		"rebuilder/explain_files.go",
 		// Files that grow, and devices.
 		"cmd/reprosign/wait_result.go", "internal/keys/signingkey/state.go", "internal/base/userfile/write.go", "monitor/state.go", "rebuilder/spool.go",

@@ -1,4 +1,4 @@
-package config
+package userfile
 
 import (
 	"bytes"
@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// maxSpaces is what indentation may add to a file of JSON, in bytes.
-	maxSpaces = 4 << 20
+	// MaxSpaces is what indentation may add to a file of JSON, in bytes.
+	MaxSpaces = 4 << 20
 	// maxDepth and maxValues bound the form of a file of JSON. Evidence has a depth of 8
 	// and at most some 100,000 values. In memory, each can take a thousand times as
 	// much as in the file.
@@ -23,7 +23,7 @@ const (
 // that form. People save such files with a byte-order mark, other line ends or indentation.
 // What is signed in them is a string, so it stays as it was.
 func ReadJSON(path string, limit int64) ([]byte, error) {
-	data, err := ReadFile(path, limit+maxSpaces)
+	data, err := ReadFile(path, limit+MaxSpaces)
 	if err != nil {
 		return nil, err
 	}
