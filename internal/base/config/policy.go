@@ -1,6 +1,7 @@
 package config
 
 import (
+	"bytes"
 	"fmt"
 
 	"github.com/reprosign/reprosign/attest/evidence"
@@ -16,7 +17,8 @@ func LoadPolicy(path string) (*policy.Chain, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the pinned policy: %w", err)
 	}
-	if _, err := policy.ParseYAML(data); err == nil {
+	// A draft is not parsed, so that the signer runs no YAML parser.
+	if !bytes.HasPrefix(bytes.TrimSpace(data), []byte("{")) && bytes.Contains(data, []byte("admins:")) {
 		return nil, fmt.Errorf("pinned policy %s: it is not signed; the admins sign it with reprosign policy sign", path)
 	}
 	if data, err = userfile.CanonicalJSON(data); err != nil {
