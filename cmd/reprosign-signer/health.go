@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/health"
+	"github.com/reprosign/reprosign/internal/service/keyhealth"
 	"github.com/reprosign/reprosign/signer"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/ledger"
@@ -77,7 +78,7 @@ func (e *examiner) examine(ctx context.Context) []health.Finding {
 		e.checkpoint.Store(&checkpoint)
 	}
 	if now := time.Now(); err == nil && findings[0].Level == health.OK {
-		findings = slices.Concat(findings, health.OfPolicy(&newest.Policy, now), health.OfCertificates(&newest.Policy, held, now),
+		findings = slices.Concat(findings, health.OfPolicy(&newest.Policy, now), keyhealth.OfCertificates(&newest.Policy, held, now),
 			e.secureBoot(ctx, &newest.Policy, configured.uses(), works), health.OfOwnKey("signer", e.key, newest.SignerKey))
 	}
 	return health.Merge(findings, unusable, device, outdated)
@@ -117,18 +118,18 @@ func (e *examiner) examineLog(ctx context.Context) health.Finding {
 // certificates returns those that the signer can sign with or knows to be revoked, and findings
 // about configured files that it does not use. A device that fails as a whole says nothing about
 // single keys, so their certificates then count as held.
-func (e *examiner) certificates(ctx context.Context, loaded []*openpgp.Certificate, configured []certificate, deviceWorks bool) (held []health.Held, unusable []health.Finding) {
+func (e *examiner) certificates(ctx context.Context, loaded []*openpgp.Certificate, configured []certificate, deviceWorks bool) (held []keyhealth.Held, unusable []health.Finding) {
 	for _, c := range loaded {
-		held = append(held, health.Held{Certificate: c})
+		held = append(held, keyhealth.Held{Certificate: c})
 	}
 	revocations := e.revocations()
 	for _, c := range configured {
-		file, err := health.ReadCertificate(c.File, revocations)
+		file, err := keyhealth.ReadCertificate(c.File, revocations)
 		if err != nil {
-			unusable = append(unusable, health.Unusable(c.File, err))
+			unusable = append(unusable, keyhealth.Unusable(c.File, err))
 			continue
 		}
-		i := slices.IndexFunc(held, func(h health.Held) bool { return h.Fingerprint() == file.Fingerprint() })
+		i := slices.IndexFunc(held, func(h keyhealth.Held) bool { return h.Fingerprint() == file.Fingerprint() })
 		if i >= 0 {
 			held[i].File = c.File
 		}
@@ -139,7 +140,7 @@ func (e *examiner) certificates(ctx context.Context, loaded []*openpgp.Certifica
 			continue
 		}
 		if _, err := readCertificate(c.File, e.settings); err != nil {
-			unusable = append(unusable, health.Unusable(c.File, err)) // an earlier version may still sign
+			unusable = append(unusable, keyhealth.Unusable(c.File, err)) // an earlier version may still sign
 		}
 		err = key.ErrUnavailable
 		if deviceWorks {

@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/service/health"
+	"github.com/reprosign/reprosign/internal/service/keyhealth"
 	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/signer/key"
 )
@@ -55,7 +56,7 @@ func (l *loader) loadSecureBoot(ctx context.Context, uses signingkey.Uses, entry
 // secureBoot reports on the certificates for Secure Boot. A device that fails as a whole says
 // nothing about single keys.
 func (e *examiner) secureBoot(ctx context.Context, p *policy.Policy, uses signingkey.Uses, deviceWorks bool) []health.Finding {
-	return health.OfSecureBoot(p, uses.SecureBoot, func(id string, c signingkey.X509) error {
+	return keyhealth.OfSecureBoot(p, uses.SecureBoot, func(id string, c signingkey.X509) error {
 		if !deviceWorks {
 			return nil
 		}

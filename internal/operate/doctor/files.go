@@ -19,6 +19,7 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/service/health"
+	"github.com/reprosign/reprosign/internal/service/keyhealth"
 )
 
 // examineFiles reports what no process reports, and in place of those that do not answer. known
@@ -40,18 +41,18 @@ func (in installation) examineFiles(known []health.Finding, now time.Time) []hea
 		dated = health.OfPolicy(newest, now)
 	}
 	if p, here := in.find(signer); here && !reports(known, health.Certificate) {
-		var held []health.Held
+		var held []keyhealth.Held
 		revocations := signingkey.Revocations(p.settings.Certificates, signingkey.State(p.settings.State))
 		for _, c := range p.settings.Certificates {
-			if h, err := health.ReadCertificate(c.File, revocations); err != nil {
-				problems = append(problems, health.Unusable(c.File, err))
+			if h, err := keyhealth.ReadCertificate(c.File, revocations); err != nil {
+				problems = append(problems, keyhealth.Unusable(c.File, err))
 			} else {
 				held = append(held, h)
 			}
 		}
-		dated = append(dated, health.OfCertificates(newest, held, now)...)
+		dated = append(dated, keyhealth.OfCertificates(newest, held, now)...)
 		// Only the signer can ask its device.
-		dated = append(dated, health.OfSecureBoot(newest, p.settings.SecureBoot, func(string, signingkey.X509) error { return nil })...)
+		dated = append(dated, keyhealth.OfSecureBoot(newest, p.settings.SecureBoot, func(string, signingkey.X509) error { return nil })...)
 	}
 	dated = append(dated, examineTagRules(newest, now)...)
 	if pinned != "" {

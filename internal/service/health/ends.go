@@ -21,45 +21,46 @@ const (
 // only to find out what ends soon while the coordinator does not run.
 const PolicyFile = "newest-policy.json"
 
-// ending is something that expires.
-type ending struct {
-	topic  Topic
-	name   string
-	what   string // the subject of a sentence
-	ends   attest.Time
-	notice time.Duration
-	after  Level // once it has expired
-	advice string
+// Expiry is something that expires.
+type Expiry struct {
+	Topic  Topic
+	Name   string
+	What   string // the subject of a sentence
+	Ends   attest.Time
+	Notice time.Duration // how long before the end the warnings begin
+	After  Level         // once it has expired
+	Advice string
 }
 
-func (e ending) at(now time.Time) Finding {
-	f := Finding{Topic: e.topic, Name: e.name, Ends: e.ends, Advice: e.advice}
-	date := e.ends.Time().UTC().Format(time.DateOnly)
-	switch left := e.ends.Time().Sub(now); {
+// At returns the finding about it at a time.
+func (e Expiry) At(now time.Time) Finding {
+	f := Finding{Topic: e.Topic, Name: e.Name, Ends: e.Ends, Advice: e.Advice}
+	date := e.Ends.Time().UTC().Format(time.DateOnly)
+	switch left := e.Ends.Time().Sub(now); {
 	case left <= 0:
-		f.Level, f.Text = e.after, fmt.Sprintf("%s expired on %s", e.what, date)
+		f.Level, f.Text = e.After, fmt.Sprintf("%s expired on %s", e.What, date)
 	case left < day:
-		f.Level, f.Text = Warning, fmt.Sprintf("%s expires on %s, in less than a day", e.what, date)
-	case left <= e.notice:
-		f.Level, f.Text = Warning, fmt.Sprintf("%s expires on %s, in %s", e.what, date, words.Count(int(left/day), "day"))
+		f.Level, f.Text = Warning, fmt.Sprintf("%s expires on %s, in less than a day", e.What, date)
+	case left <= e.Notice:
+		f.Level, f.Text = Warning, fmt.Sprintf("%s expires on %s, in %s", e.What, date, words.Count(int(left/day), "day"))
 	default:
-		f.Level, f.Text, f.Advice = OK, fmt.Sprintf("%s is valid until %s", e.what, date), ""
+		f.Level, f.Text, f.Advice = OK, fmt.Sprintf("%s is valid until %s", e.What, date), ""
 	}
 	return f
 }
 
 // OfPolicy reports the end of a policy, and of the rebuilders' keys that end before it.
 func OfPolicy(p *policy.Policy, now time.Time) []Finding {
-	findings := []Finding{ending{
-		topic: Policy, what: fmt.Sprintf("policy %d", p.Serial), ends: p.Expires, notice: Notice, after: Stopped,
-		advice: "nothing is signed under an expired policy; an admin renews it with `reprosign policy edit --renew`",
-	}.at(now)}
+	findings := []Finding{Expiry{
+		Topic: Policy, What: fmt.Sprintf("policy %d", p.Serial), Ends: p.Expires, Notice: Notice, After: Stopped,
+		Advice: "nothing is signed under an expired policy; an admin renews it with `reprosign policy edit --renew`",
+	}.At(now)}
 	for i := range p.Rebuilders {
 		if r := &p.Rebuilders[i]; r.ValidUntil < p.Expires {
-			findings = append(findings, ending{
-				topic: RebuilderKey, name: r.Key.Name(), what: "the key of rebuilder " + r.Key.Name(), ends: r.ValidUntil, notice: Notice, after: Warning,
-				advice: "votes with an expired key do not count; an admin changes its valid_until, or removes it, with `reprosign policy edit`",
-			}.at(now))
+			findings = append(findings, Expiry{
+				Topic: RebuilderKey, Name: r.Key.Name(), What: "the key of rebuilder " + r.Key.Name(), Ends: r.ValidUntil, Notice: Notice, After: Warning,
+				Advice: "votes with an expired key do not count; an admin changes its valid_until, or removes it, with `reprosign policy edit`",
+			}.At(now))
 		}
 	}
 	return findings
@@ -71,9 +72,9 @@ func (f Finding) FromPolicy() bool { return f.Topic == Policy || f.Topic == Rebu
 // OfBusCertificate reports the end of the TLS certificate of the message bus. Certificates with a
 // short life are renewed by programs, so the warning begins no earlier than in its last quarter.
 func OfBusCertificate(c *x509.Certificate, now time.Time) Finding {
-	return ending{
-		topic: BusCertificate, what: "the TLS certificate of the bus", ends: attest.At(c.NotAfter),
-		notice: min(Notice, c.NotAfter.Sub(c.NotBefore)/4), after: Stopped,
-		advice: "nobody can connect after its end; replace it, on a single machine with `reprosign address ADDRESS`",
-	}.at(now)
+	return Expiry{
+		Topic: BusCertificate, What: "the TLS certificate of the bus", Ends: attest.At(c.NotAfter),
+		Notice: min(Notice, c.NotAfter.Sub(c.NotBefore)/4), After: Stopped,
+		Advice: "nobody can connect after its end; replace it, on a single machine with `reprosign address ADDRESS`",
+	}.At(now)
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
-	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/service/health"
 )
@@ -75,66 +74,6 @@ func TestAShortLivedCertificateOfTheBusWarnsOnlyInItsLastQuarter(t *testing.T) {
 		if f := health.OfBusCertificate(&x509.Certificate{NotBefore: end.Add(-test.life), NotAfter: end}, now); f.Level != test.want {
 			t.Errorf("%+v: %+v", test, f)
 		}
-	}
-}
-
-func certificate(t *testing.T, name string, left time.Duration) health.Held {
-	t.Helper()
-	c, err := openpgp.Certify(openpgp.NewCertificate{UserID: name, Created: now.Add(-400 * day), Lifetime: 400*day + left}, evidencetest.Ed25519(name))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return health.Held{Certificate: c, File: "/etc/reprosign/certificates/" + name + ".asc"}
-}
-
-func TestCertificatesStopTheInstallationOnlyIfNoSuiteCanSign(t *testing.T) {
-	t.Parallel()
-	good, soon, expired, revoked, missing := certificate(t, "good", 91*day), certificate(t, "soon", 89*day), certificate(t, "expired", 0), certificate(t, "revoked", 91*day), certificate(t, "missing", 91*day)
-	revoked.Revoked = true
-	files := func(h health.Held) policy.Certificate {
-		return policy.Certificate{Fingerprint: h.Fingerprint(), Use: policy.UseArtifacts}
-	}
-	index := func(h health.Held) policy.Certificate {
-		return policy.Certificate{Fingerprint: h.Fingerprint(), Use: policy.UseIndex, Index: "apt"}
-	}
-	approved := func(h health.Held) policy.Certificate {
-		return policy.Certificate{Fingerprint: h.Fingerprint(), Use: policy.UseApproved}
-	}
-	for name, test := range map[string]struct {
-		suites [][]policy.Certificate
-		want   health.Level
-	}{
-		"valid":                        {[][]policy.Certificate{{files(good)}}, health.OK},
-		"ends soon":                    {[][]policy.Certificate{{files(soon)}}, health.Warning},
-		"expired":                      {[][]policy.Certificate{{files(expired)}}, health.Stopped},
-		"revoked":                      {[][]policy.Certificate{{files(revoked)}}, health.Stopped},
-		"missing":                      {[][]policy.Certificate{{files(good), files(missing)}}, health.Stopped},
-		"another suite signs":          {[][]policy.Certificate{{files(missing)}, {files(good)}}, health.Problem},
-		"another suite signs nothing":  {[][]policy.Certificate{{files(missing)}, {}}, health.Stopped},
-		"index without a certificate":  {[][]policy.Certificate{{files(good), index(expired)}}, health.Stopped},
-		"second of an index is valid":  {[][]policy.Certificate{{index(expired), index(good)}}, health.Problem},
-		"second of an index is absent": {[][]policy.Certificate{{index(good), index(missing)}}, health.Problem},
-		"only approvals cannot sign":   {[][]policy.Certificate{{files(good), approved(expired)}}, health.Problem},
-		"only approvals can sign":      {[][]policy.Certificate{{files(expired)}, {approved(good)}}, health.Stopped},
-		"first of an index is absent":  {[][]policy.Certificate{{index(missing), index(good)}}, health.Stopped},
-	} {
-		var p policy.Policy
-		for i, certificates := range test.suites {
-			p.Suites = append(p.Suites, policy.Suite{Name: string(rune('a' + i)), Certificates: certificates})
-		}
-		if found := health.OfCertificates(&p, []health.Held{good, soon, expired, revoked}, now); health.Worst(found) != test.want {
-			t.Errorf("%s: %+v, want %s", name, found, test.want)
-		}
-	}
-}
-
-func TestTheWarningOfACertificateNamesTheCommandAndNoPath(t *testing.T) {
-	t.Parallel()
-	soon := certificate(t, "stable", 31*day)
-	p := &policy.Policy{Suites: []policy.Suite{{Name: "stable", Certificates: []policy.Certificate{{Fingerprint: soon.Fingerprint(), Use: policy.UseArtifacts}}}}}
-	f := health.WithoutDetails(health.OfCertificates(p, []health.Held{soon}, now))[0]
-	if !strings.Contains(f.Advice, "`reprosign-signer key extend stable.asc --until 2042-02-01`") || strings.Contains(f.Summary()+f.Advice, "/etc") {
-		t.Errorf("got %+v", f)
 	}
 }
 

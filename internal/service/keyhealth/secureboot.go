@@ -1,4 +1,4 @@
-package health
+package keyhealth
 
 import (
 	"fmt"
@@ -6,14 +6,15 @@ import (
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/service/health"
 )
 
 // OfSecureBoot reports on each certificate for Secure Boot that a policy names, and on the tables
 // [[secure_boot]] of a signer. check says why the signer cannot use one whose file is intact.
 //
-// No finding is [Stopped], because releases without an EFI program are still signed.
-func OfSecureBoot(p *policy.Policy, tables []signingkey.Key, check func(id string, c signingkey.X509) error) []Finding {
-	var findings []Finding
+// No finding is [health.Stopped], because releases without an EFI program are still signed.
+func OfSecureBoot(p *policy.Policy, tables []signingkey.Key, check func(id string, c signingkey.X509) error) []health.Finding {
+	var findings []health.Finding
 	files := map[string]string{} // by fingerprint
 	for _, k := range tables {
 		c, err := signingkey.ReadX509(k.File)
@@ -37,13 +38,14 @@ func OfSecureBoot(p *policy.Policy, tables []signingkey.Key, check func(id strin
 }
 
 // ofX509 reports on one certificate. file is empty if the signer lacks it.
-func ofX509(suite, fingerprint, file string) Finding {
-	f := Finding{Level: OK, Topic: Certificate, Name: fingerprint}
+func ofX509(suite, fingerprint, file string) health.Finding {
+	f := health.Finding{Level: health.OK, Topic: health.Certificate, Name: fingerprint}
 	if file != "" {
 		f.Text = fmt.Sprintf("the signer has certificate %s for Secure Boot in suite %s", filepath.Base(file), suite)
 		return f
 	}
-	f.Level, f.Text = Problem, fmt.Sprintf("the signer lacks certificate %s for Secure Boot, which the EFI programs of suite %s require", fingerprint, suite)
+	f.Level = health.Problem
+	f.Text = fmt.Sprintf("the signer lacks certificate %s for Secure Boot, which the EFI programs of suite %s require", fingerprint, suite)
 	f.Advice = "on its machine run `reprosign secure-boot add-key ID --certificate FILE`; or have an admin run `reprosign secure-boot remove " + fingerprint + "`"
 	return f
 }

@@ -1,4 +1,4 @@
-package health_test
+package keyhealth_test
 
 import (
 	"strings"
@@ -8,6 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/service/health"
+	"github.com/reprosign/reprosign/internal/service/keyhealth"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
@@ -17,7 +18,7 @@ func TestATagKeyIsReportedUntilItHasItsExtensionOrRevocation(t *testing.T) {
 	revoked := extended
 	revoked.Revoked = true
 	for name, test := range map[string]struct {
-		held     health.Held
+		held     keyhealth.Held
 		inPolicy []byte
 		level    health.Level // empty if there is no finding
 		text     string
@@ -34,7 +35,7 @@ func TestATagKeyIsReportedUntilItHasItsExtensionOrRevocation(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := &policy.Policy{Suites: []policy.Suite{{Name: "releases", Tags: []policy.TagRule{{Source: "a", Keys: keys}, {Source: "b", Keys: keys}}}}}
-		found := health.OfCertificates(p, []health.Held{test.held}, now)
+		found := keyhealth.OfCertificates(p, []keyhealth.Held{test.held}, now)
 		if test.level == "" && len(found) == 0 {
 			continue
 		}
@@ -45,7 +46,7 @@ func TestATagKeyIsReportedUntilItHasItsExtensionOrRevocation(t *testing.T) {
 	}
 }
 
-func withRevocation(t *testing.T, h health.Held, name string) []byte {
+func withRevocation(t *testing.T, h keyhealth.Held, name string) []byte {
 	t.Helper()
 	revocation, err := openpgp.Revoke(h.Certificate, evidencetest.Ed25519(name), openpgp.Revocation{Created: now})
 	if err != nil {

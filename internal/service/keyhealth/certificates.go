@@ -1,4 +1,6 @@
-package health
+// Package keyhealth makes the findings about a signer's certificates. It is apart from package
+// health, which every party links, because it reads the files of signing keys.
+package keyhealth
 
 import (
 	"cmp"
@@ -12,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/service/health"
 )
 
 // Held is a certificate that a signer has.
@@ -37,19 +40,19 @@ func ReadCertificate(file string, revocations openpgp.Revocations) (Held, error)
 }
 
 // Unusable is the finding that the signer cannot use a certificate file that its settings name.
-func Unusable(file string, why error) Finding {
+func Unusable(file string, why error) health.Finding {
 	name := filepath.Base(file)
-	return Finding{
-		Level: Problem, Topic: Certificate, Name: name, Text: "the signer cannot use the certificate file " + name, Detail: why.Error(),
+	return health.Finding{
+		Level: health.Problem, Topic: health.Certificate, Name: name, Text: "the signer cannot use the certificate file " + name, Detail: why.Error(),
 		Advice: "put a valid file there, or remove its table [[certificate]] from the signer's settings",
 	}
 }
 
 // OfCertificates reports on each certificate that a policy names: when it ends, or that it is
-// revoked, or that the signer lacks it. One that cannot sign is a [Problem] while some suite can
-// still sign its files and all its indexes, and [Stopped] otherwise. It also reports outdated
+// revoked, or that the signer lacks it. One that cannot sign is a [health.Problem] while some suite can
+// still sign its files and all its indexes, and [health.Stopped] otherwise. It also reports outdated
 // copies of held certificates among the tag keys.
-func OfCertificates(p *policy.Policy, held []Held, now time.Time) []Finding {
+func OfCertificates(p *policy.Policy, held []Held, now time.Time) []health.Finding {
 	holds := map[string]Held{}
 	for _, h := range held {
 		holds[h.Fingerprint()] = h
@@ -60,30 +63,30 @@ func OfCertificates(p *policy.Policy, held []Held, now time.Time) []Finding {
 			suites[c.Fingerprint] = slices.Compact(append(suites[c.Fingerprint], p.Suites[i].Name))
 		}
 	}
-	found := map[string]Finding{}
+	found := map[string]health.Finding{}
 	for fingerprint, names := range suites {
 		found[fingerprint] = holds[fingerprint].at(fingerprint, "suite "+strings.Join(names, ", "), now)
 	}
 	someSuiteSigns := slices.ContainsFunc(p.Suites, func(s policy.Suite) bool { return signs(&s, holds, found) })
-	var findings []Finding
+	var findings []health.Finding
 	for _, f := range found {
-		if f.Level == Problem && !someSuiteSigns {
-			f.Level = Stopped
+		if f.Level == health.Problem && !someSuiteSigns {
+			f.Level = health.Stopped
 		}
 		findings = append(findings, f)
 	}
 	for _, h := range held {
 		findings = append(findings, h.asTagKey(p, now)...)
 	}
-	return Merge(findings)
+	return health.Merge(findings)
 }
 
 // signs reports whether a suite can sign. Its files need all their certificates. An index needs
 // the first of its own that is neither expired nor revoked. Neither needs one for approvals.
-func signs(s *policy.Suite, holds map[string]Held, found map[string]Finding) bool {
+func signs(s *policy.Suite, holds map[string]Held, found map[string]health.Finding) bool {
 	signed := map[string]bool{} // by index
 	for _, c := range s.Certificates {
-		usable := found[c.Fingerprint].Level != Problem
+		usable := found[c.Fingerprint].Level != health.Problem
 		_, held := holds[c.Fingerprint]
 		switch {
 		case c.Use == policy.UseArtifacts && !usable, c.Use == policy.UseIndex && !held && !signed[c.Index]:
@@ -103,8 +106,8 @@ func fileName(file, fingerprint string) string {
 }
 
 // at reports on a certificate of users. h is zero if the signer lacks it.
-func (h Held) at(fingerprint, users string, now time.Time) Finding {
-	f := Finding{Level: Problem, Topic: Certificate, Name: fingerprint}
+func (h Held) at(fingerprint, users string, now time.Time) health.Finding {
+	f := health.Finding{Level: health.Problem, Topic: health.Certificate, Name: fingerprint}
 	remove := "`reprosign policy edit --remove-certificate " + fingerprint + "`"
 	if h.Certificate == nil {
 		f.Text = fmt.Sprintf("the signer lacks certificate %s of %s", fingerprint, users)
@@ -116,19 +119,21 @@ func (h Held) at(fingerprint, users string, now time.Time) Finding {
 	ends, expires := h.Expires()
 	switch {
 	case h.Revoked:
-		f.Text, f.Advice = what+" is revoked", "add another key (docs/operate/signing-key.md), then have an admin run "+remove
+		f.Text = what + " is revoked"
+		f.Advice = "add another key (docs/operate/signing-key.md), then have an admin run " + remove
 		return f
 	case !expires:
-		f.Level, f.Text = OK, what+" does not expire"
+		f.Level = health.OK
+		f.Text = what + " does not expire"
 		return f
 	}
 	until := max(attest.At(ends), attest.At(now)).Time().UTC().AddDate(2, 0, 0).Format(time.DateOnly)
-	f = ending{
-		topic: Certificate, name: fingerprint, what: what, ends: attest.At(ends), notice: Notice, after: Problem,
-		advice: fmt.Sprintf("in the directory of the signer's certificates run `reprosign-signer key extend %s --until %s`, "+
+	f = health.Expiry{
+		Topic: health.Certificate, Name: fingerprint, What: what, Ends: attest.At(ends), Notice: health.Notice, After: health.Problem,
+		Advice: fmt.Sprintf("in the directory of the signer's certificates run `reprosign-signer key extend %s --until %s`, "+
 			"and give clients the result (docs/operate/signing-key.md)", file, until),
-	}.at(now)
-	if f.Level != OK {
+	}.At(now)
+	if f.Level != health.OK {
 		f.Detail = h.File
 	}
 	return f
