@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/internal/base/process"
+	"github.com/reprosign/reprosign/internal/service/observe"
 )
 
 const (
@@ -98,7 +99,7 @@ func tail(path string) string {
 func (p *party) ready(ctx context.Context, address string) error {
 	patient, cancel := context.WithTimeout(ctx, readyPatience)
 	defer cancel()
-	err := p.AwaitReady(patient, address)
+	err := observe.AwaitReady(patient, address, p.Exited())
 	select {
 	case <-p.Exited():
 		return p.died()

@@ -5,8 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -74,19 +72,6 @@ func TestAProcessThatEndsIsStartedAgain(t *testing.T) {
 	lines := next(t, said, 3)
 	if lines[0] != "a | no line break" || !strings.HasPrefix(lines[1], "a | exited: exit status 3; restarting in ") || lines[2] != "a | again" {
 		t.Errorf("got %q", lines)
-	}
-}
-
-func TestAProcessIsReadyWhenItHasStartedAlthoughNothingCanBeSigned(t *testing.T) {
-	answers := make(chan string, 3)
-	answers <- `{"started":false}`
-	answers <- `{"started":true,"failing":["nats: not connected"]}`
-	answers <- `{"started":true,"findings":[{"level":"stopped","topic":"policy","text":"expired"}]}`
-	close(answers)
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, <-answers) }))
-	defer server.Close()
-	if err := new(Process).AwaitReady(t.Context(), server.Listener.Addr().String()); err != nil || len(answers) > 0 {
-		t.Errorf("ready with %d answers left: %v", len(answers), err)
 	}
 }
 
