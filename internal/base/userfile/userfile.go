@@ -53,3 +53,8 @@ func Digest(path string) (attest.Digest, error) {
 	}
 	return attest.Digest(h.Sum(nil)), nil
 }
+
+// ParseDigest reads a digest as people paste it: also in upper case, or after "sha256:".
+func ParseDigest(s string) (attest.Digest, error) {
+	return attest.ParseDigest(strings.TrimPrefix(strings.ToLower(strings.TrimSpace(s)), "sha256:"))
+}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/purl"
@@ -24,7 +25,7 @@ const maxCandidates = 20
 // URL, unless a file has that name. Such a target has no digest until [Target.Resolve].
 func ParseRelease(s string) (Target, error) {
 	q, err := search.Parse(s)
-	_, whole := ParseDigest(s)
+	_, whole := userfile.ParseDigest(s)
 	_, missing := os.Lstat(s)
 	switch {
 	case whole == nil || missing == nil || errors.Is(missing, fs.ErrPermission):
@@ -41,7 +42,7 @@ func ParseRelease(s string) (Target, error) {
 
 // ParseName is [ParseRelease] for a command that takes no files.
 func ParseName(s string) (Target, error) {
-	if digest, err := ParseDigest(s); err == nil {
+	if digest, err := userfile.ParseDigest(s); err == nil {
 		return Target{Given: s, Digest: digest}, nil
 	}
 	q, err := search.Parse(s)

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"io/fs"
 	"regexp"
-	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/status/search"
 )
@@ -55,7 +55,7 @@ func Submitted(release, request attest.Digest) Target {
 // ParseTarget takes 64 hexadecimal digits for a digest, and anything else for a file, which it
 // hashes. A file with such a name can be given as ./NAME.
 func ParseTarget(s string) (Target, error) {
-	if digest, err := ParseDigest(s); err == nil {
+	if digest, err := userfile.ParseDigest(s); err == nil {
 		return Target{Given: s, Digest: digest}, nil
 	}
 	return parseFile(s, "name a release id, an artifact's SHA-256 or a file")
@@ -86,14 +86,9 @@ func parseEach(args []string, parse func(string) (Target, error)) ([]Target, err
 	return targets, nil
 }
 
-// ParseDigest reads a digest as people paste it: also in upper case, or after "sha256:".
-func ParseDigest(s string) (attest.Digest, error) {
-	return attest.ParseDigest(strings.TrimPrefix(strings.ToLower(strings.TrimSpace(s)), "sha256:"))
-}
-
 // MayBeRelease reports whether the digest was typed or looked up, and not computed from a file.
 func (t Target) MayBeRelease() bool {
-	_, err := ParseDigest(t.Given)
+	_, err := userfile.ParseDigest(t.Given)
 	return t.isRelease || t.Item == nil && (err == nil || t.query != search.Query{})
 }
 

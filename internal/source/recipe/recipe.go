@@ -12,7 +12,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/userfile"
-	"github.com/reprosign/reprosign/internal/client/query"
 )
 
 // Checker reports why every rebuilder would refuse the recipe of a request. Only the back-ends
@@ -69,7 +68,7 @@ func Parse(data []byte) (attest.Recipe, error) {
 		if s.Size == nil {
 			return attest.Recipe{}, fmt.Errorf("source %d, %q, has no size: add the file's length in bytes", i+1, s.Name)
 		}
-		digest, err := query.ParseDigest(s.SHA256)
+		digest, err := userfile.ParseDigest(s.SHA256)
 		if err != nil {
 			return attest.Recipe{}, fmt.Errorf("source %d, %q: %w", i+1, s.Name, err)
 		}
