@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/pure/indexfile"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
@@ -224,7 +225,7 @@ func (c *Coordinator) namesAll(ctx context.Context, rules *policy.Index, index a
 		}
 		text = append(text, piece...)
 	}
-	parsed, err := format.Parse(text)
+	parsed, err := indexfile.Parse(format, text)
 	if err != nil {
 		return nil //nolint:nilerr // the signer refuses it, and says why
 	}

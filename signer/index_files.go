@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/pure/indexfile"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
@@ -36,7 +37,7 @@ const (
 
 // repository is an index with all packages that it lists.
 type repository struct {
-	index   *indexformat.Index // nil if there is no such index
+	index   *indexfile.Index // nil if there is no such index
 	listing *coverage.Listing
 }
 
@@ -103,7 +104,7 @@ func (s *Signer) read(ctx context.Context, rules *policy.Index, file attest.Inde
 		return nil, refusal(bus.KindInvalid, "index file %s does not match its digests", file.SHA256.Short())
 	}
 	r := &repository{}
-	if r.index, err = format.Parse(content); err == nil {
+	if r.index, err = indexfile.Parse(format, content); err == nil {
 		r.listing, err = coverage.ReadIndex(ctx, rules, content, func(f repoindex.File) (io.ReadCloser, error) { return s.openList(ctx, f) })
 	}
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/coverage"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/indexfile"
 )
 
 // Whoever requests indexes says how long they are.
@@ -36,7 +36,7 @@ func TestLargeListingsAreNotAllRemembered(t *testing.T) {
 	}{{&coverage.Listing{}, nil, mostListings}, {long, nil, 2}, {&coverage.Listing{}, make([]byte, mostContent/3+1), 2}} {
 		var l listings
 		for i := range byte(10) {
-			l.put(reading{file: attest.IndexFile{Size: int64(i)}}, &repository{listing: tt.listing, index: &indexformat.Index{Content: tt.content}})
+			l.put(reading{file: attest.IndexFile{Size: int64(i)}}, &repository{listing: tt.listing, index: &indexfile.Index{Content: tt.content}})
 		}
 		if len(l.known) != tt.kept || l.get(reading{file: attest.IndexFile{Size: 9}}) == nil || l.get(reading{file: attest.IndexFile{Size: 8}}) == nil {
 			t.Errorf("%d listings of %d packages are remembered, want the newest %d", len(l.known), tt.listing.Len(), tt.kept)

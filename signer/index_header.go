@@ -9,7 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/indexfile"
 )
 
 // fits checks what a file says about itself: which index it is, and of which time. Another
@@ -50,14 +50,14 @@ func (c *indexCase) sameArchitecture(now, signed *repository) error {
 	have, before := now.listing.Architectures(), signed.listing.Architectures()
 	if want := c.rules.Architecture; want != "" {
 		if i := slices.IndexFunc(have, func(a string) bool { return a != want }); i >= 0 {
-			return fmt.Errorf("the database has packages for %q, but the policy gives this index the architecture %q; %s", have[i], want, indexformat.OtherRepository)
+			return fmt.Errorf("the database has packages for %q, but the policy gives this index the architecture %q; %s", have[i], want, indexfile.OtherRepository)
 		}
 		return nil
 	}
 	wasThere := func(a string) bool { _, found := slices.BinarySearch(before, a); return found }
 	if len(have) > 0 && len(before) > 0 && !slices.ContainsFunc(have, wasThere) {
 		return fmt.Errorf("the database has packages for %q, but the one before it for %q; %s; to change this one, set its architecture in the policy",
-			have[0], strings.Join(before, ", "), indexformat.OtherRepository)
+			have[0], strings.Join(before, ", "), indexfile.OtherRepository)
 	}
 	return nil
 }

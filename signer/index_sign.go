@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/pure/indexfile"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 	"github.com/reprosign/reprosign/internal/status/stop"
 	"github.com/reprosign/reprosign/signer/ledger"
@@ -116,7 +117,7 @@ func (s *Signer) indexWarrant(ctx context.Context, request *attest.Envelope, dec
 }
 
 // order orders each signature of the index's format from each certificate.
-func (w *indexWarrant) order(index *indexformat.Index) {
+func (w *indexWarrant) order(index *indexfile.Index) {
 	d, statement := w.decision.Decision, w.decision.Statement
 	options := openpgp.Options{Created: d.Decided.Time(), Notations: evidence.Notations(w.Policy.Log.Origin, statement, attest.GroundCoverage, d.File.SHA512)}
 	for _, c := range w.certificates {

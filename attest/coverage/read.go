@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/pure/indexfile"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
@@ -19,7 +20,7 @@ import (
 // names, as for [repoindex.Release.Read].
 func ReadIndex(ctx context.Context, rules *policy.Index, content []byte, open func(repoindex.File) (io.ReadCloser, error)) (*Listing, error) {
 	return read(ctx, rules.Format, func(f *indexformat.Format, each func(repoindex.Entry) error) error {
-		index, err := f.Parse(content)
+		index, err := indexfile.Parse(f, content)
 		if err != nil {
 			return err
 		}
@@ -85,7 +86,7 @@ func (l *Listing) addEntry(e repoindex.Entry) error {
 	} else if !l.format.ManyArchitectures {
 		l.architectures[architecture] = struct{}{}
 	}
-	name, filePrefix := l.format.Identify(e)
+	name, filePrefix := l.format.Identify(e.Name, e.Version, e.Architecture)
 	p := listed{path: e.File, sha256: e.SHA256, irregular: e.Irregular, called: callAs(name, architecture, e.Version, e.Source, e.SourceVersion)}
 	p.relations = attest.SHA256([]byte(e.Relations))
 	if !e.SHA512.IsZero() {

@@ -19,6 +19,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/pure/indexfile"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
@@ -27,7 +28,7 @@ import (
 type Index struct {
 	path    string
 	format  *indexformat.Format
-	parsed  *indexformat.Index
+	parsed  *indexfile.Index
 	files   []File            // the index first
 	listing *coverage.Listing // once it was read
 
@@ -46,7 +47,7 @@ func ReadIndex(path string) (*Index, error) {
 	stored := repositoryFile(data)
 	x := &Index{path: path, stored: stored, files: []File{{RepositoryFile: stored, Path: path}}}
 	if x.format, err = indexformat.Detect(data); err == nil {
-		x.parsed, err = x.format.Parse(data)
+		x.parsed, err = indexfile.Parse(x.format, data)
 	}
 	if err != nil {
 		return nil, failure.Advise(failure.Usagef("%s: %w", path, err), "name the Release file that is to be signed, or a pacman database")

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/pure/indexfile"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
@@ -24,7 +25,7 @@ func TestEvidenceForAnotherFormatGivesNoSignatures(t *testing.T) {
 	for _, format := range indexformat.All() {
 		q := &indexRequest{
 			Client: &Client{Trust: evidence.Trust{Policy: w.Envelope}}, as: nameOf(signed.Request),
-			index: &Index{path: "Release", format: format, parsed: &indexformat.Index{Content: signed.Content}},
+			index: &Index{path: "Release", format: format, parsed: &indexfile.Index{Content: signed.Content}},
 		}
 		var want error
 		if format.Name != policy.IndexApt {

@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/pure/indexfile"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
@@ -137,7 +138,7 @@ func indexRules(b *evidence.IndexBundle, d attest.IndexDecision) (*policy.Index,
 	return suite.Index(d.Index)
 }
 
-func readIndex(file string, rules *policy.Index, d attest.IndexDecision) (*indexformat.Index, error) {
+func readIndex(file string, rules *policy.Index, d attest.IndexDecision) (*indexfile.Index, error) {
 	format, err := indexformat.Lookup(rules.Format)
 	if err != nil {
 		return nil, err
@@ -153,5 +154,5 @@ func readIndex(file string, rules *policy.Index, d attest.IndexDecision) (*index
 	if attest.SHA256(content) != d.File.SHA256 {
 		return nil, fmt.Errorf("%s is another index", file)
 	}
-	return format.Parse(content)
+	return indexfile.Parse(format, content)
 }

@@ -9,13 +9,12 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/attest/repoindex"
 )
 
 // apt is a Release file with the lists of packages that it names.
 var apt = Format{
 	Name:              policy.IndexApt,
-	MaxSize:           repoindex.MaxRelease,
+	MaxSize:           4 << 20, // repoindex.MaxRelease
 	ManyArchitectures: true,
 
 	Signatures: []Signature{
@@ -35,8 +34,6 @@ var apt = Format{
 	Identify:        identifyDeb,
 
 	recognizes: isText,
-	parse:      parseRelease,
-	renew:      renewRelease,
 	evidenceOf: func(index string) string {
 		dir, _ := path.Split(index)
 		return dir + "InRelease"
@@ -54,13 +51,12 @@ func besideRelease(name string) func(index string) string {
 	}
 }
 
-func identifyDeb(e repoindex.Entry) (name, filePrefix string) {
-	_, version, epoch := strings.Cut(e.Version, ":")
-	if !epoch {
-		version = e.Version
+func identifyDeb(name, version, architecture string) (knownAs, filePrefix string) {
+	if _, rest, hasEpoch := strings.Cut(version, ":"); hasEpoch {
+		version = rest
 	}
 	// dpkg reads Foo as foo.
-	return strings.ToLower(e.Name), e.Name + "_" + version + "_" + e.Architecture + "."
+	return strings.ToLower(name), name + "_" + version + "_" + architecture + "."
 }
 
 // isText tells a text from an archive. That has a NUL in its first block or, if it is
@@ -68,16 +64,4 @@ func identifyDeb(e repoindex.Entry) (name, filePrefix string) {
 func isText(content []byte) bool {
 	head := content[:min(len(content), 512)]
 	return len(head) > 0 && head[0] <= unicode.MaxASCII && !bytes.ContainsFunc(head, func(r rune) bool { return r < ' ' && !unicode.IsSpace(r) })
-}
-
-func parseRelease(content []byte) (*Index, error) {
-	r, err := repoindex.ParseRelease(content)
-	if err != nil {
-		return nil, err
-	}
-	x := &Index{Codename: r.Codename, Suite: r.Suite, Dates: Dates{r.Date, r.ValidUntil}, needed: r.Needed, read: r.Read}
-	for _, l := range r.Lists {
-		x.Lists = append(append(x.Lists, l.File), l.Packed...)
-	}
-	return x, nil
 }

@@ -1,6 +1,6 @@
 // Package indexformat describes the formats of repository indexes, and holds the rules for the
-// name, the dates and the signatures of an index. Signer, verifier, monitor, coordinator and
-// publisher all take them from here.
+// dates and the signatures of an index. Signer, verifier, monitor, coordinator and publisher all
+// take them from here. Package indexfile reads the files.
 //
 // Each format is one [Format] value in a file of its own. Callers get it from [Lookup], which
 // refuses unknown formats, and never compare its name. A boolean that a format leaves out has the
@@ -16,7 +16,6 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/attest/repoindex"
 )
 
 // formats has one entry for each of [policy.IndexFormats].
@@ -70,14 +69,10 @@ type Format struct {
 	CompareVersions func(a, b string) int
 	// Identify returns the name under which clients know a listed package, and how the name of
 	// its file must begin.
-	Identify func(repoindex.Entry) (name, filePrefix string)
+	Identify func(name, version, architecture string) (knownAs, filePrefix string)
 
 	// recognizes tells an index file from those of all other formats, without validating it.
 	recognizes func(content []byte) bool
-	// parse reads an index file. [Format.Parse] sets the members Format and Content.
-	parse func(content []byte) (*Index, error)
-	// renew returns the content for [Index.Renewed].
-	renew func(x *Index) ([]byte, error)
 	// evidenceOf returns the path of the file that the evidence of an index is named after.
 	evidenceOf func(index string) string
 }

@@ -49,20 +49,10 @@ func TestEveryFormatHasAllItsParts(t *testing.T) {
 
 func TestAFormatWithoutItsPartsIsFoundOut(t *testing.T) {
 	missing := missingParts(&Format{Name: "rpm", Signatures: []Signature{{scheme: detached}}})
-	for _, part := range []string{"parse", "CompareVersions", "Identify", "PackageKind", "Path"} {
+	for _, part := range []string{"recognizes", "CompareVersions", "Identify", "PackageKind", "Path"} {
 		if !slices.Contains(missing, part) {
 			t.Errorf("got %v, want %s among them", missing, part)
 		}
-	}
-}
-
-func TestAFormatGetsEveryCheckUnlessItSaysOtherwise(t *testing.T) {
-	x, rules := &Index{Format: &Format{Name: "rpm"}}, &policy.Index{PublishedAs: "stable"}
-	if x.Format.CheckDates(x.Dates, rules, now) == nil || x.Format.CheckNewDates(x.Dates, rules, now, 0) == nil {
-		t.Error("an index without a date passes")
-	}
-	if x.CheckName(rules, nil) == nil {
-		t.Error("an index without a name passes")
 	}
 }
 

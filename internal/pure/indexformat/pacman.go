@@ -1,14 +1,11 @@
 package indexformat
 
 import (
-	"bytes"
-	"io"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/attest/repoindex"
 )
 
 // pacman is a database: a tar archive with an entry for each package.
@@ -32,18 +29,10 @@ var pacman = Format{
 	ClientsVerifyPackages: true,
 	AnyArchitecture:       "any",
 	CompareVersions:       packaging.ComparePacmanVersions,
-	Identify: func(e repoindex.Entry) (name, filePrefix string) {
-		return e.Name, e.Name + "-" + e.Version + "-" + e.Architecture + ".pkg."
+	Identify: func(name, version, architecture string) (knownAs, filePrefix string) {
+		return name, name + "-" + version + "-" + architecture + ".pkg."
 	},
 
 	recognizes: func(content []byte) bool { return !isText(content) },
-	parse:      parseDatabase,
-	renew:      renewDatabase,
 	evidenceOf: func(index string) string { return index },
-}
-
-func parseDatabase(content []byte) (*Index, error) {
-	return &Index{read: func(_ func(repoindex.File) (io.ReadCloser, error), _ func(string) bool, each func(repoindex.Entry) error) error {
-		return repoindex.ReadPacman(bytes.NewReader(content), each)
-	}}, nil
 }

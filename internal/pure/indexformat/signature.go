@@ -62,20 +62,13 @@ func (f *Format) Kinds() []attest.SignatureKind {
 	return kinds
 }
 
-func (f *Format) hasCleartext() bool { return slices.Contains(f.Kinds(), attest.Cleartext) }
-
-// CheckSignable returns an error if one of the signatures cannot be made over the index file.
-func (x *Index) CheckSignable() error {
-	if x.Format.hasCleartext() {
-		return openpgp.CheckText(x.Content)
-	}
-	return nil
-}
+// HasCleartext reports whether one of the signatures contains the index, as InRelease does.
+func (f *Format) HasCleartext() bool { return slices.Contains(f.Kinds(), attest.Cleartext) }
 
 // Unwrap returns the index in a file that clients download. If the file is a cleartext signed
 // message, such as InRelease, it also returns the signature, which it does not verify.
 func (f *Format) Unwrap(file []byte) (content, packet []byte, err error) {
-	if !f.hasCleartext() || !bytes.HasPrefix(file, []byte("-----BEGIN PGP SIGNED MESSAGE-----")) {
+	if !f.HasCleartext() || !bytes.HasPrefix(file, []byte("-----BEGIN PGP SIGNED MESSAGE-----")) {
 		return file, nil, nil
 	}
 	return openpgp.DecodeCleartext(file)

@@ -1,21 +1,34 @@
-package indexformat
+// Package indexfile reads and renews the index files that package indexformat describes. The two
+// are apart because a verifier of evidence needs neither the parsers nor their decompressors.
+package indexfile
 
 import (
 	"cmp"
 	"fmt"
 	"io"
 
+	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// Index is an index file with what it says about itself. Only [Format.Parse] makes one.
+// codecs has an entry for each of [indexformat.All].
+var codecs = map[policy.IndexFormat]struct {
+	parse func(content []byte) (*Index, error) // [Parse] adds Format and Content
+	renew func(*Index) ([]byte, error)         // the content for [Index.Renewed]
+}{
+	policy.IndexApt:    {parseRelease, renewRelease},
+	policy.IndexPacman: {parseDatabase, renewDatabase},
+}
+
+// Index is an index file with what it says about itself. Only [Parse] makes one.
 type Index struct {
-	Format  *Format
+	Format  *indexformat.Format
 	Content []byte
 	// Codename and Suite are the names of its repository. Either can be empty.
 	Codename, Suite string
-	Dates           Dates
+	Dates           indexformat.Dates
 	// Lists are the files with lists of packages that it names, in every compressed form.
 	Lists []repoindex.File
 
@@ -25,12 +38,13 @@ type Index struct {
 
 // Parse reads an index file, without a signature around it. It does not read the packages, so
 // [Index.Read] may still find the file invalid. The result keeps content.
-func (f *Format) Parse(content []byte) (*Index, error) {
-	x, err := f.parse(content)
+func Parse(f *indexformat.Format, content []byte) (*Index, error) {
+	x, err := codecs[f.Name].parse(content)
 	if err != nil {
 		return nil, err
 	}
-	x.Format, x.Content = f, content
+	x.Format = f
+	x.Content = content
 	return x, nil
 }
 
@@ -81,4 +95,23 @@ func (x *Index) CheckName(rules *policy.Index, signed *Index) error {
 	}
 	return fmt.Errorf("the index file is that of %q, but the one before it is that of %q; %s; to rename this one, set its published_as in the policy",
 		name, cmp.Or(signed.Codename, signed.Suite), OtherRepository)
+}
+
+// CheckSignable returns an error if one of the signatures cannot be made over the index file.
+func (x *Index) CheckSignable() error {
+	if x.Format.HasCleartext() {
+		return openpgp.CheckText(x.Content)
+	}
+	return nil
+}
+
+// Renewed returns an index file that lists the same packages and can be signed after this one: a
+// certificate signs the same bytes only once. The same file always gives the same result, so an
+// interrupted request for it can be continued.
+func (x *Index) Renewed() (*Index, error) {
+	content, err := codecs[x.Format.Name].renew(x)
+	if err != nil {
+		return nil, fmt.Errorf("writing the index again: %w", err)
+	}
+	return Parse(x.Format, content)
 }

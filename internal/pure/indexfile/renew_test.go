@@ -1,4 +1,4 @@
-package indexformat
+package indexfile
 
 import (
 	"bytes"
@@ -8,12 +8,15 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-func renewed(t *testing.T, f *Format, content []byte) *Index {
+func renewed(t *testing.T, format policy.IndexFormat, content []byte) *Index {
 	t.Helper()
-	x, err := f.Parse(content)
+	x, err := Parse(testkit.Must(indexformat.Lookup(format)), content)
 	if err == nil {
 		x, err = x.Renewed()
 	}
@@ -25,7 +28,7 @@ func renewed(t *testing.T, f *Format, content []byte) *Index {
 
 func TestARenewedReleaseFileIsOneSecondLater(t *testing.T) {
 	const rest = "\r\nValid-Until: Sat, 09 Jan 2027 00:00:00 UTC\r\nX-Date: today\r\nSHA256:\r\n"
-	got := renewed(t, &apt, []byte("date : Fri Jan  1 23:59:59 2027"+rest)).Content
+	got := renewed(t, policy.IndexApt, []byte("date : Fri Jan  1 23:59:59 2027"+rest)).Content
 	if want := "Date: Sat, 02 Jan 2027 00:00:00 UTC" + rest; string(got) != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -49,9 +52,9 @@ func TestARenewedDatabaseHasOtherBytesAndTheSamePackages(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		once := renewed(t, &pacman, original).Content
-		twice := renewed(t, &pacman, once)
-		if bytes.Equal(once, original) || bytes.Equal(twice.Content, once) || !bytes.Equal(renewed(t, &pacman, original).Content, once) {
+		once := renewed(t, policy.IndexPacman, original).Content
+		twice := renewed(t, policy.IndexPacman, once)
+		if bytes.Equal(once, original) || bytes.Equal(twice.Content, once) || !bytes.Equal(renewed(t, policy.IndexPacman, original).Content, once) {
 			t.Errorf("%s: want other bytes after each renewal, and the same for the same file", name)
 		}
 		if isPlain := bytes.HasPrefix(once, original); isPlain != (name == "core.db.tar") {

@@ -1,34 +1,18 @@
-package indexformat
+package indexfile
 
 import (
 	"bytes"
 	"compress/gzip"
 	"errors"
-	"fmt"
 	"io"
-	"regexp"
-	"time"
 
 	"github.com/reprosign/reprosign/attest/repoindex"
 )
 
-// Renewed returns an index file that lists the same packages and can be signed after this one: a
-// certificate signs the same bytes only once. The same file always gives the same result, so an
-// interrupted request for it can be continued.
-func (x *Index) Renewed() (*Index, error) {
-	content, err := x.Format.renew(x)
-	if err != nil {
-		return nil, fmt.Errorf("writing the index again: %w", err)
-	}
-	return x.Format.Parse(content)
-}
-
-var dateField = regexp.MustCompile(`(?im)^Date[ \t]*:[^\r\n]*`)
-
-// renewRelease makes a Release file one second later. It stays valid until the same time.
-func renewRelease(x *Index) ([]byte, error) {
-	date := x.Dates.Date.Add(time.Second).UTC().Format(time.RFC1123)
-	return dateField.ReplaceAllLiteral(x.Content, []byte("Date: "+date)), nil
+func parseDatabase(content []byte) (*Index, error) {
+	return &Index{read: func(_ func(repoindex.File) (io.ReadCloser, error), _ func(string) bool, each func(repoindex.Entry) error) error {
+		return repoindex.ReadPacman(bytes.NewReader(content), each)
+	}}, nil
 }
 
 // Places in a tar archive, in bytes.
