@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprosign/reprosign/attest/repoindex/internal/decompress"
+	"github.com/reprosign/reprosign/attest/repoindex/internal/compression"
 )
 
 // Limits of package lists, in bytes after decompression.
@@ -34,7 +34,7 @@ type List struct {
 func listOf(file string) string {
 	base := file[strings.LastIndexByte(file, '/')+1:]
 	ending, named := strings.CutPrefix(base, "Packages")
-	if !named || ending != "" && !slices.Contains(decompress.Endings[:], ending) {
+	if !named || ending != "" && !slices.Contains(compression.Endings[:], ending) {
 		return ""
 	}
 	return strings.TrimSuffix(file, ending)
@@ -66,7 +66,7 @@ func listsOf(files []File, lines []int) ([]List, error) {
 			return nil, fmt.Errorf("line %d: more than %d bytes in all lists", lines[i], int64(MaxLists))
 		}
 		l := List{File: f}
-		for _, ending := range decompress.Endings {
+		for _, ending := range compression.Endings {
 			if p, found := named[name+ending]; found {
 				l.Packed = append(l.Packed, p)
 			}
@@ -180,7 +180,7 @@ func (l List) readForm(form File, file io.ReadCloser, consume func(io.Reader) er
 	if form.Name == l.Name {
 		return consume(source)
 	}
-	plain, err := decompress.ByEnding(strings.TrimPrefix(form.Name, l.Name), source)
+	plain, err := compression.ByEnding(strings.TrimPrefix(form.Name, l.Name), source)
 	if err != nil {
 		return fmt.Errorf("unpacking %s: %w", form.Name, err)
 	}

@@ -6,7 +6,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/reprosign/reprosign/attest/repoindex/internal/decompress"
+	"github.com/reprosign/reprosign/attest/repoindex/internal/compression"
 )
 
 // MaxDatabase is the size limit of a pacman database in bytes after decompression, without
@@ -50,7 +50,7 @@ type databaseReader struct {
 }
 
 func readPacman(database io.Reader, each func(Entry) error) error {
-	plain, err := decompress.ByContent(database)
+	plain, err := compression.ByContent(database)
 	if err != nil {
 		return fmt.Errorf("unpacking: %w", err)
 	}

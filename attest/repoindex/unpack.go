@@ -5,11 +5,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprosign/reprosign/attest/repoindex/internal/decompress"
+	"github.com/reprosign/reprosign/attest/repoindex/internal/compression"
 )
 
 // Endings returns the endings of compressed lists that apt reads, the quickest to unpack first.
-func Endings() []string { return slices.Clone(decompress.Endings[:]) }
+func Endings() []string { return slices.Clone(compression.Endings[:]) }
 
 // Unpack returns the content of a list of packages or sources, which may be packed. The end of
 // its name says how. Close does not close r. Digests are not compared.
@@ -18,7 +18,7 @@ func Unpack(name string, r io.Reader) (io.ReadCloser, error) {
 	if dot <= strings.LastIndexByte(name, '/') {
 		return io.NopCloser(r), nil
 	}
-	plain, err := decompress.ByEnding(name[dot:], r)
+	plain, err := compression.ByEnding(name[dot:], r)
 	if err != nil {
 		return nil, malformed("unpacking %s: %w", name, err)
 	}
@@ -28,7 +28,7 @@ func Unpack(name string, r io.Reader) (io.ReadCloser, error) {
 // UnpackDatabase returns the tar archive of a pacman database, which may be packed. Its size is
 // not limited; [ReadPacman] checks that.
 func UnpackDatabase(database io.Reader) (io.Reader, error) {
-	plain, err := decompress.ByContent(database)
+	plain, err := compression.ByContent(database)
 	if err != nil {
 		return nil, malformed("unpacking: %w", err)
 	}

@@ -1,4 +1,4 @@
-package decompress_test
+package compression_test
 
 import (
 	"bytes"
@@ -11,7 +11,7 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"github.com/reprosign/reprosign/attest/repoindex/internal/decompress"
+	"github.com/reprosign/reprosign/attest/repoindex/internal/compression"
 )
 
 // methods are commands that compress. All but the last two may write several streams into a file.
@@ -30,7 +30,7 @@ func pack(tb testing.TB, command string, data []byte) []byte {
 }
 
 func unpack(packed []byte) ([]byte, error) {
-	r, err := decompress.ByContent(bytes.NewReader(packed))
+	r, err := compression.ByContent(bytes.NewReader(packed))
 	if err != nil {
 		return nil, err
 	}
@@ -135,7 +135,7 @@ func FuzzContentDoesNotDependOnHowItArrives(f *testing.F) {
 		if err != nil {
 			return
 		}
-		r, err := decompress.ByContent(iotest.OneByteReader(bytes.NewReader(packed)))
+		r, err := compression.ByContent(iotest.OneByteReader(bytes.NewReader(packed)))
 		if err != nil {
 			t.Fatal(err)
 		}

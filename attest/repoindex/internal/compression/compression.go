@@ -1,9 +1,9 @@
-// Package decompress reads the compressed files that apt and pacman read, with bounded memory.
+// Package compression reads the compressed files that apt and pacman read, with bounded memory.
 // apt knows the method from the end of a file's name, see [ByEnding]. pacman leaves it to
 // libarchive, which looks at the first bytes, see [ByContent].
 //
 // No decoder holds anything but memory, so none needs to be closed.
-package decompress
+package compression
 
 import (
 	"bufio"
