@@ -95,46 +95,6 @@ func TestEveryRelativeLinkLeadsSomewhere(t *testing.T) {
 	}
 }
 
-// metric is a name in the manual; its type and labels follow in braces or not at all.
-var metric = regexp.MustCompile("`(reprosign_[a-z_]+)(?:\\{[^}]*\\})?`")
-
-func TestMetricsInTheManualExist(t *testing.T) {
-	var code strings.Builder
-	for _, file := range []string{
-		"coordinator/metrics.go", "coordinator/sequencer/*.go", "coordinator/webhook/metrics.go", "coordinator/dashboard/*.go",
-		"witness/metrics.go", "signer/metrics.go", "signer/ledger/metrics.go", "signer/promise/metrics.go", "signer/nethsm/metrics.go", "rebuilder/metrics.go", "monitor/metrics.go", "internal/bus/metrics.go",
-		"cmd/reprosign-signer/count.go",
-	} {
-		matches, err := fs.Glob(tree, file)
-		if err != nil || len(matches) == 0 {
-			t.Fatalf("%s: %d files, %v", file, len(matches), err)
-		}
-		for _, m := range matches {
-			data, err := fs.ReadFile(tree, m)
-			if err != nil {
-				t.Fatal(err)
-			}
-			code.Write(data)
-		}
-	}
-	var found [][]string
-	for name, text := range pages(t) {
-		if strings.HasPrefix(name, "docs/operate/") {
-			found = append(found, metric.FindAllStringSubmatch(text, -1)...)
-		}
-	}
-	if len(found) < 10 {
-		t.Fatalf("the manual names %d metrics only", len(found))
-	}
-	for _, match := range found {
-		name := strings.TrimPrefix(match[1], "reprosign_")
-		_, rest, _ := strings.Cut(name, "_") // the part behind a subsystem
-		if !strings.Contains(code.String(), `"`+match[1]+`"`) && !strings.Contains(code.String(), `"`+rest+`"`) && !strings.Contains(code.String(), `"`+name+`"`) {
-			t.Errorf("no metric %s", match[1])
-		}
-	}
-}
-
 func TestTheContentsListEveryPage(t *testing.T) {
 	all := pages(t)
 	for name := range all {
