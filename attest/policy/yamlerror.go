@@ -3,14 +3,12 @@ package policy
 import (
 	"encoding"
 	"errors"
-	"fmt"
 	"reflect"
 	"strings"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/token"
 
 	"github.com/reprosign/reprosign/attest"
 )
@@ -80,17 +78,4 @@ func typeOf(t reflect.Type) string {
 	default:
 		return "a whole number, without quotes"
 	}
-}
-
-// syntaxError leaves out the lines that the parser quotes around the fault.
-func syntaxError(err error) error {
-	var e interface {
-		error
-		GetMessage() string
-		GetToken() *token.Token
-	}
-	if errors.As(err, &e) && e.GetToken() != nil && e.GetToken().Position != nil {
-		return malformed("line %d: %s", e.GetToken().Position.Line, attest.CleanReason(e.GetMessage()))
-	}
-	return fmt.Errorf("%w: %w", attest.ErrMalformed, err)
 }

@@ -6,9 +6,9 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/parser"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/pure/yamlguard"
 )
 
 // Bounds that keep the YAML parser's recursion shallow.
@@ -26,17 +26,9 @@ func jsonOfYAML(data []byte) ([]byte, places, error) {
 	if len(data) > MaxPolicy {
 		return nil, nil, malformed("%d bytes of YAML, at most %d allowed", len(data), MaxPolicy)
 	}
-	for line := range bytes.Lines(data) {
-		if len(line) > maxYAMLLine {
-			return nil, nil, malformed("a line of YAML has %d bytes, at most %d allowed", len(line), maxYAMLLine)
-		}
-	}
-	if n := bytes.Count(data, []byte("[")) + bytes.Count(data, []byte("{")); n > maxYAMLFlow {
-		return nil, nil, malformed("%d brackets and braces in YAML, at most %d allowed", n, maxYAMLFlow)
-	}
-	file, err := parser.ParseBytes(data, 0)
+	file, err := yamlguard.Parse(string(data), yamlguard.Limits{Line: maxYAMLLine, Brackets: maxYAMLFlow})
 	if err != nil {
-		return nil, nil, syntaxError(err)
+		return nil, nil, malformed("%v", err)
 	}
 	if len(file.Docs) == 1 && file.Docs[0].Body == nil {
 		return nil, nil, malformed("there is nothing in it but comments and blank lines")

@@ -9,16 +9,13 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/lexer"
-	"github.com/goccy/go-yaml/parser"
 
-	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/pure/yamlguard"
 )
 
-// maxTokens bounds the YAML parser, whose time grows with the square of the depth.
+// maxTokens bounds the YAML of a build file.
 const maxTokens = 4096
 
 // parseYAML returns the one document in data, or nil if there are only comments.
@@ -28,33 +25,18 @@ func parseYAML(data []byte) (ast.Node, error) {
 	}
 	// A shell would take a carriage return for a part of the command.
 	text := strings.ReplaceAll(strings.TrimPrefix(string(data), "\ufeff"), "\r\n", "\n")
-	tokens := lexer.Tokenize(text)
-	if len(tokens) > maxTokens {
-		return nil, fmt.Errorf("%d YAML tokens, at most %d allowed", len(tokens), maxTokens)
-	}
-	file, err := parser.Parse(tokens, 0)
-	if syntax, ok := errors.AsType[yaml.Error](err); ok && syntax.GetToken() != nil {
-		message := syntax.GetMessage()
-		if strings.Contains(message, "'\t'") { // it would be shown as a space
-			message = "a tab is not allowed here; indent with spaces"
-		}
-		return nil, fmt.Errorf("line %d: %s", syntax.GetToken().Position.Line, attest.CleanReason(message))
-	}
+	file, err := yamlguard.Parse(text, yamlguard.Limits{Tokens: maxTokens})
 	if err != nil {
-		return nil, errors.New(attest.CleanReason(err.Error()))
+		return nil, err
 	}
-	var body ast.Node
-	for _, d := range file.Docs {
-		switch d.Body.(type) {
-		case nil, *ast.DirectiveNode, *ast.CommentGroupNode:
-			continue
-		}
-		if body != nil {
-			return nil, errorAt(d.Body, "a second YAML document begins; remove the line ---")
-		}
-		body = d.Body
+	documents := yamlguard.Documents(file)
+	switch len(documents) {
+	case 0:
+		return nil, nil
+	case 1:
+		return documents[0], nil
 	}
-	return body, nil
+	return nil, errorAt(documents[1], "a second YAML document begins; remove the line ---")
 }
 
 // placedError is an error that names its line.

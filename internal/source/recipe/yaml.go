@@ -6,37 +6,25 @@ import (
 	"fmt"
 
 	"github.com/goccy/go-yaml"
-	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/lexer"
-	"github.com/goccy/go-yaml/parser"
 	"github.com/goccy/go-yaml/token"
+
+	"github.com/reprosign/reprosign/internal/pure/yamlguard"
 )
 
-// maxYAMLTokens is twice what the largest recipe needs. The parser's time grows
-// with the square of the depth, so a few hundred kilobytes of brackets would
-// keep it busy for minutes.
+// maxYAMLTokens is twice what the largest recipe needs.
 const maxYAMLTokens = 16 << 10
 
-// jsonOfYAML returns the JSON that a recipe in YAML spells. The words are
-// looked at before anything is made of them: a few lines of aliases can stand
-// for more than fits into memory.
+// jsonOfYAML returns the JSON that a recipe in YAML spells.
 func jsonOfYAML(data []byte) ([]byte, error) {
-	words := lexer.Tokenize(string(data))
-	if err := checkTokens(words); err != nil {
+	if err := checkTokens(string(data)); err != nil {
 		return nil, err
 	}
-	file, err := parser.Parse(words, 0)
+	file, err := yamlguard.Parse(string(data), yamlguard.Limits{Tokens: maxYAMLTokens})
 	if err != nil {
 		return nil, err
 	}
-	documents := 0
-	for _, d := range file.Docs {
-		switch d.Body.(type) {
-		case nil, *ast.DirectiveNode, *ast.CommentGroupNode:
-		default:
-			documents++
-		}
-	}
+	documents := len(yamlguard.Documents(file))
 	switch documents {
 	case 0:
 		return nil, errors.New("it is empty")
@@ -48,21 +36,17 @@ func jsonOfYAML(data []byte) ([]byte, error) {
 	return nil, fmt.Errorf("it contains %d YAML documents, separated by lines of ---; put each recipe into a file of its own", documents)
 }
 
-func checkTokens(words token.Tokens) error {
-	n := 0
-	for _, w := range words {
+// checkTokens refuses octal numbers and aliases. A few lines of aliases can stand for more than
+// fits into memory.
+func checkTokens(text string) error {
+	for _, w := range lexer.Tokenize(text) {
 		switch w.Type {
 		case token.AliasType:
 			return fmt.Errorf("line %d: YAML aliases (*name) are not supported in recipes; write out the value, or put the text in quotes", w.Position.Line)
 		case token.OctetIntegerType:
 			return fmt.Errorf("line %d: %s is an octal number in YAML; write it without the zero, or put it in quotes", w.Position.Line, w.Value)
-		case token.CommentType:
 		default:
-			n++
 		}
-	}
-	if n > maxYAMLTokens {
-		return fmt.Errorf("%d YAML tokens, at most %d allowed", n, maxYAMLTokens)
 	}
 	return nil
 }

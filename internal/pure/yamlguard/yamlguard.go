@@ -1,0 +1,80 @@
+// Package yamlguard parses YAML within limits. The parser's time grows with the square of the
+// depth, so a few hundred kilobytes of brackets would keep it busy for minutes.
+package yamlguard
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/goccy/go-yaml"
+	"github.com/goccy/go-yaml/ast"
+	"github.com/goccy/go-yaml/lexer"
+	"github.com/goccy/go-yaml/parser"
+	"github.com/goccy/go-yaml/token"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// Limits bound the depth: either by Tokens, or by Line and Brackets together. Zero is no limit.
+type Limits struct {
+	Tokens   int // without comments
+	Line     int // bytes
+	Brackets int // opening brackets and braces
+}
+
+// Parse returns the syntax tree, in which aliases are not expanded. Its errors have one line.
+// The caller bounds the size of text.
+func Parse(text string, limits Limits) (*ast.File, error) {
+	for line := range strings.Lines(text) {
+		if exceeds(len(line), limits.Line) {
+			return nil, fmt.Errorf("a line of YAML has %d bytes, at most %d allowed", len(line), limits.Line)
+		}
+	}
+	if n := strings.Count(text, "[") + strings.Count(text, "{"); exceeds(n, limits.Brackets) {
+		return nil, fmt.Errorf("%d brackets and braces in YAML, at most %d allowed", n, limits.Brackets)
+	}
+	tokens := lexer.Tokenize(text)
+	n := 0
+	for _, t := range tokens {
+		if t.Type != token.CommentType {
+			n++
+		}
+	}
+	if exceeds(n, limits.Tokens) {
+		return nil, fmt.Errorf("%d YAML tokens, at most %d allowed", n, limits.Tokens)
+	}
+	file, err := parser.Parse(tokens, 0)
+	if err != nil {
+		return nil, syntaxError(err)
+	}
+	return file, nil
+}
+
+func exceeds(n, limit int) bool { return limit > 0 && n > limit }
+
+// syntaxError leaves out the lines that the parser quotes around the fault.
+func syntaxError(err error) error {
+	syntax, ok := errors.AsType[yaml.Error](err)
+	if !ok || syntax.GetToken() == nil || syntax.GetToken().Position == nil {
+		return errors.New(attest.CleanReason(err.Error()))
+	}
+	message := syntax.GetMessage()
+	if strings.Contains(message, "'\t'") { // it would be shown as a space
+		message = "a tab is not allowed here; indent with spaces"
+	}
+	return fmt.Errorf("line %d: %s", syntax.GetToken().Position.Line, attest.CleanReason(message))
+}
+
+// Documents returns the documents that have more than directives and comments.
+func Documents(file *ast.File) []ast.Node {
+	var bodies []ast.Node
+	for _, d := range file.Docs {
+		switch d.Body.(type) {
+		case nil, *ast.DirectiveNode, *ast.CommentGroupNode:
+		default:
+			bodies = append(bodies, d.Body)
+		}
+	}
+	return bodies
+}
