@@ -11,8 +11,8 @@ import (
 )
 
 // impure are packages that reach outside of the process, or read its
-// surroundings. Nothing under attest may depend on them, not even through
-// another package: a verdict must be the same everywhere, years later.
+// surroundings. Nothing under attest or internal/pure may depend on them, not even
+// through another package: a verdict must be the same everywhere, years later.
 var impure = []string{
 	"crypto/tls", "crypto/x509", "database/sql", "log/syslog", "net", "net/http", "net/textproto", "os/exec", "os/signal", "os/user", "plugin",
 }
@@ -30,7 +30,7 @@ type listedPackage struct {
 
 func TestAttestIsPure(t *testing.T) {
 	t.Parallel()
-	cmd := exec.CommandContext(t.Context(), "go", "list", "-json=ImportPath,Imports,Deps", "./...", "../internal/pure/indexformat/...")
+	cmd := exec.CommandContext(t.Context(), "go", "list", "-json=ImportPath,Imports,Deps", "./...", "../internal/pure/...")
 	out, err := cmd.Output()
 	if err != nil {
 		t.Fatalf("listing packages: %v", err)

@@ -1,7 +1,6 @@
 package monitor
 
 import (
-	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/internal/base/retry"
+	"github.com/reprosign/reprosign/internal/pure/decompress"
 )
 
 // Errors of a source that its callers act on.
@@ -150,7 +150,7 @@ func readBody(res *http.Response, limit int64) ([]byte, error) {
 	switch encoding := res.Header.Get("Content-Encoding"); encoding {
 	case "", "identity":
 	case "gzip":
-		unpacked, err := gzip.NewReader(content)
+		unpacked, err := decompress.Gzip(content)
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
 		}

@@ -6,15 +6,22 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/klauspost/compress/zstd"
+	"github.com/reprosign/reprosign/internal/pure/decompress"
 )
 
-// maxWindow bounds what a decompressor remembers, in bytes. Packages are made
-// with at most 64 MiB (xz -9), and pacman's own with 8.
-const maxWindow = 128 << 20
-
-func newZstd(r io.Reader) (*zstd.Decoder, error) {
-	return zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow), zstd.WithDecoderLowmem(true))
+// unpack chooses the method by the end of a name, as dpkg does.
+func unpack(r io.Reader, end string) (io.Reader, error) {
+	switch end {
+	case "":
+		return r, nil
+	case ".gz":
+		return decompress.Gzip(r)
+	case ".xz":
+		return decompress.Files.SingleXZ(r)
+	case ".zst":
+		return decompress.Files.Zstd(r)
+	}
+	return nil, fmt.Errorf("compressed by an unknown method %.20q", end)
 }
 
 // eachMember calls f for every member of a tar archive, up to its end: what comes

@@ -2,9 +2,7 @@ package packaging
 
 import (
 	"archive/tar"
-	"bufio"
 	"bytes"
-	"compress/gzip"
 	"errors"
 	"fmt"
 	"io"
@@ -12,8 +10,6 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-
-	"github.com/ulikunitz/xz"
 
 	"github.com/reprosign/reprosign/attest/deb822"
 )
@@ -33,11 +29,10 @@ func readDeb(r io.ReaderAt, size int64) (Description, deb822.Paragraph, error) {
 	if err != nil {
 		return Description{}, nil, err
 	}
-	unpacked, closeUnpacked, err := decompress(member, strings.TrimPrefix(name, controlName))
+	unpacked, err := unpack(member, strings.TrimPrefix(name, controlName))
 	if err != nil {
 		return Description{}, nil, fmt.Errorf("%s: %w", name, err)
 	}
-	defer closeUnpacked()
 	control, err := controlFile(unpacked)
 	if err != nil {
 		return Description{}, nil, fmt.Errorf("%s: %w", name, err)
@@ -134,26 +129,4 @@ func controlFile(r io.Reader) ([]byte, error) {
 		err = errors.New("no file control")
 	}
 	return control, err
-}
-
-// decompress unpacks by the end of a name, as dpkg does.
-func decompress(r io.Reader, end string) (unpacked io.Reader, closeUnpacked func(), err error) {
-	switch end {
-	case "":
-		return r, func() {}, nil
-	case ".gz":
-		z, err := gzip.NewReader(r)
-		return z, func() {}, err
-	case ".xz":
-		// The decoder reads one byte at a time.
-		z, err := xz.ReaderConfig{DictCap: maxWindow, SingleStream: true}.NewReader(bufio.NewReader(r))
-		return z, func() {}, err
-	case ".zst":
-		z, err := newZstd(r)
-		if err != nil {
-			return nil, nil, err
-		}
-		return z, z.Close, nil
-	}
-	return nil, nil, fmt.Errorf("compressed by an unknown method %.20q", end)
 }

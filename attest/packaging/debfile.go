@@ -16,37 +16,36 @@ const maxData = 64 << 30
 // errFound ends the reading of an archive.
 var errFound = errors.New("found")
 
-// OpenDeb returns the files of a .deb, and a function that frees the decoder. It is for packages
+// OpenDeb returns the files of a .deb, and a function to call at the end. It is for packages
 // that somebody trusted has signed: only the unpacked size is limited.
 func OpenDeb(r io.ReaderAt, size int64) (*tar.Reader, func(), error) {
-	unpacked, closeUnpacked, err := unpackData(r, size)
+	unpacked, err := unpackData(r, size)
 	if err != nil {
 		return nil, nil, err
 	}
-	return tar.NewReader(io.LimitReader(unpacked, maxData)), closeUnpacked, nil
+	return tar.NewReader(io.LimitReader(unpacked, maxData)), func() {}, nil
 }
 
-func unpackData(r io.ReaderAt, size int64) (unpacked io.Reader, closeUnpacked func(), err error) {
+func unpackData(r io.ReaderAt, size int64) (io.Reader, error) {
 	member, name, err := DebData(r, size)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	unpacked, closeUnpacked, err = decompress(member, strings.TrimPrefix(name, dataName))
+	unpacked, err := unpack(member, strings.TrimPrefix(name, dataName))
 	if err != nil {
-		return nil, nil, fmt.Errorf("%s: %w", name, err)
+		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	return unpacked, closeUnpacked, nil
+	return unpacked, nil
 }
 
 // ReadDebFile returns the content of the first regular file in a .deb that has one of the
 // paths, such as usr/share/doc/hello/copyright. It is nil if there is none. Files of more than
 // limit bytes are an error.
 func ReadDebFile(r io.ReaderAt, size, limit int64, paths ...string) ([]byte, error) {
-	unpacked, closeUnpacked, err := unpackData(r, size)
+	unpacked, err := unpackData(r, size)
 	if err != nil {
 		return nil, err
 	}
-	defer closeUnpacked()
 	var content []byte
 	err = eachMember(unpacked, maxData, func(h *tar.Header, file io.Reader) error {
 		if h.Typeflag != tar.TypeReg || !slices.Contains(paths, strings.TrimPrefix(path.Clean("/"+h.Name), "/")) {

@@ -4,14 +4,13 @@ import (
 	"archive/tar"
 	"bufio"
 	"bytes"
-	"compress/gzip"
 	"debug/elf"
 	"encoding/binary"
 	"io"
 	"path"
 	"strings"
 
-	"github.com/klauspost/compress/zstd"
+	"github.com/reprosign/reprosign/internal/pure/decompress"
 )
 
 // Limits of what [KindOf] reads.
@@ -80,17 +79,16 @@ func arName(header []byte) string {
 
 // isPacman looks for the package's own description among the first members.
 func isPacman(r io.Reader) bool {
-	z, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxWindow), zstd.WithDecoderLowmem(true))
+	z, err := decompress.Files.Zstd(r)
 	if err != nil {
 		return false
 	}
-	defer z.Close()
 	return tarHas(z, func(name string) bool { return name == ".PKGINFO" })
 }
 
 // isSdist looks for PKG-INFO in the one top directory, as PEP 517 archives have it.
 func isSdist(r io.Reader) bool {
-	z, err := gzip.NewReader(r)
+	z, err := decompress.Gzip(r)
 	if err != nil {
 		return false
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/deb822"
+	"github.com/reprosign/reprosign/internal/pure/decompress"
 )
 
 // maxPackage bounds what a pacman package unpacks to, in bytes: as much as all
@@ -15,11 +16,10 @@ import (
 const maxPackage = 64 << 30
 
 func readPacman(r io.ReaderAt, size int64) (Description, deb822.Paragraph, error) {
-	z, err := newZstd(io.NewSectionReader(r, 0, size))
+	z, err := decompress.Files.Zstd(io.NewSectionReader(r, 0, size))
 	if err != nil {
 		return Description{}, nil, err
 	}
-	defer z.Close()
 	var info []byte
 	err = eachMember(z, maxPackage, func(h *tar.Header, content io.Reader) error {
 		if h.Name != ".PKGINFO" {

@@ -33,11 +33,11 @@ func OpenPacman(r io.Reader) (*tar.Reader, func(), error) {
 			method = end
 		}
 	}
-	unpacked, closeUnpacked, err := decompress(buffered, method)
+	unpacked, err := unpack(buffered, method)
 	if err != nil {
 		return nil, nil, fmt.Errorf("unpacking the pacman package: %w", err)
 	}
-	return tar.NewReader(io.LimitReader(unpacked, maxPackage)), closeUnpacked, nil
+	return tar.NewReader(io.LimitReader(unpacked, maxPackage)), func() {}, nil
 }
 
 // ReadPacmanHead reads the beginning of a pacman package. It is for packages that somebody

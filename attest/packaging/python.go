@@ -2,7 +2,6 @@ package packaging
 
 import (
 	"archive/tar"
-	"compress/gzip"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +9,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/reprosign/reprosign/internal/pure/decompress"
 )
 
 // Limits on Python packages, in bytes.
@@ -62,7 +63,7 @@ func readWheel(r io.ReaderAt, size int64) (Description, error) {
 }
 
 func readSdist(r io.ReaderAt, size int64) (Description, error) {
-	z, err := gzip.NewReader(io.NewSectionReader(r, 0, size))
+	z, err := decompress.Gzip(io.NewSectionReader(r, 0, size))
 	if err != nil {
 		return Description{}, err
 	}

@@ -3,7 +3,6 @@ package installed
 import (
 	"bufio"
 	"bytes"
-	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/pure/decompress"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -124,11 +124,11 @@ func (x Export) each(visit func(exported)) error {
 func (x Export) text() (io.Reader, error) {
 	text := bufio.NewReader(bytes.NewReader(x.Data))
 	if bytes.HasPrefix(x.Data, []byte{0x1f, 0x8b}) {
-		unpacked, err := gzip.NewReader(text)
+		unpacked, err := decompress.Gzip(text)
 		if err != nil {
 			return nil, fmt.Errorf("unpacking %s: %w", x.From, err)
 		}
-		text = bufio.NewReader(unpacked)
+		text = bufio.NewReader(decompress.Limit(unpacked, query.MaxExport))
 	}
 	const mark = "\ufeff"
 	if begin, _ := text.Peek(len(mark)); string(begin) == mark {

@@ -4,26 +4,25 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
-	"compress/bzip2"
 	"compress/gzip"
 	"encoding/binary"
 	"errors"
 	"io"
 	"math/bits"
 
-	"github.com/klauspost/compress/zstd"
-	"github.com/ulikunitz/xz"
-	"github.com/ulikunitz/xz/lzma"
+	"github.com/reprosign/reprosign/internal/pure/decompress"
 )
 
 // unpacker returns what a stream unpacks to.
-type unpacker func(*bufio.Reader) (io.ReadCloser, error)
+type unpacker func(*bufio.Reader) (io.Reader, error)
 
 const (
 	gzipMagic = "\x1f\x8b\x08"
 	lzipMagic = "LZIP"
 
-	unknownSize = 1<<64 - 1 // in a header of LZMA
+	// In a header of LZMA.
+	minWindow   = 4 << 10
+	unknownSize = 1<<64 - 1
 )
 
 // compressions returns an unpacker for each of libarchive's filters that accepts the beginning of a file.
@@ -54,9 +53,9 @@ func at(data []byte, offset int, text string) bool {
 
 // members joins the compressed streams that follow each other. Other data after them is
 // ignored, as libarchive does.
-func members(r *bufio.Reader, magic string, next func() (io.Reader, error)) io.ReadCloser {
+func members(r *bufio.Reader, magic string, next func() (io.Reader, error)) io.Reader {
 	var member io.Reader
-	return io.NopCloser(readFunc(func(p []byte) (int, error) {
+	return readFunc(func(p []byte) (int, error) {
 		for {
 			if member == nil {
 				if head, err := r.Peek(len(magic)); string(head) != magic {
@@ -76,10 +75,10 @@ func members(r *bufio.Reader, magic string, next func() (io.Reader, error)) io.R
 				return n, err
 			}
 		}
-	}))
+	})
 }
 
-func unpackGzip(r *bufio.Reader) (io.ReadCloser, error) {
+func unpackGzip(r *bufio.Reader) (io.Reader, error) {
 	var z gzip.Reader
 	return members(r, gzipMagic, func() (io.Reader, error) {
 		err := z.Reset(r)
@@ -88,22 +87,10 @@ func unpackGzip(r *bufio.Reader) (io.ReadCloser, error) {
 	}), nil
 }
 
-func unpackBzip2(r *bufio.Reader) (io.ReadCloser, error) {
-	return io.NopCloser(bzip2.NewReader(r)), nil
-}
-
-func unpackXz(r *bufio.Reader) (io.ReadCloser, error) {
-	z, err := xz.ReaderConfig{DictCap: maxWindow}.NewReader(r)
-	return io.NopCloser(z), err
-}
-
-func unpackZstd(r *bufio.Reader) (io.ReadCloser, error) {
-	z, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow), zstd.WithDecoderLowmem(true))
-	if err != nil {
-		return nil, err
-	}
-	return z.IOReadCloser(), nil
-}
+func unpackBzip2(r *bufio.Reader) (io.Reader, error) { return decompress.Bzip2(r) }
+func unpackLzma(r *bufio.Reader) (io.Reader, error)  { return decompress.Files.LZMA(r) }
+func unpackXz(r *bufio.Reader) (io.Reader, error)    { return decompress.Files.XZ(r) }
+func unpackZstd(r *bufio.Reader) (io.Reader, error)  { return decompress.Files.Zstd(r) }
 
 // isLzma reports whether data begins with a header that libarchive takes for LZMA. The format has
 // no magic number.
@@ -114,33 +101,22 @@ func isLzma(head []byte) bool {
 	}
 	window, size := binary.LittleEndian.Uint32(head[1:]), binary.LittleEndian.Uint64(head[5:])
 	usual := (head[0] == 0x5d || head[0] == 0x5e) && size == unknownSize
-	if window < lzma.MinDictCap || window > maxWindow || bits.OnesCount32(window) != 1 && !usual || size < uint64(len(fileNameField)) {
+	if window < minWindow || window > decompress.MaxWindow || bits.OnesCount32(window) != 1 && !usual || size < uint64(len(fileNameField)) {
 		return false
 	}
 	if size <= maxUnpacked || size == unknownSize {
 		return true
 	}
 	// Other files have such a header by chance. Their first bytes cannot be decoded.
-	z, err := unpackLzma(bufio.NewReader(withLzmaHeader(head[0], lzma.MinDictCap, bytes.NewReader(head[header:]))))
+	z, err := decompress.Files.RawLZMA(bytes.NewReader(head[header:]), head[0], minWindow)
 	if err == nil {
 		_, err = z.Read(make([]byte, 1))
 	}
 	return err == nil
 }
 
-// withLzmaHeader returns a stream of LZMA whose size is not known.
-func withLzmaHeader(properties byte, window uint32, data io.Reader) io.Reader {
-	header := binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint32([]byte{properties}, window), unknownSize)
-	return io.MultiReader(bytes.NewReader(header), data)
-}
-
-func unpackLzma(r *bufio.Reader) (io.ReadCloser, error) {
-	z, err := lzma.ReaderConfig{DictCap: maxWindow}.NewReader(r)
-	return io.NopCloser(z), err
-}
-
 // unpackLzip reads members that each are LZMA with a header and a trailer of their own.
-func unpackLzip(r *bufio.Reader) (io.ReadCloser, error) {
+func unpackLzip(r *bufio.Reader) (io.Reader, error) {
 	trailer := 0
 	return members(r, "", func() (io.Reader, error) {
 		var h [6]byte
@@ -151,13 +127,12 @@ func unpackLzip(r *bufio.Reader) (io.ReadCloser, error) {
 			return nil, cmp.Or(err, io.EOF)
 		}
 		trailer = 12 + 8*int(h[4]&1)
-		// The library reads a byte at a time, so it leaves the trailer in r.
-		return lzma.ReaderConfig{DictCap: maxWindow}.NewReader(withLzmaHeader(0x5d, 1<<(h[5]&0x1f), r))
+		return decompress.Files.RawLZMA(r, 0x5d, 1<<(h[5]&0x1f))
 	}), nil
 }
 
 // unpackRPM returns the payload of an rpm package.
-func unpackRPM(r *bufio.Reader) (io.ReadCloser, error) {
+func unpackRPM(r *bufio.Reader) (io.Reader, error) {
 	const lead, mostEntries, mostData = 96, 1 << 16, 256 << 20
 	_, err := r.Discard(lead)
 	for err == nil && begins(r, "\x8e\xad\xe8\x01") {
@@ -171,5 +146,5 @@ func unpackRPM(r *bufio.Reader) (io.ReadCloser, error) {
 		_, err = r.Discard(int(16*h.Entries + h.Data))
 		skipAll(r, "\x00")
 	}
-	return io.NopCloser(r), err
+	return r, err
 }

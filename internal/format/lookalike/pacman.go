@@ -15,7 +15,6 @@ import (
 const (
 	maxLayers   = 3        // compressions within each other; an rpm package has two
 	maxUnpacked = 64 << 30 // bytes, of all layers and attempts together
-	maxWindow   = 128 << 20
 	// headSize is how many bytes tell the format. libarchive looks for an archive in the first
 	// 512 KiB of a program.
 	headSize = 1 << 20
@@ -86,7 +85,6 @@ func (s *search) layer(l layer, depth int) error {
 				if err != nil {
 					return err
 				}
-				defer r.Close()
 				return use(s.buffer(r))
 			})
 		}

@@ -2,7 +2,6 @@ package repository
 
 import (
 	"archive/tar"
-	"compress/gzip"
 	"errors"
 	"io"
 	"io/fs"
@@ -11,7 +10,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/klauspost/compress/zstd"
+	"github.com/reprosign/reprosign/internal/pure/decompress"
 )
 
 const contentsHeader = "%FILES%\n"
@@ -29,11 +28,10 @@ func contentsOf(file string) (string, error) {
 		return "", err
 	}
 	defer f.Close()
-	unpacked, err := zstd.NewReader(f, zstd.WithDecoderConcurrency(1))
+	unpacked, err := decompress.Files.Zstd(f)
 	if err != nil {
 		return "", err
 	}
-	defer unpacked.Close()
 	var lines []string
 	err = eachMember(unpacked, func(h *tar.Header, _ io.Reader) error {
 		if name := h.Name; name != "" && name[0] != '.' && !likeField(name) && !strings.ContainsFunc(name, unicode.IsControl) {
@@ -56,7 +54,7 @@ func readContents(database string) (map[string]string, error) {
 		return nil, err
 	}
 	defer f.Close()
-	unpacked, err := gzip.NewReader(f)
+	unpacked, err := decompress.Gzip(f)
 	if err != nil {
 		return nil, err
 	}

@@ -3,7 +3,6 @@ package archive
 import (
 	"bytes"
 	"cmp"
-	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/pure/decompress"
 )
 
 // Limits on the changelog of a package, in bytes.
@@ -58,7 +58,7 @@ func changelogIn(file string, b *binary) ([]byte, error) {
 		if packed == nil {
 			continue
 		}
-		text, err := gzip.NewReader(bytes.NewReader(packed))
+		text, err := decompress.Gzip(bytes.NewReader(packed))
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}

@@ -2,7 +2,6 @@ package archive
 
 import (
 	"archive/tar"
-	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/pure/decompress"
 )
 
 const maxPackaging = 64 << 20 // bytes of a PKGBUILD with the files beside it
@@ -36,7 +36,7 @@ func (p *pacmanPlanner) fetchPackaging(ctx context.Context, build packaging.Buil
 
 // unpackPackaging takes the content of the archive's one directory.
 func unpackPackaging(r io.Reader, dir string) error {
-	z, err := gzip.NewReader(r)
+	z, err := decompress.Gzip(r)
 	if err != nil {
 		return err
 	}

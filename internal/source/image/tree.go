@@ -12,6 +12,8 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 	archive "github.com/moby/go-archive"
+
+	"github.com/reprosign/reprosign/internal/pure/decompress"
 )
 
 // Limits on what layers unpack to.
@@ -19,7 +21,6 @@ const (
 	maxEntries = 1_000_000 // of all layers
 	maxDepth   = 64        // of a path, in names
 	maxPath    = 2048      // bytes of a path, or of a link's target
-	maxWindow  = 128 << 20 // bytes of memory for zstd; the limit of the program zstd too
 
 	// Layers may grow by freeGrowth bytes and the factor maxGrowth. Real images grow by about 3,
 	// so a decompression bomb is refused long before it reaches the limit on the size.
@@ -57,11 +58,10 @@ func (t *tree) grow(count *int64, bytes int64) error {
 // It has no limits and keeps privileges, so it gets only what a [filter] has passed.
 func (t *tree) apply(ctx context.Context, layer *io.SectionReader) error {
 	t.compressed += layer.Size()
-	stream, err := decompress(layer)
+	stream, err := openLayer(layer)
 	if err != nil {
 		return unreadable(err)
 	}
-	defer stream.Close()
 	entries := newFilter(t, reader(func(p []byte) (int, error) {
 		if ctx.Err() != nil {
 			return 0, context.Cause(ctx)
@@ -100,8 +100,8 @@ func unreadable(err error) error {
 	return refuse("it is not a tar file, plain or with gzip or zstd: %w", err)
 }
 
-// decompress goes by the content, as container engines do: some tools write the wrong media type.
-func decompress(layer io.Reader) (io.ReadCloser, error) {
+// openLayer goes by the content, as container engines do: some tools write the wrong media type.
+func openLayer(layer io.Reader) (io.Reader, error) {
 	r := bufio.NewReaderSize(layer, 64<<10)
 	magic, err := r.Peek(4)
 	var header zstd.Header
@@ -111,13 +111,9 @@ func decompress(layer io.Reader) (io.ReadCloser, error) {
 	case bytes.HasPrefix(magic, []byte{0x1f, 0x8b}):
 		return gzip.NewReader(r)
 	case len(magic) == 4 && !errors.Is(header.Decode(magic), zstd.ErrMagicMismatch):
-		decoder, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
-		if err != nil {
-			return nil, err
-		}
-		return decoder.IOReadCloser(), nil
+		return decompress.Files.Zstd(r)
 	}
-	return io.NopCloser(r), nil
+	return r, nil
 }
 
 // reader is an [io.Reader] as a function.

@@ -8,22 +8,14 @@ package compression
 import (
 	"bufio"
 	"bytes"
-	"compress/bzip2"
 	"errors"
 	"fmt"
 	"io"
 	"regexp"
 
-	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
-	"github.com/ulikunitz/xz"
-	"github.com/ulikunitz/xz/lzma"
-)
 
-// Limits of how much of its output a decoder keeps, in bytes.
-const (
-	maxDictionary = 64 << 20  // xz -9
-	maxWindow     = 128 << 20 // zstd --ultra -22
+	"github.com/reprosign/reprosign/internal/pure/decompress"
 )
 
 // Endings are those of the lists that apt reads, the quickest to decompress first.
@@ -103,20 +95,8 @@ func decoderOf(r *bufio.Reader) (decoder, error) {
 	return nil, nil
 }
 
-func newZstd(r *bufio.Reader) (io.Reader, error) {
-	// With one decoder it starts no goroutine. With little memory it would move the whole
-	// window for every MiB of output.
-	return zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow), zstd.WithDecoderLowmem(false))
-}
-
-func newLZ4(r *bufio.Reader) (io.Reader, error) { return lz4.NewReader(r), nil }
-
-func newBzip2(r *bufio.Reader) (io.Reader, error) { return bzip2.NewReader(r), nil }
-
-func newXZ(r *bufio.Reader) (io.Reader, error) {
-	return xz.ReaderConfig{DictCap: maxDictionary}.NewReader(r)
-}
-
-func newLZMA(r *bufio.Reader) (io.Reader, error) {
-	return lzma.ReaderConfig{DictCap: maxDictionary}.NewReader(r)
-}
+func newBzip2(r *bufio.Reader) (io.Reader, error) { return decompress.Bzip2(r) }
+func newLZ4(r *bufio.Reader) (io.Reader, error)   { return lz4.NewReader(r), nil }
+func newLZMA(r *bufio.Reader) (io.Reader, error)  { return decompress.Indexes.LZMA(r) }
+func newXZ(r *bufio.Reader) (io.Reader, error)    { return decompress.Indexes.XZ(r) }
+func newZstd(r *bufio.Reader) (io.Reader, error)  { return decompress.Indexes.Zstd(r) }

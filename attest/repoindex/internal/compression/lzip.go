@@ -2,12 +2,11 @@ package compression
 
 import (
 	"bufio"
-	"bytes"
 	"encoding/binary"
 	"hash/crc32"
 	"io"
 
-	"github.com/ulikunitz/xz/lzma"
+	"github.com/reprosign/reprosign/internal/pure/decompress"
 )
 
 // newLzip reads members of lzip's format: a header, an LZMA stream with an end marker, and a
@@ -44,9 +43,7 @@ func lzipMember(r *bufio.Reader) (io.Reader, error) {
 	if string(head[:5]) != "LZIP\x01" || exponent < least || exponent > most {
 		return nil, damaged("lzip", "no header")
 	}
-	// The same as the header of a .lzma file: usual properties, dictionary, unknown size.
+	const properties = 0x5d // the only ones that lzip uses
 	dictionary := uint32(1) << exponent
-	header := binary.LittleEndian.AppendUint32([]byte{0x5d}, dictionary-dictionary/16*sixteenths)
-	header = append(header, bytes.Repeat([]byte{0xff}, 8)...)
-	return lzma.ReaderConfig{DictCap: maxDictionary}.NewReader(io.MultiReader(bytes.NewReader(header), r))
+	return decompress.Indexes.RawLZMA(r, properties, dictionary-dictionary/16*sixteenths)
 }

@@ -1,0 +1,97 @@
+// Package decompress has decoders with bounded memory. None starts a goroutine, so none needs to
+// be closed. The caller bounds the size of the output, for example with [Limit].
+//
+// The caller also chooses the method, because each must agree with another program: dpkg, apt,
+// libarchive or a container engine. Methods that only repository indexes use are below
+// attest/repoindex, so that a verifier does not link them.
+package decompress
+
+import (
+	"bufio"
+	"bytes"
+	"compress/bzip2"
+	"compress/gzip"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"math"
+
+	"github.com/klauspost/compress/zstd"
+	"github.com/ulikunitz/xz"
+	"github.com/ulikunitz/xz/lzma"
+)
+
+// Limits on how much of its output a decoder keeps, in bytes.
+const (
+	MaxWindow          = 128 << 20 // zstd --ultra -22
+	maxIndexDictionary = 64 << 20  // xz -9
+)
+
+// Profile bounds the methods whose input says how much memory it needs.
+type Profile struct {
+	maxDictionary int // of xz and LZMA
+	// lowMemory halves the memory of zstd, which then moves its window for every MiB of output.
+	lowMemory bool
+}
+
+// Rebuilders vote on what they can read, and the signer decides on it. So what a profile accepts
+// must not change between versions.
+var (
+	Files   = Profile{maxDictionary: MaxWindow, lowMemory: true} // artifacts and layers of images
+	Indexes = Profile{maxDictionary: maxIndexDictionary}         // of repositories
+)
+
+// Gzip reads one or more members.
+func Gzip(r io.Reader) (io.Reader, error) { return gzip.NewReader(r) }
+
+// Bzip2 reads one or more streams.
+func Bzip2(r io.Reader) (io.Reader, error) { return bzip2.NewReader(r), nil }
+
+// Zstd reads one or more frames.
+func (p Profile) Zstd(r io.Reader) (io.Reader, error) {
+	return zstd.NewReader(r,
+		zstd.WithDecoderConcurrency(1),
+		zstd.WithDecodeBuffersBelow(0), // or a bytes.Buffer is decoded into memory at once
+		zstd.WithDecoderMaxWindow(MaxWindow),
+		zstd.WithDecoderLowmem(p.lowMemory))
+}
+
+// XZ reads one or more streams.
+func (p Profile) XZ(r io.Reader) (io.Reader, error) {
+	return xz.ReaderConfig{DictCap: p.maxDictionary}.NewReader(bufio.NewReader(r))
+}
+
+// SingleXZ reads one stream. Data after it is an error.
+func (p Profile) SingleXZ(r io.Reader) (io.Reader, error) {
+	return xz.ReaderConfig{DictCap: p.maxDictionary, SingleStream: true}.NewReader(bufio.NewReader(r))
+}
+
+// LZMA reads a .lzma file. It takes one byte at a time, and leaves in r what follows the stream.
+func (p Profile) LZMA(r io.Reader) (io.Reader, error) {
+	return lzma.ReaderConfig{DictCap: p.maxDictionary}.NewReader(r)
+}
+
+// RawLZMA is [Profile.LZMA] for a stream with an end marker and no header, as in lzip's format.
+func (p Profile) RawLZMA(r io.Reader, properties byte, dictionary uint32) (io.Reader, error) {
+	header := binary.LittleEndian.AppendUint32([]byte{properties}, dictionary)
+	header = binary.LittleEndian.AppendUint64(header, math.MaxUint64) // the size is unknown
+	return p.LZMA(io.MultiReader(bytes.NewReader(header), r))
+}
+
+// Limit returns a reader that fails if r has more than limit bytes.
+func Limit(r io.Reader, limit int64) io.Reader {
+	return &limitReader{io.LimitedReader{R: r, N: limit + 1}, limit}
+}
+
+type limitReader struct {
+	rest  io.LimitedReader
+	limit int64
+}
+
+func (l *limitReader) Read(p []byte) (int, error) {
+	n, err := l.rest.Read(p)
+	if l.rest.N == 0 {
+		return 0, fmt.Errorf("it unpacks to more than %d bytes", l.limit)
+	}
+	return n, err
+}
