@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
 func TestAnchorSettingsAreCheckedAtTheStart(t *testing.T) {
@@ -28,27 +29,27 @@ func TestAnchorSettingsAreCheckedAtTheStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, test := range []struct {
-		settings anchorSettings
+		settings settings.Anchor
 		refused  string // empty if they are taken
 	}{
-		{anchorSettings{}, ""},
-		{anchorSettings{URL: "https://rekor.example.org:8443/log", Key: key}, ""},
-		{anchorSettings{URL: "https://127.0.0.1", Key: key, Origin: "rekor.example.org", Tiles: "https://tiles.example.org"}, ""},
-		{anchorSettings{Root: root}, ""}, // a newer file may come
-		{anchorSettings{Root: filepath.Join(dir, "none")}, "reading anchor.trusted_root"},
-		{anchorSettings{Root: key}, "reading trusted root"},
-		{anchorSettings{Root: root, URL: "https://rekor.example.org"}, "leave out url"},
-		{anchorSettings{URL: "https://rekor.example.org"}, "public key"},
-		{anchorSettings{URL: "https://rekor.example.org", Key: filepath.Join(dir, "none")}, "none"},
-		{anchorSettings{URL: "rekor.example.org", Key: key, Origin: "rekor.example.org"}, "https://host/path"},
-		{anchorSettings{URL: "https://rekor.example.org", Key: key, Tiles: "somewhere"}, "https://host/path"},
-		{anchorSettings{URL: "https://rekor.example.org", Key: key, Origin: "Rekor/1"}, "origin"},
+		{settings.Anchor{}, ""},
+		{settings.Anchor{URL: "https://rekor.example.org:8443/log", Key: key}, ""},
+		{settings.Anchor{URL: "https://127.0.0.1", Key: key, Origin: "rekor.example.org", Tiles: "https://tiles.example.org"}, ""},
+		{settings.Anchor{Root: root}, ""}, // a newer file may come
+		{settings.Anchor{Root: filepath.Join(dir, "none")}, "reading anchor.trusted_root"},
+		{settings.Anchor{Root: key}, "reading trusted root"},
+		{settings.Anchor{Root: root, URL: "https://rekor.example.org"}, "leave out url"},
+		{settings.Anchor{URL: "https://rekor.example.org"}, "public key"},
+		{settings.Anchor{URL: "https://rekor.example.org", Key: filepath.Join(dir, "none")}, "none"},
+		{settings.Anchor{URL: "rekor.example.org", Key: key, Origin: "rekor.example.org"}, "https://host/path"},
+		{settings.Anchor{URL: "https://rekor.example.org", Key: key, Tiles: "somewhere"}, "https://host/path"},
+		{settings.Anchor{URL: "https://rekor.example.org", Key: key, Origin: "Rekor/1"}, "origin"},
 	} {
-		p, err := program.New(program.DefaultLog, "")
+		p, err := program.New(settings.DefaultLog, "")
 		if err != nil {
 			t.Fatal(err)
 		}
-		run, err := test.settings.open((*store.Writer)(nil), p)
+		run, err := openAnchor(test.settings, (*store.Writer)(nil), p)
 		switch {
 		case test.refused != "":
 			if err == nil || !strings.Contains(err.Error(), test.refused) {
@@ -56,7 +57,7 @@ func TestAnchorSettingsAreCheckedAtTheStart(t *testing.T) {
 			}
 		case err != nil || run == nil:
 			t.Errorf("%+v: %v", test.settings, err)
-		case test.settings == anchorSettings{}:
+		case test.settings == settings.Anchor{}:
 			if err := run(t.Context()); err != nil {
 				t.Errorf("without a server: %v", err)
 			}

@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/box"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
 // databaseName is the database of a single box.
@@ -34,7 +35,7 @@ type single struct {
 // openDatabase returns where the database is, and starts a private one if the
 // settings name none: that one's schema it brings up to date, and leaves the
 // dashboard's connection setting in the state directory, as dashboard.dsn.
-func openDatabase(ctx context.Context, s settings, log *slog.Logger) (*single, error) {
+func openDatabase(ctx context.Context, s settings.Coordinator, log *slog.Logger) (*single, error) {
 	b := &single{dsn: s.Database.DSN, natsURL: s.NATS.URL}
 	if b.dsn != "" {
 		return b, nil
@@ -93,7 +94,7 @@ func (b *single) keepPostgres(ctx context.Context, log *slog.Logger) error {
 	}
 }
 
-func (b *single) startPostgres(ctx context.Context, s settings, log *slog.Logger) error {
+func (b *single) startPostgres(ctx context.Context, s settings.Coordinator, log *slog.Logger) error {
 	err := box.CheckBlocked(s.State)
 	if err != nil {
 		return err
@@ -115,7 +116,7 @@ func (b *single) startPostgres(ctx context.Context, s settings, log *slog.Logger
 
 // openBus starts a NATS server for the parties of a policy if the settings
 // name none. Its address is then in the state directory, as nats.url.
-func (b *single) openBus(ctx context.Context, s settings, p *policy.Version, log *slog.Logger) error {
+func (b *single) openBus(ctx context.Context, s settings.Coordinator, p *policy.Version, log *slog.Logger) error {
 	if b.natsURL != "" {
 		return nil
 	}

@@ -12,10 +12,11 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
 // newSingle starts the bus of a single box, and connects to it as the coordinator.
-func newSingle(t *testing.T, change func(*settings)) (*single, *bus.Conn) {
+func newSingle(t *testing.T, change func(*settings.Coordinator)) (*single, *bus.Conn) {
 	t.Helper()
 	seed, public, err := bus.GenerateNKey()
 	if err != nil {
@@ -29,7 +30,7 @@ func newSingle(t *testing.T, change func(*settings)) (*single, *bus.Conn) {
 	}
 	change(&s)
 	w := evidencetest.New(t, evidencetest.Options{Change: func(p *policy.Policy) { p.Coordinators[0].NATS = public }})
-	p, err := program.New(program.Log{Format: "text", Level: "error"}, "")
+	p, err := program.New(settings.Log{Format: "text", Level: "error"}, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,7 +57,7 @@ func TestBusOfASingleBoxCanHaveTLS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, conn := newSingle(t, func(s *settings) {
+	b, conn := newSingle(t, func(s *settings.Coordinator) {
 		s.NATS.Certificate, s.NATS.CA = filepath.Join(s.State, "key.pem"), filepath.Join(s.State, "ca.pem")
 		for file, data := range map[string][]byte{s.NATS.Certificate: key, s.NATS.CA: certificate} {
 			if err := os.WriteFile(file, data, 0o600); err != nil {

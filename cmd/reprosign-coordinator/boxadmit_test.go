@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
 func TestTheBusIsRestartedOnlyForOtherParties(t *testing.T) {
@@ -22,7 +23,7 @@ func TestTheBusIsRestartedOnlyForOtherParties(t *testing.T) {
 	}
 	first := evidencetest.New(t, evidencetest.Options{}).Policy
 	first.Coordinators[0].NATS, first.Signers[0].NATS, first.Publishers[0].NATS, first.Rebuilders = nkey(), nkey(), nkey(), nil
-	s := settings{State: t.TempDir()}
+	s := settings.Coordinator{State: t.TempDir()}
 	s.NATS.Listen = boxtest.Address(t)
 	b, log := &single{}, slog.New(slog.DiscardHandler)
 	if err := b.openBus(t.Context(), s, &policy.Version{Policy: first}, log); err != nil {

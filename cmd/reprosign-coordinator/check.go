@@ -13,10 +13,11 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/box"
 	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// check reports the settings without which the coordinator cannot start.
-func (s settings) check() error {
+// checkRequired reports the settings without which the coordinator cannot start.
+func checkRequired(s settings.Coordinator) error {
 	required := []program.Required{
 		{Setting: "name", Value: s.Name, What: "the coordinator's opening key in the policy"},
 		{Setting: "policy", Value: s.Policy, What: "the file with the pinned, signed policy"},
@@ -34,11 +35,11 @@ func checkCommand(environ []string) *cobra.Command {
 	return program.CheckCommand(environ, "Check whether a coordinator could start with these settings", defaults(), check)
 }
 
-func check(ctx context.Context, c *program.Checkup, s settings) {
-	if !c.Report("settings", "complete", s.check()) {
+func check(ctx context.Context, c *program.Checkup, s settings.Coordinator) {
+	if !c.Report("settings", "complete", checkRequired(s)) {
 		return
 	}
-	trust := c.Policy(s.Policy, func(trust *policy.Chain) error { return s.knownPolicies(ctx, trust) })
+	trust := c.Policy(s.Policy, func(trust *policy.Chain) error { return knownPolicies(ctx, s, trust) })
 	if trust != nil {
 		newest := trust.Newest()
 		c.Key("opening key", s.OpeningKey, s.Name, newest.CoordinatorKey)
@@ -60,10 +61,10 @@ func check(ctx context.Context, c *program.Checkup, s settings) {
 }
 
 // checkWitnesses finds witnesses that the policy names and the coordinator could not ask.
-func checkWitnesses(c *program.Checkup, s settings, version *policy.Version) {
+func checkWitnesses(c *program.Checkup, s settings.Coordinator, version *policy.Version) {
 	for _, k := range version.Witnesses.Keys {
 		url := k.URL
-		if i := slices.IndexFunc(s.Witnesses, func(at witnessSettings) bool { return at.Name == k.Key.Name() }); i >= 0 {
+		if i := slices.IndexFunc(s.Witnesses, func(at settings.WitnessAddress) bool { return at.Name == k.Key.Name() }); i >= 0 {
 			url = s.Witnesses[i].URL
 		}
 		var err error
@@ -75,8 +76,8 @@ func checkWitnesses(c *program.Checkup, s settings, version *policy.Version) {
 }
 
 // checkDatabase also checks the settings that are used as soon as there is a database.
-func checkDatabase(ctx context.Context, c *program.Checkup, s settings) {
-	p, err := program.New(program.Log{Format: "text", Level: "error"}, "")
+func checkDatabase(ctx context.Context, c *program.Checkup, s settings.Coordinator) {
+	p, err := program.New(settings.Log{Format: "text", Level: "error"}, "")
 	if err != nil {
 		c.Report("log", "", err)
 		return
@@ -93,8 +94,8 @@ func checkDatabase(ctx context.Context, c *program.Checkup, s settings) {
 		}
 		c.Report("database", "its schema is up to date", err)
 	}
-	if s.Anchor != (anchorSettings{}) {
-		_, err = s.Anchor.open(w, p)
+	if s.Anchor != (settings.Anchor{}) {
+		_, err = openAnchor(s.Anchor, w, p)
 		c.Report("anchor", s.Anchor.URL+s.Anchor.Root, err)
 	}
 	if len(s.Webhooks) > 0 {

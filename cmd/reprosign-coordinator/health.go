@@ -4,10 +4,11 @@ import (
 	"path/filepath"
 
 	"github.com/reprosign/reprosign/internal/service/health"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// directories returns where the private database and bus keep their data, by what they are.
-func (s settings) directories() map[string]string {
+// dataDirectories returns where the private database and bus keep their data, by what they are.
+func dataDirectories(s settings.Coordinator) map[string]string {
 	all := map[string]string{}
 	if s.Database.DSN == "" {
 		all[health.DatabaseDisk] = filepath.Join(s.State, "postgresql")

@@ -12,16 +12,11 @@ import (
 	"github.com/reprosign/reprosign/coordinator/sequencer"
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// witnessSettings say where a witness of the policy can be reached, instead of its url there.
-type witnessSettings struct {
-	Name string `toml:"name"`
-	URL  string `toml:"url"`
-}
-
 // openLog returns what keeps the log, under the newest policy's key and witnesses.
-func openLog(ctx context.Context, s settings, trust *policy.Chain, w *store.Writer, log *slog.Logger) (*sequencer.Sequencer, error) {
+func openLog(ctx context.Context, s settings.Coordinator, trust *policy.Chain, w *store.Writer, log *slog.Logger) (*sequencer.Sequencer, error) {
 	keyOf := func(want attest.VerifierKey) (attest.SigningKey, error) { return logKey(s, want) }
 	key, err := keyOf(trust.Newest().Log.Key)
 	if err != nil {
@@ -34,7 +29,7 @@ func openLog(ctx context.Context, s settings, trust *policy.Chain, w *store.Writ
 		c.Witnesses = append(c.Witnesses, sequencer.Endpoint{Name: at.Name, URL: at.URL})
 	}
 	for _, k := range trust.Newest().Witnesses.Keys {
-		if k.URL == "" && !slices.ContainsFunc(s.Witnesses, func(at witnessSettings) bool { return at.Name == k.Key.Name() }) {
+		if k.URL == "" && !slices.ContainsFunc(s.Witnesses, func(at settings.WitnessAddress) bool { return at.Name == k.Key.Name() }) {
 			log.WarnContext(ctx, "address of a witness is missing from the settings", slog.String("witness", k.Key.Name()))
 		}
 	}
@@ -44,7 +39,7 @@ func openLog(ctx context.Context, s settings, trust *policy.Chain, w *store.Writ
 // logKey finds the private half of a policy's log key among those that the
 // settings name. A log changes its key with a policy: for the time around it
 // there are two.
-func logKey(s settings, want attest.VerifierKey) (attest.SigningKey, error) {
+func logKey(s settings.Coordinator, want attest.VerifierKey) (attest.SigningKey, error) {
 	for _, path := range []string{s.LogKey, s.NextLogKey} {
 		if path == "" {
 			continue

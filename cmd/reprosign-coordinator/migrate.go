@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
 // databasePause is the time between two attempts to reach the database.
@@ -47,7 +48,7 @@ FILE holds the owner's connection string and is a secret: mode 0600, or credenti
 		if err != nil {
 			return err
 		}
-		p, err := program.New(program.DefaultLog, "")
+		p, err := program.New(settings.DefaultLog, "")
 		if err != nil {
 			return err
 		}

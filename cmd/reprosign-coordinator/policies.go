@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
 // recallPolicies adds the stored policies to the pinned one. The bus has to know the parties of
@@ -49,7 +50,7 @@ func notePolicies(ctx context.Context, state string, trust *policy.Chain, log *s
 
 // knownPolicies is [recallPolicies] for a coordinator that need not run. A database that cannot
 // be read adds nothing: its own check says why.
-func (s settings) knownPolicies(ctx context.Context, trust *policy.Chain) error {
+func knownPolicies(ctx context.Context, s settings.Coordinator, trust *policy.Chain) error {
 	if s.Database.DSN == "" {
 		noted, err := config.LoadPolicy(filepath.Join(s.State, health.PolicyFile))
 		if errors.Is(err, fs.ErrNotExist) {

@@ -16,40 +16,12 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// settings are the coordinator's; deploy/config/coordinator.toml explains each.
-type settings struct {
-	Name       string      `toml:"name" help:"name of this coordinator in the policy"`
-	Policy     string      `toml:"policy" help:"file with the pinned, signed policy"`
-	OpeningKey string      `toml:"opening_key" help:"file with the key that signs the start of each release, and receipts"`
-	LogKey     string      `toml:"log_key" help:"file with the log's checkpoint key"`
-	NextLogKey string      `toml:"next_log_key" help:"file with the log key that the next policy names"`
-	State      string      `toml:"state" help:"state directory, for the private database and bus of a single machine"`
-	Listen     string      `toml:"listen" help:"address for metrics and health"`
-	Log        program.Log `toml:"log"`
-	Database   struct {
-		DSN          string `toml:"dsn" secret:"true"`
-		ReaderSocket string `toml:"reader_socket" help:"directory for a second socket of the private database, for a dashboard that runs as another user"`
-	} `toml:"database"`
-	NATS struct {
-		program.Bus                 // without a URL one is started
-		Replicas    int             `toml:"replicas" help:"servers that keep each message: 1, or 3 in a cluster"`
-		MaxAge      config.Duration `toml:"max_age" help:"how long tasks, votes and receipts are kept on the bus"`
-		MaxUnread   int             `toml:"max_unread" help:"votes of one rebuilder that may wait for a coordinator"`
-		Listen      string          `toml:"listen" help:"address of the bus that is started here"`
-		Certificate string          `toml:"certificate" help:"file with the TLS key and certificate of that bus"`
-	} `toml:"nats"`
-	Anchor         anchorSettings    `toml:"anchor"`
-	PublicURL      string            `toml:"public_url" help:"URL of the dashboard, for links in webhooks and in the output of commands"`
-	Webhooks       []webhookSettings `toml:"webhook"`
-	WitnessTimeout config.Duration   `toml:"witness_timeout" help:"timeout for a witness of the log"`
-	Witnesses      []witnessSettings `toml:"witnesses"`
-}
-
-func defaults() settings {
-	var s settings
-	s.Log = program.DefaultLog
+func defaults() settings.Coordinator {
+	var s settings.Coordinator
+	s.Log = settings.DefaultLog
 	s.NATS.Replicas, s.NATS.MaxAge, s.NATS.MaxUnread = 1, config.Duration(bus.DefaultMaxAge), bus.DefaultMaxUnread
 	s.NATS.Listen = "127.0.0.1:4222"
 	s.WitnessTimeout = config.Duration(sequencer.DefaultTimeout)
@@ -62,8 +34,8 @@ func newCommand(environ []string) *cobra.Command {
 	return cmd
 }
 
-func serve(ctx context.Context, s settings) error {
-	if err := s.check(); err != nil {
+func serve(ctx context.Context, s settings.Coordinator) error {
+	if err := checkRequired(s); err != nil {
 		return err
 	}
 	p, err := program.New(s.Log, s.Listen)
@@ -107,7 +79,7 @@ func serve(ctx context.Context, s settings) error {
 }
 
 // work wires the domain to its adapters and runs it.
-func work(ctx context.Context, p *program.Program, s settings, trust *policy.Chain, box *single, w *store.Writer, conn *bus.Conn, ready func()) error {
+func work(ctx context.Context, p *program.Program, s settings.Coordinator, trust *policy.Chain, box *single, w *store.Writer, conn *bus.Conn, ready func()) error {
 	openingKey, err := config.LoadKey(s.OpeningKey, s.Name)
 	if err != nil {
 		return err
@@ -141,12 +113,12 @@ func work(ctx context.Context, p *program.Program, s settings, trust *policy.Cha
 		return err
 	}
 	examiner := coordinator.NewExaminer(coordinator.ExaminerConfig{
-		Trust: trust, Key: openingKey.VerifierKey, Sequencer: seq, Bus: conn, Reader: r, Store: w, Directories: s.directories(), Log: p.Log,
+		Trust: trust, Key: openingKey.VerifierKey, Sequencer: seq, Bus: conn, Reader: r, Store: w, Directories: dataDirectories(s), Log: p.Log,
 	})
 	p.Diagnose(examiner.Findings)
 	p.Measure(domain, seq)
 	p.Live("log", seq.Alive)
-	anchoring, err := s.Anchor.open(w, p)
+	anchoring, err := openAnchor(s.Anchor, w, p)
 	if err != nil {
 		return err
 	}

@@ -8,17 +8,11 @@ import (
 	"github.com/reprosign/reprosign/coordinator/webhook"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// webhookSettings name a receiver that is told what became of releases.
-type webhookSettings struct {
-	URL    string   `toml:"url"`
-	Key    string   `toml:"key"`
-	Suites []string `toml:"suites"`
-}
-
 // openWebhooks returns the loop that tells receivers, which ends at once if there is none.
-func openWebhooks(s settings, w *store.Writer, p *program.Program) (func(context.Context) error, error) {
+func openWebhooks(s settings.Coordinator, w *store.Writer, p *program.Program) (func(context.Context) error, error) {
 	c := webhook.Config{Store: w, Public: s.PublicURL, Log: p.Log}
 	for _, hook := range s.Webhooks {
 		if hook.URL == "" {

@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
 func TestWebhookSettingsAreCheckedAtTheStart(t *testing.T) {
@@ -24,24 +25,24 @@ func TestWebhookSettingsAreCheckedAtTheStart(t *testing.T) {
 		}
 		return path
 	}
-	good := webhookSettings{URL: "https://repo.example.org/reprosign", Key: keyFile(attest.Ed25519)}
+	good := settings.Webhook{URL: "https://repo.example.org/reprosign", Key: keyFile(attest.Ed25519)}
 	for _, test := range []struct {
-		webhooks []webhookSettings
+		webhooks []settings.Webhook
 		refused  string // empty if they are taken
 	}{
 		{nil, ""},
-		{[]webhookSettings{{}}, ""}, // as in the annotated example
-		{[]webhookSettings{good, {URL: "http://127.0.0.1:8000", Key: good.Key, Suites: []string{"stable"}}}, ""},
-		{[]webhookSettings{good, good}, "once"},
-		{[]webhookSettings{{URL: good.URL}}, "key"},
-		{[]webhookSettings{{URL: "http://repo.example.org", Key: good.Key}}, "https://"},
-		{[]webhookSettings{{URL: good.URL, Key: keyFile(attest.ECDSAP256)}}, "Ed25519"},
+		{[]settings.Webhook{{}}, ""}, // as in the annotated example
+		{[]settings.Webhook{good, {URL: "http://127.0.0.1:8000", Key: good.Key, Suites: []string{"stable"}}}, ""},
+		{[]settings.Webhook{good, good}, "once"},
+		{[]settings.Webhook{{URL: good.URL}}, "key"},
+		{[]settings.Webhook{{URL: "http://repo.example.org", Key: good.Key}}, "https://"},
+		{[]settings.Webhook{{URL: good.URL, Key: keyFile(attest.ECDSAP256)}}, "Ed25519"},
 	} {
-		p, err := program.New(program.DefaultLog, "")
+		p, err := program.New(settings.DefaultLog, "")
 		if err != nil {
 			t.Fatal(err)
 		}
-		run, err := openWebhooks(settings{Webhooks: test.webhooks}, (*store.Writer)(nil), p)
+		run, err := openWebhooks(settings.Coordinator{Webhooks: test.webhooks}, (*store.Writer)(nil), p)
 		if test.refused == "" && (err != nil || run == nil) || test.refused != "" && (err == nil || !strings.Contains(err.Error(), test.refused)) {
 			t.Errorf("%+v: got %v, want an error about %q", test.webhooks, err, test.refused)
 		}

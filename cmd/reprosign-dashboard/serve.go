@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/service/observe"
 	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
 // Bounds of the public HTTP server.
@@ -26,23 +27,10 @@ const (
 	retryPause = time.Second
 )
 
-// settings are the dashboard's; deploy/config/dashboard.toml explains each.
-type settings struct {
-	Listen   string      `toml:"listen" help:"public address, host:port"`
-	Metrics  string      `toml:"metrics" help:"address for metrics and health"`
-	Log      program.Log `toml:"log"`
-	Database struct {
-		DSN string `toml:"dsn" secret:"true"`
-		// DSNFile is read again at every attempt to start: on a single box the
-		// coordinator writes it.
-		DSNFile string `toml:"dsn_file" help:"file with the database's connection string"`
-	} `toml:"database"`
-}
-
-func defaults() settings {
-	var s settings
+func defaults() settings.Dashboard {
+	var s settings.Dashboard
 	s.Listen = "127.0.0.1:8080"
-	s.Log = program.DefaultLog
+	s.Log = settings.DefaultLog
 	return s
 }
 
@@ -52,16 +40,16 @@ func newCommand(environ []string) *cobra.Command {
 	return cmd
 }
 
-// check reports settings with which the dashboard cannot start.
-func (s settings) check() error {
+// checkRequired reports settings with which the dashboard cannot start.
+func checkRequired(s settings.Dashboard) error {
 	if (s.Database.DSN == "") == (s.Database.DSNFile == "") {
 		return &program.UsageError{Err: errors.New("settings name no database, or two; set either database.dsn or database.dsn_file")}
 	}
 	return nil
 }
 
-func check(ctx context.Context, c *program.Checkup, s settings) {
-	if !c.Report("settings", "complete", s.check()) {
+func check(ctx context.Context, c *program.Checkup, s settings.Dashboard) {
+	if !c.Report("settings", "complete", checkRequired(s)) {
 		return
 	}
 	within, cancel := context.WithTimeout(ctx, program.CheckTime)
@@ -73,12 +61,12 @@ func check(ctx context.Context, c *program.Checkup, s settings) {
 	c.Report("database", "its schema is up to date", err)
 }
 
-func run(ctx context.Context, s settings) error {
+func run(ctx context.Context, s settings.Dashboard) error {
 	p, err := program.New(s.Log, s.Metrics)
 	if err != nil {
 		return err
 	}
-	if err := s.check(); err != nil {
+	if err := checkRequired(s); err != nil {
 		return err
 	}
 	database := p.Expect("database")
@@ -108,7 +96,7 @@ func run(ctx context.Context, s settings) error {
 
 // openReader waits for a database that answers: at boot it may be later than
 // we are, or its schema not brought up to date yet.
-func openReader(ctx context.Context, s settings, log *slog.Logger) (*store.Reader, error) {
+func openReader(ctx context.Context, s settings.Dashboard, log *slog.Logger) (*store.Reader, error) {
 	for said := ""; ; {
 		reader, err := tryReader(ctx, s)
 		if err == nil {
@@ -124,7 +112,7 @@ func openReader(ctx context.Context, s settings, log *slog.Logger) (*store.Reade
 	}
 }
 
-func tryReader(ctx context.Context, s settings) (*store.Reader, error) {
+func tryReader(ctx context.Context, s settings.Dashboard) (*store.Reader, error) {
 	dsn, from := s.Database.DSN, "database.dsn"
 	if s.Database.DSNFile != "" {
 		data, err := config.ReadSecretFile(s.Database.DSNFile)

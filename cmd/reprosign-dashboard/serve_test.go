@@ -15,6 +15,7 @@ import (
 
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
 func TestMain(m *testing.M) { boxtest.Main(m) }
@@ -112,9 +113,9 @@ func TestAMistakenConnectionStringIsNamedAndNotLogged(t *testing.T) {
 	if err := os.WriteFile(file, []byte("host=localhost password = hunter2 port=x\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	var inSettings, inFile settings
+	var inSettings, inFile settings.Dashboard
 	inSettings.Database.DSN, inFile.Database.DSNFile = "host=localhost password = hunter2 port=x", file
-	for from, s := range map[string]settings{"database.dsn": inSettings, file: inFile} {
+	for from, s := range map[string]settings.Dashboard{"database.dsn": inSettings, file: inFile} {
 		ctx, cancel := context.WithCancel(t.Context())
 		said, ended := make(signal, 1), make(chan error, 1)
 		go func() {

@@ -19,6 +19,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/rebuilder"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -31,15 +32,15 @@ func checkCommand(environ []string) *cobra.Command {
 }
 
 // check looks at everything that an agent with these settings needs before its first task. It may run beside the agent.
-func check(ctx context.Context, c *program.Checkup, s settings) {
-	if !c.Report("settings", "complete", s.check()) {
+func check(ctx context.Context, c *program.Checkup, s settings.Rebuilder) {
+	if !c.Report("settings", "complete", checkSettings(s)) {
 		return
 	}
 	trust := c.Policy(s.Policy, func(trust *policy.Chain) error { return rebuilder.RecallPolicies(s.Spool, trust) })
 	if trust != nil {
 		party(ctx, c, s, trust.Newest())
 	}
-	_, err := s.enabledBackends(nil)
+	_, err := enabledBackends(s, nil)
 	c.Report("back-ends", "configured", err)
 	box, err := openSandbox(ctx, s, slog.New(slog.DiscardHandler))
 	if c.Report("isolation", levelOf(box), err) {
@@ -71,8 +72,8 @@ func levelOf(box *sandbox.Sandbox) string {
 }
 
 // party checks that the votes of this agent would count.
-func party(ctx context.Context, c *program.Checkup, s settings, version *policy.Version) {
-	key, available, err := s.loadKey()
+func party(ctx context.Context, c *program.Checkup, s settings.Rebuilder, version *policy.Version) {
+	key, available, err := loadKey(s)
 	if err == nil {
 		err = available(ctx)
 	}
@@ -107,7 +108,7 @@ func voter(version *policy.Version, key attest.VerifierKey, now attest.Time) (st
 }
 
 // environments checks what build environments need.
-func environments(ctx context.Context, c *program.Checkup, s settings, box *sandbox.Sandbox) {
+func environments(ctx context.Context, c *program.Checkup, s settings.Rebuilder, box *sandbox.Sandbox) {
 	err := withAdvice(box.CheckRoots(ctx))
 	if s.Packages.Dir == "" {
 		err = errors.New("setting packages.dir is empty, so recipes with a build environment fail here")

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/rebuilder/compare"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -23,7 +24,7 @@ const (
 )
 
 // diffoscopeProgram returns the path of diffoscope. Only a program below /usr runs in the sandbox.
-func (s settings) diffoscopeProgram() string {
+func diffoscopeProgram(s settings.Rebuilder) string {
 	if s.Diffoscope.Program != autoDiffoscope {
 		return s.Diffoscope.Program
 	}
@@ -34,21 +35,21 @@ func (s settings) diffoscopeProgram() string {
 	return "/usr/bin/diffoscope"
 }
 
-// comparer returns the settings of the worker that runs diffoscope.
-func (s settings) comparer(box *sandbox.Sandbox) compare.Config {
+// comparerConfig returns the settings of the worker that runs diffoscope.
+func comparerConfig(s settings.Rebuilder, box *sandbox.Sandbox) compare.Config {
 	return compare.Config{
-		Rebuilder: s.Name, Sandbox: box, Program: s.diffoscopeProgram(), Pause: comparePause,
+		Rebuilder: s.Name, Sandbox: box, Program: diffoscopeProgram(s), Pause: comparePause,
 		Timeout: time.Duration(s.Diffoscope.Timeout), Memory: uint64(s.Diffoscope.Memory) << 30,
 	}
 }
 
 // newComparer returns the function that runs diffoscope for the coordinators until its context ends.
-func newComparer(s settings, box *sandbox.Sandbox, conn *bus.Conn, p *program.Program) (func(context.Context) error, error) {
+func newComparer(s settings.Rebuilder, box *sandbox.Sandbox, conn *bus.Conn, p *program.Program) (func(context.Context) error, error) {
 	if s.Diffoscope.Program == "" {
 		return func(context.Context) error { return nil }, nil
 	}
 	start := func() (*compare.Worker, error) {
-		c := s.comparer(box)
+		c := comparerConfig(s, box)
 		c.Bus, c.Log, c.StateFile = conn, p.Log, filepath.Join(s.Spool, "comparison.json")
 		worker, err := compare.New(c)
 		if err == nil {
@@ -75,13 +76,13 @@ func newComparer(s settings, box *sandbox.Sandbox, conn *bus.Conn, p *program.Pr
 }
 
 // checkDiffoscope says whether this agent can compare files. With the default setting it need not.
-func checkDiffoscope(c *program.Checkup, s settings, box *sandbox.Sandbox) {
-	found := s.diffoscopeProgram()
+func checkDiffoscope(c *program.Checkup, s settings.Rebuilder, box *sandbox.Sandbox) {
+	found := diffoscopeProgram(s)
 	if found == "" {
 		c.Report("diffoscope", "disabled; set diffoscope.program to auto to compare files that differ", nil)
 		return
 	}
-	_, err := compare.New(s.comparer(box))
+	_, err := compare.New(comparerConfig(s, box))
 	if err != nil && s.Diffoscope.Program == autoDiffoscope {
 		found, err = "not used: "+err.Error(), nil
 	}

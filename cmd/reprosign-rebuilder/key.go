@@ -9,11 +9,12 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/sshagent"
 	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
 // loadKey returns the attestation key, and a check whether it can sign now. A key in ssh-agent
 // need not be there yet.
-func (s settings) loadKey() (key attest.SigningKey, available func(context.Context) error, err error) {
+func loadKey(s settings.Rebuilder) (key attest.SigningKey, available func(context.Context) error, err error) {
 	private, err := config.OpenKey(s.Key)
 	if err == nil {
 		key, err = attest.NewSigningKey(s.Name, private)

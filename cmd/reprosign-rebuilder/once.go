@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/rebuilder"
 )
 
@@ -23,7 +24,7 @@ const defaultEvery = 24 * time.Hour
 
 func onceCommand(environ []string) *cobra.Command {
 	var cmd *cobra.Command
-	cmd = program.Command(environ, "once", "Build the releases that are waiting, and end", defaults(), func(ctx context.Context, s settings) error {
+	cmd = program.Command(environ, "once", "Build the releases that are waiting, and end", defaults(), func(ctx context.Context, s settings.Rebuilder) error {
 		err := once(ctx, cmd.OutOrStdout(), s)
 		if bus.KindOf(err) == bus.KindNotReady {
 			err = failure.New(failure.Unavailable, err)
@@ -49,8 +50,8 @@ The next run continues whatever this one leaves.`
 	return cmd
 }
 
-func once(ctx context.Context, out io.Writer, s settings) error {
-	if err := s.check(); err != nil {
+func once(ctx context.Context, out io.Writer, s settings.Rebuilder) error {
+	if err := checkSettings(s); err != nil {
 		return &program.UsageError{Err: err}
 	}
 	p, err := program.New(s.Log, "")
@@ -84,7 +85,7 @@ func once(ctx context.Context, out io.Writer, s settings) error {
 
 // connectPatiently connects to the bus. It and the questions on the connection fail when the
 // other side has been unavailable for the agent's patience.
-func (o *operator) connectPatiently(ctx context.Context, s program.Bus) (*bus.Conn, error) {
+func (o *operator) connectPatiently(ctx context.Context, s settings.Bus) (*bus.Conn, error) {
 	c := o.config
 	ctx, cancel := context.WithTimeoutCause(ctx, c.Patience, fmt.Errorf("gave up after %v", c.Patience))
 	defer cancel()

@@ -10,12 +10,13 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/rebuilder"
 )
 
 // operator makes the agent that the settings describe, to run permanently or once.
 type operator struct {
-	settings settings
+	settings settings.Rebuilder
 	program  *program.Program
 	config   rebuilder.Config
 	conn     *bus.Conn // there before anything is built
@@ -24,7 +25,7 @@ type operator struct {
 }
 
 // loadOperator reads the policy and the key. It opens nothing that must be closed.
-func loadOperator(s settings, p *program.Program) (*operator, error) {
+func loadOperator(s settings.Rebuilder, p *program.Program) (*operator, error) {
 	o := &operator{settings: s, program: p, config: rebuilder.Config{
 		Name: s.Name, Slots: s.Slots, Timeout: time.Duration(s.Timeout), Drain: time.Duration(s.Drain), Keep: int64(s.Keep) << 30, Log: p.Log,
 		Version: program.Version(), Directories: []string{s.Sandbox.WorkDir},
@@ -36,19 +37,19 @@ func loadOperator(s settings, p *program.Program) (*operator, error) {
 	if o.config.Trust, err = config.LoadPolicy(s.Policy); err != nil {
 		return nil, err
 	}
-	if o.config.Key, o.keyAvailable, err = s.loadKey(); err != nil {
+	if o.config.Key, o.keyAvailable, err = loadKey(s); err != nil {
 		return nil, err
 	}
-	o.config.Backends, err = s.enabledBackends(func(ctx context.Context, f attest.Source) (io.ReadCloser, error) {
+	o.config.Backends, err = enabledBackends(s, func(ctx context.Context, f attest.Source) (io.ReadCloser, error) {
 		return o.conn.OpenFile(ctx, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size})
 	})
 	return o, err
 }
 
 // withAgent opens spool, sandbox, bus and build environments, calls use, and closes them.
-func (o *operator) withAgent(ctx context.Context, connect func(context.Context, program.Bus) (*bus.Conn, error), use func(*rebuilder.Agent) error) error {
+func (o *operator) withAgent(ctx context.Context, connect func(context.Context, settings.Bus) (*bus.Conn, error), use func(*rebuilder.Agent) error) error {
 	s, c := o.settings, o.config
-	err := s.makeDirectories()
+	err := makeDirectories(s)
 	if err != nil {
 		return err
 	}
@@ -81,7 +82,7 @@ func (o *operator) withAgent(ctx context.Context, connect func(context.Context, 
 	return use(agent)
 }
 
-func openSpool(s settings) (*rebuilder.Spool, error) {
+func openSpool(s settings.Rebuilder) (*rebuilder.Spool, error) {
 	spool, err := rebuilder.OpenSpool(s.Spool)
 	if err != nil || !s.Replay {
 		return spool, err

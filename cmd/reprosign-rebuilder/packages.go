@@ -10,12 +10,13 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
 // openRoots opens the store that makes build environments; nil if the settings name none.
-func openRoots(ctx context.Context, s settings, box *sandbox.Sandbox, conn *bus.Conn, p *program.Program) (*roots.Store, error) {
+func openRoots(ctx context.Context, s settings.Rebuilder, box *sandbox.Sandbox, conn *bus.Conn, p *program.Program) (*roots.Store, error) {
 	if s.Packages.Dir == "" {
 		return nil, nil //nolint:nilnil // an agent without a store builds with what its host has
 	}

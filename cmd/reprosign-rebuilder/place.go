@@ -18,14 +18,15 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/rebuilder"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// check refuses settings that the packages behind them would not notice, or
+// checkSettings refuses settings that the packages behind them would not notice, or
 // only at the first task.
-func (s settings) check() error {
+func checkSettings(s settings.Rebuilder) error {
 	if err := program.CheckRequired(
 		program.Required{Setting: "name", Value: s.Name, What: "the rebuilder's name in the policy"},
 		program.Required{Setting: "policy", Value: s.Policy, What: "the file with the pinned, signed policy"},
@@ -69,7 +70,7 @@ func (s settings) check() error {
 
 // makeDirectories creates the directories that the users of builds must pass through. It comes before
 // the spool and the store of packages, which would create a missing parent as private.
-func (s settings) makeDirectories() error {
+func makeDirectories(s settings.Rebuilder) error {
 	if err := makePassable(s.Sandbox.WorkDir); err != nil {
 		return fmt.Errorf("setting sandbox.work_dir: %w", err)
 	}
@@ -97,12 +98,12 @@ func makePassable(dir string) error {
 }
 
 // openSandbox probes with all that the agent has to hide.
-func openSandbox(ctx context.Context, s settings, log *slog.Logger) (*sandbox.Sandbox, error) {
+func openSandbox(ctx context.Context, s settings.Rebuilder, log *slog.Logger) (*sandbox.Sandbox, error) {
 	level := sandbox.Auto
 	if s.Sandbox.Level != "auto" {
 		level = attest.Isolation(s.Sandbox.Level)
 	}
-	secrets, sockets, err := s.secrets()
+	secrets, sockets, err := secretPaths(s)
 	if err != nil {
 		return nil, err
 	}
@@ -121,10 +122,10 @@ func withAdvice(err error) error {
 	return err
 }
 
-// secrets are the files and directories that no build may read, by absolute
+// secretPaths are the files and directories that no build may read, by absolute
 // path: a build has another working directory, and would miss them. For a key
 // in ssh-agent, the socket takes the place of the file.
-func (s settings) secrets() (secrets, sockets []string, err error) {
+func secretPaths(s settings.Rebuilder) (secrets, sockets []string, err error) {
 	secrets = append([]string{s.Spool}, s.Sandbox.Secrets...)
 	var files []string
 	for _, file := range []string{s.Key, s.NATS.Seed} {
@@ -153,9 +154,9 @@ func (s settings) secrets() (secrets, sockets []string, err error) {
 }
 
 // enabledBackends returns what the agent builds with. open opens sources that the coordinators store.
-func (s settings) enabledBackends(open func(context.Context, attest.Source) (io.ReadCloser, error)) ([]backend.Backend, error) {
+func enabledBackends(s settings.Rebuilder, open func(context.Context, attest.Source) (io.ReadCloser, error)) ([]backend.Backend, error) {
 	fetcher := backend.Fetcher{FileRoots: s.Sources.FileRoots, Open: open}
-	agent := backends.Agent{Settings: s.Settings, Fetcher: fetcher, Environments: s.Packages.Dir != ""}
+	agent := backends.Agent{Backends: s.Backends, Fetcher: fetcher, Environments: s.Packages.Dir != ""}
 	if agent.Environments {
 		agent.GoDir = filepath.Join(s.Packages.Dir, "go")
 	}

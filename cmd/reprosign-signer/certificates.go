@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/signer"
 	"github.com/reprosign/reprosign/signer/key"
 )
@@ -37,9 +38,9 @@ type loader struct {
 
 	holdSecureBoot func(*authenticode.Certificate, key.SHA256Key) error
 
-	listed      []signingkey.Key                  // in the last settings that could be read
-	loaded      map[certificate][sha256.Size]byte // digests of the files
-	held        map[string]signingkey.Certificate // by fingerprint; also those that left the settings
+	listed      []signingkey.Key                           // in the last settings that could be read
+	loaded      map[settings.Certificate][sha256.Size]byte // digests of the files
+	held        map[string]signingkey.Certificate          // by fingerprint; also those that left the settings
 	revocations openpgp.Revocations
 	told        string // the last error
 }
@@ -80,12 +81,12 @@ func (l *loader) report(ctx context.Context, err error) {
 }
 
 // loadAll loads the files that have changed since the last call.
-func (l *loader) loadAll(ctx context.Context, s settings) error {
+func (l *loader) loadAll(ctx context.Context, s settings.Signer) error {
 	if l.loaded == nil {
-		l.loaded = map[certificate][sha256.Size]byte{}
+		l.loaded = map[settings.Certificate][sha256.Size]byte{}
 		l.held = map[string]signingkey.Certificate{}
 	}
-	l.listed = s.uses().OpenPGP
+	l.listed = keyUses(s).OpenPGP
 	// First, because loading a file can fail, or wait for the device.
 	errs := []error{l.revoke(ctx)}
 	for _, entry := range s.Certificates {
@@ -97,8 +98,8 @@ func (l *loader) loadAll(ctx context.Context, s settings) error {
 		}
 		errs = append(errs, err)
 	}
-	for _, entry := range s.SecureBoot {
-		errs = append(errs, l.loadSecureBoot(ctx, s.uses(), entry))
+	for _, entry := range keyUses(s).SecureBoot {
+		errs = append(errs, l.loadSecureBoot(ctx, keyUses(s), entry))
 	}
 	return errors.Join(errs...)
 }
@@ -122,7 +123,7 @@ func (l *loader) revoke(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-func (l *loader) load(ctx context.Context, entry certificate, data []byte) error {
+func (l *loader) load(ctx context.Context, entry settings.Certificate, data []byte) error {
 	c, err := signingkey.Parse(entry.File, data)
 	if err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/signer"
 )
 
@@ -47,11 +48,11 @@ func TestACertificateIsLoadedOnceEvenBesideWrongOnes(t *testing.T) {
 	s := in.start(t)
 	other := install(t)
 	write(t, other.lapsed, "damaged")
-	list := append([]certificate{
+	list := append([]settings.Certificate{
 		{File: other.stable, Key: "deleted"}, {File: other.lapsed, Key: "lapsed"}, {File: in.path("absent.asc"), Key: "stable"}, {File: in.stable, Key: "lapsed"},
 	}, in.machine.settings.Certificates...)
 	for range 2 {
-		err := s.loadAll(t.Context(), settings{Certificates: list})
+		err := s.loadAll(t.Context(), settings.Signer{Certificates: list})
 		if err == nil {
 			t.Fatal("got no error")
 		}

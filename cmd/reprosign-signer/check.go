@@ -14,12 +14,13 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// check reports the settings without which the signer cannot start.
-func (s settings) check() error {
+// checkRequired reports the settings without which the signer cannot start.
+func checkRequired(s settings.Signer) error {
 	certificate := ""
 	if len(s.Certificates) > 0 {
 		certificate = s.Certificates[0].File
@@ -31,7 +32,7 @@ func (s settings) check() error {
 		program.Required{Setting: "state", Value: s.State, What: "the directory for the signer's state"},
 		program.Required{Setting: "nats.url", Value: s.NATS.URL, What: "the address of the message bus"},
 		program.Required{Setting: "nats.seed", Value: s.NATS.Seed, What: "the file with the nkey seed"},
-		program.Required{Setting: "nethsm.url", Value: s.deviceLocation(), What: "the address of the NetHSM; for development, set softkey.directory"},
+		program.Required{Setting: "nethsm.url", Value: deviceLocation(s), What: "the address of the NetHSM; for development, set softkey.directory"},
 		program.Required{Setting: "certificate.file", Value: certificate, What: "the OpenPGP certificate to sign with, in a table [[certificate]]; reprosign-signer certify creates one"},
 	)
 }
@@ -40,8 +41,8 @@ func checkCommand(environ []string) *cobra.Command {
 	return program.CheckCommand(environ, "Check whether a signer could start with these settings", defaults(), check)
 }
 
-func check(ctx context.Context, c *program.Checkup, s settings) {
-	if !c.Report("settings", "complete", s.check()) {
+func check(ctx context.Context, c *program.Checkup, s settings.Signer) {
+	if !c.Report("settings", "complete", checkRequired(s)) {
 		return
 	}
 	var newest *policy.Version
@@ -54,14 +55,14 @@ func check(ctx context.Context, c *program.Checkup, s settings) {
 	}
 	c.Directory("state", s.State)
 	device, err := openDevice(s, slog.New(slog.DiscardHandler))
-	if c.Report("device", s.deviceLocation(), err) {
+	if c.Report("device", deviceLocation(s), err) {
 		defer device.Close()
 		for _, configured := range s.Certificates {
 			found, err := checkCertificate(ctx, device, configured, s, newest)
 			c.Report("certificate "+configured.File, found, err)
 		}
-		for _, configured := range s.SecureBoot {
-			found, err := checkSecureBoot(ctx, device, s.uses(), configured, newest)
+		for _, configured := range keyUses(s).SecureBoot {
+			found, err := checkSecureBoot(ctx, device, keyUses(s), configured, newest)
 			c.Report("certificate "+configured.File, found, err)
 		}
 	}
@@ -69,7 +70,7 @@ func check(ctx context.Context, c *program.Checkup, s settings) {
 }
 
 // checkLinkKey checks that the settings and the policy name the same link key.
-func checkLinkKey(s settings, version *policy.Version) error {
+func checkLinkKey(s settings.Signer, version *policy.Version) error {
 	if s.LinkKey == "" {
 		return fmt.Errorf("policy %d names one; set link_key to its file", version.Serial)
 	}
@@ -82,7 +83,7 @@ func checkLinkKey(s settings, version *policy.Version) error {
 
 // checkCertificate checks that the device has the key of a certificate, and that the policy
 // has the certificate.
-func checkCertificate(ctx context.Context, device key.Device, configured certificate, s settings, version *policy.Version) (string, error) {
+func checkCertificate(ctx context.Context, device key.Device, configured settings.Certificate, s settings.Signer, version *policy.Version) (string, error) {
 	c, err := readCertificate(configured.File, s)
 	if err != nil {
 		return "", err

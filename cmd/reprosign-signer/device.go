@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/signer/key"
 )
 
@@ -22,13 +23,13 @@ type deviceSettings interface {
 }
 
 // devices returns the settings of every kind of device.
-func (s settings) devices() []deviceSettings {
-	return []deviceSettings{s.NetHSM, s.Softkey, gpgAgentDevice{s.GPGAgent, s.State}, pkcs11Device{s.PKCS11, s.State}}
+func devices(s settings.Signer) []deviceSettings {
+	return []deviceSettings{netHSMDevice(s.NetHSM), softkeyDevice(s.Softkey), gpgAgentDevice{s.GPGAgent, s.State}, pkcs11Device{s.PKCS11, s.State}}
 }
 
 // deviceLocation returns where the configured device is, "" if there is none.
-func (s settings) deviceLocation() string {
-	for _, d := range s.devices() {
+func deviceLocation(s settings.Signer) string {
+	for _, d := range devices(s) {
 		if _, value := d.location(); value != "" {
 			return value
 		}
@@ -37,13 +38,13 @@ func (s settings) deviceLocation() string {
 }
 
 // deviceHasCount reports whether the configured kind of device can count its signatures.
-func (s settings) deviceHasCount() bool { return s.PKCS11.URI == "" }
+func deviceHasCount(s settings.Signer) bool { return s.PKCS11.URI == "" }
 
 // openDevice opens the one device that is configured.
-func openDevice(s settings, log *slog.Logger) (key.Device, error) {
+func openDevice(s settings.Signer, log *slog.Logger) (key.Device, error) {
 	var all, set []string
 	var configured deviceSettings
-	for _, d := range s.devices() {
+	for _, d := range devices(s) {
 		setting, value := d.location()
 		all = append(all, setting)
 		if value != "" {
@@ -62,7 +63,7 @@ func openDevice(s settings, log *slog.Logger) (key.Device, error) {
 
 // askDevice asks the device for a count, which makes no signature. One key is enough to tell how
 // the device is: the others may be retired and deleted.
-func askDevice(ctx context.Context, device key.Device, list []certificate) (err error) {
+func askDevice(ctx context.Context, device key.Device, list []settings.Certificate) (err error) {
 	for _, c := range list {
 		if _, err = device.Signatures(ctx, c.Key); !errors.Is(err, key.ErrMisconfigured) {
 			break
@@ -75,7 +76,7 @@ func askDevice(ctx context.Context, device key.Device, list []certificate) (err 
 }
 
 // checkDevice returns what is wrong with the device or the way to it.
-func checkDevice(device key.Device, list []certificate) func(context.Context) error {
+func checkDevice(device key.Device, list []settings.Certificate) func(context.Context) error {
 	return func(ctx context.Context) error {
 		if err := askDevice(ctx, device, list); !errors.Is(err, key.ErrNoCount) {
 			return err
@@ -88,12 +89,12 @@ func checkDevice(device key.Device, list []certificate) func(context.Context) er
 const devicePause = 3 * time.Second
 
 // readCertificate reads a certificate that the signer can sign with, unless it has expired.
-func readCertificate(file string, s settings) (*openpgp.Certificate, error) {
+func readCertificate(file string, s settings.Signer) (*openpgp.Certificate, error) {
 	c, err := signingkey.Read(file)
 	if err != nil {
 		return nil, err
 	}
-	c, refusal, err := signingkey.State(s.State).Choose(c.With(s.revocations()))
+	c, refusal, err := signingkey.State(s.State).Choose(c.With(readRevocations(s)))
 	if err != nil {
 		return nil, err
 	}

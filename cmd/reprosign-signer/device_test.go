@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/softkey"
 )
@@ -74,7 +75,7 @@ func TestReadinessSaysWhatIsWrongWithTheDevice(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer device.Close()
-	check := checkDevice(device, []certificate{{Key: "deleted"}, {Key: "artifacts"}})
+	check := checkDevice(device, []settings.Certificate{{Key: "deleted"}, {Key: "artifacts"}})
 	if err := check(t.Context()); err != nil {
 		t.Error(err)
 	}
@@ -90,16 +91,22 @@ func TestReadinessSaysWhatIsWrongWithTheDevice(t *testing.T) {
 }
 
 func TestEveryTableForADeviceIsListed(t *testing.T) {
-	for field, value := range reflect.ValueOf(settings{}).Fields() {
-		if d, ok := value.Interface().(deviceSettings); ok && !slices.Contains(settings{}.devices(), d) {
-			t.Errorf("%s is missing in settings.devices", field.Name)
+	listed := []string{"log", "nats"} // the tables that are no devices
+	for _, d := range devices(settings.Signer{}) {
+		setting, _ := d.location()
+		table, _, _ := strings.Cut(setting, ".")
+		listed = append(listed, table)
+	}
+	for field := range reflect.TypeFor[settings.Signer]().Fields() {
+		if field.Type.Kind() == reflect.Struct && !slices.Contains(listed, field.Tag.Get("toml")) {
+			t.Errorf("%s is missing in devices", field.Name)
 		}
 	}
 }
 
 func TestExactlyOneDeviceMustBeConfigured(t *testing.T) {
-	both := settings{NetHSM: netHSMSettings{URL: "https://127.0.0.1:1"}, Softkey: softkeySettings{Directory: t.TempDir(), Insecure: true}}
-	for why, s := range map[string]settings{"set nethsm.url or softkey.directory": {}, "only one of nethsm.url and softkey.directory": both} {
+	both := settings.Signer{NetHSM: settings.NetHSM{URL: "https://127.0.0.1:1"}, Softkey: settings.Softkey{Directory: t.TempDir(), Insecure: true}}
+	for why, s := range map[string]settings.Signer{"set nethsm.url or softkey.directory": {}, "only one of nethsm.url and softkey.directory": both} {
 		if _, err := openDevice(s, slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), why) {
 			t.Errorf("got %v, want %q", err, why)
 		}

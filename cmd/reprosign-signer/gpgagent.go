@@ -4,19 +4,14 @@ import (
 	"log/slog"
 
 	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/signer/gpgagent"
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// gpgAgentSettings is the table [gpg_agent].
-type gpgAgentSettings struct {
-	Socket string `toml:"socket" help:"socket of a gpg-agent that has the keys"`
-	PIN    string `toml:"pin" help:"file with the card's PIN or the keys' passphrase"`
-}
-
 // gpgAgentDevice is an agent, with the directory in which the signer records a refused PIN.
 type gpgAgentDevice struct {
-	gpgAgentSettings
+	settings.GPGAgent
 	state string
 }
 

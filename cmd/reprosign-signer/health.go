@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/service/keyhealth"
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/signer"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/ledger"
@@ -23,7 +24,7 @@ import (
 type examiner struct {
 	*health.Recent
 
-	settings settings
+	settings settings.Signer
 	file     settingsFile
 	key      attest.VerifierKey // the statement key
 	device   key.Device
@@ -33,7 +34,7 @@ type examiner struct {
 	checkpoint atomic.Pointer[[]byte] // the newest that the ledger has verified
 }
 
-func newExaminer(s settings, file settingsFile, own attest.VerifierKey, device key.Device, memory *ledger.Ledger, service *signer.Signer) *examiner {
+func newExaminer(s settings.Signer, file settingsFile, own attest.VerifierKey, device key.Device, memory *ledger.Ledger, service *signer.Signer) *examiner {
 	e := &examiner{settings: s, file: file, key: own, device: device, memory: memory, service: service}
 	e.Recent = health.NewRecent(e.examine)
 	return e
@@ -54,7 +55,7 @@ func (e *examiner) revocations() [][]byte {
 	if current, err := e.file.read(); err == nil {
 		s.Certificates = current.Certificates
 	}
-	return s.revocations()
+	return readRevocations(s)
 }
 
 func (e *examiner) examine(ctx context.Context) []health.Finding {
@@ -79,7 +80,7 @@ func (e *examiner) examine(ctx context.Context) []health.Finding {
 	}
 	if now := time.Now(); err == nil && findings[0].Level == health.OK {
 		findings = slices.Concat(findings, health.OfPolicy(&newest.Policy, now), keyhealth.OfCertificates(&newest.Policy, held, now),
-			e.secureBoot(ctx, &newest.Policy, configured.uses(), works), health.OfOwnKey("signer", e.key, newest.SignerKey))
+			e.secureBoot(ctx, &newest.Policy, keyUses(configured), works), health.OfOwnKey("signer", e.key, newest.SignerKey))
 	}
 	return health.Merge(findings, unusable, device, outdated)
 }
@@ -118,7 +119,7 @@ func (e *examiner) examineLog(ctx context.Context) health.Finding {
 // certificates returns those that the signer can sign with or knows to be revoked, and findings
 // about configured files that it does not use. A device that fails as a whole says nothing about
 // single keys, so their certificates then count as held.
-func (e *examiner) certificates(ctx context.Context, loaded []*openpgp.Certificate, configured []certificate, deviceWorks bool) (held []keyhealth.Held, unusable []health.Finding) {
+func (e *examiner) certificates(ctx context.Context, loaded []*openpgp.Certificate, configured []settings.Certificate, deviceWorks bool) (held []keyhealth.Held, unusable []health.Finding) {
 	for _, c := range loaded {
 		held = append(held, keyhealth.Held{Certificate: c})
 	}

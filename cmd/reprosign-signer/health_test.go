@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/service/health"
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/signer/key"
 )
 
@@ -19,7 +20,7 @@ func TestEverybodyIsToldWhyTheDeviceDoesNotSign(t *testing.T) {
 		key.ErrUnavailable: "unavailable", context.DeadlineExceeded: "busy", key.ErrMisconfigured: "not the configured one",
 	} {
 		device := answering{answer: func() (uint64, error) { return 0, fmt.Errorf("at /run/socket: %w", kind) }}
-		f := ofDevice(askDevice(t.Context(), device, []certificate{{Key: "stable"}}), false)[0]
+		f := ofDevice(askDevice(t.Context(), device, []settings.Certificate{{Key: "stable"}}), false)[0]
 		if !f.ForEverybody() || !strings.Contains(f.Text, expected) || strings.Contains(f.Text, "/run") || !strings.Contains(f.Detail, "/run/socket") {
 			t.Errorf("%v: got %+v, expected %q", kind, f, expected)
 		}
@@ -28,7 +29,7 @@ func TestEverybodyIsToldWhyTheDeviceDoesNotSign(t *testing.T) {
 
 func TestADeviceWithoutACountIsReadyWithANote(t *testing.T) {
 	t.Parallel()
-	device, list := answering{answer: func() (uint64, error) { return 0, key.ErrNoCount }}, []certificate{{Key: "stable"}}
+	device, list := answering{answer: func() (uint64, error) { return 0, key.ErrNoCount }}, []settings.Certificate{{Key: "stable"}}
 	if err := checkDevice(device, list)(t.Context()); err != nil {
 		t.Error(err)
 	}

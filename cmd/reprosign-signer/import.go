@@ -73,7 +73,7 @@ func (m move) run(ctx context.Context, environ []string, stdout, stderr io.Write
 	if s.NetHSM.URL == "" {
 		return errors.New("no NetHSM is configured: set nethsm.url; a software key would be one more copy")
 	}
-	c, err := s.NetHSM.config(slog.New(slog.NewTextHandler(stderr, nil)))
+	c, err := netHSMDevice(s.NetHSM).config(slog.New(slog.NewTextHandler(stderr, nil)))
 	if err != nil {
 		return err
 	}
@@ -84,7 +84,7 @@ func (m move) run(ctx context.Context, environ []string, stdout, stderr io.Write
 		return err
 	}
 	defer old.Forget()
-	if err := s.uses().CheckOpenPGP(m.key, old.Certificate().SigningKey()); err != nil {
+	if err := keyUses(s).CheckOpenPGP(m.key, old.Certificate().SigningKey()); err != nil {
 		return err
 	}
 	written, err := m.isWritten(old.Certificate())

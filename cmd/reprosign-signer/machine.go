@@ -21,6 +21,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/ledger"
 )
@@ -28,7 +29,7 @@ import (
 // machine is the signer on this machine, for a command that a person runs beside it.
 type machine struct {
 	file     string // of the settings; empty if there is no signer here
-	settings settings
+	settings settings.Signer
 	stderr   io.Writer
 	device   key.Device // nil until a key is needed
 }
@@ -73,7 +74,7 @@ func findMachine(certificate string, environ []string, stderr io.Writer) (*machi
 		if err != nil {
 			return nil, err
 		}
-		if m.settings.uses().Has(fingerprint) {
+		if keyUses(m.settings).Has(fingerprint) {
 			return m, nil
 		}
 		first = cmp.Or(first, m)
@@ -122,7 +123,7 @@ func checkTrusted(path string) error {
 
 func (m *machine) ceremony(stdout io.Writer) signingkey.Ceremony {
 	return signingkey.Ceremony{
-		Settings: m.file, Keys: m.settings.uses().OpenPGP, State: signingkey.State(m.settings.State),
+		Settings: m.file, Keys: keyUses(m.settings).OpenPGP, State: signingkey.State(m.settings.State),
 		Open: m.openKey, OpenSecureBoot: m.openSecureBootKey, Facts: m.facts, Policy: sync.OnceValue(m.newestPolicy),
 		Now: time.Now().Truncate(time.Second), Out: stdout, Notes: m.stderr,
 	}
@@ -146,7 +147,7 @@ func (m *machine) openKey(ctx context.Context, id string) (crypto.Signer, error)
 	if err != nil {
 		return nil, adviseStart(err)
 	}
-	if err := m.settings.uses().CheckOpenPGP(id, k.Public()); err != nil {
+	if err := keyUses(m.settings).CheckOpenPGP(id, k.Public()); err != nil {
 		return nil, err
 	}
 	return key.Signer(ctx, k), nil
@@ -156,7 +157,7 @@ func (m *machine) openSecureBootKey(ctx context.Context, id string) (crypto.Sign
 	if err := m.connect(); err != nil {
 		return nil, err
 	}
-	k, err := openSecureBoot(ctx, m.device, m.settings.uses(), id)
+	k, err := openSecureBoot(ctx, m.device, keyUses(m.settings), id)
 	if err != nil {
 		return nil, adviseStart(err)
 	}

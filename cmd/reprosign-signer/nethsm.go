@@ -7,26 +7,16 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/secrettext"
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
 
-// netHSMSettings is the table [nethsm].
-type netHSMSettings struct {
-	URL        string `toml:"url" help:"address of the NetHSM"`
-	Trust      string `toml:"trust" help:"sha256:<TLS fingerprint>, system or insecure-plain-http"`
-	User       string `toml:"user" help:"name of the operator on the NetHSM"`
-	Passphrase string `toml:"passphrase" help:"file with the operator's passphrase"`
-	Workers    int    `toml:"workers" help:"number of signatures at the same time, 1 to 4"`
+type netHSMDevice settings.NetHSM
 
-	// Only reprosign hsm reads these.
-	Tag  string `toml:"tag" help:"tag of the operator and its keys"`
-	Boot string `toml:"boot" help:"attended or unattended"`
-}
+func (s netHSMDevice) location() (setting, value string) { return "nethsm.url", s.URL }
 
-func (s netHSMSettings) location() (setting, value string) { return "nethsm.url", s.URL }
-
-func (s netHSMSettings) open(log *slog.Logger) (key.Device, error) {
+func (s netHSMDevice) open(log *slog.Logger) (key.Device, error) {
 	c, err := s.config(log)
 	if err != nil {
 		return nil, err
@@ -38,7 +28,7 @@ func (s netHSMSettings) open(log *slog.Logger) (key.Device, error) {
 	return device, nil
 }
 
-func (s netHSMSettings) config(log *slog.Logger) (nethsm.Config, error) {
+func (s netHSMDevice) config(log *slog.Logger) (nethsm.Config, error) {
 	trust, err := nethsm.ParseTrust(s.Trust)
 	if err != nil {
 		return nethsm.Config{}, fmt.Errorf("setting nethsm.trust: %w", err)
@@ -51,7 +41,7 @@ var errPassphraseFile = errors.New("passphrase of the device's operator")
 
 // readPassphrase is called each time the passphrase is needed, so that it can be replaced while
 // the signer runs.
-func (s netHSMSettings) readPassphrase() (string, error) {
+func (s netHSMDevice) readPassphrase() (string, error) {
 	data, err := config.ReadPassphraseFile(s.Passphrase)
 	if err != nil {
 		return "", fmt.Errorf("%w: %w: %w", key.ErrMisconfigured, errPassphraseFile, err)

@@ -5,19 +5,14 @@ import (
 	"log/slog"
 
 	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/pkcs11"
 )
 
-// pkcs11Settings is the table [pkcs11].
-type pkcs11Settings struct {
-	URI string `toml:"uri" help:"PKCS #11 URI of the token and its module"`
-	PIN string `toml:"pin" help:"file with the token's PIN"`
-}
-
 // pkcs11Device is a token, with the directory in which the signer records a refused PIN.
 type pkcs11Device struct {
-	pkcs11Settings
+	settings.PKCS11
 	state string
 }
 

@@ -15,68 +15,39 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/signer"
 	"github.com/reprosign/reprosign/signer/ledger"
 	"github.com/reprosign/reprosign/signer/promise"
 )
 
-// settings are the signer's; deploy/config/signer.toml explains each.
-type settings struct {
-	Name    string      `toml:"name" help:"name of the statement key in the policy"`
-	Policy  string      `toml:"policy" help:"file with the pinned, signed policy"`
-	Key     string      `toml:"key" help:"file with the statement key"`
-	LinkKey string      `toml:"link_key" help:"file with the key that signs attestations for repro-threshold"`
-	State   string      `toml:"state" help:"directory for the signer's state, with its copy of the log"`
-	NextLog string      `toml:"next_log" help:"origin of a next log to follow although it lacks verified entries"`
-	Listen  string      `toml:"listen" help:"address for metrics and health checks"`
-	Log     program.Log `toml:"log"`
-	NATS    program.Bus `toml:"nats"`
-
-	// Each kind of device has a table, and is listed in [settings.devices].
-	NetHSM   netHSMSettings   `toml:"nethsm"`
-	GPGAgent gpgAgentSettings `toml:"gpg_agent"`
-	PKCS11   pkcs11Settings   `toml:"pkcs11"`
-	Softkey  softkeySettings  `toml:"softkey"`
-
-	// Certificates are in the file alone: a list of tables has no flag.
-	Certificates []certificate    `toml:"certificate"`
-	SecureBoot   []signingkey.Key `toml:"secure_boot"`
-}
-
-// uses returns the tables of both kinds.
-func (s settings) uses() signingkey.Uses {
-	u := signingkey.Uses{SecureBoot: s.SecureBoot}
+// keyUses returns the tables of both kinds.
+func keyUses(s settings.Signer) signingkey.Uses {
+	var u signingkey.Uses
 	for _, c := range s.Certificates {
 		u.OpenPGP = append(u.OpenPGP, signingkey.Key{File: c.File, ID: c.Key})
+	}
+	for _, c := range s.SecureBoot {
+		u.SecureBoot = append(u.SecureBoot, signingkey.Key{File: c.File, ID: c.Key})
 	}
 	return u
 }
 
-// revocations returns all that the signer's files have now.
-func (s settings) revocations() openpgp.Revocations {
-	return signingkey.Revocations(s.uses().OpenPGP, signingkey.State(s.State))
+// readRevocations returns all that the signer's files have now.
+func readRevocations(s settings.Signer) openpgp.Revocations {
+	return signingkey.Revocations(keyUses(s).OpenPGP, signingkey.State(s.State))
 }
 
-// certificate is an OpenPGP certificate and the id of its key in the device.
-type certificate struct {
-	File string `toml:"file"`
-	Key  string `toml:"key"`
-
-	// Only reprosign hsm reads these.
-	Type   string `toml:"type"`
-	UserID string `toml:"user_id"`
-}
-
-func defaults() settings {
-	var s settings
-	s.Log = program.DefaultLog
+func defaults() settings.Signer {
+	var s settings.Signer
+	s.Log = settings.DefaultLog
 	s.NetHSM.Workers = 2
 	return s
 }
 
 func newCommand(environ []string) *cobra.Command {
 	var cmd *cobra.Command
-	run := func(ctx context.Context, s settings) error {
+	run := func(ctx context.Context, s settings.Signer) error {
 		return serve(ctx, s, config.Source{File: cmd.Flag("config").Value.String()})
 	}
 	cmd = program.Command(environ, "reprosign-signer", "Decide which releases may be signed, and have the HSM sign them", defaults(), run)
@@ -84,8 +55,8 @@ func newCommand(environ []string) *cobra.Command {
 	return cmd
 }
 
-func serve(ctx context.Context, s settings, from config.Source) error {
-	if err := s.check(); err != nil {
+func serve(ctx context.Context, s settings.Signer, from config.Source) error {
+	if err := checkRequired(s); err != nil {
 		return err
 	}
 	p, err := program.New(s.Log, s.Listen)
@@ -146,8 +117,8 @@ func serve(ctx context.Context, s settings, from config.Source) error {
 		}
 		state := signingkey.State(s.State)
 		counts := newDeviceCounts(ctx, device, state, file.deviceReplaced, p.Log)
-		if !s.deviceHasCount() {
-			counts.withoutCount(s.uses())
+		if !deviceHasCount(s) {
+			counts.withoutCount(keyUses(s))
 		}
 		p.Measure(service, memory, book, counts)
 		waiting := &waitingSigner{Signer: service}

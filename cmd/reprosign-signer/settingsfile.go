@@ -7,12 +7,13 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/service/health"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
 // settingsFile tells how the file of a running signer has changed. Flags and variables play no part.
 type settingsFile struct {
 	from  config.Source
-	first settings // at the start
+	first settings.Signer // at the start
 }
 
 func watchSettings(from config.Source) settingsFile {
@@ -21,7 +22,7 @@ func watchSettings(from config.Source) settingsFile {
 	return f
 }
 
-func (f settingsFile) read() (settings, error) { return config.Load(f.from, defaults()) }
+func (f settingsFile) read() (settings.Signer, error) { return config.Load(f.from, defaults()) }
 
 // deviceReplaced reports whether the file names another NetHSM than at the start.
 func (f settingsFile) deviceReplaced() bool {
@@ -30,14 +31,14 @@ func (f settingsFile) deviceReplaced() bool {
 }
 
 // examine reports a result of [settingsFile.read] with which the next start would differ from the last.
-func (f settingsFile) examine(now settings, unreadable error) []health.Finding {
+func (f settingsFile) examine(now settings.Signer, unreadable error) []health.Finding {
 	finding := health.Finding{Level: health.Warning, Topic: health.Signer, Name: "settings"}
 	now.NetHSM.Tag, now.NetHSM.Boot = f.first.NetHSM.Tag, f.first.NetHSM.Boot // the signer does not use them
 	switch {
 	case unreadable != nil:
 		finding.Text, finding.Detail = "the signer cannot read its settings any more", unreadable.Error()
 		finding.Advice = "fix the file, or the signer will not start again"
-	case !slices.Equal(now.devices(), f.first.devices()):
+	case !slices.Equal(devices(now), devices(f.first)):
 		finding.Text = "the running signer has other settings for its device than its file"
 		finding.Detail = fmt.Sprintf("%s has changed since process %d started", f.from.File, os.Getpid())
 		finding.Advice = "check the file, for a NetHSM with `reprosign hsm check`; then restart the signer: " +

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -19,13 +20,13 @@ func installSubkeys(t *testing.T, k oldKey, secretKey string) *installation {
 	in.settings = in.path("signer.toml")
 	in.stable = in.path("stable.asc")
 	in.lapsed = in.path("lapsed.asc")
-	settings := fmt.Appendf(nil, "state = %q\n%s\n", in.path("state"), content(t, i.settings))
+	text := fmt.Appendf(nil, "state = %q\n%s\n", in.path("state"), content(t, i.settings))
 	for n, id := range []string{"stable", "lapsed"} {
 		_, err := i.run(t, "--key", id, "--out", in.path(id+".asc"), "--fingerprint", k.fingerprints[1+n])
 		testkit.Check(t, err)
-		settings = fmt.Appendf(settings, "[[certificate]]\nfile = %q\nkey = %q\n", in.path(id+".asc"), id)
+		text = fmt.Appendf(text, "[[certificate]]\nfile = %q\nkey = %q\n", in.path(id+".asc"), id)
 	}
-	write(t, in.settings, string(settings))
+	write(t, in.settings, string(text))
 	in.machine = testkit.Must(openMachine(in.settings, os.Environ(), io.Discard))
 	t.Cleanup(in.machine.close)
 	testkit.Must(in.machine.openKey(t.Context(), "stable"))
@@ -91,7 +92,7 @@ func TestARevocationInOneFileHoldsForEveryFileWithThatKey(t *testing.T) {
 				t.Error("check accepts the first subkey")
 			}
 			// It still holds a certificate whose table was removed.
-			t.Log(running.loadAll(t.Context(), settings{Certificates: in.machine.settings.Certificates[1:]}))
+			t.Log(running.loadAll(t.Context(), settings.Signer{Certificates: in.machine.settings.Certificates[1:]}))
 			want("after a reload", running)
 
 			write(t, in.lapsed, before)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/client/logwatch"
 	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -23,18 +24,18 @@ func (a *app) logMonitorCommand() *cobra.Command {
 	var output string
 	defaults := logwatch.DefaultMonitor()
 	cmd := program.Command(environOf(a, defaults), "monitor [URL|DIR ...]", "Watch evidence logs and raise alarms", defaults,
-		func(ctx context.Context, s logwatch.Monitor) error {
+		func(ctx context.Context, s settings.Monitor) error {
 			a.begun = true
 			if err := oneOf("output", output, "text", "json"); err != nil {
 				return err
 			}
 			for _, url := range urls {
-				s.Logs = append(s.Logs, logwatch.Log{URL: url})
+				s.Logs = append(s.Logs, settings.WatchedLog{URL: url})
 			}
 			if once {
-				return s.Once(ctx, func(pass monitor.Pass) error { return a.printAlarms(pass, output) })
+				return logwatch.MonitorOnce(ctx, s, func(pass monitor.Pass) error { return a.printAlarms(pass, output) })
 			}
-			return s.Run(ctx)
+			return logwatch.RunMonitor(ctx, s)
 		})
 	cmd.Args = cobra.ArbitraryArgs
 	cmd.PreRunE = func(_ *cobra.Command, args []string) error {

@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/publisher/live"
 	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
 // app is one run of the command.
@@ -22,7 +23,7 @@ type app struct {
 	environ        []string
 
 	config       string // --config
-	settings     settings
+	settings     settings.CLI
 	settingFlags *pflag.FlagSet
 	begun        bool // the arguments were understood
 

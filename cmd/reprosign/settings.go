@@ -17,30 +17,14 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
 // systemConfig is read when the person has no configuration file.
 const systemConfig = "/etc/reprosign/config.toml"
 
-// settings are what a person would not like to type each time.
-type settings struct {
-	Role  string `toml:"role" help:"role on the bus: publisher or rebuilder"`
-	Name  string `toml:"name" help:"name on the bus, as in the policy"`
-	Key   string `toml:"key" help:"file with the publisher key; withdraw also takes an admin key"`
-	Trust string `toml:"trust" help:"trust file: the admins' newest trust.json or signed policy; an older one may still trust stolen keys"`
-	Color string `toml:"color" help:"auto, always or never"`
-	// Dashboard is asked where no identity is needed.
-	Dashboard string `toml:"dashboard" help:"URL of the dashboard; list uses it instead of the bus, and so does explain if no bus is set"`
-	NATS      struct {
-		URL      string          `toml:"url" help:"URL of the bus (NATS)"`
-		Seed     string          `toml:"seed" help:"file with the nkey seed"`
-		CA       string          `toml:"ca" help:"file with the certificate authority of the bus"`
-		Patience config.Duration `toml:"patience" help:"how long to retry while the bus or the coordinator is unavailable; 0s fails at once, unless the command waits for its --timeout"`
-	} `toml:"nats"`
-}
-
-func defaults() settings {
-	return settings{Role: string(bus.RolePublisher), Color: "auto"}
+func defaults() settings.CLI {
+	return settings.CLI{Role: string(bus.RolePublisher), Color: "auto"}
 }
 
 // connection names the settings of commands that talk to the coordinator.

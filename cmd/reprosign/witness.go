@@ -7,14 +7,15 @@ import (
 
 	"github.com/reprosign/reprosign/internal/client/logwatch"
 	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
 func (a *app) witnessCommand() *cobra.Command {
 	defaults := logwatch.DefaultWitness()
 	cmd := program.Command(environOf(a, defaults), "witness", "Cosign the checkpoints of logs", defaults,
-		func(ctx context.Context, s logwatch.Witness) error {
+		func(ctx context.Context, s settings.Witness) error {
 			a.begun = true
-			return s.Run(ctx)
+			return logwatch.RunWitness(ctx, s)
 		})
 	cmd.Long = `Cosign the checkpoints of logs (C2SP tlog-witness), for each log in the settings that asks for it.
 
@@ -25,9 +26,9 @@ who run the log. Create the state directory once, with reprosign witness init, a
   reprosign witness init --config witness.toml
   reprosign witness --config witness.toml`
 	begin := program.Command(environOf(a, defaults), "init", "Create the state directory of a witness with a new key", defaults,
-		func(_ context.Context, s logwatch.Witness) error {
+		func(_ context.Context, s settings.Witness) error {
 			a.begun = true
-			key, err := s.Init()
+			key, err := logwatch.InitWitness(s)
 			if err != nil {
 				return err
 			}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/format/derive"
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
@@ -65,7 +66,7 @@ func Check(r attest.Request) error {
 
 // Agent is what an agent gives its back-ends.
 type Agent struct {
-	Settings
+	settings.Backends
 
 	// Fetcher downloads sources.
 	Fetcher backend.Fetcher

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/cmd/internal/backends"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
@@ -41,13 +42,13 @@ func TestAPublisherLearnsWhatEveryRebuilderWouldRefuse(t *testing.T) {
 func TestEachBackendIsEnabledByItsOwnSetting(t *testing.T) {
 	enable := map[string]func(*backends.Agent){
 		"archlinux": func(a *backends.Agent) { a.Environments = true },
-		"command":   func(a *backends.Agent) { a.Commands = []backends.Command{pinned(t, "build")} },
+		"command":   func(a *backends.Agent) { a.Commands = []settings.Command{pinned(t, "build")} },
 		"debian":    func(a *backends.Agent) { a.Debian.Enabled = true },
 		"git":       func(a *backends.Agent) { a.Environments = true },
 		"golang":    func(a *backends.Agent) { a.Golang.Go = "/usr/bin/go" },
 	}
 	for _, name := range backends.Names() {
-		agent := backends.Agent{Settings: backends.Defaults()}
+		agent := backends.Agent{Backends: backends.Defaults()}
 		if enable[name] == nil {
 			t.Fatalf("this test does not know the setting that enables %s", name)
 		}
@@ -67,15 +68,15 @@ func TestSettingsThatCouldNotWorkAreRefused(t *testing.T) {
 	changed := pinned(t, "build")
 	changed.SHA256[0] ^= 1
 	for _, c := range []struct {
-		commands []backends.Command
+		commands []settings.Command
 		want     string
 	}{
 		{nil, "no back-end is configured"},
-		{[]backends.Command{pinned(t, "")}, "unique name"},
-		{[]backends.Command{pinned(t, "build"), pinned(t, "build")}, "unique name"},
-		{[]backends.Command{changed}, "not the pinned"},
+		{[]settings.Command{pinned(t, "")}, "unique name"},
+		{[]settings.Command{pinned(t, "build"), pinned(t, "build")}, "unique name"},
+		{[]settings.Command{changed}, "not the pinned"},
 	} {
-		_, err := backends.Agent{Settings: backends.Settings{Commands: c.commands}}.Enabled()
+		_, err := backends.Agent{Backends: settings.Backends{Commands: c.commands}}.Enabled()
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("got %v, want …%s…", err, c.want)
 		}
@@ -83,11 +84,11 @@ func TestSettingsThatCouldNotWorkAreRefused(t *testing.T) {
 }
 
 // pinned installs an executable.
-func pinned(t *testing.T, name string) backends.Command {
+func pinned(t *testing.T, name string) settings.Command {
 	t.Helper()
 	path, content := filepath.Join(t.TempDir(), "executable"), []byte("#!/bin/sh\n")
 	if err := os.WriteFile(path, content, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	return backends.Command{Name: name, Path: path, SHA256: attest.SHA256(content)}
+	return settings.Command{Name: name, Path: path, SHA256: attest.SHA256(content)}
 }

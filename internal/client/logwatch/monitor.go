@@ -17,50 +17,13 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/monitor"
 )
 
-// Monitor has the settings of a monitor; deploy/config/monitor.toml explains each.
-type Monitor struct {
-	State   string          `toml:"state" help:"directory for the state of the monitor"`
-	Trust   string          `toml:"trust" help:"trust file for logs without one of their own"`
-	Every   config.Duration `toml:"every" help:"time between two checks of a log"`
-	Webhook string          `toml:"webhook" help:"file with the URL to which alarms are posted"`
-	Metrics string          `toml:"metrics" help:"address for metrics and health checks"`
-	// MaxSerial and HSMCount are for the logs that do not set their own.
-	MaxSerial int64  `toml:"max_serial" help:"highest expected serial of a policy; 0 means any"`
-	HSMCount  string `toml:"hsm_count" help:"URL of the signer's metrics listener"`
-	Patience  struct {
-		Unreachable config.Duration `toml:"unreachable" help:"how long a log may be unreachable"`
-		Evidence    config.Duration `toml:"evidence" help:"how long evidence may be missing after a decision"`
-		HSM         config.Duration `toml:"hsm" help:"how long the HSM may count more signatures than the log"`
-		Expiry      config.Duration `toml:"expiry" help:"how long before a policy or key expires to raise an alarm"`
-		Stale       config.Duration `toml:"stale" help:"how old a checkpoint may be; 0s means as in the policy"`
-	} `toml:"patience"`
-	Logs []Log       `toml:"logs"` // only in the file: a list of tables has no flag
-	Log  program.Log `toml:"log"`
-}
-
-// Log is a log to watch. Settings other than URL default to those of the [Monitor].
-type Log struct {
-	URL       string `toml:"url"`
-	Trust     string `toml:"trust"`
-	MaxSerial int64  `toml:"max_serial"`
-	HSMCount  string `toml:"hsm_count"`
-
-	Indexes []Index `toml:"indexes"`
-}
-
-// Index is a published repository index to compare with the log.
-type Index struct {
-	Suite string `toml:"suite"`
-	Name  string `toml:"name"`
-	URL   string `toml:"url"` // of the index file
-}
-
 // DefaultMonitor returns the default settings.
-func DefaultMonitor() Monitor {
-	s := Monitor{Every: config.Duration(monitor.DefaultEvery), Log: program.DefaultLog}
+func DefaultMonitor() settings.Monitor {
+	s := settings.Monitor{Every: config.Duration(monitor.DefaultEvery), Log: settings.DefaultLog}
 	s.Patience.Unreachable = config.Duration(monitor.DefaultUnreachable)
 	s.Patience.Evidence = config.Duration(monitor.DefaultEvidence)
 	s.Patience.HSM = config.Duration(monitor.DefaultDevice)
@@ -68,9 +31,9 @@ func DefaultMonitor() Monitor {
 	return s
 }
 
-// Run watches the logs until ctx ends.
-func (s Monitor) Run(ctx context.Context) error {
-	c, p, err := s.prepare(s.Metrics)
+// RunMonitor watches the logs until ctx ends.
+func RunMonitor(ctx context.Context, s settings.Monitor) error {
+	c, p, err := prepareMonitor(s, s.Metrics)
 	if err != nil {
 		return err
 	}
@@ -85,10 +48,10 @@ func (s Monitor) Run(ctx context.Context) error {
 	})
 }
 
-// Once checks each log once, and passes the result to report. Then it returns
+// MonitorOnce checks each log once, and passes the result to report. Then it returns
 // [failure.Alarm] if there is an alarm, or else [failure.Unavailable] if something could not be read.
-func (s Monitor) Once(ctx context.Context, report func(monitor.Pass) error) (err error) {
-	c, _, err := s.prepare("")
+func MonitorOnce(ctx context.Context, s settings.Monitor, report func(monitor.Pass) error) (err error) {
+	c, _, err := prepareMonitor(s, "")
 	if err != nil {
 		return err
 	}
@@ -113,8 +76,8 @@ func (s Monitor) Once(ctx context.Context, report func(monitor.Pass) error) (err
 }
 
 // CheckMonitor reports whether a monitor could start, and read all that it watches.
-func CheckMonitor(ctx context.Context, c *program.Checkup, s Monitor) {
-	m, err := s.config()
+func CheckMonitor(ctx context.Context, c *program.Checkup, s settings.Monitor) {
+	m, err := monitorConfig(s)
 	if !c.Report("settings", "complete", err) {
 		return
 	}
@@ -136,9 +99,9 @@ func CheckMonitor(ctx context.Context, c *program.Checkup, s Monitor) {
 	}
 }
 
-// prepare returns the monitor's configuration, and a program that serves metrics at an address.
-func (s Monitor) prepare(metrics string) (monitor.Config, *program.Program, error) {
-	c, err := s.config()
+// prepareMonitor returns the monitor's configuration, and a program that serves metrics at an address.
+func prepareMonitor(s settings.Monitor, metrics string) (monitor.Config, *program.Program, error) {
+	c, err := monitorConfig(s)
 	if err != nil {
 		return c, nil, err
 	}
@@ -150,7 +113,7 @@ func (s Monitor) prepare(metrics string) (monitor.Config, *program.Program, erro
 	return c, p, nil
 }
 
-func (s Monitor) config() (monitor.Config, error) {
+func monitorConfig(s settings.Monitor) (monitor.Config, error) {
 	c := monitor.Config{
 		Dir: s.State, Every: time.Duration(s.Every),
 		Patience: monitor.Patience{
@@ -175,7 +138,7 @@ func (s Monitor) config() (monitor.Config, error) {
 	}
 	for _, l := range s.Logs {
 		l.Trust, l.MaxSerial, l.HSMCount = cmp.Or(l.Trust, s.Trust), cmp.Or(l.MaxSerial, s.MaxSerial), cmp.Or(l.HSMCount, s.HSMCount)
-		w, err := l.watched()
+		w, err := watched(l)
 		if err != nil {
 			return c, err
 		}
@@ -184,7 +147,7 @@ func (s Monitor) config() (monitor.Config, error) {
 	return c, nil
 }
 
-func (l Log) watched() (monitor.Watched, error) {
+func watched(l settings.WatchedLog) (monitor.Watched, error) {
 	var w monitor.Watched
 	if l.MaxSerial < 0 {
 		return w, failure.Usagef("setting max_serial is %d, must be 0 or a serial", l.MaxSerial)

@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/service/observe"
 	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/witness"
 )
 
@@ -22,22 +23,13 @@ const (
 	witnessIdleTimeout    = 5 * time.Minute // logs keep their connections
 )
 
-// Witness has the settings of a witness; deploy/config/witness.toml explains each.
-type Witness struct {
-	Name    string      `toml:"name" help:"name of the witness key"`
-	Key     string      `toml:"key" help:"file with the witness key"`
-	Logs    []string    `toml:"logs" help:"verifier keys of the logs to cosign; if a key is not named after its log, write the origin before it"`
-	State   string      `toml:"state" help:"directory for the state of the witness"`
-	Listen  string      `toml:"listen" help:"public address, host:port"`
-	Metrics string      `toml:"metrics" help:"address for metrics and health checks"`
-	Log     program.Log `toml:"log"`
+// DefaultWitness returns the default settings.
+func DefaultWitness() settings.Witness {
+	return settings.Witness{Listen: "127.0.0.1:8081", Log: settings.DefaultLog}
 }
 
-// DefaultWitness returns the default settings.
-func DefaultWitness() Witness { return Witness{Listen: "127.0.0.1:8081", Log: program.DefaultLog} }
-
-// Init creates the state directory for a new key, and returns its verifier key.
-func (s Witness) Init() (attest.VerifierKey, error) {
+// InitWitness creates the state directory for a new key, and returns its verifier key.
+func InitWitness(s settings.Witness) (attest.VerifierKey, error) {
 	key, err := config.LoadWitnessKey(s.Key, s.Name)
 	if err != nil {
 		return attest.VerifierKey{}, err
@@ -45,9 +37,9 @@ func (s Witness) Init() (attest.VerifierKey, error) {
 	return key.VerifierKey, witness.Create(s.State, key.VerifierKey)
 }
 
-// Run cosigns checkpoints until ctx ends.
-func (s Witness) Run(ctx context.Context) error {
-	if err := s.checkRequired(); err != nil {
+// RunWitness cosigns checkpoints until ctx ends.
+func RunWitness(ctx context.Context, s settings.Witness) error {
+	if err := checkRequired(s); err != nil {
 		return err
 	}
 	p, err := program.New(s.Log, s.Metrics)
@@ -77,8 +69,8 @@ func (s Witness) Run(ctx context.Context) error {
 }
 
 // CheckWitness reports whether a witness could start. It may be running already.
-func CheckWitness(_ context.Context, c *program.Checkup, s Witness) {
-	if !c.Report("settings", "complete", s.checkRequired()) {
+func CheckWitness(_ context.Context, c *program.Checkup, s settings.Witness) {
+	if !c.Report("settings", "complete", checkRequired(s)) {
 		return
 	}
 	key, err := config.LoadWitnessKey(s.Key, s.Name)
@@ -99,7 +91,7 @@ func CheckWitness(_ context.Context, c *program.Checkup, s Witness) {
 	c.Report("state", found, err)
 }
 
-func (s Witness) checkRequired() error {
+func checkRequired(s settings.Witness) error {
 	return program.CheckRequired(
 		program.Required{Setting: "name", Value: s.Name, What: "the witness key"},
 		program.Required{Setting: "key", Value: s.Key, What: "the file with the witness key"},

@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
 // CheckTime is how long a check may wait for an answer from another machine.
@@ -89,7 +90,7 @@ func (c *Checkup) Key(what, file, name string, lookup func(string) (attest.Verif
 }
 
 // Bus checks that a party can connect to the message bus.
-func (c *Checkup) Bus(ctx context.Context, role bus.Role, name string, s Bus) {
+func (c *Checkup) Bus(ctx context.Context, role bus.Role, name string, s settings.Bus) {
 	within, cancel := context.WithTimeout(ctx, CheckTime)
 	defer cancel()
 	conn, err := bus.Connect(within, bus.Config{

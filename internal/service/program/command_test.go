@@ -28,7 +28,7 @@ func TestExitStatusTellsMistakesFromFailures(t *testing.T) {
 		{[]string{"--listne", "x"}, nil, program.ExitUsage},
 		{[]string{"--listen"}, nil, program.ExitUsage},
 	} {
-		cmd := program.Command(nil, "reprosign-test", "Test", settings{}, func(context.Context, settings) error { return test.ends })
+		cmd := program.Command(nil, "reprosign-test", "Test", options{}, func(context.Context, options) error { return test.ends })
 		cmd.SetErr(&bytes.Buffer{})
 		cmd.SetArgs(append([]string{}, test.args...))
 		if status := program.Main(cmd); status != test.status {
@@ -42,7 +42,7 @@ func TestAnErrorCannotMoveTheCursor(t *testing.T) {
 	if err := os.WriteFile(file, []byte(`"na\u001b[31mme" = 1`+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd := program.Command(nil, "reprosign-test", "Test", settings{}, func(context.Context, settings) error { return nil })
+	cmd := program.Command(nil, "reprosign-test", "Test", options{}, func(context.Context, options) error { return nil })
 	var said bytes.Buffer
 	cmd.SetErr(&said)
 	cmd.SetArgs([]string{"--config", file})
@@ -68,9 +68,9 @@ func TestAnInterruptedCommandExitsAsAShellExpects(t *testing.T) {
 
 func TestAMistypedCommandIsAnsweredWithTheRightOne(t *testing.T) {
 	t.Parallel()
-	nothing := func(context.Context, settings) error { return nil }
-	cmd := program.Command(nil, "reprosign-test", "Test", settings{}, nothing)
-	cmd.AddCommand(program.Command(nil, "check", "Check", settings{}, nothing))
+	nothing := func(context.Context, options) error { return nil }
+	cmd := program.Command(nil, "reprosign-test", "Test", options{}, nothing)
+	cmd.AddCommand(program.Command(nil, "check", "Check", options{}, nothing))
 	for typed, want := range map[string]string{
 		"chekc": `unknown command "chekc" for "reprosign-test"; did you mean check?`,
 		"other": `unknown command "other" for "reprosign-test"`,
@@ -105,7 +105,7 @@ func TestACheckupGoesOnAfterAFailure(t *testing.T) {
 		"text": {"FAILED  policy: reading the pinned policy: ", "ok      state: " + dir + "/new/state, which will be created\n", "FAILED  spool: stat " + file + "/spool: not a directory\n"},
 		"json": {`"schema": "reprosign/check/v1"`, `"ok": false`, `"found": "` + dir + `/new/state, which will be created"`},
 	} {
-		cmd := program.CheckCommand(nil, "Check", settings{}, func(_ context.Context, c *program.Checkup, _ settings) {
+		cmd := program.CheckCommand(nil, "Check", options{}, func(_ context.Context, c *program.Checkup, _ options) {
 			c.Policy("")
 			c.Directory("state", filepath.Join(dir, "new/state"))
 			c.Directory("spool", filepath.Join(file, "spool"))

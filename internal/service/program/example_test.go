@@ -5,15 +5,16 @@ import (
 	"os"
 
 	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
 // The main function of a program that runs until it gets a signal.
 func Example() {
-	type settings struct {
-		Listen string      `toml:"listen" help:"address for metrics and health"`
-		Log    program.Log `toml:"log"`
+	type options struct {
+		Listen string       `toml:"listen" help:"address for metrics and health"`
+		Log    settings.Log `toml:"log"`
 	}
-	serve := func(ctx context.Context, s settings) error {
+	serve := func(ctx context.Context, s options) error {
 		p, err := program.New(s.Log, s.Listen)
 		if err != nil {
 			return err
@@ -24,6 +25,6 @@ func Example() {
 			return nil
 		})
 	}
-	defaults := settings{Listen: "127.0.0.1:9464", Log: program.Log{Format: "text", Level: "info"}}
+	defaults := options{Listen: "127.0.0.1:9464", Log: settings.Log{Format: "text", Level: "info"}}
 	os.Exit(program.Main(program.Command(os.Environ(), "reprosign-idle", "Wait for a signal", defaults, serve)))
 }

@@ -14,23 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/service/observe"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
-
-// Log has the settings of a program's log, which is written to standard error.
-type Log struct {
-	Format string `toml:"format" help:"text or json"`
-	Level  string `toml:"level" help:"debug, info, warn or error"`
-}
-
-// DefaultLog is text without debug messages.
-var DefaultLog = Log{Format: "text", Level: "info"}
-
-// Bus has the settings of a program's connection to the message bus.
-type Bus struct {
-	URL  string `toml:"url" help:"address of the message bus"`
-	Seed string `toml:"seed" help:"file with the nkey seed"`
-	CA   string `toml:"ca" help:"file with the certificate authority of the bus"`
-}
 
 // Program is a long-running program. Call Expect and Bus before Run; Measure, Live and
 // Diagnose may also be called while it runs.
@@ -49,7 +34,7 @@ type Program struct {
 
 // New returns a program with a log. It will serve metrics and health checks at the
 // address listen, or not at all if that is empty.
-func New(log Log, listen string) (*Program, error) {
+func New(log settings.Log, listen string) (*Program, error) {
 	logger, err := observe.NewLogger(os.Stderr, log.Format, log.Level)
 	if err != nil {
 		return nil, err
@@ -106,9 +91,9 @@ func (p *Program) alive(ctx context.Context) error {
 
 // Bus adds a readiness check for the connection to the message bus. It returns the
 // function that connects, as the named party. The caller closes the connection.
-func (p *Program) Bus(role bus.Role, name string) (connect func(context.Context, Bus) (*bus.Conn, error)) {
+func (p *Program) Bus(role bus.Role, name string) (connect func(context.Context, settings.Bus) (*bus.Conn, error)) {
 	met := p.Expect("nats")
-	return func(ctx context.Context, s Bus) (*bus.Conn, error) {
+	return func(ctx context.Context, s settings.Bus) (*bus.Conn, error) {
 		conn, err := bus.Connect(ctx, bus.Config{
 			URL: s.URL, CAFile: s.CA, SeedFile: s.Seed, Logger: p.Log,
 			Identity: bus.Identity{Role: role, Name: name},

@@ -18,13 +18,14 @@ import (
 
 	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-type settings struct {
-	Listen string      `toml:"listen" help:"address"`
-	Log    program.Log `toml:"log"`
+type options struct {
+	Listen string       `toml:"listen" help:"address"`
+	Log    settings.Log `toml:"log"`
 	NATS   struct {
-		program.Bus
+		settings.Bus
 		Replicas int `toml:"replicas" help:"servers"`
 	} `toml:"nats"`
 }
@@ -36,9 +37,9 @@ func TestSettingsComeFromFileThenEnvironmentThenFlags(t *testing.T) {
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	var got settings
+	var got options
 	cmd := program.Command([]string{"REPROSIGN_NATS_SEED=environment", "REPROSIGN_NATS_CA=environment"}, "reprosign-test", "Test",
-		settings{Log: program.DefaultLog}, func(_ context.Context, s settings) error {
+		options{Log: settings.DefaultLog}, func(_ context.Context, s options) error {
 			got = s
 			return nil
 		})
@@ -46,7 +47,7 @@ func TestSettingsComeFromFileThenEnvironmentThenFlags(t *testing.T) {
 	if err := cmd.ExecuteContext(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	want := settings{Listen: "file", Log: program.DefaultLog}
+	want := options{Listen: "file", Log: settings.DefaultLog}
 	want.NATS.URL, want.NATS.Seed, want.NATS.CA, want.NATS.Replicas = "file", "environment", "flag", 3
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("settings (-want +got):\n%s", diff)
@@ -55,12 +56,12 @@ func TestSettingsComeFromFileThenEnvironmentThenFlags(t *testing.T) {
 
 func TestSettingsInForceArePrintedWithoutSecrets(t *testing.T) {
 	t.Parallel()
-	type settings struct {
+	type options struct {
 		Listen string `toml:"listen" help:"address"`
 		DSN    string `toml:"dsn" secret:"true"`
 	}
-	cmd := program.Command([]string{"REPROSIGN_LISTEN=environment"}, "reprosign-test", "Test", settings{DSN: "password=hunter2"},
-		func(context.Context, settings) error {
+	cmd := program.Command([]string{"REPROSIGN_LISTEN=environment"}, "reprosign-test", "Test", options{DSN: "password=hunter2"},
+		func(context.Context, options) error {
 			t.Error("it runs")
 			return nil
 		})
@@ -78,7 +79,7 @@ func TestSettingsInForceArePrintedWithoutSecrets(t *testing.T) {
 func TestSettingsThatAreNoneEndTheProgramBeforeItRuns(t *testing.T) {
 	t.Parallel()
 	for _, args := range [][]string{{"--nats-host", "x"}, {"argument"}, {"--config", "/nonexistent"}} {
-		cmd := program.Command(nil, "reprosign-test", "Test", settings{}, func(context.Context, settings) error {
+		cmd := program.Command(nil, "reprosign-test", "Test", options{}, func(context.Context, options) error {
 			t.Errorf("%q: it runs", args)
 			return nil
 		})
@@ -115,7 +116,7 @@ func (c counted) Collectors() []prometheus.Collector { return []prometheus.Colle
 func TestProgramIsReadyWhenWhatItExpectsHolds(t *testing.T) {
 	t.Parallel()
 	address := boxtest.Address(t)
-	p, err := program.New(program.Log{Format: "text", Level: "error"}, address)
+	p, err := program.New(settings.Log{Format: "text", Level: "error"}, address)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -145,7 +146,7 @@ func TestProgramIsReadyWhenWhatItExpectsHolds(t *testing.T) {
 
 func TestGivingUpWhenAskedToStopIsNoError(t *testing.T) {
 	t.Parallel()
-	p, err := program.New(program.DefaultLog, "")
+	p, err := program.New(settings.DefaultLog, "")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,71 @@
+package settings
+
+// Signer is signer.toml.
+type Signer struct {
+	Name    string `toml:"name" help:"name of the statement key in the policy"`
+	Policy  string `toml:"policy" help:"file with the pinned, signed policy"`
+	Key     string `toml:"key" help:"file with the statement key"`
+	LinkKey string `toml:"link_key" help:"file with the key that signs attestations for repro-threshold"`
+	State   string `toml:"state" help:"directory for the signer's state, with its copy of the log"`
+	NextLog string `toml:"next_log" help:"origin of a next log to follow although it lacks verified entries"`
+	Listen  string `toml:"listen" help:"address for metrics and health checks"`
+	Log     Log    `toml:"log"`
+	NATS    Bus    `toml:"nats"`
+
+	// Each kind of device has a table. Exactly one must be set.
+	NetHSM   NetHSM   `toml:"nethsm"`
+	GPGAgent GPGAgent `toml:"gpg_agent"`
+	PKCS11   PKCS11   `toml:"pkcs11"`
+	Softkey  Softkey  `toml:"softkey"`
+
+	// Certificates are in the file alone: a list of tables has no flag.
+	Certificates []Certificate `toml:"certificate"`
+	SecureBoot   []SecureBoot  `toml:"secure_boot"`
+}
+
+// NetHSM is the table [nethsm].
+type NetHSM struct {
+	URL        string `toml:"url" help:"address of the NetHSM"`
+	Trust      string `toml:"trust" help:"sha256:<TLS fingerprint>, system or insecure-plain-http"`
+	User       string `toml:"user" help:"name of the operator on the NetHSM"`
+	Passphrase string `toml:"passphrase" help:"file with the operator's passphrase"`
+	Workers    int    `toml:"workers" help:"number of signatures at the same time, 1 to 4"`
+
+	// Only reprosign hsm reads these.
+	Tag  string `toml:"tag" help:"tag of the operator and its keys"`
+	Boot string `toml:"boot" help:"attended or unattended"`
+}
+
+// GPGAgent is the table [gpg_agent].
+type GPGAgent struct {
+	Socket string `toml:"socket" help:"socket of a gpg-agent that has the keys"`
+	PIN    string `toml:"pin" help:"file with the card's PIN or the keys' passphrase"`
+}
+
+// PKCS11 is the table [pkcs11].
+type PKCS11 struct {
+	URI string `toml:"uri" help:"PKCS #11 URI of the token and its module"`
+	PIN string `toml:"pin" help:"file with the token's PIN"`
+}
+
+// Softkey is the table [softkey].
+type Softkey struct {
+	Directory string `toml:"directory" help:"directory with software keys, for development"`
+	Insecure  bool   `toml:"insecure" help:"permit software keys, which protect nothing"`
+}
+
+// Certificate is an OpenPGP certificate and the id of its key in the device.
+type Certificate struct {
+	File string `toml:"file"`
+	Key  string `toml:"key"`
+
+	// Only reprosign hsm reads these.
+	Type   string `toml:"type"`    // of the key; empty means any, and Ed25519 for a new one
+	UserID string `toml:"user_id"` // for a certificate that is still to be created
+}
+
+// SecureBoot is an X.509 certificate and the id of its key in the device.
+type SecureBoot struct {
+	File string `toml:"file"`
+	Key  string `toml:"key"`
+}
