@@ -30,7 +30,7 @@ var formats = map[policy.IndexFormat]format{
 func (l List) format() (format, error) {
 	f, known := formats[l.Format]
 	if !known {
-		return f, malformed("format %q, expected one of %v", clip(string(l.Format)), slices.Sorted(maps.Keys(formats)))
+		return f, malformed("format %.80q, expected one of %v", l.Format, slices.Sorted(maps.Keys(formats)))
 	}
 	return f, nil
 }

@@ -155,7 +155,7 @@ func (x Index) check(f format) error {
 	}
 	if x.Snapshot != "" {
 		if at, err := time.Parse(SnapshotForm, x.Snapshot); err != nil || at.Format(SnapshotForm) != x.Snapshot {
-			return fmt.Errorf("snapshot %q is not a time such as %s", clip(x.Snapshot), SnapshotForm)
+			return fmt.Errorf("snapshot %.80q is not a time such as %s", x.Snapshot, SnapshotForm)
 		}
 	}
 	return f.check(x)
@@ -189,7 +189,7 @@ func (p Package) order() string { return p.Name + " " + p.Architecture }
 
 func checkWord(s string) error {
 	if s == "" || len(s) > attest.MaxText || strings.ContainsFunc(s, func(c rune) bool { return c <= ' ' || c > '~' }) || strings.Contains(s, "/") {
-		return fmt.Errorf("%q is not a word of 1 to %d printable ASCII characters without a slash", clip(s), attest.MaxText)
+		return fmt.Errorf("%.80q is not a word of 1 to %d printable ASCII characters without a slash", s, attest.MaxText)
 	}
 	return nil
 }
@@ -201,10 +201,8 @@ func checkPath(s string) error {
 	}
 	for name := range strings.SplitSeq(s, "/") {
 		if err := attest.CheckArtifactName(name); err != nil {
-			return fmt.Errorf("path %q: %w", clip(s), err)
+			return fmt.Errorf("path %.80q: %w", s, err)
 		}
 	}
 	return nil
 }
-
-func clip(s string) string { return s[:min(len(s), 80)] }

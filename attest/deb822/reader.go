@@ -79,14 +79,14 @@ func (r *Reader) add(line []byte) error {
 	r.text = append(append(r.text, line...), '\n')
 	if line[0] == ' ' || line[0] == '\t' {
 		if len(r.fields) == 0 {
-			return fmt.Errorf("%q continues a field, but there is none before it", clip(line))
+			return fmt.Errorf("%.80q continues a field, but there is none before it", line)
 		}
 		r.fields[len(r.fields)-1].end = len(r.text)
 		return nil
 	}
 	name, _, ok := bytes.Cut(line, []byte(":"))
 	if !ok || !isName(name) {
-		return fmt.Errorf("%q is not a field: a name, a colon and a value", clip(line))
+		return fmt.Errorf("%.80q is not a field: a name, a colon and a value", line)
 	}
 	for _, f := range r.fields {
 		if bytes.EqualFold(r.text[f.name:f.colon], name) {
@@ -118,6 +118,3 @@ func (r *Reader) paragraph() Paragraph {
 	}
 	return p
 }
-
-// clip keeps a hostile line from filling a log.
-func clip(line []byte) []byte { return line[:min(len(line), 80)] }

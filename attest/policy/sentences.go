@@ -15,7 +15,7 @@ func (p *Policy) Sentences() []string {
 	say := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
 	say("Policy %d is in force from %v until %v.", p.Serial, p.Issued, p.Expires)
 	say("Programs must support policy format %d to use it.", p.Format())
-	say("A change takes %d of %s: %s.", p.Admins.Threshold, number(len(p.Admins.Keys), "admin", "admins"), keyNames(p.Admins.Keys))
+	say("A change takes %d of %s: %s.", p.Admins.Threshold, plural(len(p.Admins.Keys), "admin", "admins"), keyNames(p.Admins.Keys))
 	if p.Approvers != nil {
 		say("Approvers who are no admins: %s.", keyNames(p.Approvers))
 	}
@@ -56,7 +56,7 @@ func (p *Policy) Sentences() []string {
 	}
 	for i := range p.Suites {
 		s := &p.Suites[i]
-		say("Suite %s signs %s when %d of %s agree.", s.Name, strings.Join(s.Kinds, ", "), s.Threshold, number(p.Operators(s), "operator", "operators"))
+		say("Suite %s signs %s when %d of %s agree.", s.Name, strings.Join(s.Kinds, ", "), s.Threshold, plural(p.Operators(s), "operator", "operators"))
 		say("  At most %d may disagree. When enough agree, the others have %v to answer. A release expires after %v, and is tried again %s.",
 			s.MaxDissent, s.Settle, s.Deadline, times(s.Retries))
 		say("  Builds with %s, isolated at least as %s, count. Recipes: %s.", strings.Join(s.Backends, ", "), s.MinIsolation, recipes(s))
@@ -139,7 +139,7 @@ func (p *Policy) witnesses() string {
 	if p.Witnesses.IsZero() {
 		return ", without witnesses"
 	}
-	return fmt.Sprintf(" by %s, cosigned by %d of %s: %s", p.Log.Operator, p.Witnesses.Quorum, number(len(p.Witnesses.Keys), "witness", "witnesses"), strings.Join(p.Witnesses.Names(), ", "))
+	return fmt.Sprintf(" by %s, cosigned by %d of %s: %s", p.Log.Operator, p.Witnesses.Quorum, plural(len(p.Witnesses.Keys), "witness", "witnesses"), strings.Join(p.Witnesses.Names(), ", "))
 }
 
 // Operators returns how many operators have rebuilders in a suite, whatever the architecture.
@@ -176,13 +176,6 @@ func partyNames(parties []Party) string {
 		keys[i] = p.Key
 	}
 	return keyNames(keys)
-}
-
-func number(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, many)
 }
 
 func recipes(s *Suite) string {

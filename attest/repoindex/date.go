@@ -51,7 +51,7 @@ func parseTime(text string) (time.Time, error) {
 			return t.Add(time.Duration(part("second")) * time.Second), nil
 		}
 	}
-	return time.Time{}, fmt.Errorf("%q is not a time in UTC like %q", clip(text), "Fri, 02 Jan 2026 03:04:05 UTC")
+	return time.Time{}, fmt.Errorf("%.80q is not a time in UTC like %q", text, "Fri, 02 Jan 2026 03:04:05 UTC")
 }
 
 // monthOf returns the month whose English name begins with text, or 0.

@@ -128,7 +128,7 @@ func (s *memberState) begin(line []byte) error {
 		return nil
 	}
 	if len(line) < 3 || len(line) > maxFieldName || line[0] != '%' || line[len(line)-1] != '%' || !isFieldName(line) {
-		return fmt.Errorf("%q is not a field", clip(line))
+		return fmt.Errorf("%.80q is not a field", line)
 	}
 	s.field = string(line)
 	s.kind = pacmanFields[s.field]
@@ -155,9 +155,9 @@ func (d *description) set(field, value string) error {
 	case len(value) > limit:
 		return fmt.Errorf("field %s has more than %d bytes", field, limit)
 	case field == "%NAME%" && value != d.name, field == "%VERSION%" && value != d.version:
-		return fmt.Errorf("%s %q does not match the name of the directory", field, clip(value))
+		return fmt.Errorf("%s %.80q does not match the name of the directory", field, value)
 	case field == "%FILENAME%" && (strings.HasPrefix(value, ".") || strings.Contains(value, "/")):
-		return fmt.Errorf("file name %q has a slash or begins with a dot, which pacman refuses", clip(value))
+		return fmt.Errorf("file name %.80q has a slash or begins with a dot, which pacman refuses", value)
 	}
 	d.fields[field] = value
 	return nil

@@ -76,7 +76,7 @@ func (e *Entry) setSHA256(text []byte) error {
 		e.irregular("SHA256", errors.New("has capitals, so it matches no file for clients"))
 	}
 	if e.SHA256.IsZero() {
-		return fmt.Errorf("package %q has no SHA256 of 64 hexadecimal digits, so withdrawals cannot be checked", clip(e.Name))
+		return fmt.Errorf("package %.80q has no SHA256 of 64 hexadecimal digits, so withdrawals cannot be checked", e.Name)
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ func readPackages(list string, r io.Reader, each func(Entry) error) error {
 		}
 		e.List, e.Relations = list, p.relations(e.SHA256)
 		if err := each(e); err != nil {
-			return fmt.Errorf("line %d, package %q: %w", p.fields[0].line, clip(e.Name), err)
+			return fmt.Errorf("line %d, package %.80q: %w", p.fields[0].line, e.Name, err)
 		}
 		return nil
 	})
@@ -115,7 +115,7 @@ func (e *Entry) setSource(text []byte) {
 	version, opened := strings.CutPrefix(strings.TrimLeft(rest, " \t"), "(")
 	version, closed := strings.CutSuffix(version, ")")
 	if !opened || !closed {
-		e.irregular("source", fmt.Errorf("%q is not name (version)", clip(text)))
+		e.irregular("source", fmt.Errorf("%.80q is not name (version)", text))
 		return
 	}
 	e.SourceVersion = version

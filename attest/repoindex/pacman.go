@@ -65,7 +65,7 @@ func readPacman(database io.Reader, each func(Entry) error) error {
 		}
 		directory, file, _ := strings.Cut(m.name, "/")
 		if err := d.count(file, m.size); err != nil {
-			return fmt.Errorf("%q: %w", clip(m.name), err)
+			return fmt.Errorf("%.80q: %w", m.name, err)
 		}
 		if m.directory {
 			continue // it says nothing to pacman
@@ -76,7 +76,7 @@ func readPacman(database io.Reader, each func(Entry) error) error {
 			}
 		}
 		if err := d.read(directory, file); err != nil {
-			return fmt.Errorf("%q: %w", clip(m.name), err)
+			return fmt.Errorf("%.80q: %w", m.name, err)
 		}
 	}
 }
@@ -137,7 +137,7 @@ func (d *databaseReader) finish() error {
 		err = d.each(e)
 	}
 	if err != nil {
-		return fmt.Errorf("%q: %w", clip(described.directory)+"/desc", err)
+		return fmt.Errorf("%.85q: %w", described.directory+"/desc", err)
 	}
 	return nil
 }

@@ -188,7 +188,7 @@ func (s *scanner) add(line []byte, begin int) error {
 			name = name[:len(name)-1]
 		}
 		if !isFieldName(name) {
-			return fmt.Errorf("%q is not a field", clip(line))
+			return fmt.Errorf("%.80q is not a field", line)
 		}
 		if len(p.fields) == maxFields {
 			return fmt.Errorf("paragraph has more than %d fields", maxFields)

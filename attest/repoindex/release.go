@@ -123,7 +123,7 @@ func releaseOf(p *Paragraph) (*Release, error) {
 	}
 	if until != "" && r.ValidUntil.Unix() <= 0 {
 		f := p.find("Valid-Until")
-		return nil, fmt.Errorf("line %d: %q is not a time after 1970 for apt, which ignores it", f.line, clip(until))
+		return nil, fmt.Errorf("line %d: %.80q is not a time after 1970 for apt, which ignores it", f.line, until)
 	}
 	if date == "" {
 		return nil, fmt.Errorf("line %d: paragraph has no field Date", p.fields[0].line)

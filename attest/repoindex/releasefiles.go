@@ -37,7 +37,7 @@ func filesOf(p *Paragraph) (files []File, lines []int, err error) {
 // add takes in the words of a line. digests are those of earlier lines of its section.
 func (r *releaseFiles) add(section string, words []string, line int, digests map[string]string) error {
 	if len(words) != 3 { // apt reads on over the end of a line
-		return fmt.Errorf("%q is not digest, size and name", clip(strings.Join(words, " ")))
+		return fmt.Errorf("%.80q is not digest, size and name", strings.Join(words, " "))
 	}
 	digest, name := words[0], words[2]
 	size, err := number([]byte(words[1]))
@@ -49,7 +49,7 @@ func (r *releaseFiles) add(section string, words []string, line int, digests map
 	}
 	place, known := r.places[name]
 	if earlier, repeated := digests[name]; repeated && earlier != digest || known && r.files[place].Size != size {
-		return fmt.Errorf("file %q is named with two different digests or sizes", clip(name))
+		return fmt.Errorf("file %.80q is named with two different digests or sizes", name)
 	}
 	digests[name] = digest
 	if odd := checkPath(name); odd != nil || !known && section != "SHA256" {
@@ -59,7 +59,7 @@ func (r *releaseFiles) add(section string, words []string, line int, digests map
 		case odd != nil:
 			return fmt.Errorf("list without a plain path: %w", odd)
 		default:
-			return fmt.Errorf("list %s is in %s and not in SHA256", clip(name), section)
+			return fmt.Errorf("list %.80s is in %s and not in SHA256", name, section)
 		}
 	}
 	if !known {

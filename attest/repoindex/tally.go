@@ -36,7 +36,7 @@ func (t *tally) add(e Entry) error {
 	}
 	key := [16]byte(name[:16])
 	if earlier, known := t.digests[key]; known && earlier != e.SHA256 {
-		return malformed("file %q is listed with two different SHA256 values", clip(e.File))
+		return malformed("file %.80q is listed with two different SHA256 values", e.File)
 	}
 	if t.digests[key] = e.SHA256; len(t.digests) > maxFiles {
 		return malformed("index has more than %d files", maxFiles)

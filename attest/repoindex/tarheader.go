@@ -72,14 +72,14 @@ func parseHeader(b *[tarBlock]byte) (header, error) {
 }
 
 func errNotPlain(name string) error {
-	return fmt.Errorf("%q is not a plain file or directory", clip(name))
+	return fmt.Errorf("%.80q is not a plain file or directory", name)
 }
 
 // memberName reads a name that is filled up with zeros.
 func memberName(text []byte) (string, error) {
 	text = bytes.TrimRight(text, "\x00")
 	if len(text) > maxPath || bytes.ContainsFunc(text, isControl) {
-		return "", fmt.Errorf("name %q has a control character or more than %d bytes", clip(text), maxPath)
+		return "", fmt.Errorf("name %.80q has a control character or more than %d bytes", text, maxPath)
 	}
 	return string(text), nil
 }
@@ -119,7 +119,7 @@ func (x *extension) add(kind byte, content []byte) (err error) {
 		digits, _, _ := strings.Cut(rest, " ")
 		length, err := strconv.ParseUint(digits, 10, 31)
 		if err != nil || int(length) > len(rest) || int(length) < len(digits)+2 || rest[length-1] != '\n' {
-			return fmt.Errorf("extended header with the damaged record %q", clip(rest))
+			return fmt.Errorf("extended header with the damaged record %.80q", rest)
 		}
 		key, value, _ := strings.Cut(rest[len(digits)+1:length-1], "=")
 		if err := x.set(key, value); err != nil {
@@ -145,7 +145,7 @@ func (x *extension) set(key, value string) (err error) {
 	case own && key == "size" && x.size == "":
 		x.size = value
 	case !slices.ContainsFunc(harmlessRecords, func(begin string) bool { return strings.HasPrefix(key, begin) }):
-		err = fmt.Errorf("extended header with the record %q, which is unknown, empty, repeated or global", clip(key))
+		err = fmt.Errorf("extended header with the record %.80q, which is unknown, empty, repeated or global", key)
 	}
 	return err
 }
@@ -156,7 +156,7 @@ func (x *extension) apply(h header) (*member, error) {
 		h.name = x.name
 	}
 	if x.size != "" && x.size != strconv.FormatInt(h.size, 10) {
-		return nil, fmt.Errorf("extended header with another size for %q", clip(h.name))
+		return nil, fmt.Errorf("extended header with another size for %.80q", h.name)
 	}
 	m := &member{name: h.name, size: h.size, directory: h.kind == tarDirectory || strings.HasSuffix(h.name, "/")}
 	if h.kind != tarFile && h.kind != tarOldFile && h.kind != tarDirectory || m.directory && m.size > 0 {

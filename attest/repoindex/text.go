@@ -40,10 +40,10 @@ func (a *alphabet) check(text string) error {
 	}
 	for i, c := range text {
 		if c >= 128 || !a[c] {
-			return fmt.Errorf("%q has the character %q", clip(text), c)
+			return fmt.Errorf("%.80q has the character %q", text, c)
 		}
 		if i == 0 && !first[c] {
-			return fmt.Errorf("%q begins with %q", clip(text), c)
+			return fmt.Errorf("%.80q begins with %q", text, c)
 		}
 	}
 	return nil
@@ -56,7 +56,7 @@ func checkPath(name string) error {
 		return err
 	}
 	if strings.Contains(name, "//") || strings.Contains(name, "/.") || strings.HasSuffix(name, "/") {
-		return fmt.Errorf("%q has a part that is empty or begins with a dot", clip(name))
+		return fmt.Errorf("%.80q has a part that is empty or begins with a dot", name)
 	}
 	return nil
 }
@@ -67,7 +67,7 @@ func number(text []byte) (int64, error) {
 	var n int64
 	for _, c := range text {
 		if n = 10*n + int64(c-'0'); c < '0' || c > '9' || n >= most {
-			return 0, fmt.Errorf("%q is not a number of bytes", clip(text))
+			return 0, fmt.Errorf("%.80q is not a number of bytes", text)
 		}
 	}
 	return n, nil
@@ -88,6 +88,3 @@ func toLower(text []byte) []byte {
 	}
 	return text
 }
-
-// clip shortens what an error quotes.
-func clip[T string | []byte](text T) T { return text[:min(len(text), 80)] }
