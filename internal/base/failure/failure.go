@@ -114,3 +114,11 @@ func Advice(err error) []string {
 		err = a.Unwrap()
 	}
 }
+
+// InlineAdvice puts an error's advice into its text, for places that show only the text.
+func InlineAdvice(err error) error {
+	for _, advice := range Advice(err) {
+		err = fmt.Errorf("%w; %s", err, advice)
+	}
+	return err
+}

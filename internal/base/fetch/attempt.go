@@ -7,12 +7,13 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"net"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/reprosign/reprosign/internal/base/httpclient"
 )
 
 var (
@@ -23,10 +24,7 @@ var (
 )
 
 // defaultHTTP needs no timeout for requests, since each attempt has its own.
-var defaultHTTP = &http.Client{Transport: &http.Transport{
-	Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: connectTimeout}).DialContext,
-	ForceAttemptHTTP2: true, IdleConnTimeout: time.Minute,
-}}
+var defaultHTTP = httpclient.New(httpclient.Options{Proxy: true, Redirects: true, DialTimeout: connectTimeout, IdleTimeout: time.Minute})
 
 // attempt downloads one URL once.
 func (c Client) attempt(ctx context.Context, from string, limit int64, use func(string, io.Reader) error) error {
@@ -118,16 +116,16 @@ func (c Client) openWeb(ctx context.Context, method string, u *url.URL) (*http.R
 func (c Client) request(ctx context.Context, method string, u *url.URL) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, method, u.String(), http.NoBody)
 	if err != nil {
-		return nil, withoutURL(err)
+		return nil, httpclient.WithoutURL(err)
 	}
 	// Transparent decompression would give other bytes than the mirror stores.
 	request.Header.Set("Accept-Encoding", "identity")
 	response, err := c.http().Do(request)
 	if errors.Is(err, errRedirect) {
-		return nil, withoutURL(err)
+		return nil, httpclient.WithoutURL(err)
 	}
 	if err != nil {
-		return nil, &temporary{error: withoutURL(err)}
+		return nil, &temporary{error: httpclient.WithoutURL(err)}
 	}
 	if response.StatusCode == http.StatusOK {
 		return response, nil
@@ -153,14 +151,6 @@ func (c Client) http() *http.Client {
 		return nil
 	}
 	return &client
-}
-
-// withoutURL removes the URL that package http adds to errors, with its query.
-func withoutURL(err error) error {
-	if e, ok := errors.AsType[*url.Error](err); ok {
-		return e.Err
-	}
-	return err
 }
 
 // statusError describes a response that is not the file.

@@ -14,11 +14,10 @@ type Streams struct {
 	Stdout, Stderr io.Writer
 }
 
-// Run runs a program of the system, such as an editor, until it ends.
+// Run runs a [Tool] in the caller's directory and environment. Its error names the program.
 func Run(ctx context.Context, s Streams, program string, args ...string) error {
-	command := exec.CommandContext(ctx, program, args...)
-	command.Stdin, command.Stdout, command.Stderr = s.Stdin, s.Stdout, s.Stderr
-	if err := command.Run(); err != nil {
+	tool := Tool{Program: program, Args: args, Streams: s}
+	if err := tool.Run(ctx); err != nil {
 		return fmt.Errorf("running %s: %w", filepath.Base(program), err)
 	}
 	return nil

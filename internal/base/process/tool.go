@@ -4,14 +4,16 @@ import (
 	"context"
 	"errors"
 	"os/exec"
+	"strings"
 	"syscall"
 )
 
-// Tool is a program of the system that runs with an environment of its own.
+// Tool is a program of the system that runs once.
 type Tool struct {
 	Program string
 	Args    []string
-	Env     []string // the whole environment
+	Dir     string   // the working directory; empty is the caller's
+	Env     []string // the whole environment; nil is the caller's
 	Streams
 	// Detached takes the terminal from the program and its children, so that they fail instead
 	// of asking a question that nobody answers.
@@ -22,8 +24,11 @@ type Tool struct {
 // cause of ctx.
 func (t Tool) Run(ctx context.Context) error {
 	command := exec.CommandContext(ctx, t.Program, t.Args...)
+	command.Dir = t.Dir
 	command.Env = t.Env
-	command.Stdin, command.Stdout, command.Stderr = t.Stdin, t.Stdout, t.Stderr
+	command.Stdin = t.Stdin
+	command.Stdout = t.Stdout
+	command.Stderr = t.Stderr
 	if t.Detached {
 		command.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 		command.Cancel = func() error { return syscall.Kill(-command.Process.Pid, syscall.SIGKILL) }
@@ -42,4 +47,14 @@ func (t Tool) Run(ctx context.Context) error {
 	default:
 		return err
 	}
+}
+
+// Output is [Tool.Run], and returns what the tool printed, also after an error. The standard
+// error has no white space at its ends. Neither is bounded, so the tool must be trusted.
+func (t Tool) Output(ctx context.Context) (stdout, stderr string, err error) {
+	var out, errs strings.Builder
+	t.Stdout = &out
+	t.Stderr = &errs
+	err = t.Run(ctx)
+	return out.String(), strings.TrimSpace(errs.String()), err
 }

@@ -30,6 +30,16 @@ func (p *Pauses) Wait(ctx context.Context) error { return Sleep(ctx, p.Next()) }
 // Reset begins again with the first pause. Call it after a success.
 func (p *Pauses) Reset() { p.bound = 0 }
 
+// Backoff returns first, doubled so many times, but at most longest. It is for callers that store
+// the number of attempts, and adds no [Jitter].
+func Backoff(first, longest time.Duration, doublings int) time.Duration {
+	pause := first
+	for ; doublings > 0 && pause < longest; doublings-- {
+		pause *= 2
+	}
+	return min(pause, longest)
+}
+
 // Jitter returns a time between half of d and d, at random.
 func Jitter(d time.Duration) time.Duration {
 	return d - rand.N(d/2+1) //nolint:gosec // spreads load, guards nothing

@@ -35,3 +35,11 @@ func TestWaitingEndsWithItsContext(t *testing.T) {
 		}
 	})
 }
+
+func TestBackoffDoublesWithoutOverflow(t *testing.T) {
+	for doublings, want := range map[int]time.Duration{-1: 3, 0: 3, 2: 12, 3: 20, 1000: 20} {
+		if got := retry.Backoff(3, 20, doublings); got != want {
+			t.Errorf("after %d doublings: got %v, want %v", doublings, got, want)
+		}
+	}
+}

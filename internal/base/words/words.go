@@ -21,12 +21,17 @@ func Count(n int, noun string) string {
 }
 
 // Or lists alternatives: "text, json or github".
-func Or(choices []string) string {
-	last := len(choices) - 1
+func Or(choices []string) string { return list(choices, " or ") }
+
+// And lists items: "a, b and c".
+func And(items []string) string { return list(items, " and ") }
+
+func list(items []string, conjunction string) string {
+	last := len(items) - 1
 	if last < 1 {
-		return strings.Join(choices, "")
+		return strings.Join(items, "")
 	}
-	return strings.Join(choices[:last], ", ") + " or " + choices[last]
+	return strings.Join(items[:last], ", ") + conjunction + items[last]
 }
 
 // Names lists the names of keys: "ada, grace".

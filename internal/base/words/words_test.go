@@ -18,3 +18,8 @@ func ExampleOr() {
 	// text
 	// text, json or github
 }
+
+func ExampleShell() {
+	fmt.Println(words.Shell("cp", "--to=a/b_1.0+c", "", "a b", "it's", "a$(b)c", "~"))
+	// Output: cp --to=a/b_1.0+c ” 'a b' 'it'\”s' 'a$(b)c' '~'
+}

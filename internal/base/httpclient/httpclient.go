@@ -1,0 +1,71 @@
+// Package httpclient makes the HTTP clients of all programs. The signer links it, so it imports
+// only the standard library. To download a file, use package fetch.
+package httpclient
+
+import (
+	"cmp"
+	"crypto/tls"
+	"errors"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"time"
+)
+
+// Options describe a client. With the zero value it talks to the host of the URL and to nobody
+// else, keeps no connection, and waits as long as the request's context allows.
+type Options struct {
+	Proxy     bool        // use the proxies that the environment names
+	Redirects bool        // follow redirects, instead of returning them as the response
+	RawBody   bool        // neither ask for compression nor undo it
+	HTTP1     bool        // do not offer HTTP/2
+	TLS       *tls.Config // nil trusts the system's authorities
+
+	DialTimeout      time.Duration
+	HandshakeTimeout time.Duration
+	Timeout          time.Duration // of a whole request
+	IdleTimeout      time.Duration // how long an unused connection is kept
+
+	MaxConns     int   // for each host; zero is no limit
+	MaxIdleConns int   // for each host; zero is MaxConns, or else the default of net/http
+	MaxHeader    int64 // bytes of a response's header; zero is the default of net/http
+}
+
+// New returns a client with connections of its own.
+func New(o Options) *http.Client {
+	transport := &http.Transport{
+		DialContext:            (&net.Dialer{Timeout: o.DialTimeout}).DialContext,
+		TLSClientConfig:        o.TLS,
+		TLSHandshakeTimeout:    o.HandshakeTimeout,
+		ForceAttemptHTTP2:      !o.HTTP1,
+		DisableCompression:     o.RawBody,
+		DisableKeepAlives:      o.IdleTimeout == 0,
+		IdleConnTimeout:        o.IdleTimeout,
+		MaxConnsPerHost:        o.MaxConns,
+		MaxIdleConnsPerHost:    cmp.Or(o.MaxIdleConns, o.MaxConns),
+		MaxResponseHeaderBytes: o.MaxHeader,
+	}
+	if o.Proxy {
+		transport.Proxy = http.ProxyFromEnvironment
+	}
+	client := &http.Client{Transport: transport, Timeout: o.Timeout}
+	if !o.Redirects {
+		client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	}
+	return client
+}
+
+// WithoutURL removes the URL that net/http adds to errors. Its path or query may be a secret.
+func WithoutURL(err error) error {
+	if e, ok := errors.AsType[*url.Error](err); ok {
+		return e.Err
+	}
+	return err
+}
+
+// IsLoopback reports whether the host of a URL is localhost or a loopback address.
+func IsLoopback(u *url.URL) bool {
+	address, err := netip.ParseAddr(u.Hostname())
+	return u.Hostname() == "localhost" || err == nil && address.IsLoopback()
+}

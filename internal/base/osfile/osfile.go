@@ -1,0 +1,61 @@
+// Package osfile answers small questions about files. To write one, use package durable.
+package osfile
+
+import (
+	"crypto/sha256"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// Exists reports whether a path leads to a file or a directory. Any error counts as no.
+func Exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+// NameExists is like [Exists], but a symbolic link counts even if it leads nowhere.
+func NameExists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+// IgnoreMissing drops the error that a file does not exist.
+func IgnoreMissing(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// Digest returns the SHA-256 and the size of a file.
+func Digest(path string) (attest.Digest, int64, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return attest.Digest{}, 0, err
+	}
+	defer f.Close()
+	return ReadDigest(f)
+}
+
+// ReadDigest is [Digest] for the rest of a reader.
+func ReadDigest(r io.Reader) (attest.Digest, int64, error) {
+	h := sha256.New()
+	size, err := io.Copy(h, r)
+	return attest.Digest(h.Sum(nil)), size, err
+}
+
+// ReadOSRelease returns the fields of an os-release(5) file.
+func ReadOSRelease(path string) (map[string]string, error) {
+	data, err := os.ReadFile(path)
+	fields := map[string]string{}
+	for line := range strings.Lines(string(data)) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		fields[name] = strings.Trim(value, `"'`)
+	}
+	return fields, err
+}
