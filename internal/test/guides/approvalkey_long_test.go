@@ -23,8 +23,8 @@ const signTag = `tag() (
 `
 
 func TestLongAKeyForApprovalsLivesAsThePageSays(t *testing.T) {
-	g := harness.NewGuide(t, "one")
-	one := g.Machines["one"]
+	g := harness.NewGuide(t, "approvals")
+	one := g.Machines["approvals"]
 	one.Run(t, `reprosign init --name log.example.org --user-id 'Example <packages@example.org>' --hsm software --snapshots none --dir ./reprosign
 cp reprosign/private/admin/example.pem alice.pem`)
 	one.Env = []string{"REPROSIGN_CONFIG=/home/reprosign/config.toml"}
@@ -35,19 +35,22 @@ git config --global user.name Carol
 git config --global user.email carol@example.org
 git init -q hello
 git -C hello commit -q --allow-empty -m first`)
+	harness.Expect(t, one.Run(t, `for name in carol dave; do reprosign keygen --role approver --name $name --out $name.pem >$name.pub; done
+reprosign approvals enable --suite stable --files
+reprosign approvals enable --suite releases --tags --tag-key-for hello --approver carol.pub --approver dave.pub`),
+		`"Example (approved, not rebuilt) <packages@example.org>"`)
 
-	_, printed := g.Follow(t, "operate/approvals.md", func(_ *harness.Machine, text string) {
-		switch {
-		case strings.Contains(text, "key revoke"): // both keys are in the policy
-			one.Run(t, signTag+"tag v1")
-		case strings.Contains(text, "--remove-certificate"):
-			one.Run(t, doctorSays+signTag+"says 'among the tag keys of suite releases lacks its revocation'\ntag v2")
+	_, printed := g.Follow(t, "operate/signing-key.md#keys-for-approvals", func(_ *harness.Machine, text string) {
+		if strings.Contains(text, "--remove-certificate") { // the old key signs until it is revoked
+			harness.Expect(t, one.Run(t, doctorSays+signTag+`tag v1
+reprosign-signer key revoke reprosign/certificates/releases_approved.asc --reason compromised --out revoked.asc
+cp revoked.asc reprosign/certificates/releases_approved.asc
+says 'among the tag keys of suite releases lacks its revocation'
+tag v2`), "approved tag v1 of hello", "made 1 signature by approval")
 		}
 	})
 	harness.Expect(t, printed,
-		`"Example (approved, not rebuilt) <packages@example.org>"`,
 		"reprosign policy edit --suite releases --tag-key reprosign/certificates/releases_approved.asc",
-		"approved tag v1 of hello", "made 1 signature by approval",
 		"suite releases will release hello from no tag that")
 	harness.Expect(t, one.Run(t, "ls trust/approved/*.pgp trust/approved/retired/*.pgp\ncat trust/approved/keys/*"),
 		"approved/stable.pgp", "approved/releases.pgp", "approved/retired/releases.pgp", "revoked at")

@@ -62,6 +62,7 @@ func TestLongASigningKeyLivesAsThePageSays(t *testing.T) {
 	one.Env = append(one.Env, "VERIFY="+python)
 	g.Machines["admin"].Run(t, "gpg --quick-generate-key alpha@example.org ed25519\ngpg --armor --export >admins.asc")
 	followTheHolders(t, g)
+	g.Others = []string{"approvals", "secureboot"}
 	_, printed := g.Follow(t, "operate/signing-key.md", func(_ *harness.Machine, text string) {
 		switch {
 		case strings.Contains(text, "unseal primary.sealed"):

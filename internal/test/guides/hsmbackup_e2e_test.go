@@ -57,7 +57,7 @@ reprosign hsm restore --rehearse --url https://192.0.2.3 --hsm-trust "$(reprosig
 reprosign hsm check $SHARES
 `
 
-// startHSM starts a new device, and returns the pin of its certificate.
+// startHSM starts a new device, and returns its TLS fingerprint.
 func startHSM(t *testing.T, m *harness.Machine, address string) string {
 	t.Helper()
 	m.Start(t, "reprosign-softhsm --listen "+address+":443")
@@ -77,10 +77,10 @@ func TestE2EALostHSMIsReplacedAsThePageSaysWithoutAFalseAlarm(t *testing.T) {
 	holder.Run(t, "for holder in first second third; do age-keygen -o $holder.key; age-keygen -y $holder.key >$holder.pub; done")
 	signer.Run(t, "reprosign init --snapshots none --name log.example.org --user-id Example --dir "+dir+" --hsm https://192.0.2.2 --hsm-trust "+startHSM(t, lost, "192.0.2.2")+
 		" --threshold 2 --holder first=first.pub --holder second=second.pub --holder third=third.pub")
-	signer.Env = []string{"REPROSIGN_CONFIG=" + dir + "/config.toml", "PIN=" + startHSM(t, g.Machines["spare"], "192.0.2.3")}
+	signer.Env = []string{"REPROSIGN_CONFIG=" + dir + "/config.toml", "FINGERPRINT=" + startHSM(t, g.Machines["spare"], "192.0.2.3")}
 	signer.Start(t, "reprosign run "+dir)
 
-	_, printed := g.Follow(t, "operate/hsm-backup.md", func(m *harness.Machine, _ string) {
+	_, printed := g.Follow(t, "operate/backup.md#back-up-the-hsm", func(m *harness.Machine, _ string) {
 		if m == holder {
 			signer.In(t, dir, withHolders+beforeTheLoss)
 			lost.Interrupt(t)

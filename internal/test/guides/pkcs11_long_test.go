@@ -20,7 +20,7 @@ func TestLongAPKCS11TokenSignsAsThePageSays(t *testing.T) {
 	t.Cleanup(func() { one.Run(t, "gpgconf --kill all") })
 	const again = `reprosign init --name log.example.org --user-id 'Example <packages@example.org>' --dir ./reprosign \
 	--hsm 'pkcs11:token=signing?module-path=/usr/lib/softhsm/libsofthsm2.so' `
-	_, printed := g.Follow(t, "operate/pkcs11.md", func(_ *harness.Machine, text string) {
+	_, printed := g.Follow(t, "operate/other-devices.md#pkcs-11", func(_ *harness.Machine, text string) {
 		if !strings.Contains(text, "reprosign init") {
 			return
 		}

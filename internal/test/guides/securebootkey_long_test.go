@@ -15,8 +15,8 @@ echo extendedKeyUsage=codeSigning >extensions
 openssl x509 -req -in request.pem -CA ca.pem -CAkey ca.key -extfile extensions -outform DER -out issued.crt`
 
 func TestLongAKeyForSecureBootLivesAsThePageSays(t *testing.T) {
-	g := harness.NewGuide(t, "one")
-	one := g.Machines["one"]
+	g := harness.NewGuide(t, "secureboot")
+	one := g.Machines["secureboot"]
 	one.Run(t, `reprosign init --name log.example.org --user-id 'Example <packages@example.org>' --hsm software --snapshots none --dir ./reprosign
 cp reprosign/private/admin/example.pem alice.pem`)
 	one.Env = []string{"REPROSIGN_CONFIG=/home/reprosign/config.toml"}
@@ -36,18 +36,23 @@ test $(grep -c secure_boot reprosign/signer.toml) = 1`)
 		t.Helper()
 		harness.Expect(t, one.Run(t, "! "+command), cause)
 	}
-	_, printed := g.Follow(t, "operate/secure-boot.md", func(_ *harness.Machine, text string) {
-		switch {
-		case strings.Contains(text, "--certificate issued.crt"):
-			one.Run(t, issueCertificate+"\nreprosign suite add testing --key alice.pem")
-			refuses("reprosign secure-boot enable --suite testing --certificate issued.crt", "give suite testing a key of its own")
-		case strings.Contains(text, "remove issued.crt"):
+	one.Ready(t)
+	enabled := one.Run(t, `reprosign secure-boot enable --suite stable
+reprosign-signer certify-secure-boot --config reprosign/signer.toml --key stable_secureboot --request --subject Example --out request.pem
+reprosign suite add testing
+`+issueCertificate)
+	refuses("reprosign secure-boot enable --suite testing --certificate issued.crt", "give suite testing a key of its own")
+	enabled += one.Run(t, `reprosign secure-boot enable --suite stable --certificate issued.crt
+reprosign secure-boot remove reprosign/certificates/stable_secureboot.crt`)
+
+	_, printed := g.Follow(t, "operate/signing-key.md#keys-for-secure-boot", func(_ *harness.Machine, text string) {
+		if strings.Contains(text, "remove issued.crt") {
 			refuses("reprosign secure-boot enable --suite stable --key-id third", "can have no more")
 		}
 	})
 	harness.Expect(t, printed, "no longer signs for Secure Boot in suite stable")
-	if strings.Contains(printed, "has not loaded") {
-		t.Errorf("the running signer missed a certificate:\n%s", printed)
+	if strings.Contains(enabled+printed, "has not loaded") {
+		t.Errorf("the running signer missed a certificate:\n%s", enabled+printed)
 	}
 	harness.Expect(t, one.Run(t, `cmp trust/secure-boot/stable.pem reprosign/certificates/stable_secureboot-2.crt
 test ! -e reprosign/certificates/third.crt
