@@ -19,7 +19,7 @@ import (
 var version string
 
 const help = `reprosign-pkcs11 loads a PKCS #11 module for reprosign-signer, which starts it.
-It has no commands of its own. See docs/operate/pkcs11.md in the manual of reprosign.
+It has no commands of its own. See docs/operate/other-devices.md in the manual of reprosign.
 `
 
 func main() {

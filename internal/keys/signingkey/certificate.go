@@ -37,7 +37,7 @@ func ParseKey(file string, data []byte, signing string) (Certificate, error) {
 	p, err := openpgp.ParsePublishedKey(data, signing)
 	if err != nil && LooksLikeX509(data) {
 		return Certificate{}, fmt.Errorf("certificate %s is X.509, not OpenPGP; one for Secure Boot is not extended or revoked, "+
-			"but added and removed with reprosign secure-boot (docs/operate/secure-boot.md)", file)
+			"but added and removed with reprosign secure-boot (docs/operate/signing-key.md)", file)
 	}
 	if errors.Is(err, openpgp.ErrUnsuitable) || errors.Is(err, openpgp.ErrOtherKey) {
 		return Certificate{}, fmt.Errorf("certificate %s: %w", file, err)

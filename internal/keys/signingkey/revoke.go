@@ -54,7 +54,7 @@ func (y Ceremony) Revoke(ctx context.Context, r Revoking) error {
 	y.advisePublishing(c)
 	why := "If the policy still names the key, new releases will wait for it. Add the next key (docs/operate/stolen-key.md), and remove this one"
 	if y.Policy().ApprovedUses(c.Fingerprint()) > 0 {
-		why = "When the policy has the next key for approvals (docs/operate/approvals.md), remove this one"
+		why = "When the policy has the next key for approvals (docs/operate/signing-key.md), remove this one"
 	}
 	y.notef("%s:\n  reprosign policy edit --remove-certificate %s --key KEY", why, c.Fingerprint())
 	return nil

@@ -164,7 +164,7 @@ repository whose index the old key signs.
   reprosign policy edit --remove-certificate %[4]s --key KEY
   reprosign publish REPOSITORY`
 
-const approvedRotationSteps = `Next steps (docs/operate/approvals.md). KEY is the file with an admin's key.
+const approvedRotationSteps = `Next steps (docs/operate/signing-key.md). KEY is the file with an admin's key.
 1. Store the certificates, and add the new one to the policy. The old key still signs:
   %s
   %s

@@ -14,6 +14,6 @@
 //  3. [Switch] waits for the missing signatures, submits the policy, and writes a
 //     record, which proves that the log under the new key continues the old one.
 //
-// docs/operate/keys-and-policy.md describes the steps for operators, and docs/spec/log.md the
+// docs/operate/next-log.md describes the steps for operators, and docs/spec/log.md the
 // files of the record.
 package logkey
