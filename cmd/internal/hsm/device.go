@@ -23,6 +23,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/keys/sealed"
 	"github.com/reprosign/reprosign/internal/operate/setup"
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/signer/nethsm"
 	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
 )
@@ -44,11 +45,11 @@ type Wanted struct {
 	NamespaceAdmin string // who adds keys; without a namespace, the device's administrator
 	BackupUser     string
 	Tag            string // of the operator and its keys
-	Keys           []setup.HeldCertificate
+	Keys           []settings.Certificate
 }
 
 func (w Wanted) names(id string) bool {
-	return slices.ContainsFunc(w.Keys, func(k setup.HeldCertificate) bool { return k.Key == id })
+	return slices.ContainsFunc(w.Keys, func(k settings.Certificate) bool { return k.Key == id })
 }
 
 // Access connects a [Device] with the person who runs the command. All functions but Holders are required.
@@ -119,10 +120,10 @@ func wantedBy(s *setup.Signer) Wanted {
 }
 
 // keysOf returns the tables [[certificate]] and [[secure_boot]].
-func keysOf(s *setup.Signer) []setup.HeldCertificate {
+func keysOf(s *setup.Signer) []settings.Certificate {
 	keys := slices.Clone(s.Certificates)
 	for _, k := range s.SecureBoot {
-		keys = append(keys, setup.HeldCertificate{File: k.File, Key: k.ID})
+		keys = append(keys, settings.Certificate{File: k.File, Key: k.Key})
 	}
 	return keys
 }

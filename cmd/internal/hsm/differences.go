@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/operate/setup"
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
@@ -105,7 +106,7 @@ func (s *survey) checkSettings() error {
 		return fmt.Errorf("nethsm.user: %w", err)
 	}
 	for _, k := range s.keys() {
-		if err := cmp.Or(key.CheckID(k.Key), k.Type.Check()); err != nil {
+		if err := cmp.Or(key.CheckID(k.Key), setup.KeyType(k.Type).Check()); err != nil {
 			return fmt.Errorf("certificate %s: %w", k.File, err)
 		}
 	}
@@ -113,7 +114,7 @@ func (s *survey) checkSettings() error {
 }
 
 // keys returns the keys to compare.
-func (s *survey) keys() []setup.HeldCertificate {
+func (s *survey) keys() []settings.Certificate {
 	if s.UsersOnly {
 		return nil
 	}
@@ -213,7 +214,7 @@ func (s *survey) identity(ctx context.Context) error {
 		return s.otherDevice("it is new or was reset, and %s shows that one was set up", s.place.HSMDeviceID())
 	}
 	// An installation of an earlier version has no record.
-	if i := slices.IndexFunc(s.keys(), func(k setup.HeldCertificate) bool { return exists(k.File) }); i >= 0 && !s.namespace {
+	if i := slices.IndexFunc(s.keys(), func(k settings.Certificate) bool { return exists(k.File) }); i >= 0 && !s.namespace {
 		return s.otherDevice("it does not have the key of %s", s.keys()[i].File)
 	}
 	return nil

@@ -66,7 +66,7 @@ func (d *Device) enter(ctx context.Context, id string) (*ceremony.Held, error) {
 	held, err := ceremony.Enter(ceremony.Users{
 		Operator:        d.config(d.Wanted.Operator, operator),
 		AdminPassphrase: fixed(d.accepted[d.Wanted.NamespaceAdmin]),
-		Step:            d.step, Record: Recorder(d.Settings.State),
+		Step:            d.step, Record: Recorder(d.Settings.KeyState()),
 	})
 	if err != nil {
 		return nil, err

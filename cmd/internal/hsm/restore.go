@@ -213,7 +213,7 @@ func (d *Device) upload(ctx context.Context, p restoring, backup []byte) error {
 	if err := d.writeRestoring(p); err != nil {
 		return err
 	}
-	state := d.Settings.State
+	state := d.Settings.KeyState()
 	entries, leaf, _ := ledger.End(string(state)) // without them, monitors are only less exact for a while
 	if err := state.BeginRestore(time.Now(), entries, leaf); errors.Is(err, signingkey.ErrNoState) {
 		d.access.Warn("the signer has no state in %s to record the restore in; a monitor may report that the count of signatures went back", state)
@@ -291,7 +291,7 @@ func (d *Device) adopt(ctx context.Context) (keys []string, found []Difference, 
 	if err := errors.Join(d.Settings.SaveDevice(), d.changing()); err != nil {
 		return nil, nil, err
 	}
-	if err := unlessNoState(d.Settings.State.FinishRestore(counts, asked)); err != nil {
+	if err := unlessNoState(d.Settings.KeyState().FinishRestore(counts, asked)); err != nil {
 		return nil, nil, err
 	}
 	if found, err = d.apply(ctx, SetupOptions{Restored: true}); err != nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/operate/setup"
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
@@ -54,7 +55,7 @@ func (d *Device) storeX509(ctx context.Context, id string, selfSign setup.SelfSi
 		return c, err
 	}
 	defer device.Close()
-	if c, err = SignX509(ctx, device, d.Settings.State, id, selfSign); err != nil {
+	if c, err = SignX509(ctx, device, d.Settings.KeyState(), id, selfSign); err != nil {
 		return c, err
 	}
 	d.step("key " + id + " signed its certificate, which the HSM counts as a signature")
@@ -100,7 +101,7 @@ func CheckX509(ctx context.Context, device key.Device, id string, c signingkey.X
 
 // matchesX509 is [survey.matches] for a table [[secure_boot]]. Setup creates neither such a key
 // nor its certificate: firmware would not trust new ones.
-func (s *survey) matchesX509(k setup.HeldCertificate, info *nethsm.KeyInfo) bool {
+func (s *survey) matchesX509(k settings.Certificate, info *nethsm.KeyInfo) bool {
 	c, err := signingkey.ReadX509(k.File)
 	switch {
 	case err != nil:

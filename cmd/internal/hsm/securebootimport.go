@@ -26,7 +26,7 @@ func (d *Device) ImportX509(ctx context.Context, id string, c signingkey.X509, p
 		return "", err
 	}
 	defer device.Close()
-	err = ImportX509(ctx, device, d.Settings.State, id, c, func() error {
+	err = ImportX509(ctx, device, d.Settings.KeyState(), id, c, func() error {
 		if err := d.changing(); err != nil {
 			return err
 		}

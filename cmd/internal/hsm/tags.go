@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/operate/setup"
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
@@ -119,7 +120,7 @@ func without(tags []string, tag string) []string {
 
 // compareKeys compares the keys of the settings with those of the device. It returns
 // those whose certificate is missing.
-func (s *survey) compareKeys(ctx context.Context, operatorTags []string) (uncertified []setup.HeldCertificate, err error) {
+func (s *survey) compareKeys(ctx context.Context, operatorTags []string) (uncertified []settings.Certificate, err error) {
 	tagged := map[string]bool{} // several certificates may name one key
 	for _, k := range s.keys() {
 		info, err := s.keyInfo(ctx, k.Key)
@@ -158,11 +159,11 @@ func (s *survey) keyInfo(ctx context.Context, id string) (*nethsm.KeyInfo, error
 
 // matches reports whether a key, which is nil if the device lacks it, is that of its certificate.
 // If it is not, or has another type than the settings say, it notes that.
-func (s *survey) matches(k setup.HeldCertificate, info *nethsm.KeyInfo) bool {
-	if slices.Contains(s.Settings.SecureBoot, signingkey.Key{File: k.File, ID: k.Key}) {
+func (s *survey) matches(k settings.Certificate, info *nethsm.KeyInfo) bool {
+	if slices.Contains(s.Settings.SecureBoot, settings.KeyFile{File: k.File, Key: k.Key}) {
 		return s.matchesX509(k, info)
 	}
-	wrongType := info != nil && k.Type != "" && typeOf(*info) != k.Type
+	wrongType := info != nil && k.Type != "" && typeOf(*info) != setup.KeyType(k.Type)
 	if wrongType {
 		s.report(fmt.Sprintf("key %s has the type %s, and the settings say %s", k.Key, typeOf(*info), k.Type),
 			"correct the type; for a key of another type, add a table [[certificate]] with a new id")
@@ -190,7 +191,7 @@ func (s *survey) matches(k setup.HeldCertificate, info *nethsm.KeyInfo) bool {
 }
 
 // create notes a certificate that is missing.
-func (s *survey) create(k setup.HeldCertificate, hasKey bool) {
+func (s *survey) create(k settings.Certificate, hasKey bool) {
 	problem, change := "key "+k.Key+" is missing", "create key "+k.Key+" and "+k.File
 	if hasKey {
 		problem, change = "certificate "+k.File+" is missing", "write "+k.File+" for key "+k.Key

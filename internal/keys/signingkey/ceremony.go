@@ -16,8 +16,8 @@ import (
 
 // Key is a table [[certificate]] or [[secure_boot]] of the signer's settings.
 type Key struct {
-	File string `toml:"file"` // of the certificate
-	ID   string `toml:"key"`  // in the device
+	File string // of the certificate
+	ID   string // in the device
 }
 
 // Ceremony changes the certificates of one signer.

@@ -33,13 +33,13 @@ func (in installation) examineDevice(ctx context.Context, now time.Time) []healt
 	}
 	findings := in.examineModes(s)
 	if s.Kind() != setup.NetHSM {
-		return slices.Concat(findings, []health.Finding{uncounted(s.Kind())}, examinePIN(ctx, string(s.State)))
+		return slices.Concat(findings, []health.Finding{uncounted(s.Kind())}, examinePIN(ctx, s.State))
 	}
 	backup := health.Merge(examineHSMBackupContent(s), examineHSMBackupSize(s), []health.Finding{ExamineHSMBackup(s, now)})[0]
 	if isSoftware(s.NetHSM.URL) && backup.Level != health.OK { // reprosign backup has its keys
 		backup.Level = health.Note
 	}
-	return slices.Concat(findings, []health.Finding{backup}, in.examineSealing(s), examineRotation(s.Place()), examineRestore(s.State))
+	return slices.Concat(findings, []health.Finding{backup}, in.examineSealing(s), examineRotation(s.Place()), examineRestore(s.KeyState()))
 }
 
 // uncounted returns the note about a device that is no NetHSM. The settings do not say which keys of

@@ -77,8 +77,8 @@ func (in installation) examineProcesses(ctx context.Context, run string) []healt
 		switch {
 		case p.unreadable != nil:
 			f.Level, f.Text, f.Detail, f.Advice = health.Problem, "the settings of "+p.name+" cannot be read", p.unreadable.Error(), "fix "+p.file
-		case p.settings.Once.Every > 0:
-			f.Level, f.Text = health.OK, fmt.Sprintf("process %s runs on a schedule, every %v", p.name, time.Duration(p.settings.Once.Every))
+		case p.rebuilder.Once.Every > 0:
+			f.Level, f.Text = health.OK, fmt.Sprintf("process %s runs on a schedule, every %v", p.name, time.Duration(p.rebuilder.Once.Every))
 		case p.address == "":
 			f.Level, f.Text = health.Note, "process "+p.name+" is not examined: its settings have no address for health checks"
 		default:
@@ -116,7 +116,7 @@ func (in installation) notRunning(run string) health.Finding {
 
 // connect connects to the bus as a rebuilder.
 func (in installation) connect(ctx context.Context, p part) (*bus.Conn, error) {
-	s := p.settings
+	s := p.rebuilder
 	if strings.HasPrefix(s.NATS.Seed, "credential:") { // only its unit has these
 		s.NATS.Seed = in.Private(rebuilder, "nats.seed")
 	}

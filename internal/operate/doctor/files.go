@@ -26,8 +26,8 @@ import (
 // is what the others have said.
 func (in installation) examineFiles(known []health.Finding, now time.Time) []health.Finding {
 	findings := in.examineDisks()
-	if p, here := in.find(coordinator); here && p.settings.State != "" {
-		findings = append(findings, in.examineState(p.settings.State, now)...)
+	if p, here := in.find(coordinator); here && p.coordinator.State != "" {
+		findings = append(findings, in.examineState(p.coordinator.State, now)...)
 	}
 	if !reports(known, health.BusCertificate) {
 		findings = append(findings, in.examineBusCertificate(now)...)
@@ -42,8 +42,8 @@ func (in installation) examineFiles(known []health.Finding, now time.Time) []hea
 	}
 	if p, here := in.find(signer); here && !reports(known, health.Certificate) {
 		var held []keyhealth.Held
-		revocations := signingkey.Revocations(p.settings.Certificates, signingkey.State(p.settings.State))
-		for _, c := range p.settings.Certificates {
+		revocations := signingkey.Revocations(p.signer.Uses().OpenPGP, p.signer.KeyState())
+		for _, c := range p.signer.Certificates {
 			if h, err := keyhealth.ReadCertificate(c.File, revocations); err != nil {
 				problems = append(problems, keyhealth.Unusable(c.File, err))
 			} else {
@@ -52,7 +52,7 @@ func (in installation) examineFiles(known []health.Finding, now time.Time) []hea
 		}
 		dated = append(dated, keyhealth.OfCertificates(newest, held, now)...)
 		// Only the signer can ask its device.
-		dated = append(dated, keyhealth.OfSecureBoot(newest, p.settings.SecureBoot, func(string, signingkey.X509) error { return nil })...)
+		dated = append(dated, keyhealth.OfSecureBoot(newest, p.signer.Uses().SecureBoot, func(string, signingkey.X509) error { return nil })...)
 	}
 	dated = append(dated, examineTagRules(newest, now)...)
 	if pinned != "" {
@@ -64,13 +64,13 @@ func (in installation) examineFiles(known []health.Finding, now time.Time) []hea
 func (in installation) examineDisks() []health.Finding {
 	var findings []health.Finding
 	for _, p := range in.parts {
-		switch s := p.settings; {
-		case p.kind == coordinator && s.State != "":
-			findings = append(findings, health.OfDisk(health.DatabaseDisk, filepath.Join(s.State, "postgresql")))
-		case p.kind == signer && s.State != "":
-			findings = append(findings, health.OfDisk(health.SignerDisk, s.State))
-		case p.kind == rebuilder && s.Spool != "":
-			f := health.OfDisk(health.SpoolDisk, s.Spool)
+		switch {
+		case p.coordinator.State != "":
+			findings = append(findings, health.OfDisk(health.DatabaseDisk, filepath.Join(p.coordinator.State, "postgresql")))
+		case p.signer.State != "":
+			findings = append(findings, health.OfDisk(health.SignerDisk, p.signer.State))
+		case p.rebuilder.Spool != "":
+			f := health.OfDisk(health.SpoolDisk, p.rebuilder.Spool)
 			if f.Level == health.Stopped { // other rebuilders may be enough
 				f.Level = health.Problem
 			}
@@ -100,10 +100,10 @@ func (in installation) examineState(state string, now time.Time) []health.Findin
 // that is the bus's own.
 func (in installation) examineBusCertificate(now time.Time) []health.Finding {
 	for _, p := range in.parts {
-		if p.settings.NATS.CA == "" {
+		if p.ca == "" {
 			continue
 		}
-		data, _ := userfile.ReadFile(p.settings.NATS.CA, maxSettings) // the process reports a file that is missing
+		data, _ := userfile.ReadFile(p.ca, maxSettings) // the process reports a file that is missing
 		if block, rest := pem.Decode(data); block != nil && len(rest) == 0 {
 			if c, err := x509.ParseCertificate(block.Bytes); err == nil {
 				return []health.Finding{health.OfBusCertificate(c, now)}
@@ -117,21 +117,21 @@ func (in installation) examineBusCertificate(now time.Time) []health.Finding {
 // the newest pinned one, with its file. It also reports pinned policies that cannot be read.
 func (in installation) newestPolicy() (newest *policy.Policy, pinned string, problems []health.Finding) {
 	for _, p := range in.parts {
-		if p.settings.Policy == "" {
+		if p.policy == "" {
 			continue
 		}
-		trust, err := config.LoadPolicy(p.settings.Policy)
+		trust, err := config.LoadPolicy(p.policy)
 		if err != nil {
 			problems = append(problems, health.Finding{
-				Level: health.Problem, Topic: health.Policy, Name: p.settings.Policy, Text: "the pinned policy cannot be read", Detail: err.Error(),
+				Level: health.Problem, Topic: health.Policy, Name: p.policy, Text: "the pinned policy cannot be read", Detail: err.Error(),
 				Advice: "put the file back; processes do not start without it",
 			})
 		} else if newest == nil || trust.Newest().Serial > newest.Serial {
-			newest, pinned = &trust.Newest().Policy, p.settings.Policy
+			newest, pinned = &trust.Newest().Policy, p.policy
 		}
 	}
-	if p, here := in.find(coordinator); here && p.settings.State != "" {
-		last, err := config.LoadPolicy(filepath.Join(p.settings.State, health.PolicyFile))
+	if p, here := in.find(coordinator); here && p.coordinator.State != "" {
+		last, err := config.LoadPolicy(filepath.Join(p.coordinator.State, health.PolicyFile))
 		if err == nil && (newest == nil || last.Newest().Serial >= newest.Serial) {
 			return &last.Newest().Policy, "", problems
 		}
@@ -172,7 +172,7 @@ func perhapsOutdated(file string, findings []health.Finding) []health.Finding {
 func (in installation) weaknesses(p *policy.Policy, current bool) []health.Finding {
 	var weak []string
 	if s, here := in.find(signer); here {
-		if s.settings.Softkey.Directory != "" || isSoftware(s.settings.NetHSM.URL) {
+		if s.signer.Softkey.Directory != "" || isSoftware(s.signer.NetHSM.URL) {
 			weak = append(weak, "the signing key is in a file, not in an HSM")
 		}
 		if keys, _ := filepath.Glob(in.Private("admin", "*.pem")); slices.ContainsFunc(keys, func(file string) bool { return config.AgentKey(file) == nil }) {

@@ -12,10 +12,9 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/userfile"
-	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/operate/setup"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
 // maxSettings bounds a settings file, in bytes.
@@ -38,34 +37,32 @@ type part struct {
 	kind       string
 	file       string // of its settings
 	unit       string // if systemd runs it
-	settings   settings
-	unreadable error // why there are no settings
+	unreadable error  // why there are no settings
+
+	// From its settings; empty if its kind has none such.
+	policy, ca  string
+	coordinator settings.Coordinator
+	signer      setup.Signer
+	rebuilder   settings.Rebuilder
 }
 
-// settings are those of any process that the checks need.
-type settings struct {
-	Name    string `toml:"name"`
-	Policy  string `toml:"policy"`
-	Listen  string `toml:"listen"`
-	Metrics string `toml:"metrics"`
-	State   string `toml:"state"`
-	Spool   string `toml:"spool"`
-	Once    struct {
-		Every config.Duration `toml:"every"`
-	} `toml:"once"`
-	NATS struct {
-		URL  string `toml:"url"`
-		Seed string `toml:"seed"`
-		CA   string `toml:"ca"`
-	} `toml:"nats"`
-	NetHSM struct {
-		URL string `toml:"url"`
-	} `toml:"nethsm"`
-	Softkey struct {
-		Directory string `toml:"directory"`
-	} `toml:"softkey"`
-	Certificates []signingkey.Key `toml:"certificate"`
-	SecureBoot   []signingkey.Key `toml:"secure_boot"`
+// readSettings ignores unknown settings: the process may be of another version.
+func (p *part) readSettings() error {
+	data, err := userfile.ReadFile(p.file, maxSettings)
+	if err != nil {
+		return err
+	}
+	var (
+		d settings.Dashboard
+		w settings.Witness
+		m settings.Monitor
+	)
+	byKind := map[string]any{coordinator: &p.coordinator, signer: &p.signer.Signer, rebuilder: &p.rebuilder, dashboard: &d, witness: &w, monitor: &m}
+	err = toml.Unmarshal(data, byKind[p.kind])
+	p.address = cmp.Or(p.coordinator.Listen, p.signer.Listen, p.rebuilder.Listen, d.Metrics, w.Metrics, m.Metrics)
+	p.policy = cmp.Or(p.coordinator.Policy, p.signer.Policy, p.rebuilder.Policy)
+	p.ca = cmp.Or(p.coordinator.NATS.CA, p.signer.NATS.CA, p.rebuilder.NATS.CA)
+	return err
 }
 
 // installation is what is installed in one place of this machine.
@@ -126,14 +123,7 @@ func readInstallation(dir string) (installation, error) {
 
 func (in installation) readPart(name, kind, instance string) part {
 	p := part{service: service{name: name}, kind: kind, file: in.Public(name + ".toml")}
-	data, err := userfile.ReadFile(p.file, maxSettings)
-	if err == nil {
-		err = toml.Unmarshal(data, &p.settings)
-	}
-	p.unreadable = err
-	if p.address = p.settings.Metrics; kind == coordinator || kind == signer || kind == rebuilder {
-		p.address = p.settings.Listen
-	}
+	p.unreadable = p.readSettings()
 	p.start = "the output of `reprosign run` says why it does not start"
 	if in.System() {
 		p.unit = "reprosign-" + kind

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
 // signerTimeout is how long a running signer gets to load a certificate.
@@ -42,18 +43,18 @@ func (i Installer) AddKey(ctx context.Context, id string, k NewKey) (Certificate
 
 // addKey gives a signer the old key, or a new one if that is nil.
 func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *signingkey.Existing) (Certificate, error) {
-	if err := cmp.Or(i.Driver.CheckID(k.ID), k.Type.Check(), s.uses().CheckOpenPGP(k.ID, nil)); err != nil {
+	if err := cmp.Or(i.Driver.CheckID(k.ID), k.Type.Check(), s.Uses().CheckOpenPGP(k.ID, nil)); err != nil {
 		return Certificate{}, failure.New(failure.Usage, err)
 	}
 	for _, held := range s.Certificates {
 		if held.Key == k.ID {
-			k.Type, k.UserID = cmp.Or(k.Type, held.Type), cmp.Or(k.UserID, held.UserID)
+			k.Type, k.UserID = cmp.Or(k.Type, KeyType(held.Type)), cmp.Or(k.UserID, held.UserID)
 		}
 	}
 	imported := ""
 	if k.Imported = old != nil; k.Imported {
 		imported = old.Certificate().Fingerprint()
-		if err := s.uses().CheckOpenPGP(k.ID, old.Certificate().SigningKey()); err != nil { // before its test signature
+		if err := s.Uses().CheckOpenPGP(k.ID, old.Certificate().SigningKey()); err != nil { // before its test signature
 			return Certificate{}, err
 		}
 	} else if strings.TrimSpace(k.UserID) == "" {
@@ -96,8 +97,8 @@ func (i Installer) awaitSigner(ctx context.Context, s *Signer, fingerprint strin
 
 // CreateKey has an HSM create a key that the settings name, unless it has it. It writes the key's
 // revocation certificate, and then its certificate.
-func (s *Signer) CreateKey(ctx context.Context, hsm HSM, held HeldCertificate, hint func(format string, args ...any)) (Certificate, error) {
+func (s *Signer) CreateKey(ctx context.Context, hsm HSM, held settings.Certificate, hint func(format string, args ...any)) (Certificate, error) {
 	return s.addKey(ctx, held.Key, "", func(ctx context.Context) ([]byte, error) {
-		return certify(ctx, revocable{hsm, s.Place(), hint}, SigningKey{ID: held.Key, UserID: held.UserID, Type: held.Type})
+		return certify(ctx, revocable{hsm, s.Place(), hint}, SigningKey{ID: held.Key, UserID: held.UserID, Type: KeyType(held.Type)})
 	})
 }

@@ -1,16 +1,10 @@
 package setup
 
-import "path/filepath"
+import (
+	"path/filepath"
 
-// agent is a rebuilder's process.
-type agent struct {
-	Place
-	Tools
-
-	name    string // of the rebuilder
-	health  string
-	bus, ca string
-}
+	"github.com/reprosign/reprosign/internal/service/settings"
+)
 
 // agentState returns a directory of the agent.
 func (p Place) agentState(name string) string {
@@ -35,20 +29,24 @@ func (p Place) agentSettings() string {
 	return p.Public("rebuilder.toml")
 }
 
-func (a agent) part() part {
-	return part{
-		name: rebuilderName, program: "reprosign-rebuilder", file: a.agentSettings(), example: "rebuilder.toml", health: a.health,
-		settings: table{
-			"name": a.name, "policy": a.Public(policyFile), "listen": a.health,
-			"key":   a.secret(rebuilderName, "attestation.pem", "attestation"),
-			"spool": a.agentState("spool"),
-			"nats":  table{"url": a.bus, "seed": a.secret(rebuilderName, seedFile, "nats"), "ca": a.ca},
-			"sandbox": table{
-				"work_dir": a.agentState("work"), "secrets": []string{a.Public("private")},
-			},
-			"packages": table{"dir": filepath.Join(a.agentState("cache"), "packages")},
-			"debian":   table{"enabled": true},
-			"golang":   table{"go": a.Go},
-		},
+// RebuilderSettings returns what init and join write to rebuilder.toml, but for the address of the health checks.
+func (p Place) RebuilderSettings(name, busURL, ca string, tools Tools) settings.Rebuilder {
+	s := settings.Rebuilder{
+		Name: name, Policy: p.Public(policyFile), Spool: p.agentState("spool"),
+		Key:  p.secret(rebuilderName, "attestation.pem", "attestation"),
+		NATS: settings.Bus{URL: busURL, Seed: p.secret(rebuilderName, seedFile, "nats"), CA: ca},
 	}
+	s.Sandbox.WorkDir = p.agentState("work")
+	s.Sandbox.Secrets = []string{p.Public("private")}
+	s.Packages.Dir = filepath.Join(p.agentState("cache"), "packages")
+	s.Debian.Enabled = true
+	s.Golang.Go = tools.Go
+	return s
+}
+
+func (p Place) rebuilder(s settings.Rebuilder, health string) part {
+	s.Listen = health
+	r := p.part(rebuilderName, health, s)
+	r.file = p.agentSettings()
+	return r
 }

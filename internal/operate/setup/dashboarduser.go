@@ -43,14 +43,6 @@ var (
 	ownDSN        = regexp.MustCompile(`(?m)^dsn *= *["']`)
 )
 
-// dashboardDatabase returns the dashboard's settings for the database.
-func (p Place) dashboardDatabase() table {
-	if p.System() {
-		return table{"dsn": readerDSN}
-	}
-	return table{"dsn_file": p.state(coordinatorName, "dashboard.dsn")}
-}
-
 // DashboardSharesUser reports whether systemd runs the dashboard as the coordinator's user.
 // [SeparateDashboard] fixes that.
 func DashboardSharesUser() bool {

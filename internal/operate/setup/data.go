@@ -108,11 +108,7 @@ func (e *Existing) readCoordinator(f *settingsFile) {
 }
 
 // allParts returns everything that has a settings file.
-func (in Installation) allParts() []part {
-	publisher := in.publisher()
-	publisher.name, publisher.file = publisherName, in.PublisherSettings()
-	return append(in.parts(), publisher)
-}
+func (in Installation) allParts() []part { return append(in.parts(), in.publisher()) }
 
 func (e *Existing) findOutside(f *settingsFile) {
 	for _, s := range f.values {

@@ -29,12 +29,11 @@ const (
 
 // kinds describes the devices other than the NetHSM.
 var kinds = map[Kind]struct {
-	scheme  string // of the answer [Answers].HSM, before the colon
-	prefix  string // of that answer, which is not part of the location
-	setting string // that holds the location
+	scheme string // of the answer [Answers].HSM, before the colon
+	prefix string // of that answer, which is not part of the location
 }{
-	GPGAgent: {scheme: "gpg-agent", prefix: "gpg-agent:", setting: "socket"},
-	PKCS11:   {scheme: "pkcs11", setting: "uri"},
+	GPGAgent: {scheme: "gpg-agent", prefix: "gpg-agent:"},
+	PKCS11:   {scheme: "pkcs11"},
 }
 
 // Device is what an [Installer] needs of a kind of device other than the NetHSM. Such a device has
@@ -152,11 +151,6 @@ func (in Installation) checkGivenPIN() error {
 		in.HSMOperator(), filepath.Join(string(in.SignerState()), pin.MarkFile))
 }
 
-// deviceTable returns the table of a device other than the NetHSM in the signer's settings.
-func (in Installation) deviceTable() table {
-	return table{kinds[in.Kind()].setting: in.location(), "pin": in.secret(signerName, "passphrase", "passphrase")}
-}
-
 // keyID returns the id of a key in the device. It may depend on the key's certificate, so it is
 // final only when that exists.
 func (in Installation) keyID(k SigningKey) string {
@@ -190,7 +184,7 @@ func (i Installer) openDevice(ctx context.Context, s *Signer) (HSM, error) {
 		return nil, err
 	}
 	return d.Open(ctx, Attachment{
-		Location: cmp.Or(s.GPGAgent.Socket, s.PKCS11.URI), Stored: true, State: s.State, Place: s.Place(),
+		Location: cmp.Or(s.GPGAgent.Socket, s.PKCS11.URI), Stored: true, State: s.KeyState(), Place: s.Place(),
 		PIN: func() ([]byte, error) { return config.ReadOptionalSecret(s.OperatorPassphrase()) },
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/sshagent"
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
@@ -61,7 +62,7 @@ func (o Operator) Plan() Plan {
 	if file := o.caFile(); file != "" {
 		add(file, "TLS certificate of the bus", public, func(context.Context) ([]byte, error) { return []byte(o.Invitation.CA), nil })
 	}
-	p := agent{Place: o.Place, Tools: o.Tools, name: o.Name, health: o.health(), bus: o.Invitation.Bus, ca: o.caFile()}.part()
+	p := o.rebuilder(o.RebuilderSettings(o.Name, o.Invitation.Bus, o.caFile(), o.Tools), o.health())
 	add(p.file, "settings of "+p.program, public, p.encode)
 	if !o.System() {
 		directories = append(directories, Directory{o.state(""), passableDir})
@@ -79,14 +80,8 @@ func (o Operator) Plan() Plan {
 
 // adminSettings are those of the command reprosign, which connects as the rebuilder.
 func (o Operator) adminSettings() File {
-	p := part{
-		program: "reprosign", example: "cli.toml",
-		settings: table{
-			"role": rebuilderName, "name": o.Name, "trust": o.Public(policyFile),
-			"nats": table{"url": o.Invitation.Bus, "seed": o.Private(rebuilderName, seedFile), "ca": o.caFile(), "patience": busPatience},
-		},
-	}
-	return File{o.Public(commandSettings), "your settings for the reprosign command", public, p.encode}
+	p := o.cli(settings.CLI{Role: rebuilderName, Name: o.Name}, rebuilderName, o.Invitation.Bus, o.caFile())
+	return File{p.file, "your settings for the reprosign command", public, p.encode}
 }
 
 // follow takes over the bus of the invitation in all settings that have the rebuilder's bus. It

@@ -127,7 +127,7 @@ func (r Rotation) checkSigner(fingerprint string, at attest.Time) error {
 	}
 	for _, held := range s.Certificates {
 		if c, err := signingkey.Read(held.File); err == nil && c.Fingerprint() == fingerprint {
-			return checkValid(c.With(signingkey.Revocations(s.uses().OpenPGP, s.State)), at)
+			return checkValid(c.With(signingkey.Revocations(s.Uses().OpenPGP, s.KeyState())), at)
 		}
 	}
 	return failure.Advise(failure.Usagef("the signer does not have certificate %s: it is in no table [[certificate]] of %s", fingerprint, r.Signer),

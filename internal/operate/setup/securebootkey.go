@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
 // SecureBootKey says how a signer gets a certificate for Secure Boot.
@@ -80,15 +81,15 @@ func (i Installer) AddSecureBootKey(ctx context.Context, signerFile string, k Se
 // changes nothing. The result has the file that the signer is to read, and no certificate if one
 // must still be made.
 func (i Installer) resolve(s *Signer, k SecureBootKey, given signingkey.X509) (SecureBootKey, signingkey.X509, error) {
-	if err := cmp.Or(i.Driver.CheckID(k.ID), s.uses().CheckSecureBoot(k.ID, nil)); err != nil {
+	if err := cmp.Or(i.Driver.CheckID(k.ID), s.Uses().CheckSecureBoot(k.ID, nil)); err != nil {
 		return k, given, failure.New(failure.Usage, err)
 	}
 	if given.Certificate != nil {
 		k.ID, given.File = s.placeX509(k.ID, given)
-		return k, given, s.uses().CheckSecureBoot(k.ID, given.PublicKey())
+		return k, given, s.Uses().CheckSecureBoot(k.ID, given.PublicKey())
 	}
 	file := s.Place().x509Of(k.ID)
-	if n := slices.IndexFunc(s.SecureBoot, func(t signingkey.Key) bool { return t.ID == k.ID || t.File == file }); n >= 0 {
+	if n := slices.IndexFunc(s.SecureBoot, func(t settings.KeyFile) bool { return t.Key == k.ID || t.File == file }); n >= 0 {
 		c, err := signingkey.ReadX509(s.SecureBoot[n].File)
 		return k, c, failure.Advise(err, "copy the published certificate back, because a new one would have another fingerprint; or choose another id")
 	}
@@ -108,14 +109,14 @@ func (s *Signer) placeX509(name string, c signingkey.X509) (id, file string) {
 	if t, _, ok := s.findX509(c.Fingerprint()); ok {
 		return t.ID, t.File
 	}
-	if t, _, ok := signingkey.FindX509(s.SecureBoot, func(other signingkey.X509) bool { return other.HasKey(c.PublicKey()) }); ok {
+	if t, _, ok := signingkey.FindX509(s.Uses().SecureBoot, func(other signingkey.X509) bool { return other.HasKey(c.PublicKey()) }); ok {
 		name = t.ID
 	}
 	return name, s.Place().x509Of(name + "." + c.Fingerprint()[:16]) // a key can have several certificates
 }
 
 func (s *Signer) findX509(fingerprint string) (signingkey.Key, signingkey.X509, bool) {
-	return signingkey.FindX509(s.SecureBoot, func(c signingkey.X509) bool { return c.Fingerprint() == fingerprint })
+	return signingkey.FindX509(s.Uses().SecureBoot, func(c signingkey.X509) bool { return c.Fingerprint() == fingerprint })
 }
 
 func (p Place) x509Of(name string) string {
@@ -137,7 +138,7 @@ func (i Installer) holdX509(ctx context.Context, s *Signer, k SecureBootKey, c s
 	}
 	_, err = plan.Make(ctx)
 	if _, _, listed := s.findX509(c.Fingerprint()); err == nil && !listed {
-		err = s.list("secure_boot", HeldCertificate{File: file, Key: id})
+		err = s.list("secure_boot", settings.KeyFile{File: file, Key: id})
 	}
 	if err != nil {
 		return c, failure.Advise(err, "nothing is lost: run the command again, and it continues")
@@ -168,7 +169,7 @@ func (i Installer) askForX509(ctx context.Context, s *Signer, k SecureBootKey, c
 		return id, c, failure.Advise(err, "the device must have the key of %s; if that is not key %s, name its id, or give the key with --import-key", c.File, k.ID)
 	}
 	id, c, err := hsm.CertifyX509(ctx, k.ID, func(signer crypto.Signer) (signingkey.X509, error) {
-		if err := s.uses().CheckSecureBoot(k.ID, signer.Public()); err != nil {
+		if err := s.Uses().CheckSecureBoot(k.ID, signer.Public()); err != nil {
 			return signingkey.X509{}, err
 		}
 		return signingkey.SelfSign(signer, k.Subject, time.Now())

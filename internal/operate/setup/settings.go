@@ -1,19 +1,17 @@
 package setup
 
 import (
-	"bytes"
 	"context"
 	"fmt"
+	"time"
 
-	"github.com/pelletier/go-toml/v2"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
 // busPatience is how long commands wait for the bus, which in a small installation starts again
 // when the parties change.
-const busPatience = "30s"
-
-// table is a table of a settings file.
-type table map[string]any
+const busPatience = config.Duration(30 * time.Second)
 
 // part is a process with its settings.
 type part struct {
@@ -22,95 +20,110 @@ type part struct {
 	file     string // of its settings
 	example  string // that explains them
 	health   string // address of its health checks
-	settings table
+	settings any    // a struct of package settings
 }
 
 // encode writes the settings file.
 func (p part) encode(context.Context) ([]byte, error) {
-	var out bytes.Buffer
-	fmt.Fprintf(&out, "# Settings of %s, written by reprosign. You may edit them.\n", p.program)
-	fmt.Fprintf(&out, "# The example %s explains these and all others.\n\n", p.example)
-	err := toml.NewEncoder(&out).Encode(p.settings)
-	return out.Bytes(), err
+	var keep []string // written even if empty, for the operator to fill in
+	if p.name != coordinatorName {
+		keep = []string{"nats.ca", "golang.go"}
+	}
+	text, err := settings.Encode(p.settings, keep...)
+	return fmt.Appendf(nil, "# Settings of %s, written by reprosign. You may edit them.\n"+
+		"# The example %s explains these and all others.\n\n%s", p.program, p.example, text), err
 }
 
 // parts are the processes that have settings.
 func (in Installation) parts() []part {
-	return []part{in.coordinator(), in.signer(), in.dashboard(), in.rebuilder()}
+	s := in.SignerSettings()
+	d := in.DashboardSettings()
+	r := in.RebuilderSettings(in.Operator(), in.BusURL(), in.busCertificate(), in.Tools)
+	r.Sources.FileRoots = []string{in.sampleDir()}
+	return []part{
+		in.coordinator(), in.part(signerName, s.Listen, s), in.part(dashboardName, d.Metrics, d), in.rebuilder(r, in.own(in.Ports.Rebuilder)),
+	}
+}
+
+// part returns the process of the program reprosign-NAME.
+func (p Place) part(name, health string, settings any) part {
+	return part{name: name, program: "reprosign-" + name, file: p.Public(name + ".toml"), example: name + ".toml", health: health, settings: settings}
 }
 
 func (in Installation) coordinator() part {
-	bus := table{"seed": in.secret(coordinatorName, seedFile, "nats"), "listen": in.at(in.Ports.Bus)}
-	if !in.Local() {
-		bus["certificate"], bus["ca"] = in.secret(coordinatorName, "bus.pem", "bus"), in.busCertificate()
-	}
-	health := in.own(in.Ports.Coordinator)
-	return part{
-		name: coordinatorName, program: "reprosign-coordinator", file: in.Public("coordinator.toml"), example: "coordinator.toml", health: health,
-		settings: table{
-			"name": coordinatorName, "policy": in.PolicyFile(), "state": in.state(coordinatorName), "listen": health,
-			"opening_key": in.secret(coordinatorName, "opening.pem", "opening"),
-			"log_key":     in.secret(coordinatorName, "log.pem", "log"),
-			"public_url":  in.PagesURL(),
-			"nats":        bus,
-		},
-	}
+	s := in.CoordinatorSettings()
+	return in.part(coordinatorName, s.Listen, s)
 }
 
-func (in Installation) signer() part {
-	health := in.own(in.Ports.Signer)
-	var certificates []HeldCertificate
+// CoordinatorSettings returns what init writes to coordinator.toml.
+func (in Installation) CoordinatorSettings() settings.Coordinator {
+	s := settings.Coordinator{
+		Name: coordinatorName, Policy: in.PolicyFile(), State: in.state(coordinatorName), Listen: in.own(in.Ports.Coordinator),
+		OpeningKey: in.secret(coordinatorName, "opening.pem", "opening"),
+		LogKey:     in.secret(coordinatorName, "log.pem", "log"),
+		PublicURL:  in.PagesURL(),
+	}
+	s.NATS.Bus = settings.Bus{Seed: in.secret(coordinatorName, seedFile, "nats"), CA: in.busCertificate()}
+	s.NATS.Listen = in.at(in.Ports.Bus)
+	if !in.Local() {
+		s.NATS.Certificate = in.secret(coordinatorName, "bus.pem", "bus")
+	}
+	return s
+}
+
+// SignerSettings returns what init writes to signer.toml.
+func (in Installation) SignerSettings() settings.Signer {
+	s := settings.Signer{
+		Name: signerName, Policy: in.PolicyFile(), State: in.state(signerName), Listen: in.own(in.Ports.Signer),
+		Key:  in.secret(signerName, "statement.pem", "statement"),
+		NATS: settings.Bus{URL: in.BusURL(), Seed: in.secret(signerName, seedFile, "nats"), CA: in.busCertificate()},
+	}
+	switch secret := in.secret(signerName, "passphrase", "passphrase"); in.Kind() {
+	case NetHSM:
+		s.NetHSM = in.netHSM(secret)
+	case GPGAgent:
+		s.GPGAgent = settings.GPGAgent{Socket: in.location(), PIN: secret}
+	case PKCS11:
+		s.PKCS11 = settings.PKCS11{URI: in.location(), PIN: secret}
+	}
 	for _, k := range in.Keys() {
-		certificates = append(certificates, HeldCertificate{File: in.certificateOf(k.ID), Key: in.keyID(k)})
+		s.Certificates = append(s.Certificates, settings.Certificate{File: in.certificateOf(k.ID), Key: in.keyID(k)})
 	}
-	device := table{"url": in.HSMURL(), "trust": in.HSMTrust, "user": in.HSMUser(), "passphrase": in.secret(signerName, "passphrase", "passphrase")}
-	if in.Kind() != NetHSM {
-		device = in.deviceTable()
-	}
-	return part{
-		name: signerName, program: "reprosign-signer", file: in.Public(SignerFile), example: "signer.toml", health: health,
-		settings: table{
-			"name": signerName, "policy": in.PolicyFile(), "state": in.state(signerName), "listen": health,
-			"key":             in.secret(signerName, "statement.pem", "statement"),
-			"nats":            table{"url": in.BusURL(), "seed": in.secret(signerName, seedFile, "nats"), "ca": in.busCertificate()},
-			string(in.Kind()): device,
-			"certificate":     certificates,
-		},
-	}
+	return s
+}
+
+func (in Installation) netHSM(passphrase string) settings.NetHSM {
+	return settings.NetHSM{URL: in.HSMURL(), Trust: in.HSMTrust, User: in.HSMUser(), Passphrase: passphrase}
 }
 
 // Signer returns what the settings of the installation's signer will say about its NetHSM, without the keys.
 func (in Installation) Signer() *Signer {
-	s := &Signer{State: in.SignerState(), file: in.Public(SignerFile)}
-	s.NetHSM.URL, s.NetHSM.Trust, s.NetHSM.User, s.NetHSM.Passphrase = in.HSMURL(), in.HSMTrust, in.HSMUser(), in.HSMOperator()
-	return s
+	return &Signer{Signer: settings.Signer{State: in.state(signerName), NetHSM: in.netHSM(in.HSMOperator())}, file: in.Public(SignerFile)}
 }
 
-func (in Installation) dashboard() part {
-	health := in.own(in.Ports.Pages)
-	return part{
-		name: dashboardName, program: "reprosign-dashboard", file: in.Public("dashboard.toml"), example: "dashboard.toml", health: health,
-		settings: table{
-			"listen": in.at(in.Ports.Dashboard), "metrics": health,
-			"database": in.dashboardDatabase(),
-		},
+// DashboardSettings returns what init writes to dashboard.toml.
+func (in Installation) DashboardSettings() settings.Dashboard {
+	s := settings.Dashboard{Listen: in.at(in.Ports.Dashboard), Metrics: in.own(in.Ports.Pages)}
+	if in.System() {
+		s.Database.DSN = readerDSN
+	} else {
+		s.Database.DSNFile = in.dashboardDSN()
 	}
-}
-
-func (in Installation) rebuilder() part {
-	a := agent{Place: in.Place, Tools: in.Tools, name: in.Operator(), health: in.own(in.Ports.Rebuilder), bus: in.BusURL(), ca: in.busCertificate()}
-	p := a.part()
-	p.settings["sources"] = table{"file_roots": []string{in.sampleDir()}}
-	return p
+	return s
 }
 
 // publisher is the settings of the person who submits packages.
 func (in Installation) publisher() part {
-	return part{
-		program: "reprosign", example: "cli.toml",
-		settings: table{
-			"name": publisherName, "key": in.Private(publisherName, "publisher.pem"), "trust": in.PolicyFile(),
-			"nats": table{"url": in.BusURL(), "seed": in.Private(publisherName, seedFile), "ca": in.busCertificate(), "patience": busPatience},
-		},
-	}
+	s := settings.CLI{Name: publisherName, Key: in.Private(publisherName, "publisher.pem")}
+	return in.cli(s, publisherName, in.BusURL(), in.busCertificate())
+}
+
+// cli completes the settings of the command reprosign, which connects with the seed of a party.
+func (p Place) cli(s settings.CLI, party, busURL, ca string) part {
+	s.Trust = p.Public(policyFile)
+	s.NATS.URL = busURL
+	s.NATS.Seed = p.Private(party, seedFile)
+	s.NATS.CA = ca
+	s.NATS.Patience = busPatience
+	return part{name: party, program: "reprosign", file: p.Public(commandSettings), example: "cli.toml", settings: s}
 }

@@ -48,7 +48,7 @@ func readSettings(path string) (*settingsFile, error) {
 func (f *settingsFile) parse(text []byte) {
 	f.text, f.values = text, nil
 	// The parser below checks only the syntax.
-	if err := toml.Unmarshal(text, &table{}); err != nil {
+	if err := toml.Unmarshal(text, &map[string]any{}); err != nil {
 		f.fail(err)
 		return
 	}
@@ -176,7 +176,7 @@ func (f *settingsFile) splice(start, end int, syntax, value string) {
 		f.fail(fmt.Errorf("%q is not UTF-8, which TOML requires", value))
 		return
 	}
-	line, err := toml.Marshal(table{"v": value})
+	line, err := toml.Marshal(map[string]any{"v": value})
 	if err != nil {
 		f.fail(err)
 		return

@@ -62,7 +62,7 @@ func FuzzAnEditedSettingIsReadBack(f *testing.F) {
 		if s.set("nats.ca", value); s.err != nil {
 			return
 		}
-		if err := toml.Unmarshal(s.text, &table{}); err != nil || s.get("nats.ca") != value {
+		if err := toml.Unmarshal(s.text, &map[string]any{}); err != nil || s.get("nats.ca") != value {
 			t.Errorf("%q: %v", s.text, err)
 		}
 	})

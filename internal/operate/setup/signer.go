@@ -16,44 +16,18 @@ import (
 
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
 // SignerFile is the name of the file with the signer's settings.
 const SignerFile = "signer.toml"
 
-// Signer is the part of a signer's settings that new keys need.
+// Signer is the settings of a signer, as its file has them: without defaults.
 type Signer struct {
-	Listen string           `toml:"listen"`
-	State  signingkey.State `toml:"state"`
-	NetHSM struct {
-		URL        string `toml:"url"`
-		Trust      string `toml:"trust"`
-		User       string `toml:"user"`
-		Passphrase string `toml:"passphrase"`
-		Tag        string `toml:"tag"`
-		Boot       string `toml:"boot"`
-	} `toml:"nethsm"`
-	GPGAgent struct {
-		Socket string `toml:"socket"`
-		PIN    string `toml:"pin"`
-	} `toml:"gpg_agent"`
-	PKCS11 struct {
-		URI string `toml:"uri"`
-		PIN string `toml:"pin"`
-	} `toml:"pkcs11"`
-	Certificates []HeldCertificate `toml:"certificate"`
-	SecureBoot   []signingkey.Key  `toml:"secure_boot"`
+	settings.Signer
 
 	file  string
 	keyID func(name string, public crypto.PublicKey) string // nil if the id of a key is its name
-}
-
-// HeldCertificate is a table [[certificate]] of the signer's settings.
-type HeldCertificate struct {
-	File   string  `toml:"file"`
-	Key    string  `toml:"key"`
-	Type   KeyType `toml:"type,omitempty"`    // of the key; empty means any, and Ed25519 for a new one
-	UserID string  `toml:"user_id,omitempty"` // for a certificate that is still to be created
 }
 
 // ReadSigner reads the settings of a signer that has a device of any [Kind].
@@ -67,7 +41,7 @@ func ReadSigner(file string) (*Signer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the signer's settings: %w", err)
 	}
-	if err := toml.Unmarshal(text, s); err != nil {
+	if err := toml.Unmarshal(text, &s.Signer); err != nil {
 		return nil, fmt.Errorf("reading the signer's settings %s: %w", file, err)
 	}
 	if s.Kind() == NetHSM && s.NetHSM.URL == "" {
@@ -102,11 +76,17 @@ func (s *Signer) here() (bool, error) {
 	return true, nil
 }
 
-// uses returns the tables of both kinds.
-func (s *Signer) uses() signingkey.Uses {
-	u := signingkey.Uses{SecureBoot: s.SecureBoot}
+// KeyState returns the signer's state directory.
+func (s *Signer) KeyState() signingkey.State { return signingkey.State(s.State) }
+
+// Uses returns the tables of both kinds.
+func (s *Signer) Uses() signingkey.Uses {
+	var u signingkey.Uses
 	for _, held := range s.Certificates {
 		u.OpenPGP = append(u.OpenPGP, signingkey.Key{File: held.File, ID: held.Key})
+	}
+	for _, held := range s.SecureBoot {
+		u.SecureBoot = append(u.SecureBoot, signingkey.Key{File: held.File, ID: held.Key})
 	}
 	return u
 }
@@ -142,8 +122,8 @@ func (s *Signer) find(fingerprint string) (Certificate, bool) {
 }
 
 // entryOf returns the table of the settings for the key with this id, or the one that it would get.
-func (s *Signer) entryOf(id string) HeldCertificate {
-	entry := HeldCertificate{File: s.Place().certificateOf(id), Key: id}
+func (s *Signer) entryOf(id string) settings.Certificate {
+	entry := settings.Certificate{File: s.Place().certificateOf(id), Key: id}
 	for _, held := range s.Certificates {
 		if held.Key == id || s.keyID != nil && held.File == entry.File {
 			entry = held
@@ -161,7 +141,7 @@ func (s *Signer) addKey(ctx context.Context, id, imported string, certify func(c
 	if c, ok := s.find(imported); ok {
 		return c, nil
 	}
-	if err := s.uses().CheckOpenPGP(id, nil); err != nil {
+	if err := s.Uses().CheckOpenPGP(id, nil); err != nil {
 		return Certificate{}, err
 	}
 	entry := s.entryOf(id)
@@ -188,10 +168,10 @@ func (s *Signer) addKey(ctx context.Context, id, imported string, certify func(c
 	if s.keyID != nil {
 		entry.Key = s.keyID(id, c.SigningKey())
 	}
-	if err := s.uses().CheckOpenPGP(entry.Key, c.SigningKey()); err != nil {
+	if err := s.Uses().CheckOpenPGP(entry.Key, c.SigningKey()); err != nil {
 		return c, err
 	}
-	if err := s.list("certificate", entry); err != nil {
+	if err := s.list("certificate", settings.KeyFile{File: entry.File, Key: entry.Key}); err != nil {
 		return c, err
 	}
 	s.Certificates = append(s.Certificates, entry)
@@ -199,7 +179,7 @@ func (s *Signer) addKey(ctx context.Context, id, imported string, certify func(c
 }
 
 // onlyFor lets certify replace a lost certificate only by one of the key that its table names.
-func (s *Signer) onlyFor(name string, entry HeldCertificate, certify func(context.Context) ([]byte, error)) func(context.Context) ([]byte, error) {
+func (s *Signer) onlyFor(name string, entry settings.Certificate, certify func(context.Context) ([]byte, error)) func(context.Context) ([]byte, error) {
 	return func(ctx context.Context) ([]byte, error) {
 		data, err := certify(ctx)
 		if err != nil {
@@ -214,15 +194,15 @@ func (s *Signer) onlyFor(name string, entry HeldCertificate, certify func(contex
 }
 
 // list appends a table to the settings. Comments, mode and owner of the file stay.
-func (s *Signer) list(name string, entry HeldCertificate) error {
+func (s *Signer) list(name string, entry settings.KeyFile) error {
 	if err := s.appendTable(name, entry); err != nil {
 		return fmt.Errorf("adding a table [[%s]] with file = %q and key = %q to %s: %w", name, entry.File, entry.Key, s.file, err)
 	}
 	return nil
 }
 
-func (s *Signer) appendTable(name string, entry HeldCertificate) error {
-	added, err := toml.Marshal(table{name: []HeldCertificate{entry}})
+func (s *Signer) appendTable(name string, entry settings.KeyFile) error {
+	added, err := toml.Marshal(map[string][]settings.KeyFile{name: {entry}})
 	if err != nil {
 		return err
 	}
@@ -232,7 +212,7 @@ func (s *Signer) appendTable(name string, entry HeldCertificate) error {
 		return err
 	}
 	text = slices.Concat(text, []byte("\n"), added)
-	if err := toml.Unmarshal(text, &Signer{}); err != nil {
+	if err := toml.Unmarshal(text, &settings.Signer{}); err != nil {
 		return err
 	}
 	return Rewrite(content{Path: s.file, Data: text, Mode: public})

@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 	"github.com/reprosign/reprosign/witness"
 )
@@ -212,9 +213,9 @@ func addressTowards(ctx context.Context, target string) string {
 func (w cosigner) plan() Plan {
 	p := part{
 		name: witnessName, program: "reprosign witness", file: w.Public(witnessSettings), example: witnessSettings,
-		settings: table{
-			"name": w.name, "key": w.secret(witnessName, "witness.pem", witnessName), "logs": []string{w.trusted.Log.Key.String()},
-			"state": w.state(witnessName), "listen": w.listen, "metrics": w.metrics,
+		settings: settings.Witness{
+			Name: w.name, Key: w.secret(witnessName, "witness.pem", witnessName), Logs: []string{w.trusted.Log.Key.String()},
+			State: w.state(witnessName), Listen: w.listen, Metrics: w.metrics,
 		},
 	}
 	plan := Plan{

@@ -20,7 +20,7 @@ type Signer struct {
 
 	// Certificates are in the file alone: a list of tables has no flag.
 	Certificates []Certificate `toml:"certificate"`
-	SecureBoot   []SecureBoot  `toml:"secure_boot"`
+	SecureBoot   []KeyFile     `toml:"secure_boot"`
 }
 
 // NetHSM is the table [nethsm].
@@ -64,8 +64,8 @@ type Certificate struct {
 	UserID string `toml:"user_id"` // for a certificate that is still to be created
 }
 
-// SecureBoot is an X.509 certificate and the id of its key in the device.
-type SecureBoot struct {
+// KeyFile is the file of a certificate and the id of its key in the device.
+type KeyFile struct {
 	File string `toml:"file"`
 	Key  string `toml:"key"`
 }
