@@ -49,6 +49,7 @@ func TestLongFilesAndTagsAreSignedByApprovalAsTheGuideSays(t *testing.T) {
 	one.Ready(t)
 	one.Run(t, beforeTheGuide)
 
+	g.Others = []string{"admin"} // the last subtest disables approvals
 	_, printed := g.Follow(t, "guides/approve.md", func(*harness.Machine, string) {})
 	harness.Expect(t, printed, "it needs 1 more signature from", "file image.iso: signed, verified; approved by 2 of 3, not rebuilt (alice, bob)",
 		"| tag v1.2\n", `has the subject "Greet the world"`, "tag v1.2 of hello: signed, verified; approved by 2 of 2, not rebuilt (carol, dave)",
@@ -77,6 +78,12 @@ test $(git rev-parse v1.2) = $(git -C ~/hello rev-parse v1.2)`)
 	t.Run("a withdrawal can be lifted", func(t *testing.T) {
 		one.Run(t, `reprosign withdraw lift hello-1.1.1.tar.gz.evidence.json --reason "a false alarm" --key alice.pem --key bob.pem
 reprosign sign fix.json hello-1.1.1.tar.gz`)
+	})
+	t.Run("disabling stops what is approved already", func(t *testing.T) {
+		one.Run(t, "echo late >late.iso\nreprosign approve late.iso --suite stable --reason late --key alice.pem --key bob.pem --out late.json")
+		g.Machines["admin"] = one
+		g.Follow(t, "guides/approve.md#disable", func(*harness.Machine, string) {})
+		harness.Expect(t, one.Run(t, "! reprosign sign late.json late.iso"), "by approval")
 	})
 }
 

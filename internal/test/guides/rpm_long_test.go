@@ -50,7 +50,8 @@ rpmkeys --dbpath /home/extended --import reprosign/certificates/rpms.asc
 rpmkeys --dbpath /home/extended -Kv dist/`+file), "RSA/SHA512 Signature")
 	})
 
-	// Each package gets an index that lists it, so only the signature can stop dnf.
+	const zypper = `zypper --root "$(mktemp -d -p /home)" --reposd-dir /home --non-interactive --gpg-auto-import-keys install hello`
+	// Each package gets an index that lists it, so only the signature can stop dnf and zypper.
 	const served = "/srv/rpms/" + file
 	for name, c := range map[string]struct{ change, dnfSays string }{
 		"changed header":  {"LC_ALL=C sed -i 's/Prints a greeting/Prints a farewell/'", "GPG check FAILED"},
@@ -61,6 +62,7 @@ rpmkeys --dbpath /home/extended -Kv dist/`+file), "RSA/SHA512 Signature")
 			one.Run(t, "cp dist/"+file+" /srv/rpms\n"+c.change+" "+served+"\ncreaterepo_c /srv/rpms")
 			harness.Expect(t, one.Run(t, "! rpmkeys --dbpath /home/keys --define '_pkgverify_level all' -K "+served), "NOT OK")
 			harness.Expect(t, one.Run(t, `! dnf --installroot "$(mktemp -d -p /home)" --releasever 1 --setopt reposdir=/home --assumeyes install hello`), c.dnfSays)
+			harness.Expect(t, one.Run(t, "! "+zypper), "(Example): Signature verification failed")
 			if name != "unsigned" {
 				harness.Expect(t, one.Run(t, "! reprosign verify "+served+" dist/*.evidence.json --trust reprosign/policy.json"), "not verified")
 			}

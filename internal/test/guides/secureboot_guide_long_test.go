@@ -22,6 +22,7 @@ func TestLongFirmwareStartsTheSignedLoaderAndRefusesTheUnsignedOne(t *testing.T)
 	}
 	one.Run(t, "cd loader && git init -q && git add .")
 
+	one.Guide.Others = []string{"admin"} // the next test runs these
 	_, printed := one.Guide.Follow(t, "guides/secure-boot.md", func(*harness.Machine, string) {})
 	harness.Expect(t, printed, "reprosign attach dist/loader-1.0.efi", "with a valid signature attached", ": 1 file of loader 1.0", "Signature verification OK", "Succeeded")
 	if !regexp.MustCompile(`(?s)Access Denied.*loader started, SecureBoot=1`).MatchString(printed) {
@@ -58,6 +59,19 @@ func TestLongFirmwareStartsTheSignedLoaderAndRefusesTheUnsignedOne(t *testing.T)
 			t.Errorf("%s: want %q, and no derived value:\n%s", step.script, step.want, said)
 		}
 	}
+}
+
+func TestLongAnAuthorityCertifiesTheKeyForSecureBootAsTheGuideSays(t *testing.T) {
+	t.Parallel()
+	one := operators(t)
+	one.Guide.Machines["admin"] = one
+	one.Guide.Follow(t, "guides/secure-boot.md#switch-it-on", func(*harness.Machine, string) {})
+	one.Guide.Follow(t, "guides/secure-boot.md#a-certificate-from-your-authority", func(_ *harness.Machine, text string) {
+		if strings.Contains(text, "issued.crt") {
+			one.Run(t, issueCertificate)
+		}
+	})
+	one.Run(t, "reprosign trust export --dir trust\ncmp issued.crt trust/secure-boot/boot.der")
 }
 
 func TestLongAnImportedKeySignsAProgramWithALateHeader(t *testing.T) {
