@@ -17,7 +17,7 @@ func certifySecureBootCommand(environ []string) *cobra.Command {
 authority. The key must have no OpenPGP certificate. The signature is recorded, so that the HSM's count stays explained.
 
 The result is written to a new file, in PEM. A certificate does not expire, and its fingerprint is printed on standard
-output. reprosign secure-boot enable creates a key and its certificate in one step (docs/operate/secure-boot.md).`,
+output. reprosign secure-boot enable creates a key and its certificate in one step (docs/guides/secure-boot.md).`,
 		Example: `  reprosign-signer certify-secure-boot --config /etc/reprosign/signer.toml --key boot --subject 'Example Secure Boot' --out boot.crt`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
