@@ -142,14 +142,10 @@ func (w *Writer) ApprovedEvidence(ctx context.Context, approval attest.Digest) (
 
 // ApprovedDecision returns a decision about an approval that is in the log; ErrNotFound if none is.
 func (w *Writer) ApprovedDecision(ctx context.Context, decision attest.Digest) (e *attest.Envelope, logIndex int64, err error) {
-	var encoded []byte
 	err = w.pool.QueryRow(ctx, `
 		SELECT b.envelope, i.index FROM approved_decisions d
 		  JOIN log_bodies b ON b.digest = d.body AND b.leaf = d.leaf
 		  JOIN log_entries i ON i.leaf = d.leaf
-		 WHERE d.digest = $1`, decision[:]).Scan(&encoded, &logIndex)
-	if err == nil {
-		e, err = attest.ParseEnvelope(encoded)
-	}
+		 WHERE d.digest = $1`, decision[:]).Scan(asEnvelope(&e), &logIndex)
 	return e, logIndex, wrap("reading decision "+decision.Short(), err)
 }

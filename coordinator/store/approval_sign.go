@@ -30,11 +30,7 @@ func (w *Writer) ClaimApproved(ctx context.Context, limit int, lease time.Durati
 			RETURNING p.envelope, p.hash_state, p.fence, p.attempts, p.decision, COALESCE(`+withdrawnBecause+`, ''),
 			          (SELECT count(*) FROM approved_decisions d WHERE d.approval = p.approval AND d.stored_at >= p.waits_since)`, limit, lease, awaitsLog)
 		jobs, err = collect(rows, err, func(row pgx.CollectableRow) (j coordinator.ApprovedJob, err error) {
-			var encoded []byte
-			if err := row.Scan(&encoded, (*[]byte)(&j.State), &j.Fence, &j.Attempts, digest{&j.Decision}, &j.Withdrawn, &j.Decisions); err != nil {
-				return j, err
-			}
-			j.Envelope, err = attest.ParseEnvelope(encoded)
+			err = row.Scan(asEnvelope(&j.Envelope), (*[]byte)(&j.State), &j.Fence, &j.Attempts, digest{&j.Decision}, &j.Withdrawn, &j.Decisions)
 			return j, err
 		})
 		return len(jobs) > 0, err

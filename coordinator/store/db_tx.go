@@ -96,22 +96,6 @@ func exec(b *pgx.Batch, sql string, args ...any) { b.Queue(sql, args...) }
 // send runs a batch and returns its first error.
 func send(ctx context.Context, tx pgx.Tx, b *pgx.Batch) error { return tx.SendBatch(ctx, b).Close() }
 
-// digest scans a bytea column into an attest.Digest; null becomes zero.
-type digest struct{ to *attest.Digest }
-
-// ScanBytes implements pgtype.BytesScanner.
-func (d digest) ScanBytes(b []byte) error {
-	switch len(b) {
-	case 0:
-		*d.to = attest.Digest{}
-	case len(d.to):
-		copy(d.to[:], b)
-	default:
-		return fmt.Errorf("digest of %d bytes in the database", len(b))
-	}
-	return nil
-}
-
 // nullable returns the bytes of a digest, or null for zero.
 func nullable(d attest.Digest) []byte {
 	if d.IsZero() {

@@ -89,14 +89,9 @@ func (w *Writer) ClaimIndexes(ctx context.Context, limit int, lease time.Duratio
 		var decisions []attest.Digest
 		jobs, err = collect(rows, err, func(row pgx.CollectableRow) (coordinator.IndexJob, error) {
 			var j coordinator.IndexJob
-			var encoded []byte
 			var decision attest.Digest
-			if err := row.Scan(digest{&j.Request}, &encoded, &j.Fence, &j.Attempts, &j.Overtaken, digest{&decision}); err != nil {
-				return j, err
-			}
+			err := row.Scan(digest{&j.Request}, asEnvelope(&j.Envelope), &j.Fence, &j.Attempts, &j.Overtaken, digest{&decision})
 			decisions = append(decisions, decision)
-			var err error
-			j.Envelope, err = attest.ParseEnvelope(encoded)
 			return j, err
 		})
 		if err != nil {
@@ -106,15 +101,11 @@ func (w *Writer) ClaimIndexes(ctx context.Context, limit int, lease time.Duratio
 			if d.IsZero() {
 				continue
 			}
-			var encoded []byte
 			if err := tx.QueryRow(ctx, `
 				SELECT b.envelope, i.index FROM index_decisions d
 				  JOIN log_bodies b ON b.digest = d.body AND b.leaf = d.leaf
 				  JOIN log_entries i ON i.leaf = d.leaf
-				 WHERE d.digest = $1`, d[:]).Scan(&encoded, &jobs[i].LogIndex); err != nil {
-				return false, err
-			}
-			if jobs[i].Decision, err = attest.ParseEnvelope(encoded); err != nil {
+				 WHERE d.digest = $1`, d[:]).Scan(asEnvelope(&jobs[i].Decision), &jobs[i].LogIndex); err != nil {
 				return false, err
 			}
 		}
@@ -269,7 +260,6 @@ func (w *Writer) RefuseIndex(ctx context.Context, j coordinator.IndexJob, reason
 // Index returns what is known of a request for an index.
 func (w *Writer) Index(ctx context.Context, request attest.Digest) (*bus.IndexStatus, error) {
 	s := &bus.IndexStatus{Request: request}
-	var requested time.Time
 	var kinds []string
 	var first, second indexSigner
 	err := w.confirmed(ctx, "reading the index of request "+request.Short(), func(tx pgx.Tx) (bool, error) {
@@ -286,14 +276,13 @@ func (w *Writer) Index(ctx context.Context, request attest.Digest) (*bus.IndexSt
 			  LEFT JOIN log_entries i ON i.leaf = d.leaf
 			  LEFT JOIN index_signed s ON s.decision = p.decision
 			 WHERE q.digest = $1`, request[:]).
-			Scan(&s.Publisher, &s.Suite, &s.Index, digest{&s.SHA256}, &s.State, &s.Reason, &s.Verdict, &requested, &s.LogIndex,
+			Scan(&s.Publisher, &s.Suite, &s.Index, digest{&s.SHA256}, &s.State, &s.Reason, &s.Verdict, timestamp{&s.Requested}, &s.LogIndex,
 				&kinds, &first.certificate, &first.signatures, &second.certificate, &second.signatures)
 		return s.State != bus.IndexWaiting, err
 	})
 	if err != nil {
 		return nil, err
 	}
-	s.Requested = attest.At(requested)
 	for _, by := range []indexSigner{first, second} {
 		for i, signature := range by.signatures {
 			s.Signatures = append(s.Signatures, bus.SignatureStatus{Certificate: *by.certificate, Kind: kinds[i], Signature: signature})

@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -63,9 +62,9 @@ func exemptionOf(ctx context.Context, q querier, file attest.Digest) (*attest.Pe
 		SELECT t.signed_at, e.ends_at FROM index_exemptions e JOIN exemption_times t ON t.approval = e.approval
 		 WHERE e.sha256 = $1 ORDER BY t.signed_at DESC, e.ends_at LIMIT 1`, file[:])
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (attest.Period, error) {
-		var at, until time.Time
-		err := row.Scan(&at, &until)
-		return attest.Period{At: attest.At(at), Until: attest.At(until)}, err
+		var p attest.Period
+		err := row.Scan(timestamp{&p.At}, timestamp{&p.Until})
+		return p, err
 	})
 	if err != nil || len(found) == 0 {
 		return nil, err

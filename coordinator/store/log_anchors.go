@@ -79,12 +79,7 @@ func (w *Writer) findUnanchored(ctx context.Context) error {
 
 func scanUnanchored(row pgx.CollectableRow) (coordinator.Unanchored, error) {
 	var u coordinator.Unanchored
-	var encoded []byte
-	if err := row.Scan(digest{&u.Release}, &encoded, &u.Leaf, &u.Attempts); err != nil {
-		return u, err
-	}
-	var err error
-	if u.Decision, err = attest.ParseEnvelope(encoded); err != nil {
+	if err := row.Scan(digest{&u.Release}, asEnvelope(&u.Decision), &u.Leaf, &u.Attempts); err != nil {
 		return u, fmt.Errorf("decision on release %s: %w", u.Release, err)
 	}
 	return u, nil
@@ -117,12 +112,10 @@ func (w *Writer) AnchorsWaiting(ctx context.Context) (int, error) {
 // Anchor returns the anchor of a release's decision; ErrNotFound if it has none yet.
 func (r *Reader) Anchor(ctx context.Context, release attest.Digest) (*coordinator.Anchor, error) {
 	a := coordinator.Anchor{Release: release}
-	var at time.Time
 	err := r.pool.QueryRow(ctx, `SELECT log, index, bundle, anchored_at FROM anchors WHERE release = $1`, release[:]).
-		Scan(&a.Log, &a.Index, &a.Bundle, &at)
+		Scan(&a.Log, &a.Index, &a.Bundle, timestamp{&a.At})
 	if err != nil {
 		return nil, wrap("reading the anchor of release "+release.Short(), err)
 	}
-	a.At = attest.At(at)
 	return &a, nil
 }

@@ -135,20 +135,10 @@ func lockDecided(ctx context.Context, tx pgx.Tx, size int64) ([]decided, error) 
 		 WHERE `+newlyPublished+` AND r.state = 'agreed' ORDER BY r.id FOR NO KEY UPDATE OF r`, size)
 	return collect(rows, err, func(row pgx.CollectableRow) (decided, error) {
 		var d decided
-		var encoded []byte
-		var opened *time.Time
-		if err := row.Scan(digest{&d.release}, &encoded, &opened); err != nil {
-			return d, err
-		}
-		if opened != nil {
-			d.opened = attest.At(*opened)
-		}
-		e, err := attest.ParseEnvelope(encoded)
-		if err != nil {
+		if err := row.Scan(digest{&d.release}, asPayload(&d.decision, attest.ParseDecision), timestamp{&d.opened}); err != nil {
 			return d, fmt.Errorf("decision on %s: %w", d.release, err)
 		}
-		d.decision, err = attest.ParseDecision(e.Payload)
-		return d, err
+		return d, nil
 	})
 }
 

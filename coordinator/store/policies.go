@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -69,14 +68,12 @@ type heldPolicy struct {
 // it precedes that policy in the log. Call it before any row is locked, as AddPolicy does.
 func holdPolicy(ctx context.Context, tx pgx.Tx) (heldPolicy, error) {
 	var held heldPolicy
-	var now time.Time
 	b := &pgx.Batch{}
 	exec(b, `SELECT pg_advisory_xact_lock_shared(hashtextextended('policies', 0))`)
 	b.Queue(`SELECT COALESCE(max(serial), 0), clock_timestamp() FROM policies`).QueryRow(func(row pgx.Row) error {
-		return row.Scan(&held.serial, &now)
+		return row.Scan(&held.serial, timestamp{&held.at})
 	})
 	err := send(ctx, tx, b)
-	held.at = attest.At(now)
 	return held, err
 }
 
@@ -98,11 +95,9 @@ func (w *Writer) Policies(ctx context.Context, after uint64) ([]*attest.Envelope
 
 // scanEnvelope reads an envelope kept in its canonical JSON.
 func scanEnvelope(row pgx.CollectableRow) (*attest.Envelope, error) {
-	var encoded []byte
-	if err := row.Scan(&encoded); err != nil {
-		return nil, err
-	}
-	return attest.ParseEnvelope(encoded)
+	var e *attest.Envelope
+	err := row.Scan(asEnvelope(&e))
+	return e, err
 }
 
 // UnpublishedPolicy returns the serial of the newest policy if no published checkpoint covers it yet, else 0.

@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -50,24 +49,13 @@ const selectView = `
 
 func scanView(row pgx.CollectableRow) (*coordinator.View, error) {
 	v := &coordinator.View{}
-	var opened, deadline time.Time
-	var decided, logged, signed, ended *time.Time
 	if err := row.Scan(digest{&v.Release}, digest{&v.Request}, &v.Attempt, &v.Attempts, digest{&v.Newest}, &v.Suite, &v.Source, &v.Version,
 		&v.Architecture, &v.Publisher, &v.State, &v.Final, &v.Reason, &v.PolicySerial, digest{&v.Policy}, &v.Threshold, &v.Operators,
-		&v.Blind, &v.Claimed, &opened, &deadline, &decided, &logged, &signed, &ended,
+		&v.Blind, &v.Claimed, timestamp{&v.Opened}, timestamp{&v.Deadline}, timestamp{&v.DecidedAt}, timestamp{&v.LoggedAt}, timestamp{&v.SignedAt}, timestamp{&v.EndedAt},
 		digest{&v.Decision}, &v.LogIndex, &v.TreeSize, &v.Withdrawn, &v.HasEvidence, &v.Disclosed); err != nil {
 		return nil, err
 	}
-	v.Opened, v.Deadline = attest.At(opened), attest.At(deadline)
-	v.DecidedAt, v.LoggedAt, v.SignedAt, v.EndedAt = atOrZero(decided), atOrZero(logged), atOrZero(signed), atOrZero(ended)
 	return v, nil
-}
-
-func atOrZero(t *time.Time) attest.Time {
-	if t == nil {
-		return 0
-	}
-	return attest.At(*t)
 }
 
 // View returns all that may be known of a release.
@@ -98,9 +86,7 @@ func votesOf(ctx context.Context, q querier, release attest.Digest) ([]coordinat
 	rows, err := q.Query(ctx, `SELECT rebuilder, operator, class, statement, set_digest, at, cause FROM votes WHERE release = $1 ORDER BY rebuilder`, release[:])
 	return collect(rows, err, func(row pgx.CollectableRow) (coordinator.VoteView, error) {
 		var vote coordinator.VoteView
-		var at *time.Time
-		err := row.Scan(&vote.Rebuilder, &vote.Operator, &vote.View, digest{&vote.Statement}, digest{&vote.Set}, &at, &vote.Cause)
-		vote.At = atOrZero(at)
+		err := row.Scan(&vote.Rebuilder, &vote.Operator, &vote.View, digest{&vote.Statement}, digest{&vote.Set}, timestamp{&vote.At}, &vote.Cause)
 		return vote, err
 	})
 }
@@ -120,9 +106,8 @@ func artifactsOf(ctx context.Context, q querier, release attest.Digest) ([]coord
 		var s coordinator.SignatureView
 		var sha512 []byte
 		var certificate, kind *string
-		var made *time.Time
 		if err := rows.Scan(&a.Name, &a.Kind, &a.Size, digest{&a.SHA256}, &sha512, &certificate, &kind, &s.Signature,
-			digest{&s.Release}, &made); err != nil {
+			digest{&s.Release}, timestamp{&s.At}); err != nil {
 			return nil, err
 		}
 		if copy(a.SHA512[:], sha512) != len(a.SHA512) {
@@ -132,7 +117,8 @@ func artifactsOf(ctx context.Context, q querier, release attest.Digest) ([]coord
 			out = append(out, a)
 		}
 		if certificate != nil && kind != nil {
-			s.Certificate, s.Kind, s.At = *certificate, attest.SignatureKind(*kind), atOrZero(made)
+			s.Certificate = *certificate
+			s.Kind = attest.SignatureKind(*kind)
 			last := &out[len(out)-1]
 			last.Signatures = append(last.Signatures, s)
 		}

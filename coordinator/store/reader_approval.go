@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -26,11 +25,8 @@ func (r *Reader) Approved(ctx context.Context, f coordinator.ApprovedFilter, lim
 }
 
 func scanApproved(row pgx.CollectableRow) (v coordinator.ApprovedView, err error) {
-	var approved, until, decided time.Time
-	var signed *time.Time
-	err = row.Scan(digest{&v.ID}, &v.Kind, &v.Suite, &v.Name, &v.Source, &v.Text, &v.Size, digest{&v.SHA256}, &v.Why, &approved, &until, &v.State, &v.Reason,
-		digest{&v.Decision}, &v.Approvers, &v.Threshold, &v.Eligible, &v.Certificate, digest{&v.Policy}, &v.LogIndex, &decided, &signed, digest{&v.SignedFor})
-	v.At, v.Until, v.Decided, v.Signed = attest.At(approved), attest.At(until), attest.At(decided), atOrZero(signed)
+	err = row.Scan(digest{&v.ID}, &v.Kind, &v.Suite, &v.Name, &v.Source, &v.Text, &v.Size, digest{&v.SHA256}, &v.Why, timestamp{&v.At}, timestamp{&v.Until}, &v.State, &v.Reason,
+		digest{&v.Decision}, &v.Approvers, &v.Threshold, &v.Eligible, &v.Certificate, digest{&v.Policy}, &v.LogIndex, timestamp{&v.Decided}, timestamp{&v.Signed}, digest{&v.SignedFor})
 	return v, err
 }
 

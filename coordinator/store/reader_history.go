@@ -39,9 +39,7 @@ func (r *Reader) VotesOf(ctx context.Context, releases []attest.Digest, only ...
 	votes := make(map[attest.Digest][]coordinator.VoteView, len(releases))
 	var release attest.Digest
 	var v coordinator.VoteView
-	var at *time.Time
-	_, err = pgx.ForEachRow(rows, []any{digest{&release}, &v.Rebuilder, &v.Operator, &v.View, digest{&v.Statement}, digest{&v.Set}, &at, &v.Cause}, func() error {
-		v.At = atOrZero(at)
+	_, err = pgx.ForEachRow(rows, []any{digest{&release}, &v.Rebuilder, &v.Operator, &v.View, digest{&v.Statement}, digest{&v.Set}, timestamp{&v.At}, &v.Cause}, func() error {
 		votes[release] = append(votes[release], v)
 		return nil
 	})

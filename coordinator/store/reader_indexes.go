@@ -2,11 +2,9 @@ package store
 
 import (
 	"context"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 )
 
@@ -19,14 +17,8 @@ func (r *Reader) Indexes(ctx context.Context, limit int) ([]coordinator.IndexVie
 		  FROM indexes ORDER BY log_index DESC LIMIT $1`, limit)
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.IndexView, error) {
 		var v coordinator.IndexView
-		var decided time.Time
-		var signed *time.Time
 		err := row.Scan(digest{&v.Request}, &v.Suite, &v.Index, &v.Publisher, digest{&v.SHA256}, &v.State, &v.Reason, &v.Rule,
-			&v.Packages, &v.Covered, &v.Exempt, &v.Kept, &v.LogIndex, &decided, &signed, digest{&v.Policy}, &v.Uncompared)
-		v.Decided = attest.At(decided)
-		if signed != nil {
-			v.Signed = attest.At(*signed)
-		}
+			&v.Packages, &v.Covered, &v.Exempt, &v.Kept, &v.LogIndex, timestamp{&v.Decided}, timestamp{&v.Signed}, digest{&v.Policy}, &v.Uncompared)
 		return v, err
 	})
 	return found, wrap("listing repository indexes", err)
@@ -38,9 +30,7 @@ func (r *Reader) Exemptions(ctx context.Context) ([]coordinator.Exemption, error
 		SELECT sha256, reason, ends_at, log_index FROM index_exemptions WHERE ends_at > now() ORDER BY ends_at, log_index, sha256`)
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.Exemption, error) {
 		var e coordinator.Exemption
-		var until time.Time
-		err := row.Scan(digest{&e.SHA256}, &e.Reason, &until, &e.LogIndex)
-		e.Until = attest.At(until)
+		err := row.Scan(digest{&e.SHA256}, &e.Reason, timestamp{&e.Until}, &e.LogIndex)
 		return e, err
 	})
 	return found, wrap("listing exemptions", err)

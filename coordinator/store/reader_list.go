@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -131,9 +130,7 @@ func (r *Reader) listed(ctx context.Context, from string, args ...any) ([]coordi
 		  FROM `+from, args...)
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.Listed, error) {
 		var l coordinator.Listed
-		var opened, deadline time.Time
-		err := row.Scan(digest{&l.Release}, &l.Suite, &l.Source, &l.Version, &l.Architecture, &l.State, &opened, &deadline, digest{&l.Policy})
-		l.Opened, l.Deadline = attest.At(opened), attest.At(deadline)
+		err := row.Scan(digest{&l.Release}, &l.Suite, &l.Source, &l.Version, &l.Architecture, &l.State, timestamp{&l.Opened}, timestamp{&l.Deadline}, digest{&l.Policy})
 		return l, err
 	})
 	return found, wrap("looking for releases", err)
@@ -163,19 +160,9 @@ func (r *Reader) counts(ctx context.Context, from string) (map[string]map[coordi
 
 // Policies returns the signed policies, newest first.
 func (r *Reader) Policies(ctx context.Context) ([]*attest.Envelope, error) {
-	const doing = "reading policies"
 	rows, err := r.pool.Query(ctx, `SELECT envelope FROM policies ORDER BY serial DESC`)
-	encoded, err := collect(rows, err, pgx.RowTo[[]byte])
-	if err != nil {
-		return nil, wrap(doing, err)
-	}
-	out := make([]*attest.Envelope, len(encoded))
-	for i, e := range encoded {
-		if out[i], err = attest.ParseEnvelope(e); err != nil {
-			return nil, wrap(doing, err)
-		}
-	}
-	return out, nil
+	found, err := collect(rows, err, scanEnvelope)
+	return found, wrap("reading policies", err)
 }
 
 // Sets returns the artifact lists that were built in a release whose embargo

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"golang.org/x/mod/sumdb/tlog"
@@ -81,9 +80,7 @@ func (r *Reader) checkpoints(ctx context.Context, sql string, args ...any) ([]co
 	rows, err := r.pool.Query(ctx, sql, args...)
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.CheckpointView, error) {
 		var c coordinator.CheckpointView
-		var at time.Time
-		err := row.Scan(&c.Size, &c.Note, &at)
-		c.At = attest.At(at)
+		err := row.Scan(&c.Size, &c.Note, timestamp{&c.At})
 		return c, err
 	})
 	return found, wrap("reading checkpoints", err)

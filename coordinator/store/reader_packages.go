@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -70,10 +69,8 @@ func (r *Reader) Packages(ctx context.Context, f coordinator.PackageFilter, limi
 		  FROM packages p%s ORDER BY %s LIMIT $%d`, where, order, len(c.args)), c.args...)
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.PackageView, error) {
 		var p coordinator.PackageView
-		var opened time.Time
 		err := row.Scan(&p.ID, digest{&p.Release}, &p.Suite, &p.Source, &p.File, &p.Kind, &p.Name, &p.Version, &p.Architecture,
-			&p.Result, digest{&p.SHA256}, &opened, &p.Newest, &p.State, digest{&p.Policy}, &p.Counted)
-		p.Opened = attest.At(opened)
+			&p.Result, digest{&p.SHA256}, timestamp{&p.Opened}, &p.Newest, &p.State, digest{&p.Policy}, &p.Counted)
 		return p, err
 	})
 	return found, wrap("listing packages", err)

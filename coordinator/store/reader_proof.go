@@ -15,14 +15,7 @@ var _ coordinator.ProofReader = (*Reader)(nil)
 func (r *Reader) PoliciesAfter(ctx context.Context, index int64) ([]coordinator.PolicyEntry, error) {
 	rows, err := r.pool.Query(ctx, `SELECT envelope, record, log_index FROM policy_entries WHERE log_index > $1 ORDER BY log_index`, index)
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (e coordinator.PolicyEntry, err error) {
-		var policy, record []byte
-		if err := row.Scan(&policy, &record, &e.LogIndex); err != nil {
-			return e, err
-		}
-		if e.Policy, err = attest.ParseEnvelope(policy); err != nil {
-			return e, err
-		}
-		e.Record, err = attest.ParseEnvelope(record)
+		err = row.Scan(asEnvelope(&e.Policy), asEnvelope(&e.Record), &e.LogIndex)
 		return e, err
 	})
 	return found, wrap("reading the log entries of policies", err)

@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -28,11 +27,9 @@ func (r *Reader) Work(ctx context.Context) (map[string]coordinator.WorkView, err
 	all := map[string]coordinator.WorkView{}
 	var rebuilder string
 	var a coordinator.AgentView
-	var seen time.Time
-	var next *time.Time
 	var releases [][]byte
-	_, err = pgx.ForEachRow(rows, []any{&rebuilder, &a.Name, &seen, &next, &a.Stopped, &a.WrongKey, &a.Version, &a.Slots, &a.FreeBytes, &releases}, func() error {
-		a.Seen, a.Next, a.Building = attest.At(seen), atOrZero(next), len(releases)
+	_, err = pgx.ForEachRow(rows, []any{&rebuilder, &a.Name, timestamp{&a.Seen}, timestamp{&a.Next}, &a.Stopped, &a.WrongKey, &a.Version, &a.Slots, &a.FreeBytes, &releases}, func() error {
+		a.Building = len(releases)
 		w := all[rebuilder]
 		w.Seen, w.Next, w.Agents = max(w.Seen, a.Seen), max(w.Next, a.Next), append(w.Agents, a)
 		for _, release := range releases {

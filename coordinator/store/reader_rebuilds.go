@@ -6,7 +6,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 )
 
@@ -31,11 +30,8 @@ func (r *Reader) Rebuilds(ctx context.Context) ([]coordinator.Rebuild, error) {
 		 ORDER BY package COLLATE "C", id`)
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.Rebuild, error) {
 		var b coordinator.Rebuild
-		var opened time.Time
-		var built *time.Time
 		err := row.Scan(&b.ID, &b.Build, digest{&b.Release}, &b.Suite, &b.Source, &b.SourceVersion, &b.BuiltFor, &b.Kind, &b.Name, &b.Version,
-			&b.Architecture, &b.Result, &b.State, &opened, &built, &b.HasLink, &b.Comparison, digest{&b.Policy})
-		b.Opened, b.Built = attest.At(opened), atOrZero(built)
+			&b.Architecture, &b.Result, &b.State, timestamp{&b.Opened}, timestamp{&b.Built}, &b.HasLink, &b.Comparison, digest{&b.Policy})
 		return b, err
 	})
 	return found, wrap("listing the newest packages", err)
@@ -53,9 +49,7 @@ func (r *Reader) OpenReleases(ctx context.Context) ([]coordinator.OpenRelease, e
 	rows, err := r.pool.Query(ctx, `SELECT build, release, suite, source, version, architecture, opened_at FROM open_releases ORDER BY build`)
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.OpenRelease, error) {
 		var o coordinator.OpenRelease
-		var opened time.Time
-		err := row.Scan(&o.Build, digest{&o.Release}, &o.Suite, &o.Source, &o.Version, &o.Architecture, &opened)
-		o.Opened = attest.At(opened)
+		err := row.Scan(&o.Build, digest{&o.Release}, &o.Suite, &o.Source, &o.Version, &o.Architecture, timestamp{&o.Opened})
 		return o, err
 	})
 	return found, wrap("listing open releases", err)

@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -91,11 +90,10 @@ func (r *Reader) describeMatches(ctx context.Context, found []search.Row) error 
 }
 
 func scanDescribed(row pgx.CollectableRow) (m search.Row, err error) {
-	var opened time.Time
 	var withdrawn bool
-	err = row.Scan(digest{&m.Release}, digest{&m.Request}, &m.Suite, &m.Source, &m.Version, &m.Architecture, &m.Part, &m.State, &opened,
+	err = row.Scan(digest{&m.Release}, digest{&m.Request}, &m.Suite, &m.Source, &m.Version, &m.Architecture, &m.Part, &m.State, timestamp{&m.Opened},
 		digest{&m.Policy}, &m.Disclosed, &withdrawn)
-	if m.Opened = attest.At(opened); withdrawn {
+	if withdrawn {
 		m.State = string(coordinator.Withdrawn)
 	}
 	return m, err

@@ -40,11 +40,9 @@ func (r *Reader) Standings(ctx context.Context, f coordinator.Filter, limit int)
 		  FROM standings%s ORDER BY opened_at DESC, id DESC LIMIT $%d`, c.where(), len(c.args)), c.args...)
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.Standing, error) {
 		var s coordinator.Standing
-		var opened, deadline time.Time
 		var releases [][]byte
-		err := row.Scan(digest{&s.Release}, &s.Suite, &s.Source, &s.Version, &s.Architecture, &s.State, &opened, &deadline,
+		err := row.Scan(digest{&s.Release}, &s.Suite, &s.Source, &s.Version, &s.Architecture, &s.State, timestamp{&s.Opened}, timestamp{&s.Deadline},
 			&s.Result, &releases, &s.Insecure, digest{&s.Policy})
-		s.Opened, s.Deadline = attest.At(opened), attest.At(deadline)
 		for _, release := range releases {
 			s.Releases = append(s.Releases, attest.Digest(release))
 		}

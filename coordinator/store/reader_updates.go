@@ -2,11 +2,9 @@ package store
 
 import (
 	"context"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 )
 
@@ -19,9 +17,7 @@ func (r *Reader) UpdatesAfter(ctx context.Context, sequence int64, limit int) ([
 		  FROM release_updates u WHERE sequence > $1 ORDER BY sequence LIMIT $2`, sequence, limit)
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.Update, error) {
 		var u coordinator.Update
-		var at time.Time
-		err := row.Scan(&u.Sequence, digest{&u.Release}, &u.State, &at, &u.Progress, &u.Suite, &u.Source, &u.Version, &u.Architecture, digest{&u.Policy})
-		u.At = attest.At(at)
+		err := row.Scan(&u.Sequence, digest{&u.Release}, &u.State, timestamp{&u.At}, &u.Progress, &u.Suite, &u.Source, &u.Version, &u.Architecture, digest{&u.Policy})
 		return u, err
 	})
 	return found, wrap("reading updates of releases", err)

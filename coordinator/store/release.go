@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -89,18 +88,8 @@ const selectRelease = `
 
 func scanRelease(row pgx.CollectableRow) (*coordinator.Release, error) {
 	var r coordinator.Release
-	var opening, request []byte
-	var opened, deadline time.Time
-	if err := row.Scan(digest{&r.ID}, digest{&r.Request}, &r.Attempt, &r.State, &r.Reason,
-		&opening, &request, &opened, &deadline, &r.Closed); err != nil {
-		return nil, err
-	}
-	r.Opened, r.Deadline = attest.At(opened), attest.At(deadline)
-	var err error
-	if r.Opening, err = attest.ParseEnvelope(opening); err != nil {
-		return nil, err
-	}
-	r.Body, err = attest.ParseEnvelope(request)
+	err := row.Scan(digest{&r.ID}, digest{&r.Request}, &r.Attempt, &r.State, &r.Reason,
+		asEnvelope(&r.Opening), asEnvelope(&r.Body), timestamp{&r.Opened}, timestamp{&r.Deadline}, &r.Closed)
 	return &r, err
 }
 

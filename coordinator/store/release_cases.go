@@ -159,24 +159,12 @@ func queueLists(b *pgx.Batch, sets [][]byte, into map[attest.Digest]attest.Artif
 func scanCase(row pgx.Row) (*coordinator.Case, error) {
 	k := &coordinator.Case{Sets: map[attest.Digest]attest.Artifacts{}}
 	k.Lists = k.Sets
-	var opening, request []byte
 	var claim storedClaim
-	if err := row.Scan(digest{&k.Release}, digest{&k.RequestDigest}, &k.Suite, &opening, &request, digest{&claim.salt}, digest{&claim.set}, &claim.files); err != nil {
-		return nil, err
-	}
-	var err error
-	var e *attest.Envelope
-	if k.Claim, err = claim.read(); err == nil {
-		e, err = attest.ParseEnvelope(opening)
-	}
+	err := row.Scan(digest{&k.Release}, digest{&k.RequestDigest}, &k.Suite,
+		asPayload(&k.Opening, attest.ParseOpening), asPayload(&k.Request, attest.ParseRequest),
+		digest{&claim.salt}, digest{&claim.set}, &claim.files)
 	if err == nil {
-		k.Opening, err = attest.ParseOpening(e.Payload)
-	}
-	if err == nil {
-		e, err = attest.ParseEnvelope(request)
-	}
-	if err == nil {
-		k.Request, err = attest.ParseRequest(e.Payload)
+		k.Claim, err = claim.read()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("release %s: %w", k.Release, err)
@@ -236,24 +224,14 @@ func loadVotes(ctx context.Context, tx pgx.Tx, closed []coordinator.Undecided) e
 
 func scanUndecided(row pgx.CollectableRow) (coordinator.Undecided, error) {
 	var u coordinator.Undecided
-	var opening, request, list []byte
 	var claim storedClaim
-	if err := row.Scan(digest{&u.Release}, digest{&u.RequestDigest}, &u.Suite, &opening, &request, digest{&claim.salt}, digest{&claim.set}, &claim.files,
-		&u.Fence, &list); err != nil {
-		return u, err
-	}
-	var err error
-	if u.Claim, err = claim.read(); err == nil {
-		u.Opening, err = attest.ParseEnvelope(opening)
+	err := row.Scan(digest{&u.Release}, digest{&u.RequestDigest}, &u.Suite, asEnvelope(&u.Opening), asEnvelope(&u.Request),
+		digest{&claim.salt}, digest{&claim.set}, &claim.files, &u.Fence, asArtifacts(&u.Artifacts))
+	if err == nil {
+		u.Claim, err = claim.read()
 	}
 	if err == nil {
 		u.Terms, err = attest.ParseOpening(u.Opening.Payload)
-	}
-	if err == nil {
-		u.Request, err = attest.ParseEnvelope(request)
-	}
-	if err == nil {
-		u.Artifacts, err = attest.ParseArtifacts(list)
 	}
 	if err != nil {
 		return u, fmt.Errorf("release %s: %w", u.Release, err)

@@ -63,11 +63,7 @@ func loadDisclosed(ctx context.Context, tx pgx.Tx, limit int) ([]*coordinator.Di
 	byID := map[attest.Digest]*coordinator.Disclosed{}
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (*coordinator.Disclosed, error) {
 		d := &coordinator.Disclosed{Built: map[attest.Digest]attest.Artifacts{}}
-		var claimed []byte
-		err := row.Scan(digest{&d.Release}, &d.Source, &d.Version, &d.Architecture, digest{&d.Decided}, &claimed, &d.Blind)
-		if err == nil && claimed != nil {
-			d.Claimed, err = attest.ParseArtifacts(claimed)
-		}
+		err := row.Scan(digest{&d.Release}, &d.Source, &d.Version, &d.Architecture, digest{&d.Decided}, asArtifacts(&d.Claimed).orNull(), &d.Blind)
 		byID[d.Release] = d
 		return d, err
 	})

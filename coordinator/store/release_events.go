@@ -2,11 +2,9 @@ package store
 
 import (
 	"context"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 )
 
@@ -21,9 +19,7 @@ func (w *Writer) UnpublishedEvents(ctx context.Context, limit int) ([]coordinato
 
 func scanEvent(row pgx.CollectableRow) (coordinator.Event, error) {
 	var e coordinator.Event
-	var at time.Time
-	err := row.Scan(&e.Sequence, digest{&e.Release}, &e.Suite, &e.State, &at)
-	e.At = attest.At(at)
+	err := row.Scan(&e.Sequence, digest{&e.Release}, &e.Suite, &e.State, timestamp{&e.At})
 	return e, err
 }
 

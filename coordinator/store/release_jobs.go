@@ -112,21 +112,9 @@ func loadJobs(ctx context.Context, tx pgx.Tx, keys []jobKey) ([]coordinator.Job,
 
 func scanJob(row pgx.CollectableRow) (coordinator.Job, error) {
 	var j coordinator.Job
-	var opening, request, decision, list, states []byte
+	var states []byte
 	if err := row.Scan(digest{&j.Release}, &j.Certificate, &j.Fence, &j.Attempts, &j.LogIndex,
-		&opening, &request, &decision, &list, &states); err != nil {
-		return j, err
-	}
-	var err error
-	for _, e := range []struct {
-		to      **attest.Envelope
-		encoded []byte
-	}{{&j.Opening, opening}, {&j.Request, request}, {&j.Decision, decision}} {
-		if *e.to, err = attest.ParseEnvelope(e.encoded); err != nil {
-			return j, fmt.Errorf("release %s: %w", j.Release, err)
-		}
-	}
-	if j.Artifacts, err = attest.ParseArtifacts(list); err != nil {
+		asEnvelope(&j.Opening), asEnvelope(&j.Request), asEnvelope(&j.Decision), asArtifacts(&j.Artifacts), &states); err != nil {
 		return j, fmt.Errorf("release %s: %w", j.Release, err)
 	}
 	for len(states) >= attest.StateSize {

@@ -112,17 +112,13 @@ func (w *Writer) Unopened(ctx context.Context, limit int, fresh time.Duration) (
 	submissions, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.Submission, error) {
 		var s coordinator.Submission
 		var claim storedClaim
-		var encoded []byte
 		var attempt int
-		if err := row.Scan(digest{&s.Digest}, &encoded, &attempt, digest{&claim.salt}, digest{&claim.set}, &claim.files); err != nil {
+		if err := row.Scan(digest{&s.Digest}, asEnvelope(&s.Envelope), &attempt, digest{&claim.salt}, digest{&claim.set}, &claim.files); err != nil {
 			return s, err
 		}
 		attempts = append(attempts, attempt)
 		var err error
 		if s.Claim, err = claim.read(); err != nil {
-			return s, err
-		}
-		if s.Envelope, err = attest.ParseEnvelope(encoded); err != nil {
 			return s, err
 		}
 		s.Request, err = attest.ParseRequest(s.Envelope.Payload)

@@ -163,7 +163,7 @@ func (w *Writer) Parts(ctx context.Context, release attest.Digest) (*coordinator
 	p := &coordinator.Parts{Certificates: map[string][]byte{}}
 	err := w.mark(ctx, "reading the evidence of release "+release.Short(), func(tx pgx.Tx) error {
 		var claim storedClaim
-		var encoded []byte
+		var decision attest.Decision
 		if err := tx.QueryRow(ctx, `
 			SELECT b.envelope, i.index, c.salt, c.set_digest, c.files
 			  FROM decisions d
@@ -171,19 +171,12 @@ func (w *Writer) Parts(ctx context.Context, release attest.Digest) (*coordinator
 			  JOIN openings o ON o.id = d.release
 			  JOIN log_entries i ON i.leaf = o.leaf
 			  LEFT JOIN claims c ON c.request = o.request
-			 WHERE d.release = $1`, release[:]).Scan(&encoded, &p.OpeningIndex, digest{&claim.salt}, digest{&claim.set}, &claim.files); err != nil {
+			 WHERE d.release = $1`, release[:]).
+			Scan(asPayload(&decision, attest.ParseDecision), &p.OpeningIndex, digest{&claim.salt}, digest{&claim.set}, &claim.files); err != nil {
 			return err
 		}
 		var err error
 		if p.Claim, err = claim.read(); err != nil {
-			return err
-		}
-		envelope, err := attest.ParseEnvelope(encoded)
-		if err != nil {
-			return err
-		}
-		decision, err := attest.ParseDecision(envelope.Payload)
-		if err != nil {
 			return err
 		}
 		if p.Votes, err = envelopesOf(ctx, tx, decision.Votes); err != nil {
@@ -217,17 +210,13 @@ func priorSignatures(ctx context.Context, tx pgx.Tx, release attest.Digest) ([]c
 // DecisionByDigest returns a decision that is in the log.
 func (w *Writer) DecisionByDigest(ctx context.Context, d attest.Digest) (coordinator.LoggedDecision, error) {
 	var out coordinator.LoggedDecision
-	var encoded []byte
 	err := w.pool.QueryRow(ctx, `
 		SELECT b.envelope, i.index
 		  FROM decisions d
 		  JOIN log_bodies b ON b.digest = d.body AND b.leaf = d.leaf
 		  JOIN log_entries i ON i.leaf = d.leaf
 		 WHERE d.digest = $1`, d[:]).
-		Scan(&encoded, &out.LogIndex)
-	if err == nil {
-		out.Envelope, err = attest.ParseEnvelope(encoded)
-	}
+		Scan(asEnvelope(&out.Envelope), &out.LogIndex)
 	return out, wrap("reading decision "+d.Short(), err)
 }
 

@@ -2,10 +2,8 @@ package store
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -65,26 +63,13 @@ func loadVersions(ctx context.Context, tx pgx.Tx, releases []attest.Digest) ([]*
 		  FROM (SELECT DISTINCT ON (suite, source, architecture) suite, source, architecture, id FROM listing WHERE id = ANY($1)) p`, column(releases))
 	return collect(rows, err, func(row pgx.CollectableRow) (*ranked, error) {
 		var p ranked
-		var request []byte
-		if err := row.Scan(&p.suite, &p.source, &p.architecture, digest{&p.changed}, &p.versions, &request); err != nil {
+		var request attest.Request
+		if err := row.Scan(&p.suite, &p.source, &p.architecture, digest{&p.changed}, &p.versions, asPayload(&request, attest.ParseRequest)); err != nil {
 			return nil, err
 		}
-		recipe, err := recipeOf(request)
-		slices.SortFunc(p.versions, standing.Order(recipe.Backend))
-		return &p, err
+		slices.SortFunc(p.versions, standing.Order(request.Recipe.Backend))
+		return &p, nil
 	})
-}
-
-func recipeOf(request []byte) (attest.Recipe, error) {
-	e, err := attest.ParseEnvelope(request)
-	if err != nil {
-		return attest.Recipe{}, fmt.Errorf("stored request: %w", err)
-	}
-	r, err := attest.ParseRequest(e.Payload)
-	if err != nil {
-		return attest.Recipe{}, fmt.Errorf("stored request %s: %w", e.Digest().Short(), err)
-	}
-	return r.Recipe, nil
 }
 
 // countNewest finds the releases that count for the last version of each package. Of each request
@@ -115,15 +100,16 @@ func countNewest(ctx context.Context, tx pgx.Tx, packages []*ranked) error {
 	tries := make([][]standing.Try, len(packages))
 	var number int
 	var t standing.Try
-	var opened time.Time
-	var request []byte
+	var request attest.Request
 	var state coordinator.State
 	var wanted, differs bool
-	_, err = pgx.ForEachRow(rows, []any{&number, digest{&t.Release}, &opened, digest{&t.Policy}, &request, &state, &wanted, &differs}, func() (err error) {
-		t.Opened, t.Result, t.Signed = attest.At(opened), resultOf(state, wanted, differs), state == coordinator.Signed
-		t.Recipe, err = recipeOf(request)
+	columns := []any{&number, digest{&t.Release}, timestamp{&t.Opened}, digest{&t.Policy}, asPayload(&request, attest.ParseRequest), &state, &wanted, &differs}
+	_, err = pgx.ForEachRow(rows, columns, func() error {
+		t.Result = resultOf(state, wanted, differs)
+		t.Signed = state == coordinator.Signed
+		t.Recipe = request.Recipe
 		tries[number-1] = append(tries[number-1], t)
-		return err
+		return nil
 	})
 	for i, p := range packages {
 		p.counted = standing.Counted(tries[i])
@@ -211,11 +197,7 @@ func (w *Writer) insecure(ctx context.Context, q querier, d attest.Digest) (bool
 	if err != nil {
 		return false, err
 	}
-	encoded, err := pgx.CollectExactlyOneRow(rows, pgx.RowTo[[]byte])
-	if err != nil {
-		return false, err
-	}
-	e, err := attest.ParseEnvelope(encoded)
+	e, err := pgx.CollectExactlyOneRow(rows, scanEnvelope)
 	if err != nil {
 		return false, err
 	}

@@ -91,20 +91,8 @@ func (w *Writer) findUnsigned(ctx context.Context, after time.Duration) (more bo
 
 func scanUnsigned(row pgx.CollectableRow) (coordinator.Unsigned, error) {
 	var u coordinator.Unsigned
-	var opening, request, decision, list []byte
-	if err := row.Scan(digest{&u.Release}, &u.LogIndex, &opening, &request, &decision, &list); err != nil {
-		return u, err
-	}
-	var err error
-	for _, e := range []struct {
-		to      **attest.Envelope
-		encoded []byte
-	}{{&u.Opening, opening}, {&u.Request, request}, {&u.Decision, decision}} {
-		if *e.to, err = attest.ParseEnvelope(e.encoded); err != nil {
-			return u, fmt.Errorf("release %s: %w", u.Release, err)
-		}
-	}
-	if u.Artifacts, err = attest.ParseArtifacts(list); err != nil {
+	if err := row.Scan(digest{&u.Release}, &u.LogIndex,
+		asEnvelope(&u.Opening), asEnvelope(&u.Request), asEnvelope(&u.Decision), asArtifacts(&u.Artifacts)); err != nil {
 		return u, fmt.Errorf("release %s: %w", u.Release, err)
 	}
 	return u, nil

@@ -97,16 +97,12 @@ func agreedUpload(ctx context.Context, tx pgx.Tx, o coordinator.Offered, unasked
 // embargoedUpload returns a file of the rebuilder's first vote that it has not uploaded. It must
 // read nothing of other rebuilders: to be spared a file would say that one of them built the same.
 func embargoedUpload(ctx context.Context, tx pgx.Tx, o coordinator.Offered) (a attest.Artifact, err error) {
-	var list []byte
+	var set attest.Artifacts
 	var done []string
 	if err := tx.QueryRow(ctx, `
 		SELECT l.list, ARRAY(SELECT name FROM delivery_copies WHERE release = $1 AND rebuilder = $2 AND state <> 'partial')
 		  FROM statements s JOIN artifact_sets l ON l.digest = s.set_digest
-		 WHERE s.release = $1 AND s.rebuilder = $2 ORDER BY s.received_at, s.digest LIMIT 1`, o.Release[:], o.Rebuilder).Scan(&list, &done); err != nil {
-		return a, err
-	}
-	set, err := attest.ParseArtifacts(list)
-	if err != nil {
+		 WHERE s.release = $1 AND s.rebuilder = $2 ORDER BY s.received_at, s.digest LIMIT 1`, o.Release[:], o.Rebuilder).Scan(asArtifacts(&set), &done); err != nil {
 		return a, err
 	}
 	set = set.Files()

@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -135,26 +134,17 @@ func (w *Writer) items(ctx context.Context, kind bus.ItemKind, limit int, where 
 }
 
 func scanItem(row pgx.CollectableRow) (r search.ItemRow, err error) {
-	var at time.Time
-	var statement, decision []byte
 	var votes [][]byte
 	var rebuilders []string
 	err = row.Scan(&r.Position, digest{&r.ID}, digest{&r.File}, &r.Title, &r.Suite, &r.Source, &r.Commit,
-		&r.State, &at, &r.LogIndex, &r.Over,
-		&r.Publisher, &r.Index, &statement, &decision, &r.Certificates, &votes, &rebuilders)
+		&r.State, timestamp{&r.At}, &r.LogIndex, &r.Over,
+		&r.Publisher, &r.Index, asEnvelope(&r.Statement).orNull(), asEnvelope(&r.Decision).orNull(), &r.Certificates, &votes, &rebuilders)
 	if err != nil {
 		return r, err
 	}
-	r.At = attest.At(at)
 	r.Votes = map[attest.Digest]string{}
 	for i, vote := range votes {
 		r.Votes[attest.Digest(vote)] = rebuilders[i]
 	}
-	if statement != nil {
-		r.Statement, err = attest.ParseEnvelope(statement)
-	}
-	if decision != nil && err == nil {
-		r.Decision, err = attest.ParseEnvelope(decision)
-	}
-	return r, err
+	return r, nil
 }

@@ -2,8 +2,6 @@ package store
 
 import (
 	"context"
-	"fmt"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -16,7 +14,7 @@ var _ coordinator.ComplaintStore = (*Writer)(nil)
 // Disputed returns what a rebuilder's complaint about a release is judged by.
 func (w *Writer) Disputed(ctx context.Context, release attest.Digest, rebuilder string) (*coordinator.Disputed, error) {
 	what := "reading release " + release.Short() + " for a complaint"
-	var encoded [3][]byte
+	d := &coordinator.Disputed{}
 	if err := w.pool.QueryRow(ctx, `
 		SELECT o.envelope, q.envelope, b.envelope
 		  FROM openings o
@@ -25,22 +23,17 @@ func (w *Writer) Disputed(ctx context.Context, release attest.Digest, rebuilder 
 		  JOIN log_bodies b ON b.digest = d.body AND b.leaf = d.leaf
 		  JOIN log_entries i ON i.leaf = d.leaf
 		  JOIN embargoes e ON e.release = o.id AND e.over
-		 WHERE o.id = $1 AND i.index < (SELECT max(size) FROM log_checkpoints)`, release[:]).Scan(&encoded[0], &encoded[1], &encoded[2]); err != nil {
+		 WHERE o.id = $1 AND i.index < (SELECT max(size) FROM log_checkpoints)`, release[:]).
+		Scan(asEnvelope(&d.Opening), asEnvelope(&d.Request), asEnvelope(&d.Decision)); err != nil {
 		return nil, wrap(what, err)
 	}
 	rows, err := w.pool.Query(ctx, `
 		SELECT digest, payload, keyid, signature FROM statements WHERE release = $1 AND rebuilder = $2`, release[:], rebuilder)
-	d := &coordinator.Disputed{}
 	d.Statements, err = collect(rows, err, func(row pgx.CollectableRow) (*attest.Envelope, error) {
 		return scanStatement(row, new(attest.Digest))
 	})
 	if err != nil {
 		return nil, wrap(what, err)
-	}
-	for i, to := range []**attest.Envelope{&d.Opening, &d.Request, &d.Decision} {
-		if *to, err = attest.ParseEnvelope(encoded[i]); err != nil {
-			return nil, fmt.Errorf("%s: %w", what, err)
-		}
 	}
 	return d, nil
 }
@@ -97,9 +90,7 @@ func (r *Reader) complaints(ctx context.Context, which string, args ...any) ([]c
 		SELECT release, rebuilder, COALESCE(operator, ''), vote, digest, receipt, statement, log_index, stored_at FROM complaints `+which, args...)
 	all, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.ComplaintView, error) {
 		var c coordinator.ComplaintView
-		var at time.Time
-		err := row.Scan(digest{&c.Release}, &c.Rebuilder, &c.Operator, &c.Vote, digest{&c.Complaint}, digest{&c.Receipt}, digest{&c.Statement}, &c.LogIndex, &at)
-		c.At = attest.At(at)
+		err := row.Scan(digest{&c.Release}, &c.Rebuilder, &c.Operator, &c.Vote, digest{&c.Complaint}, digest{&c.Receipt}, digest{&c.Statement}, &c.LogIndex, timestamp{&c.At})
 		return c, err
 	})
 	return all, wrap("reading complaints", err)

@@ -87,14 +87,13 @@ func (w *Writer) dueNotices(ctx context.Context, tx pgx.Tx, receiver string, lim
 	notices, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.Notice, error) {
 		var n coordinator.Notice
 		var a coordinator.ApprovedNotice
-		var at time.Time
 		var policy attest.Digest
-		err := row.Scan(&n.Sequence, &n.Attempts, &n.State, &at, &n.Reason, &n.Suite, digest{&policy},
+		err := row.Scan(&n.Sequence, &n.Attempts, &n.State, timestamp{&n.At}, &n.Reason, &n.Suite, digest{&policy},
 			digest{&n.Release}, &n.Source, &n.Version, &n.Architecture, digest{&a.Approval}, &a.Kind, &a.Name, digest{&a.SHA256})
 		if n.Release.IsZero() {
 			n.Approved = &a
 		}
-		n.At, policies = attest.At(at), append(policies, policy)
+		policies = append(policies, policy)
 		return n, err
 	})
 	for i := 0; i < len(notices) && err == nil; i++ {
