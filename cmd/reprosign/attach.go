@@ -39,9 +39,6 @@ first in the policy.`,
 		Args: cobra.RangeArgs(1, 2),
 	}
 	cmd.RunE = a.do(func(ctx context.Context, args []string) (err error) {
-		if err := oneOf("output", output, "text", "json"); err != nil {
-			return err
-		}
 		if err := refuseEmpty(cmd, "out", "certificate", "trust"); err != nil {
 			return failure.New(failure.Usage, err)
 		}

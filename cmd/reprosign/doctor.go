@@ -36,9 +36,6 @@ Notes, such as the one about a software HSM, do not count.`,
   reprosign doctor ./reprosign -o json`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
-			if err := oneOf("output", output, "text", "json"); err != nil {
-				return err
-			}
 			o := a.doctorOptions(args)
 			o.Run = "reprosign run " + shellWord(o.Dir)
 			findings, err := doctor.Examine(ctx, o)

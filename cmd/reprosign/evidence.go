@@ -33,9 +33,6 @@ the files. Without --trust nothing is checked.`,
 		Example: `  reprosign evidence show hello.evidence.json --trust trust.json`,
 		Args:    cobra.ExactArgs(1),
 		RunE: a.do(func(_ context.Context, args []string) error {
-			if err := oneOf("output", output, "text", "json"); err != nil {
-				return err
-			}
 			b, approved, err := verify.ReadEither(args[0])
 			if err != nil {
 				return err

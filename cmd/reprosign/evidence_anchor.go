@@ -23,9 +23,6 @@ except for the files.`,
     --key rekor.pem --origin rekor.example.org`,
 		Args: cobra.ExactArgs(2),
 		RunE: a.do(func(_ context.Context, args []string) error {
-			if err := oneOf("output", output, "text", "json"); err != nil {
-				return err
-			}
 			trust, err := a.trust()
 			if err != nil {
 				return err

@@ -24,9 +24,6 @@ fault that was, or that the decision would have been different.`,
 		Example: `  reprosign evidence complaint complaint.json hello.evidence.json --trust trust.json`,
 		Args:    cobra.ExactArgs(2),
 		RunE: a.do(func(_ context.Context, args []string) error {
-			if err := oneOf("output", output, "text", "json"); err != nil {
-				return err
-			}
 			trust, err := a.trust()
 			if err != nil {
 				return err

@@ -44,9 +44,6 @@ not. Existing files are replaced only with --force.`,
     --type https://slsa.dev/verification_summary/v1 hello_2.10-3_amd64.deb`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(_ context.Context, args []string) error {
-			if err := oneOf("output", to.output, "text", "json"); err != nil {
-				return err
-			}
 			b, approved, err := verify.ReadEither(args[0])
 			if err != nil {
 				return err

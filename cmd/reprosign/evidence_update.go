@@ -41,9 +41,6 @@ policy that follows from it. A file that verifies already stays as it is.`,
   reprosign evidence update archive/*.evidence.json --dashboard https://releases.example.org --trust trust.json`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
-			if err := oneOf("output", output, "text", "json"); err != nil {
-				return err
-			}
 			files, err := userfile.Expand(args)
 			if err != nil {
 				return err
@@ -100,7 +97,7 @@ func (a *app) updateFiles(ctx context.Context, updater *verify.Updater, files []
 			return err
 		}
 	}
-	return a.reportAllButWorst(failures)
+	return a.reportButWorst(failures)
 }
 
 // explainEvidence adds what to do if the evidence in a file does not fit the trust file.
@@ -114,5 +111,5 @@ func (a *app) adviseUpdate(err error, bundle string) error {
 		return err
 	}
 	return failure.Advise(err, "the evidence may be valid; to find out, add the proof: reprosign evidence update %s --dashboard %s --trust %s",
-		shellQuoted(bundle), shellQuoted(cmp.Or(a.settings.Dashboard, "URL")), shellQuoted(a.settings.Trust))
+		words.Shell(bundle), words.Shell(cmp.Or(a.settings.Dashboard, "URL")), words.Shell(a.settings.Trust))
 }

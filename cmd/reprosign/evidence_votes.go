@@ -29,9 +29,6 @@ This does not prove that the file contains all statements. Evidence bundles prov
   reprosign evidence votes votes --trust trust.json`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(_ context.Context, args []string) error {
-			if err := oneOf("output", output, "text", "json"); err != nil {
-				return err
-			}
 			trust, err := a.trust()
 			if err != nil {
 				return err

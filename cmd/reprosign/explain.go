@@ -38,9 +38,6 @@ For all packages of an index, use reprosign index check.` + releaseHelp,
   reprosign explain "$RELEASE" --dashboard https://reprosign.example.org`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
-			if err := oneOf("output", output, "text", "json"); err != nil {
-				return err
-			}
 			t, err := query.ParseReleaseOrSource(args[0])
 			if err != nil {
 				return err

@@ -18,10 +18,23 @@ func complete(cmd *cobra.Command, flag string, choices ...string) {
 	}
 }
 
+// formsAnnotation holds the values that -o accepts.
+const formsAnnotation = "forms"
+
 // outputFlag defines -o; the first form is the default.
 func outputFlag(cmd *cobra.Command, output *string, forms ...string) {
 	cmd.Flags().StringVarP(output, "output", "o", forms[0], "output format: "+words.Or(forms))
+	cmd.Flags().Lookup("output").Annotations = map[string][]string{formsAnnotation: forms}
 	complete(cmd, "output", forms...)
+}
+
+// checkOutput checks the value of -o, if the command has that flag. [app.do] calls it.
+func checkOutput(cmd *cobra.Command) error {
+	f := cmd.Flags().Lookup("output")
+	if f == nil {
+		return nil
+	}
+	return oneOf(f.Name, f.Value.String(), f.Annotations[formsAnnotation]...)
 }
 
 // oneOf checks the value of a flag that names one of a few.

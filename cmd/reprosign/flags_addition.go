@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
@@ -49,7 +50,7 @@ func (a *app) withAddition(ctx context.Context, f additionFlags, add func(setup.
 		added, err := add(a.installer(f.key.signer.hsm), addition)
 		if remote, ok := errors.AsType[*setup.RemoteSignerError](err); ok {
 			a.print("Run this on the signer's machine:")
-			a.print("  %s", shellCommand(remote.Command))
+			a.print("  %s", words.Shell(remote.Command...))
 		}
 		if err != nil {
 			return nil, err

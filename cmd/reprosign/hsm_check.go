@@ -35,9 +35,6 @@ and 5 if the HSM is unavailable.`,
   reprosign hsm check --share first.share --share third.share -o json`,
 		Args: cobra.NoArgs,
 		RunE: a.do(func(ctx context.Context, _ []string) error {
-			if err := oneOf("output", output, "text", "json"); err != nil {
-				return err
-			}
 			return a.withHSM(f, func(d *hsm.Device) error {
 				report, err := d.Check(ctx, asAdmin || d.HasAdmin())
 				if err != nil {

@@ -69,7 +69,7 @@ submit --wait does.`,
 }
 
 func (a *app) importArchives(ctx context.Context, o importer.Options, args []string, output string) error {
-	if err := cmp.Or(oneOf("output", output, "text", "json"), o.Check()); err != nil {
+	if err := o.Check(); err != nil {
 		return err
 	}
 	o.Archives.Cache = cmp.Or(o.Archives.Cache, a.defaultCache())

@@ -55,9 +55,6 @@ type indexAction func(*publisher.Client, context.Context, *publisher.Index, publ
 
 // withIndex does something with an index file, and prints the verdict.
 func (a *app) withIndex(ctx context.Context, file string, s indexSigning, output string, do indexAction) error {
-	if err := oneOf("output", output, "text", "json"); err != nil {
-		return err
-	}
 	x, err := publisher.ReadIndex(file)
 	if err != nil {
 		return err

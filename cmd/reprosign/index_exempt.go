@@ -28,9 +28,6 @@ the last required signature, the command sends it to the coordinator, and it goe
   reprosign index exempt e.json --key bob.pem`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
-			if err := oneOf("output", f.output, "text", "json"); err != nil {
-				return err
-			}
 			approval, listable, err := a.admin().Exempt(ctx, args, until, f.reason, f.keys)
 			if err != nil {
 				return err

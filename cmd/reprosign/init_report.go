@@ -132,7 +132,7 @@ func (a *app) explainRepository(in setup.Installation, command string) error {
 	a.print("  %s publish DIRECTORY PACKAGE…", command)
 	a.print("To have the index of an existing one signed (docs/guides/move-a-repository.md):")
 	if !in.System() {
-		a.print("  export REPROSIGN_CONFIG=%s", shellQuoted(in.PublisherSettings()))
+		a.print("  export REPROSIGN_CONFIG=%s", words.Shell(in.PublisherSettings()))
 	}
 	for _, line := range r.HookUsage {
 		a.print("  %s", line)

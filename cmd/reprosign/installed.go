@@ -52,9 +52,6 @@ dashboard. To verify a package file and its evidence, use reprosign verify.`,
   reprosign installed --export export.jsonl --root /mnt`,
 		Args: cobra.ArbitraryArgs,
 		RunE: a.do(func(ctx context.Context, args []string) error {
-			if err := oneOf("output", output, "text", "json"); err != nil {
-				return err
-			}
 			for _, text := range statuses {
 				status, err := installed.ParseStatus(text)
 				if err != nil {

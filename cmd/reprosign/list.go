@@ -45,9 +45,6 @@ This command prints what the server answers. To verify the evidence, use reprosi
   reprosign list --rests-on rebuilder:gamma --since 1200 -o ids`,
 		Args: cobra.NoArgs,
 		RunE: a.do(func(ctx context.Context, _ []string) error {
-			if err := oneOf("output", output, "text", "json", "ids"); err != nil {
-				return err
-			}
 			if err := oneOf("state", filter.State, releaseStates...); filter.State != "" && err != nil {
 				return err
 			}

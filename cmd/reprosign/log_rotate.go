@@ -55,9 +55,6 @@ func (a *app) nextLogPolicyCommand(change nextLogPolicy, cmd cobra.Command) *cob
 	var force bool
 	cmd.Args = cobra.ExactArgs(1)
 	cmd.RunE = a.do(func(ctx context.Context, args []string) error {
-		if err := oneOf("output", output, "yaml", "json"); err != nil {
-			return err
-		}
 		key, err := attest.ParseVerifierKey(verifierKey)
 		if err != nil {
 			return failure.New(failure.Usage, fmt.Errorf("--key: %w", err))

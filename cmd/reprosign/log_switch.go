@@ -40,10 +40,7 @@ to name several. The last checkpoint is the largest one that enough of them have
     --last https://witness.example.net --last https://witness.example.edu`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
-			err := oneOf("output", output, "text", "json")
-			if err != nil {
-				return err
-			}
+			var err error
 			if c.Policies, err = logkey.ReadPolicies(before, next); err != nil {
 				return err
 			}

@@ -55,9 +55,6 @@ each statement. To watch a large log, use reprosign log monitor, which reads onl
   reprosign log verify ./mirror --trust trust.json --without-evidence -o json`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
-			if err := oneOf("output", output, "text", "json"); err != nil {
-				return err
-			}
 			trust, err := a.trust()
 			if err != nil {
 				return err

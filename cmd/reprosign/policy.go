@@ -26,9 +26,6 @@ verified; use reprosign policy check for that.`,
   reprosign policy show policy.json -o json | sha256sum`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(_ context.Context, args []string) error {
-			if err := oneOf("output", output, "yaml", "json"); err != nil {
-				return err
-			}
 			p, err := policyedit.Read(args[0])
 			if err != nil {
 				return err

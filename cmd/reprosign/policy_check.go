@@ -32,9 +32,6 @@ that are valid but unwise are shown as warnings. They do not change the exit sta
   reprosign policy check policy-2.json --previous policy-1.json`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(_ context.Context, args []string) error {
-			if err := oneOf("output", output, "text", "json"); err != nil {
-				return err
-			}
 			c, err := policyedit.Check(args[0], previous, backends.Names(), attest.At(time.Now()))
 			if err != nil {
 				return err

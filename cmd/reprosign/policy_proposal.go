@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 	"github.com/reprosign/reprosign/internal/operate/setup"
@@ -240,7 +241,7 @@ func (a *app) continueCommand(f proposalFlags, file string) string {
 	}
 	a.settingFlags.VisitAll(func(flag *pflag.Flag) {
 		if flag.Changed {
-			command += " " + shellQuoted("--"+flag.Name+"="+flag.Value.String())
+			command += " " + words.Shell("--"+flag.Name+"="+flag.Value.String())
 		}
 	})
 	return command

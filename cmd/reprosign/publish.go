@@ -40,9 +40,6 @@ If the policy gives the index the member published_as, that replaces SUITE or IN
   reprosign publish /srv/apt --remove hello_2.10-3_amd64.deb`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
-			if err := oneOf("output", output, "text", "json"); err != nil {
-				return err
-			}
 			c, err := a.indexClient(ctx, s)
 			if err != nil {
 				return err

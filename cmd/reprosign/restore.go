@@ -42,6 +42,9 @@ lists what was signed since, and the signer refuses another content for these na
 				return failure.Usagef("give either the file of a backup, or --in-place, or --prepare")
 			}
 			a.begun = true
+			if err := checkOutput(cmd); err != nil {
+				return err
+			}
 			return a.withResult(output, func() (any, error) {
 				if prepare {
 					return a.prepareMove(o.Dir)

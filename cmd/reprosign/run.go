@@ -113,6 +113,9 @@ func (a *app) do(action func(ctx context.Context, args []string) error) func(*co
 			return err
 		}
 		a.begun = true
+		if err := checkOutput(cmd); err != nil {
+			return err
+		}
 		return action(cmd.Context(), args)
 	}
 }

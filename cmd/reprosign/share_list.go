@@ -19,9 +19,6 @@ with this label and these holders, so compare the fingerprint with the one that 
 		Example: `  reprosign share list primary.sealed`,
 		Args:    cobra.ExactArgs(1),
 		RunE: a.do(func(_ context.Context, args []string) error {
-			if err := oneOf("output", output, "text", "json"); err != nil {
-				return err
-			}
 			f, err := sealed.Read(args[0])
 			if err != nil {
 				return err

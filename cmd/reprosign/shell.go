@@ -3,6 +3,8 @@ package main
 import (
 	"os"
 	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/words"
 )
 
 // shellWord quotes a path for a shell where that is needed. A path below the working directory is shortened.
@@ -15,22 +17,5 @@ func shellWord(path string) string {
 	if strings.HasPrefix(path, "-") { // it would be a flag
 		path = "./" + path
 	}
-	return shellQuoted(path)
-}
-
-// shellQuoted quotes a word for a shell where that is needed.
-func shellQuoted(word string) string {
-	if strings.ContainsAny(word, " \t\n'\"\\$`*?[]{}()<>|&;!~#") {
-		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-	}
-	return word
-}
-
-// shellCommand returns a command as it is typed in a shell.
-func shellCommand(args []string) string {
-	quoted := make([]string, len(args))
-	for i, arg := range args {
-		quoted[i] = shellQuoted(arg)
-	}
-	return strings.Join(quoted, " ")
+	return words.Shell(path)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/operate/approve"
 )
 
@@ -95,7 +96,7 @@ func (a *app) reportSigned(asked *approve.Approval, signed *approve.Signed) *sig
 	}
 	a.printNotes(r.Caveats())
 	if asked.Kind == attest.ApprovedTag {
-		a.hint("the tag is in this repository; publish it with: git push origin tag %s", shellQuoted(asked.Name))
+		a.hint("the tag is in this repository; publish it with: git push origin tag %s", words.Shell(asked.Name))
 	}
 	if a.settings.Dashboard != "" {
 		a.hint("its page is %s/approvals/%v", strings.TrimRight(a.settings.Dashboard, "/"), r.ID)

@@ -45,9 +45,6 @@ This command prints what the coordinator answers. To verify the evidence, use re
   reprosign status hello_2.10-3_amd64.deb -o json`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
-			if err := oneOf("output", output, "text", "json"); err != nil {
-				return err
-			}
 			t, noFile := query.ParseRelease(args[0])
 			if noFile != nil && (!errors.Is(noFile, fs.ErrNotExist) || strings.Contains(args[0], "/")) {
 				return noFile

@@ -85,9 +85,6 @@ func (a *app) printJSON(v any) error {
 // withResult runs work that explains itself to a person as it goes. With the output json, this text
 // goes to standard error, and the result of the work to standard output.
 func (a *app) withResult(output string, work func() (any, error)) error {
-	if err := oneOf("output", output, "text", "json"); err != nil {
-		return err
-	}
 	stdout := a.stdout
 	if output == "json" {
 		a.stdout = a.stderr

@@ -52,9 +52,6 @@ Distribute these files over a channel that people already trust, and never toget
 		Args: cobra.NoArgs,
 	}
 	cmd.RunE = a.do(func(ctx context.Context, _ []string) error {
-		if err := oneOf("output", to.output, "text", "json"); err != nil {
-			return err
-		}
 		options.Dir, options.Force, options.RequireServer = to.dir, to.force, cmd.Flags().Changed("dashboard")
 		r, err := a.exportTrust(ctx, options)
 		if err != nil {

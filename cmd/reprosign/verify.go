@@ -70,9 +70,6 @@ rules have changed since, the evidence needs a proof, which reprosign evidence u
   reprosign verify --tag v1.2 --accept-approved --trust trust.json`,
 		Args: f.check,
 		RunE: a.do(func(ctx context.Context, args []string) error {
-			if err := oneOf("output", f.output, "text", "json"); err != nil {
-				return err
-			}
 			trust, err := a.trust()
 			if err != nil {
 				return err
@@ -161,18 +158,7 @@ func (a *app) printVerified(results []verify.Result, bundle string, several bool
 	if err != nil {
 		return err
 	}
-	return a.reportAllButWorst(failures)
-}
-
-// reportAllButWorst prints all errors but the worst one, which it returns.
-func (a *app) reportAllButWorst(failures []error) error {
-	worst := worstOf(failures)
-	for _, err := range failures {
-		if err != worst { //nolint:errorlint // this very error is reported by run
-			a.report(err)
-		}
-	}
-	return worst
+	return a.reportButWorst(failures)
 }
 
 // printChecks prints the checks of a file and the verdict. Those of the evidence are printed

@@ -24,8 +24,8 @@ func (a *app) versionCommand() *cobra.Command {
 		Short:   "Print the version",
 		Example: "  reprosign version -o json",
 		Args:    cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error { // without the settings: it must work when they are broken
-			if err := oneOf("output", output, "text", "json"); err != nil {
+		RunE: func(cmd *cobra.Command, _ []string) error { // without the settings: it must work when they are broken
+			if err := checkOutput(cmd); err != nil {
 				return err
 			}
 			d := versionDocument{Schema: "reprosign/version/v1", Version: program.Version()}

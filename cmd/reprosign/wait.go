@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -103,7 +102,7 @@ func (w *waitFlags) timeoutAndOutputFlags(cmd *cobra.Command) {
 // prepareWait checks the flags and starts the time-out. It returns the trust to verify evidence
 // against, which is required only to wait for signatures.
 func (a *app) prepareWait(w *waitFlags) (evidence.Trust, error) {
-	if err := cmp.Or(oneOf("output", w.output, "text", "json", "github"), oneOf("for", w.Until, "agreed", "logged", "signed")); err != nil {
+	if err := oneOf("for", w.Until, "agreed", "logged", "signed"); err != nil {
 		return evidence.Trust{}, err
 	}
 	if w.output == "github" && a.variable("GITHUB_OUTPUT") == "" {

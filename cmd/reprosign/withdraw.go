@@ -43,9 +43,6 @@ Without --by, the name is found by the key, in the policy of --trust and those a
   reprosign withdraw "$RELEASE" --reason "wrong suite" --only-release --as publisher --by press --key press.pem`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
-			if err := oneOf("output", output, "text", "json"); err != nil {
-				return err
-			}
 			if err := oneOf("as", string(q.Role), string(attest.RoleAdmin), string(attest.RolePublisher)); err != nil {
 				return err
 			}

@@ -23,9 +23,6 @@ The command shows each admin which withdrawals are lifted. A withdrawal that is 
   reprosign withdraw lift lift.json --key bob.pem`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
-			if err := oneOf("output", f.output, "text", "json"); err != nil {
-				return err
-			}
 			approval, err := a.admin().Lift(ctx, args[0], f.reason, f.keys)
 			if err != nil {
 				return err
