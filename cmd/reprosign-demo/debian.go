@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/fetch"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/source/archive/formats"
 )
 
 const (
@@ -108,7 +109,7 @@ func (d *demo) downloadDebian(ctx context.Context, r *release) (dsc, published s
 	d.screen.live("reading Debian's archive at %s", fetch.Redacted(d.archives[0].URLs[0]))
 	dir := d.place.party(archiveDir)
 	client := fetch.Client{HTTP: impatientClient(mirrorPatience)}
-	catalog, err := archive.Open(ctx, policy.IndexApt, archive.Config{Archives: d.archives, Architecture: d.architecture, Cache: dir, HTTP: client.HTTP})
+	catalog, err := formats.Open(ctx, policy.IndexApt, archive.Config{Archives: d.archives, Architecture: d.architecture, Cache: dir, HTTP: client.HTTP})
 	if err != nil {
 		return "", "", err
 	}

@@ -17,7 +17,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/source/archive/archivetest"
+	"github.com/reprosign/reprosign/internal/source/archive/apt/apttest"
 )
 
 // imports runs the command, and returns what was requested and what it printed.
@@ -59,8 +59,8 @@ func (p *archiveUser) wantImport(t *testing.T, urls string, want ...string) {
 func TestE2EAnArchiveIsRequestedOnceAndThenWhatChanges(t *testing.T) {
 	t.Parallel()
 	p := newArchiveUser(t)
-	p.archive.AddSource(t, archivetest.Source{Name: "bar", Version: "2.0-1"})
-	p.archive.Add(t, archivetest.Package{Name: "bar", Version: "2.0-1", Source: "bar", Architecture: "all"})
+	p.archive.AddSource(t, apttest.Source{Name: "bar", Version: "2.0-1"})
+	p.archive.Add(t, apttest.Package{Name: "bar", Version: "2.0-1", Source: "bar", Architecture: "all"})
 	p.archive.Publish(t, time.Now())
 	if err := p.coordinator.set(t, "signed"); err != nil {
 		t.Fatal(err)
@@ -74,8 +74,8 @@ func TestE2EAnArchiveIsRequestedOnceAndThenWhatChanges(t *testing.T) {
 	if got, printed := p.imports(t, "", "trixie"); got != nil || !strings.Contains(printed, "Requested 0 sources") {
 		t.Errorf("the second run requested %q\n%s", got, printed)
 	}
-	p.archive.AddSource(t, archivetest.Source{Name: "bar", Version: "2.0-2"})
-	p.archive.Add(t, archivetest.Package{Name: "bar", Version: "2.0-2", Source: "bar", Architecture: "all"})
+	p.archive.AddSource(t, apttest.Source{Name: "bar", Version: "2.0-2"})
+	p.archive.Add(t, apttest.Package{Name: "bar", Version: "2.0-2", Source: "bar", Architecture: "all"})
 	p.archive.Publish(t, time.Now().Add(time.Second))
 	if got, printed := p.imports(t, "", "trixie", "--changed", "-o", "json"); cmp.Diff([]string{"bar 2.0-2 all"}, got) != "" || !strings.Contains(printed, `"requested": 1`) {
 		t.Errorf("after an update %q was requested\n%s", got, printed)
@@ -115,8 +115,8 @@ func TestE2ETheFirstPackagesOfAnEmptyArchiveAreImported(t *testing.T) {
 			t.Errorf("requested %q\n%s", got, printed)
 		}
 		p.archive.Stock(t)
-		p.archive.AddSource(t, archivetest.Source{Name: "bar", Version: "2.0-1"})
-		p.archive.Add(t, archivetest.Package{Name: "bar", Version: "2.0-1"})
+		p.archive.AddSource(t, apttest.Source{Name: "bar", Version: "2.0-1"})
+		p.archive.Add(t, apttest.Package{Name: "bar", Version: "2.0-1"})
 		p.archive.Publish(t, time.Now())
 		if got, printed := p.imports(t, "", "trixie", "--changed"); !cmp.Equal(got, []string{"bar 2.0-1 any"}) {
 			t.Errorf("after %s, requested %q\n%s", changed, got, printed)
@@ -145,8 +145,8 @@ func TestE2EUpdatesAreImportedUnlessAURLNamesAVersion(t *testing.T) {
 		p.wantImport(t, urls)
 		p.archive.Clear()
 		p.archive.Stock(t)
-		p.archive.AddSource(t, archivetest.Source{Name: "foo", Version: "1.0-2"})
-		p.archive.Add(t, archivetest.Package{Name: "libfoo", Version: "1.0-2", Source: "foo"})
+		p.archive.AddSource(t, apttest.Source{Name: "foo", Version: "1.0-2"})
+		p.archive.Add(t, apttest.Package{Name: "libfoo", Version: "1.0-2", Source: "foo"})
 		p.archive.Publish(t, time.Now())
 		p.wantImport(t, urls, want...)
 	}
@@ -168,11 +168,11 @@ func TestE2EABuildThatIsPublishedLaterIsImported(t *testing.T) {
 	t.Parallel()
 	for _, first := range []string{"--changed", "--changed=false"} {
 		p := newArchiveUser(t)
-		p.archive.AddSource(t, archivetest.Source{Name: "bar", Version: "2.0-1"})
-		p.archive.Add(t, archivetest.Package{Name: "bar-doc", Version: "2.0-1", Source: "bar", Architecture: "all"})
+		p.archive.AddSource(t, apttest.Source{Name: "bar", Version: "2.0-1"})
+		p.archive.Add(t, apttest.Package{Name: "bar-doc", Version: "2.0-1", Source: "bar", Architecture: "all"})
 		p.archive.Publish(t, time.Now())
 		p.imports(t, "", first)
-		p.archive.Add(t, archivetest.Package{Name: "bar", Version: "2.0-1"})
+		p.archive.Add(t, apttest.Package{Name: "bar", Version: "2.0-1"})
 		p.archive.Publish(t, time.Now())
 		p.wantImport(t, "", "bar 2.0-1 any")
 	}

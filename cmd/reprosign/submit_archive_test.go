@@ -16,23 +16,23 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/source/archive/archivetest"
+	"github.com/reprosign/reprosign/internal/source/archive/apt/apttest"
 )
 
 // archiveUser submits to a coordinator whose suite may build with an archive.
 type archiveUser struct {
-	archive     *archivetest.Archive
+	archive     *apttest.Archive
 	coordinator *coordinator
 	dir         string
 }
 
 func newArchiveUser(t *testing.T) *archiveUser {
 	t.Helper()
-	p := &archiveUser{archive: archivetest.New(t, "trixie"), dir: t.TempDir()}
+	p := &archiveUser{archive: apttest.New(t, "trixie"), dir: t.TempDir()}
 	p.archive.Stock(t)
-	p.archive.AddSource(t, archivetest.Source{Name: "foo", Version: "1.0-1", Fields: "Build-Depends-Indep: gawk\n"})
-	p.archive.Add(t, archivetest.Package{Name: "libfoo", Version: "1.0-1", Source: "foo"})
-	p.archive.Add(t, archivetest.Package{Name: "foo-doc", Version: "1.0-1", Source: "foo", Architecture: "all"})
+	p.archive.AddSource(t, apttest.Source{Name: "foo", Version: "1.0-1", Fields: "Build-Depends-Indep: gawk\n"})
+	p.archive.Add(t, apttest.Package{Name: "libfoo", Version: "1.0-1", Source: "foo"})
+	p.archive.Add(t, apttest.Package{Name: "foo-doc", Version: "1.0-1", Source: "foo", Architecture: "all"})
 	p.archive.Publish(t, time.Now())
 	w := newWorldWith(t, evidencetest.Options{Change: func(rules *policy.Policy) {
 		rules.Archives = []policy.Archive{p.archive.Policy}

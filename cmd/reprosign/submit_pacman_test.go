@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/source/archive/pacmantest"
+	"github.com/reprosign/reprosign/internal/source/archive/pacman/pacmantest"
 )
 
 // pacmanUser is a publisher whose suite has an archive for pacman.

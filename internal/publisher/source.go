@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/source/archive/formats"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/recipe"
 )
@@ -18,7 +19,7 @@ import (
 // Source says what is to be built, and what the publisher claims about it.
 type Source struct {
 	// Name is a recipe ("-" is standard input), a .dsc, a published package as
-	// [archive.ParseTarget] takes it, or a tag as [gitsource.ParseTarget] takes it.
+	// [formats.ParseTarget] takes it, or a tag as [gitsource.ParseTarget] takes it.
 	Name string
 	// Commit, if set, is the id of the commit that the tag must name.
 	Commit string
@@ -69,7 +70,7 @@ func (c *Client) Prepare(s Source) (*Prepared, error) {
 	s.Statement.Publisher = c.Name
 	p := &Prepared{source: s}
 	// A directory with a PKGBUILD is often a checkout too.
-	published := archive.IsTarget(s.Name) && !strings.HasPrefix(s.Name, "git+")
+	published := formats.IsTarget(s.Name) && !strings.HasPrefix(s.Name, "git+")
 	tag := !published && gitsource.IsTarget(s.Name)
 	var err error
 	if !published {
@@ -111,7 +112,7 @@ func (s Source) target() (*archive.Target, error) {
 		return nil, failure.Usagef("--url-base and --no-environment are for a .dsc; %s is rebuilt from the archives", s.Name)
 	}
 	build := archive.Build{Packages: archive.Packages(s.Debian.Build), Options: s.Debian.Options}
-	t, err := archive.ParseTarget(s.Name, s.Statement.Architecture, build)
+	t, err := formats.ParseTarget(s.Name, s.Statement.Architecture, build)
 	return &t, err
 }
 

@@ -15,6 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/source/archive/apt"
+	"github.com/reprosign/reprosign/internal/source/archive/formats"
 	"github.com/reprosign/reprosign/internal/source/recipe"
 )
 
@@ -65,7 +67,7 @@ func (c *Client) submitPublished(ctx context.Context, s Source, t archive.Target
 	if err != nil {
 		return Batch{}, err
 	}
-	catalog, err := archive.Open(ctx, t.Format, conf)
+	catalog, err := formats.Open(ctx, t.Format, conf)
 	if err != nil {
 		return Batch{}, err
 	}
@@ -158,7 +160,7 @@ func (c *Client) addEnvironment(ctx context.Context, s Source, r *Request) error
 	if err != nil {
 		return err
 	}
-	e, err := archive.DSCEnvironment(ctx, conf, dsc, archive.Packages(s.Debian.Build))
+	e, err := apt.DSCEnvironment(ctx, conf, dsc, archive.Packages(s.Debian.Build))
 	if err != nil {
 		return fmt.Errorf("%s: %w", s.Name, err)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/source/archive/archivetest"
+	"github.com/reprosign/reprosign/internal/source/archive/apt/apttest"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
@@ -51,7 +51,7 @@ func TestClaimIsTheSetThatRebuildersFind(t *testing.T) {
 func TestClaimedFilesAreFoundByPatternsAndAsAptNamesThem(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	_, deb := archivetest.New(t, "trixie").Add(t, archivetest.Package{Name: "sesame", Version: "1:2.3-1", Architecture: "all"})
+	_, deb := apttest.New(t, "trixie").Add(t, apttest.Package{Name: "sesame", Version: "1:2.3-1", Architecture: "all"})
 	if err := os.WriteFile(filepath.Join(dir, "sesame_1%3a2.3-1_all.deb"), deb, 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
-	"github.com/reprosign/reprosign/internal/source/archive/archivetest"
+	"github.com/reprosign/reprosign/internal/source/archive/apt/apttest"
 )
 
 func TestEvidenceCoversWhatWasAskedFor(t *testing.T) {
@@ -60,10 +60,10 @@ func TestWaitTakesNoEvidenceWithoutSignatures(t *testing.T) {
 
 func TestWaitTakesNoFileThatSaysItIsSomethingElse(t *testing.T) {
 	t.Parallel()
-	dir, archive := t.TempDir(), archivetest.New(t, "trixie")
+	dir, archive := t.TempDir(), apttest.New(t, "trixie")
 	r := evidencetest.New(t, evidencetest.Options{Artifacts: 2, Artifact: func(i int) []byte {
 		source := []string{evidencetest.Source, "sesame"}[i]
-		_, deb := archive.Add(t, archivetest.Package{Name: fmt.Sprintf("hello-%04d", i), Version: evidencetest.Version, Source: source})
+		_, deb := archive.Add(t, apttest.Package{Name: fmt.Sprintf("hello-%04d", i), Version: evidencetest.Version, Source: source})
 		return deb
 	}}).Release(t, 1)
 	for i, a := range r.Artifacts {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
-	"github.com/reprosign/reprosign/internal/source/startdir"
+	"github.com/reprosign/reprosign/internal/source/archive/pacman"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
@@ -32,7 +32,7 @@ import (
 //
 //	check              yes: run the function check of the PKGBUILD
 //	executable         sources that get the mode 755, separated by spaces
-//	escaped            yes: names of sources are those of [startdir.Escape]
+//	escaped            yes: names of sources are those of [pacman.EscapeName]
 var archlinuxParameters = map[string]parameter{
 	"source_date_epoch": {pattern: whole(`0|[1-9][0-9]{0,11}`), required: true},
 	"packager":          {pattern: whole(`.*`), required: true},
@@ -136,8 +136,8 @@ func makepkgConfigOf(job Job, site *Site) string {
 	var b strings.Builder
 	common := []string{"/etc/makepkg.conf", "/etc/makepkg.conf.d/*.conf"}
 	for _, s := range job.Recipe.Sources {
-		if s.Name == startdir.Config {
-			common = []string{site.path(path.Join(inPath, startdir.Config))}
+		if s.Name == pacman.ConfigName {
+			common = []string{site.path(path.Join(inPath, pacman.ConfigName))}
 		}
 	}
 	fmt.Fprintf(&b, "for f in %s; do if [[ -r $f ]]; then source \"$f\"; fi; done\n", strings.Join(common, " "))
@@ -169,7 +169,7 @@ func inDevtoolsDirectories(job Job) bool {
 // localeOf returns the LANG of the original build. devtools changed it in version 20220609.
 func localeOf(job Job) string {
 	tool, version := job.Recipe.Parameters["buildtool"], job.Recipe.Parameters["buildtoolver"]
-	ofDevtools := slices.ContainsFunc(job.Recipe.Sources, func(s attest.Source) bool { return s.Name == startdir.Config })
+	ofDevtools := slices.ContainsFunc(job.Recipe.Sources, func(s attest.Source) bool { return s.Name == pacman.ConfigName })
 	if ofDevtools && (tool != "devtools" || oldDevtools.MatchString(version) && version < "20220609") {
 		return "en_US.UTF-8"
 	}
@@ -184,7 +184,7 @@ func startdirFiles(job Job) ([]string, error) {
 	var args []string
 	executable := strings.Fields(job.Recipe.Parameters["executable"])
 	for _, s := range job.Recipe.Sources {
-		if s.Name == buildenv.SourceName || s.Name == startdir.Config {
+		if s.Name == buildenv.SourceName || s.Name == pacman.ConfigName {
 			continue
 		}
 		mode, file := "644", s.Name
@@ -193,7 +193,7 @@ func startdirFiles(job Job) ([]string, error) {
 		}
 		if job.Recipe.Parameters["escaped"] != "" {
 			var err error
-			if file, err = startdir.Unescape(s.Name); err != nil {
+			if file, err = pacman.UnescapeName(s.Name); err != nil {
 				return nil, refuse("%w", err)
 			}
 		}

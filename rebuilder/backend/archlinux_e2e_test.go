@@ -25,7 +25,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/source/archive"
-	"github.com/reprosign/reprosign/internal/source/archive/pacmantest"
+	"github.com/reprosign/reprosign/internal/source/archive/pacman"
+	"github.com/reprosign/reprosign/internal/source/archive/pacman/pacmantest"
 	"github.com/reprosign/reprosign/internal/test/sandboxtest"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 	"github.com/reprosign/reprosign/rebuilder/roots"
@@ -106,7 +107,7 @@ func newDistribution(t *testing.T) (*distribution, *roots.Root) {
 	t.Cleanup(server.Close)
 	d.Archive.URLs, d.Archive.Snapshots = []string{server.URL}, server.URL+"/"+pacmantest.ArchiveDir
 	d.pacman = archive.Config{Archives: []policy.Archive{d.Archive}, Keyring: d.KeyringFile(), Cache: sandboxtest.Dir(t)}
-	archives, err := archive.OpenPacman(t.Context(), d.pacman)
+	archives, err := pacman.Open(t.Context(), d.pacman)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -230,7 +231,7 @@ func TestE2EAPublishedPackageOfArchLinuxIsRebuiltFromItsBuildInfo(t *testing.T) 
 	dir := sesame(t)
 	d.publish(t, root, dir)
 	d.pacman.Packaging = dir
-	archives, err := archive.OpenPacman(t.Context(), d.pacman)
+	archives, err := pacman.Open(t.Context(), d.pacman)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/source/archive/pacmantest"
+	"github.com/reprosign/reprosign/internal/source/archive/pacman/pacmantest"
 	"github.com/reprosign/reprosign/internal/test/sandboxtest"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 )

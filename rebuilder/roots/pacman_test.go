@@ -11,8 +11,9 @@ import (
 
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
-	pacman "github.com/reprosign/reprosign/internal/source/archive"
-	"github.com/reprosign/reprosign/internal/source/archive/pacmantest"
+	sources "github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/source/archive/pacman"
+	"github.com/reprosign/reprosign/internal/source/archive/pacman/pacmantest"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 )
 
@@ -22,7 +23,7 @@ func servePacman(t *testing.T, repository *pacmantest.Repository, installed []pa
 	server := httptest.NewServer(http.FileServer(http.Dir(repository.Dir)))
 	t.Cleanup(server.Close)
 	repository.Archive.URLs = []string{server.URL}
-	reader, err := pacman.OpenPacman(t.Context(), pacman.Config{Archives: []policy.Archive{repository.Archive}, Keyring: repository.KeyringFile(), Cache: t.TempDir()})
+	reader, err := pacman.Open(t.Context(), sources.Config{Archives: []policy.Archive{repository.Archive}, Keyring: repository.KeyringFile(), Cache: t.TempDir()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/fetch"
-	"github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/source/archive/apt"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
@@ -259,7 +259,7 @@ func (s *Store) check(ctx context.Context, list buildenv.List, w Wanted) error {
 	if err := list.Vouch(w.Archives, open); err != nil || w.Packages == nil {
 		return err
 	}
-	err := archive.CheckEnvironment(list, w.Packages, open)
+	err := apt.CheckEnvironment(list, w.Packages, open)
 	if _, disk := errors.AsType[*os.PathError](err); err == nil || unopened != nil || disk {
 		return err
 	}

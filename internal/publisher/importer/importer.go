@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/source/archive/formats"
 )
 
 // Options say what [Run] requests.
@@ -116,7 +117,7 @@ func Run(ctx context.Context, c *publisher.Client, o Options) (*Result, error) {
 		return nil, err
 	}
 	conf.Warn = once(conf.Warn)
-	catalogs, err := archive.OpenAll(ctx, conf)
+	catalogs, err := formats.OpenAll(ctx, conf)
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/source/archive/apt"
 )
 
 func TestTheFilesOfEarlierVersionsAreRead(t *testing.T) {
@@ -81,7 +82,7 @@ func TestOneBuildOfAReplacedVersionDoesNotCountForBoth(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer m.Close()
-	replaced := source{Available: archive.Available{Name: "foo", Version: "1"}, from: &archive.Apt{}}
+	replaced := source{Available: archive.Available{Name: "foo", Version: "1"}, from: &apt.Catalog{}}
 	if err := m.addPart(replaced, archive.Dependent); err != nil || m.has(replaced) {
 		t.Errorf("an interrupted run has lost the second build: %v", err)
 	}

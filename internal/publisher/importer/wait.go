@@ -9,7 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/source/archive/apt"
 )
 
 // Wait is [publisher.Client.Wait] for releases that were just requested. A published package that
@@ -30,7 +30,7 @@ func Wait(ctx context.Context, c *publisher.Client, b publisher.Batch, o publish
 		default:
 			all.Go(func() error {
 				switch err := d.drive(driving, &releases[i], c.Deadline); {
-				case errors.Is(err, archive.ErrUnavailable): // the last conflict and its cause are still of use
+				case errors.Is(err, apt.ErrUnavailable): // the last conflict and its cause are still of use
 					c.Progress.Warnf("%v; run the command again later", err)
 				case errors.As(err, new(tryError)): // c.Wait reports any other
 					return err

@@ -40,8 +40,11 @@ type Config struct {
 	Warn func(message string)
 }
 
-// only returns the configuration with the archives of one format. Having none is an error.
-func (c Config) only(format policy.IndexFormat) (Config, error) {
+// ErrNotSet means that a format requires a setting which the user has not given.
+var ErrNotSet = errors.New("not set")
+
+// Only returns the configuration with the archives of one format. Having none is an error.
+func (c Config) Only(format policy.IndexFormat) (Config, error) {
 	c.Archives = slices.DeleteFunc(slices.Clone(c.Archives), func(a policy.Archive) bool { return a.Format != format })
 	if len(c.Archives) == 0 {
 		return c, fmt.Errorf("the suite has no archive for %s; the admins must add one to the policy", format)
@@ -49,12 +52,13 @@ func (c Config) only(format policy.IndexFormat) (Config, error) {
 	return c, nil
 }
 
-// client may read any file, since an archive of the policy may be a directory on this machine.
-func (c Config) client() fetch.Client {
+// Client may read any file, since an archive of the policy may be a directory on this machine.
+func (c Config) Client() fetch.Client {
 	return fetch.Client{HTTP: c.HTTP, OpenFile: os.Open, Progress: c.Progress, Waiting: c.Waiting}
 }
 
-func (c Config) warn(format string, args ...any) {
+// Warnf calls Warn, if it is set.
+func (c Config) Warnf(format string, args ...any) {
 	if c.Warn != nil {
 		c.Warn(fmt.Sprintf(format, args...))
 	}
@@ -94,57 +98,13 @@ type Available struct {
 	Size                   int64 // of the published packages, in bytes
 }
 
-// Open reads the indexes of those archives that have a format. It fails if there are none, or
-// if the format is unknown.
-func Open(ctx context.Context, name policy.IndexFormat, c Config) (Catalog, error) {
-	f, err := formatNamed(name)
-	if err != nil {
-		return nil, err
-	}
-	return f.open(ctx, c)
-}
-
 // Catalogs are all archives of a suite, by format.
 type Catalogs map[policy.IndexFormat]Catalog
 
-// OpenAll reads the indexes of all archives, to plan any of their sources. It skips a format for
-// which the user has not given a required setting, with a warning, unless that is the only one.
-func OpenAll(ctx context.Context, c Config) (Catalogs, error) {
-	used := map[policy.IndexFormat]bool{}
-	for _, a := range c.Archives {
-		used[a.Format] = true
-	}
-	all := Catalogs{}
-	for _, name := range slices.Sorted(maps.Keys(used)) {
-		f, err := formatNamed(name)
-		if err == nil && f.checkForAll != nil {
-			err = f.checkForAll(c)
-		}
-		if errors.Is(err, errNotSet) && len(used) > 1 {
-			c.warn("skipping the %v", err)
-			continue
-		}
-		var catalog Catalog
-		if err == nil {
-			catalog, err = f.open(ctx, c)
-		}
-		if err != nil {
-			all.Close()
-			return nil, err
-		}
-		all[name] = catalog
-	}
-	return all, nil
-}
-
-// For returns the catalog that can plan a target.
+// For returns the catalog that can plan the target of a package URL.
 func (all Catalogs) For(t Target) (Catalog, error) {
-	f, err := formatNamed(t.Format)
-	if err != nil {
-		return nil, err
-	}
 	if all[t.Format] == nil {
-		return nil, failure.Usagef("the suite has no archive with packages of type %q", f.urlType)
+		return nil, failure.Usagef("the suite has no archive with packages of type %q", t.URL.Type)
 	}
 	return all[t.Format], nil
 }

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"io/fs"
 	"net/url"
 	"path"
@@ -32,14 +33,14 @@ func Places(a policy.Archive, architecture, file string, seen ...time.Time) []st
 	if a.Format == policy.IndexPacman {
 		file = path.Base(file)
 		if m := pacmanFile.FindStringSubmatch(file); m != nil {
-			dirs = append(dirs, pacmanPool(a, m[1]))
+			dirs = append(dirs, PacmanPool(a, m[1]))
 		}
 	}
 	for _, at := range seen {
 		switch {
 		case at.IsZero():
 		case a.Format == policy.IndexPacman:
-			dirs = append(dirs, pacmanSnapshots(a, architecture, at)...)
+			dirs = append(dirs, PacmanSnapshots(a, architecture, at)...)
 		default:
 			for _, delay := range snapshotDelays {
 				dirs = append(dirs, snapshotAt(a, at.Add(delay)))
@@ -62,15 +63,15 @@ func snapshotAt(a policy.Archive, at time.Time) string {
 	return a.Snapshots + "/" + at.UTC().Format(buildenv.SnapshotForm)
 }
 
-// pacmanSnapshots returns the URLs at which a pacman archive may be as it was at a time: in the
+// PacmanSnapshots returns the URLs at which a pacman archive may be as it was at a time: in the
 // layout of the Arch Linux Archive, and in that of Debian's service.
-func pacmanSnapshots(a policy.Archive, architecture string, at time.Time) []string {
+func PacmanSnapshots(a policy.Archive, architecture string, at time.Time) []string {
 	day := at.UTC().Format("2006/01/02")
 	return []string{inArchArchive(a, "repos", day, a.Release, "os", architecture), snapshotAt(a, at)}
 }
 
-// pacmanPool returns the URL of the directory with all versions of a package. The name is not empty.
-func pacmanPool(a policy.Archive, name string) string {
+// PacmanPool returns the URL of the directory with all versions of a package. The name is not empty.
+func PacmanPool(a policy.Archive, name string) string {
 	return inArchArchive(a, "packages", strings.ToLower(name[:1]), name)
 }
 
@@ -119,3 +120,9 @@ func PathBelow(a policy.Archive, from string) (string, bool) {
 	}
 	return "", false
 }
+
+// pacmanArchitectures are pacman's names where they differ from Debian's.
+var pacmanArchitectures = map[string]string{"amd64": "x86_64", "arm64": "aarch64", "i386": "i686", "armhf": "armv7h"}
+
+// PacmanArchitecture returns pacman's name for one of Debian's architectures.
+func PacmanArchitecture(name string) string { return cmp.Or(pacmanArchitectures[name], name) }

@@ -30,9 +30,9 @@ type Plan struct {
 	// Why says which packages are installed and why, if there was a choice: "the newest packages, because …".
 	Why string
 
-	client  fetch.Client
-	private bool   // the files in Published were built on this machine
-	scratch string // directory in the cache with what only this plan needs; may be empty
+	Client  fetch.Client // downloads the published files
+	Private bool         // the files in Published were built on this machine
+	Scratch string       // directory in the cache with what only this plan needs; may be empty
 }
 
 // File is a file on this machine.
@@ -48,7 +48,7 @@ type Published struct {
 
 	Name string
 	URLs []string // mirrors; none if the file is on this machine
-	path string   // on this machine
+	Path string   // on this machine
 }
 
 // String names the build for people.
@@ -68,7 +68,7 @@ func (p *Plan) Request(like attest.Request) (attest.Request, error) {
 		return attest.Request{}, failure.Usagef("%s was built on %s, not on %s: give --arch %[2]s", p, built, r.Architecture)
 	}
 	if len(p.Published) > 0 {
-		r.ClaimPublic = !p.private
+		r.ClaimPublic = !p.Private
 	}
 	return r, nil
 }
@@ -78,13 +78,13 @@ func (p *Plan) Request(like attest.Request) (attest.Request, error) {
 func (p *Plan) Download(ctx context.Context, dir string) ([]string, error) {
 	paths := make([]string, len(p.Published))
 	for i, f := range p.Published {
-		if paths[i] = f.path; f.path != "" {
+		if paths[i] = f.Path; f.Path != "" {
 			continue
 		}
 		paths[i] = filepath.Join(dir, f.Name)
 		err := attest.CheckArtifactName(f.Name)
 		if err == nil {
-			err = p.client.Save(ctx, f.URLs, f.File, paths[i])
+			err = p.Client.Save(ctx, f.URLs, f.File, paths[i])
 		}
 		if err != nil {
 			return nil, fmt.Errorf("downloading the published file %s: %w", f.Name, err)
@@ -96,10 +96,10 @@ func (p *Plan) Download(ctx context.Context, dir string) ([]string, error) {
 // Discard removes from the cache what only this plan needs. Call it once the release is
 // requested, or planning a whole archive fills the cache with it.
 func (p *Plan) Discard() error {
-	if p.scratch == "" {
+	if p.Scratch == "" {
 		return nil
 	}
-	return os.RemoveAll(p.scratch)
+	return os.RemoveAll(p.Scratch)
 }
 
 // Packages says which packages of a source are built.
@@ -148,3 +148,18 @@ type Try struct {
 
 // ErrLastTry means that no other way to build is left.
 var ErrLastTry = errors.New("no other way to build it is left")
+
+// Part returns which packages of its source a try builds, for people. It is empty if the format
+// always builds all of them.
+func (t Try) Part() string {
+	if t.Packages == OfPKGBUILD {
+		return ""
+	}
+	return string(t.Packages)
+}
+
+// OfPKGBUILD marks the tries of pacman.
+const OfPKGBUILD Packages = "makepkg"
+
+// ErrReplaced means that the archives no longer have all packages of a version.
+var ErrReplaced = errors.New("this version was replaced, and its published files are required for the comparison")

@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"cmp"
 	"path"
 	"slices"
 	"strings"
@@ -30,7 +29,7 @@ func (f PublishedFile) URLs(archives []policy.Archive) []string {
 	for _, a := range archives {
 		switch {
 		case a.Format == policy.IndexPacman && strings.Contains(f.Name, ".pkg.tar"):
-			machine := cmp.Or(pacmanArchitectures[f.Request.Architecture], f.Request.Architecture)
+			machine := PacmanArchitecture(f.Request.Architecture)
 			mirrors = append(mirrors, fetch.URLs(a.URLs, f.Name)...)
 			snapshots = append(snapshots, Places(a, machine, f.Name, f.Requested)...)
 		case a.Format == policy.IndexApt && strings.HasSuffix(f.Name, "deb"):

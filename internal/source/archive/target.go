@@ -21,47 +21,8 @@ type Target struct {
 	Build   Build
 	URL     purl.URL // that named it, for [Catalog.Resolve]; may be zero
 
-	BuildInfo *BuildInfo // for apt, in place of a name
-	Directory string     // for pacman, in place of a name: a PKGBUILD and the packages built from it
-}
-
-// IsTarget reports whether an argument is one for [ParseTarget]: a package URL, a .buildinfo, or
-// a directory with a PKGBUILD.
-func IsTarget(arg string) bool {
-	_, local := localFormat(arg)
-	return local || purl.Is(arg)
-}
-
-func localFormat(path string) (policy.IndexFormat, bool) {
-	at := slices.IndexFunc(formats, func(f format) bool { return f.isLocal(path) })
-	if at < 0 {
-		return "", false
-	}
-	return formats[at].name, true
-}
-
-// ParseTarget reads an argument for which [IsTarget] is true. machine and b are what the user has
-// asked for besides, and may be zero. It is a usage error if they contradict the argument.
-func ParseTarget(arg, machine string, b Build) (Target, error) {
-	var t Target
-	var err error
-	if purl.Is(arg) {
-		t, err = ParsePackageURL(arg)
-	} else if name, ok := localFormat(arg); ok {
-		t.Format = name
-	} else {
-		err = failure.Usagef("%s is not a package URL, a .buildinfo or a directory with a PKGBUILD", arg)
-	}
-	if err != nil {
-		return Target{}, err
-	}
-	f, err := formatNamed(t.Format)
-	if err != nil {
-		return Target{}, err
-	}
-	t.Machine, t.Build = machine, b
-	err = f.complete(&t, arg)
-	return t, err
+	BuildInfo []byte // for apt, in place of a name: the content of a .buildinfo
+	Directory string // for pacman, in place of a name: a PKGBUILD and the packages built from it
 }
 
 // ParsePackageURL reads the name of a distribution's package, such as
@@ -75,31 +36,44 @@ func ParsePackageURL(s string) (Target, error) {
 	return Target{Format: u.Format(), Name: u.Name, Version: u.Version, Architecture: u.Arch, URL: u}, nil
 }
 
-// fit is the result of [purl.URL.Check].
-type fit struct {
+// Fit is how well a package URL fits an archive, see [purl.URL.Check].
+type Fit struct {
 	doubt string
 	err   error
 }
 
-func fitOf(u purl.URL, a purl.Archive) fit {
+// FitOf compares a package URL with an archive.
+func FitOf(u purl.URL, a purl.Archive) Fit {
 	doubt, err := u.Check(a)
-	return fit{doubt, err}
+	return Fit{doubt, err}
 }
 
-// compare sorts the better fit first.
-func (f fit) compare(other fit) int {
-	return cmp.Or(first(f.err == nil, other.err == nil), first(f.doubt == "", other.doubt == ""))
+// Compare sorts the better fit first.
+func (f Fit) Compare(other Fit) int {
+	return cmp.Or(TrueFirst(f.err == nil, other.err == nil), TrueFirst(f.doubt == "", other.doubt == ""))
 }
 
-// accept takes the best of at least one fit. It warns of a doubt, and returns a contradiction as
+// Accept takes the best of at least one fit. It warns of a doubt, and returns a contradiction as
 // a usage error.
-func (c Config) accept(u purl.URL, fits []fit) error {
-	best := slices.MinFunc(fits, fit.compare)
+func (c Config) Accept(u purl.URL, fits []Fit) error {
+	best := slices.MinFunc(fits, Fit.Compare)
 	if best.err != nil {
 		return failure.Usagef("%v: %w", u, best.err)
 	}
 	if best.doubt != "" {
-		c.warn("package URL: %s", best.doubt)
+		c.Warnf("package URL: %s", best.doubt)
 	}
 	return nil
+}
+
+// TrueFirst sorts what is true before what is not.
+func TrueFirst(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
+	default:
+		return 1
+	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/source/archive/apt"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/gomodules"
 )
@@ -155,7 +155,7 @@ func checkName(s string) error {
 	return nil
 }
 
-func checkPackage(s string) error { return archive.CheckPackages([]string{s}) }
+func checkPackage(s string) error { return apt.CheckPackages([]string{s}) }
 
 func checkCommand(s string) error {
 	if strings.ContainsRune(s, 0) {

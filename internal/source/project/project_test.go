@@ -10,7 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/source/archive/apt"
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
@@ -219,7 +219,7 @@ func FuzzPythonMetadata(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if err := archive.CheckPackages(p.Packages()); err != nil {
+		if err := apt.CheckPackages(p.Packages()); err != nil {
 			t.Error(err)
 		}
 	})

@@ -8,6 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/source/archive/apt"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/project"
 )
@@ -47,8 +48,8 @@ func FromGit(ctx context.Context, t gitsource.Target, dir string, o GitOptions) 
 // AddEnvironment pins the packages that the build requires. Call it at most once, and not for a
 // build in an image.
 func (g *Git) AddEnvironment(ctx context.Context, c archive.Config) error {
-	e, err := archive.PackageEnvironment(ctx, c, g.Packages)
-	if errors.Is(err, archive.ErrNotInstallable) {
+	e, err := apt.PackageEnvironment(ctx, c, g.Packages)
+	if errors.Is(err, apt.ErrNotInstallable) {
 		return failure.Advise(failure.New(failure.Usage, err), "name packages of these archives, or an image, in %s", project.FileName)
 	}
 	if err != nil {

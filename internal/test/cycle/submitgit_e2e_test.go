@@ -21,7 +21,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/source/archive/archivetest"
+	"github.com/reprosign/reprosign/internal/source/archive/apt/apttest"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/gitsource/gitsourcetest"
 	"github.com/reprosign/reprosign/internal/test/harness"
@@ -34,16 +34,16 @@ type tagger struct {
 	*harness.Installation
 
 	shop     *harness.Workspace
-	packages *archivetest.Archive
+	packages *apttest.Archive
 	key      *gitsourcetest.Key // that must sign the tags of the source "signed"
 }
 
 func newTagger(t *testing.T) *tagger {
 	t.Helper()
-	u := &tagger{packages: archivetest.New(t, "trixie"), key: gitsourcetest.NewSSHKey(t)}
+	u := &tagger{packages: apttest.New(t, "trixie"), key: gitsourcetest.NewSSHKey(t)}
 	u.packages.Stock(t)
 	for _, name := range []string{"git", "gzip", "tar"} {
-		u.packages.Add(t, archivetest.Package{Name: name, Version: "9"})
+		u.packages.Add(t, apttest.Package{Name: name, Version: "9"})
 	}
 	u.packages.Publish(t, time.Now())
 	keys, err := gitsource.ReadKeys(u.key.Public)
@@ -81,7 +81,7 @@ func (u *tagger) submit(t *testing.T, status int, says string, args ...string) a
 // update changes the archive, so that the same command would make another request.
 func (u *tagger) update(t *testing.T, version string) {
 	t.Helper()
-	u.packages.Add(t, archivetest.Package{Name: "libc6", Version: version})
+	u.packages.Add(t, apttest.Package{Name: "libc6", Version: version})
 	u.packages.Publish(t, time.Now())
 }
 

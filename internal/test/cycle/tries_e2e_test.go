@@ -21,7 +21,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/source/archive/archivetest"
+	"github.com/reprosign/reprosign/internal/source/archive/apt/apttest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -35,20 +35,20 @@ type securityUpdate struct {
 	published, other harness.Built
 }
 
-func newSecurityUpdate(t *testing.T, program string, more ...archivetest.Package) *securityUpdate {
+func newSecurityUpdate(t *testing.T, program string, more ...apttest.Package) *securityUpdate {
 	t.Helper()
-	main, security := archivetest.New(t, "trixie"), archivetest.New(t, "trixie-security")
+	main, security := apttest.New(t, "trixie"), apttest.New(t, "trixie-security")
 	main.Stock(t)
 	security.Policy.With = []string{"trixie"}
-	security.Add(t, archivetest.Package{Name: "gcc", Version: "5:1"})
-	security.AddSource(t, archivetest.Source{Name: "hello", Version: "1.0"})
+	security.Add(t, apttest.Package{Name: "gcc", Version: "5:1"})
+	security.AddSource(t, apttest.Source{Name: "hello", Version: "1.0"})
 	for _, p := range more {
 		security.Add(t, p)
 	}
-	_, deb := security.Add(t, archivetest.Package{Name: "hello", Version: "1.0"})
+	_, deb := security.Add(t, apttest.Package{Name: "hello", Version: "1.0"})
 	artifact, state, err := attest.HashArtifact(bytes.NewReader(deb), "hello_1.0_amd64.deb", "deb")
 	var keyring []byte
-	for _, a := range []*archivetest.Archive{main, security} {
+	for _, a := range []*apttest.Archive{main, security} {
 		a.Publish(t, time.Now())
 		key, unread := os.ReadFile(a.Keyring)
 		keyring, err = append(keyring, key...), errors.Join(err, unread)
@@ -229,7 +229,7 @@ func TestE2EAPublishedPackageIsTriedInOtherWaysAfterAConflict(t *testing.T) {
 
 func TestE2EEachResultOfASourceWithTwoBuildsNamesItsBuild(t *testing.T) {
 	t.Parallel()
-	doc := archivetest.Package{Name: "hello-doc", Version: "1.0", Architecture: "all", Source: "hello"}
+	doc := apttest.Package{Name: "hello-doc", Version: "1.0", Architecture: "all", Source: "hello"}
 	u := newSecurityUpdate(t, harness.BuildCommand(t, t.TempDir()), doc)
 	releases := u.imports(t, 2)
 	u.allBuild(t, releases[0], u.published, coordinator.Signed)

@@ -23,6 +23,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/fetch"
 	sources "github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/source/archive/apt"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
@@ -31,7 +32,7 @@ import (
 // debianBuilder builds published Debian packages again, as an agent does, and compares the bytes.
 type debianBuilder struct {
 	archives []policy.Archive
-	apt      *sources.Apt
+	apt      *apt.Catalog
 	cache    string // of apt
 	client   *http.Client
 	box      *sandbox.Sandbox
@@ -55,7 +56,7 @@ func newDebianBuilder(t *testing.T) *debianBuilder {
 	w := &debianBuilder{archives: debianArchives(t), cache: filepath.Join(dir, "apt"), files: map[attest.Digest]string{}}
 	w.client = &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment}}
 	t.Cleanup(w.client.CloseIdleConnections)
-	if w.apt, err = sources.OpenApt(t.Context(), sources.Config{Archives: w.archives, Architecture: "amd64", Cache: w.cache}); err != nil {
+	if w.apt, err = apt.Open(t.Context(), sources.Config{Archives: w.archives, Architecture: "amd64", Cache: w.cache}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(w.apt.Close)
@@ -78,7 +79,7 @@ func newDebianBuilder(t *testing.T) *debianBuilder {
 // ones were built with.
 func (w *debianBuilder) updates(t *testing.T, size int64) (recent, earlier []sources.Available) {
 	t.Helper()
-	release, err := sources.OpenApt(t.Context(), sources.Config{Archives: w.archives[:1], Architecture: "amd64", Cache: w.cache})
+	release, err := apt.Open(t.Context(), sources.Config{Archives: w.archives[:1], Architecture: "amd64", Cache: w.cache})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/buildenv"
 	sources "github.com/reprosign/reprosign/internal/source/archive"
-	"github.com/reprosign/reprosign/internal/source/archive/archivetest"
+	"github.com/reprosign/reprosign/internal/source/archive/apt/apttest"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -64,11 +64,11 @@ func TestBenchSharedEnvironments(t *testing.T) {
 // environmentFor returns the environment of a source with these build dependencies.
 func (w *debianBuilder) environmentFor(t *testing.T, dependencies string) buildenv.List {
 	t.Helper()
-	source := archivetest.Source{Name: "small", Version: "1"}
+	source := apttest.Source{Name: "small", Version: "1"}
 	if dependencies != "" {
 		source.Fields = "Build-Depends: " + dependencies + "\n"
 	}
-	environment, err := w.apt.Environment(archivetest.New(t, "local").AddSource(t, source), sources.Dependent)
+	environment, err := w.apt.Environment(apttest.New(t, "local").AddSource(t, source), sources.Dependent)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 	sources "github.com/reprosign/reprosign/internal/source/archive"
-	"github.com/reprosign/reprosign/internal/source/archive/archivetest"
+	"github.com/reprosign/reprosign/internal/source/archive/apt"
+	"github.com/reprosign/reprosign/internal/source/archive/apt/apttest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 )
 
@@ -49,7 +50,7 @@ SOURCE_DATE_EPOCH=$(dpkg-parsechangelog -S Timestamp) debian/rules binary TOOL=.
 // recordedArchive is an archive beside Debian's, with services for snapshots and .buildinfo files.
 // Its package foo was built in unstable, with a tool that is only in a snapshot of an earlier key.
 type recordedArchive struct {
-	*archivetest.Archive
+	*apttest.Archive
 
 	services string      // their URL
 	down     atomic.Bool // they refuse every request
@@ -65,18 +66,18 @@ func newRecordedArchive(t *testing.T, m *harness.Machine, debian policy.Archive)
 		}
 		return data
 	}
-	tool := func(version, text string) archivetest.Package {
-		return archivetest.Package{Name: "tool", Version: version, Files: map[string][]byte{"usr/share/tool": []byte(text)}}
+	tool := func(version, text string) apttest.Package {
+		return apttest.Package{Name: "tool", Version: version, Files: map[string][]byte{"usr/share/tool": []byte(text)}}
 	}
 	built := time.Date(2024, 3, 1, 12, 0, 0, 0, time.UTC)
-	a, unstable := &recordedArchive{Archive: archivetest.New(t, "own")}, archivetest.New(t, "unstable")
+	a, unstable := &recordedArchive{Archive: apttest.New(t, "own")}, apttest.New(t, "unstable")
 	unstable.Dir, a.Fields = a.Dir, "Origin: Example\n"
 	unstable.Add(t, tool("1", "old"))
 	unstable.Publish(t, built.Add(-time.Hour))
 	a.Snapshot(t, built.Add(-time.Hour))
 	a.Add(t, tool("2", "new"))
-	a.AddSource(t, archivetest.Source{Name: "foo", Version: "1.0", Fields: "Build-Depends: tool\n", Tar: read("foo_1.0.tar.xz")})
-	name, deb := a.Add(t, archivetest.Package{Name: "foo", Version: "1.0", Architecture: "all", Built: read("foo_1.0_all.deb")})
+	a.AddSource(t, apttest.Source{Name: "foo", Version: "1.0", Fields: "Build-Depends: tool\n", Tar: read("foo_1.0.tar.xz")})
+	name, deb := a.Add(t, apttest.Package{Name: "foo", Version: "1.0", Architecture: "all", Built: read("foo_1.0_all.deb")})
 	a.Publish(t, built.AddDate(1, 0, 0))
 	m.Run(t, fmt.Sprintf("cat %s %s %s >keyring.gpg", debianKeyring, a.Keyring, unstable.Keyring))
 	a.Record(t, "f/foo/foo_1.0_all.buildinfo", fmt.Appendf(nil, `Source: foo
@@ -108,7 +109,7 @@ Environment:
 func basePackages(t *testing.T, m *harness.Machine, debian policy.Archive) string {
 	t.Helper()
 	c := sources.Config{Archives: []policy.Archive{debian}, Architecture: "amd64", Cache: filepath.Join(m.Guide.Dir, "home/cache")}
-	e, err := sources.PackageEnvironment(t.Context(), c, []string{"build-essential"})
+	e, err := apt.PackageEnvironment(t.Context(), c, []string{"build-essential"})
 	if err != nil {
 		t.Fatal(err)
 	}

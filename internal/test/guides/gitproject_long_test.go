@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/operate/setup"
 	sources "github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/source/archive/apt"
 	"github.com/reprosign/reprosign/internal/test/harness"
 )
 
@@ -111,7 +112,7 @@ func debianUpstream(t *testing.T, m *harness.Machine) func(t *testing.T, among .
 	if err != nil {
 		t.Fatal(err)
 	}
-	apt, err := sources.OpenApt(t.Context(), sources.Config{Archives: archives, Architecture: "amd64", Cache: t.TempDir()})
+	apt, err := apt.Open(t.Context(), sources.Config{Archives: archives, Architecture: "amd64", Cache: t.TempDir()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprosign/reprosign/internal/source/archive/pacmantest"
+	"github.com/reprosign/reprosign/internal/source/archive/pacman/pacmantest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )

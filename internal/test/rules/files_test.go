@@ -28,7 +28,7 @@ var fileRules = []struct {
 	{regexp.MustCompile(`\.WriteFile\(|\b(os|root)\.Create(Temp)?\(|\.O_(CREATE?|TRUNC)\b`), "durable.Replace or userfile.Write", []string{
 		// These fill new directories, which are not used after a failure.
 		"cmd/internal/localbuild/job.go", "cmd/internal/localbuild/source.go", "cmd/reprosign-demo", "deploy/package",
-		"internal/source/archive/pacmanpackaging.go", "internal/operate/backup/unpack.go", "internal/source/gitsource/checkout.go",
+		"internal/source/archive/pacman/packaging.go", "internal/operate/backup/unpack.go", "internal/source/gitsource/checkout.go",
 		"internal/source/gitsource/packwrite.go", "internal/source/gomodules/download.go",
 		"rebuilder/backend", "rebuilder/compare/compare.go", "rebuilder/roots", "rebuilder/sandbox",
 		// Temporary files.

@@ -1,0 +1,153 @@
+// Package apt plans rebuilds of Debian packages from archives for apt. [PackageEnvironment]
+// chooses the packages for builds of other sources.
+package apt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/fetch"
+	"github.com/reprosign/reprosign/internal/base/retry"
+	"github.com/reprosign/reprosign/internal/source/archive"
+)
+
+// Catalog is the [archive.Catalog] of archives for apt.
+type Catalog struct {
+	config archive.Config
+	keys   keyrings
+	cache  *cache
+	// bare says that no Debian source is built. Only the lists of packages are then read.
+	bare bool
+
+	current []*index // the archives in the order of the configuration, as they are now
+	pools   map[string]*pool
+	sources map[string][]*source // by name
+	built   map[string][]*binary // by the name of their source
+	outages map[string]outage    // by the URL of a service
+}
+
+// Open reads the archives' present indexes. It refuses an index that has expired, or that
+// is older than one that was read before.
+func Open(ctx context.Context, c archive.Config) (*Catalog, error) { return open(ctx, c, false) }
+
+func open(ctx context.Context, c archive.Config, bare bool) (*Catalog, error) {
+	c, err := c.Only(policy.IndexApt)
+	if err != nil {
+		return nil, err
+	}
+	c.Architecture = packaging.Architecture(c.Architecture)
+	a := &Catalog{config: c, bare: bare, pools: map[string]*pool{}, sources: map[string][]*source{}, built: map[string][]*binary{}, outages: map[string]outage{}}
+	if a.cache, err = openCache(c); err != nil {
+		return nil, err
+	}
+	if a.keys, err = readKeyrings(c.Keyring, c.Archives); err != nil {
+		return nil, err
+	}
+	a.current = make([]*index, len(c.Archives))
+	reading, ctx := errgroup.WithContext(ctx)
+	for i, repo := range c.Archives {
+		reading.Go(func() (err error) {
+			a.current[i], err = a.readWhole(ctx, repo)
+			return err
+		})
+	}
+	if err := reading.Wait(); err != nil {
+		return nil, err
+	}
+	for _, x := range a.current {
+		for _, l := range x.lists {
+			for _, s := range l.sources {
+				a.sources[s.name] = append(a.sources[s.name], s)
+			}
+			for _, b := range l.binaries {
+				a.built[b.source] = append(a.built[b.source], b)
+			}
+		}
+	}
+	return a, nil
+}
+
+// Close implements [archive.Catalog].
+func (a *Catalog) Close() { a.cache.client.Close() }
+
+// indexReads is how often an archive is read that changes meanwhile.
+const indexReads = 3
+
+// readWhole reads the present index of an archive with all its lists. If the archive changes
+// meanwhile, the lists that the index names may be gone; then it begins again.
+func (a *Catalog) readWhole(ctx context.Context, repo policy.Archive) (*index, error) {
+	pauses := retry.Pauses{First: time.Second, Longest: 10 * time.Second}
+	for round := 1; ; round++ {
+		x, err := a.readIndex(ctx, repo)
+		if err != nil {
+			return nil, err
+		}
+		if a.bare {
+			x.lists = slices.DeleteFunc(x.lists, func(l *list) bool { return l.contents != ofPackages })
+		}
+		lists, within := errgroup.WithContext(ctx)
+		for _, l := range x.lists {
+			lists.Go(func() error { return l.read(within, a.cache) })
+		}
+		err = lists.Wait()
+		if err == nil {
+			return x, nil
+		}
+		if !errors.Is(err, fetch.ErrMismatch) && !errors.Is(err, fetch.ErrNotFound) || round == indexReads {
+			return nil, err
+		}
+		if err := pauses.Wait(ctx); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// poolFor returns what a package of an archive is built with: that archive and those that the
+// policy lists as with. Without an archive it is all of them.
+func (a *Catalog) poolFor(x *index, withoutUpdates bool) (*pool, error) {
+	indexes := a.current
+	if x != nil {
+		indexes = []*index{x}
+		for _, name := range x.archive.With {
+			at := slices.IndexFunc(a.current, func(other *index) bool { return other.archive.Name == name })
+			if at < 0 {
+				return nil, fmt.Errorf("packages of %s are built with archive %s, which the suite may not use: the admins must add it to the suite's archives", x, name)
+			}
+			indexes = append(indexes, a.current[at])
+		}
+		if withoutUpdates && len(indexes) > 1 {
+			indexes = indexes[1:]
+		}
+	}
+	var names []string
+	var lists []*list
+	for _, x := range indexes {
+		names = append(names, x.archive.Name)
+		for _, l := range x.lists {
+			if l.contents == ofPackages {
+				lists = append(lists, l)
+			}
+		}
+	}
+	debians := x != nil && x.isDebians()
+	key := fmt.Sprint(names, debians)
+	if a.pools[key] == nil {
+		p, err := newPool(a.config.Architecture, lists)
+		if err == nil {
+			err = p.installBuilder(debians)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("archives %s: %w", strings.Join(names, ", "), err)
+		}
+		a.pools[key] = p
+	}
+	return a.pools[key], nil
+}

@@ -1,0 +1,222 @@
+// Package apttest makes small signed package archives for tests, and serves them.
+//
+//	a := apttest.New(t, "trixie")
+//	a.Stock(t)
+//	a.Add(t, apttest.Package{Name: "hello", Version: "2.10-5", Fields: "Depends: libc6\n"})
+//	a.AddSource(t, apttest.Source{Name: "hello", Version: "2.10-5"})
+//	a.Publish(t, time.Now())
+//
+// apt accepts such an archive: [Archive.SourcesList] is its line for it.
+package apttest
+
+import (
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"crypto/ed25519"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/source/archive"
+)
+
+// Architecture is that of the archives' packages, beside all.
+const Architecture = "amd64"
+
+// Archive is an archive for apt with the component main.
+type Archive struct {
+	// Policy is how a policy describes the archive. Change it before it is used.
+	Policy policy.Archive
+	// Keyring is a file with the archive's certificate.
+	Keyring string
+	// Dir is the directory that is served.
+	Dir string
+	// ValidUntil and ByHash are written into the next indexes.
+	ValidUntil time.Time
+	ByHash     bool
+	// Suite is that of the next indexes, by default the release. Fields are further lines for them.
+	Suite, Fields string
+	// Ending is that of packed lists, and Pack packs them. The default is gzip.
+	Ending string
+	Pack   func(tb testing.TB, list []byte) []byte
+
+	key         ed25519.PrivateKey
+	certificate *openpgp.Certificate
+	lists       map[string]string // by name
+}
+
+// New makes an archive without packages and serves it until the test ends.
+func New(tb testing.TB, release string) *Archive {
+	tb.Helper()
+	a := &Archive{Dir: tb.TempDir(), ByHash: true, Ending: ".gz", Pack: gzipped, lists: map[string]string{packages: "", installer: "", sources: ""}}
+	seed := attest.SHA256([]byte(release))
+	a.key = ed25519.NewKeyFromSeed(seed[:])
+	var err error
+	a.certificate, err = openpgp.Certify(openpgp.NewCertificate{UserID: release + " <archive@example.org>", Created: time.Unix(1_700_000_000, 0)}, a.key)
+	check(tb, err)
+	a.Keyring = filepath.Join(tb.TempDir(), release+".gpg")
+	a.write(tb, a.Keyring, a.certificate.Binary())
+	server := httptest.NewServer(a)
+	tb.Cleanup(server.Close)
+	a.Policy = policy.Archive{
+		Name: release, Format: policy.IndexApt, Release: release, Components: []string{"main"},
+		Keys: []string{a.certificate.PrimaryFingerprint()}, URLs: []string{server.URL},
+	}
+	return a
+}
+
+// The lists of an archive.
+const (
+	packages  = "main/binary-" + Architecture + "/Packages"
+	installer = "main/debian-installer/binary-" + Architecture + "/Packages"
+	sources   = "main/source/Sources"
+)
+
+// ServeHTTP implements [http.Handler]. Below /snapshots it leads to the newest snapshot that
+// is not later than the time that is asked for, as snapshot services do.
+func (a *Archive) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	asked, file, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/snapshots/"), "/")
+	if !strings.HasPrefix(r.URL.Path, "/snapshots/") {
+		http.FileServer(http.Dir(a.Dir)).ServeHTTP(w, r)
+		return
+	}
+	taken, err := os.ReadDir(filepath.Join(a.Dir, "snapshots"))
+	newest := ""
+	for _, s := range taken { // sorted by name
+		if s.Name() <= asked {
+			newest = s.Name()
+		}
+	}
+	switch {
+	case err != nil || newest == "":
+		http.NotFound(w, r)
+	case newest != asked:
+		http.Redirect(w, r, "/snapshots/"+newest+"/"+file, http.StatusFound)
+	default:
+		http.FileServer(http.Dir(a.Dir)).ServeHTTP(w, r)
+	}
+}
+
+// SourcesList returns the lines for apt's sources.list.
+func (a *Archive) SourcesList() string {
+	place := fmt.Sprintf(" [signed-by=%s] %s %s main\n", a.Keyring, a.Policy.URLs[0], a.Policy.Release)
+	return "deb" + place + "deb-src" + place
+}
+
+// Publish writes and signs the indexes, with all packages that were added so far.
+func (a *Archive) Publish(tb testing.TB, date time.Time) {
+	tb.Helper()
+	date = date.Truncate(time.Second)
+	const form = "Mon, 02 Jan 2006 15:04:05 UTC"
+	dir := filepath.Join(a.Dir, "dists", a.Policy.Release)
+	var release strings.Builder
+	fmt.Fprintf(&release, "Suite: %s\nCodename: %s\nDate: %s\n%s", cmp.Or(a.Suite, a.Policy.Release), a.Policy.Release, date.UTC().Format(form), a.Fields)
+	if !a.ValidUntil.IsZero() {
+		fmt.Fprintf(&release, "Valid-Until: %s\n", a.ValidUntil.UTC().Format(form))
+	}
+	if a.ByHash {
+		release.WriteString("Acquire-By-Hash: yes\n")
+	}
+	fmt.Fprintf(&release, "Architectures: %s\nComponents: main\nSHA256:\n", Architecture)
+	for name, text := range a.lists {
+		for name, data := range map[string][]byte{name: []byte(text), name + a.Ending: a.Pack(tb, []byte(text))} {
+			digest := attest.SHA256(data)
+			fmt.Fprintf(&release, " %v %d %s\n", digest, len(data), name)
+			a.write(tb, filepath.Join(dir, name), data)
+			if a.ByHash {
+				a.write(tb, filepath.Join(dir, path.Dir(name), "by-hash/SHA256", digest.String()), data)
+			}
+		}
+	}
+	text := []byte(release.String())
+	signature, err := openpgp.SignText(a.certificate, a.key, text, openpgp.Options{Created: date})
+	check(tb, err)
+	message, err := openpgp.EncodeCleartext(text, signature)
+	check(tb, err)
+	a.write(tb, filepath.Join(dir, "InRelease"), message)
+}
+
+// compressor is used again, because a new one allocates a megabyte for each tiny file.
+var compressor = struct {
+	sync.Mutex
+	*gzip.Writer
+}{Writer: gzip.NewWriter(nil)}
+
+func gzipped(tb testing.TB, data []byte) []byte {
+	tb.Helper()
+	var packed bytes.Buffer
+	compressor.Lock()
+	defer compressor.Unlock()
+	z := compressor.Writer
+	z.Reset(&packed)
+	_, err := z.Write(data)
+	check(tb, err)
+	check(tb, z.Close())
+	return packed.Bytes()
+}
+
+// Snapshot keeps the archive as it is now among its snapshots, and adds them to the policy.
+func (a *Archive) Snapshot(tb testing.TB, at time.Time) {
+	tb.Helper()
+	dir := filepath.Join(a.Dir, "snapshots", at.UTC().Format("20060102T150405Z"))
+	check(tb, os.MkdirAll(dir, 0o755))
+	check(tb, os.CopyFS(filepath.Join(dir, "dists"), os.DirFS(filepath.Join(a.Dir, "dists"))))
+	check(tb, os.Symlink("../../pool", filepath.Join(dir, "pool")))
+	a.Policy.Snapshots = a.Policy.URLs[0] + "/snapshots"
+}
+
+// Record puts a .buildinfo into the archive's pool of them, under a path such as
+// h/hello/hello_2.10-3_amd64.buildinfo, and adds the pool to the policy.
+func (a *Archive) Record(tb testing.TB, file string, buildinfo []byte) {
+	tb.Helper()
+	a.write(tb, filepath.Join(a.Dir, "buildinfo-pool", file), buildinfo)
+	a.Policy.Buildinfo = a.Policy.URLs[0] + "/buildinfo-pool"
+}
+
+// Clear takes all packages and sources out of the next indexes.
+func (a *Archive) Clear() {
+	for name := range a.lists {
+		a.lists[name] = ""
+	}
+}
+
+func (a *Archive) write(tb testing.TB, file string, data []byte) {
+	tb.Helper()
+	check(tb, os.MkdirAll(filepath.Dir(file), 0o755))
+	check(tb, os.WriteFile(file, data, 0o644))
+}
+
+func check(tb testing.TB, err error) {
+	tb.Helper()
+	if err != nil {
+		tb.Fatal(err)
+	}
+}
+
+// Stocked returns an archive with what every build has.
+func Stocked(t *testing.T, release string) *Archive {
+	t.Helper()
+	a := New(t, release)
+	a.Stock(t)
+	return a
+}
+
+// Config returns a configuration with the archives, and the keyring of the first.
+func Config(cache string, archives ...*Archive) archive.Config {
+	c := archive.Config{Architecture: Architecture, Cache: cache, Keyring: archives[0].Keyring}
+	for _, a := range archives {
+		c.Archives = append(c.Archives, a.Policy)
+	}
+	return c
+}

@@ -1,0 +1,227 @@
+package apt
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/attest/deb822"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/source/archive"
+)
+
+// MaxBuildInfo is the size limit of a .buildinfo file in bytes.
+const MaxBuildInfo = 8 << 20
+
+// BuildInfo is what a .buildinfo file says of a build (deb-buildinfo(5)).
+type BuildInfo struct {
+	Source, Version string // of the source package
+	Architecture    string // of the machine that built it
+	Packages        archive.Packages
+	Files           []attest.Source // that were built, without URLs
+
+	built     string // the version with that of a binary-only rebuild
+	date      time.Time
+	path      string // of the unpacked source; empty if it is not recorded
+	entry     string // what a binary-only rebuild has put before the changelog
+	options   string // of DEB_BUILD_OPTIONS
+	profiles  string // of DEB_BUILD_PROFILES
+	locale    string // empty for C.UTF-8, which agents use anyway
+	installed []relation
+}
+
+// ReadBuildInfo reads a .buildinfo file. It does not verify a signature on it.
+func ReadBuildInfo(data []byte) (*BuildInfo, error) {
+	if len(data) > MaxBuildInfo {
+		return nil, fmt.Errorf("the .buildinfo is too large: %d bytes, at most %d allowed", len(data), MaxBuildInfo)
+	}
+	p, err := deb822.Only(bytes.NewReader(data))
+	if err != nil {
+		return nil, fmt.Errorf("not a .buildinfo: %w", err)
+	}
+	for _, name := range []string{"Source", "Version", "Architecture", "Build-Architecture", "Build-Date", "Installed-Build-Depends"} {
+		if p.Get(name) == "" {
+			return nil, fmt.Errorf("invalid .buildinfo: it has no field %s", name)
+		}
+	}
+	b := &BuildInfo{Version: p.Get("Version"), Architecture: p.Get("Build-Architecture"), path: strings.TrimSuffix(p.Get("Build-Path"), "/")}
+	b.built = b.Version
+	if err := b.readVariables(p.Get("Environment")); err != nil {
+		return nil, err
+	}
+	if host := p.Get("Host-Architecture"); host != "" && host != b.Architecture {
+		return nil, fmt.Errorf("this .buildinfo describes a cross build for %.20q, which cannot be repeated", host)
+	}
+	name, version, versioned := strings.Cut(p.Get("Source"), " (")
+	if b.Source = name; versioned {
+		b.Version = strings.TrimSuffix(version, ")")
+	}
+	if b.Packages, err = builtFor(strings.Fields(p.Get("Architecture"))); err != nil {
+		return nil, err
+	}
+	if b.date, err = time.Parse(time.RFC1123Z, p.Get("Build-Date")); err != nil {
+		return nil, fmt.Errorf("field Build-Date: %w", err)
+	}
+	if b.entry, err = encodeEntry(unfold(p.Get("Binary-Only-Changes"))); err != nil {
+		return nil, err
+	}
+	all, err := packaging.ReadChecksums(p.Get("Checksums-Sha256"))
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range all {
+		if path.Ext(f.Name) != ".dsc" {
+			b.Files = append(b.Files, f)
+		}
+	}
+	if b.Files == nil {
+		return nil, errors.New("invalid .buildinfo: it lists no packages that were built")
+	}
+	relations, err := parseRelations(p.Get("Installed-Build-Depends"), b.Architecture)
+	if err != nil {
+		return nil, fmt.Errorf("field Installed-Build-Depends: %w", err)
+	}
+	if len(relations) > buildenv.MaxPackages {
+		return nil, fmt.Errorf("field Installed-Build-Depends has %d packages, at most %d allowed", len(relations), buildenv.MaxPackages)
+	}
+	for _, some := range relations {
+		if len(some) > 1 || some[0].operator != "=" {
+			return nil, fmt.Errorf("field Installed-Build-Depends: %s has no exact version", some)
+		}
+		b.installed = append(b.installed, some[0])
+	}
+	return b, nil
+}
+
+var (
+	profileName = regexp.MustCompile(`^[a-z0-9][a-z0-9.+-]*$`)
+	localeName  = regexp.MustCompile(`^[A-Za-z_]{1,16}(\.[A-Za-z0-9-]{1,16})?(@[a-z]{1,16})?$`)
+	// buildOptions are the words of DEB_BUILD_OPTIONS that change what is built. Others, such as
+	// parallel, describe the machine.
+	buildOptions = []string{"noautodbgsym", "nocheck", "noddebs", "nodoc", "noopt", "nostrip"}
+)
+
+// readVariables takes from the field Environment what changes a build.
+func (b *BuildInfo) readVariables(environment string) error {
+	locales := map[string]string{}
+	for line := range strings.Lines(environment) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		words := strings.Fields(strings.Trim(value, `"`))
+		switch name {
+		case "LANG", "LC_ALL":
+			locales[name] = strings.Join(words, " ")
+		case "DEB_BUILD_OPTIONS":
+			b.options = strings.Join(slices.DeleteFunc(words, func(w string) bool { return !slices.Contains(buildOptions, w) }), " ")
+		case "DEB_BUILD_PROFILES":
+			if at := slices.IndexFunc(words, func(w string) bool { return !profileName.MatchString(w) }); at >= 0 {
+				return fmt.Errorf("field Environment: %.80q is not a build profile", words[at])
+			}
+			b.profiles = strings.Join(words, " ")
+		}
+	}
+	if locale := cmp.Or(locales["LC_ALL"], locales["LANG"]); localeName.MatchString(locale) && !strings.HasPrefix(locale, "C.") {
+		b.locale = locale
+	}
+	return nil
+}
+
+var (
+	rebuildNumber = regexp.MustCompile(`^\+b[0-9]+$`)
+	// rebuildEntryRest is an entry of sbuild after its name and version, as [encodeEntry] writes it.
+	rebuildEntryRest = regexp.MustCompile(`^[\w./-]+; urgency=[a-z]+, binary-only=yes(\\n(  ([^\\]|\\\\)*)?)*\\n -- [\pL\d ()/.,_-]+ <[\w.+@-]+>  [\w ,:+-]+$`)
+)
+
+// checkRebuild refuses a file that chooses another version of the source than the built one, or
+// that has more in its changelog entry than Debian's builders write. The entry is the only free
+// text that reaches a build, and debian/rules may pass its fields to the shell.
+func (b *BuildInfo) checkRebuild() error {
+	if b.built == b.Version && b.entry == "" {
+		return nil
+	}
+	if number, ok := strings.CutPrefix(b.built, b.Version); !ok || !rebuildNumber.MatchString(number) {
+		return fmt.Errorf("version %.80q is no binary-only rebuild of %.80q", b.built, b.Version)
+	}
+	if rest, ok := strings.CutPrefix(b.entry, b.Source+" ("+b.built+") "); !ok || !rebuildEntryRest.MatchString(rest) {
+		return errors.New("field Binary-Only-Changes is not the changelog entry of this rebuild")
+	}
+	return nil
+}
+
+// file returns the built file that has the name of a package's.
+func (b *BuildInfo) file(of *binary) (attest.Source, bool) {
+	at := slices.IndexFunc(b.Files, func(f attest.Source) bool { return f.Name == path.Base(of.path) })
+	if at < 0 {
+		return attest.Source{}, false
+	}
+	return b.Files[at], true
+}
+
+// covers reports whether a package of the source is of the version and the kind that were built.
+func (b *BuildInfo) covers(p *binary) bool {
+	return p.build() == b.built && includes(b.Packages, p)
+}
+
+// restrictTo leaves out the other kind of packages, if both were built together.
+func (b *BuildInfo) restrictTo(kind archive.Packages) {
+	if b.Packages == kind {
+		return
+	}
+	b.Packages = kind
+	b.Files = slices.DeleteFunc(b.Files, func(f attest.Source) bool {
+		return strings.HasSuffix(strings.TrimSuffix(f.Name, path.Ext(f.Name)), "_"+packaging.Independent) != (kind == archive.Independent)
+	})
+}
+
+// builtFor tells by the architectures of the built packages which ones were built.
+func builtFor(architectures []string) (archive.Packages, error) {
+	dependent, independent := false, false
+	for _, a := range architectures {
+		switch a {
+		case "source":
+		case packaging.Independent:
+			independent = true
+		default:
+			dependent = true
+		}
+	}
+	switch {
+	case dependent && independent:
+		return archive.Together, nil
+	case dependent:
+		return archive.Dependent, nil
+	case independent:
+		return archive.Independent, nil
+	default:
+		return "", errors.New("this .buildinfo describes a source-only build: give the .buildinfo of a binary build, or the .dsc")
+	}
+}
+
+// unfold returns the text of a field with several lines, in which a dot stands for an empty one.
+func unfold(field string) string {
+	var text strings.Builder
+	for line := range strings.Lines(field) {
+		line = strings.TrimPrefix(strings.TrimRight(line, "\n"), " ")
+		if line == "." {
+			line = ""
+		}
+		text.WriteString(line + "\n")
+	}
+	return strings.TrimSpace(text.String())
+}
+
+// ownPath returns the path of the unpacked source if agents must be told.
+func (b *BuildInfo) ownPath() string {
+	_, upstream, _ := packaging.SplitVersion(b.Version)
+	if b.path == "/build/reproducible-path/"+b.Source+"-"+upstream {
+		return ""
+	}
+	return b.path
+}

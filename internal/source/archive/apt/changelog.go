@@ -1,0 +1,94 @@
+package apt
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/pure/decompress"
+)
+
+// Limits on the changelog of a package, in bytes.
+const (
+	maxPackedChangelog = 16 << 20
+	maxEntry           = 4096 // as a parameter of the recipe
+)
+
+// rebuildEntry returns what a binary-only rebuild has put before the source's changelog. The
+// packages contain it, and the source does not.
+func (a *Catalog) rebuildEntry(ctx context.Context, published []*binary) (string, error) {
+	rebuilt := slices.DeleteFunc(slices.Clone(published), func(b *binary) bool { return b.rebuild() == "" || b.list.contents != ofPackages })
+	slices.SortFunc(rebuilt, func(a, b *binary) int { return cmp.Compare(a.size, b.size) })
+	for _, b := range rebuilt { // some have only a link to the documentation of another
+		file, err := a.cache.get(ctx, b.published().File, b.list.index.urls(b.path))
+		if err != nil {
+			return "", fmt.Errorf("package %s: %w", b, err)
+		}
+		changelog, err := changelogIn(file, b)
+		if err != nil {
+			return "", fmt.Errorf("package %s: %w", b, err)
+		}
+		if entry := firstEntry(changelog); strings.HasPrefix(entry, b.source+" ("+b.build()+") ") {
+			return encodeEntry(entry)
+		}
+	}
+	return "", errors.New("its packages are a binary-only rebuild (binNMU), and none contains the changelog entry of the rebuild: give the .buildinfo instead")
+}
+
+// changelogIn returns the changelog of a package, or nil.
+func changelogIn(file string, b *binary) ([]byte, error) {
+	f, err := os.Open(file)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	// Packages that are installed for several architectures have the entry in a file of its own.
+	for _, name := range []string{"changelog.Debian." + b.architecture + ".gz", "changelog.Debian.gz", "changelog.gz"} {
+		packed, err := packaging.ReadDebFile(f, b.size, maxPackedChangelog, "usr/share/doc/"+b.name+"/"+name)
+		if err != nil {
+			return nil, err
+		}
+		if packed == nil {
+			continue
+		}
+		text, err := decompress.Gzip(bytes.NewReader(packed))
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+		// The first entry is enough.
+		begin, err := io.ReadAll(io.LimitReader(text, 2*maxEntry))
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+		return begin, nil
+	}
+	return nil, nil
+}
+
+// firstEntry returns a changelog up to the line that says who made its first entry, and when.
+func firstEntry(changelog []byte) string {
+	var entry strings.Builder
+	for line := range strings.Lines(string(changelog)) {
+		entry.WriteString(line)
+		if strings.HasPrefix(line, " -- ") {
+			return strings.TrimSpace(entry.String())
+		}
+	}
+	return ""
+}
+
+// encodeEntry writes an entry as the recipe has it: parameters have no line feeds.
+func encodeEntry(entry string) (string, error) {
+	encoded := strings.NewReplacer(`\`, `\\`, "\n", `\n`).Replace(entry)
+	if len(encoded) > maxEntry {
+		return "", fmt.Errorf("the changelog entry of the binary-only rebuild has %d characters, at most %d allowed", len(encoded), maxEntry)
+	}
+	return encoded, nil
+}

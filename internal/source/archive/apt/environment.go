@@ -1,0 +1,123 @@
+package apt
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/attest/deb822"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/source/archive"
+)
+
+// Environment is what a source is built in.
+type Environment struct {
+	List buildenv.List
+	// Files are what agents need beside the packages: the encoded list, and the signed indexes
+	// that it names.
+	Files []archive.File
+}
+
+// Source is the list as a recipe names it.
+func (e *Environment) Source() attest.Source {
+	return attest.Source{Name: buildenv.SourceName, SHA256: e.Files[0].SHA256, Size: e.Files[0].Size, URLs: []string{}}
+}
+
+// DSCEnvironment reads the archives for apt and returns their [Catalog.Environment] for a .dsc.
+func DSCEnvironment(ctx context.Context, c archive.Config, dsc []byte, packages archive.Packages) (*Environment, error) {
+	a, err := Open(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	defer a.Close()
+	e, err := a.Environment(dsc, packages)
+	return e, failure.Advise(err, "--no-environment builds with what the rebuilders have installed")
+}
+
+// Environment returns what the source package with this .dsc is built in. If an archive has
+// the source, this is as Debian's builders would do it. Any other source is built with the
+// newest packages of all archives.
+func (a *Catalog) Environment(dsc []byte, packages archive.Packages) (*Environment, error) {
+	says, err := packaging.ReadDSC(dsc)
+	if err != nil {
+		return nil, err
+	}
+	fields, err := deb822.Only(bytes.NewReader(dsc))
+	if err != nil {
+		return nil, err
+	}
+	var from *index
+	if s, err := a.find(says.Name, says.Version); err == nil {
+		files, err := a.filesOf(s)
+		if err != nil {
+			return nil, err
+		}
+		if slices.ContainsFunc(files, func(f attest.Source) bool { return f.SHA256 == attest.SHA256(dsc) }) {
+			from = s.list.index
+		}
+	}
+	return a.environment(from, needsOf(fields.Get), says.Name+" "+says.Version, archive.Build{Packages: packages})
+}
+
+var errDependencies = errors.New("its build dependencies cannot be installed")
+
+// environment chooses the packages that a source of an archive is built with.
+func (a *Catalog) environment(x *index, n needs, source string, b archive.Build) (*Environment, error) {
+	p, err := a.poolFor(x, b.Way == archive.WithoutUpdates)
+	if err != nil {
+		return nil, err
+	}
+	wanted, err := n.asPackage(source, b.Packages, a.config.Architecture)
+	if err != nil {
+		return nil, err
+	}
+	chosen, err := p.forSource(wanted)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errDependencies, err)
+	}
+	return a.environmentOf(chosen)
+}
+
+// environmentOf lists packages with the indexes that vouch for them.
+func (a *Catalog) environmentOf(packages []*binary) (*Environment, error) {
+	packages = slices.SortedFunc(slices.Values(packages), func(a, b *binary) int {
+		return cmp.Compare(a.name+" "+a.architecture, b.name+" "+b.architecture)
+	})
+	e := &Environment{List: buildenv.List{Architecture: a.config.Architecture, Format: policy.IndexApt}}
+	var indexes []*index
+	var files []archive.File
+	for _, b := range packages {
+		x := b.list.index
+		number := slices.Index(indexes, x)
+		if number < 0 {
+			number = len(indexes)
+			indexes, files = append(indexes, x), append(files, x.release)
+			e.List.Indexes = append(e.List.Indexes, buildenv.Index{Archive: x.archive.Name, Release: x.release.File, Snapshot: x.snapshot})
+		}
+		if named := &e.List.Indexes[number].Lists; !slices.Contains(*named, b.list.PackageList) {
+			*named, files = append(*named, b.list.PackageList), append(files, archive.File{File: b.list.File, Path: b.list.path})
+		}
+		e.List.Packages = append(e.List.Packages, buildenv.Package{
+			Name: b.name, Version: b.version, Architecture: b.architecture, Index: number,
+			Path: b.path, File: buildenv.File{SHA256: b.sha256, Size: b.size},
+		})
+	}
+	e.List.Keyring = a.keys.of(indexes...)
+	data, err := e.List.Encode()
+	if err != nil {
+		return nil, err
+	}
+	list, err := archive.StoreData(a.cache.dir, data)
+	if err != nil {
+		return nil, err
+	}
+	e.Files = append([]archive.File{list}, files...)
+	return e, nil
+}

@@ -1,0 +1,183 @@
+package apt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/fetch"
+	"github.com/reprosign/reprosign/internal/source/archive"
+)
+
+// index is an archive at one time, as one of its keys has signed it.
+type index struct {
+	archive   policy.Archive
+	directory string       // below dists: the archive's release, or one that it was built in
+	snapshot  string       // its directory below the archive's snapshots; empty for the present
+	release   archive.File // InRelease
+	text      []byte       // of InRelease, verified
+	suite     string
+	demotion  demotion
+	lists     []*list
+}
+
+// keys returns the fingerprints of the keys that may have signed the index.
+func (x *index) keys() []string {
+	keys, _ := x.archive.Vouching(x.snapshot != "")
+	return keys
+}
+
+// isDebians reports whether Debian's builders have built the packages.
+func (x *index) isDebians() bool { return x.described().Origin == "Debian" }
+
+// roots are the URLs of the directories that hold the archive as it was then.
+func (x *index) roots() []string {
+	if x.snapshot != "" {
+		return []string{x.archive.Snapshots + "/" + x.snapshot}
+	}
+	return x.archive.URLs
+}
+
+// urls returns where a file of the archive can be had.
+func (x *index) urls(path string) []string {
+	return fetch.URLs(x.roots(), path)
+}
+
+// String names the index for people.
+func (x *index) String() string {
+	switch {
+	case x.snapshot == "":
+		return "archive " + x.archive.Name
+	case x.directory == x.archive.Release:
+		return "archive " + x.archive.Name + " of " + x.snapshot
+	default:
+		return "archive " + x.archive.Name + " (" + x.directory + ") of " + x.snapshot
+	}
+}
+
+// readIndex fetches and verifies the present signed index of an archive.
+func (a *Catalog) readIndex(ctx context.Context, repo policy.Archive) (*index, error) {
+	x := &index{archive: repo, directory: repo.Release}
+	keys, err := openpgp.ReadKeyring(a.keys.of(x), repo.Keys)
+	if err != nil {
+		return nil, fmt.Errorf("%s: none of its keys is in the keyring (%s): install the distribution's keyring package, or give --archive-keyring FILE",
+			x, strings.Join(repo.Keys, ", "))
+	}
+	err = a.cache.client.Get(ctx, x.urls("dists/"+repo.Release+"/InRelease"), 2*repoindex.MaxRelease, func(_ string, body io.Reader) error {
+		message, err := io.ReadAll(body)
+		if err != nil {
+			return err
+		}
+		text, err := keys.VerifyMessage(message)
+		if err != nil {
+			return err
+		}
+		return a.accept(x, message, text)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", x, err)
+	}
+	return x, nil
+}
+
+// accept takes a verified index, unless it is not the archive's newest.
+func (a *Catalog) accept(x *index, message, text []byte) error {
+	release, err := repoindex.ParseRelease(text)
+	if err != nil {
+		return err
+	}
+	if !release.IsOf(x.directory) {
+		return fmt.Errorf("it is the index of release %s (%s), not of %s", release.Codename, release.Suite, x.directory)
+	}
+	if x.snapshot == "" {
+		if until := release.ValidUntil; !until.IsZero() && time.Now().After(until) {
+			return fmt.Errorf("the index expired at %s: the mirror is out of date, or an attacker is withholding updates", until.Format(time.RFC3339))
+		}
+		if err := a.remember(x.archive, release.Date); err != nil {
+			return err
+		}
+	}
+	if x.release, err = archive.StoreData(a.cache.dir, message); err != nil {
+		return err
+	}
+	x.text, x.suite, x.demotion = text, release.Suite, demotionOf(release)
+	x.lists, err = listsOf(x, release, a.config.Architecture)
+	return err
+}
+
+// remember refuses an index that is older than one that was read before: whoever can change
+// what the mirror sends could else offer packages with known faults.
+func (a *Catalog) remember(repo policy.Archive, date time.Time) error {
+	file := filepath.Join(a.cache.dir, "seen", attest.SHA256([]byte(repo.URLs[0]+" "+repo.Release)).String())
+	text, err := os.ReadFile(file)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err == nil {
+		seen, err := time.Parse(time.RFC3339, string(text))
+		if err != nil {
+			return fmt.Errorf("%s is damaged, remove it: %w", file, err)
+		}
+		if date.Before(seen) {
+			return fmt.Errorf("the index of %s is older than the one of %s, which was read before: try again later; if the archive was really rolled back, remove %s",
+				date.Format(time.RFC3339), string(text), file)
+		}
+	}
+	return archive.Store(file, strings.NewReader(date.Format(time.RFC3339)))
+}
+
+// contents is what a list is about.
+type contents int
+
+const (
+	ofPackages  contents = iota
+	ofInstaller          // packages of Debian's installer, which are never installed for a build
+	ofSources
+)
+
+// endings are the forms of a list, the quickest to read first. The unpacked one is named by
+// most indexes, but is on few mirrors.
+var endings = append(repoindex.Endings(), "")
+
+// listsOf finds the lists that matter for an architecture.
+func listsOf(x *index, release *repoindex.Release, architecture string) ([]*list, error) {
+	architectures := []string{architecture}
+	// Some archives list packages for all architectures apart.
+	if slices.Contains(release.Architectures, packaging.Independent) && !release.AllInEveryList {
+		architectures = append(architectures, packaging.Independent)
+	}
+	var lists []*list
+	add := func(what contents, name string) {
+		for _, ending := range endings {
+			if at := slices.IndexFunc(release.Files, func(f repoindex.File) bool { return f.Name == name+ending }); at >= 0 {
+				f := release.Files[at]
+				lists = append(lists, &list{index: x, contents: what, byHash: release.ByHash, PackageList: buildenv.PackageList{Name: f.Name, File: buildenv.File{SHA256: f.SHA256, Size: f.Size}}})
+				return
+			}
+		}
+	}
+	for _, component := range x.archive.Components {
+		for _, architecture := range architectures {
+			add(ofPackages, component+"/binary-"+architecture+"/Packages")
+			add(ofInstaller, component+"/debian-installer/binary-"+architecture+"/Packages")
+		}
+		add(ofSources, component+"/source/Sources")
+	}
+	if !slices.ContainsFunc(lists, func(l *list) bool { return l.contents == ofPackages }) {
+		return nil, fmt.Errorf("it lists no packages for %s in %s", architecture, strings.Join(x.archive.Components, ", "))
+	}
+	return lists, nil
+}

@@ -1,0 +1,264 @@
+package apt
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/source/archive"
+)
+
+func optionsOf(b archive.Build) string {
+	if b.Options == "" && b.Way != archive.WithTests {
+		return "nocheck"
+	}
+	return b.Options
+}
+
+// kindsOf returns the builds that may have made the packages.
+func kindsOf(b archive.Build) []archive.Packages {
+	if b.Packages == "" {
+		return []archive.Packages{archive.Dependent, archive.Independent}
+	}
+	return []archive.Packages{b.Packages}
+}
+
+// Plan implements [archive.Catalog].
+func (a *Catalog) Plan(ctx context.Context, t archive.Target) ([]archive.Plan, error) {
+	if t.BuildInfo == nil {
+		return a.planPublished(ctx, t.Name, t.Version, t.Build)
+	}
+	info, err := ReadBuildInfo(t.BuildInfo)
+	if err != nil {
+		return nil, err
+	}
+	p, err := a.planRebuild(ctx, info, nil, cmp.Or(t.Build.Options, info.options))
+	if err != nil {
+		return nil, err
+	}
+	if len(p.Published) == 0 {
+		a.config.Warnf("the files of this .buildinfo are not published in %s, so the rebuilders only have to agree with one another", a)
+	}
+	return []archive.Plan{*p}, nil
+}
+
+// planPublished plans to rebuild a source that the archives have, or have had.
+func (a *Catalog) planPublished(ctx context.Context, name, version string, b archive.Build) ([]archive.Plan, error) {
+	s, err := a.find(name, version)
+	if err != nil {
+		return a.planOld(ctx, name, version, b, err)
+	}
+	for _, l := range s.list.index.lists {
+		if s.installer && l.path == "" {
+			a.config.Warnf("no mirror has the list %s of %s; the packages of %s for Debian's installer are not compared with the published ones", l.Name, l.index, s)
+		}
+	}
+	var plans []archive.Plan
+	for _, kind := range kindsOf(b) {
+		files := a.publishedAs(s, kind)
+		if len(files) == 0 {
+			continue
+		}
+		try := archive.Try{Build: b, Name: s.name, Version: cmp.Or(version, s.version)}
+		try.Packages = kind
+		plan, err := a.plan(ctx, s, files, try)
+		if err != nil {
+			return nil, fmt.Errorf("source %s: %w", s, err)
+		}
+		plans = append(plans, *plan)
+	}
+	if plans == nil {
+		return a.planOld(ctx, name, version, b, fmt.Errorf("source %s: %s has none of its packages for %s", s, s.list.index, cmp.Or(string(b.Packages), a.config.Architecture)))
+	}
+	return plans, nil
+}
+
+// planOld plans a version without packages in the archives, if it can. gone says what they lack.
+func (a *Catalog) planOld(ctx context.Context, name, version string, b archive.Build, gone error) ([]archive.Plan, error) {
+	if version == "" || !a.hasRecords() {
+		return nil, gone
+	}
+	plans, err := a.planReplaced(ctx, name, version, b)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("the archives have no packages of %s %s now: %w", name, version, err)
+	case plans == nil:
+		return nil, fmt.Errorf("%w (the service for .buildinfo files has none)", gone)
+	}
+	return plans, nil
+}
+
+// plan prefers the recorded environment, unless the try names a way.
+func (a *Catalog) plan(ctx context.Context, s *source, published []*binary, try archive.Try) (*archive.Plan, error) {
+	if try.Way == archive.WithoutUpdates || try.Way == archive.WithTests {
+		return a.planNewest(ctx, s, published, try)
+	}
+	p, unrecorded := a.planRecorded(ctx, s, published, try)
+	if unrecorded == nil || try.Way != archive.Usual || ctx.Err() != nil {
+		return p, unrecorded
+	}
+	p, err := a.planNewest(ctx, s, published, try)
+	if err != nil {
+		if errors.Is(unrecorded, ErrUnavailable) || errors.Is(err, archive.ErrReplaced) {
+			err = fmt.Errorf("%w; its recorded environment is unknown: %w", err, unrecorded)
+		}
+		return nil, err
+	}
+	p.Why = "the newest packages, because " + strings.Join(strings.Fields(unrecorded.Error()), " ")
+	return p, nil
+}
+
+// planNewest plans a build with the packages that the archives have now.
+func (a *Catalog) planNewest(ctx context.Context, s *source, published []*binary, try archive.Try) (*archive.Plan, error) {
+	listed := slices.DeleteFunc(slices.Clone(a.built[s.name]), func(b *binary) bool { return b.list.index != s.list.index })
+	if b := s.replacedBy(listed, newestBuild(published), try.Packages); b != nil {
+		return nil, fmt.Errorf("%w: %s has only %s", archive.ErrReplaced, s.list.index, b)
+	}
+	e, err := a.environment(s.list.index, s.needs, s.String(), try.Build)
+	if err != nil {
+		return nil, err
+	}
+	p, err := a.planIn(e, s, try.Packages, optionsOf(try.Build))
+	if err != nil {
+		return nil, err
+	}
+	p.Try = try
+	for _, b := range published {
+		p.Published = append(p.Published, b.published())
+	}
+	if slices.ContainsFunc(published, func(b *binary) bool { return b.rebuild() != "" }) {
+		entry, err := a.rebuildEntry(ctx, published)
+		if err != nil {
+			return nil, err
+		}
+		p.Recipe.Parameters["changelog_entry"] = entry
+	}
+	return p, p.Recipe.Check()
+}
+
+// planIn makes the plan to build a source in an environment, without published files.
+func (a *Catalog) planIn(e *Environment, s *source, kind archive.Packages, options string) (*archive.Plan, error) {
+	files, err := a.filesOf(s)
+	if err != nil {
+		return nil, err
+	}
+	files = append(files, e.Source())
+	slices.SortFunc(files, func(a, b attest.Source) int { return strings.Compare(a.Name, b.Name) })
+	parameters := map[string]string{"build": string(kind)}
+	if options != "" {
+		parameters["build_options"] = options
+	}
+	return &archive.Plan{
+		Source: s.name, Version: s.version, Architecture: a.config.Architecture, List: e.List, Files: e.Files, Client: a.cache.client,
+		Recipe: attest.Recipe{Backend: "debian", Sources: files, Parameters: parameters},
+	}, nil
+}
+
+// find returns the newest source that is meant by a name and a version.
+func (a *Catalog) find(name, version string) (*source, error) {
+	var known []*source
+	for _, find := range []func(string) []*source{a.sourcesNamed, a.sourcesOf} {
+		named := find(name)
+		known = append(known, named...)
+		matching := slices.DeleteFunc(slices.Clone(named), func(s *source) bool {
+			return version != "" && s.version != version &&
+				!slices.ContainsFunc(a.publishedFrom(s), func(b *binary) bool { return b.version == version })
+		})
+		if len(matching) > 0 {
+			return preferredOf(matching), nil
+		}
+	}
+	if known == nil {
+		return nil, fmt.Errorf("%s is neither a source nor a package in %s", name, a)
+	}
+	return nil, fmt.Errorf("%s %s is not in %s, the newest version is %s: to build an old version, give its .buildinfo",
+		name, version, a, newestOf(known).version)
+}
+
+// preferredOf is [newestOf] the sources in the least demoted releases.
+func preferredOf(some []*source) *source {
+	least := slices.MinFunc(some, func(x, y *source) int {
+		return cmp.Or(archive.TrueFirst(!x.kept, !y.kept), cmp.Compare(x.list.index.demotion, y.list.index.demotion))
+	})
+	return newestOf(slices.DeleteFunc(slices.Clone(some), func(s *source) bool { return s.list.index.demotion != least.list.index.demotion }))
+}
+
+func newestOf(some []*source) *source {
+	return slices.MinFunc(some, func(x, y *source) int {
+		// What two archives have came to the one through the other, which is built with the one.
+		through := slices.Contains(x.list.index.archive.With, y.list.index.archive.Name)
+		return cmp.Or(archive.TrueFirst(!x.kept, !y.kept), packaging.CompareVersions(y.version, x.version), archive.TrueFirst(through, !through))
+	})
+}
+
+func (a *Catalog) sourcesNamed(name string) []*source { return a.sources[name] }
+
+// sourcesOf returns the sources of a package.
+func (a *Catalog) sourcesOf(name string) []*source {
+	var found []*source
+	for _, x := range a.current {
+		for _, l := range x.lists {
+			for _, b := range l.binaries {
+				if b.name == name {
+					found = append(found, a.sources[b.source]...)
+				}
+			}
+		}
+	}
+	return found
+}
+
+// String names the archives for people.
+func (a *Catalog) String() string {
+	names := make([]string, len(a.current))
+	for i, x := range a.current {
+		names[i] = x.archive.Name
+	}
+	if len(names) == 1 {
+		return "archive " + names[0]
+	}
+	return "archives " + strings.Join(names, ", ")
+}
+
+// publishedFrom returns the packages that were built from a source, in the archive that has
+// the source, sorted by file name.
+func (a *Catalog) publishedFrom(s *source) []*binary {
+	newest := map[string]*binary{}
+	for _, b := range a.built[s.name] {
+		if b.sourceVersion != s.version || b.list.index != s.list.index {
+			continue
+		}
+		key := b.name + " " + b.architecture
+		if old := newest[key]; old == nil || packaging.CompareVersions(old.version, b.version) < 0 {
+			newest[key] = b
+		}
+	}
+	return slices.SortedFunc(maps.Values(newest), func(a, b *binary) int { return strings.Compare(path.Base(a.path), path.Base(b.path)) })
+}
+
+// publishedAs returns those packages of a source that one kind of build makes.
+func (a *Catalog) publishedAs(s *source, kind archive.Packages) []*binary {
+	return slices.DeleteFunc(a.publishedFrom(s), func(p *binary) bool { return !includes(kind, p) })
+}
+
+// newestBuild returns the version of the last build that made some of the packages of a source.
+func newestBuild(published []*binary) string {
+	return slices.MaxFunc(published, func(x, y *binary) int { return packaging.CompareVersions(x.build(), y.build()) }).build()
+}
+
+// includes reports whether this kind of build makes a package.
+func includes(kind archive.Packages, p *binary) bool {
+	return kind == archive.Together || (kind == archive.Independent) == (p.architecture == packaging.Independent)
+}
+
+func (b *binary) published() archive.Published {
+	return archive.Published{File: buildenv.File{SHA256: b.sha256, Size: b.size}, Name: path.Base(b.path), URLs: b.list.index.urls(b.path)}
+}

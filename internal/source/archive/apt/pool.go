@@ -1,0 +1,211 @@
+package apt
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/source/archive"
+)
+
+// pool is all that can be installed for a build: the version that apt prefers of each package in an
+// archive and in those that are used with it.
+type pool struct {
+	architecture string
+	packages     map[string]*binary
+	providers    map[string][]provider // by the name that they provide
+	relations    map[*binary]*relations
+	answers      map[relation][]*binary // of satisfying
+	held         []*binary              // newer versions in demoted releases
+	always       []string               // what every build asks for, in this order
+	base         *selection             // what is installed for every build
+}
+
+// provider is a package that provides another name, perhaps with a version.
+type provider struct {
+	*binary
+
+	as string // version of the other name
+}
+
+// relations are the parsed fields of a package.
+type relations struct {
+	needs, opposes []alternatives
+	provides       []string
+}
+
+// newPool takes the packages of several lists. Of equal versions the first one counts.
+func newPool(architecture string, lists []*list) (*pool, error) {
+	packages := map[string]*binary{}
+	var demoted []*binary
+	for _, l := range lists {
+		for _, b := range l.binaries {
+			if old := packages[b.name]; old == nil || b.isBefore(old) {
+				packages[b.name] = b
+			}
+		}
+		if l.index.demotion != automatic {
+			demoted = append(demoted, l.binaries...)
+		}
+	}
+	return poolOf(architecture, packages, demoted)
+}
+
+// poolOf makes a pool of one version of each package. It holds back those others that are newer.
+func poolOf(architecture string, packages map[string]*binary, others []*binary) (*pool, error) {
+	p := &pool{
+		architecture: architecture, packages: packages, providers: map[string][]provider{},
+		relations: map[*binary]*relations{}, answers: map[relation][]*binary{},
+	}
+	for _, b := range others {
+		if packaging.CompareVersions(b.version, packages[b.name].version) > 0 {
+			p.held = append(p.held, b)
+		}
+	}
+	for _, b := range p.packages {
+		provides, err := parseRelations(b.provides, architecture)
+		if err != nil {
+			return nil, fmt.Errorf("package %s: %w", b, err)
+		}
+		for _, one := range provides {
+			p.providers[one[0].name] = append(p.providers[one[0].name], provider{b, one[0].version})
+		}
+	}
+	return p, nil
+}
+
+// installBuilder chooses what every build of a source package has. debians says that Debian's own
+// builders are meant. Those of Debian 12 have usr-is-merged where apt would take usrmerge, and so
+// keep /usr unmerged. Version 38 no longer allows that.
+func (p *pool) installBuilder(debians bool) error {
+	names := p.withEssential("build-essential", "fakeroot")
+	if b := p.packages["usr-is-merged"]; debians && b != nil && packaging.CompareVersions(b.version, "38~") < 0 {
+		names = slices.Insert(names, 0, b.name)
+	}
+	return p.install(names)
+}
+
+// withEssential returns the names with those of the essential packages, sorted.
+func (p *pool) withEssential(names ...string) []string {
+	for name, b := range p.packages {
+		if b.essential {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// install chooses what every build has: the named packages, in their order.
+func (p *pool) install(names []string) error {
+	p.always = names
+	every := &binary{name: "every build", depends: strings.Join(names, ", ")}
+	base, err := (&selection{pool: p, chosen: map[string]*binary{}, fixed: map[*binary]bool{}, opposing: map[string][]opposition{}}).with(every)
+	if err != nil {
+		return err
+	}
+	delete(base.chosen, every.name)
+	p.base = base
+	return nil
+}
+
+// forSource returns what is installed to build a source, which is given as a package with the
+// same needs.
+func (p *pool) forSource(source *binary) ([]*binary, error) {
+	s, err := p.base.with(source)
+	delete(p.relations, source)
+	if err != nil {
+		if p, err = p.upgraded(err); err != nil {
+			return nil, err
+		}
+		return p.forSource(source)
+	}
+	delete(s.chosen, source.name)
+	return slices.Collect(maps.Values(s.chosen)), nil
+}
+
+// satisfyingAny returns the packages that satisfy one of several relations, in their order.
+func (p *pool) satisfyingAny(some alternatives) []*binary {
+	var found []*binary
+	for _, r := range some {
+		for _, b := range p.satisfying(r) {
+			if !slices.Contains(found, b) {
+				found = append(found, b)
+			}
+		}
+	}
+	return found
+}
+
+// satisfying returns the packages that satisfy a relation, in the order in which apt tries
+// them.
+func (p *pool) satisfying(r relation) []*binary {
+	found, known := p.answers[r]
+	if known {
+		return found
+	}
+	if b := p.packages[r.name]; b != nil && r.admits(b.version) && p.fits(b, r) {
+		found = append(found, b)
+	}
+	for _, v := range p.providers[r.name] {
+		if r.admits(v.as) && p.fits(v.binary, r) && !slices.Contains(found, v.binary) {
+			found = append(found, v.binary)
+		}
+	}
+	slices.SortFunc(found, func(a, b *binary) int {
+		return cmp.Or(
+			archive.TrueFirst(a.name == r.name, b.name == r.name),
+			archive.TrueFirst(a.essential, b.essential),
+			archive.TrueFirst(a.protected, b.protected),
+			cmp.Compare(slices.Index(priorities, a.priority), slices.Index(priorities, b.priority)),
+			cmp.Compare(b.place, a.place), // so does apt where nothing else decides
+			cmp.Compare(a.name, b.name),
+		)
+	})
+	p.answers[r] = found
+	return found
+}
+
+// priorities are Debian's, the most important first.
+var priorities = []string{"required", "important", "standard", "optional", "extra"}
+
+// fits reports whether a package may satisfy a relation with such a qualifier.
+func (p *pool) fits(b *binary, r relation) bool {
+	switch r.qualifier {
+	case "", "native", p.architecture:
+		return true
+	case "any":
+		return b.multiArch == "allowed"
+	default:
+		return false
+	}
+}
+
+// relationsOf parses the fields of a package, once.
+func (p *pool) relationsOf(b *binary) (*relations, error) {
+	known := p.relations[b]
+	if known != nil {
+		return known, nil
+	}
+	needs, err := parseRelations(b.preDepends+","+b.depends, p.architecture)
+	if err != nil {
+		return nil, fmt.Errorf("package %s: %w", b, err)
+	}
+	opposes, err := parseRelations(b.conflicts+","+b.breaks, p.architecture)
+	if err != nil {
+		return nil, fmt.Errorf("package %s: %w", b, err)
+	}
+	provides, err := parseRelations(b.provides, p.architecture)
+	if err != nil {
+		return nil, fmt.Errorf("package %s: %w", b, err)
+	}
+	known = &relations{needs: needs, opposes: opposes}
+	for _, one := range provides {
+		known.provides = append(known.provides, one[0].name)
+	}
+	p.relations[b] = known
+	return known, nil
+}

@@ -1,0 +1,86 @@
+package apt
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/repoindex"
+)
+
+// demotion says how far apt ranks a release below the usual ones (apt_preferences(5)). It installs
+// the newest version of the least demoted release that has the package.
+type demotion int
+
+const (
+	automatic    demotion = iota // priority 500
+	onlyUpgrades                 // priority 100, such as backports
+	notAutomatic                 // priority 1, such as experimental
+)
+
+func demotionOf(r *repoindex.Release) demotion {
+	switch {
+	case r.ButAutomaticUpgrades: // apt does not ask for NotAutomatic beside it
+		return onlyUpgrades
+	case r.NotAutomatic:
+		return notAutomatic
+	default:
+		return automatic
+	}
+}
+
+// isBefore reports whether apt prefers one version of a package to another.
+func (b *binary) isBefore(other *binary) bool {
+	if x, y := b.list.index.demotion, other.list.index.demotion; x != y {
+		return x < y
+	}
+	return packaging.CompareVersions(b.version, other.version) > 0
+}
+
+// heldBack says that only a version in a demoted release satisfies a dependency.
+type heldBack struct{ version *binary }
+
+func (h heldBack) Error() string {
+	return fmt.Sprintf("only %s has it, whose packages are not installed automatically", h.version.list.index)
+}
+
+// holdsBack returns a [heldBack] if the pool has a newer version that would satisfy a dependency.
+func (p *pool) holdsBack(some alternatives) error {
+	var best *binary
+	for _, b := range p.held {
+		provides, _ := parseRelations(b.provides, p.architecture) // an error is told when it is taken
+		satisfies := slices.ContainsFunc(some, func(r relation) bool {
+			return r.name == b.name && r.admits(b.version) ||
+				slices.ContainsFunc(provides, func(as alternatives) bool { return r.name == as[0].name && r.admits(as[0].version) })
+		})
+		if satisfies && (best == nil || b.isBefore(best)) {
+			best = b
+		}
+	}
+	if best == nil {
+		return nil
+	}
+	return heldBack{best}
+}
+
+// upgraded returns a pool with the version whose absence caused an error, as the builders of
+// backports take from there only what they must. It returns other errors as they are.
+func (p *pool) upgraded(cause error) (*pool, error) {
+	for {
+		held, ok := errors.AsType[heldBack](cause)
+		if !ok {
+			return nil, cause
+		}
+		packages := maps.Clone(p.packages)
+		packages[held.version.name] = held.version
+		next, err := poolOf(p.architecture, packages, p.held)
+		if err != nil {
+			return nil, err
+		}
+		if p, cause = next, next.install(p.always); cause == nil {
+			return p, nil
+		}
+	}
+}

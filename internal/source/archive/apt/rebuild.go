@@ -1,0 +1,119 @@
+package apt
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/source/archive"
+)
+
+// planRebuild plans to repeat a build with the same packages. Those that the archives do not have
+// any more are taken from their snapshots. s is the source if it is known, else nil.
+func (a *Catalog) planRebuild(ctx context.Context, info *BuildInfo, s *source, options string) (*archive.Plan, error) {
+	if info.Architecture != a.config.Architecture {
+		return nil, fmt.Errorf("it was built on %s, not on %s", info.Architecture, a.config.Architecture)
+	}
+	h := newHistory(a, info, s)
+	if err := h.search(ctx); err != nil {
+		return nil, err
+	}
+	if err := h.checkComplete(); err != nil {
+		return nil, err
+	}
+	e, err := a.environmentOf(append(h.installed, h.fakeroot()...))
+	if err != nil {
+		return nil, err
+	}
+	p, err := a.planIn(e, h.source, info.Packages, options)
+	if err != nil {
+		return nil, err
+	}
+	for name, value := range map[string]string{
+		"build_locale": info.locale, "build_path": info.ownPath(), "build_profiles": info.profiles, "changelog_entry": info.entry,
+	} {
+		if value != "" {
+			p.Recipe.Parameters[name] = value
+		}
+	}
+	h.claimIn(p)
+	p.Why = "the environment that its .buildinfo records"
+	if n := len(slices.DeleteFunc(slices.Clone(e.List.Indexes), func(x buildenv.Index) bool { return x.Snapshot == "" })); n > 0 {
+		p.Why += ", from " + words.Count(n, "snapshot")
+	}
+	return p, p.Recipe.Check()
+}
+
+// claimIn adds the published files to a plan. If a snapshot has them, the sources get its URL
+// too: that tells agents where to download them for a comparison.
+func (h *history) claimIn(p *archive.Plan) {
+	for _, b := range h.published {
+		p.Published = append(p.Published, b.published())
+	}
+	slices.SortFunc(p.Published, func(a, b archive.Published) int { return cmp.Compare(a.Name, b.Name) })
+	if h.published == nil || h.published[0].list.index.snapshot == "" {
+		return
+	}
+	for i := range p.Recipe.Sources {
+		f := &p.Recipe.Sources[i]
+		url := h.published[0].list.index.urls(h.source.directory + "/" + f.Name)[0]
+		if f.Name != buildenv.SourceName && !slices.Contains(f.URLs, url) {
+			f.URLs = append(f.URLs[:min(len(f.URLs), maxURLs-1)], url)
+		}
+	}
+}
+
+// checkComplete refuses a build that cannot be repeated, or whose files were published and
+// cannot be compared.
+func (h *history) checkComplete() error {
+	switch {
+	case h.source == nil:
+		return h.lacks("source " + h.info.Source + " " + h.info.Version)
+	case len(h.wanted) > 0:
+		return h.lacks(h.wantedNames())
+	case h.unpublished() != "" && (h.published != nil || h.replaced()):
+		return fmt.Errorf("%w: %w", archive.ErrReplaced, h.lacks(h.unpublished()))
+	}
+	return nil
+}
+
+// replaced reports whether the archives may once have had the build's files.
+func (h *history) replaced() bool {
+	return h.source.kept || h.source.list.index.snapshot != "" || len(h.outdated) > 0 ||
+		slices.ContainsFunc(h.apt.sources[h.info.Source], func(s *source) bool { return packaging.CompareVersions(s.version, h.info.Version) > 0 })
+}
+
+// fakerootPackages are installed on Debian's builders, but are no build dependencies, so that a
+// .buildinfo does not list them.
+var fakerootPackages = []string{"fakeroot", "libfakeroot"}
+
+// fakeroot returns what lets the build act as root, in a version that works with the recorded
+// packages. Of the indexes that are uploaded anyway, it prefers the one most like the builder's.
+func (h *history) fakeroot() []*binary {
+	has := func(some []*binary, name string) bool {
+		return slices.ContainsFunc(some, func(b *binary) bool { return b.name == name })
+	}
+	if has(h.installed, fakerootPackages[0]) {
+		return nil
+	}
+	likeness := func(a, b *findings) int { return cmp.Or(archive.TrueFirst(a.used, b.used), b.recorded-a.recorded) }
+	for _, f := range slices.SortedStableFunc(slices.Values(h.read), likeness) {
+		more := slices.DeleteFunc(slices.Clone(f.fakeroot), func(b *binary) bool { return has(h.installed, b.name) })
+		p, err := newPool(h.info.Architecture, []*list{{index: &index{}, binaries: slices.Concat(h.installed, more)}})
+		if err == nil && has(more, fakerootPackages[0]) && !slices.ContainsFunc(more, p.lacksNeedsOf) {
+			return slices.DeleteFunc(more, func(b *binary) bool { return p.packages[b.name] != b })
+		}
+	}
+	h.apt.config.Warnf("no archive has a fakeroot for the recorded packages of %s %s; the build fails if it requires root", h.info.Source, h.info.Version)
+	return nil
+}
+
+// lacksNeedsOf reports whether a package depends on one that the pool does not have.
+func (p *pool) lacksNeedsOf(b *binary) bool {
+	relations, err := p.relationsOf(b)
+	return err != nil || slices.ContainsFunc(relations.needs, func(some alternatives) bool { return p.satisfyingAny(some) == nil })
+}

@@ -1,0 +1,200 @@
+package apt
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/fetch"
+	"github.com/reprosign/reprosign/internal/source/archive"
+)
+
+var errNoService = errors.New("the policy names no service for .buildinfo files")
+
+const addServices = "the admins can add Debian's with reprosign policy edit --snapshots debian"
+
+// record names the .buildinfo of a build.
+type record struct {
+	source, version string // the version has that of a binary-only rebuild
+	kind            archive.Packages
+	published       []*binary // that it must describe; none if the archives have replaced them
+}
+
+// planRecorded plans to repeat the build of packages that the archives have.
+func (a *Catalog) planRecorded(ctx context.Context, s *source, published []*binary, try archive.Try) (*archive.Plan, error) {
+	info, err := a.findRecord(ctx, s.list.index.archive.Buildinfo, record{s.name, newestBuild(published), try.Packages, published})
+	if errors.Is(err, errNoService) && s.list.index.isDebians() {
+		return nil, fmt.Errorf("%w: %s", err, addServices)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return a.repeat(ctx, info, s, try)
+}
+
+// planReplaced plans to repeat the builds of a version that the archives no longer have, as far
+// as a service has their .buildinfo files.
+func (a *Catalog) planReplaced(ctx context.Context, name, version string, b archive.Build) ([]archive.Plan, error) {
+	if sources := a.sourcesOf(name); a.sourcesNamed(name) == nil && sources != nil {
+		name = newestOf(sources).name
+	}
+	var plans []archive.Plan
+	for _, kind := range kindsOf(b) {
+		info, err := a.findAnywhere(ctx, record{source: name, version: version, kind: kind})
+		if errors.Is(err, fetch.ErrNotFound) { // few sources have both kinds
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		try := archive.Try{Build: b, Name: name, Version: version}
+		try.Packages = kind
+		p, err := a.repeat(ctx, info, nil, try)
+		if err != nil {
+			return nil, err
+		}
+		plans = append(plans, *p)
+	}
+	return plans, nil
+}
+
+// repeat plans a try with a .buildinfo of a service. s is the source, if the archives have it.
+func (a *Catalog) repeat(ctx context.Context, info *BuildInfo, s *source, try archive.Try) (*archive.Plan, error) {
+	options := cmp.Or(try.Options, info.options)
+	if try.Way != archive.Recorded && try.Options == "" && !slices.Contains(strings.Fields(options), "nocheck") {
+		try.Way, options = archive.RecordedWithoutTests, strings.TrimSpace(options+" nocheck")
+	} else {
+		try.Way = archive.Recorded
+	}
+	p, err := a.planRebuild(ctx, info, s, options)
+	if err != nil {
+		return nil, err
+	}
+	if len(p.Published) == 0 { // then nothing vouches for what the service says
+		return nil, fmt.Errorf("the files of its .buildinfo were never published in %s", a)
+	}
+	p.Try = try
+	return p, nil
+}
+
+// findAnywhere asks the services of all archives.
+func (a *Catalog) findAnywhere(ctx context.Context, r record) (*BuildInfo, error) {
+	var asked []string
+	reason := errNoService
+	for _, x := range a.current {
+		service := x.archive.Buildinfo
+		if service == "" || slices.Contains(asked, service) {
+			continue
+		}
+		asked = append(asked, service)
+		info, err := a.findRecord(ctx, service, r)
+		if err == nil {
+			return info, nil
+		}
+		if !errors.Is(reason, ErrUnavailable) {
+			reason = err
+		}
+	}
+	return nil, reason
+}
+
+func (a *Catalog) hasRecords() bool {
+	return slices.ContainsFunc(a.config.Archives, func(x policy.Archive) bool { return x.Buildinfo != "" })
+}
+
+// findRecord downloads a .buildinfo. The error wraps [fetch.ErrNotFound] if the service has none.
+func (a *Catalog) findRecord(ctx context.Context, service string, r record) (*BuildInfo, error) {
+	if service == "" {
+		return nil, errNoService
+	}
+	if !packageName.MatchString(r.source) || strings.Contains(r.version, "/") {
+		return nil, fmt.Errorf("%.80q cannot name a .buildinfo", r.source+" "+r.version)
+	}
+	files := r.paths(a.config.Architecture)
+	reason := fmt.Errorf("%s was %w at %s", path.Base(files[0]), fetch.ErrNotFound, fetch.Redacted(service))
+	for _, file := range files {
+		// Further uploads of one name get a number, such as the build that replaced a maintainer's.
+		for _, number := range []string{"", ".0", ".1", ".2"} {
+			data, err := a.ask(ctx, service, file+number, MaxBuildInfo)
+			// Nothing proves an earlier answer right, so it must not hide a corrected one.
+			if earlier := a.kept(service, file+number); earlier != nil && errors.Is(err, ErrUnavailable) {
+				data, err = earlier, nil
+			}
+			if errors.Is(err, fetch.ErrNotFound) {
+				break
+			}
+			if err != nil {
+				return nil, err
+			}
+			info, err := r.read(data)
+			if err == nil {
+				return info, a.keep(service, file+number, data)
+			}
+			reason = fmt.Errorf("%s cannot be used: %w", path.Base(file+number), err)
+		}
+	}
+	return nil, reason
+}
+
+// paths returns where the file may be in a pool, the most likely first. Its name has the version
+// without the epoch, and the field Architecture with hyphens.
+func (r record) paths(architecture string) []string {
+	both := []string{packaging.Independent, architecture}
+	builds := map[archive.Packages][][]string{
+		archive.Dependent:   {{architecture}, both},
+		archive.Independent: {{packaging.Independent}, both},
+		archive.Together:    {both},
+	}
+	initial := r.source[:1]
+	if strings.HasPrefix(r.source, "lib") {
+		initial = r.source[:min(len(r.source), len("libx"))]
+	}
+	version := r.version[strings.Index(r.version, ":")+1:]
+	var paths []string
+	for _, source := range [][]string{nil, {"source"}} {
+		for _, built := range builds[r.kind] {
+			words := slices.Sorted(slices.Values(slices.Concat(built, source)))
+			paths = append(paths, fmt.Sprintf("%s/%s/%[2]s_%s_%s.buildinfo", initial, r.source, version, strings.Join(words, "-")))
+		}
+	}
+	return paths
+}
+
+// read returns what a file says of the record's kind of packages, if it describes their build.
+func (r record) read(data []byte) (*BuildInfo, error) {
+	info, err := ReadBuildInfo(data)
+	if err != nil {
+		return nil, err
+	}
+	if info.Source != r.source || info.built != r.version || info.Packages != r.kind && info.Packages != archive.Together {
+		return nil, errors.New("it describes another build")
+	}
+	if err := info.checkRebuild(); err != nil {
+		return nil, err
+	}
+	if info.restrictTo(r.kind); len(info.Files) == 0 {
+		return nil, errors.New("it lists no such packages")
+	}
+	listed := 0
+	for _, b := range r.published {
+		switch f, ok := info.file(b); {
+		case !ok && info.covers(b):
+			return nil, fmt.Errorf("it does not list the published %s", path.Base(b.path))
+		case !ok: // left from an earlier rebuild
+		case f.SHA256 != b.sha256:
+			return nil, fmt.Errorf("its %s is not the published one", f.Name)
+		default:
+			listed++
+		}
+	}
+	if listed == 0 && r.published != nil {
+		return nil, errors.New("it lists none of the published files")
+	}
+	return info, nil
+}

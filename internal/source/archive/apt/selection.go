@@ -1,0 +1,209 @@
+package apt
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// selection is a set of packages that can be installed together. It grows as apt's does: each
+// package in its newest version, and of several possible packages the first one that can be
+// installed.
+type selection struct {
+	pool   *pool
+	chosen map[string]*binary
+	// fixed are chosen packages that nothing can replace. Others give way to what is at odds
+	// with them.
+	fixed  map[*binary]bool
+	active map[*binary]bool // those whose needs are being installed
+	// opposing are relations of chosen packages, by the names that they exclude.
+	opposing  map[string][]opposition
+	failed    map[*binary]error
+	unsettled bool // something was taken out, or could not be installed
+}
+
+// opposition is a relation by which a package excludes others.
+type opposition struct {
+	by *binary
+	to relation
+}
+
+var errNowhere = errors.New("no archive has it")
+
+// maxRounds bounds how often packages are replaced by others.
+const maxRounds = 20
+
+// with returns a copy of the selection with a package and all that it needs.
+func (s *selection) with(b *binary) (*selection, error) {
+	more := &selection{
+		pool: s.pool, chosen: maps.Clone(s.chosen), fixed: maps.Clone(s.fixed), opposing: maps.Clone(s.opposing),
+		active: map[*binary]bool{}, failed: map[*binary]error{},
+	}
+	err := more.install(b, true)
+	if err == nil && more.unsettled {
+		err = more.settle(append(slices.Collect(maps.Values(s.chosen)), b))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return more, nil
+}
+
+// install adds a package and what it needs. only says that nothing else would do.
+func (s *selection) install(b *binary, only bool) error {
+	if s.chosen[b.name] == b && (!only || s.fixed[b]) {
+		return nil
+	}
+	if err := s.failed[b]; err != nil {
+		return err
+	}
+	err := s.tryInstall(b, only)
+	if err != nil {
+		s.takeOut(b)
+		s.failed[b] = err // apt does not try it again either
+	}
+	return err
+}
+
+func (s *selection) takeOut(b *binary) {
+	delete(s.chosen, b.name)
+	delete(s.fixed, b)
+	s.unsettled = true
+}
+
+func (s *selection) tryInstall(b *binary, only bool) error {
+	relations, err := s.pool.relationsOf(b)
+	if err != nil {
+		return err
+	}
+	opponents := s.opponents(b)
+	for _, other := range opponents {
+		if s.fixed[other] || s.active[other] {
+			return fmt.Errorf("%s conflicts with %s, which is also required", b, other)
+		}
+	}
+	for _, other := range opponents {
+		s.takeOut(other)
+	}
+	// Before what it needs, which may need it in turn.
+	s.chosen[b.name] = b
+	for _, some := range relations.opposes {
+		name := some[0].name
+		s.opposing[name] = append(slices.Clip(s.opposing[name]), opposition{b, some[0]})
+	}
+	if only {
+		s.fixed[b] = true
+	}
+	s.active[b] = true
+	defer delete(s.active, b)
+	for _, some := range relations.needs {
+		if err := s.satisfy(some, only); err != nil {
+			return fmt.Errorf("%s requires %s: %w", b, some, err)
+		}
+	}
+	return nil
+}
+
+// satisfy installs the first of several packages that can be installed, if none of them is
+// chosen already. fixed says that the package that needs them is fixed.
+func (s *selection) satisfy(some alternatives, fixed bool) error {
+	var possible []*binary
+	var reason error
+	satisfied := false
+	for _, b := range s.pool.satisfyingAny(some) {
+		opponents := s.opponents(b)
+		if at := slices.IndexFunc(opponents, func(other *binary) bool { return s.fixed[other] }); at >= 0 {
+			reason = fmt.Errorf("%s conflicts with %s, which is also required", b, opponents[at])
+			continue
+		}
+		possible = append(possible, b)
+		satisfied = satisfied || s.chosen[b.name] == b
+	}
+	only := fixed && len(possible) == 1
+	if satisfied && !only {
+		return nil
+	}
+	for _, b := range possible {
+		err := s.install(b, only)
+		if err == nil {
+			return nil
+		}
+		if reason == nil {
+			reason = err
+		}
+	}
+	if reason == nil {
+		reason = s.pool.holdsBack(some)
+	}
+	if reason == nil {
+		reason = errNowhere
+		if b := s.pool.packages[some[0].name]; b != nil {
+			reason = fmt.Errorf("the newest version is %s", b.version)
+		}
+	}
+	return reason
+}
+
+// opponents returns chosen packages that must not be installed with this one.
+func (s *selection) opponents(b *binary) []*binary {
+	relations, err := s.pool.relationsOf(b)
+	if err != nil {
+		return nil // it is told when the package is installed
+	}
+	var found []*binary
+	add := func(other *binary) {
+		if other != b && s.chosen[other.name] == other && !slices.Contains(found, other) {
+			found = append(found, other)
+		}
+	}
+	for _, some := range relations.opposes { // there are no alternatives in such fields
+		for _, other := range s.pool.satisfying(some[0]) {
+			add(other)
+		}
+	}
+	for _, name := range slices.Concat(relations.provides, []string{b.name}) {
+		for _, other := range s.opposing[name] {
+			if slices.Contains(s.pool.satisfying(other.to), b) {
+				add(other.by)
+			}
+		}
+	}
+	return found
+}
+
+// settle replaces what was taken out and is needed, and takes out what is not needed any more.
+func (s *selection) settle(roots []*binary) error {
+	for range maxRounds {
+		needed := map[string]*binary{}
+		broken := false
+		for queue := slices.Clone(roots); len(queue) > 0; {
+			b := queue[0]
+			queue = queue[1:]
+			if needed[b.name] == b {
+				continue
+			}
+			needed[b.name] = b
+			relations, err := s.pool.relationsOf(b)
+			if err != nil {
+				return err
+			}
+			for _, some := range relations.needs {
+				found := slices.DeleteFunc(s.pool.satisfyingAny(some), func(b *binary) bool { return s.chosen[b.name] != b })
+				queue = append(queue, found...)
+				if len(found) > 0 {
+					continue
+				}
+				broken = true
+				if err := s.satisfy(some, s.fixed[b]); err != nil {
+					return fmt.Errorf("%s requires %s: %w", b, some, err)
+				}
+			}
+		}
+		if !broken {
+			s.chosen = needed
+			return nil
+		}
+	}
+	return fmt.Errorf("%s: some of its dependencies conflict with one another", roots[len(roots)-1])
+}

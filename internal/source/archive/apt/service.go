@@ -1,0 +1,82 @@
+package apt
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/fetch"
+	"github.com/reprosign/reprosign/internal/source/archive"
+)
+
+const (
+	// serviceTimeout bounds the download of a small file with all its attempts. It leaves room
+	// for the longest pause that a server may ask for.
+	serviceTimeout = 90 * time.Second
+	// servicePause is how long a service that failed is not asked again, so that an import does
+	// not wait for it with each source.
+	servicePause = 5 * time.Minute
+)
+
+// ErrUnavailable says that a service for snapshots or .buildinfo files has failed. A later run
+// may get another result.
+var ErrUnavailable = errors.New("is unavailable")
+
+// outage is the last failure of a service.
+type outage struct {
+	err   error
+	since time.Time
+}
+
+// failed notes that a service has failed, unless the caller has given up.
+func (a *Catalog) failed(ctx context.Context, service string, cause error) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	a.outages[service] = outage{fmt.Errorf("%s %w: %v", fetch.Redacted(service), ErrUnavailable, cause), time.Now()} //nolint:errorlint // the cause must not pass for an answer
+	return a.outages[service].err
+}
+
+// ask returns a small file of a service. The error is [fetch.ErrNotFound], [ErrUnavailable] or that of ctx.
+func (a *Catalog) ask(ctx context.Context, service, path string, limit int64) (data []byte, err error) {
+	if o := a.outages[service]; o.err != nil && time.Since(o.since) < servicePause {
+		return nil, o.err
+	}
+	limited, cancel := context.WithTimeoutCause(ctx, serviceTimeout, fmt.Errorf("no answer within %v", serviceTimeout))
+	defer cancel()
+	err = a.cache.client.Get(limited, fetch.URLs([]string{service}, path), limit, func(_ string, body io.Reader) (err error) {
+		if data, err = io.ReadAll(body); err == nil && bytes.HasPrefix(bytes.TrimSpace(data), []byte("<")) {
+			return errors.New("it sent a web page") // as services do that keep robots away
+		}
+		return err
+	})
+	if err != nil && !errors.Is(err, fetch.ErrNotFound) {
+		return nil, a.failed(ctx, service, err)
+	}
+	return data, err
+}
+
+// kept returns an answer from the cache, or nil.
+func (a *Catalog) kept(service, path string) []byte {
+	data, err := os.ReadFile(a.answerFile(service, path))
+	if err != nil {
+		return nil
+	}
+	return data
+}
+
+// keep caches an answer.
+func (a *Catalog) keep(service, path string, data []byte) error {
+	return archive.Store(a.answerFile(service, path), bytes.NewReader(data))
+}
+
+// answerFile is named as a download is, and so is removed as late.
+func (a *Catalog) answerFile(service, path string) string {
+	return filepath.Join(a.cache.dir, attest.SHA256([]byte(service+"/"+path)).String())
+}

@@ -1,0 +1,225 @@
+package apt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/fetch"
+)
+
+// Limits of the search for one build. A list of Debian unstable has about 13 MB.
+const (
+	maxLooks         = 128
+	maxSnapshotBytes = 384 << 20
+)
+
+const (
+	day = 24 * time.Hour
+	// archiveCycle is how often Debian's archive changes. Its builders get packages that much earlier.
+	archiveCycle = 6 * time.Hour
+)
+
+// horizons widen the search, so that no release is searched far before all were searched nearby.
+var horizons = []time.Duration{day, 16 * day, 1024 * day}
+
+// timeline is one release in the snapshots of an archive.
+type timeline struct {
+	archive policy.Archive
+	release string
+	looks   []look // sorted by time
+}
+
+// look is a snapshot that was asked for. Its findings are empty if it could not be used.
+type look struct {
+	*findings
+
+	at time.Time
+}
+
+// searchSnapshots reads the archives as they were when the package was built. What is still
+// missing then is looked for before or after that time, as the versions that were found suggest.
+func (h *history) searchSnapshots(ctx context.Context) error {
+	if h.missing() == nil || !h.apt.hasSnapshots() {
+		return nil
+	}
+	if waiting := h.apt.config.Waiting; waiting != nil {
+		waiting(fmt.Sprintf("searching the snapshots for the packages of the build of %s %s", h.info.Source, h.info.built))
+	}
+	lines := h.timelines(ctx)
+	for _, line := range lines {
+		if h.missing() == nil {
+			return nil
+		}
+		if err := h.look(ctx, line, h.info.date); err != nil {
+			return err
+		}
+	}
+	// The release that has most of the packages is that of the builder.
+	slices.SortStableFunc(lines, func(a, b *timeline) int { return b.looks[0].recorded - a.looks[0].recorded })
+	now := time.Now().Truncate(time.Minute)
+	for _, horizon := range horizons {
+		for _, line := range lines {
+			for !h.exhausted() {
+				at, ok := line.next(h.missing(), h.info.date, horizon, now)
+				if !ok {
+					break
+				}
+				if err := h.look(ctx, line, at); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func (a *Catalog) hasSnapshots() bool {
+	return slices.ContainsFunc(a.config.Archives, func(x policy.Archive) bool { return x.Snapshots != "" })
+}
+
+func (h *history) exhausted() bool { return h.looks >= maxLooks || h.bytes >= maxSnapshotBytes }
+
+// timelines returns the releases to search, the most likely first: the archives' own, unless
+// they were still being prepared then. Nothing is built in testing.
+func (h *history) timelines(ctx context.Context) []*timeline {
+	var own, others, testing []*timeline
+	for _, repo := range h.apt.config.Archives {
+		if repo.Snapshots == "" {
+			continue
+		}
+		line := &timeline{archive: repo, release: repo.Release}
+		if repo.BuiltIn != nil && h.apt.wasTesting(ctx, line, h.info.date) {
+			testing = append(testing, line)
+		} else {
+			own = append(own, line)
+		}
+		for _, release := range repo.BuiltIn {
+			others = append(others, &timeline{archive: repo, release: release})
+		}
+	}
+	return slices.Concat(own, others, testing)
+}
+
+func (a *Catalog) wasTesting(ctx context.Context, line *timeline, at time.Time) bool {
+	x, err := a.readSnapshot(ctx, line, at)
+	return err == nil && x.suite == "testing"
+}
+
+// next returns the next time to look at, within horizon of the build.
+func (t *timeline) next(missing []string, built time.Time, horizon time.Duration, now time.Time) (time.Time, bool) {
+	further := func(l look) time.Duration { return max(archiveCycle, 4*l.at.Sub(built).Abs()) }
+	oldest, newest := t.looks[0], t.looks[len(t.looks)-1]
+	for _, what := range missing {
+		newer := slices.IndexFunc(t.looks, func(l look) bool { return l.versions[what] > 0 })
+		older := slices.ContainsFunc(t.looks, func(l look) bool { return l.versions[what] < 0 })
+		switch {
+		case newer > 0:
+			before := t.looks[newer-1].at
+			if gap := t.looks[newer].at.Sub(before); gap > archiveCycle/2 {
+				return before.Add(gap / 2), true
+			}
+		case newer < 0 && further(newest) <= horizon && newest.at.Before(now):
+			return built.Add(min(further(newest), now.Sub(built))), true
+		case what == thePublished: // not before it was built
+		case (newer == 0 || !older) && further(oldest) <= horizon: // without any version, it may have been removed
+			return built.Add(-further(oldest)), true
+		}
+	}
+	return time.Time{}, false
+}
+
+// look reads a snapshot, and takes what it has. One that cannot be used does not end the search.
+func (h *history) look(ctx context.Context, line *timeline, at time.Time) error {
+	h.looks++
+	found := &findings{}
+	x, err := h.apt.readSnapshot(ctx, line, at)
+	known := -1
+	if err == nil {
+		known = slices.IndexFunc(h.read, func(f *findings) bool { return f.release == x.release.SHA256 })
+	}
+	if err == nil && known < 0 {
+		err = h.readLists(ctx, x)
+	}
+	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case errors.Is(err, errNoSnapshot):
+	case err != nil:
+		if !errors.Is(h.skipped, ErrUnavailable) {
+			h.skipped = err
+		}
+	case known >= 0: // nothing had changed in between
+		found = h.read[known]
+	default:
+		if found, err = h.takeFrom(x); err != nil {
+			return err
+		}
+		for _, l := range x.lists { // each takes many megabytes
+			l.binaries, l.sources = nil, nil
+		}
+	}
+	line.looks = append(line.looks, look{found, at})
+	slices.SortFunc(line.looks, func(a, b look) int { return a.at.Compare(b.at) })
+	return nil
+}
+
+func (h *history) readLists(ctx context.Context, x *index) error {
+	for _, l := range x.lists {
+		if !h.needs(l) {
+			continue
+		}
+		h.bytes += l.Size
+		switch err := l.read(ctx, h.apt.cache); {
+		case err == nil:
+		case fetch.All(err, fetch.ErrNotFound) || errors.Is(err, repoindex.ErrMalformed):
+			return err
+		default:
+			return h.apt.failed(ctx, x.archive.Snapshots, err)
+		}
+	}
+	return nil
+}
+
+var errNoSnapshot = errors.New("the release did not exist then")
+
+// readSnapshot downloads and verifies the signed index that a release had at a time.
+func (a *Catalog) readSnapshot(ctx context.Context, line *timeline, at time.Time) (*index, error) {
+	x := &index{archive: line.archive, directory: line.release, snapshot: at.UTC().Format(buildenv.SnapshotForm)}
+	file := x.snapshot + "/dists/" + x.directory + "/InRelease"
+	var err error
+	message := a.kept(x.archive.Snapshots, file)
+	if message == nil {
+		message, err = a.ask(ctx, x.archive.Snapshots, file, 2*repoindex.MaxRelease)
+	}
+	if errors.Is(err, fetch.ErrNotFound) {
+		return nil, errNoSnapshot
+	}
+	if err != nil {
+		return nil, err
+	}
+	keys, err := openpgp.ReadKeyring(a.keys.of(x), x.keys())
+	var text []byte
+	if err == nil {
+		text, err = keys.VerifyMessage(message)
+	}
+	if errors.Is(err, openpgp.ErrNotVouched) {
+		return nil, fmt.Errorf("%s is signed by another key, which must be in its snapshot_keys and in the keyring: %w", x, err)
+	}
+	if err == nil {
+		err = a.accept(x, message, text)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s cannot be used: %w", x, err)
+	}
+	if time.Since(at) < 2*day { // the service may still take a snapshot that is nearer to this time
+		return x, nil
+	}
+	return x, a.keep(x.archive.Snapshots, file, message)
+}

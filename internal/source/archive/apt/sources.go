@@ -1,0 +1,145 @@
+package apt
+
+import (
+	"fmt"
+	"io"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/source/archive"
+)
+
+// source is a source package in a list of an archive.
+type source struct {
+	needs
+
+	list          *list
+	name, version string
+	directory     string // below the archive's URL
+	checksums     string // lines of digest, size and name
+	binaries      string // names of its packages for any architecture, with commas; empty if unknown
+	// kept says that it is in the archive only because packages contain parts of it.
+	kept bool
+	// installer says that some of its packages are for Debian's installer.
+	installer bool
+}
+
+// String returns name and version.
+func (s *source) String() string { return s.name + " " + s.version }
+
+// replacedBy returns a package that has taken the place of one that a build of the source made, or
+// nil. An archive keeps a library or a kernel for those who still use it, and replaces the rest.
+// listed are the packages of all versions of the source in one index.
+func (s *source) replacedBy(listed []*binary, build string, kind archive.Packages) *binary {
+	names := strings.Fields(strings.ReplaceAll(s.binaries, ",", " "))
+	later := func(b *binary) bool { return packaging.CompareVersions(b.build(), build) > 0 }
+	for _, b := range listed {
+		remains := func(old *binary) bool { return old.name == b.name && old.sourceVersion == s.version && !later(old) }
+		if later(b) && includes(kind, b) && (len(names) == 0 || slices.Contains(names, b.name)) && !slices.ContainsFunc(listed, remains) {
+			return b
+		}
+	}
+	return nil
+}
+
+// filesOf returns the .dsc of a source and what it lists, with their URLs in every archive that
+// has the same files: a security update moves to the main archive at a point release.
+func (a *Catalog) filesOf(s *source) ([]attest.Source, error) {
+	files, err := packaging.ReadChecksums(s.checksums)
+	if err != nil {
+		return nil, fmt.Errorf("source %s: %w", s, err)
+	}
+	copies := []*source{s}
+	for _, other := range a.sources[s.name] {
+		if other != s && other.checksums == s.checksums {
+			copies = append(copies, other)
+		}
+	}
+	for i, f := range files {
+		var urls []string
+		for _, c := range copies {
+			urls = append(urls, c.list.index.urls(c.directory+"/"+f.Name)...)
+		}
+		files[i].URLs = urls[:min(len(urls), maxURLs)]
+	}
+	return files, nil
+}
+
+// maxURLs is how many a recipe may give for one source file.
+const maxURLs = 8
+
+// readSources reads a list of sources. It leaves out irregular ones, as [readBinaries] does.
+func readSources(r io.Reader, of *list) ([]*source, error) {
+	var all []*source
+	err := repoindex.ReadParagraphs(r, func(p *repoindex.Paragraph) error {
+		if p.IrregularSource() != "" {
+			return nil
+		}
+		all = append(all, &source{
+			list: of, name: p.Get("Package"), version: p.Get("Version"), directory: path.Clean(p.Get("Directory")), checksums: p.Get("Checksums-Sha256"),
+			kept: p.Get("Extra-Source-Only") == "yes", installer: strings.Contains(p.Get("Package-List"), " udeb "),
+			binaries: p.Get("Binary"), needs: needsOf(p.Get),
+		})
+		return nil
+	})
+	return all, err
+}
+
+// needs are the fields of a source package that say what it is built with.
+type needs struct {
+	depends, dependsArch, dependsIndep       string
+	conflicts, conflictsArch, conflictsIndep string
+}
+
+// needsOf takes them from a paragraph.
+func needsOf(get func(field string) string) needs {
+	return needs{
+		depends: get("Build-Depends"), dependsArch: get("Build-Depends-Arch"), dependsIndep: get("Build-Depends-Indep"),
+		conflicts: get("Build-Conflicts"), conflictsArch: get("Build-Conflicts-Arch"), conflictsIndep: get("Build-Conflicts-Indep"),
+	}
+}
+
+// asPackage returns a package that can be installed exactly when the source can be built. So
+// Debian's builders install build dependencies.
+func (n *needs) asPackage(source string, packages archive.Packages, architecture string) (*binary, error) {
+	depends, conflicts := []string{n.depends}, []string{n.conflicts}
+	if packages != archive.Independent {
+		depends, conflicts = append(depends, n.dependsArch), append(conflicts, n.conflictsArch)
+	}
+	if packages != archive.Dependent {
+		depends, conflicts = append(depends, n.dependsIndep), append(conflicts, n.conflictsIndep)
+	}
+	b := &binary{name: "source", version: source}
+	for _, f := range []struct {
+		from []string
+		to   *string
+	}{{depends, &b.depends}, {conflicts, &b.conflicts}} {
+		relations, err := parseRelations(strings.Join(f.from, ","), architecture)
+		if err != nil {
+			return nil, fmt.Errorf("source %s: %w", source, err)
+		}
+		var words []string
+		for _, some := range relations {
+			if f.to == &b.depends {
+				some = some.preferred()
+			}
+			words = append(words, some.String())
+		}
+		*f.to = strings.Join(words, ", ")
+	}
+	return b, nil
+}
+
+// preferred leaves out all but the first package. Debian's builders do so, since the others
+// would make a build depend on what else is installed.
+func (a alternatives) preferred() alternatives {
+	n := 1
+	for n < len(a) && a[n].name == a[0].name {
+		n++
+	}
+	return a[:n]
+}

@@ -1,0 +1,87 @@
+package apt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/internal/source/archive"
+)
+
+// Next implements [archive.Catalog]. The recorded environment comes before every guess, also if it was
+// unknown at the last try. While a service is unavailable, no try is the last one.
+func (a *Catalog) Next(ctx context.Context, last archive.Try) (*archive.Plan, error) {
+	if last.Packages == archive.OfPKGBUILD { // a suite may have both formats, and a name in both
+		return nil, archive.ErrLastTry
+	}
+	recorded := last.Build
+	switch recorded.Way = archive.RecordedWithoutTests; last.Way {
+	case archive.Recorded:
+		return nil, archive.ErrLastTry
+	case archive.RecordedWithoutTests:
+		recorded.Way = archive.Recorded
+	default:
+	}
+	plans, unrecorded := a.planPublished(ctx, last.Name, last.Version, recorded)
+	if unrecorded == nil {
+		return &plans[0], nil
+	}
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	p, err := a.nextGuess(ctx, last)
+	if errors.Is(err, archive.ErrLastTry) && errors.Is(unrecorded, ErrUnavailable) {
+		return nil, fmt.Errorf("its recorded environment is still to be tried: %w", unrecorded)
+	}
+	return p, err
+}
+
+// nextGuess skips ways that would change nothing. A source that has left the archives has none.
+func (a *Catalog) nextGuess(ctx context.Context, last archive.Try) (*archive.Plan, error) {
+	if last.Way == archive.RecordedWithoutTests {
+		return nil, archive.ErrLastTry
+	}
+	s, err := a.find(last.Name, last.Version)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", archive.ErrLastTry, err)
+	}
+	matter, err := a.updatesMatter(s, last.Packages)
+	next := last.Build
+	switch {
+	case err != nil:
+		return nil, err
+	case last.Way == archive.Usual && matter:
+		next.Way = archive.WithoutUpdates
+	case last.Way != archive.WithTests && last.Options == "":
+		next.Way = archive.WithTests
+	default:
+		return nil, archive.ErrLastTry
+	}
+	plans, err := a.planPublished(ctx, last.Name, last.Version, next)
+	if errors.Is(err, archive.ErrReplaced) {
+		return nil, fmt.Errorf("%w: %w", archive.ErrLastTry, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &plans[0], nil
+}
+
+// updatesMatter reports whether a source can be built without the updates of its archive, and
+// then with other packages.
+func (a *Catalog) updatesMatter(s *source, packages archive.Packages) (bool, error) {
+	with, err := a.environment(s.list.index, s.needs, s.String(), archive.Build{Packages: packages})
+	if err != nil {
+		return false, err
+	}
+	without, err := a.environment(s.list.index, s.needs, s.String(), archive.Build{Packages: packages, Way: archive.WithoutUpdates})
+	if errors.Is(err, errDependencies) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	return !slices.EqualFunc(with.List.Packages, without.List.Packages, func(x, y buildenv.Package) bool { return x.File == y.File }), nil
+}

@@ -1,0 +1,96 @@
+// Package formats chooses the package that reads an archive. Its table is the only list of them.
+//
+// Call [ParseTarget] for what a user names, [Open] for the archives of its format, and then
+// [archive.Catalog.Plan].
+package formats
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/source/archive/apt"
+	"github.com/reprosign/reprosign/internal/source/archive/pacman"
+)
+
+// format is all that differs between the archives of package managers.
+type format struct {
+	name policy.IndexFormat
+
+	open func(context.Context, archive.Config) (archive.Catalog, error)
+	// isLocal reports whether a path describes a build in this format.
+	isLocal func(path string) bool
+	// complete checks and completes a target. arg is its package URL, or its path.
+	complete func(t *archive.Target, arg string) error
+	// checkForAll, if not nil, checks that a configuration serves for any source of the archives.
+	checkForAll func(archive.Config) error
+}
+
+var formats = []format{
+	{name: policy.IndexApt, open: opener(apt.Open), isLocal: apt.IsBuildInfo, complete: apt.CompleteTarget},
+	{name: policy.IndexPacman, open: opener(pacman.Open), isLocal: pacman.HasPKGBUILD, complete: pacman.CompleteTarget, checkForAll: pacman.CheckPackagingURL},
+}
+
+func formatNamed(name policy.IndexFormat) (format, error) {
+	for _, f := range formats {
+		if f.name == name {
+			return f, nil
+		}
+	}
+	return format{}, fmt.Errorf("unknown archive format %q; a newer version of reprosign may support it", name)
+}
+
+// opener adapts the constructor of a catalog.
+func opener[C archive.Catalog](open func(context.Context, archive.Config) (C, error)) func(context.Context, archive.Config) (archive.Catalog, error) {
+	return func(ctx context.Context, c archive.Config) (archive.Catalog, error) {
+		catalog, err := open(ctx, c)
+		if err != nil {
+			return nil, err
+		}
+		return catalog, nil
+	}
+}
+
+// Open reads the indexes of those archives that have a format. It fails if there are none, or
+// if the format is unknown.
+func Open(ctx context.Context, name policy.IndexFormat, c archive.Config) (archive.Catalog, error) {
+	f, err := formatNamed(name)
+	if err != nil {
+		return nil, err
+	}
+	return f.open(ctx, c)
+}
+
+// OpenAll reads the indexes of all archives, to plan any of their sources. It skips a format for
+// which the user has not given a required setting, with a warning, unless that is the only one.
+func OpenAll(ctx context.Context, c archive.Config) (archive.Catalogs, error) {
+	used := map[policy.IndexFormat]bool{}
+	for _, a := range c.Archives {
+		used[a.Format] = true
+	}
+	all := archive.Catalogs{}
+	for _, name := range slices.Sorted(maps.Keys(used)) {
+		f, err := formatNamed(name)
+		if err == nil && f.checkForAll != nil {
+			err = f.checkForAll(c)
+		}
+		if errors.Is(err, archive.ErrNotSet) && len(used) > 1 {
+			c.Warnf("skipping the %v", err)
+			continue
+		}
+		var catalog archive.Catalog
+		if err == nil {
+			catalog, err = f.open(ctx, c)
+		}
+		if err != nil {
+			all.Close()
+			return nil, err
+		}
+		all[name] = catalog
+	}
+	return all, nil
+}

@@ -1,0 +1,143 @@
+package pacman
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/source/archive"
+)
+
+const (
+	maxConfig = 1 << 20 // bytes, with all its parts
+
+	devtoolsDir = "usr/share/devtools/"
+	// silentDevtools is the last version that did not name itself in packages. Arch's own tools
+	// take its settings for all packages of that time.
+	silentDevtools = "20210202-3"
+)
+
+// addConfig adds the makepkg.conf that a package was built with. That of devtools is not in the
+// build environment: devtools is installed outside of it.
+func (p *planner) addConfig(ctx context.Context, plan *archive.Plan, build packaging.BuildInfo) error {
+	devtools, err := p.findDevtools(ctx, build)
+	if err != nil || devtools.Name == "" {
+		return err
+	}
+	file, err := p.download(ctx, devtools, p.shared())
+	if err != nil {
+		return err
+	}
+	dir := filepath.Join(p.scratch, "devtools-"+devtools.Version)
+	if err := unpackDevtools(file, dir); err != nil {
+		return fmt.Errorf("%s: %w", file, err)
+	}
+	text, err := readDevtoolsConfig(dir, plan.Architecture, slices.ContainsFunc(build.Installed, readsDropIns))
+	if err != nil {
+		return fmt.Errorf("%s: %w", file, err)
+	}
+	return p.addData(plan, ConfigName, text)
+}
+
+// findDevtools chooses as makerepropkg does. It returns the zero package for a build with the
+// settings of its environment.
+func (p *planner) findDevtools(ctx context.Context, build packaging.BuildInfo) (buildenv.Package, error) {
+	find := func(version string) (buildenv.Package, error) {
+		return p.find(ctx, packaging.InstalledPackage{Name: "devtools", Version: version, Architecture: "any"})
+	}
+	silent := build.Tool == "" || build.Tool == "makepkg" && packaging.CompareVersions(build.ToolVersion, "6.0.1") <= 0
+	switch {
+	case silent && build.BuildDir == "/build":
+		found, err := find(silentDevtools)
+		if errors.Is(err, errNoPackage) { // another distribution
+			return buildenv.Package{}, nil
+		}
+		return found, err
+	case build.Tool != "devtools":
+		return buildenv.Package{}, nil
+	}
+	err := fmt.Errorf("devtools %q: %w", build.ToolVersion, errNoPackage)
+	if version, ok := strings.CutSuffix(build.ToolVersion, "-any"); ok && !strings.Contains(version, "/") {
+		var found buildenv.Package
+		if found, err = find(version); !errors.Is(err, errNoPackage) {
+			return found, err
+		}
+	}
+	// Packagers also use versions that were never published.
+	newest, listed := p.Find("devtools", "")
+	if !listed {
+		return buildenv.Package{}, err
+	}
+	p.config.Warnf("%s %s was built with devtools %q, which no archive of the suite has; using the settings of devtools %s", build.Base, build.Version, build.ToolVersion, newest.Version)
+	return find(newest.Version)
+}
+
+// readsDropIns reports whether a package has a makepkg that reads /etc/makepkg.conf.d.
+func readsDropIns(p packaging.InstalledPackage) bool {
+	return p.Name == "pacman" && packaging.CompareVersions(p.Version, "6.1") >= 0
+}
+
+func unpackDevtools(file, dir string) error {
+	f, err := os.Open(file)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	members, closeArchive, err := packaging.OpenPacman(f)
+	if err != nil {
+		return err
+	}
+	defer closeArchive()
+	return unpackInside(members, dir, func(name string) (string, bool) { return name, strings.HasPrefix(name, devtoolsDir) })
+}
+
+// readDevtoolsConfig returns the settings for an architecture in one file, from the unpacked package.
+// devtools copies them over /etc/makepkg.conf and into /etc/makepkg.conf.d. With dropIns, the result
+// also reads the files that were in that directory before.
+func readDevtoolsConfig(dir, architecture string, dropIns bool) ([]byte, error) {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer root.Close()
+	main := devtoolsDir + "makepkg.conf.d/" + architecture + ".conf"
+	if _, err := root.Lstat(main); err != nil {
+		main = devtoolsDir + "makepkg-" + architecture + ".conf" // before version 1
+	}
+	text, err := root.ReadFile(main)
+	if err != nil {
+		return nil, fmt.Errorf("it has no makepkg.conf for %s: %w", architecture, err)
+	}
+	text = append(text, '\n')
+	entries, err := fs.ReadDir(root.FS(), main+".d")
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return path.Ext(e.Name()) != ".conf" })
+	if dropIns {
+		replaced := []string{"'*.conf'"} // what the pattern gives if there is no file
+		for _, e := range entries {
+			replaced = append(replaced, "'"+strings.ReplaceAll(e.Name(), "'", `'\''`)+"'")
+		}
+		text = fmt.Appendf(text, "for part in /etc/makepkg.conf.d/*.conf; do case ${part##*/} in %s) ;; *) source \"$part\" ;; esac; done\n",
+			strings.Join(replaced, "|"))
+	}
+	for _, e := range entries {
+		part, err := root.ReadFile(main + ".d/" + e.Name())
+		if err != nil {
+			return nil, err
+		}
+		if text = append(append(text, part...), '\n'); len(text) > maxConfig {
+			return nil, fmt.Errorf("its settings have more than %d bytes", maxConfig)
+		}
+	}
+	return text, nil
+}

@@ -1,0 +1,215 @@
+package pacman
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/fetch"
+	"github.com/reprosign/reprosign/internal/source/archive"
+)
+
+const (
+	maxSignature = 16 << 10 // bytes, pacman's own limit
+	maxRequests  = 8        // at the same time
+)
+
+// endings of packages, the newest first.
+var endings = []string{".pkg.tar.zst", ".pkg.tar.xz", ".pkg.tar.gz"}
+
+// candidate is where a package may be. Its File is zero unless a database lists it.
+type candidate struct {
+	buildenv.Package
+
+	paths []string // below the URLs of its place
+}
+
+// candidates returns where to look for a package: first where a database lists it. A package
+// without architecture may be for any, or for that of the machines that build.
+func (a *Catalog) candidates(wanted packaging.InstalledPackage) []candidate {
+	if wanted.Architecture == "" {
+		forAny, forThis := wanted, wanted
+		machine := packaging.Architecture(cmp.Or(a.config.Architecture, runtime.GOARCH))
+		forAny.Architecture, forThis.Architecture = "any", archive.PacmanArchitecture(machine)
+		return append(a.candidates(forAny), a.candidates(forThis)...)
+	}
+	var listed, unlisted []candidate
+	for i, place := range a.places {
+		p := buildenv.Package{Name: wanted.Name, Version: wanted.Version, Architecture: wanted.Architecture, Index: i}
+		unlisted = append(unlisted, candidate{p, place.paths(wanted)})
+		if e, ok := place.entry(wanted); ok {
+			p.File = buildenv.File{SHA256: e.SHA256, Size: e.Size}
+			listed = append(listed, candidate{p, []string{e.File}})
+		}
+	}
+	slices.SortStableFunc(unlisted, func(x, y candidate) int { return cmp.Compare(a.places[x.Index].kind, a.places[y.Index].kind) })
+	return append(listed, unlisted...)
+}
+
+// find returns a package and its signature. Its Index is the number of the place.
+//
+// The place is part of the request. So a place whose mirrors fail is not skipped: the same
+// command would then open another release.
+func (a *Catalog) find(ctx context.Context, wanted packaging.InstalledPackage) (buildenv.Package, error) {
+	var refused error // another archive may permit the key
+	for _, c := range a.candidates(wanted) {
+		p, err := a.locate(ctx, c)
+		switch {
+		case err == nil && p.File == buildenv.File{}:
+			file, err := a.download(ctx, p, a.shared())
+			if err == nil {
+				p.File, err = archive.Describe(file)
+			}
+			return p, err
+		case err == nil:
+			return p, nil
+		case errors.Is(err, errSigner):
+			refused = cmp.Or(refused, err)
+		case !fetch.All(err, fetch.ErrNotFound):
+			return p, fmt.Errorf("package %s: %w", wanted, err)
+		}
+	}
+	return buildenv.Package{}, fmt.Errorf("package %s: %w", wanted, cmp.Or(refused, a.noPackage()))
+}
+
+// noPackage wraps errNoPackage with what the policy lacks.
+func (a *Catalog) noPackage() error {
+	if slices.ContainsFunc(a.config.Archives, func(x policy.Archive) bool { return x.Snapshots != "" }) {
+		return fmt.Errorf("%w, on its mirrors or in its snapshots", errNoPackage)
+	}
+	return fmt.Errorf("%w; for removed versions, add snapshots with the URL of the Arch Linux Archive to the policy", errNoPackage)
+}
+
+var (
+	errNoPackage = errors.New("no archive of the suite has it")
+	errSigner    = errors.New("compare the archive's keys in the policy with the keyring")
+)
+
+// locate completes a candidate with the first of its paths that has a signature of a permitted key.
+func (a *Catalog) locate(ctx context.Context, c candidate) (buildenv.Package, error) {
+	place := a.places[c.Index]
+	var urls []string
+	pathOf := map[string]string{}
+	for _, directory := range place.directories(c.Name) {
+		for _, path := range c.paths {
+			url := fetch.URLs([]string{directory}, path+".sig")[0]
+			urls, pathOf[url] = append(urls, url), path
+		}
+	}
+	p := c.Package
+	var refused error
+	err := a.client.Get(ctx, urls, maxSignature, func(url string, body io.Reader) (err error) {
+		p.Path = pathOf[url]
+		if p.Signature, err = io.ReadAll(body); err != nil {
+			return err
+		}
+		// Otherwise only the agents would find out, and the release would fail.
+		if err = a.keys[place.archive.Name].CheckSigner(p.Signature); err != nil {
+			refused = fmt.Errorf("archive %s: %w; %w", place.archive.Name, err, errSigner)
+			return fetch.ErrNotFound
+		}
+		return nil
+	})
+	if refused != nil && fetch.All(err, fetch.ErrNotFound) {
+		return p, refused
+	}
+	return p, err
+}
+
+// shared is the directory for packages that many plans need.
+func (a *Catalog) shared() string { return filepath.Join(a.config.Cache, "packages") }
+
+// download saves a package in a directory unless it is there, and returns its path. It verifies
+// the file either way.
+func (a *Catalog) download(ctx context.Context, p buildenv.Package, dir string) (string, error) {
+	name, place := path.Base(p.Path), a.places[p.Index]
+	err := a.save(ctx, fetch.URLs(place.directories(p.Name), p.Path), dir, name, func(f *os.File) error {
+		open := func() (io.Reader, error) { return io.NewSectionReader(f, 0, attest.MaxArtifactSize), nil }
+		if err := a.keys[place.archive.Name].VerifyFile(p.Signature, open); err != nil {
+			return err
+		}
+		// A signature says nothing of the name: the key has signed other packages and versions too.
+		head, err := packaging.ReadPacmanHead(io.NewSectionReader(f, 0, attest.MaxArtifactSize))
+		if err == nil && (head.Name != p.Name || head.Version != p.Version || head.Architecture != p.Architecture) {
+			err = fmt.Errorf("its file is %s %s %s", head.Name, head.Version, head.Architecture)
+		}
+		return err
+	})
+	if err != nil {
+		return "", fmt.Errorf("package %s: %w", p, err)
+	}
+	return filepath.Join(dir, name), nil
+}
+
+// save makes sure that a directory has a file of this name that check accepts. If it has none,
+// the file is downloaded.
+func (a *Catalog) save(ctx context.Context, urls []string, dir, name string, check func(*os.File) error) error {
+	if err := attest.CheckArtifactName(name); err != nil {
+		return err
+	}
+	file := filepath.Join(dir, name)
+	if f, err := os.Open(file); err == nil && errors.Join(check(f), f.Close()) == nil {
+		return nil
+	}
+	if err := os.MkdirAll(dir, 0o750); err != nil {
+		return err
+	}
+	return a.client.Get(ctx, urls, attest.MaxArtifactSize, func(_ string, body io.Reader) error { return fetch.StoreChecked(file, body, check) })
+}
+
+// Environment finds the packages that were installed at a time. It downloads only those that
+// no database lists any more.
+func (a *Catalog) Environment(ctx context.Context, architecture string, installed []packaging.InstalledPackage, at time.Time) (buildenv.List, error) {
+	then := a.clone()
+	if err := then.addSnapshots(ctx, architecture, installed, at); err != nil {
+		return buildenv.List{}, err
+	}
+	return then.environment(ctx, architecture, installed)
+}
+
+// clone returns a copy to which snapshots can be added.
+func (a *Catalog) clone() *Catalog {
+	c := *a
+	c.places = slices.Clone(a.places)
+	return &c
+}
+
+func (a *Catalog) environment(ctx context.Context, architecture string, installed []packaging.InstalledPackage) (buildenv.List, error) {
+	list := buildenv.List{Architecture: architecture, Format: policy.IndexPacman, Keyring: a.keyring, Packages: make([]buildenv.Package, len(installed))}
+	group, groupCtx := errgroup.WithContext(ctx)
+	group.SetLimit(maxRequests)
+	for i, wanted := range installed {
+		group.Go(func() (err error) {
+			list.Packages[i], err = a.find(groupCtx, wanted)
+			return err
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return buildenv.List{}, err
+	}
+	for i, p := range list.Packages {
+		x := a.places[p.Index].index
+		number := slices.IndexFunc(list.Indexes, func(y buildenv.Index) bool { return x.Archive == y.Archive && x.Snapshot == y.Snapshot })
+		if number < 0 {
+			number, list.Indexes = len(list.Indexes), append(list.Indexes, x)
+		}
+		list.Packages[i].Index = number
+	}
+	slices.SortFunc(list.Packages, func(a, b buildenv.Package) int { return strings.Compare(a.Name+" ", b.Name+" ") })
+	return list, list.Check()
+}

@@ -1,0 +1,130 @@
+package pacman
+
+import (
+	"archive/tar"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/pure/decompress"
+)
+
+const maxPackaging = 64 << 20 // bytes of a PKGBUILD with the files beside it
+
+// fetchPackaging downloads the PKGBUILD of a package with the files beside it, and returns
+// their directory.
+func (p *planner) fetchPackaging(ctx context.Context, build packaging.BuildInfo) (string, error) {
+	if p.config.Packaging == "" {
+		return "", errors.New("its PKGBUILD is required: give --packaging with the directory that has it, or with the URL to download it from")
+	}
+	from := strings.NewReplacer("{base}", projectPath(build.Base), "{tag}", versionTag(build.Version)).Replace(p.config.Packaging)
+	dir := filepath.Join(p.scratch, "packaging", build.Base+"-"+build.Version)
+	err := p.client.Get(ctx, []string{from}, maxPackaging, func(_ string, body io.Reader) error { return unpackPackaging(body, dir) })
+	if err != nil {
+		return "", fmt.Errorf("downloading its PKGBUILD: %w", err)
+	}
+	return dir, nil
+}
+
+// unpackPackaging takes the content of the archive's one directory.
+func unpackPackaging(r io.Reader, dir string) error {
+	z, err := decompress.Gzip(r)
+	if err != nil {
+		return err
+	}
+	return unpackInside(tar.NewReader(io.LimitReader(z, maxPackaging)), dir, func(name string) (string, bool) {
+		_, inside, ok := strings.Cut(name, "/")
+		return inside, ok
+	})
+}
+
+// unpackInside writes the files and links of an archive to the paths below dir that choose returns.
+// Nothing is written outside of dir, but links may lead there: read the files through an [os.Root].
+func unpackInside(members *tar.Reader, dir string, choose func(name string) (string, bool)) error {
+	if err := os.MkdirAll(dir, 0o750); err != nil {
+		return err
+	}
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	for left := int64(maxPackaging); ; {
+		h, err := members.Next()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		name, ok := choose(path.Clean(h.Name))
+		if !ok || !slices.Contains([]byte{tar.TypeReg, tar.TypeSymlink, tar.TypeLink}, h.Typeflag) {
+			continue
+		}
+		const block = 4096 // an empty file needs room too
+		if left -= max(h.Size, block); left < 0 {
+			return fmt.Errorf("it unpacks to more than %d bytes", maxPackaging)
+		}
+		if h.Typeflag == tar.TypeLink {
+			h.Linkname, _ = choose(path.Clean(h.Linkname))
+		}
+		if err := unpackMember(root, name, h, members); err != nil {
+			return err
+		}
+	}
+}
+
+func unpackMember(root *os.Root, name string, h *tar.Header, content io.Reader) error {
+	if err := root.MkdirAll(path.Dir(name), 0o750); err != nil {
+		return err
+	}
+	if err := root.RemoveAll(name); err != nil { // of an earlier run
+		return err
+	}
+	switch {
+	case h.Typeflag == tar.TypeLink:
+		return root.Link(h.Linkname, name)
+	case h.Typeflag == tar.TypeSymlink && path.IsAbs(h.Linkname): // a package is installed at the top
+		return root.Symlink(strings.Repeat("../", strings.Count(name, "/"))+h.Linkname[1:], name)
+	case h.Typeflag == tar.TypeSymlink:
+		return root.Symlink(h.Linkname, name)
+	}
+	f, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600|h.FileInfo().Mode()&0o100)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(f, content)
+	return errors.Join(err, f.Close())
+}
+
+// versionTag is how Arch Linux tags a version: git allows no colon and no tilde.
+func versionTag(version string) string {
+	return strings.NewReplacer(":", "-", "~", ".").Replace(version)
+}
+
+// projectPath is how Arch Linux names the repository of a PKGBUILD in URLs.
+func projectPath(base string) string {
+	for _, rule := range projectRules {
+		base = rule.from.ReplaceAllString(base, rule.to)
+	}
+	return base
+}
+
+var projectRules = []struct {
+	from *regexp.Regexp
+	to   string
+}{
+	{regexp.MustCompile(`([a-zA-Z0-9]+)\+([a-zA-Z]+)`), "$1-$2"},
+	{regexp.MustCompile(`\+`), "plus"},
+	{regexp.MustCompile(`[^a-zA-Z0-9_.-]`), "-"},
+	{regexp.MustCompile(`[_-]{2,}`), "-"},
+	{regexp.MustCompile(`^tree$`), "unix-tree"},
+}

@@ -1,0 +1,149 @@
+// Package pacman plans rebuilds of PKGBUILDs from archives for pacman.
+package pacman
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/fetch"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/source/archive"
+)
+
+// hostKeyrings are where Arch Linux and Debian install the keys of Arch's packagers.
+var hostKeyrings = []string{"/usr/share/pacman/keyrings/archlinux.gpg", "/usr/share/keyrings/archlinux.gpg"}
+
+// Catalog is the [archive.Catalog] of archives for pacman. As for pacman, an archive hides packages of the
+// same name in later ones.
+type Catalog struct {
+	config archive.Config
+	client fetch.Client
+	// keyring has the certificates of all archives, for the agents.
+	keyring []byte
+	// keys are those of each archive, by its name.
+	keys   map[string]openpgp.Keyring
+	places []place
+}
+
+// Open reads the databases of the archives for pacman.
+func Open(ctx context.Context, c archive.Config) (*Catalog, error) {
+	c, err := c.Only(policy.IndexPacman)
+	if err != nil {
+		return nil, err
+	}
+	a := &Catalog{config: c, client: c.Client()}
+	if err := a.readKeys(); err != nil {
+		return nil, err
+	}
+	for _, repo := range c.Archives {
+		place := newPlace(onMirrors, repo, repo.URLs)
+		if err := a.readDatabase(ctx, &place); err != nil {
+			return nil, err
+		}
+		a.places = append(a.places, place)
+		if repo.Snapshots != "" {
+			a.places = append(a.places, newPlace(inAllVersions, repo, nil))
+		}
+	}
+	return a, errors.Join(archive.Prune(a.shared(), func(f fs.DirEntry) bool { return f.Type().IsRegular() }), archive.Prune(a.plans(), fs.DirEntry.IsDir))
+}
+
+func (a *Catalog) readKeys() error {
+	exists := func(file string) bool { _, err := os.Stat(file); return err == nil }
+	file := cmp.Or(a.config.Keyring, hostKeyrings[max(0, slices.IndexFunc(hostKeyrings, exists))])
+	data, err := userfile.ReadFile(file, openpgp.MaxKeyring)
+	if err != nil {
+		return failure.Advise(err, "install archlinux-keyring, or give --archive-keyring FILE with the certificates of the packagers")
+	}
+	var fingerprints []string
+	for _, repo := range a.config.Archives {
+		fingerprints = append(fingerprints, repo.Keys...)
+	}
+	all, err := openpgp.ReadKeyring(data, fingerprints)
+	if err != nil {
+		return fmt.Errorf("%s: %w", file, err)
+	}
+	var written bytes.Buffer
+	if err := all.Write(&written); err != nil {
+		return err
+	}
+	a.keyring, a.keys = written.Bytes(), map[string]openpgp.Keyring{}
+	for _, repo := range a.config.Archives {
+		keys := all // reading Arch's keyring takes a third of a second, and most archives share their keys
+		if slices.ContainsFunc(fingerprints, func(f string) bool { return !slices.Contains(repo.Keys, f) }) {
+			// An archive without any key in the file fails only if one of its packages is required.
+			if keys, err = openpgp.ReadKeyring(data, repo.Keys); err != nil && !errors.Is(err, openpgp.ErrNotVouched) {
+				return fmt.Errorf("%s: %w", file, err)
+			}
+		}
+		a.keys[repo.Name] = keys
+	}
+	return nil
+}
+
+// Close implements [archive.Catalog].
+func (a *Catalog) Close() { a.client.Close() }
+
+// Builds implements [archive.Catalog]. makepkg makes all packages of a PKGBUILD together.
+func (*Catalog) Builds(archive.Available, archive.Packages) []archive.Packages {
+	return []archive.Packages{archive.Together}
+}
+
+// Available implements [archive.Catalog]. The sources are PKGBUILDs.
+func (a *Catalog) Available() []archive.Available {
+	all := map[archive.Available]bool{}
+	for _, place := range a.places {
+		for _, e := range place.packages {
+			all[archive.Available{Archive: place.index.Archive, Name: e.Source, Version: e.Version}] = true
+		}
+	}
+	return slices.SortedFunc(maps.Keys(all), func(x, y archive.Available) int {
+		return cmp.Or(cmp.Compare(x.Name, y.Name), cmp.Compare(x.Version, y.Version), cmp.Compare(x.Archive, y.Archive))
+	})
+}
+
+// Find implements [archive.Catalog]. It sets only Name and Version.
+func (a *Catalog) Find(name, version string) (archive.Available, bool) {
+	fits := func(e repoindex.Entry) bool { return version == "" || version == e.Version }
+	for _, place := range a.places {
+		if e, ok := place.packages[name]; ok && fits(e) {
+			return archive.Available{Name: e.Source, Version: e.Version}, true
+		}
+		var versions []string // a package that a PKGBUILD no longer makes may still be listed
+		for _, e := range place.packages {
+			if e.Source == name && fits(e) {
+				versions = append(versions, e.Version)
+			}
+		}
+		if versions != nil {
+			return archive.Available{Name: name, Version: slices.MaxFunc(versions, packaging.CompareVersions)}, true
+		}
+	}
+	return archive.Available{}, false
+}
+
+// listed returns the packages of that PKGBUILD by their names. They can be in several archives.
+func (a *Catalog) listed(name, version string) map[string]repoindex.Entry {
+	source, found := a.Find(name, version)
+	all := map[string]repoindex.Entry{}
+	for _, place := range a.places {
+		for _, e := range place.packages {
+			if found && e.Source == source.Name && e.Version == source.Version {
+				all[e.Name] = e
+			}
+		}
+	}
+	return all
+}

@@ -1,0 +1,123 @@
+package pacman
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/fetch"
+	"github.com/reprosign/reprosign/internal/source/archive"
+)
+
+// place is where packages of an archive may be.
+type place struct {
+	kind    placeKind
+	archive policy.Archive
+	// index names the place in a list. Agents look at the same URLs; see [archive.Places].
+	index buildenv.Index
+	urls  []string // none for inAllVersions, where they depend on the package
+	// packages are those of its database, by name. Not every place has one.
+	packages map[string]repoindex.Entry
+}
+
+// placeKind orders the places for a package that no database lists.
+type placeKind int
+
+const (
+	// inAllVersions is the directory packages of the Arch Linux Archive. It has the packages of
+	// all repositories, also of those for testing.
+	inAllVersions placeKind = iota
+	onMirrors
+	inSnapshot
+)
+
+func newPlace(kind placeKind, repo policy.Archive, urls []string) place {
+	return place{kind: kind, archive: repo, index: buildenv.Index{Archive: repo.Name}, urls: urls}
+}
+
+// directories returns the URLs below which the paths of a package are.
+func (p place) directories(name string) []string {
+	if p.kind == inAllVersions {
+		return []string{archive.PacmanPool(p.archive, name)}
+	}
+	return p.urls
+}
+
+// paths returns where a package may be that no database lists. A mirror's URL may be that of a
+// directory with all versions, which has bash in b/bash.
+func (p place) paths(wanted packaging.InstalledPackage) []string {
+	directories := []string{""}
+	if p.kind == onMirrors {
+		directories = append(directories, strings.ToLower(wanted.Name[:1])+"/"+wanted.Name+"/")
+	}
+	var paths []string
+	for _, directory := range directories {
+		for _, ending := range endings {
+			paths = append(paths, directory+wanted.String()+ending)
+		}
+	}
+	return paths
+}
+
+// entry returns a package if the database lists it.
+func (p place) entry(wanted packaging.InstalledPackage) (repoindex.Entry, bool) {
+	e, ok := p.packages[wanted.Name]
+	return e, ok && e.Version == wanted.Version && e.Architecture == wanted.Architecture
+}
+
+// readDatabase reads the database of a place, from the first of its URLs that has one.
+func (a *Catalog) readDatabase(ctx context.Context, p *place) error {
+	err := a.client.Get(ctx, fetch.URLs(p.urls, p.archive.Release+".db"), repoindex.MaxDatabase, func(_ string, database io.Reader) error {
+		packages := map[string]repoindex.Entry{}
+		err := repoindex.ReadPacman(database, func(e repoindex.Entry) error {
+			if e.Irregular == "" { // else its names must not become paths or arguments
+				packages[e.Name] = e
+			}
+			return nil
+		})
+		if err == nil {
+			p.packages = packages
+		}
+		return err
+	})
+	if err != nil && !fetch.All(err, fetch.ErrNotFound) {
+		return fmt.Errorf("archive %s: %w", p.archive.Name, err)
+	}
+	return nil
+}
+
+// addSnapshots adds the archives as they were around a build, unless the mirrors still list all
+// its packages. Arch Linux takes one snapshot a day, so a build can have packages of the one before
+// or after. Only one database is read: that of extra has 8 MB.
+func (a *Catalog) addSnapshots(ctx context.Context, architecture string, installed []packaging.InstalledPackage, at time.Time) error {
+	removed := func(wanted packaging.InstalledPackage) bool {
+		return !slices.ContainsFunc(a.places, func(p place) bool { _, ok := p.entry(wanted); return ok })
+	}
+	if !slices.ContainsFunc(installed, removed) {
+		return nil
+	}
+	for _, days := range []int{0, -1, 1} {
+		for _, repo := range a.config.Archives {
+			if repo.Snapshots == "" {
+				continue
+			}
+			then := at.UTC().AddDate(0, 0, days)
+			place := newPlace(inSnapshot, repo, archive.PacmanSnapshots(repo, architecture, then))
+			place.index.Snapshot = then.Format(buildenv.SnapshotForm)
+			if days == 0 {
+				if err := a.readDatabase(ctx, &place); err != nil {
+					return err
+				}
+			}
+			a.places = append(a.places, place)
+		}
+	}
+	return nil
+}

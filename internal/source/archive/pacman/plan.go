@@ -1,0 +1,408 @@
+package pacman
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net/url"
+	"os"
+	"path"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/source/archive"
+)
+
+// Plan implements [archive.Catalog]. It returns one plan for all packages of a PKGBUILD, and ignores the
+// target's Build.
+func (a *Catalog) Plan(ctx context.Context, t archive.Target) ([]archive.Plan, error) {
+	var plan archive.Plan
+	var err error
+	if t.Directory != "" {
+		plan, err = a.planBuilt(ctx, t.Directory)
+	} else {
+		plan, err = a.planPublished(ctx, packaging.InstalledPackage{Name: t.Name, Version: t.Version, Architecture: t.Architecture})
+	}
+	if err != nil {
+		return nil, err
+	}
+	return []archive.Plan{plan}, nil
+}
+
+// planPublished plans to rebuild a published package. The name may be that of its PKGBUILD.
+func (a *Catalog) planPublished(ctx context.Context, wanted packaging.InstalledPackage) (archive.Plan, error) {
+	if wanted.Name == "" || strings.Contains(wanted.String(), "/") {
+		return archive.Plan{}, fmt.Errorf("%q is not the name of a package", wanted)
+	}
+	own := a.forSource(wanted.Name, wanted.Version)
+	published, err := own.published(ctx, wanted)
+	if err != nil {
+		return archive.Plan{}, err
+	}
+	build, err := buildOf(published)
+	if err != nil {
+		return archive.Plan{}, err
+	}
+	dir := a.config.Packaging
+	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+		if dir, err = own.fetchPackaging(ctx, build); err != nil {
+			return archive.Plan{}, fmt.Errorf("%s %s: %w", build.Base, build.Version, err)
+		}
+	}
+	if err := own.addSnapshots(ctx, architectureOf(build.Installed), build.Installed, build.Date); err != nil {
+		return archive.Plan{}, fmt.Errorf("%s %s: %w", build.Base, build.Version, err)
+	}
+	if published, err = own.withUnlisted(ctx, published, build, dir); err != nil {
+		return archive.Plan{}, fmt.Errorf("%s %s: %w", build.Base, build.Version, err)
+	}
+	plan, err := own.plan(ctx, published, dir)
+	if err == nil && hasTests(dir) && !slices.Contains(build.BuildEnv, "!check") {
+		plan.Try = archive.Try{Build: archive.Build{Packages: archive.OfPKGBUILD}, Name: wanted.Name, Version: plan.Version}
+	}
+	return plan, err
+}
+
+// checkFunction finds the tests of a PKGBUILD, which its .SRCINFO does not mention.
+var checkFunction = regexp.MustCompile(`(?m)^\s*(?:function\s+check\b|check\s*\(\s*\))`)
+
+func hasTests(dir string) bool {
+	script, err := readSmall(dir, pkgbuildName, maxPackaging)
+	return err == nil && checkFunction.Match(script)
+}
+
+// Next implements [archive.Catalog]. A package says how it was built, but for its tests: the first try
+// skips them, and some of them change files that are packed.
+func (a *Catalog) Next(ctx context.Context, last archive.Try) (*archive.Plan, error) {
+	if last.Packages != archive.OfPKGBUILD || last.Way != archive.Usual {
+		return nil, archive.ErrLastTry
+	}
+	plan, err := a.planPublished(ctx, packaging.InstalledPackage{Name: last.Name, Version: last.Version})
+	if err != nil {
+		return nil, err
+	}
+	plan.Recipe.Parameters["check"], plan.Try = "yes", last
+	plan.Try.Way = archive.WithTests
+	return &plan, nil
+}
+
+// planBuilt plans to rebuild the packages that makepkg made in a directory with a PKGBUILD.
+func (a *Catalog) planBuilt(ctx context.Context, dir string) (archive.Plan, error) {
+	info, err := readSrcInfo(dir, "")
+	if err != nil {
+		return archive.Plan{}, err
+	}
+	built, err := builtIn(dir, info)
+	if err != nil {
+		return archive.Plan{}, err
+	}
+	build, err := buildOf(built)
+	if err != nil {
+		return archive.Plan{}, err
+	}
+	own := a.forSource(info.base, info.version)
+	if err := own.addSnapshots(ctx, architectureOf(build.Installed), build.Installed, build.Date); err != nil {
+		return archive.Plan{}, err
+	}
+	plan, err := own.plan(ctx, built, dir)
+	plan.Private = true
+	return plan, err
+}
+
+// planner makes one plan. It has a copy of the archives, since it adds their snapshots.
+type planner struct {
+	*Catalog
+
+	scratch string
+}
+
+// plans is the directory that holds the scratch directory of each plan.
+func (a *Catalog) plans() string { return filepath.Join(a.config.Cache, "plans") }
+
+func (a *Catalog) forSource(name, version string) *planner {
+	return &planner{a.clone(), filepath.Join(a.plans(), url.PathEscape(name+"@"+version))}
+}
+
+// builtIn lists the packages in a directory that makepkg made of the PKGBUILD there.
+func builtIn(dir string, info srcInfo) ([]string, error) {
+	all, err := filepath.Glob(filepath.Join(dir, "*"+endings[0]))
+	if err != nil {
+		return nil, err
+	}
+	var built []string
+	for _, file := range all {
+		head, err := readHead(file)
+		if err != nil {
+			return nil, err
+		}
+		if head.Source == info.base && head.Version == info.version {
+			built = append(built, file)
+		}
+	}
+	if built == nil {
+		return nil, fmt.Errorf("no package of %s %s is in %s; build it there with makepkg first, which records the build environment in the package", info.base, info.version, dir)
+	}
+	return built, nil
+}
+
+// published downloads the packages of a PKGBUILD that the databases list. For another version it
+// downloads one package, which says how the others were built.
+func (p *planner) published(ctx context.Context, wanted packaging.InstalledPackage) ([]string, error) {
+	listed := p.listed(wanted.Name, wanted.Version)
+	var files []string
+	for _, name := range slices.Sorted(maps.Keys(listed)) {
+		file, err := p.get(ctx, packaging.InstalledPackage{Name: name, Version: listed[name].Version, Architecture: listed[name].Architecture})
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, file)
+	}
+	if files != nil {
+		return files, nil
+	}
+	if wanted.Version == "" {
+		return nil, fmt.Errorf("no archive of the suite lists package %s; if it was removed, also give its version", wanted.Name)
+	}
+	file, err := p.get(ctx, wanted)
+	// The name may be that of a PKGBUILD alone.
+	for _, name := range slices.Sorted(maps.Keys(p.listed(wanted.Name, ""))) {
+		if source, _ := p.Find(name, ""); errors.Is(err, errNoPackage) && source.Name == wanted.Name && name != wanted.Name {
+			file, err = p.get(ctx, packaging.InstalledPackage{Name: name, Version: wanted.Version})
+		}
+	}
+	if errors.Is(err, errNoPackage) {
+		err = fmt.Errorf("package %s %s: %w", wanted.Name, wanted.Version, p.noPackage())
+	}
+	return []string{file}, err
+}
+
+// withUnlisted adds the packages of a PKGBUILD that no database lists any more. Without a claim they
+// would be signed and never compared. Some are never published, so one may be missing, unless a
+// database lists another version of it.
+func (p *planner) withUnlisted(ctx context.Context, files []string, build packaging.BuildInfo, dir string) ([]string, error) {
+	info, err := readSrcInfo(dir, "")
+	if err != nil || info.base != build.Base || info.version != build.Version { // [planner.recipe] refuses the latter
+		return files, err
+	}
+	for _, name := range info.packages {
+		has := func(file string) bool {
+			f, _ := packaging.ParseFileName(filepath.Base(file))
+			return f.Name == name
+		}
+		if slices.ContainsFunc(files, has) {
+			continue
+		}
+		if err := attest.CheckArtifactName(name); err != nil {
+			return nil, fmt.Errorf("%s: pkgname: %w", srcInfoName, err)
+		}
+		file, err := p.get(ctx, packaging.InstalledPackage{Name: name, Version: build.Version})
+		lists := func(place place) bool { return place.packages[name].Source == build.Base }
+		switch {
+		case errors.Is(err, errNoPackage) && slices.ContainsFunc(p.places, lists):
+			return nil, fmt.Errorf("%w: package %s: %w", archive.ErrReplaced, name, p.noPackage())
+		case errors.Is(err, errNoPackage):
+			p.config.Warnf("no archive of the suite has package %s %s; it is compared only among the rebuilders", name, build.Version)
+		case err != nil:
+			return nil, err
+		default:
+			files = append(files, file)
+		}
+	}
+	slices.Sort(files)
+	return files, nil
+}
+
+// get downloads a package that is to be rebuilt.
+func (p *planner) get(ctx context.Context, wanted packaging.InstalledPackage) (string, error) {
+	found, err := p.find(ctx, wanted)
+	if err != nil {
+		return "", err
+	}
+	if !strings.HasSuffix(found.Path, endings[0]) {
+		return "", fmt.Errorf("%s cannot be rebuilt: only packages that end in %s are supported", path.Base(found.Path), endings[0])
+	}
+	return p.download(ctx, found, filepath.Join(p.scratch, "packages"))
+}
+
+func readHead(file string) (packaging.PacmanHead, error) {
+	f, err := os.Open(file)
+	if err != nil {
+		return packaging.PacmanHead{}, err
+	}
+	defer f.Close()
+	head, err := packaging.ReadPacmanHead(f)
+	if err != nil {
+		return packaging.PacmanHead{}, fmt.Errorf("%s: %w", file, err)
+	}
+	return head, nil
+}
+
+// plan plans to rebuild packages that one call of makepkg made. dir has their PKGBUILD.
+func (p *planner) plan(ctx context.Context, published []string, dir string) (archive.Plan, error) {
+	plan := archive.Plan{Scratch: p.scratch}
+	for _, name := range published {
+		file, err := archive.Describe(name)
+		if err != nil {
+			return plan, err
+		}
+		plan.Published = append(plan.Published, archive.Published{File: file, Name: filepath.Base(name), Path: name})
+	}
+	build, err := buildOf(published)
+	if err != nil {
+		return plan, err
+	}
+	plan.Source, plan.Version = build.Base, build.Version
+	fail := func(err error) (archive.Plan, error) {
+		return archive.Plan{}, fmt.Errorf("%s %s: %w", plan.Source, plan.Version, err)
+	}
+	if len(build.Installed) == 0 {
+		return fail(errors.New("its .BUILDINFO lists no installed packages; build it on a system whose packages pacman manages"))
+	}
+	plan.Architecture = architectureOf(build.Installed)
+	if err := p.recipe(ctx, &plan, build, dir); err != nil {
+		return fail(err)
+	}
+	return plan, nil
+}
+
+// buildOf reads how packages were built, by one call of makepkg.
+func buildOf(packages []string) (packaging.BuildInfo, error) {
+	var first packaging.BuildInfo
+	for i, file := range packages {
+		head, err := readHead(file)
+		if err != nil {
+			return first, err
+		}
+		build, err := packaging.ParseBuildInfo(head.BuildInfo)
+		if err != nil {
+			return first, fmt.Errorf("%s: %w", file, err)
+		}
+		build.Name, build.Architecture = "", "" // the packages differ in these
+		if i == 0 {
+			first = build
+		}
+		if !reflect.DeepEqual(build, first) {
+			return first, fmt.Errorf("%s and %s were not built together: their .BUILDINFO differs in more than the name", packages[0], file)
+		}
+	}
+	return first, nil
+}
+
+// architectureOf returns that of the machine. Packages for any are built on one, too.
+func architectureOf(installed []packaging.InstalledPackage) string {
+	for _, p := range installed {
+		if p.Architecture != "any" {
+			return p.Architecture
+		}
+	}
+	return "any"
+}
+
+// recipe writes plan.Recipe, plan.List and plan.Files.
+func (p *planner) recipe(ctx context.Context, plan *archive.Plan, build packaging.BuildInfo, dir string) error {
+	info, err := readSrcInfo(dir, plan.Architecture)
+	if err != nil {
+		return err
+	}
+	if info.base != build.Base || info.version != build.Version {
+		return fmt.Errorf("%s in %s describes %s %s; regenerate it with makepkg --printsrcinfo > %[1]s", srcInfoName, dir, info.base, info.version)
+	}
+	script, err := source{name: pkgbuildName}.check(dir)
+	if err != nil {
+		return err
+	}
+	if script.SHA256 != build.PKGBUILD {
+		return fmt.Errorf("the PKGBUILD in %s is not the one that the package was built from: its SHA-256 is %v, expected %v", dir, script.SHA256, build.PKGBUILD)
+	}
+	plan.Recipe = attest.Recipe{Backend: "archlinux", Parameters: map[string]string{
+		"builddir": build.BuildDir, "packager": build.Packager, "source_date_epoch": strconv.FormatInt(build.Date.Unix(), 10),
+		"buildenv": strings.Join(build.BuildEnv, " "), "options": strings.Join(build.Options, " "),
+	}}
+	for name, value := range map[string]string{"startdir": build.StartDir, "buildtool": build.Tool, "buildtoolver": build.ToolVersion} {
+		if value != "" {
+			plan.Recipe.Parameters[name] = value
+		}
+	}
+	addLocal(plan, script, filepath.Join(dir, pkgbuildName))
+	for _, s := range info.sources {
+		if err := p.source(ctx, plan, s, dir); err != nil {
+			return err
+		}
+	}
+	if err := p.addConfig(ctx, plan, build); err != nil {
+		return err
+	}
+	// Last, since it takes a request for each package.
+	if plan.List, err = p.environment(ctx, plan.Architecture, build.Installed); err != nil {
+		return err
+	}
+	list, err := plan.List.Encode()
+	if err != nil {
+		return err
+	}
+	if err := p.addData(plan, buildenv.SourceName, list); err != nil {
+		return err
+	}
+	slices.SortFunc(plan.Recipe.Sources, func(a, b attest.Source) int { return strings.Compare(a.Name, b.Name) })
+	return plan.Recipe.Check()
+}
+
+// addLocal adds a source that rebuilders get from the coordinators.
+func addLocal(p *archive.Plan, s attest.Source, file string) {
+	p.Recipe.Sources = append(p.Recipe.Sources, s)
+	p.Files = append(p.Files, archive.File{File: buildenv.File{SHA256: s.SHA256, Size: s.Size}, Path: file})
+}
+
+// addData adds a source that is not a file yet.
+func (p *planner) addData(plan *archive.Plan, name string, data []byte) error {
+	file, err := archive.StoreData(p.scratch, data)
+	addLocal(plan, attest.Source{Name: name, SHA256: file.SHA256, Size: file.Size}, file.Path)
+	return err
+}
+
+// source adds a source of the PKGBUILD. It is downloaded unless it is in dir, where makepkg
+// leaves it too. Only files in dir go to the coordinators: nobody has signed the .SRCINFO, and its
+// URLs could name the publisher's key, or a server that only the publisher reaches.
+func (p *planner) source(ctx context.Context, plan *archive.Plan, s source, dir string) error {
+	found, err := s.check(dir)
+	missing := errors.Is(err, fs.ErrNotExist)
+	downloadable := !s.git && attest.CheckURL(s.url) == nil && !strings.HasPrefix(s.url, "file:")
+	switch {
+	case missing && s.git:
+		repository := strings.TrimSuffix(s.name, gitBundle)
+		return fmt.Errorf("source %s is a git repository, which rebuilders get as a file: git clone --mirror %s %s && git -C %[3]s bundle create %s --all",
+			repository, s.url, filepath.Join(dir, repository), filepath.Join("..", s.name))
+	case missing && !downloadable:
+		return fmt.Errorf("source %s has no plain https or http URL: put the file into %s", s.name, dir)
+	case missing:
+		err = p.save(ctx, []string{s.url}, filepath.Join(p.scratch, "sources", plan.Source+"-"+plan.Version), EscapeName(s.name), func(f *os.File) (err error) {
+			found, err = s.verify(f)
+			return err
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("source %s: %w", s.name, err)
+	}
+	if found.Name != s.name {
+		plan.Recipe.Parameters["escaped"] = "yes"
+	}
+	if downloadable {
+		found.URLs = []string{s.url}
+		plan.Recipe.Sources = append(plan.Recipe.Sources, found)
+		return nil
+	}
+	addLocal(plan, found, filepath.Join(dir, s.name))
+	// A PKGBUILD may run such a file, or copy it with its mode.
+	if info, err := os.Stat(filepath.Join(dir, s.name)); err == nil && info.Mode()&0o100 != 0 {
+		plan.Recipe.Parameters["executable"] = strings.TrimSpace(plan.Recipe.Parameters["executable"] + " " + found.Name)
+	}
+	return nil
+}

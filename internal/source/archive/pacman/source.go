@@ -1,0 +1,218 @@
+package pacman
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"crypto/sha512"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"golang.org/x/crypto/blake2b"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// srcInfo is what a file .SRCINFO says of its PKGBUILD. Reading the PKGBUILD itself would mean
+// running it.
+type srcInfo struct {
+	base, version string
+	packages      []string // names
+	sources       []source
+}
+
+// source is a file that makepkg needs beside the PKGBUILD.
+type source struct {
+	name string            // of the file
+	url  string            // empty if the file is part of the packaging
+	git  bool              // the file is a bundle of the repository at url
+	sums map[string]string // by the name of the algorithm, such as sha256; some may be missing
+}
+
+const (
+	maxSrcInfo = 1 << 20 // bytes
+
+	srcInfoName = ".SRCINFO"
+	// gitBundle is added to the name of a repository for the file that holds it.
+	gitBundle = ".git.bundle"
+)
+
+// checksums are the algorithms that are compared here. makepkg compares all that it knows.
+var checksums = map[string]func() hash.Hash{
+	"sha224": sha256.New224, "sha256": sha256.New, "sha384": sha512.New384, "sha512": sha512.New,
+	"b2": func() hash.Hash {
+		h, _ := blake2b.New512(nil) // only a key can be wrong
+		return h
+	},
+}
+
+// readSrcInfo reads .SRCINFO for builds on an architecture.
+func readSrcInfo(dir, architecture string) (srcInfo, error) {
+	text, err := readSmall(dir, srcInfoName, maxSrcInfo)
+	if errors.Is(err, os.ErrNotExist) {
+		err = fmt.Errorf("%w; create it with makepkg --printsrcinfo > %s", err, srcInfoName)
+	}
+	if err != nil {
+		return srcInfo{}, err
+	}
+	s, err := parseSrcInfo(string(text), architecture)
+	if err != nil {
+		return srcInfo{}, fmt.Errorf("%s: %w", filepath.Join(dir, srcInfoName), err)
+	}
+	return s, nil
+}
+
+func parseSrcInfo(text, architecture string) (srcInfo, error) {
+	values := map[string][]string{}
+	number := 0
+	for line := range strings.Lines(text) {
+		number++
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' {
+			continue
+		}
+		name, value, ok := strings.Cut(line, " =")
+		if !ok || !utf8.ValidString(line) || strings.ContainsFunc(line, func(c rune) bool { return c != '\t' && unicode.IsControl(c) }) {
+			return srcInfo{}, fmt.Errorf("line %d is not of the form name = value", number)
+		}
+		values[name] = append(values[name], strings.TrimSpace(value))
+	}
+	for _, name := range []string{"pkgbase", "pkgver", "pkgrel"} {
+		if len(values[name]) != 1 {
+			return srcInfo{}, fmt.Errorf("%s is given %d times instead of once", name, len(values[name]))
+		}
+	}
+	s := srcInfo{base: values["pkgbase"][0], version: values["pkgver"][0] + "-" + values["pkgrel"][0], packages: values["pkgname"]}
+	if epoch := values["epoch"]; len(epoch) == 1 && strings.Trim(epoch[0], "0") != "" {
+		s.version = epoch[0] + ":" + s.version
+	}
+	for _, name := range append(values["install"], values["changelog"]...) {
+		if name == "" { // a package clears the value of its PKGBUILD
+			continue
+		}
+		if err := checkName(name); err != nil {
+			return srcInfo{}, err
+		}
+		s.add(source{name: name})
+	}
+	for _, end := range []string{"", "_" + architecture} {
+		for i, entry := range values["source"+end] {
+			if entry == "" {
+				continue
+			}
+			source, err := parseSource(entry)
+			if err != nil {
+				return srcInfo{}, err
+			}
+			if err := checkName(source.name); err != nil {
+				return srcInfo{}, fmt.Errorf("source %.200q: %w", entry, err)
+			}
+			for algorithm := range checksums {
+				// Those of a repository are not digests of its bundle.
+				if sums := values[algorithm+"sums"+end]; i < len(sums) && sums[i] != "SKIP" && !source.git {
+					source.sums[algorithm] = strings.ToLower(sums[i])
+				}
+			}
+			s.add(source)
+		}
+	}
+	return s, nil
+}
+
+// add keeps one source of a name. The packages of a PKGBUILD can share their install script.
+func (s *srcInfo) add(source source) {
+	for _, other := range s.sources {
+		if other.name == source.name {
+			return
+		}
+	}
+	s.sources = append(s.sources, source)
+}
+
+// parseSource reads an entry of source=(): a file, a URL, or NAME::URL.
+func parseSource(entry string) (source, error) {
+	s := source{sums: map[string]string{}}
+	name, from, named := strings.Cut(entry, "::")
+	if !named {
+		name, from = "", entry
+	}
+	scheme, _, remote := strings.Cut(from, "://")
+	last := from[strings.LastIndexByte(from, '/')+1:]
+	if !remote {
+		s.name = cmp.Or(name, last) // makepkg ignores the directories
+		return s, nil
+	}
+	kind, _, _ := strings.Cut(scheme, "+")
+	switch kind {
+	case "git":
+		s.git = true
+		s.url, _, _ = strings.Cut(strings.TrimPrefix(from, "git+"), "#")
+		s.url, _, _ = strings.Cut(s.url, "?")
+		if name == "" { // as makepkg names it
+			name, _, _ = strings.Cut(path.Base(s.url), ".git")
+		}
+		s.name = name + gitBundle
+	case "http", "https", "ftp", "file":
+		s.name = cmp.Or(name, last)
+		s.url, _, _ = strings.Cut(from, "#") // as in download#/name.tar.gz; no server gets it
+	default:
+		return s, fmt.Errorf("source %.200q: only files, git repositories and URLs with https, http, ftp or file can be used", entry)
+	}
+	return s, nil
+}
+
+// check compares the file in a directory with the digests that the PKGBUILD has for it, and
+// returns what a recipe says of it.
+func (s source) check(dir string) (attest.Source, error) {
+	// A link out of the directory would hand over a file of somebody else.
+	f, err := os.OpenInRoot(dir, s.name)
+	if err != nil {
+		return attest.Source{}, err
+	}
+	defer f.Close()
+	return s.verify(f)
+}
+
+// verify is check for the content of the file.
+func (s source) verify(r io.Reader) (attest.Source, error) {
+	all := sha256.New()
+	writers := []io.Writer{all}
+	hashes := map[string]hash.Hash{}
+	for algorithm := range s.sums {
+		hashes[algorithm] = checksums[algorithm]()
+		writers = append(writers, hashes[algorithm])
+	}
+	size, err := io.Copy(io.MultiWriter(writers...), r)
+	if err != nil {
+		return attest.Source{}, err
+	}
+	for algorithm, h := range hashes {
+		if got := hex.EncodeToString(h.Sum(nil)); got != s.sums[algorithm] {
+			return attest.Source{}, fmt.Errorf("source %s does not match its checksum in the PKGBUILD: %s is %s, expected %s", s.name, algorithm, got, s.sums[algorithm])
+		}
+	}
+	return attest.Source{Name: EscapeName(s.name), SHA256: attest.Digest(all.Sum(nil)), Size: size}, nil
+}
+
+// readSmall reads a file of at most so many bytes. It follows no link out of the directory, which
+// may have been downloaded.
+func readSmall(dir, name string, most int64) ([]byte, error) {
+	f, err := os.OpenInRoot(dir, name)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", dir, err)
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, most+1))
+	if err == nil && int64(len(data)) > most {
+		err = fmt.Errorf("%s has more than %d bytes", filepath.Join(dir, name), most)
+	}
+	return data, err
+}

@@ -1,0 +1,50 @@
+package pacman
+
+import (
+	"fmt"
+	"net/url"
+	"strings"
+	"unicode"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
+)
+
+// The files beside a PKGBUILD are sources of a recipe. makepkg accepts any file name. A recipe does
+// not, and it needs two names for itself. So the publisher escapes names, and the rebuilder
+// unescapes them.
+
+// ConfigName is the source that makepkg reads instead of /etc/makepkg.conf.
+const ConfigName = "makepkg.conf"
+
+const escapePrefix = "escaped-"
+
+// checkName returns an error unless name is that of a file in the directory itself.
+func checkName(name string) error {
+	if name == "" || name == "." || name == ".." || strings.Contains(name, "/") || strings.ContainsFunc(name, unicode.IsControl) {
+		return fmt.Errorf("%.200q is not the name of a file beside the PKGBUILD", name)
+	}
+	return nil
+}
+
+// EscapeName returns the name of the source for a file. For most files that is their own name.
+func EscapeName(file string) string {
+	if attest.CheckArtifactName(file) == nil && file != ConfigName && file != buildenv.SourceName && !strings.HasPrefix(file, escapePrefix) {
+		return file
+	}
+	return escapePrefix + url.PathEscape(file)
+}
+
+// UnescapeName returns the file for the name of a source. It refuses what [EscapeName] does not return for
+// a name that [checkName] accepts, so no two sources give the same file.
+func UnescapeName(source string) (string, error) {
+	escaped, ok := strings.CutPrefix(source, escapePrefix)
+	if !ok {
+		return source, nil
+	}
+	file, err := url.PathUnescape(escaped)
+	if err != nil || checkName(file) != nil || EscapeName(file) != source {
+		return "", fmt.Errorf("source %.200q is not the escaped name of a file", source)
+	}
+	return file, nil
+}

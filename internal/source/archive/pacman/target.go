@@ -1,0 +1,114 @@
+package pacman
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/format/purl"
+	"github.com/reprosign/reprosign/internal/source/archive"
+)
+
+const pkgbuildName = "PKGBUILD"
+
+// HasPKGBUILD reports whether a directory has a PKGBUILD.
+func HasPKGBUILD(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, pkgbuildName))
+	return err == nil
+}
+
+// CompleteTarget leaves the machine open: the packages say how they were built.
+func CompleteTarget(t *archive.Target, arg string) error {
+	if t.Build != (archive.Build{}) {
+		return failure.Usagef("--build and --build-options are for Debian packages, not for %s", arg)
+	}
+	if !purl.Is(arg) {
+		t.Directory = arg
+	}
+	return nil
+}
+
+// Resolve implements [archive.Catalog]. A database does not name its vendor, so only the policy tells.
+func (a *Catalog) Resolve(t archive.Target) (archive.Target, error) {
+	u := t.URL
+	if u.Type == "" {
+		return t, nil
+	}
+	t.Name = a.spelling(t.Name)
+	listed := a.listed(t.Name, t.Version)
+	source, found := a.Find(t.Name, t.Version)
+	if found && u.Source != "" && u.Source != source.Name {
+		return t, failure.Usagef("%v: the source of this package is %s", u, source.Name)
+	}
+	if err := a.checkArchitecture(u, t.Name, listed); err != nil {
+		return t, err
+	}
+	var fits []archive.Fit
+	for _, repo := range a.config.Archives {
+		has := func(p place) bool {
+			return p.index.Archive == repo.Name && slices.ContainsFunc(slices.Collect(maps.Values(listed)), func(e repoindex.Entry) bool { return p.packages[e.Name].SHA256 == e.SHA256 })
+		}
+		if !found || slices.ContainsFunc(a.places, has) {
+			fits = append(fits, archive.FitOf(u, purl.Archive{Archive: repo}))
+		}
+	}
+	return t, a.config.Accept(u, fits)
+}
+
+// spelling returns a name as the archives write it: package URLs are in lower case.
+func (a *Catalog) spelling(name string) string {
+	if _, found := a.Find(name, ""); found {
+		return name
+	}
+	for _, s := range a.places {
+		for _, e := range s.packages {
+			for _, spelled := range []string{e.Name, e.Source} {
+				if strings.EqualFold(spelled, name) {
+					return spelled
+				}
+			}
+		}
+	}
+	return name
+}
+
+// checkArchitecture compares the architecture of a URL with that of its package, or of any
+// package of its source. For an old version it takes the present one, if there is one.
+func (a *Catalog) checkArchitecture(u purl.URL, name string, listed map[string]repoindex.Entry) error {
+	old := len(listed) == 0
+	if old {
+		listed = a.listed(name, "")
+	}
+	if e, ok := listed[name]; ok {
+		listed = map[string]repoindex.Entry{name: e}
+	}
+	wanted, has := packaging.Architecture(u.Arch), ""
+	for _, key := range slices.Sorted(maps.Keys(listed)) {
+		has = listed[key].Architecture
+		// A package may have changed from or to any.
+		if arch := packaging.Architecture(has); arch == wanted || old && slices.Contains([]string{arch, wanted}, packaging.Independent) {
+			return nil
+		}
+	}
+	if has == "" || u.Arch == "" || u.Arch == purl.ArchSource {
+		return nil
+	}
+	return failure.Usagef("%v: the archives have this package for %s, not for %s", u, has, u.Arch)
+}
+
+// CheckPackagingURL checks that the PKGBUILD of any package can be downloaded.
+func CheckPackagingURL(c archive.Config) error {
+	const remedy = "give --packaging URL, with {base} and {tag} for the name and version of a PKGBUILD"
+	switch {
+	case c.Packaging == "":
+		return failure.Usagef("archives for pacman: the location of PKGBUILDs is %w; %s", archive.ErrNotSet, remedy)
+	case !strings.Contains(c.Packaging, "{base}"):
+		return failure.Usagef("archives for pacman: %s", remedy)
+	}
+	return nil
+}
