@@ -70,7 +70,7 @@ func (d *demo) steal(r *release) (loot, error) {
 			return l, err
 		}
 		l.votes[name] = vote
-		task, err := os.ReadFile(filepath.Join(d.spool(name), r.id.String(), "task.json"))
+		task, err := os.ReadFile(filepath.Join(d.rebuilderSettings(name).Spool, r.id.String(), "task.json"))
 		if err != nil {
 			return l, fmt.Errorf("reading a task: %w", err)
 		}

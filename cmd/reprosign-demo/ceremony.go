@@ -16,19 +16,11 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
 )
 
-// hsmNamespace is the demo's own in the device.
-const hsmNamespace = "demo"
-
-const (
-	passphraseFile  = "hsm.passphrase"
-	certificateLife = 365 * 24 * time.Hour
-)
+const certificateLife = 365 * 24 * time.Hour
 
 // hsm is the device of the demo, set up: as reachable by its operator.
 type hsm struct {
-	url, trust string
-	user       string // the signer's
-	operator   *nethsm.Device
+	operator *nethsm.Device
 	// ceremony is how many signatures the ceremony itself had it make.
 	ceremony uint64
 }
@@ -53,22 +45,20 @@ func (d *demo) startHSM(ctx context.Context) error {
 	if len(words) != 3 || words[0] != "listening" {
 		return fmt.Errorf("%s printed %q instead of its address", hsmName, strings.TrimSpace(line))
 	}
-	d.hsm = hsm{url: words[1], trust: words[2]}
+	d.in.HSM = words[1]
+	d.in.HSMTrust = words[2]
 	return ctx.Err()
 }
 
 // holdCeremony makes the device operational, has it generate its keys and
 // certify them, and leaves the signer an operator that can use just these keys.
 func (d *demo) holdCeremony(ctx context.Context) error {
-	trust, err := nethsm.ParseTrust(d.hsm.trust)
+	trust, err := nethsm.ParseTrust(d.in.HSMTrust)
 	if err != nil {
 		return err
 	}
-	if _, err := d.place.directory(privateDir, signerName); err != nil {
-		return err
-	}
-	passphrase := nethsm.PassphraseFile(d.place.party(signerName, passphraseFile))
-	if err := config.WriteSecretFile(d.place.party(signerName, passphraseFile), []byte(rand.Text())); err != nil {
+	passphrase := nethsm.PassphraseFile(d.in.HSMOperator())
+	if err := config.WriteSecretFile(d.in.HSMOperator(), []byte(rand.Text())); err != nil {
 		return err
 	}
 	random := func() ceremony.Passphrase {
@@ -76,7 +66,7 @@ func (d *demo) holdCeremony(ctx context.Context) error {
 		return func() (string, error) { return text, nil }
 	}
 	device := ceremony.Device{
-		URL: d.hsm.url, Trust: trust, Namespace: hsmNamespace,
+		URL: d.in.HSM, Trust: trust, Namespace: d.in.HSMNamespace(),
 		Unlock: random(), Administrator: random(), NamespaceAdmin: random(), Operator: passphrase,
 	}
 	held, err := ceremony.Hold(ctx, device)
@@ -84,8 +74,7 @@ func (d *demo) holdCeremony(ctx context.Context) error {
 		return fmt.Errorf("setting up the HSM: %w", err)
 	}
 	defer held.Close()
-	d.hsm.user = device.OperatorName()
-	d.hsm.operator, err = nethsm.Open(nethsm.Config{URL: d.hsm.url, Trust: trust, User: d.hsm.user, Passphrase: passphrase})
+	d.hsm.operator, err = nethsm.Open(nethsm.Config{URL: d.in.HSM, Trust: trust, User: d.in.HSMUser(), Passphrase: passphrase})
 	if err != nil {
 		return err
 	}
@@ -104,13 +93,6 @@ func (d *demo) holdCeremony(ctx context.Context) error {
 	return d.publishCertificates()
 }
 
-// hsmSettings are how the signer reaches the device.
-func (d *demo) hsmSettings() section {
-	return section{
-		"url": d.hsm.url, "trust": d.hsm.trust, "user": d.hsm.user, "passphrase": d.place.party(signerName, passphraseFile),
-	}
-}
-
 // hsmKeys are the keys in the device: one for each suite, and one for the index.
 func (d *demo) hsmKeys() []string {
 	var ids []string
@@ -123,9 +105,7 @@ func (d *demo) hsmKeys() []string {
 	return ids
 }
 
-func (d *demo) certificatePath(id string) string {
-	return d.place.party(signerName, id+".asc")
-}
+func (d *demo) certificatePath(id string) string { return d.in.Public(id + ".asc") }
 
 // publishCertificates writes all certificates into one key ring.
 func (d *demo) publishCertificates() error {

@@ -42,17 +42,6 @@ func (d *demo) try(ctx context.Context, args ...string) (stdout, stderr string, 
 	return strings.TrimSuffix(out.String(), "\n"), strings.TrimSpace(errs.String()), err
 }
 
-// keygen has a party make one of its keys and returns the public half.
-func (d *demo) keygen(ctx context.Context, k keyToMake) (string, error) {
-	args := []string{"keygen", "--out", d.place.party(k.party, k.file)}
-	if k.role == natsKey {
-		args = append(args, "--nats")
-	} else {
-		args = append(args, "--role", k.role, "--name", k.name)
-	}
-	return d.reprosign(ctx, args...)
-}
-
 // adminsSign has each admin sign the policy in turn, on his own machine as it were.
 func (d *demo) adminsSign(ctx context.Context, draft string) error {
 	for i, name := range adminNames {
@@ -60,7 +49,7 @@ func (d *demo) adminsSign(ctx context.Context, draft string) error {
 		if i == len(adminNames)-1 {
 			signed = d.policyPath()
 		}
-		if _, err := d.reprosign(ctx, "policy", "sign", draft, "--key", d.place.party(name, "admin.pem"), "--out", signed); err != nil {
+		if _, err := d.reprosign(ctx, "policy", "sign", draft, "--key", d.place.party(name, keyFile), "--out", signed); err != nil {
 			return err
 		}
 		draft = signed

@@ -7,29 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-
-	"github.com/reprosign/reprosign/internal/operate/box"
 )
-
-// startDashboard starts the public face: it has a read-only view of the
-// database, and neither a key nor the bus.
-func (d *demo) startDashboard(ctx context.Context) error {
-	if _, err := d.place.directory(privateDir, dashboardName); err != nil {
-		return err
-	}
-	address, err := box.ReserveAddress(ctx)
-	if err != nil {
-		return err
-	}
-	if err := d.serve(ctx, dashboardName, "reprosign-dashboard", "metrics", section{
-		"listen": address, "database": section{"dsn_file": d.dsnFile},
-	}); err != nil {
-		return err
-	}
-	d.face = "http://" + address
-	d.screen.event(dashboardName, "is at %s", d.face)
-	return nil
-}
 
 // conclude writes the summary, and says what a person can do by hand.
 func (d *demo) conclude(context.Context) error {
@@ -105,7 +83,7 @@ func (d *demo) hint(comment string, command ...string) {
 
 // stayOpen keeps the dashboard up until somebody interrupts the demo.
 func (d *demo) stayOpen(ctx context.Context) {
-	d.screen.section("The dashboard stays open at " + d.face)
+	d.screen.section("The dashboard stays open at " + d.in.PagesURL())
 	d.screen.line("  Ctrl-C stops all processes, and deletes the keys and the database. The five commands also work after that.")
 	<-ctx.Done()
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/operate/setup"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
 // demo is one run.
@@ -30,14 +32,12 @@ type demo struct {
 	archives     []policy.Archive // Debian's
 	mirrorErr    error            // why downloading from them failed
 
+	in           setup.Installation // of coordinator, signer and dashboard
 	hsm          hsm
 	certificates map[string]*openpgp.Certificate // by suite
-	keys         keys
+	keys         keyMaker
 	policy       *policy.Version
-	witnesses    []section // where the coordinator reaches them
-	busURL       string
-	dsnFile      string
-	face         string // address of the dashboard
+	witnesses    []settings.WitnessAddress
 	publisher    *bus.Conn
 
 	summary summary
@@ -109,7 +109,7 @@ func (d *demo) setUp(ctx context.Context) error {
 	group.Go(func() error { return d.compileGoLibrary(ctx) })
 	group.Go(func() error {
 		for _, step := range []func(context.Context) error{
-			d.startHSM, d.holdCeremony, d.generateKeys, d.signPolicy, d.startWitnesses, d.startCoordinator, d.startRest, d.connect,
+			d.layOut, d.startHSM, d.holdCeremony, d.signPolicy, d.startWitnesses, d.startCoordinator, d.startRest, d.connect,
 		} {
 			if err := step(ctx); err != nil {
 				return err
@@ -132,10 +132,10 @@ func (d *demo) startRest(ctx context.Context) error {
 
 // connect connects as the publisher, to watch.
 func (d *demo) connect(ctx context.Context) error {
-	if _, err := d.configure(publisherName, configFile, section{
-		"name": publisherName, "key": d.place.party(publisherName, "publisher.pem"), "trust": d.policyPath(),
-		"nats": section{"url": d.busURL, "seed": d.place.party(publisherName, seedFile)},
-	}); err != nil {
+	s := settings.CLI{Name: publisherName, Key: d.place.party(publisherName, keyFile), Trust: d.policyPath()}
+	s.NATS.URL = d.in.BusURL()
+	s.NATS.Seed = d.keys.seeds[publisherName]
+	if err := d.configure(publisherName, s); err != nil {
 		return err
 	}
 	var err error
@@ -146,7 +146,7 @@ func (d *demo) connect(ctx context.Context) error {
 // dial connects to the bus with a party's own credentials.
 func (d *demo) dial(ctx context.Context, role bus.Role, name string) (*bus.Conn, error) {
 	return bus.Connect(ctx, bus.Config{
-		URL: d.busURL, SeedFile: d.place.party(name, seedFile), Identity: bus.Identity{Role: role, Name: name},
+		URL: d.in.BusURL(), SeedFile: d.keys.seeds[name], Identity: bus.Identity{Role: role, Name: name},
 		Logger: slog.New(slog.DiscardHandler),
 	})
 }

@@ -105,7 +105,7 @@ func (d *demo) submit(ctx context.Context, r *release) error {
 }
 
 func (d *demo) publisherArgs(command ...string) []string {
-	return append(command, "--config", d.place.party(publisherName, configFile))
+	return append(command, "--config", d.place.settings(publisherName))
 }
 
 // watch tells what can be seen of a release until it is settled and every

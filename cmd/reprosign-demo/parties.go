@@ -1,14 +1,18 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
 // The parties, by the names that are in the policy.
@@ -41,75 +45,44 @@ const (
 	quota      = 10
 )
 
-// keys are the public halves of everybody's keys.
-type keys struct {
-	verifier map[string]attest.VerifierKey
-	nats     map[string]string
+// keyFile is the name of the private key of an admin, the publisher or a witness.
+const keyFile = "key.pem"
+
+// keyMaker creates private keys, and keeps the first error.
+type keyMaker struct {
+	count int
+	seeds map[string]string // files, by party
+	err   error
 }
 
-// generateKeys has every party make its keys, in its own directory.
-func (d *demo) generateKeys(ctx context.Context) error {
-	d.keys = keys{verifier: map[string]attest.VerifierKey{}, nats: map[string]string{}}
-	for _, k := range d.keysToMake() {
-		if _, err := os.Stat(d.place.party(k.party)); err != nil {
-			if _, err := d.place.directory(privateDir, k.party); err != nil {
-				return err
-			}
-		}
-		public, err := d.keygen(ctx, k)
-		if err != nil {
-			return fmt.Errorf("generating a key for %s: %w", k.party, err)
-		}
-		if k.role == natsKey {
-			d.keys.nats[k.party] = public
-			continue
-		}
-		if d.keys.verifier[k.name], err = attest.ParseVerifierKey(public); err != nil {
-			return fmt.Errorf("generating a key for %s: %w", k.party, err)
-		}
-	}
-	d.screen.event("everybody", "generated their own keys, %d in total", len(d.keys.verifier)+len(d.keys.nats))
-	return nil
+func (m *keyMaker) create(k setup.PartyKey, file string) string {
+	m.count++
+	m.err = cmp.Or(m.err, os.MkdirAll(filepath.Dir(file), privateDir))
+	public, err := k.Create(file)
+	m.err = cmp.Or(m.err, err)
+	return public
 }
 
-// keyToMake is one private key.
-type keyToMake struct {
-	party string // whose directory it lies in
-	file  string
-	role  string // as `reprosign keygen` calls it, or natsKey
-	name  string // in the policy
+func (m *keyMaker) key(role, name, file string) attest.VerifierKey {
+	public, err := attest.ParseVerifierKey(m.create(setup.PartyKey{Role: role, Name: name}, file))
+	m.err = cmp.Or(m.err, err)
+	return public
 }
 
-// natsKey in the place of a role is the key that a party connects to the bus with.
-const natsKey = "nats"
-
-func (d *demo) keysToMake() []keyToMake {
-	list := []keyToMake{
-		{coordinatorName, "opening.pem", "coordinator", coordinatorName},
-		{coordinatorName, "log.pem", "log", logOrigin},
-		{signerName, "statement.pem", "signer", signerName},
-		{publisherName, "publisher.pem", "publisher", publisherName},
-	}
-	for _, name := range adminNames {
-		list = append(list, keyToMake{name, "admin.pem", "admin", name})
-	}
-	for _, name := range rebuilderNames {
-		list = append(list, keyToMake{name, "attestation.pem", "rebuilder", name})
-	}
-	for _, name := range witnessNames {
-		list = append(list, keyToMake{name, "witness.pem", "witness", witnessKey(name)})
-	}
-	for _, name := range append([]string{coordinatorName, signerName, publisherName}, rebuilderNames...) {
-		list = append(list, keyToMake{name, seedFile, natsKey, name})
-	}
-	return list
+// party creates the key of a party and its seed for the bus.
+func (m *keyMaker) party(role, name, key, seed string) policy.Party {
+	m.seeds[name] = seed
+	return policy.Party{Key: m.key(role, name, key), NATS: m.create(setup.PartyKey{}, seed)}
 }
-
-const seedFile = "nats.seed"
 
 // signPolicy has the admins write the policy down and sign it, both of them.
 func (d *demo) signPolicy(ctx context.Context) error {
-	p := d.rules(time.Now())
+	p, err := d.generateKeys(attest.At(time.Now()))
+	if err != nil {
+		return fmt.Errorf("generating keys: %w", err)
+	}
+	d.screen.event("everybody", "generated their own keys, %d in total", d.keys.count)
+	d.addSuites(&p)
 	text, err := p.YAML()
 	if err != nil {
 		return err
@@ -121,15 +94,7 @@ func (d *demo) signPolicy(ctx context.Context) error {
 	if err := d.adminsSign(ctx, draft); err != nil {
 		return fmt.Errorf("signing the policy: %w", err)
 	}
-	data, err := os.ReadFile(d.policyPath())
-	if err != nil {
-		return fmt.Errorf("reading the signed policy: %w", err)
-	}
-	e, err := attest.ParseEnvelope([]byte(strings.TrimSuffix(string(data), "\n")))
-	if err != nil {
-		return fmt.Errorf("reading the signed policy: %w", err)
-	}
-	chain, err := policy.Pin(e)
+	chain, err := config.LoadPolicy(d.policyPath())
 	if err != nil {
 		return fmt.Errorf("reading the signed policy: %w", err)
 	}
@@ -144,24 +109,42 @@ func (d *demo) signPolicy(ctx context.Context) error {
 
 func (d *demo) policyPath() string { return d.place.result(trustDir, policyFile) }
 
-// rules is the policy that the admins agreed on.
-func (d *demo) rules(now time.Time) policy.Policy {
-	at := attest.At(now)
+// generateKeys creates each party's keys where its settings name them, and returns a policy that lists them.
+func (d *demo) generateKeys(at attest.Time) (policy.Policy, error) {
+	d.keys = keyMaker{seeds: map[string]string{}}
+	c := d.in.CoordinatorSettings()
+	s := d.in.SignerSettings()
+	publisher := d.keys.party("publisher", publisherName, d.place.party(publisherName, keyFile), d.place.party(publisherName, "nats.seed"))
 	p := policy.Policy{
 		Serial: 1, Issued: at, Expires: at.Add(policyLife),
 		Admins:       policy.Admins{Threshold: len(adminNames)},
-		Log:          policy.Log{Origin: logOrigin, Key: d.keys.verifier[logOrigin], Operator: logOperator},
+		Log:          policy.Log{Origin: logOrigin, Key: d.keys.key("log", logOrigin, c.LogKey), Operator: logOperator},
 		Witnesses:    policy.Witnesses{Quorum: len(witnessNames)},
-		Coordinators: []policy.Party{{Key: d.keys.verifier[coordinatorName], NATS: d.keys.nats[coordinatorName]}},
-		Signers:      []policy.Party{{Key: d.keys.verifier[signerName], NATS: d.keys.nats[signerName]}},
+		Coordinators: []policy.Party{d.keys.party("coordinator", c.Name, c.OpeningKey, c.NATS.Seed)},
+		Signers:      []policy.Party{d.keys.party("signer", s.Name, s.Key, s.NATS.Seed)},
+		Publishers:   []policy.Publisher{{Key: publisher.Key, NATS: publisher.NATS, Quota: quota}},
 	}
 	for _, name := range adminNames {
-		p.Admins.Keys = append(p.Admins.Keys, d.keys.verifier[name])
+		p.Admins.Keys = append(p.Admins.Keys, d.keys.key("admin", name, d.place.party(name, keyFile)))
 	}
 	for _, name := range witnessNames {
-		p.Witnesses.Keys = append(p.Witnesses.Keys, policy.Witness{Key: d.keys.verifier[witnessKey(name)], Operator: name})
+		p.Witnesses.Keys = append(p.Witnesses.Keys, policy.Witness{Key: d.keys.key("witness", witnessKey(name), d.place.party(name, keyFile)), Operator: name})
 	}
-	publisher := policy.Publisher{Key: d.keys.verifier[publisherName], NATS: d.keys.nats[publisherName], Quota: quota}
+	for _, name := range rebuilderNames {
+		r := d.rebuilderSettings(name)
+		keys := d.keys.party("rebuilder", name, r.Key, r.NATS.Seed)
+		p.Rebuilders = append(p.Rebuilders, policy.Rebuilder{
+			Operator: operatorOf[name], Key: keys.Key, NATS: keys.NATS,
+			Architectures: []string{d.architecture}, ValidFrom: at, ValidUntil: at.Add(policyLife),
+		})
+	}
+	return p, d.keys.err
+}
+
+// addSuites adds the rules of the releases.
+func (d *demo) addSuites(p *policy.Policy) {
+	p.Archives = d.archives
+	publisher := &p.Publishers[0]
 	for _, r := range d.suites() {
 		publisher.Sources = append(publisher.Sources, r.name)
 		publisher.Suites = append(publisher.Suites, r.suite)
@@ -176,12 +159,4 @@ func (d *demo) rules(now time.Time) policy.Policy {
 		}
 		p.Suites = append(p.Suites, suite)
 	}
-	p.Archives, p.Publishers = d.archives, []policy.Publisher{publisher}
-	for _, name := range rebuilderNames {
-		p.Rebuilders = append(p.Rebuilders, policy.Rebuilder{
-			Operator: operatorOf[name], Key: d.keys.verifier[name], NATS: d.keys.nats[name],
-			Architectures: []string{d.architecture}, ValidFrom: at, ValidUntil: at.Add(policyLife),
-		})
-	}
-	return p
 }

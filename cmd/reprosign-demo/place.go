@@ -111,6 +111,9 @@ func (p *place) party(name string, file ...string) string {
 	return filepath.Join(append([]string{p.work, name}, file...)...)
 }
 
+// settings returns the path of a party's settings.
+func (p *place) settings(name string) string { return p.party(name + ".toml") }
+
 func (p *place) directory(mode os.FileMode, name string) (string, error) {
 	dir := p.party(name)
 	if err := os.Mkdir(dir, mode); err != nil {
@@ -123,7 +126,7 @@ func (p *place) directory(mode os.FileMode, name string) (string, error) {
 func (p *place) remove(ctx context.Context) error {
 	var large errgroup.Group
 	for _, name := range rebuilderNames {
-		large.Go(func() error { return os.RemoveAll(p.party(name + "-packages")) })
+		large.Go(func() error { return os.RemoveAll(p.party(name)) })
 	}
 	if errors.Join(large.Wait(), os.RemoveAll(p.work)) == nil {
 		return nil

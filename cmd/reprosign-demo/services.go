@@ -3,101 +3,97 @@ package main
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
-	"github.com/pelletier/go-toml/v2"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/operate/box"
+	"github.com/reprosign/reprosign/internal/operate/setup"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// section is a table of a configuration file.
-type section map[string]any
-
-const configFile = "config.toml"
-
-// configure writes a party's configuration file, as its operator would, and
-// returns its path.
-func (d *demo) configure(name, file string, settings section) (string, error) {
-	data, err := toml.Marshal(settings)
-	if err != nil {
-		return "", fmt.Errorf("writing the configuration of %s: %w", name, err)
+// layOut chooses the ports and creates the directories of an installation. Its settings are those
+// of reprosign init and join; its policy and signing keys are the demo's own.
+func (d *demo) layOut(ctx context.Context) error {
+	d.in = setup.Installation{Place: setup.Place{Dir: d.place.work}, Answers: setup.Answers{Name: logOrigin, Address: "127.0.0.1"}}
+	p := &d.in.Ports
+	for _, port := range []*int{&p.Bus, &p.Dashboard, &p.Coordinator, &p.Signer, &p.Pages} {
+		address, err := box.ReserveAddress(ctx)
+		if err != nil {
+			return err
+		}
+		*port = int(netip.MustParseAddrPort(address).Port())
 	}
-	path := d.place.party(name, file)
-	if err := os.WriteFile(path, data, 0o600); err != nil {
-		return "", fmt.Errorf("writing the configuration of %s: %w", name, err)
+	plan := d.in.Plan()
+	for _, name := range rebuilderNames {
+		plan.Directories = append(plan.Directories, setup.Directory{Path: d.place.party(name), Mode: passableDir})
 	}
-	return path, nil
+	return plan.MakeDirectories()
 }
 
-// serve starts a party and waits until it is of use. The program may be a
-// command of one. Health is the setting that names the address where it says so.
-func (d *demo) serve(ctx context.Context, name, program, health string, settings section) error {
-	address, err := box.ReserveAddress(ctx)
-	if err != nil {
-		return err
+// configure writes a party's settings.
+func (d *demo) configure(name string, s any) error {
+	data, err := settings.Encode(s)
+	if err == nil {
+		err = os.WriteFile(d.place.settings(name), data, 0o600)
 	}
-	settings[health] = address
-	file, err := d.configure(name, configFile, settings)
 	if err != nil {
+		return fmt.Errorf("writing the configuration of %s: %w", name, err)
+	}
+	return nil
+}
+
+// serve starts a party with its settings, and waits until it is ready at the address health.
+// The program may be followed by a command.
+func (d *demo) serve(ctx context.Context, name, program, health string, s any) error {
+	if err := d.configure(name, s); err != nil {
 		return err
 	}
 	words := strings.Fields(program)
-	p, err := d.supervisor.start(name, words[0], nil, append(words[1:], "--config", file)...)
+	p, err := d.supervisor.start(name, words[0], nil, append(words[1:], "--config", d.place.settings(name))...)
 	if err != nil {
 		return err
 	}
-	return p.ready(ctx, address)
+	return p.ready(ctx, health)
 }
 
 func (d *demo) startCoordinator(ctx context.Context) error {
-	bus, err := box.ReserveAddress(ctx)
-	if err != nil {
+	s := d.in.CoordinatorSettings()
+	s.Policy = d.policyPath()
+	s.Witnesses = d.witnesses
+	if err := d.serve(ctx, coordinatorName, "reprosign-coordinator", s.Listen, s); err != nil {
 		return err
 	}
-	state, err := d.place.directory(passableDir, coordinatorName+"-state")
-	if err != nil {
-		return err
-	}
-	if err := d.serve(ctx, coordinatorName, "reprosign-coordinator", "listen", section{
-		"name": coordinatorName, "policy": d.policyPath(), "state": state,
-		"opening_key": d.place.party(coordinatorName, "opening.pem"),
-		"log_key":     d.place.party(coordinatorName, "log.pem"),
-		"nats":        section{"seed": d.place.party(coordinatorName, seedFile), "listen": bus},
-		"witnesses":   d.witnesses,
-	}); err != nil {
-		return err
-	}
-	url, err := os.ReadFile(filepath.Join(state, "nats.url"))
-	if err != nil {
-		return fmt.Errorf("reading the address of the bus: %w", err)
-	}
-	d.busURL, d.dsnFile = strings.TrimSpace(string(url)), filepath.Join(state, "dashboard.dsn")
 	d.screen.event(coordinatorName, "runs, with its own PostgreSQL and a message bus that admits only the parties of the policy")
 	return nil
 }
 
 func (d *demo) startSigner(ctx context.Context) error {
-	state, err := d.place.directory(privateDir, signerName+"-state")
-	if err != nil {
-		return err
-	}
-	var certificates []section
+	s := d.in.SignerSettings()
+	s.Policy = d.policyPath()
+	s.Certificates = nil
 	for _, id := range d.hsmKeys() {
-		certificates = append(certificates, section{"file": d.certificatePath(id), "key": id})
+		s.Certificates = append(s.Certificates, settings.Certificate{File: d.certificatePath(id), Key: id})
 	}
-	if err := d.serve(ctx, signerName, "reprosign-signer", "listen", section{
-		"name": signerName, "policy": d.policyPath(), "key": d.place.party(signerName, "statement.pem"), "state": state,
-		"nats":        section{"url": d.busURL, "seed": d.place.party(signerName, seedFile)},
-		"nethsm":      d.hsmSettings(),
-		"certificate": certificates,
-	}); err != nil {
+	if err := d.serve(ctx, signerName, "reprosign-signer", s.Listen, s); err != nil {
 		return err
 	}
 	d.screen.event(signerName, "runs and is connected to the HSM; it checks everything that the coordinator sends")
+	return nil
+}
+
+func (d *demo) startDashboard(ctx context.Context) error {
+	s := d.in.DashboardSettings()
+	if err := d.serve(ctx, dashboardName, "reprosign-dashboard", s.Metrics, s); err != nil {
+		return err
+	}
+	d.screen.event(dashboardName, "is at %s", d.in.PagesURL())
 	return nil
 }
 
@@ -121,33 +117,24 @@ func (d *demo) startRebuilders(ctx context.Context) error {
 	return nil
 }
 
-func (d *demo) startRebuilder(ctx context.Context, name string) error {
-	work, err := d.place.directory(passableDir, name+"-builds")
-	if err != nil {
+func (d *demo) startRebuilder(ctx context.Context, name string) (err error) {
+	s := d.rebuilderSettings(name)
+	if s.Listen, err = box.ReserveAddress(ctx); err != nil {
 		return err
 	}
-	packages, err := d.place.directory(passableDir, name+"-packages")
-	if err != nil {
+	if s.Golang.Go, err = d.installGoWrapper(name); err != nil {
 		return err
 	}
-	goCommand, err := d.installGoWrapper(name)
-	if err != nil {
-		return err
-	}
-	return d.serve(ctx, name, "reprosign-rebuilder", "listen", section{
-		"name": name, "policy": d.policyPath(), "key": d.place.party(name, "attestation.pem"),
-		"spool": d.spool(name), "drain": "2s", // nobody waits for builds when the demo ends
-		"nats":     section{"url": d.busURL, "seed": d.place.party(name, seedFile)},
-		"sandbox":  section{"work_dir": work},
-		"sources":  section{"file_roots": []string{d.shared}},
-		"packages": section{"dir": packages, "environments": 1},
-		"debian":   section{"enabled": true},
-		"golang":   section{"go": goCommand, "proxy": "file://" + filepath.Join(d.shared, goProxyDir), "sumdb": "off"},
-		"command": []section{{
-			"name": stampedCommand, "path": filepath.Join(d.shared, stampedCommand),
-			"sha256": attest.SHA256([]byte(stampedBuild)).String(),
-		}},
-	})
+	s.Golang.Proxy = "file://" + filepath.Join(d.shared, goProxyDir)
+	s.Golang.SumDB = "off"
+	s.Policy = d.policyPath()
+	s.Drain = config.Duration(2 * time.Second) // nobody waits for builds when the demo ends
+	s.Sources.FileRoots = []string{d.shared}
+	s.Packages.Environments = 1
+	s.Commands = []settings.Command{{Name: stampedCommand, Path: filepath.Join(d.shared, stampedCommand), SHA256: attest.SHA256([]byte(stampedBuild))}}
+	return d.serve(ctx, name, "reprosign-rebuilder", s.Listen, s)
 }
 
-func (d *demo) spool(rebuilder string) string { return d.place.party(rebuilder, "spool") }
+func (d *demo) rebuilderSettings(name string) settings.Rebuilder {
+	return setup.Place{Dir: d.place.party(name)}.RebuilderSettings(name, d.in.BusURL(), "", setup.Tools{})
+}

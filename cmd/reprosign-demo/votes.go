@@ -12,7 +12,7 @@ import (
 
 // voteOf reads what a rebuilder has signed about a release from its spool.
 func (d *demo) voteOf(rebuilder string, r *release) (bus.Vote, error) {
-	data, err := os.ReadFile(filepath.Join(d.spool(rebuilder), r.id.String(), "vote.json"))
+	data, err := os.ReadFile(filepath.Join(d.rebuilderSettings(rebuilder).Spool, r.id.String(), "vote.json"))
 	if err != nil {
 		return bus.Vote{}, fmt.Errorf("reading a vote: %w", err)
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/operate/box"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
 // witnessNames are the witnesses of the log: two others, who run one for it,
@@ -22,21 +23,20 @@ func (d *demo) startWitnesses(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		settings := section{
-			"name": witnessKey(name), "key": d.place.party(name, "witness.pem"), "state": d.place.party(name, "memory"),
-			"logs": []string{d.keys.verifier[logOrigin].String()}, "listen": address,
+		s := settings.Witness{
+			Name: witnessKey(name), Key: d.place.party(name, keyFile), State: d.place.party(name, "memory"),
+			Logs: []string{d.policy.Log.Key.String()}, Listen: address,
 		}
-		file, err := d.configure(name, configFile, settings)
-		if err != nil {
+		if s.Metrics, err = box.ReserveAddress(ctx); err != nil {
 			return err
 		}
-		if _, err := d.reprosign(ctx, "witness", "init", "--config", file); err != nil {
+		if _, err := d.reprosign(ctx, "witness", "init", "--name", s.Name, "--key", s.Key, "--state", s.State); err != nil {
 			return err
 		}
-		if err := d.serve(ctx, name, cliName+" witness", "metrics", settings); err != nil {
+		if err := d.serve(ctx, name, cliName+" witness", s.Metrics, s); err != nil {
 			return err
 		}
-		d.witnesses = append(d.witnesses, section{"name": witnessKey(name), "url": "http://" + address})
+		d.witnesses = append(d.witnesses, settings.WitnessAddress{Name: s.Name, URL: "http://" + address})
 	}
 	d.screen.event("witnesses", "%s watch the public log; nothing is published or signed before both have cosigned it", strings.Join(witnessNames, " and "))
 	return nil

@@ -89,10 +89,8 @@ func (p Plan) Make(ctx context.Context) ([]File, error) {
 	if err != nil || len(missing) == 0 {
 		return nil, err
 	}
-	for _, d := range p.Directories {
-		if err := makeDirectory(d); err != nil {
-			return nil, err
-		}
+	if err := p.MakeDirectories(); err != nil {
+		return nil, err
 	}
 	for i, f := range missing {
 		data, err := f.Make(ctx)
@@ -104,6 +102,16 @@ func (p Plan) Make(ctx context.Context) ([]File, error) {
 		}
 	}
 	return missing, nil
+}
+
+// MakeDirectories makes the directories that are missing.
+func (p Plan) MakeDirectories() error {
+	for _, d := range p.Directories {
+		if err := makeDirectory(d); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // makeDirectory makes a directory with its mode, whatever the umask. One that is there stays as it is.
