@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/cmd/internal/signerd"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/service/program"
 )
@@ -54,23 +55,23 @@ policy. Time and user id cannot be changed later. Keep the file, and give it to 
 	cmd.Flags().StringVar(&c.revocation, "revocation", "", "new file for the revocation certificate (default that of --out, with the ending .rev)")
 	program.Require(cmd, "config", "key", "user-id", "out")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return c.hold(cmd.Context(), environ, cmd.OutOrStdout(), cmd.ErrOrStderr())
+		return c.run(cmd.Context(), environ, cmd.OutOrStdout(), cmd.ErrOrStderr())
 	}
 	return cmd
 }
 
-// hold has the device certify its key.
-func (c certification) hold(ctx context.Context, environ []string, stdout, stderr io.Writer) error {
+// run has the device certify its key.
+func (c certification) run(ctx context.Context, environ []string, stdout, stderr io.Writer) error {
 	lifetime, err := parseLifetime(c.lifetime)
 	if err != nil {
 		return &program.UsageError{Err: err}
 	}
-	m, err := openMachine(c.file, environ, stderr)
+	m, err := signerd.OpenMachine(c.file, environ, stderr)
 	if err != nil {
 		return err
 	}
-	defer m.close()
-	fingerprint, err := m.ceremony(stdout).Certify(ctx, signingkey.Certifying{
+	defer m.Close()
+	fingerprint, err := m.Ceremony(stdout).Certify(ctx, signingkey.Certifying{
 		ID: c.key, UserID: c.userID, Lifetime: lifetime, Out: c.out,
 		Revocation: cmp.Or(c.revocation, strings.TrimSuffix(c.out, ".asc")+".rev"),
 	})

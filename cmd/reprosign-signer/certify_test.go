@@ -3,9 +3,7 @@ package main
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,46 +12,9 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/signer/nethsm/nethsmtest"
+	"github.com/reprosign/reprosign/internal/test/signertest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
-
-const (
-	operatorPassphrase      = "a passphrase for tests"
-	administratorPassphrase = "another passphrase for tests"
-)
-
-// hsm starts a soft HSM with one key and returns it with the settings of a
-// signer before it, whose passphrase is a systemd credential.
-func hsm(t *testing.T) (device *nethsmtest.Server, settings string) {
-	t.Helper()
-	device, err := nethsmtest.Provisioned(nethsmtest.Setup{
-		Namespaces: []string{"stable"},
-		Users: []nethsmtest.User{
-			{ID: "stable~signer", Role: "Operator", Passphrase: operatorPassphrase, Tags: []string{"releases"}},
-			{ID: "stable~untagged", Role: "Operator", Passphrase: operatorPassphrase},
-			{ID: "stable~admin", Role: "Administrator", Passphrase: administratorPassphrase},
-		},
-		Keys: []nethsmtest.Key{{Namespace: "stable", ID: "artifacts", Tags: []string{"releases"}}},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	url, pin := nethsmtest.Start(t, device)
-	credentials := t.TempDir()
-	t.Setenv("CREDENTIALS_DIRECTORY", credentials)
-	write(t, filepath.Join(credentials, "passphrase"), operatorPassphrase+"\n")
-	settings = filepath.Join(t.TempDir(), "signer.toml")
-	write(t, settings, fmt.Sprintf("[nethsm]\nurl = %q\ntrust = \"sha256:%s\"\nuser = \"stable~signer\"\npassphrase = \"credential:passphrase\"\n",
-		url, strings.TrimPrefix(pin, "sha256:")))
-	return device, settings
-}
-
-func write(t *testing.T, path, text string) {
-	t.Helper()
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-}
 
 // command runs the program in this process.
 func command(t *testing.T, arguments ...string) (stdout string, err error) {
@@ -67,26 +28,15 @@ func command(t *testing.T, arguments ...string) (stdout string, err error) {
 	return out.String(), err
 }
 
-func signatures(device *nethsmtest.Server) (n uint64) {
-	for count := range maps.Values(device.Signatures()) {
-		n += count
-	}
-	return n
-}
-
 func TestTheDeviceCertifiesItsKeyAndWritesItsRevocation(t *testing.T) {
-	device, settings := hsm(t)
+	device, settings := signertest.HSM(t)
 	out := filepath.Join(t.TempDir(), "stable.asc")
 	before := time.Now().Truncate(time.Second)
 	fingerprint, err := command(t, "certify", "--config", settings, "--key", "artifacts",
 		"--user-id", "Example stable <stable@example.org>", "--lifetime", "90d", "--out", out)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	data, err := os.ReadFile(out)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	c, err := openpgp.ParseCertificate(data)
 	if err != nil {
 		t.Fatalf("%v\n%s", err, data)
@@ -103,22 +53,22 @@ func TestTheDeviceCertifiesItsKeyAndWritesItsRevocation(t *testing.T) {
 	if expires, _ := c.Expires(); !expires.Equal(c.KeyCreated().Add(90 * day)) {
 		t.Errorf("expires: got %v, want 90 days after %v", expires, c.KeyCreated())
 	}
-	if n := signatures(device); n != 2 {
+	if n := signertest.Signatures(device); n != 2 {
 		t.Errorf("the device signed %d times, want twice", n)
 	}
 	revocation := strings.TrimSuffix(out, ".asc") + ".rev"
 	wantMode(t, revocation, 0o600)
-	home := gpgHome(t)
-	gpg(t, home, "--no-autostart", "--import", out, revocation)
-	if listed := gpg(t, home, "--no-autostart", "--with-colons", "--list-keys"); !strings.Contains(listed, "pub:r:") {
+	home := signertest.GPGHome(t)
+	signertest.GPG(t, home, "--no-autostart", "--import", out, revocation)
+	if listed := signertest.GPG(t, home, "--no-autostart", "--with-colons", "--list-keys"); !strings.Contains(listed, "pub:r:") {
 		t.Errorf("gpg does not see the revocation:\n%s", listed)
 	}
 }
 
 func TestACertificateIsNeverReplacedNorTheDeviceAskedForOne(t *testing.T) {
-	device, settings := hsm(t)
+	device, settings := signertest.HSM(t)
 	out := filepath.Join(t.TempDir(), "stable.asc")
-	write(t, out, "the only copy")
+	signertest.Write(t, out, "the only copy")
 	_, err := command(t, "certify", "--config", settings, "--key", "artifacts", "--user-id", "Example", "--out", out)
 	if err == nil || !strings.Contains(err.Error(), "exists already") {
 		t.Errorf("got error %v", err)
@@ -126,13 +76,13 @@ func TestACertificateIsNeverReplacedNorTheDeviceAskedForOne(t *testing.T) {
 	if data, err := os.ReadFile(out); err != nil || string(data) != "the only copy" {
 		t.Errorf("the file is now %q, %v", data, err)
 	}
-	if n := signatures(device); n != 0 {
+	if n := signertest.Signatures(device); n != 0 {
 		t.Errorf("the device signed %d times, want never", n)
 	}
 }
 
 func TestAFailedCertificationLeavesNoFile(t *testing.T) {
-	_, settings := hsm(t)
+	_, settings := signertest.HSM(t)
 	for name, change := range map[string][]string{
 		"no such key":             {"--key", "other"},
 		"user id of two lines":    {"--user-id", "Example\nstable"},

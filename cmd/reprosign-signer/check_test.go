@@ -12,43 +12,33 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/signertest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestCheckComparesDeviceCertificateAndPolicy(t *testing.T) {
-	_, file := hsm(t)
+	_, file := signertest.HSM(t)
 	dir := t.TempDir()
 	in := func(name string) string { return filepath.Join(dir, name) }
 	fingerprint, err := command(t, "certify", "--config", file, "--key", "artifacts", "--user-id", "stable <stable@example.org>", "--out", in("stable.asc"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	seed, public, err := bus.GenerateNKey()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	w := evidencetest.New(t, evidencetest.Options{Change: func(p *policy.Policy) {
 		p.Signers[0].NATS = public
 		p.Suites[0].Certificates[0].Fingerprint = strings.TrimSpace(fingerprint)
 	}})
 	conf, err := bus.ServerConfig(&w.Policy, bus.ServerOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	trust, err := w.Envelope.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
-	write(t, in("policy.json"), string(trust))
-	write(t, in("nats.seed"), string(seed))
-	write(t, in("other.asc"), string(evidencetest.Certify(t, "other").Armor()))
-	if err := config.WriteKey(in("key.pem"), evidencetest.Ed25519("somebody")); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
+	signertest.Write(t, in("policy.json"), string(trust))
+	signertest.Write(t, in("nats.seed"), string(seed))
+	signertest.Write(t, in("other.asc"), string(evidencetest.Certify(t, "other").Armor()))
+	testkit.Check(t, config.WriteKey(in("key.pem"), evidencetest.Ed25519("somebody")))
 	settings, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	write(t, in("signer.toml"), "[[certificate]]\nfile = \""+in("stable.asc")+"\"\nkey = \"artifacts\"\n[[certificate]]\nfile = \""+in("other.asc")+"\"\nkey = \"artifacts\"\n"+string(settings))
+	testkit.Check(t, err)
+	signertest.Write(t, in("signer.toml"), "[[certificate]]\nfile = \""+in("stable.asc")+"\"\nkey = \"artifacts\"\n[[certificate]]\nfile = \""+in("other.asc")+"\"\nkey = \"artifacts\"\n"+string(settings))
 	said, err := command(t, "check", "--config", in("signer.toml"), "--name", "signer", "--policy", in("policy.json"), "--key", in("key.pem"),
 		"--state", in("state"), "--nats-url", boxtest.NATS(t, conf).ClientURL(), "--nats-seed", in("nats.seed"))
 	for _, want := range []string{

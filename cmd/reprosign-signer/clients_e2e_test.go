@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/test/signertest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // repositories writes an index for apt and one for pacman.
@@ -41,32 +43,25 @@ func aptUsesSqv() bool {
 }
 
 func TestE2EAptAndPacmanAcceptEarlierSignaturesAfterAnExtensionAndNoneAfterARevocation(t *testing.T) {
-	in := install(t)
-	c := published(t, in.lapsed).Certificate()
+	in := signertest.Install(t)
+	c := signertest.Certificate(in.Lapsed).Certificate()
 	shell := func(script string, arguments ...string) error {
 		cmd := exec.CommandContext(t.Context(), "sh", append([]string{"-ec", script, "sh"}, arguments...)...)
-		cmd.Dir, cmd.Env = in.dir, append(os.Environ(), "LC_ALL=C")
+		cmd.Dir, cmd.Env = in.Dir, append(os.Environ(), "LC_ALL=C")
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("%w\n%s", err, out)
 		}
 		return nil
 	}
-	if err := shell(repositories); err != nil {
-		t.Fatal(err)
-	}
-	k, err := in.machine.openKey(t.Context(), "lapsed")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, shell(repositories))
+	k := in.Key(t, "lapsed")
 	sign := func(name string) []byte {
-		signature, err := openpgp.SignBytes(c, k, []byte(content(t, in.path(name))), openpgp.Options{Created: c.KeyCreated().Add(time.Hour)})
-		if err != nil {
-			t.Fatal(err)
-		}
+		signature, err := openpgp.SignBytes(c, k, []byte(signertest.Content(in.Path(name))), openpgp.Options{Created: c.KeyCreated().Add(time.Hour)})
+		testkit.Check(t, err)
 		return signature
 	}
-	write(t, in.path("Release.gpg"), string(openpgp.Armor(sign("Release"))))
-	write(t, in.path("main.db.sig"), string(sign("main.db")))
+	signertest.Write(t, in.Path("Release.gpg"), string(openpgp.Armor(sign("Release"))))
+	signertest.Write(t, in.Path("main.db.sig"), string(sign("main.db")))
 	want := func(when, certificate string, byGPG, bySqv bool) {
 		t.Helper()
 		for name, client := range map[string]string{"apt": aptClient, "pacman": pacmanClient} {
@@ -79,13 +74,13 @@ func TestE2EAptAndPacmanAcceptEarlierSignaturesAfterAnExtensionAndNoneAfterARevo
 			}
 		}
 	}
-	want("expired", in.lapsed, false, true)
+	want("expired", in.Lapsed, false, true)
 	for years := range 12 {
-		keyRun(t, "extend", in.lapsed, "--until", inYears(1+years))
+		keyRun(t, "extend", in.Lapsed, "--until", inYears(1+years))
 	}
-	want("extended", in.lapsed, true, true)
-	keyRun(t, "revoke", in.lapsed, "--reason", "superseded", "--out", in.path("revoked.asc"))
-	want("superseded", in.path("revoked.asc"), false, true)
-	keyRun(t, "revoke", in.lapsed, "--reason", "compromised", "--out", in.path("stolen.asc"))
-	want("compromised", in.path("stolen.asc"), false, false)
+	want("extended", in.Lapsed, true, true)
+	keyRun(t, "revoke", in.Lapsed, "--reason", "superseded", "--out", in.Path("revoked.asc"))
+	want("superseded", in.Path("revoked.asc"), false, true)
+	keyRun(t, "revoke", in.Lapsed, "--reason", "compromised", "--out", in.Path("stolen.asc"))
+	want("compromised", in.Path("stolen.asc"), false, false)
 }

@@ -2,8 +2,8 @@ package main
 
 import (
 	"errors"
+	"io"
 	"io/fs"
-	"log/slog"
 	"maps"
 	"net/http"
 	"os"
@@ -16,8 +16,9 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/internal/base/config"
-	"github.com/reprosign/reprosign/signer/key"
+	"github.com/reprosign/reprosign/cmd/internal/signerd"
+	"github.com/reprosign/reprosign/internal/test/signertest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/nethsm/nethsmtest"
 )
 
@@ -32,18 +33,18 @@ type importing struct {
 	arguments     []string
 }
 
-func newImport(t *testing.T, k oldKey, secretKey string) *importing {
+func newImport(t *testing.T, k signertest.OldKey, secretKey string) *importing {
 	t.Helper()
-	device, settings := hsm(t)
+	device, settings := signertest.HSM(t)
 	dir := t.TempDir()
 	i := &importing{device: device, settings: settings, out: filepath.Join(dir, "old.asc")}
-	write(t, filepath.Join(dir, "admin"), administratorPassphrase+"\n")
+	signertest.Write(t, filepath.Join(dir, "admin"), signertest.AdministratorPassphrase+"\n")
 	i.arguments = []string{
 		"import", secretKey, "--config", settings, "--key", "old", "--out", i.out,
 		"--admin", "stable~admin", "--admin-passphrase", filepath.Join(dir, "admin"),
 	}
-	if k.passphrase != "" {
-		write(t, filepath.Join(dir, "key"), k.passphrase+"\n")
+	if k.Passphrase != "" {
+		signertest.Write(t, filepath.Join(dir, "key"), k.Passphrase+"\n")
 		i.arguments = append(i.arguments, "--passphrase", filepath.Join(dir, "key"))
 	}
 	return i
@@ -73,87 +74,71 @@ func (i *importing) isUntouched(t *testing.T) {
 // sign has the device sign as the signer does, with the settings that the command asks for.
 func (i *importing) sign(t *testing.T, data []byte) []byte {
 	t.Helper()
-	s, err := config.Load(config.Source{File: i.settings, Environ: os.Environ()}, defaults())
-	if err != nil {
-		t.Fatal(err)
-	}
-	device, err := openDevice(s, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer device.Close()
-	k, err := device.Open(t.Context(), "old")
-	if err != nil {
-		t.Fatal(err)
-	}
-	signature, err := openpgp.SignBytes(published(t, i.out).Certificate(), key.Signer(t.Context(), k), data, openpgp.Options{Created: time.Now().Truncate(time.Second)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	m := testkit.Must(signerd.OpenMachine(i.settings, os.Environ(), io.Discard))
+	defer m.Close()
+	k := testkit.Must(m.Ceremony(io.Discard).Open(t.Context(), "old"))
+	signature, err := openpgp.SignBytes(signertest.Certificate(i.out).Certificate(), k, data, openpgp.Options{Created: time.Now().Truncate(time.Second)})
+	testkit.Check(t, err)
 	return signature
 }
 
 // acceptedBy fails unless a user who has had the certificate for long accepts the signature, and not another text's.
 func acceptedBy(t *testing.T, keyring, fingerprint string, signature []byte) {
 	t.Helper()
-	user, dir := gpgHome(t), t.TempDir()
+	user, dir := signertest.GPGHome(t), t.TempDir()
 	good, bad, signed := filepath.Join(dir, "good"), filepath.Join(dir, "bad"), filepath.Join(dir, "good.sig")
-	write(t, good, "data")
-	write(t, bad, "date")
-	write(t, signed, string(signature))
-	gpg(t, user, "--import", keyring)
-	if out := gpg(t, user, "--verify", signed, good); !strings.Contains(out, "[GNUPG:] VALIDSIG "+fingerprint) {
+	signertest.Write(t, good, "data")
+	signertest.Write(t, bad, "date")
+	signertest.Write(t, signed, string(signature))
+	signertest.GPG(t, user, "--import", keyring)
+	if out := signertest.GPG(t, user, "--verify", signed, good); !strings.Contains(out, "[GNUPG:] VALIDSIG "+fingerprint) {
 		t.Errorf("gpg names no signature by %s:\n%s", fingerprint, out)
 	}
 	for _, name := range []string{"gpgv", "sqv"} {
-		if out, err := tool(t, name, user, name, "--keyring", keyring, signed, good); err != nil {
+		if out, err := signertest.Tool(t, name, user, name, "--keyring", keyring, signed, good); err != nil {
 			t.Errorf("%s: %v\n%s", name, err, out)
 		}
-		if out, err := tool(t, name, user, name, "--keyring", keyring, signed, bad); err == nil {
+		if out, err := signertest.Tool(t, name, user, name, "--keyring", keyring, signed, bad); err == nil {
 			t.Errorf("%s accepts another text:\n%s", name, out)
 		}
 	}
 }
 
 func TestWhatCannotSignIsRefusedBeforeTheDeviceIsTouched(t *testing.T) {
-	k := newOldKey(t, keyPassphrase, "ed25519", "sign")
-	secretKey := k.export(t, "--export-secret-keys")
-	open := k.export(t, "--export-secret-keys")
-	if err := os.Chmod(open, 0o640); err != nil {
-		t.Fatal(err)
-	}
+	k := signertest.NewOldKey(t, signertest.KeyPassphrase, "ed25519", "sign")
+	secretKey := k.Export(t, "--export-secret-keys")
+	open := k.Export(t, "--export-secret-keys")
+	testkit.Check(t, os.Chmod(open, 0o640))
 	wrong := filepath.Join(t.TempDir(), "wrong")
-	write(t, wrong, "incorrect horse")
+	signertest.Write(t, wrong, "incorrect horse")
 	operator := filepath.Join(t.TempDir(), "operator")
-	write(t, operator, operatorPassphrase)
+	signertest.Write(t, operator, signertest.OperatorPassphrase)
 
-	expired := oldKey{home: gpgHome(t)}
-	gpg(t, expired.home, "--faked-system-time", "20200101T000000", "--passphrase", "", "--quick-generate-key", "Old <old@example.org>", "ed25519", "sign", "1y")
-	expired.find(t)
+	expired := signertest.OldKey{Home: signertest.GPGHome(t)}
+	signertest.GPG(t, expired.Home, "--faked-system-time", "20200101T000000", "--passphrase", "", "--quick-generate-key", "Old <old@example.org>", "ed25519", "sign", "1y")
+	expired.Find(t)
 
-	revoked := newOldKey(t, "", "ed25519", "sign")
-	revocation, err := os.ReadFile(filepath.Join(revoked.home, "openpgp-revocs.d", revoked.fingerprints[0]+".rev"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	revoked := signertest.NewOldKey(t, "", "ed25519", "sign")
+	revocation, err := os.ReadFile(filepath.Join(revoked.Home, "openpgp-revocs.d", revoked.Fingerprints[0]+".rev"))
+	testkit.Check(t, err)
 	armed := filepath.Join(t.TempDir(), "revocation")
-	write(t, armed, strings.Replace(string(revocation), ":-----BEGIN", "-----BEGIN", 1)) // gpg's guard against accidents
-	gpg(t, revoked.home, "--import", armed)
+	signertest.Write(t, armed, strings.Replace(string(revocation), ":-----BEGIN", "-----BEGIN", 1)) // gpg's guard against accidents
+	signertest.GPG(t, revoked.Home, "--import", armed)
 
-	two := newOldKey(t, "", "ed25519", "cert,sign", [2]string{"ed25519", "sign"})
+	two := signertest.NewOldKey(t, "", "ed25519", "cert,sign", [2]string{"ed25519", "sign"})
 	for name, test := range map[string]struct {
-		key       oldKey
+		key       signertest.OldKey
 		secretKey string
 		more      []string
 		want      string
 	}{
 		"wrong passphrase":  {k, secretKey, []string{"--passphrase", wrong}, "wrong passphrase"},
-		"public key":        {k, k.export(t, "--export"), nil, "public certificate"},
+		"public key":        {k, k.Export(t, "--export"), nil, "public certificate"},
 		"file for others":   {k, open, nil, "chmod 600"},
-		"expired":           {expired, expired.export(t, "--export-secret-keys"), nil, "until 2020-12-31"},
-		"revoked":           {revoked, revoked.export(t, "--export-secret-keys"), nil, "revoked"},
-		"two that can sign": {two, two.export(t, "--export-secret-keys"), nil, "--fingerprint " + strings.Join(two.fingerprints, " or ")},
-		"no such key":       {k, secretKey, []string{"--fingerprint", two.fingerprints[0]}, "no key has the fingerprint"},
+		"expired":           {expired, expired.Export(t, "--export-secret-keys"), nil, "until 2020-12-31"},
+		"revoked":           {revoked, revoked.Export(t, "--export-secret-keys"), nil, "revoked"},
+		"two that can sign": {two, two.Export(t, "--export-secret-keys"), nil, "--fingerprint " + strings.Join(two.Fingerprints, " or ")},
+		"no such key":       {k, secretKey, []string{"--fingerprint", two.Fingerprints[0]}, "no key has the fingerprint"},
 		"other namespace":   {k, secretKey, []string{"--admin", "admin"}, "same namespace"},
 		"no administrator":  {k, secretKey, []string{"--admin", "stable~signer", "--admin-passphrase", operator}, "the user may not do this"},
 	} {
@@ -169,13 +154,11 @@ func TestWhatCannotSignIsRefusedBeforeTheDeviceIsTouched(t *testing.T) {
 }
 
 func TestAKeyThatEveryOperatorCouldUseIsNotMade(t *testing.T) {
-	k := newOldKey(t, "", "ed25519", "sign")
-	i := newImport(t, k, k.export(t, "--export-secret-keys"))
+	k := signertest.NewOldKey(t, "", "ed25519", "sign")
+	i := newImport(t, k, k.Export(t, "--export-secret-keys"))
 	text, err := os.ReadFile(i.settings)
-	if err != nil {
-		t.Fatal(err)
-	}
-	write(t, i.settings, strings.Replace(string(text), "stable~signer", "stable~untagged", 1))
+	testkit.Check(t, err)
+	signertest.Write(t, i.settings, strings.Replace(string(text), "stable~signer", "stable~untagged", 1))
 	if _, err := i.run(t); err == nil || !strings.Contains(err.Error(), "has no tag") {
 		t.Errorf("got %v, want a word about the missing tag", err)
 	}
@@ -183,9 +166,9 @@ func TestAKeyThatEveryOperatorCouldUseIsNotMade(t *testing.T) {
 }
 
 func TestTheKeyThatIsNamedMoves(t *testing.T) {
-	k := newOldKey(t, "", "ed25519", "cert,sign", [2]string{"ed25519", "sign"})
-	secretKey, keyring := k.export(t, "--export-secret-keys"), k.export(t, "--export")
-	for _, fingerprint := range k.fingerprints {
+	k := signertest.NewOldKey(t, "", "ed25519", "cert,sign", [2]string{"ed25519", "sign"})
+	secretKey, keyring := k.Export(t, "--export-secret-keys"), k.Export(t, "--export")
+	for _, fingerprint := range k.Fingerprints {
 		i := newImport(t, k, secretKey)
 		if got, err := i.run(t, "--fingerprint", strings.ToLower(fingerprint)); err != nil || got != fingerprint+"\n" {
 			t.Fatalf("got %q, %v, want %s", got, err, fingerprint)
@@ -195,13 +178,13 @@ func TestTheKeyThatIsNamedMoves(t *testing.T) {
 }
 
 func TestAnotherCertificateOrKeyIsNotReplaced(t *testing.T) {
-	k := newOldKey(t, "", "ed25519", "sign")
-	i := newImport(t, k, k.export(t, "--export-secret-keys"))
+	k := signertest.NewOldKey(t, "", "ed25519", "sign")
+	i := newImport(t, k, k.Export(t, "--export-secret-keys"))
 	if _, err := i.run(t, "--key", "artifacts"); err == nil || !strings.Contains(err.Error(), "choose another id") {
 		t.Errorf("id of another key: got %v", err)
 	}
 	i.isUntouched(t)
-	write(t, i.out, "the only copy")
+	signertest.Write(t, i.out, "the only copy")
 	if _, err := i.run(t); err == nil || !strings.Contains(err.Error(), "not replaced") {
 		t.Errorf("file with another content: got %v", err)
 	}
@@ -221,7 +204,7 @@ func on(method, suffix string, fault nethsmtest.Fault) func(*http.Request) *neth
 }
 
 func TestAnInterruptedImportIsFinishedByTheSameCommand(t *testing.T) {
-	k := newOldKey(t, "", "ed25519", "sign")
+	k := signertest.NewOldKey(t, "", "ed25519", "sign")
 	for name, fault := range map[string]func(*http.Request) *nethsmtest.Fault{
 		"refused by the device": on(http.MethodPut, "/keys/old", nethsmtest.Fault{Status: http.StatusBadRequest}),
 		"answer lost":           on(http.MethodPut, "/keys/old", nethsmtest.Fault{DropAnswer: true}),
@@ -229,7 +212,7 @@ func TestAnInterruptedImportIsFinishedByTheSameCommand(t *testing.T) {
 		"wrong signature":       on(http.MethodPost, "/sign", nethsmtest.Fault{CorruptSignature: true}),
 	} {
 		t.Run(name, func(t *testing.T) {
-			i := newImport(t, k, k.export(t, "--export-secret-keys"))
+			i := newImport(t, k, k.Export(t, "--export-secret-keys"))
 			i.device.SetFault(fault)
 			if _, err := i.run(t); err == nil {
 				t.Error("got no error")
@@ -238,7 +221,7 @@ func TestAnInterruptedImportIsFinishedByTheSameCommand(t *testing.T) {
 				t.Errorf("certificate: got %v, want none", err)
 			}
 			i.device.SetFault(nil)
-			if got, err := i.run(t); err != nil || got != k.fingerprints[0]+"\n" {
+			if got, err := i.run(t); err != nil || got != k.Fingerprints[0]+"\n" {
 				t.Errorf("once more: got %q, %v", got, err)
 			}
 			i.sign(t, []byte("data"))
@@ -247,13 +230,13 @@ func TestAnInterruptedImportIsFinishedByTheSameCommand(t *testing.T) {
 }
 
 func TestADeviceThatKeepsAnotherKeyIsFoundOut(t *testing.T) {
-	k := newOldKey(t, "", "ed25519", "sign")
-	i := newImport(t, k, k.export(t, "--export-secret-keys"))
+	k := signertest.NewOldKey(t, "", "ed25519", "sign")
+	i := newImport(t, k, k.Export(t, "--export-secret-keys"))
 	i.device.SetFault(on(http.MethodPut, "/keys/old", nethsmtest.Fault{OtherKey: true}))
 	if _, err := i.run(t); err == nil || !strings.Contains(err.Error(), "a different key from the imported one") {
 		t.Errorf("got %v", err)
 	}
-	if n := signatures(i.device); n != 0 {
+	if n := signertest.Signatures(i.device); n != 0 {
 		t.Errorf("the device signed %d times, want never", n)
 	}
 	if _, err := os.Stat(i.out); !errors.Is(err, fs.ErrNotExist) {
@@ -262,9 +245,9 @@ func TestADeviceThatKeepsAnotherKeyIsFoundOut(t *testing.T) {
 }
 
 func TestPassphrasesAreAskedForOnTheTerminal(t *testing.T) {
-	k := newOldKey(t, keyPassphrase, "ed25519", "sign")
-	secretKey := k.export(t, "--export-secret-keys")
-	_, settings := hsm(t)
+	k := signertest.NewOldKey(t, signertest.KeyPassphrase, "ed25519", "sign")
+	secretKey := k.Export(t, "--export-secret-keys")
+	_, settings := signertest.HSM(t)
 	testscript.Run(t, testscript.Params{Dir: "testdata", RequireExplicitExec: true, Setup: func(env *testscript.Env) error {
 		env.Setenv("SECRET_KEY", secretKey)
 		env.Setenv("SETTINGS", settings)

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/cmd/internal/signerd"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/service/program"
 )
@@ -42,16 +43,16 @@ belong to you or to root, and others must not be able to replace it.`,
 // run returns the function of a command whose first argument is a certificate.
 func (k *keyCommands) run(do func(ctx context.Context, y signingkey.Ceremony, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
-		open, file := openMachine, k.config
+		open, file := signerd.OpenMachine, k.config
 		if file == "" {
-			open, file = findMachine, args[0]
+			open, file = signerd.FindMachine, args[0]
 		}
 		m, err := open(file, k.environ, cmd.ErrOrStderr())
 		if err != nil {
 			return err
 		}
-		defer m.close()
-		y := m.ceremony(cmd.OutOrStdout())
+		defer m.Close()
+		y := m.Ceremony(cmd.OutOrStdout())
 		y.KeyID = k.id
 		return do(cmd.Context(), y, args)
 	}

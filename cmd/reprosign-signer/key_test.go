@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bytes"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -12,151 +14,151 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/format/lookalike"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/test/signertest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestAnExtensionKeepsFingerprintAndEarlierSignatures(t *testing.T) {
 	t.Parallel()
-	in := install(t)
-	before, out := published(t, in.stable), in.path("stable 2.asc")
-	wantText(t, keyRun(t, "extend", in.stable, "--until", inYears(15), "--out", out), "cp '"+out+"' "+in.stable)
-	after := published(t, out)
+	in := signertest.Install(t)
+	before, out := signertest.Certificate(in.Stable), in.Path("stable 2.asc")
+	signertest.WantText(t, keyRun(t, "extend", in.Stable, "--until", inYears(15), "--out", out), "cp '"+out+"' "+in.Stable)
+	after := signertest.Certificate(out)
 	if after.Fingerprint() != before.Fingerprint() || after.Validity() != "valid until "+inYears(15) {
 		t.Errorf("got %s, %s", after.Fingerprint(), after.Validity())
 	}
-	if content(t, in.stable) != string(before.Armor()) {
+	if signertest.Content(in.Stable) != string(before.Armor()) {
 		t.Error("the signer's file has changed")
 	}
-	if err := in.sqv(t, "stable", out); err != nil {
+	if err := in.Sqv(t, "stable", out); err != nil {
 		t.Error(err)
 	}
-	in.wantRecorded(t, 1)
+	in.WantRecorded(t, 1)
 }
 
 func TestAnExpiredCertificateIsExtendedWithoutAGap(t *testing.T) {
 	t.Parallel()
-	in := install(t)
-	keyRun(t, "extend", in.lapsed, "--until", inYears(2))
-	wantMode(t, in.lapsed, 0o644)
-	if err := in.sqv(t, "lapsed", in.lapsed); err != nil {
+	in := signertest.Install(t)
+	keyRun(t, "extend", in.Lapsed, "--until", inYears(2))
+	wantMode(t, in.Lapsed, 0o644)
+	if err := in.Sqv(t, "lapsed", in.Lapsed); err != nil {
 		t.Error(err)
 	}
-	in.sign(t, "lapsed", time.Now().Add(-30*day)) // a release that was decided while it had expired
-	if err := in.sqv(t, "lapsed", in.lapsed); err != nil {
+	in.Sign(t, "lapsed", time.Now().Add(-30*day)) // a release that was decided while it had expired
+	if err := in.Sqv(t, "lapsed", in.Lapsed); err != nil {
 		t.Error(err)
 	}
 }
 
 func TestAnOldCopyIsExtendedWithWhatTheSignerHasSince(t *testing.T) {
 	t.Parallel()
-	in := install(t)
-	write(t, in.path("copy.asc"), content(t, in.stable))
-	keyRun(t, "extend", in.stable, "--until", inYears(3))
-	keyRun(t, "extend", in.path("copy.asc"), "--until", inYears(4))
-	if err := published(t, in.path("copy.asc")).CheckReplaces(published(t, in.stable)); err != nil {
+	in := signertest.Install(t)
+	signertest.Write(t, in.Path("copy.asc"), signertest.Content(in.Stable))
+	keyRun(t, "extend", in.Stable, "--until", inYears(3))
+	keyRun(t, "extend", in.Path("copy.asc"), "--until", inYears(4))
+	if err := signertest.Certificate(in.Path("copy.asc")).CheckReplaces(signertest.Certificate(in.Stable)); err != nil {
 		t.Error(err)
 	}
 }
 
 func TestBadInputIsRefusedBeforeTheDeviceSignsOrAFileChanges(t *testing.T) {
 	t.Parallel()
-	in, other := install(t), install(t)
-	damaged, revoked, out := in.path("damaged.asc"), in.path("revoked.asc"), in.path("out")
-	raw := published(t, in.stable).Binary()
+	in, other := signertest.Install(t), signertest.Install(t)
+	damaged, revoked, out := in.Path("damaged.asc"), in.Path("revoked.asc"), in.Path("out")
+	raw := signertest.Certificate(in.Stable).Binary()
 	raw[len(raw)-1] ^= 1
-	write(t, damaged, string(raw))
-	keyRun(t, "revoke", in.stable, "--reason", "compromised", "--out", revoked)
-	stable, empty := content(t, in.stable), in.path("empty")
-	write(t, empty, "")
+	signertest.Write(t, damaged, string(raw))
+	keyRun(t, "revoke", in.Stable, "--reason", "compromised", "--out", revoked)
+	stable, empty := signertest.Content(in.Stable), in.Path("empty")
+	signertest.Write(t, empty, "")
 	for _, c := range []struct {
 		want      string
 		arguments []string
 	}{
-		{"is in the past", []string{"extend", in.lapsed, "--until", inYears(0)}},
-		{"choose a later date", []string{"extend", in.stable, "--until", time.Now().AddDate(0, 1, 0).Format(time.DateOnly)}},
-		{"expected YYYY-MM-DD", []string{"extend", in.stable, "--until", "2y"}},
-		{"--until 2200-01-01 is too late", []string{"extend", in.stable, "--until", "2200-01-01"}},
-		{"exists already", []string{"extend", in.stable, "--until", inYears(5), "--out", in.lapsed}},
-		{"cannot be written", []string{"extend", in.stable, "--until", inYears(5), "--out", in.path("absent/out")}},
+		{"is in the past", []string{"extend", in.Lapsed, "--until", inYears(0)}},
+		{"choose a later date", []string{"extend", in.Stable, "--until", time.Now().AddDate(0, 1, 0).Format(time.DateOnly)}},
+		{"expected YYYY-MM-DD", []string{"extend", in.Stable, "--until", "2y"}},
+		{"--until 2200-01-01 is too late", []string{"extend", in.Stable, "--until", "2200-01-01"}},
+		{"exists already", []string{"extend", in.Stable, "--until", inYears(5), "--out", in.Lapsed}},
+		{"cannot be written", []string{"extend", in.Stable, "--until", inYears(5), "--out", in.Path("absent/out")}},
 		{"use an intact copy", []string{"extend", damaged, "--until", inYears(5), "--out", out}},
 		{"is revoked", []string{"extend", revoked, "--until", inYears(5), "--out", out}},
-		{"is not in " + in.settings, []string{"extend", other.stable, "--config", in.settings, "--until", inYears(5), "--out", out}},
-		{"check its id", []string{"extend", in.stable, "--key", "lapsed", "--until", inYears(5), "--out", out}},
-		{"about another key", []string{"merge", in.stable, other.stable}},
-		{"does not verify", []string{"merge", in.stable, damaged}},
-		{"extend it first", []string{"merge", in.lapsed, in.lapsed, "--out", out}},
-		{"is revoked", []string{"merge", revoked, in.stable, "--out", out}},
-		{"the administrator's own key", []string{"merge", in.stable, "--admin", in.settings, "--out", out}},
-		{"extend it first", []string{"rotate", in.stable, in.lapsed, "--out", out}},
-		{"is revoked", []string{"rotate", revoked, in.lapsed, "--out", out}},
-		{"the same key", []string{"rotate", in.stable, in.stable, "--out", out}},
-		{"is not in " + in.settings, []string{"rotate", in.stable, other.stable, "--out", out}},
-		{"--reason must be", []string{"revoke", in.stable, "--out", out}},
-		{"exists already", []string{"revoke", in.stable, "--reason", "retired", "--out", revoked}},
+		{"is not in " + in.Settings, []string{"extend", other.Stable, "--config", in.Settings, "--until", inYears(5), "--out", out}},
+		{"check its id", []string{"extend", in.Stable, "--key", "lapsed", "--until", inYears(5), "--out", out}},
+		{"about another key", []string{"merge", in.Stable, other.Stable}},
+		{"does not verify", []string{"merge", in.Stable, damaged}},
+		{"extend it first", []string{"merge", in.Lapsed, in.Lapsed, "--out", out}},
+		{"is revoked", []string{"merge", revoked, in.Stable, "--out", out}},
+		{"the administrator's own key", []string{"merge", in.Stable, "--admin", in.Settings, "--out", out}},
+		{"extend it first", []string{"rotate", in.Stable, in.Lapsed, "--out", out}},
+		{"is revoked", []string{"rotate", revoked, in.Lapsed, "--out", out}},
+		{"the same key", []string{"rotate", in.Stable, in.Stable, "--out", out}},
+		{"is not in " + in.Settings, []string{"rotate", in.Stable, other.Stable, "--out", out}},
+		{"--reason must be", []string{"revoke", in.Stable, "--out", out}},
+		{"exists already", []string{"revoke", in.Stable, "--reason", "retired", "--out", revoked}},
 		{"already; --list", []string{"revoke", revoked, "--reason", "retired", "--out", out}},
-		{"is empty", []string{"revoke", in.stable, "--revocation", empty, "--out", out}},
-		{"is empty", []string{"merge", in.stable, empty}},
-		{"is empty", []string{"merge", empty, in.stable}},
-		{"contains no revocation", []string{"revoke", in.stable, "--revocation", in.stable, "--out", out}},
-		{"about another key", []string{"revoke", in.lapsed, "--revocation", revoked, "--out", out}},
+		{"is empty", []string{"revoke", in.Stable, "--revocation", empty, "--out", out}},
+		{"is empty", []string{"merge", in.Stable, empty}},
+		{"is empty", []string{"merge", empty, in.Stable}},
+		{"contains no revocation", []string{"revoke", in.Stable, "--revocation", in.Stable, "--out", out}},
+		{"about another key", []string{"revoke", in.Lapsed, "--revocation", revoked, "--out", out}},
 	} {
 		if _, err := command(t, append([]string{"key"}, c.arguments...)...); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%v: got %v, want %q", c.arguments, err, c.want)
 		}
 	}
-	if _, err := os.Stat(out); err == nil || content(t, in.stable) != stable {
+	if _, err := os.Stat(out); err == nil || signertest.Content(in.Stable) != stable {
 		t.Error("a file was written")
 	}
-	in.wantRecorded(t, 1)
+	in.WantRecorded(t, 1)
 }
 
 func TestNothingIsSignedIfItCannotBeRecorded(t *testing.T) {
 	t.Parallel()
-	in := install(t)
-	if err := os.Symlink(in.settings, in.path("state/key-signatures.jsonl")); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := command(t, "key", "extend", in.stable, "--until", inYears(5)); err == nil || signatures(in.device) != in.certified {
-		t.Errorf("got %v and %d signatures", err, signatures(in.device)-in.certified)
+	in := signertest.Install(t)
+	testkit.Check(t, os.Symlink(in.Settings, in.Path("state/key-signatures.jsonl")))
+	if _, err := command(t, "key", "extend", in.Stable, "--until", inYears(5)); err == nil || signertest.Signatures(in.Device) != in.Certified {
+		t.Errorf("got %v and %d signatures", err, signertest.Signatures(in.Device)-in.Certified)
 	}
 }
 
 func TestTheReasonOfARevocationDecidesAboutEarlierSignatures(t *testing.T) {
 	t.Parallel()
-	in := install(t)
+	in := signertest.Install(t)
 	for reason, valid := range map[string]bool{"superseded": true, "retired": true, "compromised": false, "unspecified": false} {
-		out := in.path(reason + ".asc")
-		printed := keyRun(t, "revoke", in.stable, "--reason", reason, "--out", out)
-		wantText(t, printed, "revoked ("+reason, "cp "+out+" "+in.stable)
+		out := in.Path(reason + ".asc")
+		printed := keyRun(t, "revoke", in.Stable, "--reason", reason, "--out", out)
+		signertest.WantText(t, printed, "revoked ("+reason, "cp "+out+" "+in.Stable)
 		wantMode(t, out, 0o600)
-		if err := in.sqv(t, "stable", out); (err == nil) != valid || strings.Contains(printed, "stay valid") != valid {
+		if err := in.Sqv(t, "stable", out); (err == nil) != valid || strings.Contains(printed, "stay valid") != valid {
 			t.Errorf("%s: sqv says %v, and the command:\n%s", reason, err, printed)
 		}
 	}
-	wantText(t, keyRun(t, "merge", in.path("retired.asc"), in.path("compromised.asc")), "revoked (compromised")
-	in.wantRecorded(t, 4)
+	signertest.WantText(t, keyRun(t, "merge", in.Path("retired.asc"), in.Path("compromised.asc")), "revoked (compromised")
+	in.WantRecorded(t, 4)
 }
 
 func TestInARotationBothKeysCertifyEachOtherAndSignAnAnnouncement(t *testing.T) {
 	t.Parallel()
-	in := install(t)
-	keyRun(t, "extend", in.lapsed, "--until", inYears(1))
-	dir := in.path("rotation")
-	wantText(t, keyRun(t, "rotate", in.lapsed, in.stable, "--out", dir), "--add-certificate "+dir+"/new.asc --beside "+dir+"/old.asc")
-	in.wantRecorded(t, 5)
+	in := signertest.Install(t)
+	keyRun(t, "extend", in.Lapsed, "--until", inYears(1))
+	dir := in.Path("rotation")
+	signertest.WantText(t, keyRun(t, "rotate", in.Lapsed, in.Stable, "--out", dir), "--add-certificate "+dir+"/new.asc --beside "+dir+"/old.asc")
+	in.WantRecorded(t, 5)
 
-	old, next := published(t, in.lapsed), published(t, in.stable)
-	home := gpgHome(t)
-	gpg(t, home, "--no-autostart", "--import", dir+"/old.asc", dir+"/new.asc")
+	old, next := signertest.Certificate(in.Lapsed), signertest.Certificate(in.Stable)
+	home := signertest.GPGHome(t)
+	signertest.GPG(t, home, "--no-autostart", "--import", dir+"/old.asc", dir+"/new.asc")
 	for subject, by := range map[string]string{old.Fingerprint(): next.Fingerprint(), next.Fingerprint(): old.Fingerprint()} {
-		wantText(t, gpg(t, home, "--no-autostart", "--with-colons", "--check-sigs", subject), "sig:!::22:"+by[24:])
+		signertest.WantText(t, signertest.GPG(t, home, "--no-autostart", "--with-colons", "--check-sigs", subject), "sig:!::22:"+by[24:])
 	}
-	wantText(t, gpg(t, home, "--no-autostart", "--verify", dir+"/announcement.asc"), "GOODSIG "+old.Fingerprint()[24:], "GOODSIG "+next.Fingerprint()[24:])
-	if err := in.sqv(t, "lapsed", dir+"/old.asc"); err != nil {
+	signertest.WantText(t, signertest.GPG(t, home, "--no-autostart", "--verify", dir+"/announcement.asc"), "GOODSIG "+old.Fingerprint()[24:], "GOODSIG "+next.Fingerprint()[24:])
+	if err := in.Sqv(t, "lapsed", dir+"/old.asc"); err != nil {
 		t.Error(err)
 	}
 
 	text := string(signingkey.Announcement(old.Certificate(), next.Certificate(), time.Now()))
-	for _, signed := range []string{text, strings.ReplaceAll(strings.TrimSpace(text), "\n", "\r\n"), content(t, dir+"/announcement.asc")} {
+	for _, signed := range []string{text, strings.ReplaceAll(strings.TrimSpace(text), "\n", "\r\n"), signertest.Content(dir + "/announcement.asc")} {
 		if err := lookalike.Check(t.Context(), strings.NewReader(signed), int64(len(signed))); err != nil {
 			t.Errorf("a client would misread the announcement: %v", err)
 		}
@@ -165,77 +167,77 @@ func TestInARotationBothKeysCertifyEachOtherAndSignAnAnnouncement(t *testing.T) 
 
 func TestOnlyValidCertificationsOfAdministratorsCountForTheMajority(t *testing.T) {
 	t.Parallel()
-	in := install(t)
-	home, subject := gpgHome(t), published(t, in.stable).Fingerprint()
+	in := signertest.Install(t)
+	home, subject := signertest.GPGHome(t), signertest.Certificate(in.Stable).Fingerprint()
 	earlier := []string{"--passphrase", "", "--faked-system-time", strconv.FormatInt(time.Now().Add(-day).Unix(), 10) + "!"}
-	gpg(t, home, "--import", in.stable)
+	signertest.GPG(t, home, "--import", in.Stable)
 	for name, algorithm := range map[string]string{"alpha": "ed25519", "beta": "nistp256", "gamma": "ed25519", "outsider": "ed25519"} {
-		gpg(t, home, append(earlier, "--quick-generate-key", name, algorithm, "cert", "1y")...)
+		signertest.GPG(t, home, append(earlier, "--quick-generate-key", name, algorithm, "cert", "1y")...)
 	}
-	admins := in.path("admins.pgp")
-	gpg(t, home, "--output", admins, "--export", "alpha", "beta", "gamma")
+	admins := in.Path("admins.pgp")
+	signertest.GPG(t, home, "--output", admins, "--export", "alpha", "beta", "gamma")
 	merge := func(arguments ...string) string {
 		t.Helper()
-		gpg(t, home, arguments...)
-		gpg(t, home, "--yes", "--output", in.path("attested.pgp"), "--export") // with all other keys
-		return keyRun(t, "merge", in.stable, in.path("attested.pgp"), "--admin", admins, "--admin", admins)
+		signertest.GPG(t, home, arguments...)
+		signertest.GPG(t, home, "--yes", "--output", in.Path("attested.pgp"), "--export") // with all other keys
+		return keyRun(t, "merge", in.Stable, in.Path("attested.pgp"), "--admin", admins, "--admin", admins)
 	}
-	minimal := published(t, in.stable).Certificate().Binary()
-	wantText(t, merge(append(earlier, "-u", "outsider", "--quick-sign-key", subject)...), "no majority: 0 of 3")
-	wantText(t, merge(append(earlier, "-u", "alpha", "--quick-sign-key", subject)...), "no majority: 1 of 3", "1 more needed")
-	wantText(t, merge(append(earlier, "-u", "beta", "--quick-sign-key", subject)...), "\nmajority: 2 of 3")
-	wantText(t, merge("--quick-revoke-sig", subject, "alpha"), "no majority: 1 of 3")
-	if got := published(t, in.stable).Certificate().Binary(); string(got) != string(minimal) {
+	minimal := signertest.Certificate(in.Stable).Certificate().Binary()
+	signertest.WantText(t, merge(append(earlier, "-u", "outsider", "--quick-sign-key", subject)...), "no majority: 0 of 3")
+	signertest.WantText(t, merge(append(earlier, "-u", "alpha", "--quick-sign-key", subject)...), "no majority: 1 of 3", "1 more needed")
+	signertest.WantText(t, merge(append(earlier, "-u", "beta", "--quick-sign-key", subject)...), "\nmajority: 2 of 3")
+	signertest.WantText(t, merge("--quick-revoke-sig", subject, "alpha"), "no majority: 1 of 3")
+	if got := signertest.Certificate(in.Stable).Certificate().Binary(); string(got) != string(minimal) {
 		t.Error("the certificate for evidence has changed")
 	}
-	in.wantRecorded(t, 0)
+	in.WantRecorded(t, 0)
 }
 
 // renewal has gpg make a key a year ago, sign with it, and extend it today. It returns a directory
 // with before.asc, signed, signed.sig and renewed.asc, which is a minimal export.
 func renewal(t *testing.T, lifetime, newLifetime string) string {
 	t.Helper()
-	k := oldKey{home: gpgHome(t)}
-	in := func(name string) string { return filepath.Join(k.home, name) }
+	k := signertest.OldKey{Home: signertest.GPGHome(t)}
+	in := func(name string) string { return filepath.Join(k.Home, name) }
 	then := []string{"--passphrase", "", "--faked-system-time", strconv.FormatInt(time.Now().Add(-year).Unix(), 10) + "!"}
-	gpg(t, k.home, append(then, "--quick-generate-key", "Old <old@example.org>", "ed25519", "sign", lifetime)...)
-	k.find(t)
-	write(t, in("signed"), "a package")
-	gpg(t, k.home, append(then, "--detach-sign", in("signed"))...)
-	gpg(t, k.home, "--armor", "--output", in("before.asc"), "--export")
-	gpg(t, k.home, "--quick-set-expire", k.fingerprints[0], newLifetime)
-	gpg(t, k.home, "--armor", "--output", in("renewed.asc"), "--export-options", "export-minimal", "--export")
-	return k.home
+	signertest.GPG(t, k.Home, append(then, "--quick-generate-key", "Old <old@example.org>", "ed25519", "sign", lifetime)...)
+	k.Find(t)
+	signertest.Write(t, in("signed"), "a package")
+	signertest.GPG(t, k.Home, append(then, "--detach-sign", in("signed"))...)
+	signertest.GPG(t, k.Home, "--armor", "--output", in("before.asc"), "--export")
+	signertest.GPG(t, k.Home, "--quick-set-expire", k.Fingerprints[0], newLifetime)
+	signertest.GPG(t, k.Home, "--armor", "--output", in("renewed.asc"), "--export-options", "export-minimal", "--export")
+	return k.Home
 }
 
 func TestAnExtensionByGPGIsMergedSoThatEarlierSignaturesStayValid(t *testing.T) {
 	t.Parallel()
-	in := &installation{dir: renewal(t, "2y", "5y")}
-	if in.sqv(t, "signed", in.path("renewed.asc")) == nil {
+	in := &signertest.Installation{Dir: renewal(t, "2y", "5y")}
+	if in.Sqv(t, "signed", in.Path("renewed.asc")) == nil {
 		t.Fatal("sqv accepts the earlier signature without a merge")
 	}
-	err := published(t, in.path("renewed.asc")).CheckReplaces(published(t, in.path("before.asc")))
-	if err == nil || !strings.Contains(err.Error(), "key merge "+in.path("renewed.asc")) {
+	err := signertest.Certificate(in.Path("renewed.asc")).CheckReplaces(signertest.Certificate(in.Path("before.asc")))
+	if err == nil || !strings.Contains(err.Error(), "key merge "+in.Path("renewed.asc")) {
 		t.Errorf("replacing without a merge: got %v", err)
 	}
-	keyRun(t, "merge", in.path("renewed.asc"), in.path("before.asc"), "--out", in.path("swapped.asc"))
-	keyRun(t, "merge", in.path("before.asc"), in.path("renewed.asc"))
-	if err := in.sqv(t, "signed", in.path("before.asc")); err != nil {
+	keyRun(t, "merge", in.Path("renewed.asc"), in.Path("before.asc"), "--out", in.Path("swapped.asc"))
+	keyRun(t, "merge", in.Path("before.asc"), in.Path("renewed.asc"))
+	if err := in.Sqv(t, "signed", in.Path("before.asc")); err != nil {
 		t.Error(err)
 	}
-	if _, err := openpgp.ParseCertificate([]byte(content(t, in.path("before.asc")))); err != nil {
+	if _, err := openpgp.ParseCertificate([]byte(signertest.Content(in.Path("before.asc")))); err != nil {
 		t.Error(err)
 	}
-	if content(t, in.path("before.asc")) != content(t, in.path("swapped.asc")) {
+	if signertest.Content(in.Path("before.asc")) != signertest.Content(in.Path("swapped.asc")) {
 		t.Error("the order of the files matters")
 	}
-	wantText(t, keyRun(t, "merge", in.path("before.asc"), in.path("renewed.asc")), "is unchanged")
+	signertest.WantText(t, keyRun(t, "merge", in.Path("before.asc"), in.Path("renewed.asc")), "is unchanged")
 }
 
 func TestAMergeWarnsOfAGapAndRefusesAShorterValidity(t *testing.T) {
 	t.Parallel()
 	dir := renewal(t, "30d", "1y")
-	wantText(t, keyRun(t, "merge", dir+"/before.asc", dir+"/renewed.asc"), "warning: it was not valid from")
+	signertest.WantText(t, keyRun(t, "merge", dir+"/before.asc", dir+"/renewed.asc"), "warning: it was not valid from")
 	dir = renewal(t, "5y", "1d")
 	if _, err := command(t, "key", "merge", dir+"/before.asc", dir+"/renewed.asc"); err == nil || !strings.Contains(err.Error(), "shortens the validity") {
 		t.Errorf("got %v", err)
@@ -244,29 +246,53 @@ func TestAMergeWarnsOfAGapAndRefusesAShorterValidity(t *testing.T) {
 
 func TestThePrintedCommandsExtendAnExpiredCertificateWithAnOfflinePrimaryKey(t *testing.T) {
 	t.Parallel()
-	k := oldKey{home: gpgHome(t)}
-	in := &installation{dir: k.home}
+	k := signertest.OldKey{Home: signertest.GPGHome(t)}
+	in := &signertest.Installation{Dir: k.Home}
 	then := []string{"--passphrase", "", "--faked-system-time", strconv.FormatInt(time.Now().Add(-year).Unix(), 10) + "!"}
-	gpg(t, k.home, append(then, "--quick-generate-key", "Old <old@example.org>", "ed25519", "cert", "60d")...)
-	k.find(t)
-	gpg(t, k.home, append(then, "--quick-add-key", k.fingerprints[0], "ed25519", "sign", "30d")...)
-	write(t, in.path("signed"), "a package")
-	gpg(t, k.home, append(then, "--detach-sign", in.path("signed"))...)
-	gpg(t, k.home, "--output", in.path("old.pgp"), "--export")
+	signertest.GPG(t, k.Home, append(then, "--quick-generate-key", "Old <old@example.org>", "ed25519", "cert", "60d")...)
+	k.Find(t)
+	signertest.GPG(t, k.Home, append(then, "--quick-add-key", k.Fingerprints[0], "ed25519", "sign", "30d")...)
+	signertest.Write(t, in.Path("signed"), "a package")
+	signertest.GPG(t, k.Home, append(then, "--detach-sign", in.Path("signed"))...)
+	signertest.GPG(t, k.Home, "--output", in.Path("old.pgp"), "--export")
 
-	_, advice := command(t, "key", "extend", in.path("old.pgp"), "--until", inYears(5))
+	_, advice := command(t, "key", "extend", in.Path("old.pgp"), "--until", inYears(5))
 	if advice == nil {
 		t.Fatal("got no error")
 	}
 	script := "cd \"$GNUPGHOME\"\n" + strings.Join(regexp.MustCompile(`(?m)^  gpg .*$`).FindAllString(advice.Error(), -1), "\n")
-	if out, err := tool(t, "dash", k.home, "sh", "-ec", script); err != nil {
+	if out, err := signertest.Tool(t, "dash", k.Home, "sh", "-ec", script); err != nil {
 		t.Fatalf("%s: %v\n%s", script, err, out)
 	}
-	if printed := keyRun(t, "merge", in.path("old.pgp"), in.path("extended.asc")); !strings.Contains(printed, "valid until "+inYears(5)[:4]) || strings.Contains(printed, "warning") {
+	if printed := keyRun(t, "merge", in.Path("old.pgp"), in.Path("extended.asc")); !strings.Contains(printed, "valid until "+inYears(5)[:4]) || strings.Contains(printed, "warning") {
 		t.Errorf("the merge says:\n%s", printed)
 	}
-	if err := in.sqv(t, "signed", in.path("old.pgp")); err != nil {
+	if err := in.Sqv(t, "signed", in.Path("old.pgp")); err != nil {
 		t.Error(err)
 	}
-	wantText(t, keyRun(t, "merge", in.path("old.pgp"), in.path("extended.asc")), "certificate "+k.fingerprints[0]+" (signing subkey ")
+	signertest.WantText(t, keyRun(t, "merge", in.Path("old.pgp"), in.Path("extended.asc")), "certificate "+k.Fingerprints[0]+" (signing subkey ")
 }
+
+// keyRun runs a command below "key", which must succeed, and returns all that it printed.
+func keyRun(t *testing.T, arguments ...string) string {
+	t.Helper()
+	var out bytes.Buffer
+	cmd := newCommand(nil)
+	cmd.SetArgs(append([]string{"key"}, arguments...))
+	cmd.SetOut(&out)
+	cmd.SetErr(&out)
+	if err := cmd.ExecuteContext(t.Context()); err != nil {
+		t.Fatalf("key %v: %v\n%s", arguments, err, &out)
+	}
+	return out.String()
+}
+
+func wantMode(t *testing.T, file string, want fs.FileMode) {
+	t.Helper()
+	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != want {
+		t.Errorf("%s: got %v, %v; want mode %v", file, info, err, want)
+	}
+}
+
+// inYears returns a date for --until.
+func inYears(n int) string { return time.Now().UTC().AddDate(n, 0, 0).Format(time.DateOnly) }

@@ -15,11 +15,12 @@ import (
 
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/test/signertest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // vendor has an old key, and in gpg's directory a repository for apt and one for pacman.
-type vendor struct{ oldKey }
+type vendor struct{ signertest.OldKey }
 
 // inThePast has functions for the history of a key. Each takes a year first.
 const inThePast = `at() { year=$1; shift; gpg --faked-system-time "${year}0101T000000!" $digest "$@"; }
@@ -31,18 +32,18 @@ sign() { at $1 --digest-algo SHA256 --output earlier.sig --detach-sign Release; 
 
 func newVendor(t *testing.T, history string) vendor {
 	t.Helper()
-	v := vendor{oldKey{home: gpgHome(t)}}
-	write(t, v.path("gpg.conf"), "disable-dirmngr\nbatch\nno-tty\npinentry-mode loopback\npassphrase-file /dev/null\n")
+	v := vendor{signertest.OldKey{Home: signertest.GPGHome(t)}}
+	signertest.Write(t, v.path("gpg.conf"), "disable-dirmngr\nbatch\nno-tty\npinentry-mode loopback\npassphrase-file /dev/null\n")
 	testkit.Check(t, v.shell(t, repositories+"\n"+inThePast+history+"\ngpg --armor --export >old.asc"))
-	v.find(t)
+	v.Find(t)
 	return v
 }
 
-func (v vendor) path(name string) string { return filepath.Join(v.home, name) }
+func (v vendor) path(name string) string { return filepath.Join(v.Home, name) }
 
 func (v vendor) shell(t *testing.T, script string, arguments ...string) error {
 	t.Helper()
-	if out, err := tool(t, "dash", v.home, "sh", append([]string{"-ec", "cd $GNUPGHOME\n" + script, "sh"}, arguments...)...); err != nil {
+	if out, err := signertest.Tool(t, "dash", v.Home, "sh", append([]string{"-ec", "cd $GNUPGHOME\n" + script, "sh"}, arguments...)...); err != nil {
 		return fmt.Errorf("%w\n%s", err, out)
 	}
 	return nil
@@ -51,7 +52,7 @@ func (v vendor) shell(t *testing.T, script string, arguments ...string) error {
 // refusal returns why an export is not imported.
 func (v vendor) refusal(t *testing.T, export string) string {
 	t.Helper()
-	i := newImport(t, v.oldKey, v.export(t, export))
+	i := newImport(t, v.OldKey, v.Export(t, export))
 	_, err := i.run(t)
 	if err == nil {
 		t.Fatal("the key was imported")
@@ -75,13 +76,13 @@ func (v vendor) repair(t *testing.T, refusal string) {
 // certificate that it returns.
 func (v vendor) move(t *testing.T) string {
 	t.Helper()
-	i := newImport(t, v.oldKey, v.export(t, "--export-secret-keys"))
+	i := newImport(t, v.OldKey, v.Export(t, "--export-secret-keys"))
 	_, err := i.run(t)
 	testkit.Check(t, err)
-	write(t, v.path("Release.gpg"), string(openpgp.Armor(i.sign(t, []byte(content(t, v.path("Release")))))))
-	write(t, v.path("main.db.sig"), string(i.sign(t, []byte(content(t, v.path("main.db"))))))
+	signertest.Write(t, v.path("Release.gpg"), string(openpgp.Armor(i.sign(t, []byte(signertest.Content(v.path("Release")))))))
+	signertest.Write(t, v.path("main.db.sig"), string(i.sign(t, []byte(signertest.Content(v.path("main.db"))))))
 	for _, client := range []string{aptClient, pacmanClient, gpgvClient, sqvClient} {
-		testkit.Check(t, v.shell(t, client, i.out, v.fingerprints[0]))
+		testkit.Check(t, v.shell(t, client, i.out, v.Fingerprints[0]))
 	}
 	return i.out
 }
@@ -110,24 +111,24 @@ func TestE2EThePrintedCommandsRepairAnOldKeyAndKeepItsEarlierSignatures(t *testi
 		t.Run(name, func(t *testing.T) {
 			v := newVendor(t, test.history)
 			refusal := v.refusal(t, "--export-secret-keys")
-			if _, err := signingkey.ReadExistingCertificate(v.path("old.asc"), ""); err == nil || !strings.Contains(err.Error(), "--quick-set-expire "+v.fingerprints[0]) {
+			if _, err := signingkey.ReadExistingCertificate(v.path("old.asc"), ""); err == nil || !strings.Contains(err.Error(), "--quick-set-expire "+v.Fingerprints[0]) {
 				t.Errorf("the certificate alone: got %v", err)
 			}
 			v.repair(t, refusal)
 			repaired := v.move(t)
-			if got := published(t, repaired).Fingerprint(); got != v.fingerprints[len(v.fingerprints)-1] {
+			if got := signertest.Certificate(repaired).Fingerprint(); got != v.Fingerprints[len(v.Fingerprints)-1] {
 				t.Errorf("key %s signs, which is not the old one", got)
 			}
 			testkit.Check(t, v.shell(t, rpmImport, repaired), v.shell(t, `sqv --keyring "$1" earlier.sig Release`, repaired))
 
 			for client, accepts := range map[string]bool{sqvClient: false, pacmanClient: !test.expired, aptClient: !test.expired && !aptUsesSqv()} {
-				if err := v.shell(t, client, "old.asc", v.fingerprints[0]); (err == nil) != accepts {
+				if err := v.shell(t, client, "old.asc", v.Fingerprints[0]); (err == nil) != accepts {
 					t.Errorf("with the old certificate, got error %v from:\n%s", err, client)
 				}
 			}
 			keyRun(t, "merge", repaired, v.path("old.asc"))
 			testkit.Check(t, v.shell(t, sqvClient, repaired))
-			if end, _ := published(t, repaired).Certificate().Expires(); !test.expired && !end.Equal(openpgp.ListKeys([]byte(content(t, v.path("old.asc"))))[0].Expires) {
+			if end, _ := signertest.Certificate(repaired).Certificate().Expires(); !test.expired && !end.Equal(openpgp.ListKeys([]byte(signertest.Content(v.path("old.asc"))))[0].Expires) {
 				t.Errorf("the repair has changed the expiry to %v", end)
 			}
 		})
@@ -136,7 +137,7 @@ func TestE2EThePrintedCommandsRepairAnOldKeyAndKeepItsEarlierSignatures(t *testi
 
 func TestE2EThePrintedCommandsReplaceASubkeyThatCannotSign(t *testing.T) {
 	revoked := newVendor(t, "create 2016 ed25519 cert never; add 2016 ed25519 never")
-	revoked.revokeSubkey(t, 1)
+	revoked.RevokeSubkey(t, 1)
 	for _, v := range []vendor{revoked, newVendor(t, "create 2016 ed25519 cert never; add 2016 nistp256/ecdsa never")} {
 		v.repair(t, v.refusal(t, "--export-secret-keys"))
 		v.move(t)
@@ -148,15 +149,15 @@ func TestE2EThePrintedCommandsReplaceASubkeyThatCannotSign(t *testing.T) {
 
 func TestE2EARevokedOrUnsupportedPrimaryKeyGetsNoRepair(t *testing.T) {
 	revoked := newVendor(t, "create 2016 ed25519 sign 1y")
-	gpg(t, revoked.home, "--import", revoked.revocation(t))
+	signertest.GPG(t, revoked.Home, "--import", revoked.Revocation(t))
 	for _, v := range []vendor{revoked, newVendor(t, "create 2016 dsa1024 sign 1y")} {
-		wantText(t, v.refusal(t, "--export-secret-keys"), "cannot be repaired")
+		signertest.WantText(t, v.refusal(t, "--export-secret-keys"), "cannot be repaired")
 	}
 }
 
 func TestE2EAnOfflineKeyIsImportedFromWhereItIs(t *testing.T) {
 	v := newVendor(t, "create 2016 ed25519 sign never")
-	wantText(t, v.refusal(t, "--export-secret-subkeys"), "kept offline")
+	signertest.WantText(t, v.refusal(t, "--export-secret-subkeys"), "kept offline")
 	v.move(t)
 	testkit.Check(t, v.shell(t, aptClient, "old.asc"))
 }
@@ -170,7 +171,7 @@ func TestE2EOnlyAnOldRPMRefusesACertificateWithCriticalSubpackets(t *testing.T) 
 	testkit.Check(t, os.WriteFile(file, secret.Bytes(), 0o600))
 	var said strings.Builder
 	testkit.Must(signingkey.ReadExisting(signingkey.ExistingSource{File: file})).Describe(&said)
-	wantText(t, said.String(), "warning: rpm cannot import")
+	signertest.WantText(t, said.String(), "warning: rpm cannot import")
 
 	v := newVendor(t, "gpg --import "+file)
 	usesSequoia := v.shell(t, "ldd $(command -v rpmkeys) | grep sequoia") == nil

@@ -1,4 +1,4 @@
-package main
+package signerd
 
 import (
 	"context"
@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-
-	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
@@ -37,11 +35,8 @@ func checkRequired(s settings.Signer) error {
 	)
 }
 
-func checkCommand(environ []string) *cobra.Command {
-	return program.CheckCommand(environ, "Check whether a signer could start with these settings", defaults(), check)
-}
-
-func check(ctx context.Context, c *program.Checkup, s settings.Signer) {
+// Check reports whether a signer could start.
+func Check(ctx context.Context, c *program.Checkup, s settings.Signer) {
 	if !c.Report("settings", "complete", checkRequired(s)) {
 		return
 	}

@@ -1,4 +1,4 @@
-package main
+package signerd
 
 import (
 	"context"
@@ -42,7 +42,7 @@ type loader struct {
 	loaded      map[settings.Certificate][sha256.Size]byte // digests of the files
 	held        map[string]signingkey.Certificate          // by fingerprint; also those that left the settings
 	revocations openpgp.Revocations
-	told        string // the last error
+	lastLogged  string // the last error
 }
 
 // watch returns when ctx ends.
@@ -52,7 +52,7 @@ func (l *loader) watch(ctx context.Context) error {
 		if err := pauses.Wait(ctx); err != nil {
 			return err
 		}
-		s, err := config.Load(l.from, defaults())
+		s, err := config.Load(l.from, Defaults())
 		if err == nil {
 			err = l.loadAll(ctx, s)
 		} else { // a mistake in the settings must not hold back a revocation
@@ -67,16 +67,16 @@ func (l *loader) watch(ctx context.Context) error {
 // report logs an error once. If the device keeps all certificates from being loaded, as one with
 // another TLS key does, those who wait for signatures are told too.
 func (l *loader) report(ctx context.Context, err error) {
-	if len(l.loaded) == 0 && (passes(err) || errors.Is(err, key.ErrMisconfigured)) {
+	if len(l.loaded) == 0 && (isTemporary(err) || errors.Is(err, key.ErrMisconfigured)) {
 		l.waiting.waitFor(err)
 	} else {
 		l.waiting.proceed()
 	}
 	if err == nil {
-		l.told = ""
-	} else if reason := err.Error(); reason != l.told && ctx.Err() == nil {
+		l.lastLogged = ""
+	} else if reason := err.Error(); reason != l.lastLogged && ctx.Err() == nil {
 		l.log.WarnContext(ctx, "loading certificates failed", slog.Any("reason", err))
-		l.told = reason
+		l.lastLogged = reason
 	}
 }
 

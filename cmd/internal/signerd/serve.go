@@ -1,4 +1,8 @@
-package main
+// Package signerd does the work of reprosign-signer: it connects package signer with a device, the
+// bus and the files of its settings.
+//
+// It is below cmd because only programs may choose among the devices.
+package signerd
 
 import (
 	"context"
@@ -6,11 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
@@ -21,41 +23,8 @@ import (
 	"github.com/reprosign/reprosign/signer/promise"
 )
 
-// keyUses returns the tables of both kinds.
-func keyUses(s settings.Signer) signingkey.Uses {
-	var u signingkey.Uses
-	for _, c := range s.Certificates {
-		u.OpenPGP = append(u.OpenPGP, signingkey.Key{File: c.File, ID: c.Key})
-	}
-	for _, c := range s.SecureBoot {
-		u.SecureBoot = append(u.SecureBoot, signingkey.Key{File: c.File, ID: c.Key})
-	}
-	return u
-}
-
-// readRevocations returns all that the signer's files have now.
-func readRevocations(s settings.Signer) openpgp.Revocations {
-	return signingkey.Revocations(keyUses(s).OpenPGP, signingkey.State(s.State))
-}
-
-func defaults() settings.Signer {
-	var s settings.Signer
-	s.Log = settings.DefaultLog
-	s.NetHSM.Workers = 2
-	return s
-}
-
-func newCommand(environ []string) *cobra.Command {
-	var cmd *cobra.Command
-	run := func(ctx context.Context, s settings.Signer) error {
-		return serve(ctx, s, config.Source{File: cmd.Flag("config").Value.String()})
-	}
-	cmd = program.Command(environ, "reprosign-signer", "Decide which releases may be signed, and have the HSM sign them", defaults(), run)
-	cmd.AddCommand(checkCommand(environ), certifyCommand(environ), certifySecureBootCommand(environ), importCommand(environ), keyCommand(environ))
-	return cmd
-}
-
-func serve(ctx context.Context, s settings.Signer, from config.Source) error {
+// Serve runs a signer until ctx ends. It reads its settings again from the source, for changed certificates.
+func Serve(ctx context.Context, s settings.Signer, from config.Source) error {
 	if err := checkRequired(s); err != nil {
 		return err
 	}
@@ -78,7 +47,9 @@ func serve(ctx context.Context, s settings.Signer, from config.Source) error {
 		}
 	}
 	file := watchSettings(from)
-	connect, following, signing := p.Bus(bus.RoleSigner, s.Name), p.Expect("log"), p.Expect("hsm")
+	connect := p.Bus(bus.RoleSigner, s.Name)
+	logReady := p.Expect("log")
+	deviceReady := p.Expect("hsm")
 	return p.Run(ctx, func(ctx context.Context, ready func()) error {
 		device, err := openDevice(s, p.Log)
 		if err != nil {
@@ -88,7 +59,7 @@ func serve(ctx context.Context, s settings.Signer, from config.Source) error {
 		if counted, ok := device.(program.Measured); ok {
 			p.Measure(counted)
 		}
-		signing(checkDevice(device, s.Certificates))
+		deviceReady(checkDevice(device, s.Certificates))
 		conn, err := connect(ctx, s.NATS)
 		if err != nil {
 			return err
@@ -98,19 +69,19 @@ func serve(ctx context.Context, s settings.Signer, from config.Source) error {
 		if err != nil {
 			return err
 		}
-		book, err := promise.Open(promise.Config{Directory: s.State, Used: used, Log: p.Log})
+		promises, err := promise.Open(promise.Config{Directory: s.State, Used: used, Log: p.Log})
 		if err != nil {
 			return err
 		}
-		defer book.Close()
-		memory, err := ledger.Open(ledger.Config{Directory: s.State, Trust: trust, NextLog: s.NextLog, Reader: ledger.OverBus(conn), Log: p.Log})
+		defer promises.Close()
+		logCopy, err := ledger.Open(ledger.Config{Directory: s.State, Trust: trust, NextLog: s.NextLog, Reader: ledger.OverBus(conn), Log: p.Log})
 		if err != nil {
 			return err
 		}
-		defer memory.Close()
-		following(memory.Ready)
+		defer logCopy.Close()
+		logReady(logCopy.Ready)
 		service, err := signer.New(signer.Config{
-			Trust: trust, Ledger: memory, Promises: book, State: s.State, Files: conn, Key: statementKey, LinkKey: linkKey, Now: time.Now, Log: p.Log,
+			Trust: trust, Ledger: logCopy, Promises: promises, State: s.State, Files: conn, Key: statementKey, LinkKey: linkKey, Now: time.Now, Log: p.Log,
 		})
 		if err != nil {
 			return err
@@ -120,15 +91,15 @@ func serve(ctx context.Context, s settings.Signer, from config.Source) error {
 		if !deviceHasCount(s) {
 			counts.withoutCount(keyUses(s))
 		}
-		p.Measure(service, memory, book, counts)
+		p.Measure(service, logCopy, promises, counts)
 		waiting := &waitingSigner{Signer: service}
 		certificates := loader{from: from, state: state, device: device, replace: service.Replace, holdSecureBoot: service.HoldSecureBoot, counts: counts, waiting: waiting, log: p.Log}
-		examiner := newExaminer(s, file, statementKey.VerifierKey, device, memory, service)
+		examiner := newExaminer(s, file, statementKey.VerifierKey, device, logCopy, service)
 		group, ctx := errgroup.WithContext(ctx)
 		answer := sync.OnceFunc(func() {
 			p.Diagnose(examiner.Findings)
-			group.Go(func() error { return memory.Run(ctx) })
-			group.Go(func() error { return book.Watch(ctx) })
+			group.Go(func() error { return logCopy.Run(ctx) })
+			group.Go(func() error { return promises.Watch(ctx) })
 			answering := bus.WithRevocations(bus.WithHealth(waiting, examiner.report), examiner.revocations)
 			group.Go(func() error { return conn.ServeSigner(ctx, answering) })
 		})

@@ -1,14 +1,38 @@
-package main
+package signerd
 
 import (
 	"fmt"
 	"os"
 	"slices"
 
+	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
+
+// Defaults returns the settings that apply where an operator gives none.
+func Defaults() settings.Signer {
+	return settings.Signer{Log: settings.DefaultLog, NetHSM: settings.NetHSM{Workers: 2}}
+}
+
+// keyUses returns the tables of both kinds.
+func keyUses(s settings.Signer) signingkey.Uses {
+	var u signingkey.Uses
+	for _, c := range s.Certificates {
+		u.OpenPGP = append(u.OpenPGP, signingkey.Key{File: c.File, ID: c.Key})
+	}
+	for _, c := range s.SecureBoot {
+		u.SecureBoot = append(u.SecureBoot, signingkey.Key{File: c.File, ID: c.Key})
+	}
+	return u
+}
+
+// readRevocations returns all that the signer's files have now.
+func readRevocations(s settings.Signer) openpgp.Revocations {
+	return signingkey.Revocations(keyUses(s).OpenPGP, signingkey.State(s.State))
+}
 
 // settingsFile tells how the file of a running signer has changed. Flags and variables play no part.
 type settingsFile struct {
@@ -22,7 +46,7 @@ func watchSettings(from config.Source) settingsFile {
 	return f
 }
 
-func (f settingsFile) read() (settings.Signer, error) { return config.Load(f.from, defaults()) }
+func (f settingsFile) read() (settings.Signer, error) { return config.Load(f.from, Defaults()) }
 
 // deviceReplaced reports whether the file names another NetHSM than at the start.
 func (f settingsFile) deviceReplaced() bool {
@@ -33,10 +57,12 @@ func (f settingsFile) deviceReplaced() bool {
 // examine reports a result of [settingsFile.read] with which the next start would differ from the last.
 func (f settingsFile) examine(now settings.Signer, unreadable error) []health.Finding {
 	finding := health.Finding{Level: health.Warning, Topic: health.Signer, Name: "settings"}
-	now.NetHSM.Tag, now.NetHSM.Boot = f.first.NetHSM.Tag, f.first.NetHSM.Boot // the signer does not use them
+	now.NetHSM.Tag = f.first.NetHSM.Tag // the signer does not use these two
+	now.NetHSM.Boot = f.first.NetHSM.Boot
 	switch {
 	case unreadable != nil:
-		finding.Text, finding.Detail = "the signer cannot read its settings any more", unreadable.Error()
+		finding.Text = "the signer cannot read its settings any more"
+		finding.Detail = unreadable.Error()
 		finding.Advice = "fix the file, or the signer will not start again"
 	case !slices.Equal(devices(now), devices(f.first)):
 		finding.Text = "the running signer has other settings for its device than its file"

@@ -1,4 +1,4 @@
-package main
+package signerd
 
 import (
 	"context"
@@ -12,26 +12,26 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// passes reports whether a device's error ends by itself, or when a person has seen to the device.
-func passes(err error) bool {
+// isTemporary reports whether a device's error ends by itself, or when a person has seen to the device.
+func isTemporary(err error) bool {
 	return errors.Is(err, key.ErrUnavailable) || errors.Is(err, key.ErrLocked) || errors.Is(err, key.ErrThrottled) ||
 		errors.Is(err, key.ErrUnauthorized) || errors.Is(err, context.DeadlineExceeded)
 }
 
 // awaitDevice waits for a device that is away, not operational or refuses the credentials. It asks
-// for a key, which need not exist, and calls tell with each new reason. Its error is that of ctx.
-func awaitDevice(ctx context.Context, device key.Device, id string, log *slog.Logger, tell func(reason error)) error {
-	told := ""
+// for a key, which need not exist, and calls onWait with each new reason. Its error is that of ctx.
+func awaitDevice(ctx context.Context, device key.Device, id string, log *slog.Logger, onWait func(reason error)) error {
+	lastLogged := ""
 	pauses := retry.Pauses{First: devicePause, Longest: devicePause}
 	for {
 		_, err := device.Open(ctx, id)
-		if !passes(err) {
+		if !isTemporary(err) {
 			return ctx.Err()
 		}
-		if reason := err.Error(); reason != told {
+		if reason := err.Error(); reason != lastLogged {
 			log.WarnContext(ctx, "waiting for the device", slog.Any("reason", err))
-			tell(err)
-			told = reason
+			onWait(err)
+			lastLogged = reason
 		}
 		if err := pauses.Wait(ctx); err != nil {
 			return err

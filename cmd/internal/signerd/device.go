@@ -1,4 +1,4 @@
-package main
+package signerd
 
 import (
 	"context"
@@ -48,7 +48,8 @@ func openDevice(s settings.Signer, log *slog.Logger) (key.Device, error) {
 		setting, value := d.location()
 		all = append(all, setting)
 		if value != "" {
-			set, configured = append(set, setting), d
+			set = append(set, setting)
+			configured = d
 		}
 	}
 	switch len(set) {

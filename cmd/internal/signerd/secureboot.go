@@ -1,4 +1,4 @@
-package main
+package signerd
 
 import (
 	"context"
@@ -60,7 +60,7 @@ func (e *examiner) secureBoot(ctx context.Context, p *policy.Policy, uses signin
 		if !deviceWorks {
 			return nil
 		}
-		if _, err := openCertified(ctx, e.device, uses, id, c); !passes(err) {
+		if _, err := openCertified(ctx, e.device, uses, id, c); !isTemporary(err) {
 			return err
 		}
 		return nil

@@ -1,4 +1,4 @@
-package main
+package signerd
 
 import (
 	"bytes"
@@ -15,6 +15,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/test/signertest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/key"
 )
 
@@ -26,9 +28,7 @@ func TestTheDevicesOwnCountIsAMetricOfEachCertificate(t *testing.T) {
 	want := func(want map[string]float64) {
 		t.Helper()
 		families, err := registry.Gather()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		got := map[string]float64{}
 		for _, f := range families {
 			for _, m := range f.GetMetric() {
@@ -39,12 +39,12 @@ func TestTheDevicesOwnCountIsAMetricOfEachCertificate(t *testing.T) {
 			t.Errorf("got %v, want %v", got, want)
 		}
 	}
-	stable, lapsed := "reprosign_hsm_signatures "+published(t, in.stable).Fingerprint(), "reprosign_hsm_signatures "+published(t, in.lapsed).Fingerprint()
+	stable, lapsed := "reprosign_hsm_signatures "+signertest.Certificate(in.Stable).Fingerprint(), "reprosign_hsm_signatures "+signertest.Certificate(in.Lapsed).Fingerprint()
 	want(map[string]float64{stable: 2, lapsed: 2})
-	write(t, in.path("state/key-signatures.jsonl"), `{"time":"20`) // a crash cut it short
-	keyRun(t, "extend", in.stable, "--until", inYears(5))
+	signertest.Write(t, in.Path("state/key-signatures.jsonl"), `{"time":"20`) // a crash cut it short
+	in.extend(t)
 	want(map[string]float64{stable: 3, lapsed: 2, "reprosign_hsm_recorded_signatures stable": 1})
-	in.machine.close()
+	in.machine.Close()
 	unread := strings.NewReplacer("_signatures", "_count_unread").Replace
 	want(map[string]float64{unread(stable): 1, unread(lapsed): 1, "reprosign_hsm_recorded_signatures stable": 1})
 }
@@ -57,9 +57,7 @@ func gather(t *testing.T, counts *deviceCounts) func() map[string]float64 {
 	return func() map[string]float64 {
 		t.Helper()
 		families, err := registry.Gather()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		values := map[string]float64{}
 		for _, f := range families {
 			for _, m := range f.GetMetric() {
@@ -142,7 +140,7 @@ func TestADeviceWithoutACountIsAMetricBeforeItHasEverAnswered(t *testing.T) {
 	in := install(t)
 	device := answering{answer: func() (uint64, error) { return 0, key.ErrUnavailable }}
 	counts := newDeviceCounts(t.Context(), device, signingkey.State(t.TempDir()), nil, slog.New(slog.DiscardHandler))
-	counts.withoutCount(signingkey.Uses{OpenPGP: []signingkey.Key{{File: in.stable, ID: "stable"}, {File: in.path("absent"), ID: "retired"}}})
+	counts.withoutCount(signingkey.Uses{OpenPGP: []signingkey.Key{{File: in.Stable, ID: "stable"}, {File: in.Path("absent"), ID: "retired"}}})
 	if got := gather(t, counts)(); !maps.Equal(got, map[string]float64{"uncounted stable": 1}) {
 		t.Errorf("got %v, expected that stable has no count", got)
 	}

@@ -1,4 +1,4 @@
-package main
+package signerd
 
 import (
 	"context"
@@ -10,6 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/service/settings"
+	"github.com/reprosign/reprosign/internal/test/signertest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/key"
 )
 
@@ -50,12 +52,10 @@ func TestOnlyALockedNetHSMIsToBeUnlockedWithACommand(t *testing.T) {
 func TestAReadablePassphraseIsNotTakenForMissingKeys(t *testing.T) {
 	t.Parallel()
 	in := install(t)
-	if err := os.Chmod(in.path("private/signer/passphrase"), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.Chmod(in.Path("private/signer/passphrase"), 0o644))
 	e := examiner{settings: in.machine.settings, device: in.machine.device}
 	list := e.settings.Certificates
-	wantText(t, ofDevice(askDevice(t.Context(), e.device, list), true)[0].Text, "file with its passphrase")
+	signertest.WantText(t, ofDevice(askDevice(t.Context(), e.device, list), true)[0].Text, "file with its passphrase")
 	if held, unusable := e.certificates(t.Context(), nil, list, false); len(held) != len(list) || len(unusable) > 0 {
 		t.Errorf("got %d certificates and %v, expected all and no finding", len(held), unusable)
 	}
@@ -64,7 +64,7 @@ func TestAReadablePassphraseIsNotTakenForMissingKeys(t *testing.T) {
 func TestChangedSettingsOfTheDeviceAreReported(t *testing.T) {
 	t.Parallel()
 	in := install(t)
-	file, first := watchSettings(config.Source{File: in.settings}), content(t, in.settings)
+	file, first := watchSettings(config.Source{File: in.Settings}), signertest.Content(in.Settings)
 	for _, test := range []struct{ before, after, expected string }{
 		{"https://127.0.0.1", "https://hsm.invalid", "other settings for its device"},
 		{"sha256:", "sha256:0", "other settings for its device"},
@@ -72,7 +72,7 @@ func TestChangedSettingsOfTheDeviceAreReported(t *testing.T) {
 		{"user =", "boot = 'attended', user =", ""},
 		{`"lapsed"`, `"other"`, ""},
 	} {
-		write(t, in.settings, strings.Replace(first, test.before, test.after, 1))
+		signertest.Write(t, in.Settings, strings.Replace(first, test.before, test.after, 1))
 		got := file.examine(file.read())
 		if (len(got) == 0) != (test.expected == "") || !strings.Contains(fmt.Sprint(got), test.expected) {
 			t.Errorf("%s: got %v, expected %q", test.after, got, test.expected)

@@ -1,4 +1,4 @@
-package main
+package signerd
 
 import (
 	"cmp"
@@ -28,14 +28,14 @@ type examiner struct {
 	file     settingsFile
 	key      attest.VerifierKey // the statement key
 	device   key.Device
-	memory   *ledger.Ledger
+	logCopy  *ledger.Ledger
 	service  *signer.Signer
 
 	checkpoint atomic.Pointer[[]byte] // the newest that the ledger has verified
 }
 
-func newExaminer(s settings.Signer, file settingsFile, own attest.VerifierKey, device key.Device, memory *ledger.Ledger, service *signer.Signer) *examiner {
-	e := &examiner{settings: s, file: file, key: own, device: device, memory: memory, service: service}
+func newExaminer(s settings.Signer, file settingsFile, own attest.VerifierKey, device key.Device, logCopy *ledger.Ledger, service *signer.Signer) *examiner {
+	e := &examiner{settings: s, file: file, key: own, device: device, logCopy: logCopy, service: service}
 	e.Recent = health.NewRecent(e.examine)
 	return e
 }
@@ -74,7 +74,7 @@ func (e *examiner) examine(ctx context.Context) []health.Finding {
 	}
 	held, unusable := e.certificates(ctx, e.service.Held(), configured.Certificates, works)
 	// A signer that has halted, or is still reading the log, may not know the newest policy.
-	checkpoint, newest, err := e.memory.Verified(ctx)
+	checkpoint, newest, err := e.logCopy.Verified(ctx)
 	if err == nil {
 		e.checkpoint.Store(&checkpoint)
 	}
@@ -88,11 +88,11 @@ func (e *examiner) examine(ctx context.Context) []health.Finding {
 // examineLog reads the log now. An idle ledger would notice an old database only when its
 // question for new entries times out.
 func (e *examiner) examineLog(ctx context.Context) health.Finding {
-	const patience = 5 * time.Second // the device needs its share of the time
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	const timeout = 5 * time.Second // the device needs its share of the time
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	err := e.memory.Ask(ctx, 0, nil, func(ledger.View) error { return nil })
-	halted := e.memory.Ready(ctx)
+	err := e.logCopy.Ask(ctx, 0, nil, func(ledger.View) error { return nil })
+	halted := e.logCopy.Ready(ctx)
 	f := health.Finding{Level: health.Stopped, Topic: health.Signer}
 	switch {
 	case errors.Is(halted, ledger.ErrShrunk):
@@ -102,16 +102,22 @@ func (e *examiner) examineLog(ctx context.Context) health.Finding {
 		f = health.Forked("the signer has verified other entries than the database has")
 		f.Detail = halted.Error()
 	case errors.Is(halted, translog.ErrPinNotLogged):
-		f.Text, f.Detail = "the signer has halted until its pinned policy is in the log", halted.Error()
+		f.Text = "the signer has halted until its pinned policy is in the log"
+		f.Detail = halted.Error()
 		f.Advice = "if the log waits for witnesses, as after a restore, the signer continues when they cosign; otherwise submit that policy"
 	case halted != nil:
-		f.Text, f.Detail = "the signer has halted", halted.Error()
+		f.Text = "the signer has halted"
+		f.Detail = halted.Error()
 		f.Advice = "`reprosign doctor` on its machine names the reason; docs/operate/troubleshooting.md, \"The signer has halted\", says what to do"
 	case err != nil:
 		// It passes by itself, or another finding has the cause.
-		f.Topic, f.Name, f.Text, f.Detail = health.Process, "signer", "the signer has not read the whole log", err.Error()
+		f.Topic = health.Process
+		f.Name = "signer"
+		f.Text = "the signer has not read the whole log"
+		f.Detail = err.Error()
 	default:
-		f.Level, f.Text = health.OK, "the signer has read the whole log"
+		f.Level = health.OK
+		f.Text = "the signer has read the whole log"
 	}
 	return f
 }
@@ -150,7 +156,7 @@ func (e *examiner) certificates(ctx context.Context, loaded []*openpgp.Certifica
 		switch {
 		case i >= 0 && errors.Is(err, key.ErrMisconfigured):
 			held = slices.Delete(held, i, i+1) // its key was deleted from the device
-		case i < 0 && passes(err):
+		case i < 0 && isTemporary(err):
 			held = append(held, file) // it is loaded when the device is back
 		}
 	}
@@ -166,7 +172,9 @@ func ofDevice(err error, isNetHSM bool) []health.Finding {
 	case errors.Is(err, key.ErrNoCount):
 		return []health.Finding{f, health.Uncounted}
 	}
-	f.Level, f.Text, f.Detail = health.Stopped, deviceFault(err), err.Error()
+	f.Level = health.Stopped
+	f.Text = deviceFault(err)
+	f.Detail = err.Error()
 	f.Advice = "docs/operate/troubleshooting.md, \"The HSM does not sign\", says what to do; signing then continues by itself"
 	if isNetHSM && errors.Is(err, key.ErrLocked) {
 		f.Advice = "if it is locked, run `reprosign hsm unlock` on the signer's machine; otherwise " + f.Advice

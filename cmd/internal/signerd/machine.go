@@ -1,4 +1,4 @@
-package main
+package signerd
 
 import (
 	"cmp"
@@ -26,17 +26,17 @@ import (
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// machine is the signer on this machine, for a command that a person runs beside it.
-type machine struct {
+// Machine is the signer on this machine, for a command that a person runs beside it.
+type Machine struct {
 	file     string // of the settings; empty if there is no signer here
 	settings settings.Signer
 	stderr   io.Writer
 	device   key.Device // nil until a key is needed
 }
 
-// openMachine reads the signer's settings. Call close after use.
-func openMachine(file string, environ []string, stderr io.Writer) (*machine, error) {
-	s, err := config.Load(config.Source{File: file, Environ: environ}, defaults())
+// OpenMachine reads the signer's settings. Call Close after use.
+func OpenMachine(file string, environ []string, stderr io.Writer) (*Machine, error) {
+	s, err := config.Load(config.Source{File: file, Environ: environ}, Defaults())
 	if err != nil {
 		return nil, &program.UsageError{Err: err}
 	}
@@ -46,12 +46,12 @@ func openMachine(file string, environ []string, stderr io.Writer) (*machine, err
 			*secret = filepath.Join(filepath.Dir(file), "private", "signer", "passphrase")
 		}
 	}
-	return &machine{file: file, settings: s, stderr: stderr}, nil
+	return &Machine{file: file, settings: s, stderr: stderr}, nil
 }
 
-// findMachine is openMachine for the settings that list the certificate in a file, or else for the
+// FindMachine is OpenMachine for the settings that list the certificate in a file, or else for the
 // first that exist. It looks where reprosign init puts them.
-func findMachine(certificate string, environ []string, stderr io.Writer) (*machine, error) {
+func FindMachine(certificate string, environ []string, stderr io.Writer) (*Machine, error) {
 	fingerprint, err := signingkey.Fingerprint(certificate)
 	if err != nil {
 		return nil, err
@@ -60,7 +60,7 @@ func findMachine(certificate string, environ []string, stderr io.Writer) (*machi
 	if i := slices.IndexFunc(environ, func(v string) bool { return strings.HasPrefix(v, config.FileVariable+"=") }); i >= 0 {
 		dirs = append(dirs, filepath.Dir(strings.TrimPrefix(environ[i], config.FileVariable+"=")))
 	}
-	var first *machine
+	var first *Machine
 	for _, dir := range append(dirs, "/etc/reprosign") {
 		file, err := settingsIn(dir)
 		if err != nil {
@@ -70,7 +70,7 @@ func findMachine(certificate string, environ []string, stderr io.Writer) (*machi
 			fmt.Fprintf(stderr, "ignoring %s: %v; to use it, name it with --config\n", file, err)
 			continue
 		}
-		m, err := openMachine(file, environ, stderr)
+		m, err := OpenMachine(file, environ, stderr)
 		if err != nil {
 			return nil, err
 		}
@@ -79,7 +79,7 @@ func findMachine(certificate string, environ []string, stderr io.Writer) (*machi
 		}
 		first = cmp.Or(first, m)
 	}
-	return cmp.Or(first, &machine{stderr: stderr}), nil
+	return cmp.Or(first, &Machine{stderr: stderr}), nil
 }
 
 // settingsIn returns the absolute path of the settings in a directory, if it has some. No directory
@@ -121,7 +121,8 @@ func checkTrusted(path string) error {
 	return nil
 }
 
-func (m *machine) ceremony(stdout io.Writer) signingkey.Ceremony {
+// Ceremony returns what creates and changes the certificates of this signer.
+func (m *Machine) Ceremony(stdout io.Writer) signingkey.Ceremony {
 	return signingkey.Ceremony{
 		Settings: m.file, Keys: keyUses(m.settings).OpenPGP, State: signingkey.State(m.settings.State),
 		Open: m.openKey, OpenSecureBoot: m.openSecureBootKey, Facts: m.facts, Policy: sync.OnceValue(m.newestPolicy),
@@ -130,7 +131,7 @@ func (m *machine) ceremony(stdout io.Writer) signingkey.Ceremony {
 }
 
 // newestPolicy returns an empty policy if none can be read: that must not stop a revocation.
-func (m *machine) newestPolicy() *policy.Policy {
+func (m *Machine) newestPolicy() *policy.Policy {
 	trust, err := config.LoadPolicy(m.settings.Policy)
 	if err != nil || ledger.RecallPolicies(m.settings.State, trust) != nil {
 		return &policy.Policy{}
@@ -139,7 +140,7 @@ func (m *machine) newestPolicy() *policy.Policy {
 }
 
 // openKey opens a key for OpenPGP.
-func (m *machine) openKey(ctx context.Context, id string) (crypto.Signer, error) {
+func (m *Machine) openKey(ctx context.Context, id string) (crypto.Signer, error) {
 	if err := m.connect(); err != nil {
 		return nil, err
 	}
@@ -153,7 +154,7 @@ func (m *machine) openKey(ctx context.Context, id string) (crypto.Signer, error)
 	return key.Signer(ctx, k), nil
 }
 
-func (m *machine) openSecureBootKey(ctx context.Context, id string) (crypto.Signer, error) {
+func (m *Machine) openSecureBootKey(ctx context.Context, id string) (crypto.Signer, error) {
 	if err := m.connect(); err != nil {
 		return nil, err
 	}
@@ -164,7 +165,7 @@ func (m *machine) openSecureBootKey(ctx context.Context, id string) (crypto.Sign
 	return key.SHA256Signer(ctx, k), nil
 }
 
-func (m *machine) connect() (err error) {
+func (m *Machine) connect() (err error) {
 	if m.device == nil {
 		m.device, err = openDevice(m.settings, slog.New(slog.NewTextHandler(m.stderr, nil)))
 	}
@@ -178,11 +179,12 @@ func adviseStart(err error) error {
 	return err
 }
 
-func (m *machine) facts(take func(translog.Fact) error) error {
+func (m *Machine) facts(take func(translog.Fact) error) error {
 	return ledger.ReadFacts(m.settings.State, take)
 }
 
-func (m *machine) close() {
+// Close closes the device, if it was opened.
+func (m *Machine) Close() {
 	if m.device != nil {
 		_ = m.device.Close() // it only gives up connections
 	}

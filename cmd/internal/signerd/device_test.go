@@ -1,4 +1,4 @@
-package main
+package signerd
 
 import (
 	"bytes"
@@ -15,6 +15,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/service/settings"
+	"github.com/reprosign/reprosign/internal/test/signertest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/softkey"
 )
@@ -41,13 +43,9 @@ func TestASignerThatStartsWaitsForItsDeviceAndSaysWhy(t *testing.T) {
 	if err == nil {
 		err = config.WriteKey(filepath.Join(directory, "artifacts.pem"), private)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	device, err := softkey.Open(softkey.Config{Directory: directory, Insecure: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	defer device.Close()
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
@@ -65,15 +63,11 @@ func TestASignerThatStartsWaitsForItsDeviceAndSaysWhy(t *testing.T) {
 }
 
 func TestReadinessSaysWhatIsWrongWithTheDevice(t *testing.T) {
-	soft, file := hsm(t)
-	s, err := config.Load(config.Source{File: file}, defaults())
-	if err != nil {
-		t.Fatal(err)
-	}
+	soft, file := signertest.HSM(t)
+	s, err := config.Load(config.Source{File: file}, Defaults())
+	testkit.Check(t, err)
 	device, err := openDevice(s, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	defer device.Close()
 	check := checkDevice(device, []settings.Certificate{{Key: "deleted"}, {Key: "artifacts"}})
 	if err := check(t.Context()); err != nil {

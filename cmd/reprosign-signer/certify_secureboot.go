@@ -3,6 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/cmd/internal/signerd"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/service/program"
 )
@@ -21,12 +22,12 @@ output. reprosign secure-boot enable creates a key and its certificate in one st
 		Example: `  reprosign-signer certify-secure-boot --config /etc/reprosign/signer.toml --key boot --subject 'Example Secure Boot' --out boot.crt`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			m, err := openMachine(file, environ, cmd.ErrOrStderr())
+			m, err := signerd.OpenMachine(file, environ, cmd.ErrOrStderr())
 			if err != nil {
 				return err
 			}
-			defer m.close()
-			return m.ceremony(cmd.OutOrStdout()).CertifyX509(cmd.Context(), n)
+			defer m.Close()
+			return m.Ceremony(cmd.OutOrStdout()).CertifyX509(cmd.Context(), n)
 		},
 	}
 	cmd.Flags().StringVar(&file, "config", "", "configuration file of the signer (TOML)")

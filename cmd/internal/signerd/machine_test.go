@@ -1,4 +1,4 @@
-package main
+package signerd
 
 import (
 	"errors"
@@ -7,6 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/reprosign/reprosign/internal/test/signertest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestSettingsThatOthersCanReplaceAreNotFound(t *testing.T) {
@@ -26,22 +29,16 @@ func TestSettingsThatOthersCanReplaceAreNotFound(t *testing.T) {
 		above, err := filepath.EvalSymlinks(t.TempDir())
 		dir := filepath.Join(above, "reprosign")
 		file, certificate := filepath.Join(dir, "signer.toml"), filepath.Join(dir, "stable.asc")
-		if err := errors.Join(err, os.Mkdir(dir, 0o700)); err != nil {
-			t.Fatal(err)
-		}
-		write(t, certificate, content(t, in.stable))
-		write(t, file, content(t, in.path("signer.toml")))
+		testkit.Check(t, errors.Join(err, os.Mkdir(dir, 0o700)))
+		signertest.Write(t, certificate, signertest.Content(in.Stable))
+		signertest.Write(t, file, signertest.Content(in.Path("signer.toml")))
 		if test.link {
 			err = errors.Join(os.Rename(file, file+".real"), os.Symlink(file+".real", file))
 		}
-		if err := errors.Join(err, os.Chmod(file, test.file), os.Chmod(dir, test.dir), os.Chmod(above, test.above)); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, errors.Join(err, os.Chmod(file, test.file), os.Chmod(dir, test.dir), os.Chmod(above, test.above)))
 		var notes strings.Builder
-		m, err := findMachine(certificate, nil, &notes)
-		if err != nil {
-			t.Fatal(err)
-		}
+		m, err := FindMachine(certificate, nil, &notes)
+		testkit.Check(t, err)
 		if (m.file == file) != test.found || strings.Contains(notes.String(), file) == test.found {
 			t.Errorf("%s: found %q, notes %q", name, m.file, notes.String())
 		}

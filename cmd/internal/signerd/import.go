@@ -1,0 +1,114 @@
+package signerd
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/prompt"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
+)
+
+// Import is what the operator says about a key that moves into a NetHSM.
+type Import struct {
+	SecretKey, Fingerprint, Passphrase string // the key's file, which key in it, and the file that opens it
+	Settings                           string // file of the signer
+	Admin, AdminPassphrase             string // who may add keys to the device, and the file with the passphrase
+	Key, Out                           string // id in the device, and file for the certificate
+}
+
+// Run imports the key, and prints its fingerprint. After an interruption it continues where it stopped.
+func (i Import) Run(ctx context.Context, environ []string, stdout, stderr io.Writer) error {
+	m, err := OpenMachine(i.Settings, environ, stderr)
+	if err != nil {
+		return err
+	}
+	s := m.settings
+	if s.NetHSM.URL == "" {
+		return errors.New("no NetHSM is configured: set nethsm.url; a software key would be one more copy")
+	}
+	c, err := netHSMDevice(s.NetHSM).config(slog.New(slog.NewTextHandler(stderr, nil)))
+	if err != nil {
+		return err
+	}
+	old, err := signingkey.ReadExisting(signingkey.ExistingSource{File: i.SecretKey, Fingerprint: i.Fingerprint, Passphrase: func(ctx context.Context, question string) ([]byte, error) {
+		return readPassphrase(ctx, i.Passphrase, "passphrase", question)
+	}})
+	if err != nil {
+		return err
+	}
+	defer old.Forget()
+	if err := keyUses(s).CheckOpenPGP(i.Key, old.Certificate().SigningKey()); err != nil {
+		return err
+	}
+	written, err := i.isWritten(old.Certificate())
+	if err != nil {
+		return err
+	}
+	old.Describe(stderr)
+	held, err := ceremony.Enter(ceremony.Users{Operator: c, Admin: i.Admin, Record: m.Ceremony(stdout).Record, AdminPassphrase: func() (string, error) {
+		text, err := readPassphrase(ctx, i.AdminPassphrase, "admin-passphrase", "Passphrase of "+i.Admin+" on the device")
+		return loginOf(text), err
+	}})
+	if err != nil {
+		return err
+	}
+	defer held.Close()
+	if err := held.Import(ctx, i.Key, old, written); err != nil {
+		return err
+	}
+	if err := old.KeepSubkeys(i.Out, func(format string, args ...any) { fmt.Fprintf(stderr, format+"\n", args...) }); err != nil {
+		return err
+	}
+	if !written { // the file comes last: where it is, the device has been seen to sign
+		const mode = 0o644
+		if err := durable.Install(i.Out, old.Certificate().Armor(), mode); err != nil {
+			return fmt.Errorf("the key is imported, but writing the certificate failed; run the command again: %w", err)
+		}
+	}
+	fmt.Fprintf(stderr, `The device signs with this key, and %s contains its certificate. What you have to do now:
+- Add a table [[certificate]] with this file and key = %q to the signer's settings, and the fingerprint on standard output to the policy.
+`, i.Out, i.Key)
+	old.Advise(stderr)
+	_, err = fmt.Fprintln(stdout, old.Certificate().Fingerprint())
+	return err
+}
+
+// isWritten reports whether the certificate is in its file. Another content is an error.
+func (i Import) isWritten(c *openpgp.Certificate) (bool, error) {
+	found, err := os.ReadFile(i.Out)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return false, nil
+	case err != nil:
+		return false, fmt.Errorf("looking for an earlier import: %w", err)
+	case !bytes.Equal(found, c.Armor()):
+		return false, fmt.Errorf("%s exists already, is not this key's certificate as it is now, and is not replaced: name another file", i.Out)
+	}
+	return true, nil
+}
+
+// readPassphrase reads a passphrase from a file, or asks for it on the terminal,
+// which need not be standard input: the key may come from there.
+func readPassphrase(ctx context.Context, file, flag, question string) ([]byte, error) {
+	if file != "" {
+		if err := config.CheckSecretFlag(flag, file); err != nil {
+			return nil, err
+		}
+		return config.ReadPassphraseFile(file)
+	}
+	text, err := prompt.Secret(ctx, question)
+	if errors.Is(err, prompt.ErrNoTerminal) {
+		return nil, fmt.Errorf("no terminal to ask for a passphrase, and no file named with --passphrase or --admin-passphrase: %w", err)
+	}
+	return text, err
+}

@@ -1,0 +1,116 @@
+package signertest
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// KeyPassphrase protects the keys that gpg makes here with one.
+const KeyPassphrase = "correct horse battery"
+
+// Tool runs a program of a Debian package.
+func Tool(t *testing.T, pkg, home, name string, arguments ...string) (string, error) {
+	t.Helper()
+	path, err := exec.LookPath(name)
+	if err != nil {
+		t.Fatalf("%s is missing: install the Debian package %s", name, pkg)
+	}
+	cmd := exec.CommandContext(t.Context(), path, arguments...)
+	cmd.Env = append(os.Environ(), "GNUPGHOME="+home, "LC_ALL=C")
+	out, err := cmd.CombinedOutput()
+	return string(out), err
+}
+
+// GPGHome makes a directory for gpg, with a path that is short enough for its sockets.
+func GPGHome(t *testing.T) string {
+	t.Helper()
+	home, err := os.MkdirTemp("/tmp", "pgp") //nolint:usetesting // t.TempDir is too long for a socket
+	testkit.Check(t, err)
+	// Without it the agent takes seconds to find out how long to hash passphrases.
+	Write(t, filepath.Join(home, "gpg-agent.conf"), "s2k-count 65536\n")
+	Write(t, filepath.Join(home, "gpg.conf"), "disable-dirmngr\n")
+	t.Cleanup(func() {
+		kill := exec.Command("gpgconf", "--kill", "all") // t.Context is over by now
+		kill.Env = append(os.Environ(), "GNUPGHOME="+home)
+		if out, err := kill.CombinedOutput(); err != nil {
+			t.Errorf("ending gpg-agent: %v\n%s", err, out)
+		}
+		if err := os.RemoveAll(home); err != nil {
+			t.Error(err)
+		}
+	})
+	return home
+}
+
+// GPG runs gpg, which must succeed.
+func GPG(t *testing.T, home string, arguments ...string) string {
+	t.Helper()
+	out, err := Tool(t, "gpg", home, "gpg", append([]string{"--batch", "--no-tty", "--status-fd", "1", "--pinentry-mode", "loopback"}, arguments...)...)
+	if err != nil {
+		t.Fatalf("gpg %v: %v\n%s", arguments, err, out)
+	}
+	return out
+}
+
+// OldKey is a key that users trust already: gpg's directory, where it lies, and
+// the fingerprints of primary key and subkeys.
+type OldKey struct {
+	Home, Passphrase string
+	Fingerprints     []string
+}
+
+// NewOldKey has gpg make a key, with subkeys given as algorithm and usage.
+func NewOldKey(t *testing.T, passphrase, algorithm, usage string, subkeys ...[2]string) OldKey {
+	t.Helper()
+	k := OldKey{Home: GPGHome(t), Passphrase: passphrase}
+	GPG(t, k.Home, "--passphrase", passphrase, "--quick-generate-key", "Old <old@example.org>", algorithm, usage, "1y")
+	k.Find(t)
+	for _, s := range subkeys {
+		GPG(t, k.Home, "--passphrase", passphrase, "--quick-add-key", k.Fingerprints[0], s[0], s[1], "1y")
+	}
+	k.Find(t)
+	return k
+}
+
+// Find reads the fingerprints again.
+func (k *OldKey) Find(t *testing.T) {
+	t.Helper()
+	k.Fingerprints = nil
+	for line := range strings.Lines(GPG(t, k.Home, "--with-colons", "--list-keys")) {
+		if fields := strings.Split(line, ":"); fields[0] == "fpr" {
+			k.Fingerprints = append(k.Fingerprints, fields[9])
+		}
+	}
+}
+
+// Export returns a new file with what gpg writes for the key.
+func (k OldKey) Export(t *testing.T, arguments ...string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "exported")
+	GPG(t, k.Home, append([]string{"--passphrase", k.Passphrase, "--output", path}, append(arguments, k.Fingerprints[0])...)...)
+	testkit.Check(t, os.Chmod(path, 0o600))
+	return path
+}
+
+// Revocation returns a file with the revocation certificate that gpg made with the key.
+func (k OldKey) Revocation(t *testing.T) string {
+	t.Helper()
+	_, armored, _ := strings.Cut(Content(filepath.Join(k.Home, "openpgp-revocs.d", k.Fingerprints[0]+".rev")), "\n:")
+	file := filepath.Join(t.TempDir(), "revocation.asc")
+	Write(t, file, armored)
+	return file
+}
+
+// RevokeSubkey has gpg revoke a subkey, counted from 1.
+func (k OldKey) RevokeSubkey(t *testing.T, n int) {
+	t.Helper()
+	answers := filepath.Join(t.TempDir(), "answers")
+	Write(t, answers, fmt.Sprintf("key %d\nrevkey\ny\n1\n\ny\nsave\n", n))
+	GPG(t, k.Home, "--command-file", answers, "--edit-key", k.Fingerprints[0])
+}
