@@ -17,8 +17,7 @@ const (
 	// whoever works on a job extends its lease well before it ends.
 	signLease = 30 * time.Second
 
-	longestRetry  = 30 * time.Second
-	retryDoubling = 10 // enough doublings of firstPause to pass longestRetry
+	longestRetry = 30 * time.Second
 )
 
 // job is a leased step towards the signatures of a release, an index or an approval.
@@ -75,7 +74,7 @@ func (c *Coordinator) retryOrRefuse(ctx context.Context, q *queue, j job, why er
 	if !anew && q.failures.isFinal(j, why) {
 		return j.refuse(ctx, why)
 	}
-	pause := min(firstPause<<min(j.attempts, retryDoubling), longestRetry)
+	pause := retry.Backoff(firstPause, longestRetry, j.attempts)
 	if isRefusal(why) { // it was not final, and the next try tells
 		pause = notReadyPause
 	}

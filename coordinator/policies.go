@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
@@ -186,10 +187,8 @@ func (c *Coordinator) loadPolicies(ctx context.Context) error {
 		return nil
 	}
 	if c.parties.onPolicy != nil && now.Serial != c.parties.first {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(answersUnderWay):
+		if err := retry.Sleep(ctx, answersUnderWay); err != nil {
+			return err
 		}
 		if err := c.parties.onPolicy(ctx, now); err != nil {
 			return fmt.Errorf("applying policy %d to the bus: %w", now.Serial, err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-json-experiment/json"
 
+	"github.com/reprosign/reprosign/internal/base/httpclient"
 	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
@@ -58,10 +59,7 @@ func (w *webhook) try(ctx context.Context, body []byte) error {
 	req.Header.Set("Content-Type", "application/json")
 	res, err := w.client.Do(req)
 	if err != nil {
-		if urlError := errors.Unwrap(err); urlError != nil {
-			err = urlError // without the URL around it
-		}
-		return fmt.Errorf("posting an alarm: %w", err)
+		return fmt.Errorf("posting an alarm: %w", httpclient.WithoutURL(err))
 	}
 	defer res.Body.Close()
 	if res.StatusCode < 200 || res.StatusCode > 299 {

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprosign/reprosign/internal/base/httpclient"
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/pure/decompress"
 )
@@ -76,20 +77,10 @@ func Open(where string) (Source, error) {
 // newClient returns a client that asks the named host and nobody else: where a
 // log stands is for its operator to say, not for whoever answers there.
 func newClient() *http.Client {
-	transport := &http.Transport{
-		Proxy:                 http.ProxyFromEnvironment,
-		MaxIdleConnsPerHost:   maxIdle,
-		IdleConnTimeout:       time.Minute,
-		TLSHandshakeTimeout:   requestTime,
-		ResponseHeaderTimeout: requestTime,
-		// Content-Encoding is handled here: tlog-tiles lets servers compress
-		// also for those who did not ask.
-		DisableCompression: true,
-	}
-	return &http.Client{
-		Transport:     transport,
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}
+	return httpclient.New(httpclient.Options{
+		Proxy: true, HandshakeTimeout: requestTime, IdleTimeout: time.Minute, MaxIdleConns: maxIdle,
+		RawBody: true, // see readBody: tlog-tiles lets servers compress also for those who did not ask
+	})
 }
 
 // web is a log over HTTP.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
@@ -36,7 +37,7 @@ func (a *Agent) putOff(ctx context.Context, j *job, report backend.Report) (v bu
 	if err != nil {
 		log.ErrorContext(ctx, "reading the record of earlier attempts failed", slog.Any("reason", err))
 	}
-	again = min(a.Retry<<min(t.Failed, 10), longestRetry)
+	again = retry.Backoff(a.Retry, longestRetry, min(t.Failed, 10))
 	next := time.Now().Add(again)
 	t.Failed, t.Running, t.Next = t.Failed+1, false, attest.At(next)
 	t.Took += int64(report.Finished.Sub(report.Started))

@@ -6,12 +6,12 @@ import (
 	"log/slog"
 	"net/url"
 	"path/filepath"
-	"time"
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/box"
 	"github.com/reprosign/reprosign/internal/service/settings"
@@ -77,19 +77,14 @@ func (b *single) keepPostgres(ctx context.Context, log *slog.Logger) error {
 			return nil
 		case <-b.postgres.Exited():
 		}
-		select {
-		case <-ctx.Done():
+		if ctx.Err() != nil {
 			return nil
-		default:
 		}
 		log.ErrorContext(ctx, "private database exited, restarting it")
 		if err := b.postgres.Restart(ctx); err != nil {
 			// Its own children may need a moment to see that it is gone.
 			log.WarnContext(ctx, "starting the private database failed, retrying", slog.Any("reason", err), slog.Any("pause", databasePause))
-			select {
-			case <-ctx.Done():
-			case <-time.After(databasePause):
-			}
+			_ = retry.Sleep(ctx, databasePause) // the loop ends with ctx
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
@@ -83,10 +84,8 @@ func await(ctx context.Context, log *slog.Logger, try func() error, passing ...e
 			said = err.Error()
 			log.WarnContext(ctx, "waiting for the database", slog.Any("reason", err))
 		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(databasePause):
+		if err := retry.Sleep(ctx, databasePause); err != nil {
+			return err
 		}
 	}
 }

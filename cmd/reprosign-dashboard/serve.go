@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator/dashboard"
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/service/observe"
 	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/internal/service/settings"
@@ -106,7 +107,7 @@ func openReader(ctx context.Context, s settings.Dashboard, log *slog.Logger) (*s
 			said = err.Error()
 			log.WarnContext(ctx, "waiting for the database", slog.Any("reason", err))
 		}
-		if err := pause(ctx); err != nil {
+		if err := retry.Sleep(ctx, retryPause); err != nil {
 			return nil, err
 		}
 	}
@@ -130,16 +131,4 @@ func tryReader(ctx context.Context, s settings.Dashboard) (*store.Reader, error)
 		return nil, err
 	}
 	return reader, nil
-}
-
-// pause waits a little, or until ctx ends.
-func pause(ctx context.Context) error {
-	timer := time.NewTimer(retryPause)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

@@ -16,6 +16,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/httpclient"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 	"github.com/reprosign/reprosign/internal/service/program"
@@ -109,7 +111,7 @@ func voter(version *policy.Version, key attest.VerifierKey, now attest.Time) (st
 
 // environments checks what build environments need.
 func environments(ctx context.Context, c *program.Checkup, s settings.Rebuilder, box *sandbox.Sandbox) {
-	err := withAdvice(box.CheckRoots(ctx))
+	err := failure.InlineAdvice(box.CheckRoots(ctx))
 	if s.Packages.Dir == "" {
 		err = errors.New("setting packages.dir is empty, so recipes with a build environment fail here")
 	}
@@ -160,7 +162,7 @@ func workingMirror(ctx context.Context, a policy.Archive) (string, error) {
 }
 
 func reach(ctx context.Context, url string) error {
-	client := &http.Client{Timeout: program.CheckTime}
+	client := httpclient.New(httpclient.Options{Proxy: true, Redirects: true, Timeout: program.CheckTime})
 	request, err := http.NewRequestWithContext(ctx, http.MethodHead, url, http.NoBody)
 	if err != nil {
 		return err

@@ -111,15 +111,7 @@ func openSandbox(ctx context.Context, s settings.Rebuilder, log *slog.Logger) (*
 		Level: level, Insecure: s.Sandbox.Insecure, WorkDir: s.Sandbox.WorkDir, Secrets: secrets, Sockets: sockets,
 		ReadOnly: s.Sandbox.ReadOnly, UIDBase: uint32(s.Sandbox.UIDBase), UIDCount: uint32(s.Sandbox.UIDCount), Log: log,
 	})
-	return box, withAdvice(err)
-}
-
-// withAdvice puts an error's advice into its text, which is all that a log or a check shows.
-func withAdvice(err error) error {
-	for _, advice := range failure.Advice(err) {
-		err = fmt.Errorf("%w; %s", err, advice)
-	}
-	return err
+	return box, failure.InlineAdvice(err)
 }
 
 // secretPaths are the files and directories that no build may read, by absolute

@@ -247,30 +247,18 @@ func (a *Anchorer) anchor(ctx context.Context, u coordinator.Unanchored) error {
 		return ctx.Err() // the lease ends by itself
 	}
 	err = fmt.Errorf("anchoring the decision on release %s: %w", u.Release.Short(), err)
-	// An outage is not the decision's fault: it goes first when that is over.
-	var aside time.Duration
+	aside := retry.Backoff(firstAside, longAside, u.Attempts-1)
 	switch {
 	case errors.Is(err, errUntrusted):
-		aside = asideFor(u.Attempts)
 		a.metrics.failures.WithLabelValues("untrusted").Inc()
 		a.log.ErrorContext(ctx, "answer of the anchor's server does not prove the entry", slog.Any("release", u.Release), slog.Any("reason", err))
 	case errors.Is(err, errUnavailable), errors.Is(err, coordinator.ErrUnavailable):
+		aside = 0 // an outage is not the decision's fault: it goes first when that is over
 		a.metrics.failures.WithLabelValues("unavailable").Inc()
 	default:
-		aside = asideFor(u.Attempts)
 		a.metrics.failures.WithLabelValues("refused").Inc()
 	}
 	return errors.Join(err, a.store.RetryAnchor(ctx, u.Release, err.Error(), aside))
-}
-
-func asideFor(attempts int) time.Duration {
-	aside := firstAside
-	for range attempts - 1 {
-		if aside *= 2; aside >= longAside {
-			return longAside
-		}
-	}
-	return aside
 }
 
 // prove returns a decision's anchor, verified.

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/base/httpclient"
 )
 
 // Bounds of what is asked of the server.
@@ -77,19 +77,10 @@ func newServer(base, tiles string, key attest.VerifierKey) (*server, error) {
 		return nil, err
 	}
 	return &server{
-		http: &http.Client{
-			Transport: &http.Transport{
-				Proxy:               http.ProxyFromEnvironment,
-				DialContext:         (&net.Dialer{Timeout: connectTime}).DialContext,
-				TLSHandshakeTimeout: connectTime,
-				MaxIdleConnsPerHost: inFlight,
-				MaxConnsPerHost:     inFlight,
-				IdleConnTimeout:     idleTime,
-				ForceAttemptHTTP2:   true,
-			},
-			// An answer from elsewhere is no answer of the server that was configured.
-			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		},
+		// No redirects: an answer from elsewhere is no answer of the server that was configured.
+		http: httpclient.New(httpclient.Options{
+			Proxy: true, DialTimeout: connectTime, HandshakeTimeout: connectTime, IdleTimeout: idleTime, MaxConns: inFlight,
+		}),
 		base: base, add: write.JoinPath(addPath).String(), tiles: read.String(), key: key,
 	}, nil
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
@@ -140,7 +141,7 @@ func (ts *templates) functions() template.FuncMap {
 		"prose":    prose,
 		"cell":     lookOfCell,
 		"version":  wholeVersion,
-		"quote":    quote,
+		"quote":    words.Shell, // people copy commands with names of artifacts
 		"commands": commands,
 		"plural":   plural,
 		"groups":   groups,
@@ -242,18 +243,6 @@ func size(n int64) string {
 		}
 	}
 	return fmt.Sprintf("%.1f %s", value, unit)
-}
-
-// quote writes a word as a shell takes it: names of artifacts may hold what a
-// shell would act on, and people copy these lines.
-func quote(word string) string {
-	plain := func(r rune) bool {
-		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("._+-:@%=,/", r)
-	}
-	if word != "" && strings.IndexFunc(word, func(r rune) bool { return !plain(r) }) < 0 {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }
 
 func plural(n int, one, many string) string {

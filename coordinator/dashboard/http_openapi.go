@@ -119,8 +119,8 @@ func (b *Board) description(*http.Request) (any, error) {
 // schemas are JSON schemas of structs, by name.
 type schemas object
 
-// words are the values of types that have a fixed list of them.
-var words = map[reflect.Type]any{
+// enums are the values of types that have a fixed list of them.
+var enums = map[reflect.Type]any{
 	reflect.TypeFor[coordinator.State]():  states,
 	reflect.TypeFor[coordinator.Result](): []coordinator.Result{coordinator.ResultEqual, coordinator.ResultDiffers, coordinator.ResultUnknown, coordinator.ResultFailed, coordinator.ResultWaiting},
 }
@@ -156,7 +156,7 @@ func (s schemas) of(t reflect.Type) object {
 	case reflect.Bool:
 		return object{"type": "boolean"}
 	case reflect.String:
-		if all := words[t]; all != nil {
+		if all := enums[t]; all != nil {
 			return object{"type": "string", "enum": all}
 		}
 		return object{"type": "string"}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
 // Bounds of waiting.
@@ -89,10 +91,7 @@ func (b *Board) Run(ctx context.Context) {
 			b.log.WarnContext(ctx, "reading updates of releases failed, retrying", slog.Any("reason", err))
 			again = time.After(lookAgain)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(calm):
-		}
+		_ = retry.Sleep(ctx, calm) // the loop ends with ctx
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/base/httpclient"
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/service/observe"
@@ -115,13 +116,7 @@ func Open(c Config) (*Sequencer, error) {
 	s := &Sequencer{
 		store: c.Store, trust: c.Trust, keyOf: c.KeyOf, endpoints: map[string]string{}, timeout: cmp.Or(c.Timeout, DefaultTimeout),
 		log: c.Log, metrics: newMetrics(), key: c.Key, witnesses: map[string]*witness{},
-		http: &http.Client{
-			Transport: &http.Transport{
-				Proxy: http.ProxyFromEnvironment, MaxIdleConnsPerHost: 1, IdleConnTimeout: idleTimeout,
-				TLSHandshakeTimeout: DefaultTimeout, ForceAttemptHTTP2: true,
-			},
-			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		},
+		http: httpclient.New(httpclient.Options{Proxy: true, HandshakeTimeout: DefaultTimeout, IdleTimeout: idleTimeout, MaxIdleConns: 1}),
 	}
 	for _, e := range c.Witnesses {
 		u, err := url.Parse(e.URL)

@@ -3,6 +3,8 @@ package store
 import (
 	"context"
 	"time"
+
+	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
 const (
@@ -45,10 +47,7 @@ func (r *Reader) compare(ctx context.Context, tell func()) {
 func every(ctx context.Context, pause time.Duration, do func()) {
 	for ctx.Err() == nil {
 		do()
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		_ = retry.Sleep(ctx, pause) // the loop ends with ctx
 	}
 }
 

@@ -10,9 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"strconv"
 	"time"
@@ -21,6 +19,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/base/httpclient"
 )
 
 // Bounds of a request.
@@ -55,21 +54,11 @@ func newSender(r Receiver, public *url.URL) (*sender, error) {
 	const idBytes = 8
 	id := sha256.Sum256([]byte(r.URL))
 	return &sender{
-		http: &http.Client{
-			Transport: &http.Transport{
-				Proxy:                  http.ProxyFromEnvironment,
-				DialContext:            (&net.Dialer{Timeout: connectTime}).DialContext,
-				TLSHandshakeTimeout:    connectTime,
-				MaxResponseHeaderBytes: maxHeader,
-				MaxConnsPerHost:        inFlight,
-				MaxIdleConnsPerHost:    inFlight,
-				IdleConnTimeout:        idleTime,
-				ForceAttemptHTTP2:      true,
-			},
-			// What is said elsewhere is not the word of the receiver that was configured.
-			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-			Timeout:       requestTime,
-		},
+		// No redirects: only the receiver that was configured can accept a notice.
+		http: httpclient.New(httpclient.Options{
+			Proxy: true, DialTimeout: connectTime, HandshakeTimeout: connectTime, Timeout: requestTime, IdleTimeout: idleTime,
+			MaxConns: inFlight, MaxHeader: maxHeader,
+		}),
 		url: r.URL, host: u.Host, endpoint: hex.EncodeToString(id[:idBytes]), public: public,
 		key: r.Key, verifier: "whpk_" + base64.StdEncoding.EncodeToString(verifier),
 	}, nil
@@ -82,8 +71,7 @@ func checkURL(s string) (*url.URL, error) {
 	if err != nil || u.Host == "" || u.User != nil || u.Fragment != "" {
 		return nil, errors.New("its URL is not of the form https://host/path")
 	}
-	address, err := netip.ParseAddr(u.Hostname())
-	if here := u.Hostname() == "localhost" || err == nil && address.IsLoopback(); u.Scheme != "https" && (u.Scheme != "http" || !here) {
+	if u.Scheme != "https" && (u.Scheme != "http" || !httpclient.IsLoopback(u)) {
 		return nil, fmt.Errorf("its URL, at %s, must begin with https://; http is for addresses of this machine", u.Host)
 	}
 	return u, nil
@@ -113,11 +101,8 @@ func (s *sender) send(ctx context.Context, n coordinator.Notice) error {
 	request.Header.Set("Webhook-Timestamp", at)
 	request.Header.Set("Webhook-Signature", signatures)
 	answer, err := s.http.Do(request)
-	if failed, ok := errors.AsType[*url.Error](err); ok {
-		return failed.Err // without the URL
-	}
 	if err != nil {
-		return err
+		return httpclient.WithoutURL(err)
 	}
 	defer answer.Body.Close()
 	_, _ = io.CopyN(io.Discard, answer.Body, maxAnswer) // the status has said all

@@ -217,12 +217,5 @@ func (r *receiver) sum(ctx context.Context, notices []coordinator.Notice, errs [
 
 // backOff returns the pause after one more than so many failures.
 func backOff(failures int, longest time.Duration) time.Duration {
-	pause := firstPause
-	for range failures {
-		if pause *= 2; pause >= longest {
-			pause = longest
-			break
-		}
-	}
-	return retry.Jitter(pause)
+	return retry.Jitter(retry.Backoff(firstPause, longest, failures))
 }

@@ -2,7 +2,6 @@ package publisher
 
 import (
 	"context"
-	"crypto/sha256"
 	"crypto/sha512"
 	"errors"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/pure/indexfile"
@@ -107,14 +107,8 @@ func holds(path string, want bus.RepositoryFile) (bool, error) {
 	if err != nil || !info.Mode().IsRegular() || info.Size() != want.Size {
 		return false, err
 	}
-	f, err := os.Open(path)
-	if err != nil {
-		return false, err
-	}
-	defer f.Close()
-	h := sha256.New()
-	_, err = io.Copy(h, f)
-	return attest.Digest(h.Sum(nil)) == want.SHA256, err
+	digest, _, err := osfile.Digest(path)
+	return digest == want.SHA256, err
 }
 
 // Packages calls each for the entries of the index. Lists that are not there are left out.

@@ -2,10 +2,8 @@ package publisher
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net/url"
 	"os"
@@ -15,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/bus"
 )
@@ -108,9 +107,8 @@ func hasFile(dir, name string, want bus.RepositoryFile) (bool, error) {
 		return false, err
 	}
 	defer f.Close()
-	h := sha256.New()
-	_, err = io.Copy(h, f)
-	return attest.Digest(h.Sum(nil)) == want.SHA256, err
+	digest, _, err := osfile.ReadDigest(f)
+	return digest == want.SHA256, err
 }
 
 // indexesOf returns the signed indexes that a build environment names. Agents need them too. They

@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/source/archive/pacman"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -152,7 +153,7 @@ func makepkgConfigOf(job Job, site *Site) string {
 		}
 	}
 	for _, variable := range slices.Sorted(maps.Keys(values)) {
-		fmt.Fprintf(&b, "%s='%s'\n", variable, strings.ReplaceAll(values[variable], "'", `'\''`))
+		fmt.Fprintf(&b, "%s=%s\n", variable, words.ShellQuote(values[variable]))
 	}
 	// Patterns admit nothing in these that a shell would read otherwise.
 	fmt.Fprintf(&b, "BUILDENV=(%s)\nOPTIONS=(%s)\n", job.Recipe.Parameters["buildenv"], job.Recipe.Parameters["options"])

@@ -6,13 +6,14 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"runtime"
 	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/process"
 )
 
 // maxEnvironmentValue is the limit of package attest on one value.
@@ -63,14 +64,9 @@ func environment(ctx context.Context, b Backend, job Job) (map[string]string, er
 }
 
 func osRelease() string {
-	data, err := os.ReadFile("/etc/os-release")
+	fields, err := osfile.ReadOSRelease("/etc/os-release")
 	if err != nil {
 		return "unknown"
-	}
-	fields := map[string]string{}
-	for line := range strings.Lines(string(data)) {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
-		fields[name] = strings.Trim(value, `"'`)
 	}
 	return strings.TrimSpace(fields["ID"] + " " + fields["VERSION_ID"])
 }
@@ -90,17 +86,15 @@ func cpuModel() string {
 
 // output runs one of the agent's own programs in a closed environment. Without HOME it leaves no files behind.
 func output(ctx context.Context, name string, args ...string) (string, error) {
-	cmd := exec.CommandContext(ctx, name, args...)
-	cmd.Env = []string{"PATH=/usr/bin:/bin", "LC_ALL=C.UTF-8", "GOENV=off", "GOTOOLCHAIN=local", "GOFLAGS="}
-	cmd.Dir = "/"
-	out, err := cmd.Output()
+	env := []string{"PATH=/usr/bin:/bin", "LC_ALL=C.UTF-8", "GOENV=off", "GOTOOLCHAIN=local", "GOFLAGS="}
+	out, _, err := process.Tool{Program: name, Args: args, Dir: "/", Env: env}.Output(ctx)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
 		return "", Fault(attest.CauseConfiguration, "install "+name+", or change the setting that names it", fmt.Errorf("running %s: %w", name, err))
 	}
 	if err != nil {
 		return "", fmt.Errorf("running %s: %w", name, err)
 	}
-	return string(out), nil
+	return out, nil
 }
 
 func firstLine(s string) string {

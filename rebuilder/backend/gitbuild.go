@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/source/project"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -41,7 +42,7 @@ func (git) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sandb
 	if c.Go != nil {
 		maps.Copy(env, goEnvironment(site, ""))
 		// An image has a search path of its own, which only the shell knows.
-		script = append(script, "export PATH="+shellWord(env["PATH"])+`"$PATH"`)
+		script = append(script, "export PATH="+words.ShellQuote(env["PATH"])+`"$PATH"`)
 		delete(env, "PATH")
 	}
 	steps := c.Steps(job.Source, job.Version, c.submodules)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/source/gomodules"
 )
 
@@ -107,8 +108,6 @@ func goProgramsScript(job Job, site *Site, m *gomodules.Module) (string, error) 
 		programs = append(programs, p.Name+":"+p.Dir)
 	}
 	return fmt.Sprintf("out=%s version=%s platforms=%s programs=%s\n%s",
-		shellWord(site.path(outPath)), shellWord("v"+strings.TrimPrefix(job.Version, "v")),
-		shellWord(strings.Join(slices.Compact(platforms), " ")), shellWord(strings.Join(programs, " ")), goPrograms), nil
+		words.ShellQuote(site.path(outPath)), words.ShellQuote("v"+strings.TrimPrefix(job.Version, "v")),
+		words.ShellQuote(strings.Join(slices.Compact(platforms), " ")), words.ShellQuote(strings.Join(programs, " ")), goPrograms), nil
 }
-
-func shellWord(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }

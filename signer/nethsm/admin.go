@@ -222,17 +222,7 @@ func (a *Admin) GetCertificate(ctx context.Context, id string) ([]byte, error) {
 
 // ListKeys returns the ids of the keys in the user's namespace, in no particular order.
 func (a *Admin) ListKeys(ctx context.Context) ([]string, error) {
-	list, err := ask[[]struct {
-		ID string `json:"id"`
-	}](ctx, a, "list_keys", "keys")
-	if err != nil {
-		return nil, fmt.Errorf("listing keys: %w", err)
-	}
-	ids := make([]string, len(*list))
-	for i, item := range *list {
-		ids[i] = item.ID
-	}
-	return ids, nil
+	return a.listIDs(ctx, "keys")
 }
 
 // Metrics returns the device's own counters by name, numbers as text. It wants a user with the role Metrics.

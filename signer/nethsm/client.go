@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprosign/reprosign/internal/base/httpclient"
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/signer/key"
 )
@@ -23,8 +24,9 @@ const (
 	apiPath = "/api/v1/"
 
 	// maxAttempts bounds how often one request is sent, and firstPause, which doubles, how closely.
-	maxAttempts = 3
-	firstPause  = 250 * time.Millisecond
+	maxAttempts  = 3
+	firstPause   = 250 * time.Millisecond
+	longestPause = time.Second
 
 	// breather is how long nothing is sent after the device asked for a pause (429) or broke down (503).
 	breather = time.Second
@@ -74,27 +76,20 @@ func newClient(config Config) (*client, error) {
 	return &client{
 		config:  config,
 		base:    base,
-		http:    &http.Client{Transport: newTransport(config), CheckRedirect: refuseRedirect},
+		http:    newHTTPClient(config),
 		logger:  logger.With(slog.String("device", base.Host)),
 		metrics: newMetrics(base.Host),
 		slots:   make(chan struct{}, config.Workers),
 	}, nil
 }
 
-// newTransport has no proxy, whatever the environment says: passphrases go to the device only.
-func newTransport(config Config) *http.Transport {
-	return &http.Transport{
-		DialContext:         (&net.Dialer{Timeout: connectTimeout, KeepAlive: 15 * time.Second}).DialContext,
-		TLSClientConfig:     config.Trust.tlsConfig(),
-		TLSHandshakeTimeout: connectTimeout,
-		MaxIdleConnsPerHost: config.Workers,
-		MaxConnsPerHost:     config.Workers,
-		IdleConnTimeout:     idleTimeout,
-		DisableCompression:  true,
-	}
+// newHTTPClient uses no proxy and follows no redirect: passphrases go to the device only.
+func newHTTPClient(config Config) *http.Client {
+	return httpclient.New(httpclient.Options{
+		TLS: config.Trust.tlsConfig(), HTTP1: true, RawBody: true,
+		DialTimeout: connectTimeout, HandshakeTimeout: connectTimeout, IdleTimeout: idleTimeout, MaxConns: config.Workers,
+	})
 }
-
-func refuseRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
 // request is one call of the API.
 type request struct {
@@ -123,7 +118,6 @@ type answer struct {
 
 // do sends the request, again if it may be and the network failed. Whatever the device itself answers is final.
 func (c *client) do(ctx context.Context, r request) (*answer, error) {
-	pause := firstPause
 	for attempt := 1; ; attempt++ {
 		a, err := c.withEither(ctx, r)
 		if !r.public {
@@ -135,10 +129,9 @@ func (c *client) do(ctx context.Context, r request) (*answer, error) {
 		}
 		c.metrics.retries.Inc()
 		c.logger.WarnContext(ctx, "retrying a request", slog.String("request", r.name), slog.Int("attempt", attempt), slog.Any("error", err))
-		if err := retry.Sleep(ctx, pause); err != nil {
+		if err := retry.Sleep(ctx, retry.Backoff(firstPause, longestPause, attempt-1)); err != nil {
 			return nil, err
 		}
-		pause *= 2
 	}
 }
 

@@ -22,11 +22,15 @@ func (a *Admin) ListUsers(ctx context.Context) ([]string, error) {
 
 // ListNamespaces returns the ids of all namespaces, in no particular order. Only administrators outside of them may ask.
 func (a *Admin) ListNamespaces(ctx context.Context) ([]string, error) {
+	return a.listIDs(ctx, "namespaces")
+}
+
+func (a *Admin) listIDs(ctx context.Context, what string) ([]string, error) {
 	list, err := ask[[]struct {
 		ID string `json:"id"`
-	}](ctx, a, "list_namespaces", "namespaces")
+	}](ctx, a, "list_"+what, what)
 	if err != nil {
-		return nil, fmt.Errorf("listing namespaces: %w", err)
+		return nil, fmt.Errorf("listing %s: %w", what, err)
 	}
 	ids := make([]string, len(*list))
 	for i, item := range *list {

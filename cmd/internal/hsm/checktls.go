@@ -3,12 +3,12 @@ package hsm
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/httpclient"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
@@ -17,7 +17,7 @@ import (
 func (c *check) tlsKey(ctx context.Context) (trusted bool, err error) {
 	address, trust := c.Settings.NetHSM.URL, c.trust.String()
 	if u, err := url.Parse(address); err == nil && u.Scheme == "http" {
-		if host := u.Hostname(); host != "localhost" && !net.ParseIP(host).IsLoopback() {
+		if !httpclient.IsLoopback(u) {
 			c.add(health.Warning, health.Security, "the connection to the HSM is not encrypted, so passphrases can be read on the way",
 				"use https in nethsm.url, and set nethsm.trust to what reprosign hsm pin shows")
 		}

@@ -2,7 +2,6 @@ package installed
 
 import (
 	"cmp"
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/format/purl"
 )
 
@@ -122,16 +122,9 @@ func (s System) osRelease() map[string]string {
 		return nil
 	}
 	for _, file := range []string{"/etc/os-release", "/usr/lib/os-release"} {
-		data, err := os.ReadFile(filepath.Join(s.root, s.resolve(file)))
-		if err != nil {
-			continue
+		if fields, err := osfile.ReadOSRelease(filepath.Join(s.root, s.resolve(file))); err == nil {
+			return fields
 		}
-		fields := map[string]string{}
-		for line := range strings.Lines(string(data)) {
-			key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
-			fields[key] = strings.Trim(value, `"'`)
-		}
-		return fields
 	}
 	return nil
 }

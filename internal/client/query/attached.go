@@ -3,13 +3,12 @@ package query
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"fmt"
-	"io"
 	"path/filepath"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/derive"
@@ -26,21 +25,15 @@ func FileTarget(path string) (Target, error) {
 	if !userfile.IsPiped(path) {
 		t.File = path
 	}
-	if t.Digest, err = digestOf(f); err != nil {
+	if t.Digest, _, err = osfile.ReadDigest(f); err != nil {
 		return Target{}, fmt.Errorf("hashing %s: %w", path, err)
 	}
 	if file, unfit := derive.ReadSigned(f); unfit == nil && file.LooksAttached() {
-		t.Derived, err = digestOf(file.Value())
+		t.Derived, _, err = osfile.ReadDigest(file.Value())
 		return t, err
 	}
 	t.document, err = readDocument(f)
 	return t, err
-}
-
-func digestOf(r io.Reader) (attest.Digest, error) {
-	h := sha256.New()
-	_, err := io.Copy(h, r)
-	return attest.Digest(h.Sum(nil)), err
 }
 
 // Withdrawable returns the decided releases that hold the target, and the withdrawals that cover it.

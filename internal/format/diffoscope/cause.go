@@ -94,7 +94,7 @@ func subject(found []Kind, only bool) string {
 	for _, k := range found {
 		nouns = append(nouns, string(k))
 	}
-	text := and(nouns) + " differ"
+	text := words.And(nouns) + " differ"
 	if len(found) == 1 {
 		text += "s"
 	}
@@ -159,15 +159,7 @@ func some(names []string) string {
 	if len(names) > most {
 		shown = append(shown, words.Count(len(names)-most, "more file"))
 	}
-	return and(shown)
-}
-
-func and(items []string) string {
-	last := len(items) - 1
-	if last == 0 {
-		return items[0]
-	}
-	return strings.Join(items[:last], ", ") + " and " + items[last]
+	return words.And(shown)
 }
 
 // clip shortens a name or an example in the middle: both ends tell more.

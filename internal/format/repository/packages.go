@@ -1,7 +1,6 @@
 package repository
 
 import (
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -13,9 +12,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
 // plainName matches the names of package files that all clients and web servers read alike.
@@ -49,8 +48,7 @@ func (r *Repository) describe(from string) (listed, error) {
 		return listed{}, err
 	}
 	defer f.Close()
-	h := sha256.New()
-	size, err := io.Copy(h, f)
+	digest, size, err := osfile.ReadDigest(f)
 	if err != nil {
 		return listed{}, err
 	}
@@ -66,7 +64,7 @@ func (r *Repository) describe(from string) (listed, error) {
 	if !plainName.MatchString(name) {
 		return listed{}, fmt.Errorf("%.300q cannot be the name of a file in a repository; build the package with a shorter name and version, of ASCII letters, digits and +-.~", name)
 	}
-	return r.writer.list(path.Join(r.writer.pool(), name), size, attest.Digest(h.Sum(nil)), d, fields), nil
+	return r.writer.list(path.Join(r.writer.pool(), name), size, digest, d, fields), nil
 }
 
 // replaces reports whether clients would take two packages for versions of the same one.
@@ -164,10 +162,9 @@ func (r *Repository) copyIn(data io.Reader, name string) error {
 
 // equal reports whether two files have the same content.
 func equal(a, b io.Reader) bool {
-	ha, hb := sha256.New(), sha256.New()
-	_, err := io.Copy(ha, a)
-	_, other := io.Copy(hb, b)
-	return err == nil && other == nil && [32]byte(ha.Sum(nil)) == [32]byte(hb.Sum(nil))
+	first, _, errA := osfile.ReadDigest(a)
+	second, _, errB := osfile.ReadDigest(b)
+	return errA == nil && errB == nil && first == second
 }
 
 // epochInName is how apt-get download writes an epoch into the name of a file.

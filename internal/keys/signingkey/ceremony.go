@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/base/words"
 )
 
 // Key is a table [[certificate]] or [[secure_boot]] of the signer's settings.
@@ -155,14 +156,14 @@ func (r recording) Sign(random io.Reader, digest []byte, opts crypto.SignerOpts)
 func (y Ceremony) install(c Certificate) string {
 	k, _, found := Find(y.Keys, c.Fingerprint())
 	if !found {
-		return fmt.Sprintf("cp %s FILE    # on the signer's machine; FILE is the certificate in its settings", quote(c.File))
+		return fmt.Sprintf("cp %s FILE    # on the signer's machine; FILE is the certificate in its settings", words.Shell(c.File))
 	}
 	own, ownErr := os.Stat(k.File)
 	given, givenErr := os.Stat(c.File)
 	if ownErr == nil && givenErr == nil && os.SameFile(own, given) {
 		return ""
 	}
-	return fmt.Sprintf("cp %s %s", quote(c.File), quote(k.File))
+	return fmt.Sprintf("cp %s %s", words.Shell(c.File), words.Shell(k.File))
 }
 
 // exportCommand writes the certificates for users.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/base/words"
 )
 
 // Certificate is a published certificate and the file that it is from.
@@ -73,7 +74,7 @@ func (c Certificate) checkValid(now time.Time) error {
 		return err
 	}
 	if end, expired := c.expired(now); expired {
-		return fmt.Errorf("certificate %s expired on %s; extend it first: reprosign-signer key extend %s --until DATE", c.File, date(end), quote(c.File))
+		return fmt.Errorf("certificate %s expired on %s; extend it first: reprosign-signer key extend %s --until DATE", c.File, date(end), words.Shell(c.File))
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/base/words"
 )
 
 // Extend has the device extend the certificate in a file, also one that has expired. It writes the
@@ -62,5 +63,5 @@ func (y Ceremony) extendOffline(c Certificate, until time.Time) error {
   %[2]s --quick-set-expire %[3]s %[5]s %[4]s
   gpg --armor --export %[3]s >extended.asc
 Then, here:
-  reprosign-signer key merge %[1]s extended.asc`, quote(c.File), gpg, c.primary(), c.Fingerprint(), date(until))
+  reprosign-signer key merge %[1]s extended.asc`, words.Shell(c.File), gpg, c.primary(), c.Fingerprint(), date(until))
 }

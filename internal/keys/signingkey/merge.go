@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/base/words"
 )
 
 // Merging names the files of a merge.
@@ -104,7 +105,7 @@ func (y Ceremony) checkMerged(merged, before Certificate) error {
 	}
 	if end, expired := merged.expired(y.Now); expired && merged.offline() {
 		return fmt.Errorf("certificate %s expired on %s, also with the other files; extend both the primary key and the subkey: reprosign-signer key extend %s --until DATE says how",
-			merged.File, date(end), quote(merged.File))
+			merged.File, date(end), words.Shell(merged.File))
 	}
 	return merged.checkValid(y.Now)
 }

@@ -6,8 +6,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
-	"strings"
 
 	"github.com/reprosign/reprosign/internal/base/durable"
 )
@@ -64,14 +62,4 @@ func write(files ...durable.File) error {
 
 func (c Certificate) asFile(mode fs.FileMode) durable.File {
 	return durable.File{Path: c.File, Data: c.Armor(), Mode: mode}
-}
-
-var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
-
-// quote returns a file's name as one word for a shell.
-func quote(name string) string {
-	if plainWord.MatchString(name) {
-		return name
-	}
-	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/base/words"
 )
 
 // Revoking says how a certificate is revoked.
@@ -73,7 +74,7 @@ func (y Ceremony) reportOthers(c Certificate, additions ...[]byte) {
 		switch other, err := Read(k.File); {
 		case err != nil || other.Fingerprint() == c.Fingerprint() || other.Revoked() || !other.With(given).Revoked():
 		case other.With(known).Revoked():
-			y.notef("The revocation also holds for key %s. To list what it signed:\n  reprosign-signer key revoke %s --list", other.Fingerprint(), quote(k.File))
+			y.notef("The revocation also holds for key %s. To list what it signed:\n  reprosign-signer key revoke %s --list", other.Fingerprint(), words.Shell(k.File))
 		default:
 			y.notef("warning: your file also revokes key %s, which still signs; run this command for %s too", other.Fingerprint(), k.File)
 		}
@@ -90,7 +91,7 @@ func (y Ceremony) revocation(ctx context.Context, c Certificate, r Revoking) ([]
   gpg --edit-key %[2]s 'key %[3]s' revkey save
   gpg --armor --export %[2]s >revocation.asc
 Then, here:
-  reprosign-signer key revoke %[1]s --revocation revocation.asc --out %[4]s`, quote(c.File), c.primary(), c.Fingerprint(), quote(r.Out))
+  reprosign-signer key revoke %[1]s --revocation revocation.asc --out %[4]s`, words.Shell(c.File), c.primary(), c.Fingerprint(), words.Shell(r.Out))
 	}
 	k, err := y.key(ctx, c)
 	if err != nil {

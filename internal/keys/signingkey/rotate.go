@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/words"
 )
 
 // announcement is the text that both keys sign. Only fingerprints and a date vary. It has no
@@ -139,7 +140,7 @@ func (y Ceremony) adviseRotation(old, next Certificate, announcement string) {
   gpg --local-user %[1]s --quick-sign-key %[2]s
   gpg --armor --export %[2]s >certified.asc
 Then, here:
-  reprosign-signer key merge %[3]s certified.asc`, by.primary(), subject.primary(), quote(subject.File))
+  reprosign-signer key merge %[3]s certified.asc`, by.primary(), subject.primary(), words.Shell(subject.File))
 		default:
 			y.notef("Key %s has certified key %s.", by.primary(), subject.primary())
 		}
@@ -148,7 +149,7 @@ Then, here:
 	if y.Policy().ApprovedUses(old.Fingerprint()) > 0 {
 		steps = approvedRotationSteps
 	}
-	y.notef(steps, y.install(old), y.install(next), quote(next.File), quote(old.File), announcement, exportCommand)
+	y.notef(steps, y.install(old), y.install(next), words.Shell(next.File), words.Shell(old.File), announcement, exportCommand)
 }
 
 const rotationSteps = `Next steps (docs/operate/signing-key.md). KEY is the file with an admin's key, and REPOSITORY is each

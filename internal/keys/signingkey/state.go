@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/base/words"
 )
 
 // State is the signer's state directory. Commands use it while the signer runs.
@@ -182,7 +183,7 @@ func (s State) path(names ...string) string { return filepath.Join(string(s), fi
 // that verify with an earlier version of it, or would undo its revocation.
 func (c Certificate) CheckReplaces(earlier Certificate) error {
 	if err := c.Published.CheckReplaces(earlier.Published); err != nil {
-		return fmt.Errorf("certificate %s: %w; add the earlier version to it: reprosign-signer key merge %s %s", c.File, err, quote(c.File), quote(earlier.File))
+		return fmt.Errorf("certificate %s: %w; add the earlier version to it: reprosign-signer key merge %s %s", c.File, err, words.Shell(c.File), words.Shell(earlier.File))
 	}
 	return nil
 }

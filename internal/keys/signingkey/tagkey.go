@@ -3,6 +3,7 @@ package signingkey
 import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/words"
 )
 
 // TagKey is a copy of a certificate among the tag keys of a policy. Agents verify tags with this
@@ -34,5 +35,5 @@ func TagKeys(p *policy.Policy, fingerprint string) []TagKey {
 
 // RenewCommand returns the command that replaces all copies by the version in a file.
 func (k TagKey) RenewCommand(file string) string {
-	return "reprosign policy edit --suite " + k.Suite + " --tag-key " + quote(file)
+	return "reprosign policy edit --suite " + k.Suite + " --tag-key " + words.Shell(file)
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/keys/hsmbackup"
 	"github.com/reprosign/reprosign/internal/operate/box"
 	"github.com/reprosign/reprosign/internal/operate/setup"
@@ -239,13 +240,13 @@ func omittedSetting(name string) bool {
 func (b *writer) addArea(ctx context.Context, archive archiveWriter, a area) error {
 	root, err := box.OpenState(a.dir)
 	if err != nil {
-		return unlessMissing(err)
+		return osfile.IgnoreMissing(err)
 	}
 	defer root.Close()
 	return fs.WalkDir(root.FS(), ".", func(name string, e fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
-			return unlessMissing(err)
+			return osfile.IgnoreMissing(err)
 		case e.IsDir() && a.omit(name):
 			return fs.SkipDir
 		case e.IsDir(), a.omit(name), durable.IsPartial(e.Name()):
@@ -256,7 +257,7 @@ func (b *writer) addArea(ctx context.Context, archive archiveWriter, a area) err
 		}
 		file, err := root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 		if err != nil {
-			return unlessMissing(err)
+			return osfile.IgnoreMissing(err)
 		}
 		defer file.Close()
 		info, err := file.Stat()
@@ -270,11 +271,4 @@ func (b *writer) addArea(ctx context.Context, archive archiveWriter, a area) err
 		}
 		return archive.file(a.name+"/"+name, info.Mode(), info.ModTime(), size, file)
 	})
-}
-
-func unlessMissing(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
 }

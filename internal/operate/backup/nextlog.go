@@ -18,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/operate/box"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
@@ -164,7 +165,7 @@ func commit(ctx context.Context, in setup.Existing, chain *policy.Chain) error {
 	// that is kept as evidence.
 	for _, name := range ledgerFiles {
 		file := filepath.Join(in.Data.Signer, name)
-		if err := unlessMissing(os.Rename(file, file+endedSuffix)); err != nil {
+		if err := osfile.IgnoreMissing(os.Rename(file, file+endedSuffix)); err != nil {
 			return err
 		}
 	}
@@ -199,7 +200,7 @@ func nextDraft(ctx context.Context, p setup.Place, before *policy.Version) (poli
 		return policyedit.Draft{}, err
 	}
 	file := workFile(p, nextKeyName)
-	if err := errors.Join(removeDrafts(p), unlessMissing(os.Remove(file)), config.WriteKey(file, key)); err != nil {
+	if err := errors.Join(removeDrafts(p), osfile.IgnoreMissing(os.Remove(file)), config.WriteKey(file, key)); err != nil {
 		return policyedit.Draft{}, err
 	}
 	proposal := policyedit.Proposal{Current: before, Out: p.Public(signedDraft), Review: func(_, _ policy.Policy) {}}
@@ -251,7 +252,7 @@ func storeDraft(file string, d policyedit.Draft) error {
 }
 
 func removeDrafts(p setup.Place) error {
-	return errors.Join(unlessMissing(os.Remove(p.Public(unsignedDraft))), unlessMissing(os.Remove(p.Public(signedDraft))))
+	return errors.Join(osfile.IgnoreMissing(os.Remove(p.Public(unsignedDraft))), osfile.IgnoreMissing(os.Remove(p.Public(signedDraft))))
 }
 
 // pin makes a chain the pinned policy of all processes.

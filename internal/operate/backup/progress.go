@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
@@ -38,10 +39,10 @@ func makeWorkDir(p setup.Place) error {
 
 // removeWorkDir deletes the progress last: without it, a ticket could be used again.
 func removeWorkDir(p setup.Place) error {
-	if err := unlessMissing(os.Remove(workFile(p, ticketName))); err != nil {
+	if err := osfile.IgnoreMissing(os.Remove(workFile(p, ticketName))); err != nil {
 		return err
 	}
-	if err := unlessMissing(durable.SyncDirectory(workFile(p, ""))); err != nil {
+	if err := osfile.IgnoreMissing(durable.SyncDirectory(workFile(p, ""))); err != nil {
 		return err
 	}
 	return os.RemoveAll(workFile(p, ""))
@@ -78,7 +79,7 @@ func giveUpMove(p setup.Place) error {
 func readProgress(p setup.Place) (read progress, err error) {
 	data, err := os.ReadFile(workFile(p, progressName))
 	if err != nil {
-		return read, unlessMissing(err)
+		return read, osfile.IgnoreMissing(err)
 	}
 	if err := json.Unmarshal(data, &read); err != nil {
 		return read, fmt.Errorf("reading %s: %w", workFile(p, progressName), err)
@@ -123,7 +124,7 @@ func Prepare(dir string) (string, error) {
 func readTicket(p setup.Place) (*age.X25519Identity, error) {
 	data, err := config.ReadSecretFile(workFile(p, ticketName))
 	if err != nil {
-		return nil, unlessMissing(err)
+		return nil, osfile.IgnoreMissing(err)
 	}
 	return age.ParseX25519Identity(string(data))
 }

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"strings"
 
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
@@ -30,5 +30,5 @@ func inPlaceCommand(p setup.Place) string {
 	if p.System() {
 		return "reprosign restore --in-place"
 	}
-	return "reprosign restore --in-place --dir '" + strings.ReplaceAll(p.Dir, "'", `'\''`) + "'"
+	return "reprosign restore --in-place --dir " + words.ShellQuote(p.Dir)
 }

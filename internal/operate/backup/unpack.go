@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/operate/box"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
@@ -49,7 +50,7 @@ func (r *restore) unpack(ctx context.Context) error {
 		return fmt.Errorf("giving the data to the users of the services: %w", err)
 	}
 	for _, dir := range dirs {
-		if err := unlessMissing(syncFilesystem(dir)); err != nil {
+		if err := osfile.IgnoreMissing(syncFilesystem(dir)); err != nil {
 			return err
 		}
 	}

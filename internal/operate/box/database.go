@@ -1,11 +1,11 @@
 package box
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"os/exec"
 	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/process"
 )
 
 // DSN returns the connection string for a database and user, in the keyword form of libpq and
@@ -48,14 +48,13 @@ func (p *Postgres) psql(ctx context.Context, db string, vars map[string]string, 
 	for name, value := range vars {
 		args = append(args, "-v", name+"="+value)
 	}
-	cmd := exec.CommandContext(ctx, p.programs.psql, args...)
-	cmd.Dir = p.dir
-	cmd.Env = []string{childPath, "LC_ALL=C", "PGCLIENTENCODING=UTF8", "PGTZ=UTC"}
-	cmd.Stdin = strings.NewReader(script)
-	var stdout, stderr bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	if err := cmd.Run(); err != nil {
-		return "", fmt.Errorf("%w: %s", err, strings.TrimSpace(stderr.String()))
+	stdout, stderr, err := process.Tool{
+		Program: p.programs.psql, Args: args, Dir: p.dir,
+		Env:     []string{childPath, "LC_ALL=C", "PGCLIENTENCODING=UTF8", "PGTZ=UTC"},
+		Streams: process.Streams{Stdin: strings.NewReader(script)},
+	}.Output(ctx)
+	if err != nil {
+		return "", fmt.Errorf("%w: %s", err, stderr)
 	}
-	return strings.TrimSuffix(stdout.String(), "\n"), nil
+	return strings.TrimSuffix(stdout, "\n"), nil
 }

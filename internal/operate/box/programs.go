@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/process"
 )
 
 // MinPostgresMajor is the oldest major version of PostgreSQL that is supported.
@@ -85,8 +87,9 @@ func findPrograms(ctx context.Context, dataMajor int) (own, best programs, err e
 func programDirs(ctx context.Context) []string {
 	var dirs []string
 	dirs = append(dirs, filepath.SplitList(os.Getenv("PG_BINDIR"))...)
-	if out, err := exec.CommandContext(ctx, "pg_config", "--bindir").Output(); err == nil {
-		dirs = append(dirs, strings.TrimSpace(string(out)))
+	pgConfig := process.Tool{Program: "pg_config", Args: []string{"--bindir"}}
+	if out, _, err := pgConfig.Output(ctx); err == nil {
+		dirs = append(dirs, strings.TrimSpace(out))
 	}
 	// The pattern is constant, so Glob cannot report a malformed one.
 	versions, _ := filepath.Glob("/usr/lib/postgresql/*/bin")
@@ -134,11 +137,11 @@ func programsIn(ctx context.Context, dir string) (programs, error) {
 		}
 		p.psql = psql
 	}
-	out, err := exec.CommandContext(ctx, p.postgres, "--version").Output()
+	out, _, err := process.Tool{Program: p.postgres, Args: []string{"--version"}}.Output(ctx)
 	if err != nil {
 		return programs{}, fmt.Errorf("reading the version: %w", err)
 	}
-	p.major, err = parseMajor(string(out))
+	p.major, err = parseMajor(out)
 	if err != nil {
 		return programs{}, err
 	}

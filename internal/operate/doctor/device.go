@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/keys/hsmbackup"
 	"github.com/reprosign/reprosign/internal/keys/pin"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
@@ -55,11 +56,6 @@ func uncounted(kind setup.Kind) health.Finding {
 // isSoftware reports whether the address is that of the software HSM which init installs.
 func isSoftware(url string) bool { return strings.HasPrefix(url, "http://") }
 
-func exists(file string) bool {
-	_, err := os.Lstat(file)
-	return err == nil
-}
-
 // ExamineHSMBackup reports the age of the last backup of a signer's NetHSM. It warns also if there
 // is none: the device has the only copy of the keys.
 func ExamineHSMBackup(s *setup.Signer, now time.Time) health.Finding {
@@ -74,7 +70,7 @@ func ExamineHSMBackup(s *setup.Signer, now time.Time) health.Finding {
 		f.Text, f.Advice = "the HSM has no backup on this machine", "run `reprosign hsm backup` (docs/operate/hsm-backup.md)"
 	case err != nil:
 		f.Text, f.Detail = "the time of the HSM's last backup is not known", err.Error()
-	case exists(s.Place().HSMBackupDue()) && !exists(s.Place().HSMRotating()): // a rotation has its own finding
+	case osfile.NameExists(s.Place().HSMBackupDue()) && !osfile.NameExists(s.Place().HSMRotating()): // a rotation has its own finding
 		f.Text, f.Advice = "a change of the HSM has not ended with a backup", "run `reprosign hsm setup`, which ends with one (docs/operate/hsm-backup.md)"
 	case now.Sub(last.Time) <= oldBackup:
 		f.Level, f.Advice = health.OK, ""
@@ -84,7 +80,7 @@ func ExamineHSMBackup(s *setup.Signer, now time.Time) health.Finding {
 
 // examineRotation reports a rotation of the HSM's passphrases that has not ended with new shares.
 func examineRotation(p setup.Place) []health.Finding {
-	if !exists(p.HSMRotating()) {
+	if !osfile.NameExists(p.HSMRotating()) {
 		return nil
 	}
 	return []health.Finding{{
@@ -131,7 +127,7 @@ func (in installation) adminFiles() []string {
 func (in installation) examineSealing(s *setup.Signer) []health.Finding {
 	var files []string
 	for _, file := range in.adminFiles() {
-		if exists(file) {
+		if osfile.NameExists(file) {
 			files = append(files, file)
 		}
 	}
@@ -139,7 +135,7 @@ func (in installation) examineSealing(s *setup.Signer) []health.Finding {
 		Level: health.Note, Topic: health.Security, Name: "hsm", Text: "administrator passphrases of the HSM are in files", Detail: strings.Join(files, ", "),
 		Advice: "seal them with `reprosign hsm setup --threshold K --holder NAME=KEYFILE …` (docs/operate/hsm.md)",
 	}
-	switch sealed := exists(in.HSMSecrets()); {
+	switch sealed := osfile.NameExists(in.HSMSecrets()); {
 	case len(files) == 0, !sealed && isSoftware(s.NetHSM.URL):
 		return nil
 	case sealed:
@@ -177,7 +173,7 @@ func examineRestore(state signingkey.State) []health.Finding {
 
 // examinePIN reports a PIN that the signer does not send again, also while the signer is down.
 func examinePIN(ctx context.Context, state string) []health.Finding {
-	if !exists(filepath.Join(state, pin.MarkFile)) {
+	if !osfile.NameExists(filepath.Join(state, pin.MarkFile)) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, pinTime)

@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 	"github.com/reprosign/reprosign/monitor"
@@ -146,10 +147,8 @@ func (s *change) tell(kind Kind, format string, args ...any) {
 // a question that was asked gets its answer.
 func (s *change) pause(deadline context.Context, waiting error) error {
 	const between = 3 * time.Second
-	select {
-	case <-time.After(between):
+	if retry.Sleep(deadline, between) == nil {
 		return nil
-	case <-deadline.Done():
 	}
 	if !errors.Is(deadline.Err(), context.DeadlineExceeded) {
 		return waiting

@@ -3,13 +3,13 @@ package setup
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
 // ErrNoDebian says that this machine runs another distribution.
@@ -17,14 +17,9 @@ var ErrNoDebian = errors.New("not a Debian system")
 
 // DebianRelease returns the code name of this machine's Debian release, or [ErrNoDebian].
 func DebianRelease() (string, error) {
-	data, err := os.ReadFile("/etc/os-release")
+	fields, err := osfile.ReadOSRelease("/etc/os-release")
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", ErrNoDebian, err)
-	}
-	fields := map[string]string{}
-	for line := range strings.Lines(string(data)) {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
-		fields[name] = strings.Trim(value, `"'`)
 	}
 	codename := fields["VERSION_CODENAME"]
 	if fields["ID"] != "debian" || attest.CheckName(codename) != nil {

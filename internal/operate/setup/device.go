@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/secrettext"
 	"github.com/reprosign/reprosign/internal/keys/pin"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
@@ -139,7 +140,7 @@ func (in Installation) checkGivenPIN() error {
 		return failure.Usagef("--hsm-pin is only for gpg-agent and PKCS #11; the certificate of a NetHSM is pinned with --hsm-trust")
 	}
 	given, err := in.pin()
-	if err != nil || !exists(in.HSMOperator()) {
+	if err != nil || !osfile.NameExists(in.HSMOperator()) {
 		return err
 	}
 	stored, err := config.ReadOptionalSecret(in.HSMOperator())

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/operate/box"
 )
 
@@ -63,13 +64,13 @@ func (i Installer) Init(ctx context.Context, o InitOptions) (in Installation, ou
 
 // chooseSealing sets Sealed. It refuses holders that init would ignore.
 func (in *Installation) chooseSealing(holders bool) error {
-	in.Sealed = exists(in.HSMSecrets())
+	in.Sealed = osfile.NameExists(in.HSMSecrets())
 	switch {
 	case !holders || in.Sealed:
 		return nil
 	case in.Kind() != NetHSM:
 		return failure.Usagef("--holder is only for a NetHSM; reprosign seal seals any file, such as one with a PIN")
-	case exists(in.certificateOf(in.Keys()[0].ID)):
+	case osfile.NameExists(in.certificateOf(in.Keys()[0].ID)):
 		return failure.Advise(failure.Usagef("this installation was created without --holder"), "give --holder and --threshold to reprosign hsm setup")
 	}
 	in.Sealed = true

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -93,7 +94,7 @@ func TestAWitnessLearnsTheNextLogOnlyFromItsOwnAdmins(t *testing.T) {
 			t.Errorf("after %s: policy %d and the settings\n%s", file, j.Trusted.Serial, settings)
 		}
 	}
-	if exists(j.state(witnessName)) {
+	if osfile.NameExists(j.state(witnessName)) {
 		t.Error("the state was created again")
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
 // Place says where an installation keeps its files.
@@ -85,7 +86,7 @@ func placeOf(dir string) (Place, error) {
 func SettingsOfKey(key string) string {
 	dir, err := filepath.Abs(filepath.Dir(key))
 	p := Place{Dir: filepath.Dir(filepath.Dir(dir))}
-	if err != nil || dir != p.Private("admin", "") || !exists(p.Public(commandSettings)) {
+	if err != nil || dir != p.Private("admin", "") || !osfile.NameExists(p.Public(commandSettings)) {
 		return ""
 	}
 	return p.Public(commandSettings)
@@ -104,7 +105,7 @@ func KeyOfSettings(settings string) string {
 // reprosign, as [InitOptions] takes it. It is empty unless init created them in a directory.
 func DirOfSettings(settings string) string {
 	dir := filepath.Dir(settings)
-	if settings == "" || dir == SystemSettings || !exists(filepath.Join(dir, answersFile)) {
+	if settings == "" || dir == SystemSettings || !osfile.NameExists(filepath.Join(dir, answersFile)) {
 		return ""
 	}
 	return dir

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
 // resume returns the answers for another run of init. Until there is a signing key, flags may
@@ -44,7 +45,7 @@ func (i Installer) resume(ctx context.Context, place Place, earlier, given Answe
 
 // hasKey reports whether a file of the installation belongs to a key in the device.
 func (in Installation) hasKey() bool {
-	return exists(in.PolicyFile()) || slices.ContainsFunc(in.Keys(), func(k SigningKey) bool {
-		return exists(in.certificateOf(k.ID)) || exists(in.Revocation(k.ID))
+	return osfile.NameExists(in.PolicyFile()) || slices.ContainsFunc(in.Keys(), func(k SigningKey) bool {
+		return osfile.NameExists(in.certificateOf(k.ID)) || osfile.NameExists(in.Revocation(k.ID))
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/process"
 )
 
@@ -74,7 +75,7 @@ func (i Installer) startServices(ctx context.Context, plan Plan) error {
 // HSMTimers returns the unit that backs up the installation's NetHSM, if that has a user for backups.
 // The software HSM needs none, because a backup of the machine has its keys.
 func (in Installation) HSMTimers() []string {
-	if in.HSM == SoftwareHSM || !exists(in.HSMBackupUser()) {
+	if in.HSM == SoftwareHSM || !osfile.NameExists(in.HSMBackupUser()) {
 		return nil
 	}
 	return []string{"reprosign-hsm-backup.timer"}
@@ -85,7 +86,7 @@ var ErrNoService = errors.New("the signer is not a service of this machine")
 
 // Restart asks systemd to restart the signer if it runs, and does not wait for that. The error may be [ErrNoService].
 func (s *Signer) Restart(ctx context.Context) error {
-	if s.Place().Dir != SystemSettings || !exists(systemdRuns) {
+	if s.Place().Dir != SystemSettings || !osfile.NameExists(systemdRuns) {
 		return ErrNoService
 	}
 	return process.Run(ctx, process.Streams{}, "systemctl", "try-restart", "--no-block", "reprosign-signer.service")

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/reprosign/reprosign/internal/base/httpclient"
 	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
@@ -20,11 +21,9 @@ func (s *Signer) awaitCertificate(ctx context.Context, fingerprint string) error
 	if s.Listen == "" {
 		return nil
 	}
-	transport := &http.Transport{} // without a proxy
-	defer transport.CloseIdleConnections()
 	pauses := retry.Pauses{First: 100 * time.Millisecond, Longest: time.Second}
 	for {
-		metrics, err := s.metrics(ctx, &http.Client{Transport: transport})
+		metrics, err := s.metrics(ctx)
 		if err != nil {
 			return fmt.Errorf("asking the signer: %w", err)
 		}
@@ -37,12 +36,12 @@ func (s *Signer) awaitCertificate(ctx context.Context, fingerprint string) error
 	}
 }
 
-func (s *Signer) metrics(ctx context.Context, client *http.Client) ([]byte, error) {
+func (s *Signer) metrics(ctx context.Context) ([]byte, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+s.Listen+"/metrics", nil)
 	if err != nil {
 		return nil, err
 	}
-	answer, err := client.Do(request)
+	answer, err := httpclient.New(httpclient.Options{Redirects: true}).Do(request)
 	if err != nil {
 		return nil, err
 	}

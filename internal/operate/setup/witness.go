@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/internal/status/policydiff"
@@ -54,12 +55,7 @@ func (p Place) witnessFile(name string) string {
 func (p Place) witnessKey() string { return p.Private(witnessName, "witness.pem") }
 
 func (p Place) hasOnlyWitness() bool {
-	return exists(p.Public(witnessSettings)) && !exists(p.Private(rebuilderName, seedFile))
-}
-
-func exists(path string) bool {
-	_, err := os.Lstat(path)
-	return err == nil
+	return osfile.NameExists(p.Public(witnessSettings)) && !osfile.NameExists(p.Private(rebuilderName, seedFile))
 }
 
 func (i Installer) joinWitness(ctx context.Context, place Place, o JoinOptions) (Joined, error) {
@@ -135,7 +131,7 @@ func planWitness(ctx context.Context, place Place, o JoinOptions, bus string) (w
 			return w, failure.Usagef("--url: %w", err)
 		}
 	}
-	if !exists(place.Public(witnessSettings)) {
+	if !osfile.NameExists(place.Public(witnessSettings)) {
 		return w, w.chooseAddresses(ctx, bus)
 	}
 	f, err := readSettings(place.Public(witnessSettings))
@@ -152,9 +148,9 @@ func planWitness(ctx context.Context, place Place, o JoinOptions, bus string) (w
 
 func checkWitnessPlace(p Place) error {
 	switch {
-	case !p.System() && (exists(p.Public(answersFile)) || exists(p.Private(rebuilderName, ""))):
+	case !p.System() && (osfile.NameExists(p.Public(answersFile)) || osfile.NameExists(p.Private(rebuilderName, ""))):
 		return failure.Advise(failure.Usagef("%s contains another installation", p.Dir), "choose a new directory for the witness with --dir")
-	case exists(p.witnessKey()) && !exists(p.witnessFile(policyFile)):
+	case osfile.NameExists(p.witnessKey()) && !osfile.NameExists(p.witnessFile(policyFile)):
 		return failure.Advise(failure.Usagef("%s has a witness that reprosign join did not create", p.Public("")),
 			"add the key of the log to logs in %s, or choose a directory for a second witness with --dir", p.Public(witnessSettings))
 	}

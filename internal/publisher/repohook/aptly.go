@@ -16,6 +16,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
 // aptly is a distribution that aptly wrote below staging, and that clients get below published.
@@ -33,7 +34,7 @@ func (h *Hook) Aptly(ctx context.Context, staging, published, distribution strin
 	if err != nil {
 		return err
 	}
-	if !exists(a.published) {
+	if !osfile.Exists(a.published) {
 		h.Warn("%s does not exist; creating it", a.published)
 		if err := os.MkdirAll(a.published, directoryMode); err != nil {
 			return err
@@ -46,7 +47,7 @@ func (h *Hook) Aptly(ctx context.Context, staging, published, distribution strin
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
 	dists := filepath.Dir(string(a.versions))
-	if !exists(dists) {
+	if !osfile.Exists(dists) {
 		if err := os.Mkdir(dists, directoryMode); err != nil {
 			return err
 		}
@@ -68,7 +69,7 @@ func (h *Hook) Aptly(ctx context.Context, staging, published, distribution strin
 			return err
 		}
 		// The old evidence shows whether the log still has the served index, until the new one replaces it.
-		if err := unlessMissing(copyFile(filepath.Join(a.served, releaseEvidence), filepath.Join(dir, releaseEvidence))); err != nil {
+		if err := osfile.IgnoreMissing(copyFile(filepath.Join(a.served, releaseEvidence), filepath.Join(dir, releaseEvidence))); err != nil {
 			return err
 		}
 		return h.await(ctx, date)
@@ -158,7 +159,7 @@ func (a *aptly) publish(dir string) error {
 // that its Release file names, by their hashes, and the distributions inside it.
 func (a *aptly) carryOver(dir string) error {
 	release, err := os.ReadFile(filepath.Join(a.served, "Release"))
-	if unlessMissing(err) != nil {
+	if osfile.IgnoreMissing(err) != nil {
 		return err
 	}
 	var inner []string
@@ -170,7 +171,7 @@ func (a *aptly) carryOver(dir string) error {
 		isInner := slices.ContainsFunc(inner, func(prefix string) bool { return strings.HasPrefix(name+"/", prefix) })
 		isNamed := isByHash(name) && strings.Contains(string(release), "\n "+e.Name()+" ")
 		switch {
-		case e.IsDir(), !isInner && !isNamed, exists(to), !exists(from):
+		case e.IsDir(), !isInner && !isNamed, osfile.Exists(to), !osfile.Exists(from):
 			return nil
 		case isDistribution(from):
 			return copyLink(from, to)

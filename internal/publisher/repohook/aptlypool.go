@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/deb822"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
 // newPackages is the directory in a version that holds its new packages until it is published.
@@ -30,7 +31,7 @@ func (a *aptly) keepPackages(dir string) error {
 			return fmt.Errorf("the file %q is outside the repository", name)
 		}
 		from, to := filepath.Join(a.staging, name), filepath.Join(a.published, name)
-		if exists(to) && (checksum != "" && served[name] == checksum || sameContent(to, from)) {
+		if osfile.Exists(to) && (checksum != "" && served[name] == checksum || sameContent(to, from)) {
 			continue
 		}
 		if err := linkFile(from, filepath.Join(dir, newPackages, name)); err != nil {

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
 // entries are the descriptions of the packages in a database, by their directories.
@@ -57,7 +58,7 @@ func (e entries) files() map[string]bool {
 func eachMember(database string, visit func(entry, file string, size int64, content io.Reader) error) error {
 	f, err := os.Open(database)
 	if err != nil {
-		return unlessMissing(err)
+		return osfile.IgnoreMissing(err)
 	}
 	defer f.Close()
 	for archive := tar.NewReader(bufio.NewReader(f)); ; {

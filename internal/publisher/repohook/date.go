@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
 // maxAhead is how far in the future a time of the served index is still respected. The signer
@@ -41,16 +42,10 @@ func (h *Hook) await(ctx context.Context, date time.Time) error {
 	if time.Until(date) > 2*time.Second {
 		h.Warn("waiting until %s, because the served index is dated in the future", date.Format(time.RFC3339))
 	}
-	return pause(ctx, time.Until(date))
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
+	if retry.Sleep(ctx, time.Until(date)) != nil {
 		return context.Cause(ctx)
 	}
+	return nil
 }
 
 func readRelease(path string) (*repoindex.Release, error) {

@@ -1,8 +1,6 @@
 package repohook
 
 import (
-	"crypto/sha256"
-	"errors"
 	"io"
 	"io/fs"
 	"os"
@@ -10,6 +8,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
 // Endings of the files that a [Signer] writes beside a database.
@@ -30,20 +29,6 @@ const (
 	directoryMode = 0o777
 	fileMode      = 0o666
 )
-
-// exists reports whether a path leads to a file or a directory.
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
-}
-
-// unlessMissing drops the error that a file does not exist.
-func unlessMissing(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
-}
 
 func readAtMost(path string, size int64) ([]byte, error) {
 	f, err := os.Open(path)
@@ -91,20 +76,9 @@ func linkFile(from, to string) error {
 
 // sameContent reports whether both files can be read and are equal.
 func sameContent(a, b string) bool {
-	var digests [2][sha256.Size]byte
-	for i, path := range []string{a, b} {
-		f, err := os.Open(path)
-		if err != nil {
-			return false
-		}
-		h := sha256.New()
-		_, err = io.Copy(h, f)
-		if errors.Join(err, f.Close()) != nil {
-			return false
-		}
-		h.Sum(digests[i][:0])
-	}
-	return digests[0] == digests[1]
+	first, _, errA := osfile.Digest(a)
+	second, _, errB := osfile.Digest(b)
+	return errA == nil && errB == nil && first == second
 }
 
 // walk calls visit for everything below a directory, with the path relative to it. A directory
@@ -112,7 +86,7 @@ func sameContent(a, b string) bool {
 func walk(dir string, visit func(name string, e fs.DirEntry) error) error {
 	return fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
 		if name == "." {
-			return unlessMissing(err)
+			return osfile.IgnoreMissing(err)
 		}
 		if err != nil {
 			return err
@@ -133,7 +107,7 @@ func touch(at time.Time, paths ...string) error {
 		if err == nil && info.Mode()&readable != readable {
 			err = os.Chmod(path, info.Mode()|readable)
 		}
-		if unlessMissing(err) != nil {
+		if osfile.IgnoreMissing(err) != nil {
 			return err
 		}
 	}

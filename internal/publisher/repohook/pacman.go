@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/process"
 )
 
@@ -91,7 +92,7 @@ func (r *pacman) write(ctx context.Context, dir string, date time.Time) (err err
 		return err
 	}
 	for _, kind := range kinds {
-		if exists(r.served(kind)) {
+		if osfile.Exists(r.served(kind)) {
 			if err := r.run(ctx, "bsdtar", "-cf", plain(kind), "@"+r.served(kind)); err != nil {
 				return err
 			}
@@ -105,7 +106,7 @@ func (r *pacman) write(ctx context.Context, dir string, date time.Time) (err err
 		if err := r.run(ctx, r.tool, slices.Concat(r.options, []string{plain(packagesKind)}, r.packages)...); err != nil {
 			return err
 		}
-	} else if !exists(r.served(packagesKind)) {
+	} else if !osfile.Exists(r.served(packagesKind)) {
 		r.Warn("%s does not exist; creating an empty database", r.served(packagesKind))
 	}
 	after, err := readEntries(plain(packagesKind))
@@ -119,7 +120,7 @@ func (r *pacman) write(ctx context.Context, dir string, date time.Time) (err err
 	}
 	// The old evidence says which index this database is, until the new one replaces it.
 	evidence := r.file(packagesKind) + evidenceEnding
-	if err := unlessMissing(copyFile(filepath.Join(r.dir, evidence), filepath.Join(dir, evidence))); err != nil {
+	if err := osfile.IgnoreMissing(copyFile(filepath.Join(r.dir, evidence), filepath.Join(dir, evidence))); err != nil {
 		return err
 	}
 	return r.writeNotes(dir, before, after)
@@ -133,11 +134,11 @@ func (r *pacman) run(ctx context.Context, program string, args ...string) error 
 // has no evidence, and gpg checks it as it would for the tool.
 func (r *pacman) verifyServed(ctx context.Context) error {
 	switch database := r.served(packagesKind); {
-	case !r.verify || !exists(database):
+	case !r.verify || !osfile.Exists(database):
 		return nil
-	case exists(database + evidenceEnding):
+	case osfile.Exists(database + evidenceEnding):
 		return r.Signer.Verify(ctx, database)
-	case exists(database + signatureEnding):
+	case osfile.Exists(database + signatureEnding):
 		return r.run(ctx, "gpg", "--verify", database+signatureEnding, database)
 	default:
 		r.Warn("%s has no signature to verify", database)
@@ -226,7 +227,7 @@ func (r *pacman) adopt() error {
 		return err
 	}
 	for name := range r.names() {
-		if err := unlessMissing(linkFile(filepath.Join(r.dir, name), filepath.Join(dir, name))); err != nil {
+		if err := osfile.IgnoreMissing(linkFile(filepath.Join(r.dir, name), filepath.Join(dir, name))); err != nil {
 			return err
 		}
 	}
@@ -252,7 +253,7 @@ func (r *pacman) tidy(dir string) error {
 	files, err := os.ReadDir(r.dir)
 	for _, f := range files {
 		path := filepath.Join(r.dir, f.Name())
-		if f.Type() != fs.ModeSymlink || !strings.HasPrefix(f.Name(), r.name+".") || exists(path) {
+		if f.Type() != fs.ModeSymlink || !strings.HasPrefix(f.Name(), r.name+".") || osfile.Exists(path) {
 			continue
 		}
 		if to, _ := os.Readlink(path); strings.HasPrefix(to, "."+r.name+"/") {
@@ -260,7 +261,7 @@ func (r *pacman) tidy(dir string) error {
 		}
 	}
 	for _, path := range obsolete {
-		if err := unlessMissing(os.Remove(path)); err != nil {
+		if err := osfile.IgnoreMissing(os.Remove(path)); err != nil {
 			r.Warn("%v", err) // an error would make every later call fail too
 		}
 	}

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
 )
 
 // Reprepro signs a Release file for reprepro, which publishes it afterwards. outputs are the
@@ -73,29 +73,19 @@ func exportCommand(release string, getenv func(string) string) string {
 	out := absolute(cmp.Or(getenv("REPREPRO_OUT_DIR"), base))
 	conf := absolute(cmp.Or(getenv("REPREPRO_CONF_DIR"), filepath.Join(base, "conf")))
 	dists := absolute(cmp.Or(getenv("REPREPRO_DIST_DIR"), filepath.Join(out, "dists")))
-	words := []string{"reprepro", "-b", quote(base)}
+	command := []string{"reprepro", "-b", base}
 	for _, o := range []struct{ option, dir, usual string }{
 		{"--confdir", conf, filepath.Join(base, "conf")}, {"--outdir", out, base}, {"--distdir", dists, filepath.Join(out, "dists")},
 	} {
 		if o.dir != o.usual {
-			words = append(words, o.option, quote(o.dir))
+			command = append(command, o.option, o.dir)
 		}
 	}
-	words = append(words, "export")
+	command = append(command, "export")
 	// The directory is the Codename. The file may say another one, after FakeComponentPrefix.
 	if codename, below := strings.CutPrefix(filepath.Dir(absolute(release)), dists+"/"); below {
 		codename, _, _ = strings.Cut(codename, "/snapshots/")
-		words = append(words, quote(codename))
+		command = append(command, codename)
 	}
-	return strings.Join(words, " ")
-}
-
-var plainWord = regexp.MustCompile(`^[\w./+-]+$`)
-
-// quote makes one word for a shell.
-func quote(word string) string {
-	if plainWord.MatchString(word) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+	return words.Shell(command...)
 }

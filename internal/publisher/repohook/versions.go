@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
@@ -65,7 +66,7 @@ func (v versions) create() (string, error) {
 
 // discard deletes a version that was never published.
 func (v versions) discard(dir string) error {
-	if err := unlessMissing(os.Remove(v.path(pending))); err != nil {
+	if err := osfile.IgnoreMissing(os.Remove(v.path(pending))); err != nil {
 		return err
 	}
 	err := os.RemoveAll(dir)
@@ -113,10 +114,10 @@ type publication struct {
 func (p publication) resume(ctx context.Context) error {
 	name, err := os.Readlink(p.versions.path(pending))
 	if err != nil {
-		return unlessMissing(err)
+		return osfile.IgnoreMissing(err)
 	}
 	dir := p.versions.path(name)
-	if !exists(filepath.Join(dir, p.index)) {
+	if !osfile.Exists(filepath.Join(dir, p.index)) {
 		return p.versions.discard(dir)
 	}
 	p.Warn("an earlier call was interrupted; finishing it first")

@@ -10,6 +10,7 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/reprosign/reprosign/internal/base/httpclient"
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
@@ -38,10 +39,9 @@ func Ask(ctx context.Context, address string) (State, error) {
 	if err != nil {
 		return State{}, err
 	}
-	transport := &http.Transport{DisableKeepAlives: true} // without a proxy
-	response, err := transport.RoundTrip(request)
+	response, err := httpclient.New(httpclient.Options{}).Do(request)
 	if err != nil {
-		return State{}, err
+		return State{}, httpclient.WithoutURL(err)
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {

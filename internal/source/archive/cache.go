@@ -2,7 +2,6 @@ package archive
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/internal/base/fetch"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
 // keepFiles is how long the cache keeps a file after its last use.
@@ -51,12 +51,6 @@ func Store(path string, r io.Reader) error {
 
 // Describe returns the size and digest of a file.
 func Describe(path string) (buildenv.File, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return buildenv.File{}, err
-	}
-	defer f.Close()
-	h := sha256.New()
-	size, err := io.Copy(h, f)
-	return buildenv.File{SHA256: attest.Digest(h.Sum(nil)), Size: size}, err
+	digest, size, err := osfile.Digest(path)
+	return buildenv.File{SHA256: digest, Size: size}, err
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
 const targetPrefix = "git+"
@@ -68,7 +69,7 @@ func parseTarget(text string) (Target, error) {
 	if err != nil {
 		return Target{}, err
 	}
-	if !isCheckout(dir) && !exists(filepath.Join(dir, "HEAD")) {
+	if !isCheckout(dir) && !osfile.Exists(filepath.Join(dir, "HEAD")) {
 		return Target{}, failure.Advise(failure.Usagef("%q is not the top directory of a Git repository", dir),
 			"Name the directory that contains .git; git rev-parse --show-toplevel prints it.")
 	}
@@ -108,9 +109,4 @@ func splitRemote(a address) Target {
 }
 
 // isCheckout is also true for a worktree or a submodule, in which .git is a file.
-func isCheckout(dir string) bool { return exists(filepath.Join(dir, ".git")) }
-
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
-}
+func isCheckout(dir string) bool { return osfile.Exists(filepath.Join(dir, ".git")) }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"os"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/internal/base/fetch"
+	"github.com/reprosign/reprosign/internal/base/httpclient"
 )
 
 // repository downloads the parts of one image, one at a time. Package fetch limits and retries
@@ -36,7 +36,7 @@ func (c Client) connect(ref Reference) (*repository, error) {
 		return nil, fmt.Errorf("%w: %w", ErrCredentials, err)
 	}
 	base := url.URL{Scheme: "https", Host: registry.Reference{Registry: ref.Registry}.Host(), Path: "/v2/" + ref.Repository}
-	local := isLoopback(&base)
+	local := httpclient.IsLoopback(&base)
 	if local {
 		base.Scheme = "http"
 	}
@@ -58,11 +58,9 @@ func (r *repository) RoundTrip(request *http.Request) (*http.Response, error) {
 		response, err = &http.Response{StatusCode: token.StatusCode, Body: http.NoBody}, nil
 	} else if errors.Is(err, auth.ErrBasicCredentialNotFound) {
 		response, err = &http.Response{StatusCode: http.StatusUnauthorized, Body: http.NoBody}, nil
-	} else if failed, ok := errors.AsType[*url.Error](err); ok {
-		err = failed.Err
 	}
 	r.denied = err == nil && (response.StatusCode == http.StatusUnauthorized || response.StatusCode == http.StatusForbidden)
-	return response, err
+	return response, httpclient.WithoutURL(err)
 }
 
 // encrypted refuses plain HTTP, also after a redirect and for tokens, unless both the registry
@@ -74,18 +72,13 @@ type encrypted struct {
 
 // RoundTrip implements [http.RoundTripper].
 func (e encrypted) RoundTrip(request *http.Request) (*http.Response, error) {
-	if request.URL.Scheme != "https" && (!e.localRegistry || !isLoopback(request.URL)) {
+	if request.URL.Scheme != "https" && (!e.localRegistry || !httpclient.IsLoopback(request.URL)) {
 		if request.Body != nil {
 			_ = request.Body.Close()
 		}
 		return nil, fmt.Errorf("the registry refers to %q without https", request.URL.Host)
 	}
 	return e.next.RoundTrip(request)
-}
-
-func isLoopback(u *url.URL) bool {
-	address, err := netip.ParseAddr(u.Hostname())
-	return u.Hostname() == "localhost" || err == nil && address.IsLoopback()
 }
 
 // read downloads a small document from "manifests" or "blobs".

@@ -3,7 +3,6 @@ package project
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/fetch"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
@@ -107,9 +107,7 @@ func adviseOnContradiction(err error, tag string) error {
 func (in Input) measure(ctx context.Context, client fetch.Client) (attest.Source, error) {
 	source := attest.Source{Name: in.Name, URLs: []string{in.URL}}
 	err := client.Get(ctx, source.URLs, MaxInput, func(_ string, body io.Reader) (err error) {
-		h := sha256.New()
-		source.Size, err = io.Copy(h, body)
-		source.SHA256 = attest.Digest(h.Sum(nil))
+		source.SHA256, source.Size, err = osfile.ReadDigest(body)
 		return err
 	})
 	if err == nil && source.SHA256 != in.SHA256 {

@@ -2,7 +2,8 @@ package project
 
 import (
 	_ "embed"
-	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/words"
 )
 
 // Rules is the version of the built-in rules, which every recipe names. It must change whenever
@@ -63,9 +64,5 @@ func (p *Project) builds() string {
 	if p.command != "" {
 		parts = append(parts, "the outputs of "+FileName)
 	}
-	last := len(parts) - 1
-	if last == 0 {
-		return parts[0]
-	}
-	return strings.Join(parts[:last], ", ") + " and " + parts[last]
+	return words.And(parts)
 }

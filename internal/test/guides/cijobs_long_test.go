@@ -23,6 +23,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 	"golang.org/x/sys/unix"
 
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -213,11 +214,9 @@ func readJob(t *testing.T, file string, into any) {
 	}
 }
 
-func shellWord(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
-
 func exports(variables map[string]string) (script string) {
 	for _, name := range slices.Sorted(maps.Keys(variables)) {
-		script += "export " + name + "=" + shellWord(variables[name]) + "\n"
+		script += "export " + name + "=" + words.ShellQuote(variables[name]) + "\n"
 	}
 	return script
 }
@@ -241,7 +240,7 @@ func (c *ciService) runner(own, changes map[string]string) (dir, script string, 
 // checkout is what the runners of GitHub and GitLab do.
 func checkout(ref, origin string) string {
 	return fmt.Sprintf("git init -q\ngit fetch -q --no-tags --depth 1 file:///home/hello %s\ngit checkout -q --detach FETCH_HEAD\ngit remote add origin %s\n",
-		shellWord("+"+ref+":"+strings.Replace(ref, "heads", "remotes/origin", 1)), origin)
+		words.ShellQuote("+"+ref+":"+strings.Replace(ref, "heads", "remotes/origin", 1)), origin)
 }
 
 var pinnedAction = regexp.MustCompile(`^actions/([a-z-]+)@[0-9a-f]{40}$`)
@@ -291,7 +290,7 @@ func (c *ciService) github(t *testing.T, file, ref, commit string, changes map[s
 					step.Env[name] = expand(value)
 				}
 				script += fmt.Sprintf("(\n%scd ./%s\nPATH=$(tr '\\n' : <\"$GITHUB_PATH\")$PATH\nbash --noprofile --norc -eo pipefail -c %s\n)\n",
-					exports(step.Env), strings.Replace(expand(step.Dir), dir, "..", 1), shellWord(step.Run))
+					exports(step.Env), strings.Replace(expand(step.Dir), dir, "..", 1), words.ShellQuote(step.Run))
 			}
 		}
 	}
@@ -317,10 +316,10 @@ func (c *ciService) gitlab(t *testing.T, file, ref, commit string, changes map[s
 		for name, value := range c.secrets {
 			if name, ok := strings.CutPrefix(name, job.Environment+"/"); ok {
 				env[name] = dir + "/temp/" + name
-				script += fmt.Sprintf("printf %%s %s >%s\nchmod 666 %[2]s\n", shellWord(value), env[name])
+				script += fmt.Sprintf("printf %%s %s >%s\nchmod 666 %[2]s\n", words.ShellQuote(value), env[name])
 			}
 		}
-		script += exports(env) + "bash -eo pipefail -c " + shellWord(strings.Join(job.Script, "\n"))
+		script += exports(env) + "bash -eo pipefail -c " + words.ShellQuote(strings.Join(job.Script, "\n"))
 	}
 	return script
 }
@@ -362,7 +361,7 @@ func (c *ciService) zuul(t *testing.T, tag, claim string) string {
 	return script + fmt.Sprintf(`cp /home/hello/.ci/reprosign/* .
 printf %%s %s >release.yaml
 printf %%s %s >vars.yaml
-ANSIBLE_PIPELINING=1 ansible-playbook -v -i node, -c local -e @vars.yaml release.yaml`, shellWord(string(playbook)), shellWord(string(encoded)))
+ANSIBLE_PIPELINING=1 ansible-playbook -v -i node, -c local -e @vars.yaml release.yaml`, words.ShellQuote(string(playbook)), words.ShellQuote(string(encoded)))
 }
 
 // release runs a release job, and the job of the rebuilder as often as it takes. It returns what they printed.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
@@ -125,7 +126,7 @@ func readDevtoolsConfig(dir, architecture string, dropIns bool) ([]byte, error) 
 	if dropIns {
 		replaced := []string{"'*.conf'"} // what the pattern gives if there is no file
 		for _, e := range entries {
-			replaced = append(replaced, "'"+strings.ReplaceAll(e.Name(), "'", `'\''`)+"'")
+			replaced = append(replaced, words.ShellQuote(e.Name()))
 		}
 		text = fmt.Appendf(text, "for part in /etc/makepkg.conf.d/*.conf; do case ${part##*/} in %s) ;; *) source \"$part\" ;; esac; done\n",
 			strings.Join(replaced, "|"))
