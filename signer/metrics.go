@@ -2,10 +2,14 @@ package signer
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/reprosign/reprosign/internal/service/metric"
 )
 
 // metrics are what an operator of the signer alarms on.
 type metrics struct {
+	*metric.Set
+
 	decisions  prometheus.Counter
 	refused    *prometheus.CounterVec
 	asked      prometheus.Counter
@@ -15,23 +19,18 @@ type metrics struct {
 }
 
 func newMetrics() *metrics {
-	counter := func(name, help string) prometheus.Counter {
-		return prometheus.NewCounter(prometheus.CounterOpts{Namespace: "reprosign", Subsystem: "signer", Name: name, Help: help})
-	}
+	set := &metric.Set{Subsystem: "signer"}
 	return &metrics{
-		decisions: counter("decisions_total", "Decisions sealed."),
-		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Namespace: "reprosign", Subsystem: "signer", Name: "refusals_total",
-			Help: "Requests refused, by step and kind. Denied ones mean that the coordinator asked for what it may not have.",
-		}, []string{"step", "kind"}),
-		asked:      counter("signatures_asked_total", "Signatures that the device was asked for; its own count may not grow faster."),
-		signatures: counter("signatures_total", "Signatures that the device made and that verified."),
-		repeated:   counter("signatures_repeated_total", "Signatures that an earlier process of this signer may have had made too, or that were stopped while the device made them: the log does not show them."),
-		failed:     counter("signing_failures_total", "Releases, indexes and approvals that could not be signed because the device failed."),
+		Set:        set,
+		decisions:  set.Counter("decisions_total", "Decisions sealed."),
+		refused:    set.CounterVec("refusals_total", "Requests refused, by step and kind. Denied ones mean that the coordinator asked for what it may not have.", "step", "kind"),
+		asked:      set.Counter("signatures_asked_total", "Signatures that the device was asked for; its own count may not grow faster."),
+		signatures: set.Counter("signatures_total", "Signatures that the device made and that verified."),
+		repeated: set.Counter("signatures_repeated_total",
+			"Signatures that an earlier process of this signer may have had made too, or that were stopped while the device made them: the log does not show them."),
+		failed: set.Counter("signing_failures_total", "Releases, indexes and approvals that could not be signed because the device failed."),
 	}
 }
 
 // Collectors returns the signer's metrics.
-func (s *Signer) Collectors() []prometheus.Collector {
-	return []prometheus.Collector{s.metrics.decisions, s.metrics.refused, s.metrics.asked, s.metrics.signatures, s.metrics.repeated, s.metrics.failed}
-}
+func (s *Signer) Collectors() []prometheus.Collector { return s.metrics.Collectors() }

@@ -1,27 +1,27 @@
 package witness
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/reprosign/reprosign/internal/service/metric"
+)
 
 type metrics struct {
+	*metric.Set
+
 	requests, contradictions *prometheus.CounterVec
 	size, last               *prometheus.GaugeVec
 }
 
 func newMetrics() *metrics {
-	gauge := func(name, help string) *prometheus.GaugeVec {
-		return prometheus.NewGaugeVec(prometheus.GaugeOpts{Namespace: "reprosign", Subsystem: "witness", Name: name, Help: help}, []string{"origin"})
-	}
+	set := &metric.Set{Subsystem: "witness"}
 	return &metrics{
-		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Namespace: "reprosign", Subsystem: "witness", Name: "requests_total",
-			Help: "Requests to cosign, by status. Alert on any 500.",
-		}, []string{"status"}),
-		contradictions: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Namespace: "reprosign", Subsystem: "witness", Name: "contradictions_total",
-			Help: "Checkpoints signed by the log without a valid consistency proof from the last cosigned one, by log. Alert on any: it may be a fork.",
-		}, []string{"origin"}),
-		size: gauge("log_size", "Entries of the largest tree that was cosigned, by log."),
-		last: gauge("last_cosignature_seconds", "Time of the last cosignature, by log, Unix time; 0 if never."),
+		Set:      set,
+		requests: set.CounterVec("requests_total", "Requests to cosign, by status. Alert on any 500.", "status"),
+		contradictions: set.CounterVec("contradictions_total",
+			"Checkpoints signed by the log without a valid consistency proof from the last cosigned one, by log. Alert on any: it may be a fork.", "origin"),
+		size: set.GaugeVec("log_size", "Entries of the largest tree that was cosigned, by log.", "origin"),
+		last: set.GaugeVec("last_cosignature_seconds", "Time of the last cosignature, by log, Unix time; 0 if never.", "origin"),
 	}
 }
 
@@ -32,6 +32,4 @@ func (m *metrics) cosigned(l *watched) {
 }
 
 // Collectors returns the witness's metrics.
-func (w *Witness) Collectors() []prometheus.Collector {
-	return []prometheus.Collector{w.metrics.requests, w.metrics.contradictions, w.metrics.size, w.metrics.last}
-}
+func (w *Witness) Collectors() []prometheus.Collector { return w.metrics.Collectors() }

@@ -1,6 +1,7 @@
 package anchor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -77,9 +78,7 @@ type Anchorer struct {
 
 // New returns an anchorer. It does not connect to the server yet.
 func New(c Config) (*Anchorer, error) {
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	if c.Recall == nil {
 		c.Recall = func(context.Context) error { return nil }
 	}
@@ -130,7 +129,7 @@ func (a *Anchorer) choose() (changed bool, err error) {
 }
 
 // Collectors returns the metrics of anchoring.
-func (a *Anchorer) Collectors() []prometheus.Collector { return a.metrics.collectors() }
+func (a *Anchorer) Collectors() []prometheus.Collector { return a.metrics.Collectors() }
 
 // Run anchors each decision after it was logged, until ctx ends. If an attempt fails, Run logs
 // the reason and tries again later.

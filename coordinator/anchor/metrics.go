@@ -1,30 +1,26 @@
 package anchor
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/reprosign/reprosign/internal/service/metric"
+)
 
 // metrics are what an operator who anchors alarms on.
 type metrics struct {
+	*metric.Set
+
 	anchored prometheus.Counter
 	failures *prometheus.CounterVec
 	waiting  prometheus.Gauge
 }
 
 func newMetrics() *metrics {
-	const namespace, subsystem = "reprosign", "anchor"
+	set := &metric.Set{Subsystem: "anchor"}
 	return &metrics{
-		anchored: prometheus.NewCounter(prometheus.CounterOpts{
-			Namespace: namespace, Subsystem: subsystem, Name: "decisions_total", Help: "Decisions added to the other log.",
-		}),
-		failures: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Namespace: namespace, Subsystem: subsystem, Name: "failures_total",
-			Help: "Failed attempts, by kind. Raise an alarm if untrusted is not 0, or if unavailable or refused grows.",
-		}, []string{"kind"}),
-		waiting: prometheus.NewGauge(prometheus.GaugeOpts{
-			Namespace: namespace, Subsystem: subsystem, Name: "waiting", Help: "Logged decisions without an anchor. Raise an alarm if it does not fall.",
-		}),
+		Set:      set,
+		anchored: set.Counter("decisions_total", "Decisions added to the other log."),
+		failures: set.CounterVec("failures_total", "Failed attempts, by kind. Raise an alarm if untrusted is not 0, or if unavailable or refused grows.", "kind"),
+		waiting:  set.Gauge("waiting", "Logged decisions without an anchor. Raise an alarm if it does not fall."),
 	}
-}
-
-func (m *metrics) collectors() []prometheus.Collector {
-	return []prometheus.Collector{m.anchored, m.failures, m.waiting}
 }

@@ -8,40 +8,34 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/service/metric"
 )
 
 // metrics are what an operator of the log alarms on.
 type metrics struct {
+	*metric.Set
+
 	size, last, forked     prometheus.Gauge
 	asked                  *prometheus.CounterVec
 	up, cosigned, disputes *prometheus.GaugeVec
 }
 
 func newMetrics() *metrics {
-	gauge := func(name, help string) prometheus.Gauge {
-		return prometheus.NewGauge(prometheus.GaugeOpts{Namespace: "reprosign", Subsystem: "log", Name: name, Help: help})
-	}
-	of := func(name, help string) *prometheus.GaugeVec {
-		return prometheus.NewGaugeVec(prometheus.GaugeOpts{Namespace: "reprosign", Subsystem: "log", Name: name, Help: help}, []string{"witness"})
-	}
+	set := &metric.Set{Subsystem: "log"}
 	return &metrics{
-		size:   gauge("published_size", "Entries under the newest checkpoint that this process published."),
-		last:   gauge("published_seconds", "When this process published it, Unix time. Alarm when old while entries wait."),
-		forked: gauge("forked", "1 while the database does not continue what was signed: nothing is signed. Alarm on 1."),
-		asked: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Namespace: "reprosign", Subsystem: "log", Name: "witness_exchanges_total", Help: "Exchanges with witnesses, by how they ended: ok or failed.",
-		}, []string{"witness", "result"}),
-		up:       of("witness_up", "1 if the last exchange with a witness succeeded. Alarm when too few are left for the quorum."),
-		cosigned: of("witness_cosigned_seconds", "When a witness cosigned last, Unix time."),
-		disputes: of("witness_disputes", "1 if a witness says that it cosigned another history. Alarm on 1."),
+		Set:      set,
+		size:     set.Gauge("published_size", "Entries under the newest checkpoint that this process published."),
+		last:     set.Gauge("published_seconds", "When this process published it, Unix time. Alarm when old while entries wait."),
+		forked:   set.Gauge("forked", "1 while the database does not continue what was signed: nothing is signed. Alarm on 1."),
+		asked:    set.CounterVec("witness_exchanges_total", "Exchanges with witnesses, by how they ended: ok or failed.", "witness", "result"),
+		up:       set.GaugeVec("witness_up", "1 if the last exchange with a witness succeeded. Alarm when too few are left for the quorum.", "witness"),
+		cosigned: set.GaugeVec("witness_cosigned_seconds", "When a witness cosigned last, Unix time.", "witness"),
+		disputes: set.GaugeVec("witness_disputes", "1 if a witness says that it cosigned another history. Alarm on 1.", "witness"),
 	}
 }
 
 // Collectors returns the sequencer's metrics.
-func (s *Sequencer) Collectors() []prometheus.Collector {
-	m := s.metrics
-	return []prometheus.Collector{m.size, m.last, m.forked, m.asked, m.up, m.cosigned, m.disputes}
-}
+func (s *Sequencer) Collectors() []prometheus.Collector { return s.metrics.Collectors() }
 
 func (m *metrics) drained(err error) { m.forked.Set(truth(errors.Is(err, coordinator.ErrForked))) }
 

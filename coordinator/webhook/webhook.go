@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -68,9 +69,7 @@ type Sender struct {
 
 // New returns a sender. It sends nothing yet.
 func New(c Config) (*Sender, error) {
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	s := &Sender{store: c.Store, metrics: newMetrics()}
 	var public *url.URL
 	if c.Public != "" {
@@ -98,7 +97,7 @@ func New(c Config) (*Sender, error) {
 }
 
 // Collectors returns the metrics of webhooks.
-func (s *Sender) Collectors() []prometheus.Collector { return s.metrics.collectors() }
+func (s *Sender) Collectors() []prometheus.Collector { return s.metrics.Collectors() }
 
 // Run tells receivers of state changes until ctx ends. Whatever fails is logged
 // and tried again.

@@ -1,10 +1,16 @@
 package bus
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/reprosign/reprosign/internal/service/metric"
+)
 
 // metrics count what passes one connection, by the first token of the subject
 // (task, vote, receipt, event, api, signer, log).
 type metrics struct {
+	*metric.Set
+
 	messages     *prometheus.CounterVec // direction, topic
 	bytes        *prometheus.CounterVec // direction, topic
 	redeliveries *prometheus.CounterVec // topic
@@ -20,19 +26,16 @@ const (
 )
 
 func newMetrics() *metrics {
-	counter := func(name, help string) prometheus.CounterOpts {
-		return prometheus.CounterOpts{Namespace: "reprosign", Subsystem: "bus", Name: name, Help: help}
-	}
+	set := &metric.Set{Subsystem: "bus"}
 	return &metrics{
-		messages:     prometheus.NewCounterVec(counter("messages_total", "Messages on the bus, by direction and topic."), []string{"direction", "topic"}),
-		bytes:        prometheus.NewCounterVec(counter("bytes_total", "Payload bytes on the bus, by direction and topic."), []string{"direction", "topic"}),
-		redeliveries: prometheus.NewCounterVec(counter("redeliveries_total", "Messages that JetStream delivered again, by topic."), []string{"topic"}),
-		violations:   prometheus.NewCounter(counter("permission_violations_total", "Subjects that the NATS server refused to this party.")),
-		reconnects:   prometheus.NewCounter(counter("reconnects_total", "Connections to NATS that were restored.")),
-		slow:         prometheus.NewCounter(counter("slow_consumer_total", "Times that messages were dropped because this process read too slowly.")),
-		connected: prometheus.NewGauge(prometheus.GaugeOpts{
-			Namespace: "reprosign", Subsystem: "bus", Name: "connected", Help: "1 while there is a connection to NATS.",
-		}),
+		Set:          set,
+		messages:     set.CounterVec("messages_total", "Messages on the bus, by direction and topic.", "direction", "topic"),
+		bytes:        set.CounterVec("bytes_total", "Payload bytes on the bus, by direction and topic.", "direction", "topic"),
+		redeliveries: set.CounterVec("redeliveries_total", "Messages that JetStream delivered again, by topic.", "topic"),
+		violations:   set.Counter("permission_violations_total", "Subjects that the NATS server refused to this party."),
+		reconnects:   set.Counter("reconnects_total", "Connections to NATS that were restored."),
+		slow:         set.Counter("slow_consumer_total", "Times that messages were dropped because this process read too slowly."),
+		connected:    set.Gauge("connected", "1 while there is a connection to NATS."),
 	}
 }
 
@@ -42,7 +45,4 @@ func (m *metrics) count(direction, subject string, size int) {
 }
 
 // Collectors returns the connection's metrics for registration.
-func (c *Conn) Collectors() []prometheus.Collector {
-	m := c.metrics
-	return []prometheus.Collector{m.messages, m.bytes, m.redeliveries, m.violations, m.reconnects, m.slow, m.connected}
-}
+func (c *Conn) Collectors() []prometheus.Collector { return c.metrics.Collectors() }

@@ -7,10 +7,13 @@ import (
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/service/metric"
 )
 
 // metrics are what an operator of the signer alarms on.
 type metrics struct {
+	*metric.Set
+
 	size, seen    prometheus.Gauge
 	halted        *prometheus.GaugeVec
 	entries       prometheus.Counter
@@ -19,21 +22,15 @@ type metrics struct {
 }
 
 func newMetrics() *metrics {
-	const namespace, subsystem = "reprosign", "signer"
-	gauge := func(name, help string) prometheus.GaugeOpts {
-		return prometheus.GaugeOpts{Namespace: namespace, Subsystem: subsystem, Name: name, Help: help}
-	}
-	counter := func(name, help string) prometheus.CounterOpts {
-		return prometheus.CounterOpts{Namespace: namespace, Subsystem: subsystem, Name: name, Help: help}
-	}
+	set := &metric.Set{Subsystem: "signer"}
 	m := &metrics{
-		size: prometheus.NewGauge(gauge("log_size", "Entries of the evidence log that the signer has verified.")),
-		seen: prometheus.NewGauge(gauge("log_witnessed_seconds", "When the log's witnesses saw the newest verified checkpoint, Unix time; 0 without witnesses.")),
-		halted: prometheus.NewGaugeVec(gauge("log_halted", "1 while the signer decides and signs nothing because of the log, by reason. Alarm on any; on forked at once."),
-			[]string{"reason"}),
-		entries:       prometheus.NewCounter(counter("log_entries_total", "Log entries read.")),
-		problems:      prometheus.NewCounterVec(counter("log_problems_total", "Log entries that violate the log's rules, by kind. Alarm on any."), []string{"kind"}),
-		interruptions: prometheus.NewCounter(counter("log_interruptions_total", "Times that reading the log failed.")),
+		Set:           set,
+		size:          set.Gauge("log_size", "Entries of the evidence log that the signer has verified."),
+		seen:          set.Gauge("log_witnessed_seconds", "When the log's witnesses saw the newest verified checkpoint, Unix time; 0 without witnesses."),
+		halted:        set.GaugeVec("log_halted", "1 while the signer decides and signs nothing because of the log, by reason. Alarm on any; on forked at once.", "reason"),
+		entries:       set.Counter("log_entries_total", "Log entries read."),
+		problems:      set.CounterVec("log_problems_total", "Log entries that violate the log's rules, by kind. Alarm on any.", "kind"),
+		interruptions: set.Counter("log_interruptions_total", "Times that reading the log failed."),
 	}
 	for reason := range reasons {
 		m.halted.WithLabelValues(reason).Set(0)
@@ -60,7 +57,4 @@ func (m *metrics) halt(err error) {
 }
 
 // Collectors returns the ledger's metrics for registration.
-func (l *Ledger) Collectors() []prometheus.Collector {
-	m := l.metrics
-	return []prometheus.Collector{m.size, m.seen, m.halted, m.entries, m.problems, m.interruptions}
-}
+func (l *Ledger) Collectors() []prometheus.Collector { return l.metrics.Collectors() }

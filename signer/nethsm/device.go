@@ -61,7 +61,7 @@ func Open(config Config) (*Device, error) {
 func (d *Device) State(ctx context.Context) (string, error) { return d.client.state(ctx) }
 
 // Collectors returns the device's metrics, labelled with its host.
-func (d *Device) Collectors() []prometheus.Collector { return d.client.metrics.collectors() }
+func (d *Device) Collectors() []prometheus.Collector { return d.client.metrics.Collectors() }
 
 // Close implements [key.Device].
 func (d *Device) Close() error {

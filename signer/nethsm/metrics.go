@@ -7,11 +7,14 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/reprosign/reprosign/internal/service/metric"
 	"github.com/reprosign/reprosign/signer/key"
 )
 
 // metrics are counted for every device and registered by whoever wants them.
 type metrics struct {
+	*metric.Set
+
 	requests *prometheus.CounterVec
 	seconds  *prometheus.HistogramVec
 	retries  prometheus.Counter
@@ -26,25 +29,14 @@ const (
 )
 
 func newMetrics(host string) *metrics {
-	labels := prometheus.Labels{"device": host}
+	set := &metric.Set{Subsystem: "hsm", Labels: prometheus.Labels{"device": host}}
 	return &metrics{
-		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "reprosign_hsm_requests_total", ConstLabels: labels,
-			Help: "Requests to the hardware security module, by request and HTTP status; none for no answer, unsent for no connection.",
-		}, []string{"request", "status"}),
-		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "reprosign_hsm_request_seconds", ConstLabels: labels,
-			Help:    "Time the hardware security module took to answer, without the time in the queue.",
-			Buckets: prometheus.ExponentialBuckets(0.001, 2, 16), // 1 ms to 33 s
-		}, []string{"request"}),
-		retries: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "reprosign_hsm_retries_total", ConstLabels: labels,
-			Help: "Requests retried because there was no answer.",
-		}),
-		ready: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "reprosign_hsm_ready", ConstLabels: labels,
-			Help: "0 if the hardware security module was last found unavailable, not operational, or refusing the credentials. Alarm on 0.",
-		}),
+		Set:      set,
+		requests: set.CounterVec("requests_total", "Requests to the hardware security module, by request and HTTP status; none for no answer, unsent for no connection.", "request", "status"),
+		seconds: set.HistogramVec("request_seconds", "Time the hardware security module took to answer, without the time in the queue.",
+			prometheus.ExponentialBuckets(0.001, 2, 16), "request"), // 1 ms to 33 s
+		retries: set.Counter("retries_total", "Requests retried because there was no answer."),
+		ready:   set.Gauge("ready", "0 if the hardware security module was last found unavailable, not operational, or refusing the credentials. Alarm on 0."),
 	}
 }
 
@@ -69,8 +61,4 @@ func (m *metrics) judge(err error) {
 	case errors.Is(err, key.ErrUnavailable), errors.Is(err, key.ErrLocked), errors.Is(err, key.ErrUnauthorized):
 		m.ready.Set(0)
 	}
-}
-
-func (m *metrics) collectors() []prometheus.Collector {
-	return []prometheus.Collector{m.requests, m.seconds, m.retries, m.ready}
 }
