@@ -100,9 +100,7 @@ type Coordinator struct {
 // New returns a coordinator. [Coordinator.Prepare] comes next, then
 // [Coordinator.Run] and, beside it, serving [Coordinator.API].
 func New(c Config) (*Coordinator, error) {
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	if c.Key.Algorithm() != attest.ECDSAP256 {
 		return nil, fmt.Errorf("opening key is %v, must be %v", c.Key.Algorithm(), attest.ECDSAP256)
 	}

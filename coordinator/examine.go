@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"log/slog"
@@ -74,9 +75,7 @@ type Examiner struct {
 
 // NewExaminer returns an examiner. Call [Examiner.Run] for the dashboard's sake.
 func NewExaminer(c ExaminerConfig) *Examiner {
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	now := time.Now()
 	e := &Examiner{config: c, started: now, answered: now, stored: now}
 	e.others = health.NewRecent(func(ctx context.Context) []health.Finding {

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -65,9 +66,7 @@ func (x Explained) notCompared(files []bus.DifferingFile) (reason string, pendin
 			}
 		}
 	}
-	if reason == "" {
-		reason = waiting
-	}
+	reason = cmp.Or(reason, waiting)
 	return reason, waiting != ""
 }
 

@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -97,15 +98,11 @@ func New(c Config) (*Monitor, error) {
 	if len(c.Logs) == 0 {
 		return nil, errors.New("no log to monitor")
 	}
-	if c.Every == 0 {
-		c.Every = DefaultEvery
-	}
+	c.Every = cmp.Or(c.Every, DefaultEvery)
 	if c.Now == nil {
 		c.Now = time.Now
 	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	c.Patience = c.Patience.orDefaults()
 	m := &Monitor{config: c, metrics: newMetrics()}
 	if c.Webhook != "" {

@@ -170,19 +170,11 @@ func New(c Config) (*Agent, error) {
 	if recalled != nil && !errors.Is(recalled, policy.ErrUnreadable) {
 		return nil, recalled
 	}
-	if c.Timeout == 0 {
-		c.Timeout = sandbox.DefaultTimeout
-	}
-	if c.Patience == 0 {
-		c.Patience = DefaultPatience
-	}
-	if c.Retry == 0 {
-		c.Retry = DefaultRetry
-	}
+	c.Timeout = cmp.Or(c.Timeout, sandbox.DefaultTimeout)
+	c.Patience = cmp.Or(c.Patience, DefaultPatience)
+	c.Retry = cmp.Or(c.Retry, DefaultRetry)
 	c.Keep, c.ExplainPause = cmp.Or(c.Keep, DefaultKeep), cmp.Or(c.ExplainPause, DefaultExplainPause)
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	a := &Agent{
 		Config: c, backends: map[string]backend.Backend{}, metrics: newMetrics(), resubscribe: retry.Pauses{First: firstPause, Longest: longPause},
 		busy: map[attest.Digest]bool{}, changed: make(chan struct{}, 1), wronged: make(chan struct{}, 1), disclosed: make(chan struct{}, 1),

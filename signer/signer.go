@@ -97,9 +97,7 @@ type Signer struct {
 // New returns a signer. It returns an error if the device's key is not the one in its
 // certificate, so that a wrong configuration is found at the start.
 func New(c Config) (*Signer, error) {
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	if c.Key.Algorithm() != attest.ECDSAP256 {
 		return nil, fmt.Errorf("statement key is %v, must be %v", c.Key.Algorithm(), attest.ECDSAP256)
 	}

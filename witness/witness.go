@@ -1,6 +1,7 @@
 package witness
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -102,9 +103,7 @@ func Open(c Config) (*Witness, error) {
 	if c.Now == nil {
 		c.Now = time.Now
 	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	w := &Witness{key: c.Key, logs: map[string]*watched{}, byName: map[string]*watched{}, now: c.Now, log: c.Logger, metrics: newMetrics()}
 	logs := slices.Clone(c.Others)
 	for _, k := range c.Logs {

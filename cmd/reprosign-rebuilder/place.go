@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,10 +59,7 @@ func checkSettings(s settings.Rebuilder) error {
 			return fmt.Errorf("setting %s is %d, which is not a valid user id", setting, value)
 		}
 	}
-	uids := s.Sandbox.UIDCount
-	if uids == 0 {
-		uids = sandbox.DefaultUIDCount
-	}
+	uids := cmp.Or(s.Sandbox.UIDCount, sandbox.DefaultUIDCount)
 	if os.Geteuid() == 0 && s.Slots > uids {
 		return fmt.Errorf("setting slots is %d, and sandbox.uid_count %d: each build requires its own user id", s.Slots, uids)
 	}

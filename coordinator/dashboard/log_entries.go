@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -117,9 +118,7 @@ func (b *Board) readEntry(ctx context.Context, leaf []byte) (LogLine, error) {
 	if !line.withdrawal.IsZero() {
 		line.What, err = b.describeWithdrawal(ctx, line.withdrawal)
 	}
-	if line.Link == "" {
-		line.Link = link
-	}
+	line.Link = cmp.Or(line.Link, link)
 	return line, err
 }
 

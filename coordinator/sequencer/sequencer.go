@@ -110,9 +110,7 @@ func Open(c Config) (*Sequencer, error) {
 	if err := checkKey(c.Key); err != nil {
 		return nil, err
 	}
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	s := &Sequencer{
 		store: c.Store, trust: c.Trust, keyOf: c.KeyOf, endpoints: map[string]string{}, timeout: cmp.Or(c.Timeout, DefaultTimeout),
 		log: c.Log, metrics: newMetrics(), key: c.Key, witnesses: map[string]*witness{},

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -68,9 +69,7 @@ func OpenWriter(ctx context.Context, dsn string, logger *slog.Logger) (*Writer, 
 }
 
 func openWriter(ctx context.Context, dsn string, logger *slog.Logger, p timeouts) (*Writer, error) {
-	if logger == nil {
-		logger = slog.New(slog.DiscardHandler)
-	}
+	logger = cmp.Or(logger, slog.New(slog.DiscardHandler))
 	pool, err := open(ctx, dsn, settings{
 		role: writerRole, searchPath: schema, name: "reprosign-coordinator",
 		connections: writerConnections, timeouts: p, byKey: true,

@@ -1,6 +1,7 @@
 package bus
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -88,9 +89,7 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 		metrics: newMetrics(),
 		closed:  make(chan struct{}),
 	}
-	if c.log == nil {
-		c.log = slog.New(slog.DiscardHandler)
-	}
+	c.log = cmp.Or(c.log, slog.New(slog.DiscardHandler))
 	options := append(c.options(), nats.Nkey(seed.Public(), c.signer(seed)))
 	if cfg.CAFile != "" {
 		options = append(options, nats.RootCAs(cfg.CAFile))

@@ -1,6 +1,7 @@
 package bus
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -137,10 +138,7 @@ func (w *configWriter) quoted(s string) string {
 }
 
 func (w *configWriter) server(o ServerOptions) {
-	listen := o.Listen
-	if listen == "" {
-		listen = "127.0.0.1:4222"
-	}
+	listen := cmp.Or(o.Listen, "127.0.0.1:4222")
 	w.line("listen: %s", w.quoted(listen))
 	w.line("max_payload: %d", maxPayload)
 	w.open("jetstream")

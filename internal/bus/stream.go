@@ -1,6 +1,7 @@
 package bus
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -67,12 +68,8 @@ const DefaultMaxUnread = 2048
 // de-duplicated by a message id: ids are stream-wide, so that one rebuilder
 // could silence another by using its id first.
 func (c *Conn) EnsureStreams(ctx context.Context, o StreamOptions) error {
-	if o.MaxAge == 0 {
-		o.MaxAge = DefaultMaxAge
-	}
-	if o.MaxUnread == 0 {
-		o.MaxUnread = DefaultMaxUnread
-	}
+	o.MaxAge = cmp.Or(o.MaxAge, DefaultMaxAge)
+	o.MaxUnread = cmp.Or(o.MaxUnread, DefaultMaxUnread)
 	file := jetstream.StreamConfig{
 		Retention: jetstream.LimitsPolicy, Storage: jetstream.FileStorage, Discard: jetstream.DiscardOld,
 		MaxAge: o.MaxAge, Replicas: o.Replicas, MaxMsgSize: MaxMessage,

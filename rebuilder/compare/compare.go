@@ -87,9 +87,7 @@ func New(c Config) (*Worker, error) {
 		return nil, fmt.Errorf("%q is not the absolute path of a program; install the package diffoscope-minimal", c.Program)
 	}
 	c.Timeout, c.Memory, c.Pause = cmp.Or(c.Timeout, DefaultTimeout), cmp.Or(c.Memory, DefaultMemory), cmp.Or(c.Pause, DefaultPause)
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	return &Worker{c, prometheus.NewCounterVec(prometheus.CounterOpts{
 		Namespace: "reprosign", Subsystem: "rebuilder", Name: "comparisons_total", Help: "Comparisons made for the coordinators, by outcome.",
 	}, []string{"outcome"})}, nil

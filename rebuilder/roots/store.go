@@ -126,9 +126,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	cfg.Limit = cmp.Or(cfg.Limit, DefaultLimit)
 	cfg.Roots = cmp.Or(cfg.Roots, DefaultRoots)
 	cfg.RootBytes = cmp.Or(cfg.RootBytes, DefaultRootBytes)
-	if cfg.Log == nil {
-		cfg.Log = slog.New(slog.DiscardHandler)
-	}
+	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	boot, err := os.ReadFile(bootIDFile)
 	if err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package sandbox
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -129,21 +130,15 @@ func (cfg Config) withDefaults() (Config, error) {
 		return cfg, fmt.Errorf("sandbox work directory: %w", err)
 	}
 	cfg.WorkDir = work
-	if cfg.UIDCount == 0 {
-		cfg.UIDCount = DefaultUIDCount
-	}
+	cfg.UIDCount = cmp.Or(cfg.UIDCount, DefaultUIDCount)
 	if cfg.UIDBase == 0 {
 		cfg.UIDBase = thisHost().defaultUIDBase(cfg.UIDCount)
 	}
 	if !cfg.uids().forBuilds() {
 		return cfg, fmt.Errorf("build uids %v: the range must be within %v or %v", cfg.uids(), highUIDs, spareUIDs)
 	}
-	if cfg.LockDir == "" {
-		cfg.LockDir = DefaultLockDir
-	}
-	if cfg.Log == nil {
-		cfg.Log = slog.New(slog.DiscardHandler)
-	}
+	cfg.LockDir = cmp.Or(cfg.LockDir, DefaultLockDir)
+	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	return cfg, nil
 }
 

@@ -1,6 +1,7 @@
 package sandbox
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -124,19 +125,12 @@ func (s Spec) withDefaults() Spec {
 	if s.Log == nil {
 		s.Log = io.Discard
 	}
-	s.LogLimit = orDefault(s.LogLimit, DefaultLogLimit)
-	s.Timeout = orDefault(s.Timeout, DefaultTimeout)
-	s.Limits.Processes = orDefault(s.Limits.Processes, DefaultProcesses)
-	s.Limits.FileBytes = orDefault(s.Limits.FileBytes, DefaultFileBytes)
-	s.Limits.DiskBytes = orDefault(s.Limits.DiskBytes, DefaultDiskBytes)
+	s.LogLimit = cmp.Or(s.LogLimit, DefaultLogLimit)
+	s.Timeout = cmp.Or(s.Timeout, DefaultTimeout)
+	s.Limits.Processes = cmp.Or(s.Limits.Processes, DefaultProcesses)
+	s.Limits.FileBytes = cmp.Or(s.Limits.FileBytes, DefaultFileBytes)
+	s.Limits.DiskBytes = cmp.Or(s.Limits.DiskBytes, DefaultDiskBytes)
 	return s
-}
-
-func orDefault[T int64 | uint64 | time.Duration](v, d T) T {
-	if v == 0 {
-		return d
-	}
-	return v
 }
 
 func (s Spec) validate() error {

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -72,9 +73,7 @@ type Ledger struct {
 // Open reads the ledger's file. After a fork that an earlier run met, it knows
 // nothing and says why.
 func Open(c Config) (*Ledger, error) {
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	l := &Ledger{
 		directory: c.Directory, consent: c.NextLog, reader: c.Reader, log: c.Log, metrics: newMetrics(), turn: make(chan struct{}, 1),
 		pinned: c.Trust.Newest(), own: map[attest.Digest]struct{}{},

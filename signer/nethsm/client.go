@@ -2,6 +2,7 @@ package nethsm
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
@@ -63,16 +64,9 @@ func newClient(config Config) (*client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("configuring the NetHSM: %w", err)
 	}
-	if config.Workers == 0 {
-		config.Workers = 1
-	}
-	if config.RequestTimeout == 0 {
-		config.RequestTimeout = defaultRequestTimeout
-	}
-	logger := config.Logger
-	if logger == nil {
-		logger = slog.New(slog.DiscardHandler)
-	}
+	config.Workers = cmp.Or(config.Workers, 1)
+	config.RequestTimeout = cmp.Or(config.RequestTimeout, defaultRequestTimeout)
+	logger := cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	return &client{
 		config:  config,
 		base:    base,
@@ -291,10 +285,7 @@ func (c *client) roundTrip(sent *http.Request, r request) (*answer, error) {
 		_, _ = io.CopyN(io.Discard, response.Body, maxDrainBytes) // a connection is reused only when its answer was read
 		_ = response.Body.Close()
 	}()
-	limit := r.limit
-	if limit == 0 {
-		limit = maxAnswerBytes
-	}
+	limit := cmp.Or(r.limit, maxAnswerBytes)
 	body, err := io.ReadAll(io.LimitReader(response.Body, limit+1))
 	if err != nil {
 		return nil, &networkError{err}

@@ -1,6 +1,7 @@
 package nethsm
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
@@ -19,10 +20,7 @@ func Identify(ctx context.Context, address string) (Trust, error) {
 	if err != nil || u.Scheme != "https" || u.Hostname() == "" {
 		return Trust{}, fmt.Errorf("%w: the URL is not https, host and port, like https://192.168.1.1", key.ErrMisconfigured)
 	}
-	port := u.Port()
-	if port == "" {
-		port = "443"
-	}
+	port := cmp.Or(u.Port(), "443")
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	plain, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(u.Hostname(), port))

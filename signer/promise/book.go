@@ -1,6 +1,7 @@
 package promise
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -90,9 +91,7 @@ type batch struct {
 // end, is an error, and so is a used signer's file that is not there. An empty file
 // promises nothing: then the log alone says what was signed.
 func Open(c Config) (*Book, error) {
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	began := time.Now()
 	b := &Book{
 		count: newCount(), broken: make(chan struct{}),

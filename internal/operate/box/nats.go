@@ -1,6 +1,7 @@
 package box
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,9 +51,7 @@ type NATS struct {
 // written to disk before it is acknowledged. With the default of nats-server, a crash could
 // lose the messages of two minutes.
 func StartNATS(ctx context.Context, config string, opts NATSOptions) (*NATS, error) {
-	if opts.Logger == nil {
-		opts.Logger = slog.New(slog.DiscardHandler)
-	}
+	opts.Logger = cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
 	n := &NATS{opts: opts, log: &natsLog{output{logger: opts.Logger, server: "nats"}}}
 	options, err := n.parse(config)
 	if err != nil {

@@ -1,6 +1,7 @@
 package box
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -79,10 +80,7 @@ type Postgres struct {
 // The error wraps [ErrNoPostgres] if PostgreSQL is not installed. If the server fails, the
 // error ends with the last lines of its output.
 func StartPostgres(ctx context.Context, opts PostgresOptions) (*Postgres, error) {
-	logger := opts.Logger
-	if logger == nil {
-		logger = slog.New(slog.DiscardHandler)
-	}
+	logger := cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
 	as, err := currentAccount()
 	if err != nil {
 		return nil, err

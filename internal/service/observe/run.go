@@ -1,6 +1,7 @@
 package observe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -51,9 +52,7 @@ type Options struct {
 // When ctx ends, Run waits for work to return, however long that takes. Then it stops the
 // HTTP server, for which it takes at most ten seconds.
 func Run(ctx context.Context, o Options, work func(ctx context.Context, ready func()) error) error {
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	h := &checks{live: o.Live, ready: o.Ready, findings: o.Findings}
 	stopHTTP, err := serve(ctx, o, h)
 	if err != nil {

@@ -1,6 +1,7 @@
 package nethsmtest
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/x509"
 	"fmt"
@@ -40,8 +41,8 @@ type Key struct {
 func Provisioned(setup Setup, options ...Option) (*Server, error) {
 	s := New(options...)
 	s.contents.State = operational
-	s.contents.Unlock = newPassphrase(orDefault(setup.UnlockPassphrase))
-	s.contents.Users["admin"] = &user{RealName: "admin", Role: roleAdministrator, Passphrase: newPassphrase(orDefault(setup.AdminPassphrase))}
+	s.contents.Unlock = newPassphrase(cmp.Or(setup.UnlockPassphrase, DefaultPassphrase))
+	s.contents.Users["admin"] = &user{RealName: "admin", Role: roleAdministrator, Passphrase: newPassphrase(cmp.Or(setup.AdminPassphrase, DefaultPassphrase))}
 	if setup.BackupPassphrase != "" {
 		s.contents.Backup = newPassphrase(setup.BackupPassphrase)
 	}
@@ -54,7 +55,7 @@ func Provisioned(setup Setup, options ...Option) (*Server, error) {
 		if !userPattern.MatchString(u.ID) {
 			return nil, fmt.Errorf("setting up the soft HSM: user id %q", u.ID)
 		}
-		s.contents.Users[u.ID] = &user{RealName: u.ID, Role: u.Role, Passphrase: newPassphrase(orDefault(u.Passphrase)), Tags: u.Tags}
+		s.contents.Users[u.ID] = &user{RealName: u.ID, Role: u.Role, Passphrase: newPassphrase(cmp.Or(u.Passphrase, DefaultPassphrase)), Tags: u.Tags}
 	}
 	for _, k := range setup.Keys {
 		if err := s.setUpKey(k); err != nil {
@@ -91,11 +92,4 @@ func (s *Server) setUpKey(wanted Key) error {
 	k := &key{Type: keyType, Mechanisms: mechanisms, Tags: wanted.Tags, Secret: secret}
 	keys[wanted.ID] = k
 	return k.parse()
-}
-
-func orDefault(passphrase string) string {
-	if passphrase == "" {
-		return DefaultPassphrase
-	}
-	return passphrase
 }
