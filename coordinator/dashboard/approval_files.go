@@ -1,6 +1,10 @@
 package dashboard
 
-import "net/http"
+import (
+	"net/http"
+
+	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
+)
 
 // signatureStem is the name in the URL of an approval's signature. The name of a tag may have slashes.
 const signatureStem = "signature"
@@ -42,5 +46,5 @@ func (b *Board) approvalSignature(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return signatureFile(signature, plainFileName(a.Name), armored, cacheCheck), nil
+	return signatureFile(signature, plainFileName(a.Name), armored, response.CacheCheck), nil
 }

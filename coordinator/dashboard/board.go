@@ -12,6 +12,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/reprosign/reprosign/coordinator/dashboard/internal/rebuilderd"
+	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
@@ -37,23 +39,19 @@ type Config struct {
 
 // Board serves the pages, the JSON and the log over HTTP. It is safe for concurrent use.
 type Board struct {
-	reader       ListReader
-	withdrawals  WithdrawalReader
-	standings    standingReader
-	approved     approvedReader
+	readers
+
 	marks        *insecureMarks
-	proofs       EvidenceReader   // nil if the reader is none
-	revocations  revocationReader // the same
 	waiting      *longPoll
 	updates      *stream
 	kept         pageCache
-	inventories  *inventories
+	rebuilderd   *rebuilderd.API
 	log          *slog.Logger
 	looks        *templates
 	policies     policies
 	recent       valueCache[overview]
 	concerning   valueCache[concerns]
-	queued       valueCache[[]queuedJob]
+	queued       valueCache[[]rebuilderd.Job]
 	found        valueCache[[]health.Finding]
 	readFindings func(context.Context) ([]health.Finding, error)
 	sending      *semaphore.Weighted // bytes of large files
@@ -68,44 +66,32 @@ func New(c Config) (*Board, error) {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
-	indexes, ok := c.Reader.(IndexReader)
-	if !ok {
-		indexes = withoutIndexes{c.Reader}
-	}
-	reader, ok := c.Reader.(ListReader)
-	if !ok {
-		reader = withoutLists{indexes}
-	}
-	withdrawals, ok := c.Reader.(WithdrawalReader)
-	if !ok {
-		withdrawals = withoutWithdrawals{c.Reader}
-	}
-	standings, ok := c.Reader.(standingReader)
-	if !ok {
-		standings = withoutStandings{reader}
-	}
-	approved, ok := c.Reader.(approvedReader)
-	if !ok {
-		approved = withoutApprovals{}
-	}
-	proofs, _ := c.Reader.(EvidenceReader)
-	revocations, _ := c.Reader.(revocationReader)
 	looks, err := sharedLooks()
 	if err != nil {
 		return nil, fmt.Errorf("loading the dashboard's pages: %w", err)
 	}
-	return &Board{
-		reader: reader, withdrawals: withdrawals, proofs: proofs, revocations: revocations, standings: standings, approved: approved, marks: &insecureMarks{reader: reader},
-		waiting: newWaiting(c.Changes), updates: newStream(reader), inventories: newInventories(reader), log: c.Logger, looks: looks,
-		policies: policies{read: c.Reader.Policies}, recent: valueCache[overview]{fresh: overviewFresh, usable: overviewFresh},
-		concerning: valueCache[concerns]{fresh: overviewFresh, usable: overviewFresh},
-		queued:     valueCache[[]queuedJob]{fresh: queueFresh, usable: 2 * queueFresh}, sending: semaphore.NewWeighted(maxSending),
-		found: valueCache[[]health.Finding]{fresh: findingsFresh, usable: 2 * findingsFresh}, readFindings: findingsOf(c.Reader),
+	all := readersOf(c.Reader)
+	b := &Board{
+		readers:      all,
+		marks:        &insecureMarks{reader: all.reader},
+		waiting:      newWaiting(c.Changes),
+		updates:      newStream(all.reader),
+		log:          c.Logger,
+		looks:        looks,
+		policies:     policies{read: c.Reader.Policies},
+		recent:       valueCache[overview]{fresh: overviewFresh, usable: overviewFresh},
+		concerning:   valueCache[concerns]{fresh: overviewFresh, usable: overviewFresh},
+		queued:       valueCache[[]rebuilderd.Job]{fresh: queueFresh, usable: 2 * queueFresh},
+		found:        valueCache[[]health.Finding]{fresh: findingsFresh, usable: 2 * findingsFresh},
+		readFindings: findingsOf(c.Reader),
+		sending:      semaphore.NewWeighted(maxSending),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "reprosign_dashboard_request_seconds", Help: "Time to answer a request, by route and status.",
 			Buckets: []float64{.001, .003, .01, .03, .1, .3, 1, 3, 10},
 		}, []string{"route", "status"}),
-	}, nil
+	}
+	b.rebuilderd = rebuilderd.New(rebuilderdSource{b.reader, b})
+	return b, nil
 }
 
 // Collectors returns the board's metrics.
@@ -203,12 +189,12 @@ func (b *Board) serve(mux *http.ServeMux, route string, write write, fill fill) 
 			return
 		}
 		value, err := b.waiting.await(w, r, b.kept.fill(fill))
-		if f, ok := value.(file); ok && err == nil && len(f.data) > largeFile && f.etag == "" { // with one, all clients share it
-			if !b.sending.TryAcquire(int64(len(f.data))) {
+		if f, ok := value.(response.File); ok && err == nil && len(f.Data) > largeFile && f.ETag == "" { // with one, all clients share it
+			if !b.sending.TryAcquire(int64(len(f.Data))) {
 				b.fail(w, r, errBusy)
 				return
 			}
-			defer b.sending.Release(int64(len(f.data)))
+			defer b.sending.Release(int64(len(f.Data)))
 		}
 		if err == nil {
 			err = write(w, r, value)

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 )
 
 const (
@@ -29,7 +31,7 @@ type cachedPage struct {
 	err   error
 
 	making sync.Mutex
-	page   *file
+	page   *response.File
 }
 
 // forget has all pages made anew.
@@ -66,7 +68,7 @@ func (c *pageCache) fill(fill fill) fill {
 			return nil, r.Context().Err()
 		}
 		switch f.value.(type) {
-		case file, link:
+		case response.File, link:
 			return f.value, f.err
 		}
 		return f, f.err
@@ -76,7 +78,7 @@ func (c *pageCache) fill(fill fill) fill {
 // urlOf names an answer by all that it depends on.
 func urlOf(r *http.Request) string {
 	url := r.URL.Path + "?" + r.URL.RawQuery
-	if acceptsGzip(r.Header.Get("Accept-Encoding")) {
+	if response.AcceptsGzip(r.Header.Get("Accept-Encoding")) {
 		return "gzip " + url
 	}
 	return url
@@ -108,7 +110,7 @@ func (c *pageCache) make(f *cachedPage, r *http.Request, fill fill) {
 	defer func() {
 		close(f.ready)
 		switch f.value.(type) {
-		case file, link, nil:
+		case response.File, link, nil:
 			c.drop(f, urlOf(r))
 		}
 	}()
@@ -124,7 +126,7 @@ func (c *pageCache) drop(f *cachedPage, url string) {
 }
 
 // show returns the page, which render makes once.
-func (p *cachedPage) show(render func(value any) (file, error)) (file, error) {
+func (p *cachedPage) show(render func(value any) (response.File, error)) (response.File, error) {
 	p.making.Lock()
 	defer p.making.Unlock()
 	if p.page != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 )
 
 const (
@@ -70,7 +71,7 @@ func (b *Board) reproducible(w http.ResponseWriter, r *http.Request, _ any) erro
 	if err != nil {
 		return err
 	}
-	return b.sendPackages(w, r, q.with("newest", "true"), typeJSON, b.verdicts)
+	return b.sendPackages(w, r, q.with("newest", "true"), response.TypeJSON, b.verdicts)
 }
 
 func (b *Board) verdicts(ctx context.Context, part []coordinator.PackageView) ([]any, error) {
@@ -128,7 +129,7 @@ func (b *Board) sendPackages(w http.ResponseWriter, r *http.Request, q query, co
 	tag := fmt.Sprintf(`"%s-%d"`, exportForm, last)
 	h := w.Header()
 	h.Set("Content-Type", contentType)
-	h.Set("Cache-Control", cacheCheck)
+	h.Set("Cache-Control", response.CacheCheck)
 	h.Set("Vary", "Accept-Encoding")
 	h.Set("ETag", "W/"+tag) // weak, as it is that of both encodings
 	if strings.Contains(strings.Join(r.Header.Values("If-None-Match"), ","), tag) {
@@ -147,7 +148,7 @@ func (b *Board) sendPackages(w http.ResponseWriter, r *http.Request, q query, co
 	}
 	var out io.Writer = w
 	finish := func() error { return nil }
-	if acceptsGzip(r.Header.Get("Accept-Encoding")) {
+	if response.AcceptsGzip(r.Header.Get("Accept-Encoding")) {
 		h.Set("Content-Encoding", "gzip")
 		packed := gzip.NewWriter(w)
 		out, finish = packed, packed.Close
@@ -155,7 +156,7 @@ func (b *Board) sendPackages(w http.ResponseWriter, r *http.Request, q query, co
 	if r.Method == http.MethodHead {
 		return nil
 	}
-	err = b.sendParts(w, r, q, first, jsontext.NewEncoder(out), contentType == typeJSON, values)
+	err = b.sendParts(w, r, q, first, jsontext.NewEncoder(out), contentType == response.TypeJSON, values)
 	if err == nil {
 		err = finish()
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/status/reason"
@@ -37,7 +38,7 @@ const (
 // templates are the parsed pages and the files they load.
 type templates struct {
 	pages  map[string]*template.Template
-	assets map[string]file // by file name with digest
+	assets map[string]response.File // by file name with digest
 	paths  map[string]string
 }
 
@@ -45,7 +46,7 @@ type templates struct {
 var sharedLooks = sync.OnceValues(loadTemplates)
 
 func loadTemplates() (*templates, error) {
-	l := &templates{pages: map[string]*template.Template{}, assets: map[string]file{}, paths: map[string]string{}}
+	l := &templates{pages: map[string]*template.Template{}, assets: map[string]response.File{}, paths: map[string]string{}}
 	if err := l.loadAssets(); err != nil {
 		return nil, err
 	}
@@ -82,7 +83,7 @@ func (ts *templates) loadAssets() error {
 		end := path.Ext(e.Name())
 		sum := sha256.Sum256(data)
 		named := strings.TrimSuffix(e.Name(), end) + "-" + hex.EncodeToString(sum[:6]) + end
-		ts.assets[named] = file{data: data, contentType: types[end], cache: cacheForever}
+		ts.assets[named] = response.File{Data: data, ContentType: types[end], Cache: response.CacheForever}
 		ts.paths[e.Name()] = "/assets/" + named
 	}
 	return nil

@@ -3,6 +3,8 @@ package dashboard
 import (
 	"net/http"
 	"strings"
+
+	"github.com/reprosign/reprosign/coordinator/dashboard/internal/rebuilderd"
 )
 
 // contentPolicy lets an answer load a style sheet and an icon, and send forms; nothing else,
@@ -41,7 +43,7 @@ const (
 
 func kindOf(path string) kind {
 	switch {
-	case strings.HasPrefix(path, rebuilderdV0), path == "/events", path == "/checkpoint", strings.HasPrefix(path, "/tile/"), strings.HasPrefix(path, "/body/"):
+	case strings.HasPrefix(path, rebuilderd.V0), path == "/events", path == "/checkpoint", strings.HasPrefix(path, "/tile/"), strings.HasPrefix(path, "/body/"):
 		return kindPlain
 	case strings.HasPrefix(path, "/api/"), path == "/reproducible.json":
 		return kindJSON

@@ -15,6 +15,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 )
 
 // operation describes a route of the API. Without a type its answer is the JSON of a value.
@@ -47,7 +48,7 @@ var operations = []operation{
 	{path: "/api/v1/suites/{suite}", summary: "One suite: its rule, its packages by result, and what is open", answer: Suite{}},
 	{path: "/api/v1/policies", summary: "All policies with the signatures of their admins, oldest first", answer: Policies{}},
 	{path: "/api/v1/policies/{serial}", summary: "A policy in sentences, and what it changed", answer: PolicyPage{}},
-	{path: "/api/v1/events", summary: "A stream of the updates of releases, as server-sent events", parameters: parameters{"topic": "release/<id>, suite/<name> or all"}, contentType: typeEvents},
+	{path: "/api/v1/events", summary: "A stream of the updates of releases, as server-sent events", parameters: parameters{"topic": "release/<id>, suite/<name> or all"}, contentType: response.TypeEvents},
 	{path: "/api/v1/indexes", summary: "The newest repository indexes, and the files that are exempt from their rules", answer: Indexes{}},
 	{path: "/api/v1/indexes/{request}/evidence", summary: "The evidence of a signed index", parameters: evidenceParameters, answer: jsontext.Value{}},
 	{path: "/api/v1/approvals", summary: "Files and tags that are signed by approval, not rebuilt, newest first", parameters: approvalsParameters, answer: Approvals{}},
@@ -82,7 +83,7 @@ type object = map[string]any
 // answers are made of.
 func (b *Board) description(*http.Request) (any, error) {
 	s := schemas{}
-	failure := object{"description": "an error", "content": object{typeJSON: object{"schema": s.of(reflect.TypeFor[problemJSON]())}}}
+	failure := object{"description": "an error", "content": object{response.TypeJSON: object{"schema": s.of(reflect.TypeFor[problemJSON]())}}}
 	paths := object{}
 	for _, o := range operations {
 		var in []object
@@ -99,7 +100,7 @@ func (b *Board) description(*http.Request) (any, error) {
 			content["schema"] = s.of(reflect.TypeOf(o.answer))
 		}
 		get := object{"summary": o.summary, "responses": object{
-			"200": object{"description": o.summary, "content": object{cmp.Or(o.contentType, typeJSON): content}}, "default": failure,
+			"200": object{"description": o.summary, "content": object{cmp.Or(o.contentType, response.TypeJSON): content}}, "default": failure,
 		}}
 		if in != nil {
 			get["parameters"] = in

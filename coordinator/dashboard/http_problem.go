@@ -8,6 +8,8 @@ import (
 	"net/http"
 
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/dashboard/internal/rebuilderd"
+	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 )
 
 // problem is an answer that is no answer. Text is for people; it says nothing
@@ -55,7 +57,12 @@ func problemOf(err error) *problem {
 	if p, ok := errors.AsType[*problem](err); ok {
 		return p
 	}
+	if text, ok := errors.AsType[rebuilderd.RequestError](err); ok {
+		return problemOf(badRequest("%s", text))
+	}
 	switch {
+	case errors.Is(err, rebuilderd.ErrNotFound): // in rebuilderd's words
+		return &problem{http.StatusNotFound, "Not found", "Not found"}
 	case errors.Is(err, coordinator.ErrNotFound):
 		return errNotFound
 	case errors.Is(err, context.Canceled):
@@ -84,13 +91,13 @@ func (b *Board) fail(w http.ResponseWriter, r *http.Request, err error) {
 	var body []byte
 	switch kindOf(r.URL.Path) {
 	case kindJSON:
-		h.Set("Content-Type", typeJSON)
+		h.Set("Content-Type", response.TypeJSON)
 		body, err = marshal(problemJSON{p})
 	case kindPlain:
-		h.Set("Content-Type", typeText)
+		h.Set("Content-Type", response.TypeText)
 		body, err = []byte(p.Text+"\n"), nil
 	case kindPage:
-		h.Set("Content-Type", typeHTML)
+		h.Set("Content-Type", response.TypeHTML)
 		body, err = b.looks.render("problem", frame{Page: p}) // the database may be away
 	}
 	if err != nil {

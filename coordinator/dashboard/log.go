@@ -1,8 +1,6 @@
 package dashboard
 
 import (
-	"bytes"
-	"compress/gzip"
 	"errors"
 	"fmt"
 	"net/http"
@@ -18,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 )
 
 // Log holds the contents of the page about the log.
@@ -213,7 +212,7 @@ func (e Entry) Pretty() (string, error) {
 // checkpoint serves the newest signed note.
 func (b *Board) checkpoint(r *http.Request) (any, error) {
 	signed, err := b.reader.Checkpoint(r.Context())
-	return file{data: signed, contentType: typeText, cache: cacheShort}, err
+	return response.File{Data: signed, ContentType: response.TypeText, Cache: response.CacheShort}, err
 }
 
 // errNoTile and errNoTilePath tell a program apart from a typing error what
@@ -243,42 +242,11 @@ func (b *Board) tile(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := file{data: data, contentType: typeBinary, cache: cacheForever}
+	f := response.File{Data: data, ContentType: response.TypeBinary, Cache: response.CacheForever}
 	if t.L != translog.EntriesLevel {
 		return f, nil // hashes do not compress
 	}
-	return f.compressed(r)
-}
-
-// compressed returns the file as the client wants it: gzip if it accepts that.
-func (f file) compressed(r *http.Request) (file, error) {
-	f.varies = true
-	if !acceptsGzip(r.Header.Get("Accept-Encoding")) {
-		return f, nil
-	}
-	var packed bytes.Buffer
-	w := gzip.NewWriter(&packed)
-	if _, err := w.Write(f.data); err != nil {
-		return file{}, err
-	}
-	if err := w.Close(); err != nil {
-		return file{}, err
-	}
-	f.data, f.encoding = packed.Bytes(), "gzip"
-	return f, nil
-}
-
-// acceptsGzip reports whether a client named gzip and did not weigh it zero.
-func acceptsGzip(header string) bool {
-	for item := range strings.SplitSeq(header, ",") {
-		coding, weight, weighed := strings.Cut(item, ";")
-		if !strings.EqualFold(strings.TrimSpace(coding), "gzip") {
-			continue
-		}
-		q, err := strconv.ParseFloat(strings.TrimPrefix(strings.ReplaceAll(weight, " ", ""), "q="), 64)
-		return !weighed || err == nil && q > 0
-	}
-	return false
+	return f.Compressed(r)
 }
 
 // body serves an envelope beside the log.
@@ -291,7 +259,7 @@ func (b *Board) body(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return file{data: data, contentType: typeJSON, cache: cacheForever}.compressed(r)
+	return response.File{Data: data, ContentType: response.TypeJSON, Cache: response.CacheForever}.Compressed(r)
 }
 
 // readDigest reads a digest as people copy it from other programs: in upper case, with blanks

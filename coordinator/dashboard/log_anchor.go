@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 )
 
 // endAnchor follows the name of a release in that of its anchor.
@@ -48,5 +49,5 @@ func (b *Board) anchor(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return file{data: a.Bundle, contentType: typeJSON, cache: cacheForever, name: plainName(v) + endAnchor}, nil
+	return response.File{Data: a.Bundle, ContentType: response.TypeJSON, Cache: response.CacheForever, Name: plainName(v) + endAnchor}, nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 	"github.com/reprosign/reprosign/internal/format/evidencefile"
 )
 
@@ -51,16 +52,16 @@ func choiceOf(r *http.Request, usual proofChoice) (proofChoice, error) {
 }
 
 // evidenceFile answers with stored evidence, and with its proof as the client chose.
-func (b *Board) evidenceFile(r *http.Request, stored []byte, name string, usual proofChoice) (file, error) {
+func (b *Board) evidenceFile(r *http.Request, stored []byte, name string, usual proofChoice) (response.File, error) {
 	choice, err := choiceOf(r, usual)
 	if err != nil {
-		return file{}, err
+		return response.File{}, err
 	}
 	data, err := b.withProof(r.Context(), stored, choice)
 	if err != nil {
-		return file{}, err
+		return response.File{}, err
 	}
-	return file{data: data, contentType: typeJSON, cache: cacheCheck, name: name}.compressed(r)
+	return response.File{Data: data, ContentType: response.TypeJSON, Cache: response.CacheCheck, Name: name}.Compressed(r)
 }
 
 func (b *Board) withProof(ctx context.Context, stored []byte, choice proofChoice) ([]byte, error) {
@@ -143,5 +144,5 @@ func (b *Board) proof(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return file{data: data, contentType: typeJSON, cache: cacheCheck}.compressed(r)
+	return response.File{Data: data, ContentType: response.TypeJSON, Cache: response.CacheCheck}.Compressed(r)
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 )
 
 const (
@@ -72,7 +73,7 @@ func (b *Board) badge(r *http.Request) (any, error) {
 		})
 		s.insecure = slices.ContainsFunc(found, func(other badgeContent) bool { return other.insecure && other.version == s.version })
 	}
-	return file{data: s.draw(), contentType: typeSVG, cache: cacheBadge}, nil
+	return response.File{Data: s.draw(), ContentType: typeSVG, Cache: cacheBadge}, nil
 }
 
 // badgesOfSource returns the results with which the shares count a source. If there are none, it

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/status/search"
 )
 
 // Reader reads the public data. It must be safe for concurrent use. Errors wrap
@@ -121,4 +122,46 @@ type WithdrawalReader interface {
 	// FileWithdrawals lists at most limit of those that are not lifted, newest first. Unless
 	// only is zero, it lists those of this file.
 	FileWithdrawals(ctx context.Context, only attest.Digest, limit int) ([]coordinator.FileWithdrawal, error)
+}
+
+// readers is a [Reader] with the further interfaces that it may implement.
+type readers struct {
+	reader      ListReader
+	withdrawals WithdrawalReader
+	standings   standingReader
+	approved    approvedReader
+
+	// These are nil if it does not.
+	proofs       EvidenceReader
+	revocations  revocationReader
+	explanations ExplainReader
+	buildFiles   coordinator.BuildFileReader
+	searchIndex  search.Index
+	bySHA512     sha512Reader
+}
+
+func readersOf(r Reader) readers {
+	indexes := as[IndexReader](r, withoutIndexes{r})
+	lists := as[ListReader](r, withoutLists{indexes})
+	return readers{
+		reader:      lists,
+		withdrawals: as[WithdrawalReader](r, withoutWithdrawals{r}),
+		standings:   as[standingReader](r, withoutStandings{lists}),
+		approved:    as[approvedReader](r, withoutApprovals{}),
+		proofs:      as[EvidenceReader](r, nil),
+		revocations: as[revocationReader](r, nil),
+		// These are used only if r is a ListReader too.
+		explanations: as[ExplainReader](lists, nil),
+		buildFiles:   as[coordinator.BuildFileReader](lists, nil),
+		searchIndex:  as[search.Index](lists, nil),
+		bySHA512:     as[sha512Reader](lists, nil),
+	}
+}
+
+// as returns r if it implements T, and else the fallback.
+func as[T any](r Reader, fallback T) T {
+	if t, ok := r.(T); ok {
+		return t
+	}
+	return fallback
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
@@ -28,7 +29,7 @@ var errFileWithdrawn = &problem{http.StatusGone, "Withdrawn", "This file or its 
 // buildFile streams a stored file of a release's builds. Its bytes are those of one rebuilder, and
 // nobody has signed them.
 func (b *Board) buildFile(w http.ResponseWriter, r *http.Request, _ any) error {
-	v, reader, err := b.withBuildFiles(r)
+	v, err := b.withBuildFiles(r)
 	if err != nil {
 		return err
 	}
@@ -43,23 +44,23 @@ func (b *Board) buildFile(w http.ResponseWriter, r *http.Request, _ any) error {
 	// The client may take longer than a request has. If it leaves, the next write fails.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), downloadTime)
 	defer cancel()
-	f, content, err := reader.OpenBuildFile(ctx, v.Release, sum)
+	f, content, err := b.buildFiles.OpenBuildFile(ctx, v.Release, sum)
 	if err != nil {
 		return err
 	}
 	h := w.Header()
 	if f.Kind == bus.FileBuildInfo || f.Kind == bus.FilePackages {
-		h.Set("Content-Type", typeText)
+		h.Set("Content-Type", response.TypeText)
 	} else {
 		if err := b.mayDownload(r.Context(), v, sum); err != nil {
 			return err
 		}
-		h.Set("Content-Type", typeBinary)
+		h.Set("Content-Type", response.TypeBinary)
 		h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": "unsigned-" + sum.Short() + "-" + f.Name}))
 	}
 	h.Set("Content-Security-Policy", contentPolicy+"; sandbox")
 	h.Set("X-Robots-Tag", "noindex")
-	h.Set("Cache-Control", cacheCheck) // it can be withdrawn
+	h.Set("Cache-Control", response.CacheCheck) // it can be withdrawn
 	h.Set("ETag", `"`+sum.String()+`"`)
 	if strings.Contains(r.Header.Get("Range"), ",") {
 		r.Header.Del("Range") // each of many ranges would cost a query
@@ -80,14 +81,12 @@ func (r deadlineReader) ReadAt(data []byte, offset int64) (int, error) {
 	return r.content.ReadAt(data, offset)
 }
 
-// withBuildFiles returns the release that a URL names, if its embargo is over, and the reader of its files.
-func (b *Board) withBuildFiles(r *http.Request) (*coordinator.View, coordinator.BuildFileReader, error) {
-	reader, ok := b.reader.(coordinator.BuildFileReader)
-	if !ok {
-		return nil, nil, errNoPage
+// withBuildFiles returns the release that a URL names, if its embargo is over and the reader has files.
+func (b *Board) withBuildFiles(r *http.Request) (*coordinator.View, error) {
+	if b.buildFiles == nil {
+		return nil, errNoPage
 	}
-	v, err := b.disclosed(r)
-	return v, reader, err
+	return b.disclosed(r)
 }
 
 // mayDownload returns errFileWithdrawn for a built or published file that nobody is to get here.
@@ -114,7 +113,7 @@ type environmentPage struct {
 type installedPackage struct{ Name, Version, Architecture, Archive string }
 
 func (b *Board) environment(r *http.Request) (any, error) {
-	v, reader, err := b.withBuildFiles(r)
+	v, err := b.withBuildFiles(r)
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +124,7 @@ func (b *Board) environment(r *http.Request) (any, error) {
 	if found == nil || found.Packages == nil {
 		return nil, errNotFound
 	}
-	f, content, err := reader.OpenBuildFile(r.Context(), v.Release, found.Packages.SHA256)
+	f, content, err := b.buildFiles.OpenBuildFile(r.Context(), v.Release, found.Packages.SHA256)
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
@@ -67,14 +68,12 @@ func (d Differences) Table(rows []bus.EnvironmentRow) Environments {
 	return Environments{d.Builds, rows}
 }
 
-// explained returns the release that a URL names and the reader for it.
-func (b *Board) explained(r *http.Request) (attest.Digest, ExplainReader, error) {
-	reader, ok := b.reader.(ExplainReader)
-	if !ok {
-		return attest.Digest{}, nil, errNoPage
+// explained returns the release that a URL names, if the reader can explain it.
+func (b *Board) explained(r *http.Request) (attest.Digest, error) {
+	if b.explanations == nil {
+		return attest.Digest{}, errNoPage
 	}
-	id, err := digestIn(r, "id")
-	return id, reader, err
+	return digestIn(r, "id")
 }
 
 // disclosed returns the release that a URL names, if its embargo is over.
@@ -93,11 +92,10 @@ func (b *Board) disclosed(r *http.Request) (*coordinator.View, error) {
 // differencesOf returns why the builds of a release differ, with links to what can be downloaded.
 // It returns nil if the board's reader cannot tell.
 func (b *Board) differencesOf(ctx context.Context, v *coordinator.View) (*bus.Differences, error) {
-	reader, ok := b.reader.(ExplainReader)
-	if !ok {
+	if b.explanations == nil {
 		return nil, nil //nolint:nilnil // there are no pages about that
 	}
-	found, err := coordinator.DifferencesOf(ctx, reader, v.Release)
+	found, err := coordinator.DifferencesOf(ctx, b.explanations, v.Release)
 	if err != nil {
 		return nil, err
 	}
@@ -146,17 +144,17 @@ func (b *Board) differences(r *http.Request) (any, error) {
 
 // buildLog serves the end of a build log, byte for byte as its signed digest says.
 func (b *Board) buildLog(r *http.Request) (any, error) {
-	id, reader, err := b.explained(r)
+	id, err := b.explained(r)
 	if err != nil {
 		return nil, err
 	}
-	text, err := reader.BuildLog(r.Context(), id, r.PathValue("rebuilder"))
-	return file{data: text, contentType: typeText, cache: cacheCheck}, err
+	text, err := b.explanations.BuildLog(r.Context(), id, r.PathValue("rebuilder"))
+	return response.File{Data: text, ContentType: response.TypeText, Cache: response.CacheCheck}, err
 }
 
 // comparison serves the text of a comparison.
 func (b *Board) comparison(r *http.Request) (any, error) {
-	id, reader, err := b.explained(r)
+	id, err := b.explained(r)
 	if err != nil {
 		return nil, err
 	}
@@ -164,6 +162,6 @@ func (b *Board) comparison(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, errNoPage
 	}
-	text, err := reader.Comparison(r.Context(), id, int(number))
-	return file{data: text, contentType: typeText, cache: cacheCheck}, err
+	text, err := b.explanations.Comparison(r.Context(), id, int(number))
+	return response.File{Data: text, ContentType: response.TypeText, Cache: response.CacheCheck}, err
 }

@@ -21,8 +21,7 @@ const (
 // showFailure marks a release that nobody could build, and adds the end of one of its logs.
 func (b *Board) showFailure(ctx context.Context, r *Release) error {
 	r.Failed = r.State == coordinator.Conflict && reason.Ended{Reason: r.Reason, Differences: r.Differences}.BuildFailed()
-	reader, ok := b.reader.(ExplainReader)
-	if !r.Failed || !ok {
+	if !r.Failed || b.explanations == nil {
 		return nil
 	}
 	i := slices.IndexFunc(r.Differences.Builds, func(b bus.BuildOf) bool { return b.Outcome == attest.BuildFailed && b.Log != nil })
@@ -30,7 +29,7 @@ func (b *Board) showFailure(ctx context.Context, r *Release) error {
 		return nil
 	}
 	r.FailedBy = r.Differences.Builds[i].Rebuilder
-	log, err := reader.BuildLog(ctx, r.Release, r.FailedBy)
+	log, err := b.explanations.BuildLog(ctx, r.Release, r.FailedBy)
 	if errors.Is(err, coordinator.ErrNotFound) { // it was removed just now
 		return nil
 	}

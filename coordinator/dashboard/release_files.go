@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 )
 
 // Endings of the files that are served.
@@ -72,18 +73,18 @@ func (b *Board) signature(r *http.Request) (any, error) {
 				continue
 			}
 			// One artifact, one certificate, one kind: one signature, ever.
-			return signatureFile(s.Signature, name, armored, cacheForever), nil
+			return signatureFile(s.Signature, name, armored, response.CacheForever), nil
 		}
 	}
 	return nil, errNotFound
 }
 
 // signatureFile is the download of the binary signature over the file with this name.
-func signatureFile(signature []byte, name string, armored bool, cache string) file {
+func signatureFile(signature []byte, name string, armored bool, cache string) response.File {
 	if armored {
-		return file{data: openpgp.Armor(signature), contentType: typeArmored, cache: cache, name: name + endArmored}
+		return response.File{Data: openpgp.Armor(signature), ContentType: typeArmored, Cache: cache, Name: name + endArmored}
 	}
-	return file{data: signature, contentType: typeBinary, cache: cache, name: name + endBinary}
+	return response.File{Data: signature, ContentType: response.TypeBinary, Cache: cache, Name: name + endBinary}
 }
 
 // revocationReader is a [Reader] that has the OpenPGP revocations which signers have reported.
@@ -98,7 +99,7 @@ func (b *Board) certificate(r *http.Request) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		return file{data: data, contentType: "application/pkix-cert", cache: cacheForever, name: r.PathValue("file")}, nil
+		return response.File{Data: data, ContentType: "application/pkix-cert", Cache: response.CacheForever, Name: r.PathValue("file")}, nil
 	}
 	fingerprint, ok := strings.CutSuffix(r.PathValue("file"), endArmored)
 	if !ok || len(fingerprint) != 40 || strings.Trim(fingerprint, "0123456789ABCDEF") != "" {
@@ -119,7 +120,7 @@ func (b *Board) certificate(r *http.Request) (any, error) {
 		}
 		c = c.WithRevocations(revocations)
 	}
-	return file{data: c.Armor(), contentType: "application/pgp-keys", cache: cacheCheck, name: fingerprint + endArmored}, nil
+	return response.File{Data: c.Armor(), ContentType: "application/pgp-keys", Cache: response.CacheCheck, Name: fingerprint + endArmored}, nil
 }
 
 // evidence serves a release's bundle. It grows when a certificate signs and when its policy ends,
@@ -137,18 +138,18 @@ func (b *Board) evidence(r *http.Request) (any, error) {
 		usual = proofNever
 	}
 	f, err := b.bundle(r, id, usual)
-	f.byAccept = true
+	f.ByAccept = true
 	return f, err
 }
 
-func (b *Board) bundle(r *http.Request, id attest.Digest, usual proofChoice) (file, error) {
+func (b *Board) bundle(r *http.Request, id attest.Digest, usual proofChoice) (response.File, error) {
 	data, err := b.reader.Evidence(r.Context(), id)
 	if err != nil {
-		return file{}, err
+		return response.File{}, err
 	}
 	v, err := b.reader.View(r.Context(), id)
 	if err != nil {
-		return file{}, err
+		return response.File{}, err
 	}
 	return b.evidenceFile(r, data, evidenceName(v), usual)
 }

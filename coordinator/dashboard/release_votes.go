@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 )
 
 // votes serves the signed statements of rebuilders about a release, once its embargo is over.
@@ -42,5 +43,5 @@ func (b *Board) votes(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return file{data: append(data, '\n'), contentType: typeJSON, cache: cacheCheck, name: plainName(v) + ".votes.json"}.compressed(r)
+	return response.File{Data: append(data, '\n'), ContentType: response.TypeJSON, Cache: response.CacheCheck, Name: plainName(v) + ".votes.json"}.Compressed(r)
 }

@@ -43,11 +43,10 @@ func (b *Board) matches(r *http.Request) (any, error) {
 
 // match finds nothing with a Reader that was written before there was a search.
 func (b *Board) match(ctx context.Context, q search.Query) (bus.Found, error) {
-	index, ok := b.reader.(search.Index)
-	if !ok {
+	if b.searchIndex == nil {
 		return bus.Found{}, nil
 	}
-	return q.Run(ctx, index, b.policies.byDigest)
+	return q.Run(ctx, b.searchIndex, b.policies.byDigest)
 }
 
 var shortRelease = regexp.MustCompile(`^((?:/api/v1)?/releases/)([0-9a-fA-F]{1,63})(/.*)?$`)

@@ -37,8 +37,7 @@ var sha512Parameters = parameters{"suite": "only releases of this suite"}
 
 // releasesWith answers for a file under embargo as for one that nobody has built.
 func (b *Board) releasesWith(r *http.Request) (any, error) {
-	reader, ok := b.reader.(sha512Reader)
-	if !ok {
+	if b.bySHA512 == nil {
 		return nil, errNoPage
 	}
 	q, err := sha512Parameters.read(r)
@@ -49,7 +48,7 @@ func (b *Board) releasesWith(r *http.Request) (any, error) {
 	if file.UnmarshalText([]byte(strings.ToLower(r.PathValue("sha512")))) != nil {
 		return nil, badRequest("A SHA-512 has 128 hexadecimal digits.")
 	}
-	views, err := reader.ReleasesWith(r.Context(), file, q["suite"], maxLimit)
+	views, err := b.bySHA512.ReleasesWith(r.Context(), file, q["suite"], maxLimit)
 	if err != nil {
 		return nil, err
 	}

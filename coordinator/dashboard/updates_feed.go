@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 )
 
 const (
@@ -193,7 +194,7 @@ func (b *Board) feed(r *http.Request, title string, all []feedEvent) (any, error
 		f.Updated = f.Entries[0].Updated
 	}
 	data, err := xml.MarshalIndent(f, "", " ")
-	return file{data: append([]byte(xml.Header), append(data, '\n')...), contentType: typeAtom, cache: cacheCheck}, err
+	return response.File{Data: append([]byte(xml.Header), append(data, '\n')...), ContentType: typeAtom, Cache: response.CacheCheck}, err
 }
 
 // installation returns the digest of the first policy, which no other installation has.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 )
 
 // Bounds of streams.
@@ -254,7 +255,7 @@ func (b *Board) events(w http.ResponseWriter, r *http.Request, value any) error 
 		f.after = newest
 	}
 	h := w.Header()
-	h.Set("Content-Type", typeEvents)
+	h.Set("Content-Type", response.TypeEvents)
 	h.Set("Cache-Control", "no-store, no-transform")
 	h.Set("X-Accel-Buffering", "no") // nginx would hold events back
 	if r.Method == http.MethodHead {

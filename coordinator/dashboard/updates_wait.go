@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
@@ -102,10 +103,10 @@ func (p *longPoll) await(answer http.ResponseWriter, r *http.Request, fill fill)
 	if patience == 0 {
 		return fill(r)
 	}
-	look := func() (file, error) {
+	look := func() (response.File, error) {
 		value, err := fill(r)
 		if err != nil {
-			return file{}, err
+			return response.File{}, err
 		}
 		return jsonOf(value)
 	}
@@ -181,9 +182,9 @@ func patienceOf(r *http.Request) time.Duration {
 
 // has reports whether the client has a file already. A proxy that compresses
 // may have made our ETag a weak one.
-func has(r *http.Request, f file) bool {
+func has(r *http.Request, f response.File) bool {
 	for tag := range strings.SplitSeq(strings.Join(r.Header.Values("If-None-Match"), ","), ",") {
-		if strings.TrimPrefix(strings.TrimSpace(tag), "W/") == f.tag() {
+		if strings.TrimPrefix(strings.TrimSpace(tag), "W/") == f.Tag() {
 			return true
 		}
 	}

@@ -1,7 +1,6 @@
-package dashboard
+package rebuilderd
 
 import (
-	"bytes"
 	"fmt"
 	"io"
 	"net/http"
@@ -11,44 +10,29 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 )
 
 const (
-	rebuilderdV0 = "/api/v0/"
+	// V0 begins the paths of version 0.
+	V0 = "/api/v0/"
 	// maxLists bounds the answers that an inventory keeps, in bytes: the whole of Debian in
 	// both encodings, and parts of it.
 	maxLists = 128 << 20
-	// maxQuestion bounds the body of a request, in bytes.
-	maxQuestion = 1024
+	// maxBody bounds the body of a request, in bytes.
+	maxBody = 1024
 	// maxActive bounds the builds that the dashboard lists.
 	maxActive = 1000
 )
 
-func (b *Board) serveRebuilderdV0(mux *http.ServeMux) {
-	b.serve(mux, rebuilderdV0+"pkgs/list", download, b.packageList)
-	b.serve(mux, rebuilderdV0+"builds/{id}/log", download, b.fileOf(buildV0, b.rebuildLog))
-	b.serve(mux, rebuilderdV0+"builds/{id}/diffoscope", download, b.fileOf(buildV0, b.diffoscope))
-	b.serve(mux, rebuilderdV0+"builds/{id}/attestation", download, b.fileOf(buildV0, b.attestation))
-	b.serve(mux, rebuilderdV0+"dashboard", asJSON, b.countPackages)
-	b.serve(mux, rebuilderdV0+"workers", asJSON, b.workersV0)
-	b.serve(mux, rebuilderdV0+"public-keys", asJSON, b.linkKeys)
-	mux.HandleFunc("POST "+rebuilderdV0+"queue/list", func(w http.ResponseWriter, r *http.Request) {
-		queue, err := b.queueV0(w, r)
-		if err == nil {
-			err = asJSON(w, r, queue)
-		}
-		if err != nil {
-			b.fail(w, r, err)
-		}
-	})
-	mux.HandleFunc(rebuilderdV0, func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodPost {
-			http.Error(w, "This service is read-only.", http.StatusNotImplemented)
-			return
-		}
-		b.fail(w, r, errNothing)
-	})
+func (a *API) routesV0(serve func(string, Handler)) {
+	serve(V0+"pkgs/list", a.packageList)
+	serve(V0+"builds/{id}/log", a.fileOf(buildV0, a.rebuildLog))
+	serve(V0+"builds/{id}/diffoscope", a.fileOf(buildV0, a.diffoscope))
+	serve(V0+"builds/{id}/attestation", a.fileOf(buildV0, a.attestation))
+	serve(V0+"dashboard", a.countPackages)
+	serve(V0+"workers", a.workersV0)
+	serve(V0+"public-keys", a.linkKeys)
 }
 
 // buildV0 finds the package that a path names. In version 0 a build has one attestation and
@@ -74,13 +58,14 @@ type packageV0 struct {
 }
 
 // packageList answers with all packages, or those that the question is about.
-func (b *Board) packageList(r *http.Request) (any, error) {
-	in, err := b.inventories.get(r.Context())
+func (a *API) packageList(r *http.Request) (any, error) {
+	in, err := a.inventory(r.Context())
 	if err != nil {
 		return nil, err
 	}
 	// Version 0 has other names for two filters.
-	q, wanted := r.URL.Query(), url.Values{}
+	q := r.URL.Query()
+	wanted := url.Values{}
 	for name, column := range map[string]string{
 		"name": "name", "status": "status", "distro": "distribution", "suite": "release", "architecture": "architecture",
 	} {
@@ -92,15 +77,15 @@ func (b *Board) packageList(r *http.Request) (any, error) {
 }
 
 // list makes an answer, or returns it if it was made since the last change.
-func (in *inventory) list(r *http.Request, wanted url.Values) (file, error) {
-	key := fmt.Sprintf("%t %s", acceptsGzip(r.Header.Get("Accept-Encoding")), wanted.Encode())
+func (in *inventory) list(r *http.Request, wanted url.Values) (response.File, error) {
+	key := fmt.Sprintf("%t %s", response.AcceptsGzip(r.Header.Get("Accept-Encoding")), wanted.Encode())
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if f, ok := in.lists[key]; ok {
 		return f, nil
 	}
 	packages := []packageV0{}
-	for _, p := range narrow(in.packages, wanted) {
+	for _, p := range filter(in.packages, wanted) {
 		packages = append(packages, packageV0{
 			Name: p.Name, Version: p.Version, Status: p.Status, Distro: p.Distribution, Suite: p.Release, Architecture: p.Architecture,
 			ArtifactURL: p.URL, BuildID: p.ID, BuiltAt: p.builtAt, HasDiffoscope: p.DiffoscopeLogID != nil, HasAttestation: p.AttestationLogID != nil,
@@ -109,28 +94,28 @@ func (in *inventory) list(r *http.Request, wanted url.Values) (file, error) {
 	}
 	data, err := json.Marshal(packages)
 	if err != nil {
-		return file{}, err
+		return response.File{}, err
 	}
-	f, err := file{data: data, contentType: typeJSON, cache: cacheCheck, modified: in.changed}.compressed(r)
+	f, err := response.File{Data: data, ContentType: response.TypeJSON, Cache: response.CacheCheck, Modified: in.changed}.Compressed(r)
 	if err != nil {
-		return file{}, err
+		return response.File{}, err
 	}
-	f.etag = f.tag()
+	f.ETag = f.Tag()
 	// Questions to which there is no answer have no end.
-	if in.size+len(f.data) <= maxLists && !wanted.Has("name") && len(packages) > 0 {
-		in.size += len(f.data)
+	if in.size+len(f.Data) <= maxLists && !wanted.Has("name") && len(packages) > 0 {
+		in.size += len(f.Data)
 		in.lists[key] = f
 	}
 	return f, nil
 }
 
 // countPackages counts the packages of each suite.
-func (b *Board) countPackages(r *http.Request) (any, error) {
-	in, err := b.inventories.get(r.Context())
+func (a *API) countPackages(r *http.Request) (any, error) {
+	in, err := a.inventory(r.Context())
 	if err != nil {
 		return nil, err
 	}
-	queue, err := b.queue(r.Context())
+	queue, err := a.source.Queue(r.Context())
 	if err != nil {
 		return nil, err
 	}
@@ -160,10 +145,10 @@ func (b *Board) countPackages(r *http.Request) (any, error) {
 		Active []jobV0           `json:"active_builds"`
 		Queue  int               `json:"queue_length"`
 		Now    *string           `json:"now"`
-	}{suites, jobsV0(queue[:min(maxActive, len(queue))]), len(queue), naive(attest.At(time.Now()))}, nil
+	}{suites, jobsV0(queue[:min(maxActive, len(queue))]), len(queue), naiveTime(attest.At(time.Now()))}, nil
 }
 
-// jobV0 is a queuedJob in version 0.
+// jobV0 is a Job in version 0.
 type jobV0 struct {
 	ID        int32   `json:"id"`
 	Source    groupV0 `json:"pkgbase"`
@@ -184,7 +169,7 @@ type groupV0 struct {
 	Artifacts    []struct{} `json:"artifacts"` // nobody is told before they are built
 }
 
-func jobsV0(queue []queuedJob) []jobV0 {
+func jobsV0(queue []Job) []jobV0 {
 	jobs := make([]jobV0, len(queue))
 	for i, j := range queue {
 		jobs[i] = jobV0{ID: j.ID, Version: j.Version, QueuedAt: j.QueuedAt, StartedAt: j.StartedAt, Source: groupV0{
@@ -194,16 +179,16 @@ func jobsV0(queue []queuedJob) []jobV0 {
 	return jobs
 }
 
-// queueV0 lists what is built now, at most as many as the client wants.
-func (b *Board) queueV0(w http.ResponseWriter, r *http.Request) (any, error) {
+// QueueV0 lists what is built now, at most as many as the client wants.
+func (a *API) QueueV0(w http.ResponseWriter, r *http.Request) (any, error) {
 	var question struct {
 		Limit *int `json:"limit"`
 	}
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxQuestion))
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
 	if err != nil || json.Unmarshal(body, &question) != nil || question.Limit != nil && *question.Limit < 0 {
 		return nil, badRequest(`The body must be JSON such as {"limit": 25}, or {} for no limit.`)
 	}
-	queue, err := b.queue(r.Context())
+	queue, err := a.source.Queue(r.Context())
 	if err != nil {
 		return nil, err
 	}
@@ -213,12 +198,12 @@ func (b *Board) queueV0(w http.ResponseWriter, r *http.Request) (any, error) {
 	return struct {
 		Now   *string `json:"now"`
 		Queue []jobV0 `json:"queue"`
-	}{naive(attest.At(time.Now())), jobsV0(queue)}, nil
+	}{naiveTime(attest.At(time.Now())), jobsV0(queue)}, nil
 }
 
 // workersV0 lists the rebuilders by their names, in place of keys and addresses.
-func (b *Board) workersV0(r *http.Request) (any, error) {
-	workers, err := b.workers(r.Context())
+func (a *API) workersV0(r *http.Request) (any, error) {
+	workers, err := a.workers(r.Context())
 	if err != nil {
 		return nil, err
 	}
@@ -234,16 +219,4 @@ func (b *Board) workersV0(r *http.Request) (any, error) {
 		list[i] = workerV0{Key: w.Name, LastPing: w.LastPing, Online: w.IsOnline}
 	}
 	return list, nil
-}
-
-// logOf tells what became of a release.
-func logOf(v *coordinator.View, insecure bool) []byte {
-	var b bytes.Buffer
-	fmt.Fprintf(&b, "%s %s for %s, suite %s\n%s: %s\n\n", v.Source, v.Version, v.Architecture, v.Suite, headOf(v)+markOf(insecure), sentenceOf(v))
-	b.WriteString("Several rebuilders built this release, each with a log of its own:\n")
-	for _, vote := range v.Votes {
-		fmt.Fprintf(&b, "  %s (%s): %s\n", vote.Rebuilder, vote.Operator, lookOfView(vote.View).Word)
-	}
-	fmt.Fprintf(&b, "\nThe page /releases/%v of this host has the details.\n", v.Release)
-	return b.Bytes()
 }

@@ -1,8 +1,9 @@
-package dashboard
+package rebuilderd
 
 import (
 	"cmp"
 	"fmt"
+	"net/http"
 	"net/url"
 	"reflect"
 	"slices"
@@ -11,8 +12,8 @@ import (
 
 // Records on one page of a list.
 const (
-	usualRecords = 1000
-	maxRecords   = 10000
+	defaultRecords = 1000
+	maxRecords     = 10000
 )
 
 // numbered is a record with an id, which its clients keep in 32 bits.
@@ -60,8 +61,8 @@ func column[T record](name string) (func(*T) string, bool) {
 	return nil, false
 }
 
-// narrow returns the records that a question is about.
-func narrow[T record](all []T, q url.Values) []T {
+// filter returns the records that a question is about.
+func filter[T record](all []T, q url.Values) []T {
 	for _, name := range recordFilters {
 		value, ok := column[T](name)
 		if !ok || !q.Has(name) {
@@ -109,9 +110,9 @@ func sorted[T record](all []T, value func(*T) string) []T {
 // pageOf returns the part of a list that a question is about. With every order, `after`
 // and `before` name a record by its id, and mean greater and smaller.
 func pageOf[T record](all []T, q url.Values) (resultPage[T], error) {
-	all = narrow(all, q)
+	all = filter(all, q)
 	page := resultPage[T]{Total: len(all), Records: []T{}}
-	limit, err := numberOf(q, "limit", usualRecords)
+	limit, err := numberOf(q, "limit", defaultRecords)
 	if err != nil {
 		return page, err
 	}
@@ -171,6 +172,15 @@ func numberOf(q url.Values, name string, otherwise int32) (int32, error) {
 	n, err := strconv.ParseInt(q.Get(name), decimal, bits)
 	if err != nil {
 		return 0, badRequest("The parameter %s must be a 32-bit number.", name)
+	}
+	return int32(n), nil
+}
+
+func numberIn(r *http.Request, name string) (int32, error) {
+	const decimal, bits = 10, 32
+	n, err := strconv.ParseInt(r.PathValue(name), decimal, bits)
+	if err != nil {
+		return 0, ErrNotFound
 	}
 	return int32(n), nil
 }

@@ -1,4 +1,4 @@
-package dashboard
+package rebuilderd
 
 import (
 	"net/http/httptest"

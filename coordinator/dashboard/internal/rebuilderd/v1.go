@@ -1,4 +1,4 @@
-package dashboard
+package rebuilderd
 
 import (
 	"context"
@@ -77,7 +77,8 @@ type rebuildArtifact struct {
 	Insecure       bool   `json:"insecure,omitzero"`
 }
 
-type queuedJob struct {
+// Job is a release that is being built.
+type Job struct {
 	numbered
 
 	Name         string  `json:"name"`
@@ -119,38 +120,38 @@ type countedBuilds struct {
 	} `json:"jobs"`
 }
 
-func (b *Board) serveRebuilderdV1(mux *http.ServeMux) {
+func (a *API) routesV1(serve func(string, Handler)) {
 	const v1 = "/api/v1/"
 	packages := func(in *inventory) []binaryPackage { return in.packages }
 	builds := func(in *inventory) []rebuild { return in.builds }
-	b.serve(mux, v1+"packages/binary", asJSON, listOf(known(b, packages)))
-	b.serve(mux, v1+"packages/binary/{id}", asJSON, oneOf(known(b, packages)))
-	b.serve(mux, v1+"packages/source", asJSON, listOf(known(b, sourcesOf)))
-	b.serve(mux, v1+"packages/source/{id}", asJSON, oneOf(known(b, sourcesOf)))
-	b.serve(mux, v1+"builds", asJSON, listOf(known(b, builds)))
-	b.serve(mux, v1+"builds/{id}", asJSON, oneOf(known(b, builds)))
-	b.serve(mux, v1+"builds/{id}/log", download, b.fileOf(buildV1, b.rebuildLog))
-	b.serve(mux, v1+"builds/{id}/artifacts", asJSON, b.buildArtifacts)
-	b.serve(mux, v1+"builds/{id}/artifacts/{artifact}", asJSON, b.buildArtifact)
-	b.serve(mux, v1+"builds/{id}/artifacts/{artifact}/attestation", download, b.fileOf(artifactV1, b.attestation))
-	b.serve(mux, v1+"builds/{id}/artifacts/{artifact}/diffoscope", download, b.fileOf(artifactV1, b.diffoscope))
-	b.serve(mux, v1+"queue", asJSON, listOf(b.queue))
-	b.serve(mux, v1+"queue/{id}", asJSON, oneOf(b.queue))
-	b.serve(mux, v1+"workers", asJSON, listOf(b.workers))
-	b.serve(mux, v1+"workers/{id}", asJSON, oneOf(b.workers))
-	b.serve(mux, v1+"dashboard", asJSON, b.countBuilds)
-	b.serve(mux, v1+"meta/public-keys", asJSON, b.linkKeys)
-	b.serve(mux, v1+"meta/distributions", asJSON, b.distinct(func(p binaryPackage) string { return p.Distribution }))
-	b.serve(mux, v1+"meta/distributions/{distribution}/releases", asJSON, b.distinct(func(p binaryPackage) string { return p.Release }))
-	architectures := b.distinct(func(p binaryPackage) string { return p.Architecture })
-	b.serve(mux, v1+"meta/distributions/{distribution}/architectures", asJSON, architectures)
-	b.serve(mux, v1+"meta/distributions/{distribution}/releases/{release}/architectures", asJSON, architectures)
+	serve(v1+"packages/binary", listOf(fromInventory(a, packages)))
+	serve(v1+"packages/binary/{id}", oneOf(fromInventory(a, packages)))
+	serve(v1+"packages/source", listOf(fromInventory(a, sourcesOf)))
+	serve(v1+"packages/source/{id}", oneOf(fromInventory(a, sourcesOf)))
+	serve(v1+"builds", listOf(fromInventory(a, builds)))
+	serve(v1+"builds/{id}", oneOf(fromInventory(a, builds)))
+	serve(v1+"builds/{id}/log", a.fileOf(buildV1, a.rebuildLog))
+	serve(v1+"builds/{id}/artifacts", a.buildArtifacts)
+	serve(v1+"builds/{id}/artifacts/{artifact}", a.buildArtifact)
+	serve(v1+"builds/{id}/artifacts/{artifact}/attestation", a.fileOf(artifactV1, a.attestation))
+	serve(v1+"builds/{id}/artifacts/{artifact}/diffoscope", a.fileOf(artifactV1, a.diffoscope))
+	serve(v1+"queue", listOf(a.source.Queue))
+	serve(v1+"queue/{id}", oneOf(a.source.Queue))
+	serve(v1+"workers", listOf(a.workers))
+	serve(v1+"workers/{id}", oneOf(a.workers))
+	serve(v1+"dashboard", a.countBuilds)
+	serve(v1+"meta/public-keys", a.linkKeys)
+	serve(v1+"meta/distributions", a.distinct(func(p binaryPackage) string { return p.Distribution }))
+	serve(v1+"meta/distributions/{distribution}/releases", a.distinct(func(p binaryPackage) string { return p.Release }))
+	architectures := a.distinct(func(p binaryPackage) string { return p.Architecture })
+	serve(v1+"meta/distributions/{distribution}/architectures", architectures)
+	serve(v1+"meta/distributions/{distribution}/releases/{release}/architectures", architectures)
 }
 
-// known reads a list of the inventory.
-func known[T record](b *Board, list func(*inventory) []T) func(context.Context) ([]T, error) {
+// fromInventory reads a list of the inventory.
+func fromInventory[T record](a *API, list func(*inventory) []T) func(context.Context) ([]T, error) {
 	return func(ctx context.Context) ([]T, error) {
-		in, err := b.inventories.get(ctx)
+		in, err := a.inventory(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -159,7 +160,7 @@ func known[T record](b *Board, list func(*inventory) []T) func(context.Context) 
 }
 
 // listOf answers with a part of a list.
-func listOf[T record](read func(context.Context) ([]T, error)) fill {
+func listOf[T record](read func(context.Context) ([]T, error)) Handler {
 	return func(r *http.Request) (any, error) {
 		all, err := read(r.Context())
 		if err != nil {
@@ -170,7 +171,7 @@ func listOf[T record](read func(context.Context) ([]T, error)) fill {
 }
 
 // oneOf answers with one record of a list.
-func oneOf[T record](read func(context.Context) ([]T, error)) fill {
+func oneOf[T record](read func(context.Context) ([]T, error)) Handler {
 	return func(r *http.Request) (any, error) {
 		all, err := read(r.Context())
 		if err != nil {
@@ -188,7 +189,7 @@ func find[T record](all []T, r *http.Request, name string) (T, error) {
 	}
 	i := slices.IndexFunc(all, func(record T) bool { return record.number() == id })
 	if i < 0 {
-		return none, errNothing
+		return none, ErrNotFound
 	}
 	return all[i], nil
 }
@@ -210,7 +211,7 @@ func buildV1(in *inventory, r *http.Request) (binaryPackage, error) {
 	id, err := numberIn(r, "id")
 	i := slices.IndexFunc(in.packages, func(p binaryPackage) bool { return p.BuildID == id })
 	if err != nil || i < 0 {
-		return binaryPackage{}, errNothing
+		return binaryPackage{}, ErrNotFound
 	}
 	return in.packages[i], nil
 }
@@ -223,17 +224,17 @@ func artifactV1(in *inventory, r *http.Request) (binaryPackage, error) {
 	}
 	p, err := find(in.packages, r, "artifact")
 	if err != nil || p.BuildID != id {
-		return binaryPackage{}, errNothing
+		return binaryPackage{}, ErrNotFound
 	}
 	return p, nil
 }
 
-func (b *Board) artifactsOfBuild(r *http.Request) ([]rebuildArtifact, error) {
+func (a *API) artifactsOfBuild(r *http.Request) ([]rebuildArtifact, error) {
 	id, err := numberIn(r, "id")
 	if err != nil {
 		return nil, err
 	}
-	in, err := b.inventories.get(r.Context())
+	in, err := a.inventory(r.Context())
 	if err != nil {
 		return nil, err
 	}
@@ -246,32 +247,32 @@ func (b *Board) artifactsOfBuild(r *http.Request) ([]rebuildArtifact, error) {
 		}
 	}
 	if artifacts == nil {
-		return nil, errNothing
+		return nil, ErrNotFound
 	}
 	return artifacts, nil
 }
 
-func (b *Board) buildArtifacts(r *http.Request) (any, error) { return b.artifactsOfBuild(r) }
+func (a *API) buildArtifacts(r *http.Request) (any, error) { return a.artifactsOfBuild(r) }
 
-func (b *Board) buildArtifact(r *http.Request) (any, error) {
-	artifacts, err := b.artifactsOfBuild(r)
+func (a *API) buildArtifact(r *http.Request) (any, error) {
+	artifacts, err := a.artifactsOfBuild(r)
 	if err != nil {
 		return nil, err
 	}
 	return find(artifacts, r, "artifact")
 }
 
-func (b *Board) countBuilds(r *http.Request) (any, error) {
-	in, err := b.inventories.get(r.Context())
+func (a *API) countBuilds(r *http.Request) (any, error) {
+	in, err := a.inventory(r.Context())
 	if err != nil {
 		return nil, err
 	}
-	queue, err := b.queue(r.Context())
+	queue, err := a.source.Queue(r.Context())
 	if err != nil {
 		return nil, err
 	}
 	var c countedBuilds
-	for _, build := range narrow(in.builds, r.URL.Query()) {
+	for _, build := range filter(in.builds, r.URL.Query()) {
 		switch build.Status {
 		case statusGood:
 			c.Rebuilds.Good++
@@ -281,21 +282,22 @@ func (b *Board) countBuilds(r *http.Request) (any, error) {
 			c.Rebuilds.Unknown++
 		}
 	}
-	c.Jobs.Running = len(narrow(queue, r.URL.Query()))
+	c.Jobs.Running = len(filter(queue, r.URL.Query()))
 	return c, nil
 }
 
 // distinct answers with the different values that packages have, among those of the
 // distribution and the release in the path.
-func (b *Board) distinct(value func(binaryPackage) string) fill {
+func (a *API) distinct(value func(binaryPackage) string) Handler {
 	return func(r *http.Request) (any, error) {
-		in, err := b.inventories.get(r.Context())
+		in, err := a.inventory(r.Context())
 		if err != nil {
 			return nil, err
 		}
 		values := map[string]bool{}
 		for _, p := range in.packages {
-			distribution, release := r.PathValue("distribution"), r.PathValue("release")
+			distribution := r.PathValue("distribution")
+			release := r.PathValue("release")
 			if (distribution == "" || distribution == p.Distribution) && (release == "" || release == p.Release) {
 				values[value(p)] = true
 			}

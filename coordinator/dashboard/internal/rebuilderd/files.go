@@ -1,0 +1,73 @@
+package rebuilderd
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/reprosign/reprosign/attest/link"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
+)
+
+// fileOf answers with a file about the package that a path names. The file is read each
+// time, so that the database decides whether it may be shown.
+func (a *API) fileOf(named func(*inventory, *http.Request) (binaryPackage, error), read func(context.Context, binaryPackage) (response.File, error)) Handler {
+	return func(r *http.Request) (any, error) {
+		in, err := a.inventory(r.Context())
+		if err != nil {
+			return nil, err
+		}
+		p, err := named(in, r)
+		if err != nil {
+			return nil, err
+		}
+		f, err := read(r.Context(), p)
+		if errors.Is(err, coordinator.ErrNotFound) {
+			return nil, ErrNotFound
+		}
+		return f, err
+	}
+}
+
+// rebuildLog tells what each rebuilder made of a release, since there is no log of all of them.
+func (a *API) rebuildLog(ctx context.Context, p binaryPackage) (response.File, error) {
+	text, err := a.source.Log(ctx, p.releaseID, p.Insecure)
+	return response.File{Data: text, ContentType: response.TypeText, Cache: response.CacheCheck}, err
+}
+
+// diffoscope answers with the first comparison of two builds of a package.
+func (a *API) diffoscope(ctx context.Context, p binaryPackage) (response.File, error) {
+	if p.DiffoscopeLogID == nil {
+		return response.File{}, ErrNotFound
+	}
+	text, err := a.source.Comparison(ctx, p.releaseID, p.comparison)
+	return response.File{Data: text, ContentType: response.TypeText, Cache: response.CacheCheck}, err
+}
+
+// publicKeys lists the keys that sign attestations, as PEM.
+type publicKeys struct {
+	Current []string `json:"current"`
+}
+
+// linkKeys answers with the link key of the newest policy, if it has one.
+func (a *API) linkKeys(r *http.Request) (any, error) {
+	rules, err := a.source.Policy(r.Context())
+	if errors.Is(err, coordinator.ErrNotFound) || err == nil && rules.LinkKey.IsZero() {
+		return publicKeys{Current: []string{}}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	key, err := link.PublicKey(rules.LinkKey)
+	return publicKeys{Current: []string{key}}, err
+}
+
+// attestation answers with the link of a package that is signed and not withdrawn.
+func (a *API) attestation(ctx context.Context, p binaryPackage) (response.File, error) {
+	if p.AttestationLogID == nil {
+		return response.File{}, ErrNotFound
+	}
+	data, err := a.source.Link(ctx, p.ID)
+	return response.File{Data: data, ContentType: response.TypeJSON, Cache: response.CacheCheck}, err
+}

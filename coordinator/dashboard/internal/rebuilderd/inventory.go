@@ -1,0 +1,150 @@
+package rebuilderd
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
+)
+
+// The statuses of packages and builds.
+const (
+	statusGood    = "GOOD"
+	statusBad     = "BAD"
+	statusUnknown = "UNKWN"
+)
+
+func statusOf(p coordinator.Rebuild) string {
+	switch {
+	case p.Result == coordinator.ResultEqual && (p.State == coordinator.Logged || p.State == coordinator.Signed):
+		return statusGood
+	case p.Result == coordinator.ResultDiffers:
+		return statusBad
+	}
+	return statusUnknown
+}
+
+// distributionOf returns the distribution that has packages of a kind; empty if rebuilderd
+// has no name for it.
+func distributionOf(kind string) string {
+	switch kind {
+	case packaging.Deb:
+		return "debian"
+	case packaging.Pacman:
+		return "archlinux"
+	}
+	return ""
+}
+
+// naiveTime writes a time as the clients read it: in UTC, without saying so. Nil is unknown.
+func naiveTime(t attest.Time) *string {
+	if t.IsZero() {
+		return nil
+	}
+	text := t.Time().UTC().Format("2006-01-02T15:04:05")
+	return &text
+}
+
+// inventory is what is known of all packages, in rebuilderd's words. It is made once for
+// each change.
+type inventory struct {
+	changed  time.Time
+	packages []binaryPackage // by name and id
+	builds   []rebuild       // by id
+
+	mu    sync.Mutex
+	lists map[string]response.File // answers of version 0, by filter and encoding
+	size  int                      // bytes in lists
+}
+
+// inventory returns the newest inventory, and makes it anew after a change.
+func (a *API) inventory(ctx context.Context) (*inventory, error) {
+	select {
+	case a.making <- struct{}{}:
+		defer func() { <-a.making }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	changed, err := a.source.PackagesChanged(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if a.newest != nil && a.newest.changed.Equal(changed) {
+		return a.newest, nil
+	}
+	packages, err := a.source.Rebuilds(ctx)
+	if err != nil {
+		return nil, err
+	}
+	insecure := map[attest.Digest]bool{}
+	for _, p := range packages {
+		if insecure[p.Policy], err = a.source.Insecure(ctx, p.Policy); err != nil {
+			return nil, err
+		}
+	}
+	a.newest = newInventory(packages, insecure, changed)
+	return a.newest, nil
+}
+
+func newInventory(packages []coordinator.Rebuild, insecure map[attest.Digest]bool, changed time.Time) *inventory {
+	in := &inventory{changed: changed, lists: map[string]response.File{}}
+	builds := map[int32]*rebuild{}
+	for _, p := range packages {
+		distribution := distributionOf(p.Kind)
+		status := statusOf(p)
+		var attested, compared *int32
+		if p.HasLink && status == statusGood {
+			attested = new(p.ID)
+		}
+		if p.Comparison != 0 {
+			compared = new(p.ID)
+		}
+		in.packages = append(in.packages, binaryPackage{
+			numbered: numbered{p.ID}, Name: p.Name, SourceName: p.Source, Version: p.Version, Distribution: distribution, Release: p.Suite,
+			Architecture: p.Architecture, URL: "/releases/" + p.Release.String(), Status: status, BuildID: p.Build, LastSeen: naiveTime(p.Opened),
+			ArtifactID: attested, AttestationLogID: attested, DiffoscopeLogID: compared, SeenInLastSync: true, Insecure: insecure[p.Policy],
+			builtAt: naiveTime(p.Built), releaseID: p.Release, comparison: p.Comparison,
+		})
+		build := builds[p.Build]
+		if build == nil {
+			build = &rebuild{
+				numbered: numbered{p.Build}, Name: p.Source, Version: p.SourceVersion, Distribution: distribution, Release: p.Suite,
+				Architecture: p.BuiltFor, Backend: distribution, StartedAt: naiveTime(p.Opened), BuiltAt: naiveTime(p.Built), Status: status, Insecure: insecure[p.Policy],
+			}
+			builds[p.Build] = build
+		}
+		if build.Status != statusBad && status != statusGood { // the worst of its packages
+			build.Status = status
+		}
+	}
+	for _, build := range builds {
+		in.builds = append(in.builds, *build)
+	}
+	slices.SortFunc(in.builds, func(a, b rebuild) int { return int(a.ID) - int(b.ID) })
+	numberCompared(in.packages)
+	return in
+}
+
+// numberCompared gives an artifact id to packages with a comparison: without one, rebuildctl
+// does not ask for it. But repro-threshold asks for the attestation of every artifact id that
+// a version has, and gives up on a host at the first one that is missing. So a version that
+// is attested in another suite gets none.
+func numberCompared(packages []binaryPackage) {
+	type version struct{ name, version, architecture string }
+	attested := map[version]bool{}
+	for _, p := range packages {
+		if p.AttestationLogID != nil {
+			attested[version{p.Name, p.Version, p.Architecture}] = true
+		}
+	}
+	for i, p := range packages {
+		if p.DiffoscopeLogID != nil && !attested[version{p.Name, p.Version, p.Architecture}] {
+			packages[i].ArtifactID = p.DiffoscopeLogID
+		}
+	}
+}

@@ -1,0 +1,52 @@
+package rebuilderd
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
+)
+
+// Jobs returns those of the open releases that are for a distribution.
+func Jobs(rules *policy.Policy, open []coordinator.OpenRelease) []Job {
+	var queue []Job
+	distributions := map[string]string{}
+	for _, suite := range rules.Suites {
+		for _, kind := range suite.Kinds {
+			distributions[suite.Name] += distributionOf(kind)
+		}
+	}
+	for _, o := range open {
+		if distribution := distributions[o.Suite]; distribution != "" {
+			queue = append(queue, Job{
+				numbered: numbered{o.Build}, Name: o.Source, Version: o.Version, Distribution: distribution, Release: o.Suite, Architecture: o.Architecture,
+				Backend: distribution, URL: "/releases/" + o.Release.String(), QueuedAt: naiveTime(o.Opened), StartedAt: naiveTime(o.Opened),
+			})
+		}
+	}
+	return queue
+}
+
+// online is how recent the newest sign of life of a rebuilder is that counts as being there.
+const online = 24 * time.Hour
+
+// workers lists the rebuilders of the newest policy, by name. Nobody is told their addresses.
+func (a *API) workers(ctx context.Context) ([]worker, error) {
+	lastSeen, err := a.source.Rebuilders(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var workers []worker
+	for i, name := range slices.Sorted(maps.Keys(lastSeen)) {
+		w := worker{numbered: numbered{int32(i + 1)}, Name: name, LastPing: "1970-01-01T00:00:00"}
+		if seen := lastSeen[name]; !seen.IsZero() {
+			w.LastPing = *naiveTime(seen)
+			w.IsOnline = time.Since(seen.Time()) < online
+		}
+		workers = append(workers, w)
+	}
+	return workers, nil
+}
