@@ -21,7 +21,7 @@ type Plan struct {
 	Architecture    string // of the machines that build, as the distribution names it
 	Recipe          attest.Recipe
 	List            buildenv.List // the build environment
-	// Files are what agents need and get from no URL. They are uploaded with the request.
+	// Files are what rebuilders need and get from no URL. They are uploaded with the request.
 	Files []File
 	// Published are the files that the build must give. A build that a .buildinfo describes may
 	// have none in the archives.
@@ -62,8 +62,12 @@ func (p *Plan) String() string {
 // Request returns the request for the build. What the plan does not say is taken from like. It
 // is a usage error if like names another architecture.
 func (p *Plan) Request(like attest.Request) (attest.Request, error) {
-	r, built := like, packaging.Architecture(p.Architecture)
-	r.Source, r.Version, r.Recipe, r.Architecture = p.Source, p.Version, p.Recipe, cmp.Or(like.Architecture, built)
+	r := like
+	built := packaging.Architecture(p.Architecture)
+	r.Source = p.Source
+	r.Version = p.Version
+	r.Recipe = p.Recipe
+	r.Architecture = cmp.Or(like.Architecture, built)
 	if built != packaging.Independent && built != packaging.Architecture(r.Architecture) {
 		return attest.Request{}, failure.Usagef("%s was built on %s, not on %s: give --arch %[2]s", p, built, r.Architecture)
 	}

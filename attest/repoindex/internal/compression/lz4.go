@@ -45,7 +45,8 @@ func (f *lz4Frames) next() (io.Reader, error) {
 	word := binary.LittleEndian.Uint32(head)
 	size := int64(word&^stored) + f.sizeIf(lz4BlockChecksum, 4)
 	if word == 0 {
-		size, f.flags = f.sizeIf(lz4Checksum, 4), 0
+		size = f.sizeIf(lz4Checksum, 4)
+		f.flags = 0
 	}
 	return io.MultiReader(bytes.NewReader(head), io.LimitReader(f.r, size)), nil
 }

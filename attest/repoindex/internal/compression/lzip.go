@@ -12,7 +12,8 @@ import (
 // newLzip reads members of lzip's format: a header, an LZMA stream with an end marker, and a
 // trailer with the checksum.
 func newLzip(r *bufio.Reader) (io.Reader, error) {
-	sum, begun := crc32.NewIEEE(), false
+	sum := crc32.NewIEEE()
+	begun := false
 	return &parts{next: func() (io.Reader, error) {
 		if begun {
 			trailer, err := take(r, 20)
@@ -39,7 +40,8 @@ func lzipMember(r *bufio.Reader) (io.Reader, error) {
 		return nil, err
 	}
 	const least, most = 12, 29
-	exponent, sixteenths := head[5]&0x1f, uint32(head[5]>>5)
+	exponent := head[5] & 0x1f
+	sixteenths := uint32(head[5] >> 5)
 	if string(head[:5]) != "LZIP\x01" || exponent < least || exponent > most {
 		return nil, damaged("lzip", "no header")
 	}

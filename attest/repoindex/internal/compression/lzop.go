@@ -50,7 +50,8 @@ func nextLzop(r *bufio.Reader) (io.Reader, error) {
 	if head, err = take(r, 8); err != nil {
 		return nil, err
 	}
-	packed, sum := binary.BigEndian.Uint32(head), binary.BigEndian.Uint32(head[4:])
+	packed := binary.BigEndian.Uint32(head)
+	sum := binary.BigEndian.Uint32(head[4:])
 	if size > lzopBlock || packed > size {
 		return nil, damaged("lzop", "block too large")
 	}

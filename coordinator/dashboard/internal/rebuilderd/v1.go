@@ -101,7 +101,7 @@ type worker struct {
 	Name     string  `json:"name"`
 	Address  string  `json:"address"` // always empty
 	Status   *string `json:"status"`
-	LastPing string  `json:"last_ping"` // its newest answer, or when one of its agents was there
+	LastPing string  `json:"last_ping"` // its newest answer, or when it was last seen
 	IsOnline bool    `json:"is_online"`
 }
 

@@ -34,7 +34,7 @@ type BuildInfo struct {
 	entry     string // what a binary-only rebuild has put before the changelog
 	options   string // of DEB_BUILD_OPTIONS
 	profiles  string // of DEB_BUILD_PROFILES
-	locale    string // empty for C.UTF-8, which agents use anyway
+	locale    string // empty for C.UTF-8, which rebuilders use anyway
 	installed []relation
 }
 
@@ -182,7 +182,8 @@ func (b *BuildInfo) restrictTo(kind archive.Packages) {
 
 // builtFor tells by the architectures of the built packages which ones were built.
 func builtFor(architectures []string) (archive.Packages, error) {
-	dependent, independent := false, false
+	dependent := false
+	independent := false
 	for _, a := range architectures {
 		switch a {
 		case "source":
@@ -217,7 +218,7 @@ func unfold(field string) string {
 	return strings.TrimSpace(text.String())
 }
 
-// ownPath returns the path of the unpacked source if agents must be told.
+// ownPath returns the path of the unpacked source if rebuilders must be told.
 func (b *BuildInfo) ownPath() string {
 	_, upstream, _ := packaging.SplitVersion(b.Version)
 	if b.path == "/build/reproducible-path/"+b.Source+"-"+upstream {

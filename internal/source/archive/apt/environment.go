@@ -20,7 +20,7 @@ import (
 // Environment is what a source is built in.
 type Environment struct {
 	List buildenv.List
-	// Files are what agents need beside the packages: the encoded list, and the signed indexes
+	// Files are what rebuilders need beside the packages: the encoded list, and the signed indexes
 	// that it names.
 	Files []archive.File
 }
@@ -98,11 +98,13 @@ func (a *Catalog) environmentOf(packages []*binary) (*Environment, error) {
 		number := slices.Index(indexes, x)
 		if number < 0 {
 			number = len(indexes)
-			indexes, files = append(indexes, x), append(files, x.release)
+			indexes = append(indexes, x)
+			files = append(files, x.release)
 			e.List.Indexes = append(e.List.Indexes, buildenv.Index{Archive: x.archive.Name, Release: x.release.File, Snapshot: x.snapshot})
 		}
 		if named := &e.List.Indexes[number].Lists; !slices.Contains(*named, b.list.PackageList) {
-			*named, files = append(*named, b.list.PackageList), append(files, archive.File{File: b.list.File, Path: b.list.path})
+			*named = append(*named, b.list.PackageList)
+			files = append(files, archive.File{File: b.list.File, Path: b.list.path})
 		}
 		e.List.Packages = append(e.List.Packages, buildenv.Package{
 			Name: b.name, Version: b.version, Architecture: b.architecture, Index: number,

@@ -49,7 +49,7 @@ func TestWhatCannotBeInstalledIsNamedWithTheReason(t *testing.T) {
 	}
 }
 
-// What agents check first must hold for every list.
+// What rebuilders check first must hold for every list.
 func TestArchivesVouchForTheListsMadeFromThem(t *testing.T) {
 	t.Parallel()
 	a := apttest.Stocked(t, "trixie")

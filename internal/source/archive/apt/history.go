@@ -170,7 +170,8 @@ func (h *history) takeInstalled(b *binary, f *findings) {
 		}
 		f.recorded++
 		if _, ok := h.wanted[r.String()]; ok && !slices.Contains(h.installed, b) {
-			h.installed, f.used = append(h.installed, b), true
+			h.installed = append(h.installed, b)
+			f.used = true
 		}
 		delete(h.wanted, r.String())
 	}

@@ -113,7 +113,9 @@ func (a *Catalog) accept(x *index, message, text []byte) error {
 	if x.release, err = archive.StoreData(a.cache.dir, message); err != nil {
 		return err
 	}
-	x.text, x.suite, x.demotion = text, release.Suite, demotionOf(release)
+	x.text = text
+	x.suite = release.Suite
+	x.demotion = demotionOf(release)
 	x.lists, err = listsOf(x, release, a.config.Architecture)
 	return err
 }

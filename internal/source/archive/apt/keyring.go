@@ -80,7 +80,8 @@ func (k keyrings) of(indexes ...*index) []byte {
 	for _, x := range indexes {
 		for _, fingerprint := range x.keys() {
 			if !slices.Contains(seen, fingerprint) {
-				seen, all = append(seen, fingerprint), append(all, k[fingerprint]...)
+				seen = append(seen, fingerprint)
+				all = append(all, k[fingerprint]...)
 			}
 		}
 	}

@@ -36,7 +36,7 @@ func PackageEnvironment(ctx context.Context, c archive.Config, packages []string
 	for _, x := range a.current {
 		lists = append(lists, x.lists...)
 	}
-	// An environment pins only the lists that it has packages from, and agents repeat the choice with these.
+	// An environment locks only the lists that it has packages from, and rebuilders repeat the choice with these.
 	for {
 		chosen, err := choose(a.config.Architecture, lists, packages)
 		if err != nil {
@@ -55,7 +55,7 @@ func PackageEnvironment(ctx context.Context, c archive.Config, packages []string
 // choose returns the essential packages, the named ones and their dependencies. The order of the
 // lists does not matter.
 //
-// Agents refuse an environment that differs from their own choice. So a change of the result for
+// Rebuilders refuse an environment that differs from their own choice. So a change of the result for
 // the same lists requires a new version of the built-in rules (project.Rules).
 func choose(architecture string, lists []*list, packages []string) ([]*binary, error) {
 	p, err := newPool(architecture, slices.SortedStableFunc(slices.Values(lists), func(a, b *list) int {
@@ -171,7 +171,7 @@ func CheckEnvironment(l buildenv.List, packages []string, open func(buildenv.Fil
 	return nil
 }
 
-// pinnedRelease reads an index that an environment pins. Any key of its keyring will do here.
+// pinnedRelease reads an index that an environment locks. Any key of its keyring will do here.
 func pinnedRelease(keyring []byte, file buildenv.File, open func(buildenv.File) (io.ReadCloser, error)) (*repoindex.Release, error) {
 	fingerprints, err := openpgp.Fingerprints(keyring)
 	if err != nil {
@@ -197,7 +197,7 @@ func pinnedRelease(keyring []byte, file buildenv.File, open func(buildenv.File) 
 	return repoindex.ParseRelease(text)
 }
 
-// readFrom reads a list of packages that an environment pins.
+// readFrom reads a list of packages that an environment locks.
 func (l *list) readFrom(open func(buildenv.File) (io.ReadCloser, error)) error {
 	f, err := open(l.File)
 	if err != nil {

@@ -50,7 +50,7 @@ func (b *binary) rebuild() string {
 func (b *binary) build() string { return b.sourceVersion + b.rebuild() }
 
 // readBinaries reads a list of packages. It leaves out irregular ones, whose names must not
-// become paths or arguments, and for which no agent would vouch.
+// become paths or arguments, and for which no rebuilder would vouch.
 func readBinaries(r io.Reader, of *list) ([]*binary, error) {
 	var all []*binary
 	err := repoindex.ReadParagraphs(r, func(p *repoindex.Paragraph) error {

@@ -49,7 +49,7 @@ func (a *Catalog) planRebuild(ctx context.Context, info *BuildInfo, s *source, o
 }
 
 // claimIn adds the published files to a plan. If a snapshot has them, the sources get its URL
-// too: that tells agents where to download them for a comparison.
+// too: that tells rebuilders where to download them for a comparison.
 func (h *history) claimIn(p *archive.Plan) {
 	for _, b := range h.published {
 		p.Published = append(p.Published, b.published())

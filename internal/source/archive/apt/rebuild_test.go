@@ -95,7 +95,7 @@ func TestABuildIsRepeatedWithItsOwnPackages(t *testing.T) {
 	if err := p.List.Vouch([]policy.Archive{a.Policy}, openFrom(p.Files)); err != nil {
 		t.Error(err)
 	}
-	// Agents find each package in the snapshot that its index names.
+	// Rebuilders find each package in the snapshot that its index names.
 	for _, pkg := range p.List.Packages {
 		if p.List.Indexes[pkg.Index].Snapshot == "" {
 			t.Errorf("%s is said to be on the mirrors", pkg)

@@ -68,7 +68,8 @@ func (a *Catalog) planReplaced(ctx context.Context, name, version string, b arch
 func (a *Catalog) repeat(ctx context.Context, info *BuildInfo, s *source, try archive.Try) (*archive.Plan, error) {
 	options := cmp.Or(try.Options, info.options)
 	if try.Way != archive.Recorded && try.Options == "" && !slices.Contains(strings.Fields(options), "nocheck") {
-		try.Way, options = archive.RecordedWithoutTests, strings.TrimSpace(options+" nocheck")
+		try.Way = archive.RecordedWithoutTests
+		options = strings.TrimSpace(options + " nocheck")
 	} else {
 		try.Way = archive.Recorded
 	}
@@ -124,7 +125,8 @@ func (a *Catalog) findRecord(ctx context.Context, service string, r record) (*Bu
 			data, err := a.ask(ctx, service, file+number, MaxBuildInfo)
 			// Nothing proves an earlier answer right, so it must not hide a corrected one.
 			if earlier := a.kept(service, file+number); earlier != nil && errors.Is(err, ErrUnavailable) {
-				data, err = earlier, nil
+				data = earlier
+				err = nil
 			}
 			if errors.Is(err, fetch.ErrNotFound) {
 				break

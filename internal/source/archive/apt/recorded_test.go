@@ -259,7 +259,7 @@ func TestAReplacedVersionClaimsItsPublishedFilesOrIsRefused(t *testing.T) {
 	r.wantRecorded(t, p)
 	dsc := p.Recipe.Sources[slices.IndexFunc(p.Recipe.Sources, func(s attest.Source) bool { return strings.HasSuffix(s.Name, ".dsc") })]
 	if dir, _, _ := strings.Cut(p.Published[0].URLs[0], "/pool/"); !strings.HasPrefix(dsc.URLs[len(dsc.URLs)-1], dir) {
-		t.Errorf("agents cannot tell from %v where %v is", dsc.URLs, p.Published[0].URLs)
+		t.Errorf("rebuilders cannot tell from %v where %v is", dsc.URLs, p.Published[0].URLs)
 	}
 }
 

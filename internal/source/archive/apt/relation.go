@@ -99,7 +99,8 @@ func parseRelation(text, architecture string) (r relation, applies bool, err err
 		return r, false, errors.New("it has no name")
 	}
 	applies = true
-	unprofiled, profiled := false, false
+	unprofiled := false
+	profiled := false
 	for rest := strings.TrimLeft(text[end:], space); rest != ""; rest = strings.TrimLeft(rest, space) {
 		closing, ok := map[byte]string{'(': ")", '[': "]", '<': ">"}[rest[0]]
 		inside, after, closed := strings.Cut(rest[1:], closing)

@@ -30,7 +30,10 @@ func (a *Catalog) Resolve(t archive.Target) (archive.Target, error) {
 	meant := a.sourcesMeant(u)
 	if len(meant) == 0 {
 		right := u
-		right.Name, right.Version, right.Arch, right.Source = usual.name, usual.version, purl.ArchSource, ""
+		right.Name = usual.name
+		right.Version = usual.version
+		right.Arch = purl.ArchSource
+		right.Source = ""
 		return t, failure.Usagef("%v: the source of this package is %v", u, right)
 	}
 	best := fits[slices.MinFunc(meant, func(x, y *source) int { return fits[x.list.index].Compare(fits[y.list.index]) }).list.index]
@@ -39,7 +42,8 @@ func (a *Catalog) Resolve(t archive.Target) (archive.Target, error) {
 		return t, err
 	}
 	// Plan takes only a name and a version, and another archive may have the same ones.
-	t.Name, t.Version = s.name, s.version
+	t.Name = s.name
+	t.Version = s.version
 	planned, err := a.find(t.Name, t.Version)
 	if err == nil && !slices.EqualFunc(a.publishedFrom(planned), a.publishedFrom(s), func(x, y *binary) bool { return x.sha256 == y.sha256 }) {
 		err = failure.Usagef("%v means source %s of %s, but the suite takes it from %s, with other packages", u, s, s.list.index, planned.list.index)

@@ -115,7 +115,8 @@ func (a *Catalog) wasTesting(ctx context.Context, line *timeline, at time.Time) 
 // next returns the next time to look at, within horizon of the build.
 func (t *timeline) next(missing []string, built time.Time, horizon time.Duration, now time.Time) (time.Time, bool) {
 	further := func(l look) time.Duration { return max(archiveCycle, 4*l.at.Sub(built).Abs()) }
-	oldest, newest := t.looks[0], t.looks[len(t.looks)-1]
+	oldest := t.looks[0]
+	newest := t.looks[len(t.looks)-1]
 	for _, what := range missing {
 		newer := slices.IndexFunc(t.looks, func(l look) bool { return l.versions[what] > 0 })
 		older := slices.ContainsFunc(t.looks, func(l look) bool { return l.versions[what] < 0 })
@@ -162,7 +163,8 @@ func (h *history) look(ctx context.Context, line *timeline, at time.Time) error 
 			return err
 		}
 		for _, l := range x.lists { // each takes many megabytes
-			l.binaries, l.sources = nil, nil
+			l.binaries = nil
+			l.sources = nil
 		}
 	}
 	line.looks = append(line.looks, look{found, at})

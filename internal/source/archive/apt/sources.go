@@ -106,12 +106,15 @@ func needsOf(get func(field string) string) needs {
 // asPackage returns a package that can be installed exactly when the source can be built. So
 // Debian's builders install build dependencies.
 func (n *needs) asPackage(source string, packages archive.Packages, architecture string) (*binary, error) {
-	depends, conflicts := []string{n.depends}, []string{n.conflicts}
+	depends := []string{n.depends}
+	conflicts := []string{n.conflicts}
 	if packages != archive.Independent {
-		depends, conflicts = append(depends, n.dependsArch), append(conflicts, n.conflictsArch)
+		depends = append(depends, n.dependsArch)
+		conflicts = append(conflicts, n.conflictsArch)
 	}
 	if packages != archive.Dependent {
-		depends, conflicts = append(depends, n.dependsIndep), append(conflicts, n.conflictsIndep)
+		depends = append(depends, n.dependsIndep)
+		conflicts = append(conflicts, n.conflictsIndep)
 	}
 	b := &binary{name: "source", version: source}
 	for _, f := range []struct {

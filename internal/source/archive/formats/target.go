@@ -43,7 +43,8 @@ func ParseTarget(arg, machine string, b archive.Build) (archive.Target, error) {
 	if err != nil {
 		return archive.Target{}, err
 	}
-	t.Machine, t.Build = machine, b
+	t.Machine = machine
+	t.Build = b
 	err = f.complete(&t, arg)
 	return t, err
 }

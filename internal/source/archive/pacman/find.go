@@ -43,9 +43,11 @@ type candidate struct {
 // without architecture may be for any, or for that of the machines that build.
 func (a *Catalog) candidates(wanted packaging.InstalledPackage) []candidate {
 	if wanted.Architecture == "" {
-		forAny, forThis := wanted, wanted
+		forAny := wanted
+		forThis := wanted
 		machine := packaging.Architecture(cmp.Or(a.config.Architecture, runtime.GOARCH))
-		forAny.Architecture, forThis.Architecture = "any", archive.PacmanArchitecture(machine)
+		forAny.Architecture = "any"
+		forThis.Architecture = archive.PacmanArchitecture(machine)
 		return append(a.candidates(forAny), a.candidates(forThis)...)
 	}
 	var listed, unlisted []candidate
@@ -108,7 +110,8 @@ func (a *Catalog) locate(ctx context.Context, c candidate) (buildenv.Package, er
 	for _, directory := range place.directories(c.Name) {
 		for _, path := range c.paths {
 			url := fetch.URLs([]string{directory}, path+".sig")[0]
-			urls, pathOf[url] = append(urls, url), path
+			urls = append(urls, url)
+			pathOf[url] = path
 		}
 	}
 	p := c.Package
@@ -118,7 +121,7 @@ func (a *Catalog) locate(ctx context.Context, c candidate) (buildenv.Package, er
 		if p.Signature, err = io.ReadAll(body); err != nil {
 			return err
 		}
-		// Otherwise only the agents would find out, and the release would fail.
+		// Otherwise only the rebuilders would find out, and the release would fail.
 		if err = a.keys[place.archive.Name].CheckSigner(p.Signature); err != nil {
 			refused = fmt.Errorf("archive %s: %w; %w", place.archive.Name, err, errSigner)
 			return fetch.ErrNotFound
@@ -137,7 +140,8 @@ func (a *Catalog) shared() string { return filepath.Join(a.config.Cache, "packag
 // download saves a package in a directory unless it is there, and returns its path. It verifies
 // the file either way.
 func (a *Catalog) download(ctx context.Context, p buildenv.Package, dir string) (string, error) {
-	name, place := path.Base(p.Path), a.places[p.Index]
+	name := path.Base(p.Path)
+	place := a.places[p.Index]
 	err := a.save(ctx, fetch.URLs(place.directories(p.Name), p.Path), dir, name, func(f *os.File) error {
 		open := func() (io.Reader, error) { return io.NewSectionReader(f, 0, attest.MaxArtifactSize), nil }
 		if err := a.keys[place.archive.Name].VerifyFile(p.Signature, open); err != nil {
@@ -206,7 +210,8 @@ func (a *Catalog) environment(ctx context.Context, architecture string, installe
 		x := a.places[p.Index].index
 		number := slices.IndexFunc(list.Indexes, func(y buildenv.Index) bool { return x.Archive == y.Archive && x.Snapshot == y.Snapshot })
 		if number < 0 {
-			number, list.Indexes = len(list.Indexes), append(list.Indexes, x)
+			number = len(list.Indexes)
+			list.Indexes = append(list.Indexes, x)
 		}
 		list.Packages[i].Index = number
 	}

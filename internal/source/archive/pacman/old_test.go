@@ -30,8 +30,8 @@ func (s *shop) serveArchive(t *testing.T) {
 	s.Archives[0].Snapshots = server.URL
 }
 
-// agentsFind downloads the packages of a list from where agents look.
-func (s *shop) agentsFind(t *testing.T, list buildenv.List) {
+// rebuildersFind downloads the packages of a list from where rebuilders look.
+func (s *shop) rebuildersFind(t *testing.T, list buildenv.List) {
 	t.Helper()
 	for _, p := range list.Packages {
 		seen, _ := time.Parse(buildenv.SnapshotForm, list.Indexes[p.Index].Snapshot) // zero for none
@@ -70,7 +70,7 @@ func TestAnOldVersionIsClaimedFromTheArchLinuxArchive(t *testing.T) {
 		if diff := cmp.Diff(want, got); diff != "" || !strings.Contains(warnings, "sesame-unpublished") {
 			t.Errorf("%s (-want +got):\n%s\nwarnings: %s", name, diff, warnings)
 		}
-		s.agentsFind(t, plan.List)
+		s.rebuildersFind(t, plan.List)
 	}
 	const program, manual = "sesame-1:2.0-1-x86_64.pkg.tar.zst", "sesame-doc-1:2.0-1-any.pkg.tar.zst"
 	claims("sesame", program, manual)
@@ -123,7 +123,7 @@ func TestDependenciesAreFoundInTheSnapshotsAroundTheBuild(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.agentsFind(t, list)
+	s.rebuildersFind(t, list)
 	if downloaded, _ := filepath.Glob(filepath.Join(s.Cache, "packages", "listed*")); downloaded != nil {
 		t.Errorf("the snapshot's database has the digest of %v", downloaded)
 	}

@@ -30,7 +30,7 @@ var hostKeyrings = []string{"/usr/share/pacman/keyrings/archlinux.gpg", "/usr/sh
 type Catalog struct {
 	config archive.Config
 	client fetch.Client
-	// keyring has the certificates of all archives, for the agents.
+	// keyring has the certificates of all archives, for the rebuilders.
 	keyring []byte
 	// keys are those of each archive, by its name.
 	keys   map[string]openpgp.Keyring
@@ -79,7 +79,8 @@ func (a *Catalog) readKeys() error {
 	if err := all.Write(&written); err != nil {
 		return err
 	}
-	a.keyring, a.keys = written.Bytes(), map[string]openpgp.Keyring{}
+	a.keyring = written.Bytes()
+	a.keys = map[string]openpgp.Keyring{}
 	for _, repo := range a.config.Archives {
 		keys := all // reading Arch's keyring takes a third of a second, and most archives share their keys
 		if slices.ContainsFunc(fingerprints, func(f string) bool { return !slices.Contains(repo.Keys, f) }) {

@@ -124,7 +124,7 @@ func TestAPlanHasWhatAPublishedPackageWasBuiltWith(t *testing.T) {
 			return nil, os.ErrNotExist
 		})
 		if err != nil {
-			t.Errorf("agents would refuse the list: %v", err)
+			t.Errorf("rebuilders would refuse the list: %v", err)
 		}
 	}
 }

@@ -20,7 +20,7 @@ import (
 type place struct {
 	kind    placeKind
 	archive policy.Archive
-	// index names the place in a list. Agents look at the same URLs; see [archive.Places].
+	// index names the place in a list. Rebuilders look at the same URLs; see [archive.Places].
 	index buildenv.Index
 	urls  []string // none for inAllVersions, where they depend on the package
 	// packages are those of its database, by name. Not every place has one.

@@ -259,7 +259,8 @@ func (p *planner) plan(ctx context.Context, published []string, dir string) (arc
 	if err != nil {
 		return plan, err
 	}
-	plan.Source, plan.Version = build.Base, build.Version
+	plan.Source = build.Base
+	plan.Version = build.Version
 	fail := func(err error) (archive.Plan, error) {
 		return archive.Plan{}, fmt.Errorf("%s %s: %w", plan.Source, plan.Version, err)
 	}

@@ -142,7 +142,8 @@ func parseSource(entry string) (source, error) {
 	s := source{sums: map[string]string{}}
 	name, from, named := strings.Cut(entry, "::")
 	if !named {
-		name, from = "", entry
+		name = ""
+		from = entry
 	}
 	scheme, _, remote := strings.Cut(from, "://")
 	last := from[strings.LastIndexByte(from, '/')+1:]

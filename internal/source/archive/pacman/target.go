@@ -87,7 +87,8 @@ func (a *Catalog) checkArchitecture(u purl.URL, name string, listed map[string]r
 	if e, ok := listed[name]; ok {
 		listed = map[string]repoindex.Entry{name: e}
 	}
-	wanted, has := packaging.Architecture(u.Arch), ""
+	wanted := packaging.Architecture(u.Arch)
+	has := ""
 	for _, key := range slices.Sorted(maps.Keys(listed)) {
 		has = listed[key].Architecture
 		// A package may have changed from or to any.

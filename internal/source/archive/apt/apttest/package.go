@@ -53,9 +53,11 @@ func (a *Archive) Add(tb testing.TB, p Package) (name string, deb []byte) {
 	if p.Built != nil {
 		deb = p.Built
 	}
-	ending, list := ".deb", packages
+	ending := ".deb"
+	list := packages
 	if p.Installer {
-		ending, list = ".udeb", installer
+		ending = ".udeb"
+		list = installer
 	}
 	_, version, found := strings.Cut(p.Version, ":")
 	if !found {

@@ -130,7 +130,10 @@ func (r *Repository) installedFiles(name, architecture string) []File {
 		if h.Name = filepath.ToSlash(inside); info.IsDir() {
 			h.Name += "/"
 		}
-		h.Uid, h.Gid, h.Uname, h.Gname = 0, 0, "root", "root"
+		h.Uid = 0
+		h.Gid = 0
+		h.Uname = "root"
+		h.Gname = "root"
 		files = append(files, File{Header: *h})
 		if info.Mode().IsRegular() {
 			files[len(files)-1].From = path
