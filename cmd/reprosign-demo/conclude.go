@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/words"
 )
 
 // conclude writes the summary, and says what a person can do by hand.
@@ -74,11 +76,8 @@ func (d *demo) hints() {
 
 // hint prints a command under a comment.
 func (d *demo) hint(comment string, command ...string) {
-	for i, word := range command {
-		command[i] = shellWord(word)
-	}
 	d.screen.explain("# %s", comment)
-	d.screen.line("  " + strings.Join(command, " "))
+	d.screen.line("  " + words.Shell(command...))
 }
 
 // stayOpen keeps the dashboard up until somebody interrupts the demo.

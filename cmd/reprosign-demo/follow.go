@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 )
@@ -115,8 +116,6 @@ func (d *demo) watch(ctx context.Context, r *release) (*bus.ReleaseStatus, error
 	ctx, cancel := context.WithTimeoutCause(ctx, releasePatience,
 		fmt.Errorf("timeout after %v; the logs in %s show what each process is waiting for", releasePatience, d.place.result(logsDir)))
 	defer cancel()
-	ticker := time.NewTicker(watchPause)
-	defer ticker.Stop()
 	seen := map[string]string{}
 	var state string
 	var settled time.Time
@@ -145,9 +144,7 @@ func (d *demo) watch(ctx context.Context, r *release) (*bus.ReleaseStatus, error
 			}
 			d.screen.live("%s", soFar(status, waiting))
 		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
+		if retry.Sleep(ctx, watchPause) != nil {
 			return nil, context.Cause(ctx)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
@@ -183,8 +184,6 @@ func (d *demo) replayedVote(ctx context.Context) (string, error) {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, readyPatience, errors.New("no rejection was received"))
 	defer cancel()
-	ticker := time.NewTicker(watchPause)
-	defer ticker.Stop()
 	for {
 		reply, err := conn.AskReceipts(ctx, misconfigured, bus.ReceiptsRequest{Statements: []attest.Digest{stolen.Statement()}})
 		if err != nil {
@@ -196,9 +195,7 @@ func (d *demo) replayedVote(ctx context.Context) (string, error) {
 			}
 			return "", errNotRefused
 		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
+		if retry.Sleep(ctx, watchPause) != nil {
 			return "", context.Cause(ctx)
 		}
 	}

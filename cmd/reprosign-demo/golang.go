@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/base/words"
 )
 
 // The Go program. reprosign depends on its module, so whoever has compiled the demo has the source
@@ -90,7 +91,7 @@ func (d *demo) installGoWrapper(name string) (string, error) {
 		flags = "-ldflags=-s"
 	}
 	path := filepath.Join(d.shared, "go-"+name)
-	script := fmt.Appendf(nil, goWrapper, shellWord(filepath.Join(d.shared, goLibraryDir)), flags, shellWord(d.goCommand))
+	script := fmt.Appendf(nil, goWrapper, words.ShellQuote(filepath.Join(d.shared, goLibraryDir)), flags, words.ShellQuote(d.goCommand))
 	return path, os.WriteFile(path, script, publicDir)
 }
 

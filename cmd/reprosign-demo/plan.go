@@ -19,7 +19,7 @@ func (d *demo) plan(ctx context.Context) error {
 	}
 	box, err := sandbox.Open(ctx, sandbox.Config{WorkDir: work})
 	if err != nil {
-		return withAdvice(err)
+		return failure.InlineAdvice(err)
 	}
 	if d.architecture, err = architecture(); err != nil {
 		return err
@@ -71,17 +71,9 @@ func (e unavailableError) Error() string { return string(e) }
 
 // leaveOut says in one line what the demo does not show, and why.
 func (d *demo) leaveOut(what string, why error) {
-	line := what + ": " + oneLine(withAdvice(why).Error())
+	line := what + ": " + oneLine(failure.InlineAdvice(why).Error())
 	d.summary.Skipped = append(d.summary.Skipped, line)
 	d.screen.notable("demo", "leaves out %s", line)
-}
-
-// withAdvice puts an error's advice into its text.
-func withAdvice(err error) error {
-	for _, advice := range failure.Advice(err) {
-		err = fmt.Errorf("%w; %s", err, advice)
-	}
-	return err
 }
 
 // oneLine makes the text of another program or a server fit for the screen.

@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/base/process"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
@@ -78,11 +78,11 @@ func (d *demo) tagProject(ctx context.Context, r *release) error {
 		{"git", "commit", "--quiet", "--message", "Print a greeting"},
 		{"git", "-c", "gpg.format=ssh", "tag", "--local-user", key, "--message", projectName + " " + projectVersion, projectTag},
 	} {
-		cmd := exec.CommandContext(ctx, words[0], words[1:]...)
 		// Not the user's environment: its hooks and keys have no part in the demo.
-		cmd.Dir, cmd.Env = r.checkout, []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "GIT_CONFIG_NOSYSTEM=1"}
-		if said, err := cmd.CombinedOutput(); err != nil {
-			return fmt.Errorf("tagging %s: %s: %w\n%s", projectName, words[0], err, said)
+		env := []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "GIT_CONFIG_NOSYSTEM=1"}
+		tool := process.Tool{Program: words[0], Args: words[1:], Dir: r.checkout, Env: env}
+		if stdout, stderr, err := tool.Output(ctx); err != nil {
+			return fmt.Errorf("tagging %s: %s: %w\n%s%s", projectName, words[0], err, stdout, stderr)
 		}
 	}
 	public, err := os.ReadFile(key + ".pub")
