@@ -54,7 +54,7 @@ func (c *Coordinator) decideClaimed(ctx context.Context, claimed []Undecided) er
 		return err
 	}
 	for len(claimed) > 0 {
-		n := fitting(claimed)
+		n := fitting(claimed, encodedSize, decideBytes)
 		results, err := c.askDecisions(ctx, claimed[:n])
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -89,16 +89,16 @@ func (c *Coordinator) dropSuperseded(ctx context.Context, cases []Undecided) ([]
 	return left, nil
 }
 
-// fitting returns how many cases fit into one message, at least one.
-func fitting(cases []Undecided) int {
+// fitting returns how many of the first items fit into a message of limit bytes, at least one.
+func fitting[T any](items []T, size func(T) int, limit int) int {
 	bytes := 0
-	for i, u := range cases {
-		bytes += encodedSize(u)
-		if i > 0 && bytes > decideBytes {
+	for i, item := range items {
+		bytes += size(item)
+		if i > 0 && bytes > limit {
 			return i
 		}
 	}
-	return len(cases)
+	return len(items)
 }
 
 // encodedSize estimates a case on the wire: an artifact in a list has at most

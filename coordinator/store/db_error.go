@@ -17,7 +17,6 @@ import (
 // SQLSTATE codes that the store acts on.
 const (
 	codeUniqueViolation  = "23505"
-	codeRestrict         = "23001" // raised by the schema's own triggers
 	codeSerialization    = "40001"
 	codeDeadlock         = "40P01"
 	codeReadOnly         = "25006" // connected to a standby: a failover is under way
