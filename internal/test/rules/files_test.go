@@ -12,9 +12,9 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// fileRules lists the calls that internal/base/durable replaces, and the files and directories that may
-// make them nevertheless.
-var fileRules = []struct {
+// forms lists code that a package of internal/base replaces, and the files and directories that may
+// have it nevertheless.
+var forms = []struct {
 	call    *regexp.Regexp
 	instead string
 	except  []string
@@ -39,9 +39,25 @@ var fileRules = []struct {
 		// The soft HSM saves its state at each signature, and need not survive a power cut.
 		"signer/nethsm/nethsmtest/contents.go",
 	}},
+	{regexp.MustCompile(`http\.(Client|Transport)\{`), "httpclient.New", []string{
+		"internal/base/httpclient",
+		"cmd/reprosign-demo/mirror.go",      // sets a deadline for each read
+		"internal/source/image/registry.go", // wraps the transport of its caller
+	}},
+	{regexp.MustCompile(`\.IsLoopback\(\)`), "httpclient.IsLoopback", []string{
+		"internal/base/httpclient",
+		"internal/operate/setup/answers.go", // an address to listen on, not a URL
+	}},
+	{regexp.MustCompile(`exec\.Command`), "process.Tool", []string{
+		"internal/base/process",
+		"internal/operate/box", "rebuilder/sandbox", // run programs as another user
+	}},
+	{regexp.MustCompile(`<<min\(`), "retry.Backoff", nil},
+	{regexp.MustCompile(` \*= 2\b`), "retry.Backoff", []string{"internal/base/retry"}},
+	{regexp.MustCompile(`"'", .'\\`), "words.Shell", []string{"internal/base/words"}},
 }
 
-func TestFilesAreWrittenAndLockedInOnePlace(t *testing.T) {
+func TestHelpersOfBaseAreNotWrittenAgain(t *testing.T) {
 	t.Parallel()
 	tree := os.DirFS(testkit.Path())
 	testkit.Check(t, fs.WalkDir(tree, ".", func(name string, entry fs.DirEntry, err error) error {
@@ -55,7 +71,7 @@ func TestFilesAreWrittenAndLockedInOnePlace(t *testing.T) {
 			return nil
 		}
 		text, err := fs.ReadFile(tree, name)
-		for _, rule := range fileRules {
+		for _, rule := range forms {
 			excepted := slices.ContainsFunc(rule.except, func(parent string) bool { return under(name, parent) })
 			if call := rule.call.Find(text); call != nil && !excepted {
 				t.Errorf("%s has %q: use %s", name, call, rule.instead)
