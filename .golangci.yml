@@ -35,13 +35,13 @@ linters:
     - usetesting
 
   settings:
-    # The import rules of docs/develop/layout.md. depguard sees direct imports;
-    # attest/purity_test.go and internal/test/rules/imports_test.go see the rest.
+    # Which standard packages to use. The layers, and who may import which library, are in
+    # internal/test/rules/imports_test.go.
     depguard:
       rules:
         attest:
           list-mode: strict
-          files: ["${config-path}/attest/**", "${config-path}/internal/pure/indexformat/**", "!$test", "!**/attest/evidence/evidencetest/**"]
+          files: ["${config-path}/attest/**", "${config-path}/internal/pure/**", "!$test", "!**/attest/evidence/evidencetest/**"]
           # Not $gostd, which would allow net and os by their full names.
           allow:
             - archive/
@@ -74,16 +74,16 @@ linters:
             - time$
             - unicode
             - github.com/reprosign/reprosign/attest
-            - github.com/reprosign/reprosign/internal/pure/indexformat
+            - github.com/reprosign/reprosign/internal/pure
             - github.com/go-json-experiment/json
             - github.com/goccy/go-yaml
             - github.com/anchore/go-lzo
             - github.com/klauspost/compress
             - github.com/pierrec/lz4
-            - github.com/ulikunitz/xz # in two packages: rule xz
+            - github.com/ulikunitz/xz
             - golang.org/x/crypto/cryptobyte
             - golang.org/x/mod
-            - github.com/ProtonMail/go-crypto # in attest/openpgp alone: rule openpgp
+            - github.com/ProtonMail/go-crypto
             - filippo.io/mldsa
           # What is not allowed is denied; these say why.
           deny:
@@ -100,138 +100,10 @@ linters:
             - {pkg: encoding/json, desc: "encoding/json accepts duplicate, unknown and wrongly cased names; use go-json-experiment/json"}
             - {pkg: math/rand, desc: "attest is deterministic; secrets come from crypto/rand"}
 
-        openpgp:
-          files: ["$all", "!${config-path}/attest/openpgp/**", "!$test"]
-          deny:
-            - {pkg: github.com/ProtonMail/go-crypto, desc: "only attest/openpgp parses OpenPGP"}
-
-        xz:
-          files: ["$all", "!${config-path}/attest/packaging/**", "!${config-path}/attest/repoindex/**", "!${config-path}/internal/format/lookalike/**"]
-          deny:
-            - {pkg: github.com/ulikunitz/xz, desc: "attest/packaging, attest/repoindex and internal/format/lookalike bound the memory that it takes"}
-
-        sshagent:
-          files: ["$all", "!${config-path}/internal/base/sshagent/**", "!$test"]
-          deny:
-            - {pkg: golang.org/x/crypto/ssh/agent, desc: "only internal/base/sshagent talks to ssh-agent"}
-
-        image:
-          files: ["$all", "!${config-path}/internal/source/image/**"]
-          deny:
-            - {pkg: github.com/moby/go-archive, desc: "it has no limits and keeps privileges; internal/source/image filters what it gets"}
-            - {pkg: oras.land/oras-go, desc: "only internal/source/image talks to container registries"}
-
-        pkcs11:
-          files: ["$all", "!${config-path}/cmd/reprosign-pkcs11/**"]
-          deny:
-            - {pkg: github.com/miekg/pkcs11, desc: "it requires cgo; all other programs are statically linked"}
-
-        bus:
-          files: ["$all", "!${config-path}/internal/bus/**"]
-          deny:
-            - {pkg: github.com/nats-io/nats.go, desc: "only internal/bus talks to NATS; the rest knows its messages"}
-
-        box:
-          files: ["$all", "!${config-path}/internal/operate/box/**"]
-          deny:
-            - {pkg: github.com/nats-io/nats-server, desc: "only internal/operate/box embeds a NATS server"}
-
-        store:
-          files: ["$all", "!${config-path}/coordinator/store/**", "!${config-path}/migrations/**", "!${config-path}/internal/test/**", "!$test"]
-          deny:
-            - {pkg: github.com/jackc/pgx, desc: "all SQL is in coordinator/store"}
-            - {pkg: github.com/pressly/goose, desc: "all SQL is in coordinator/store and migrations"}
-            - {pkg: database/sql, desc: "all SQL is in coordinator/store"}
-
-        exec:
-          files:
-            - "$all"
-            - "!${config-path}/rebuilder/backend/**"
-            - "!${config-path}/rebuilder/sandbox/**"
-            - "!${config-path}/internal/operate/box/**"
-            - "!${config-path}/internal/base/process/**"
-            - "!${config-path}/internal/test/**"
-            - "!${config-path}/internal/base/sshagent/sshagenttest/**"
-            - "!${config-path}/cmd/reprosign-demo/**"
-            - "!${config-path}/signer/pkcs11/pkcs11test/**"
-            - "!$test"
-          deny:
-            - {pkg: os/exec, desc: "only builds, their sandbox, the box, internal/base/process and the demo start programs"}
-
-        imports-rebuilder:
-          files: ["${config-path}/rebuilder/**"]
-          deny:
-            - {pkg: github.com/reprosign/reprosign/signer, desc: "the parties share only attest and internal/bus"}
-            - {pkg: github.com/reprosign/reprosign/coordinator, desc: "the parties share only attest and internal/bus"}
-            - {pkg: github.com/reprosign/reprosign/cmd, desc: "imports run one way"}
-
-        imports-signer:
-          files: ["${config-path}/signer/**"]
-          deny:
-            - {pkg: github.com/reprosign/reprosign/rebuilder, desc: "the signer is another trust domain"}
-            - {pkg: github.com/reprosign/reprosign/coordinator, desc: "the signer is another trust domain: a coordinator's code must not decide for it"}
-            - {pkg: github.com/reprosign/reprosign/cmd, desc: "imports run one way"}
-
-        imports-coordinator:
-          files: ["${config-path}/coordinator/**"]
-          deny:
-            - {pkg: github.com/reprosign/reprosign/rebuilder, desc: "the parties share only attest and internal/bus"}
-            - {pkg: github.com/reprosign/reprosign/signer, desc: "the parties share only attest and internal/bus"}
-            - {pkg: github.com/reprosign/reprosign/cmd, desc: "imports run one way"}
-
-        imports-witness:
-          files: ["${config-path}/witness/**", "!$test"]
-          deny:
-            - {pkg: github.com/reprosign/reprosign/coordinator, desc: "a witness knows logs, not what is in them"}
-            - {pkg: github.com/reprosign/reprosign/internal/operate/box, desc: "a witness knows logs, not what is in them"}
-            - {pkg: github.com/reprosign/reprosign/internal/bus, desc: "a witness knows logs, not what is in them"}
-            - {pkg: github.com/reprosign/reprosign/internal/base/config, desc: "a witness knows logs, not what is in them"}
-            - {pkg: github.com/reprosign/reprosign/internal/service/observe, desc: "a witness knows logs, not what is in them"}
-            - {pkg: github.com/reprosign/reprosign/internal/service/program, desc: "a witness knows logs, not what is in them"}
-            - {pkg: github.com/reprosign/reprosign/rebuilder, desc: "a witness knows logs, not what is in them"}
-            - {pkg: github.com/reprosign/reprosign/signer, desc: "a witness knows logs, not what is in them"}
-            - {pkg: github.com/reprosign/reprosign/cmd, desc: "imports run one way"}
-
-        imports-monitor:
-          files: ["${config-path}/monitor/**", "!$test"]
-          deny:
-            - {pkg: github.com/reprosign/reprosign/coordinator, desc: "a monitor believes a log's files alone, not the code that made them"}
-            - {pkg: github.com/reprosign/reprosign/internal/operate/box, desc: "a monitor needs nothing that others must not have"}
-            - {pkg: github.com/reprosign/reprosign/internal/bus, desc: "a monitor needs nothing that others must not have"}
-            - {pkg: github.com/reprosign/reprosign/internal/base/config, desc: "a monitor needs nothing that others must not have"}
-            - {pkg: github.com/reprosign/reprosign/internal/service/observe, desc: "a monitor needs nothing that others must not have"}
-            - {pkg: github.com/reprosign/reprosign/internal/service/program, desc: "a monitor needs nothing that others must not have"}
-            - {pkg: github.com/reprosign/reprosign/rebuilder, desc: "a monitor believes a log's files alone, not the code that made them"}
-            - {pkg: github.com/reprosign/reprosign/signer, desc: "a monitor believes a log's files alone, not the code that made them"}
-            - {pkg: github.com/reprosign/reprosign/witness, desc: "a monitor believes a log's files alone, not the code that made them"}
-            - {pkg: github.com/reprosign/reprosign/cmd, desc: "imports run one way"}
-
-        # Only cmd wires adapters: the domain says what it needs in interfaces.
-        adapters-coordinator:
-          files: ["${config-path}/coordinator/**", "!$test"]
-          deny:
-            - {pkg: github.com/reprosign/reprosign/coordinator/, desc: "the domain knows no adapter, and adapters not one another: cmd wires them"}
-        adapters-signer:
-          files: ["${config-path}/signer/**", "!${config-path}/signer/nethsm/nethsmtest/**", "!${config-path}/signer/nethsm/ceremony/**", "!$test"]
-          deny:
-            - {pkg: github.com/reprosign/reprosign/signer/nethsm, desc: "devices meet in signer/key: cmd wires them"}
-            - {pkg: github.com/reprosign/reprosign/signer/gpgagent, desc: "devices meet in signer/key: cmd wires them"}
-            - {pkg: github.com/reprosign/reprosign/signer/pkcs11, desc: "devices meet in signer/key: cmd wires them"}
-            - {pkg: github.com/reprosign/reprosign/signer/softkey, desc: "devices meet in signer/key: cmd wires them"}
-
-        imports-internal:
-          files: ["${config-path}/internal/**", "!${config-path}/internal/test/**", "!$test"]
-          deny:
-            - {pkg: github.com/reprosign/reprosign/rebuilder, desc: "imports run one way"}
-            - {pkg: github.com/reprosign/reprosign/signer, desc: "imports run one way"}
-            - {pkg: github.com/reprosign/reprosign/coordinator, desc: "imports run one way"}
-            - {pkg: github.com/reprosign/reprosign/cmd, desc: "imports run one way"}
-
         program:
           files: ["$all", "!$test", "!**/*test/*.go", "!${config-path}/internal/test/**"]
           deny:
             - {pkg: testing$, desc: "no test code in programs"}
-            - {pkg: github.com/reprosign/reprosign/internal/operate/box/boxtest, desc: "no test code in programs"}
             - {pkg: encoding/json, desc: "encoding/json accepts duplicate, unknown and wrongly cased names; use go-json-experiment/json"}
             - {pkg: log$, desc: "log with the slog.Logger that is passed down"}
             - {pkg: math/rand$, desc: "use crypto/rand, or math/rand/v2 for jitter"}
@@ -282,7 +154,7 @@ linters:
       excludes:
         - G101 # judges by the names of constants; secrets come from files, see internal/base/config
         - G115 # integer conversions: flags every checked one too
-        - G204 # programs are started where depguard's rule exec allows it; their names are data there
+        - G204 # programs are started where the import rules allow it; their names are data there
         - G304 # file names come from the operator's own flags and configuration
         - G703 # the same, by data flow
 

@@ -4,6 +4,7 @@ package rules_test
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -20,82 +21,68 @@ const module = "github.com/reprosign/reprosign"
 // maxMainLines bounds a main.go: it hands over to what can be tested.
 const maxMainLines = 60
 
-// owners say which packages of ours alone may import a package of others.
-// An entry stands for the packages below it too.
+// A layer is a set of directories. Each stands for the packages below it too.
+type layer struct {
+	dirs   []string
+	apart  bool     // the directories must not import one another
+	except []string // earlier layers' directories that they must not import either
+}
+
+// layers are the import rules: a package imports only its own layer and earlier ones. It belongs to
+// the last layer that contains it. docs/develop/layout.md has the picture.
+var layers = []layer{
+	{dirs: []string{"attest", "internal/pure"}},
+	{dirs: []string{"internal/base"}},
+	{dirs: []string{"internal/format"}},
+	{dirs: []string{"internal/keys"}},
+	{dirs: []string{"internal/bus", "internal/service"}},
+	{dirs: []string{"internal/source"}},
+	{dirs: []string{"internal/status"}},
+	// Outsiders run these, with nothing but the log's public files.
+	{dirs: []string{"monitor", "witness"}, apart: true, except: []string{"internal/base/config", "internal/bus", "internal/service"}},
+	{dirs: []string{"internal/client"}},
+	{dirs: []string{"internal/publisher"}},
+	{dirs: []string{"internal/operate"}},
+	{dirs: []string{"migrations"}, except: []string{"internal"}},
+	// The parties do not trust one another, so the code of one never decides for another.
+	{dirs: []string{"coordinator", "rebuilder", "signer"}, apart: true},
+	// These implement the parties' interfaces. Only cmd connects them.
+	{dirs: []string{"coordinator/anchor", "coordinator/dashboard", "coordinator/sequencer", "coordinator/store", "coordinator/webhook"}, apart: true},
+	{dirs: []string{"signer/gpgagent", "signer/nethsm", "signer/pkcs11", "signer/softkey"}, apart: true},
+	{dirs: []string{"cmd", "deploy", "docs"}},
+}
+
+// owners lists the only packages, apart from tests, that may import a library.
 var owners = map[string][]string{
-	"C":                                             {"cmd/reprosign-pkcs11"}, // all other programs are statically linked
-	"database/sql":                                  {"coordinator/store", "migrations"},
-	"filippo.io/age":                                {"internal/operate/backup", "internal/keys/sealed"},
-	"filippo.io/mldsa":                              {"attest"},
-	"github.com/ProtonMail/go-crypto":               {"attest/openpgp"},
-	"github.com/cloudflare/circl":                   {"internal/keys/sealed"},
-	"github.com/hiddeco/sshsig":                     {"internal/source/gitsource"},
-	"github.com/jackc/pgx/v5":                       {"coordinator/store"},
-	"github.com/miekg/pkcs11":                       {"cmd/reprosign-pkcs11"},
-	"github.com/moby/go-archive":                    {"internal/source/image"},
-	"github.com/nats-io/nats-server/v2":             {"internal/operate/box"},
-	"github.com/nats-io/nats.go":                    {"internal/bus"},
-	"github.com/package-url/packageurl-go":          {"internal/format/purl"},
-	"github.com/pjbgf/sha1cd":                       {"internal/source/gitsource"},
-	"github.com/pressly/goose/v3":                   {"coordinator/store", "migrations"},
-	"github.com/spf13/cobra":                        {"cmd", "internal/service/program"},
-	"github.com/spf13/pflag":                        {"cmd", "internal/base/config", "internal/service/program"},
-	"github.com/ulikunitz/xz":                       {"attest/packaging", "attest/repoindex", "internal/format/lookalike"},
-	"golang.org/x/crypto/ssh/agent":                 {"internal/base/sshagent"},
-	"oras.land/oras-go/v2":                          {"internal/source/image"},
-	"os/exec":                                       {"cmd/reprosign-demo", "internal/operate/box", "internal/base/process", "internal/base/sshagent/sshagenttest", "rebuilder/backend", "rebuilder/sandbox", "signer/pkcs11/pkcs11test"},
-	module + "/internal/operate/box/boxtest":        {}, // tests alone
-	module + "/monitor/monitortest":                 {},
-	module + "/signer/pkcs11/pkcs11test":            {},
-	module + "/signer/key/keytest":                  {},
-	module + "/signer/nethsm/nethsmtest":            {"cmd/reprosign-demo", "cmd/reprosign-softhsm"},
-	module + "/internal/source/archive/archivetest": {}, // tests alone
-	module + "/internal/source/archive/pacmantest":  {},
-	module + "/internal/keys/sealed/sealedtest":     {},
-	module + "/internal/base/sshagent/sshagenttest": {},
-	module + "/internal/source/image/imagetest":     {},
-	module + "/internal/base/fetch/fetchtest":       {},
+	"C":                                    {"cmd/reprosign-pkcs11"}, // all other programs are statically linked
+	"compress/bzip2":                       {"internal/pure/decompress"},
+	"database/sql":                         {"coordinator/store", "migrations"},
+	"filippo.io/age":                       {"internal/keys/sealed", "internal/operate/backup"},
+	"filippo.io/mldsa":                     {"attest"},
+	"github.com/ProtonMail/go-crypto":      {"attest/openpgp"},
+	"github.com/anchore/go-lzo":            {"internal/pure/decompress"},
+	"github.com/cloudflare/circl":          {"internal/keys/sealed"},
+	"github.com/hiddeco/sshsig":            {"internal/source/gitsource"},
+	"github.com/jackc/pgx/v5":              {"coordinator/store"},
+	"github.com/miekg/pkcs11":              {"cmd/reprosign-pkcs11"},
+	"github.com/moby/go-archive":           {"internal/source/image"}, // it has no limits and keeps privileges
+	"github.com/nats-io/nats-server/v2":    {"internal/operate/box"},
+	"github.com/nats-io/nats.go":           {"internal/bus"},
+	"github.com/package-url/packageurl-go": {"internal/format/purl"},
+	"github.com/pierrec/lz4":               {"internal/pure/decompress"},
+	"github.com/pjbgf/sha1cd":              {"internal/source/gitsource"},
+	"github.com/pressly/goose/v3":          {"coordinator/store", "migrations"},
+	"github.com/spf13/cobra":               {"cmd", "internal/service/program"},
+	"github.com/spf13/pflag":               {"cmd", "internal/base/config", "internal/service/program"},
+	"github.com/ulikunitz/xz":              {"internal/pure/decompress"}, // it does not limit its memory
+	"golang.org/x/crypto/ssh/agent":        {"internal/base/sshagent"},
+	"oras.land/oras-go/v2":                 {"internal/source/image"},
+	"os/exec":                              {"cmd/reprosign-demo", "internal/base/process", "internal/operate/box", "rebuilder/backend", "rebuilder/sandbox"},
+	module + "/signer/nethsm/nethsmtest":   {"cmd/reprosign-softhsm"},
 }
 
-// pure is the one package below internal that attest may import. It follows the rules of attest.
-const pure = "internal/pure/indexformat"
-
-// closed say which of our packages a package must not import, with those below.
-// The parties share attest and internal/bus; cmd connects them.
-var closed = map[string][]string{
-	"attest":      {"cmd", "coordinator", "deploy", "internal", "migrations", "rebuilder", "signer"},
-	"coordinator": {"cmd", "rebuilder", "signer"},
-	"internal":    {"cmd", "coordinator", "rebuilder", "signer"},
-	"migrations":  {"cmd", "coordinator", "internal", "rebuilder", "signer"},
-	// Of internal they need nothing but how to write a file and when to try again.
-	"monitor":   {"cmd", "coordinator", "internal/operate/box", "internal/bus", "internal/base/config", "internal/service/observe", "internal/service/program", "rebuilder", "signer", "witness"},
-	"rebuilder": {"cmd", "coordinator", "signer"},
-	"signer":    {"cmd", "coordinator", "rebuilder"},
-	"witness":   {"cmd", "coordinator", "internal/operate/box", "internal/bus", "internal/base/config", "internal/service/observe", "internal/service/program", "rebuilder", "signer"},
-	// Adapters of the coordinator know the domain, not one another; the domain
-	// knows none of them.
-	"coordinator/anchor":    {"coordinator/dashboard", "coordinator/webhook", "coordinator/sequencer", "coordinator/store"},
-	"coordinator/dashboard": {"coordinator/anchor", "coordinator/webhook", "coordinator/sequencer", "coordinator/store"},
-	"coordinator/webhook":   {"coordinator/anchor", "coordinator/dashboard", "coordinator/sequencer", "coordinator/store"},
-	"coordinator/sequencer": {"coordinator/anchor", "coordinator/dashboard", "coordinator/webhook", "coordinator/store"},
-	"coordinator/store":     {"coordinator/anchor", "coordinator/dashboard", "coordinator/webhook", "coordinator/sequencer"},
-	// Devices of the signer know its key interface, not one another.
-	"signer/key":      {"signer/gpgagent", "signer/nethsm", "signer/pkcs11", "signer/softkey"},
-	"signer/gpgagent": {"signer/nethsm", "signer/pkcs11", "signer/softkey"},
-	"signer/nethsm":   {"signer/gpgagent", "signer/pkcs11", "signer/softkey"},
-	"signer/pkcs11":   {"signer/gpgagent", "signer/nethsm", "signer/softkey"},
-	"signer/softkey":  {"signer/gpgagent", "signer/nethsm", "signer/pkcs11"},
-}
-
-// domains are packages that must not import the packages below them
-// that are named: adapters depend on the domain, never the other way round.
-var domains = map[string][]string{
-	"coordinator": {"coordinator/anchor", "coordinator/dashboard", "coordinator/webhook", "coordinator/sequencer", "coordinator/store"},
-	"signer":      {"signer/gpgagent", "signer/nethsm", "signer/pkcs11", "signer/softkey"},
-}
-
-// nowhere are names of packages that say nothing about what is in them.
-var nowhere = []string{"common", "helpers", "models", "types", "util", "utils"}
+// vagueNames are names of packages that say nothing about what is in them.
+var vagueNames = []string{"common", "helpers", "models", "types", "util", "utils"}
 
 // listedPackage is what `go list -json` says of a package.
 type listedPackage struct {
@@ -110,42 +97,62 @@ func under(path, parent string) bool {
 
 // servesTests reports whether no program links a package. The soft HSM is a program.
 func servesTests(path string) bool {
-	return strings.HasSuffix(path, "test") && path != "attest" && path != "signer/nethsm/nethsmtest"
+	return under(path, "internal/test") || strings.HasSuffix(path, "test") && path != "attest" && path != "signer/nethsm/nethsmtest"
 }
 
-// violations returns what the import of a path by a package of ours breaks.
-func violations(importer, imported string) []string {
-	if under(importer, "internal/test") {
-		return nil // it connects all parties, and no program imports it
-	}
-	var broken []string
-	if under(imported, module+"/internal/test") && !servesTests(importer) {
-		broken = append(broken, "only tests may")
-	}
-	for foreign, allowed := range owners {
-		inside := func(owner string) bool { return under(importer, owner) }
-		// A package may import what it holds.
-		if under(imported, foreign) && !under(module+"/"+importer, foreign) && !slices.ContainsFunc(allowed, inside) {
-			broken = append(broken, "only "+strings.Join(append(allowed, "tests"), ", ")+" may")
+// parentIn returns the one of dirs that contains a package, or "".
+func parentIn(dirs []string, path string) string {
+	for _, dir := range dirs {
+		if under(path, dir) {
+			return dir
 		}
 	}
-	ours, isOurs := strings.CutPrefix(imported, module+"/")
-	if !isOurs {
-		return broken
-	}
-	for from, targets := range closed {
-		for _, target := range targets {
-			if under(importer, from) && under(ours, target) && !under(ours, pure) {
-				broken = append(broken, from+" must not know "+target)
-			}
+	return ""
+}
+
+// layerOf returns a package's index in layers, or -1.
+func layerOf(path string) int {
+	for i, l := range slices.Backward(layers) {
+		if parentIn(l.dirs, path) != "" {
+			return i
 		}
 	}
-	for _, target := range domains[importer] {
-		if under(ours, target) {
-			broken = append(broken, "the domain must not know its adapters")
+	return -1
+}
+
+// checkImport returns the rule that an import breaks. The importer is relative to the module.
+func checkImport(importer, imported string) error {
+	if servesTests(importer) {
+		return nil // no program links it
+	}
+	own := layerOf(importer)
+	if own < 0 {
+		return errors.New("it is in no layer: move it into a group")
+	}
+	for library, allowed := range owners {
+		if under(imported, library) && parentIn(allowed, importer) == "" {
+			return fmt.Errorf("only %s may", strings.Join(allowed, ", "))
 		}
 	}
-	return broken
+	imported, ours := strings.CutPrefix(imported, module+"/")
+	switch {
+	case !ours:
+		return nil
+	case servesTests(imported):
+		return errors.New("only tests may")
+	case layerOf(imported) > own:
+		return errors.New("that is a later layer")
+	case parentIn(layers[own].except, imported) != "":
+		return errors.New("its layer excepts that")
+	}
+	for _, l := range layers {
+		from := parentIn(l.dirs, importer)
+		to := parentIn(l.dirs, imported)
+		if l.apart && from != "" && to != "" && from != to {
+			return fmt.Errorf("%s and %s must stay apart", from, to)
+		}
+	}
+	return nil
 }
 
 func listPackages(t *testing.T) []listedPackage {
@@ -180,68 +187,49 @@ func TestImportsRunOneWay(t *testing.T) {
 	for _, p := range packages {
 		importer := strings.TrimPrefix(p.ImportPath, module+"/")
 		for _, imported := range p.Imports {
-			for _, why := range violations(importer, imported) {
-				t.Errorf("%s imports %s: %s", importer, imported, why)
+			if err := checkImport(importer, imported); err != nil {
+				t.Errorf("%s imports %s: %v", importer, imported, err)
 			}
 		}
 		for name := range strings.SplitSeq(importer, "/") {
-			if slices.Contains(nowhere, name) {
+			if slices.Contains(vagueNames, name) {
 				t.Errorf("%s: name the package for what it holds", importer)
 			}
 		}
 	}
 }
 
-// The rules themselves: each of these imports must be found out, or let pass.
 func TestImportRulesFindViolations(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		importer, imported string
-		lawful             bool
+		allowed            bool
 	}{
-		{"signer", module + "/coordinator", false},
-		{"witness", module + "/coordinator", false},
-		{"witness", module + "/attest/translog", true},
-		{"witness", module + "/internal/bus", false},
+		{"attest/evidence", module + "/internal/pure/indexformat", true},
+		{"attest/policy", module + "/internal/base/words", false},
+		{"internal/base/failure", module + "/internal/bus", false},
+		{"internal/bus", module + "/internal/base/failure", true},
+		{"internal/ungrouped", module + "/attest", false},
 		{"witness", module + "/internal/base/durable", true},
-		{"monitor", module + "/coordinator/dashboard", false},
-		{"monitor", module + "/monitor/monitortest", false},
-		{"monitor", module + "/attest/evidence", true},
+		{"witness", module + "/internal/bus", false},
+		{"monitor", module + "/witness", false},
+		{"signer", module + "/coordinator", false},
 		{"signer/nethsm", module + "/coordinator/store", false},
-		{"rebuilder/backend", module + "/signer", false},
-		{"coordinator", module + "/rebuilder", false},
 		{"coordinator", module + "/coordinator/store", false},
-		{"coordinator/dashboard", module + "/coordinator/store", false},
 		{"coordinator/store", module + "/coordinator", true},
-		{"coordinator/anchor", module + "/coordinator/store", false},
-		{"attest/policy", module + "/internal/bus", false},
-		{"attest/policy", module + "/attest", true},
-		{"attest/evidence", module + "/" + pure, true},
-		{"internal/publisher", "github.com/spf13/cobra", false},
-		{"internal/bus", module + "/coordinator", false},
-		{"coordinator", module + "/internal/bus", true},
-		{"coordinator/sequencer", "github.com/jackc/pgx/v5/pgxpool", false},
-		{"coordinator/store", "github.com/jackc/pgx/v5/pgxpool", true},
-		{"coordinator", "github.com/nats-io/nats.go/jetstream", false},
-		{"internal/bus", "github.com/nats-io/nats.go/jetstream", true},
-		{"cmd/reprosign-coordinator", "github.com/nats-io/nats-server/v2/server", false},
-		{"attest", "github.com/ProtonMail/go-crypto/openpgp", false},
-		{"signer", "os/exec", false},
-		{"cmd/reprosign", "os/exec", false},
-		{"rebuilder/backend/debian", "os/exec", true},
+		{"coordinator/dashboard", module + "/coordinator/store", false},
+		{"signer/key", module + "/signer/softkey", false},
 		{"signer/softkey", module + "/signer/nethsm", false},
-		{"signer/nethsm/nethsmtest", module + "/signer/key", true},
-		{"signer", module + "/signer/key", true},
-		{"signer", module + "/signer/softkey", false},
 		{"cmd/reprosign-signer", module + "/signer/softkey", true},
 		{"cmd/reprosign-signer", module + "/signer/nethsm/nethsmtest", false},
-		{"cmd/reprosign-softhsm", module + "/signer/nethsm/nethsmtest", true},
-		{"internal/operate/box", module + "/internal/operate/box/boxtest", false},
-		{"internal/operate/box", module + "/internal/test/testkit", false},
-		{"internal/operate/box/boxtest", module + "/internal/test/testkit", true},
+		{"monitor", module + "/monitor/monitortest", false},
+		{"monitor", module + "/internal/test/testkit", false},
+		{"monitor/monitortest", module + "/internal/test/testkit", true},
+		{"coordinator/store", "github.com/jackc/pgx/v5/pgxpool", true},
+		{"coordinator/sequencer", "github.com/jackc/pgx/v5/pgxpool", false},
 	} {
-		if broken := violations(test.importer, test.imported); (len(broken) == 0) != test.lawful {
-			t.Errorf("%s imports %s: got %q, want lawful %v", test.importer, test.imported, broken, test.lawful)
+		if err := checkImport(test.importer, test.imported); (err == nil) != test.allowed {
+			t.Errorf("%s imports %s: got %v, want allowed = %v", test.importer, test.imported, err, test.allowed)
 		}
 	}
 }
