@@ -65,7 +65,7 @@ func (c *Client) UpdatePackageSignatures(ctx context.Context, x *Index, find fun
 	err := all.Wait()
 	if len(retired) > 0 {
 		c.Progress.Warnf("%s, such as %s: %v. Clients that verify packages need it in their keyring, neither expired nor revoked; "+
-			"keep extending it with reprosign-signer key extend, or have them signed again (docs/guides/repositories.md, \"Replace a key\")",
+			"keep extending it with reprosign-signer key extend, or have them signed again (docs/operate/signing-key.md#pacman)",
 			words.Count(len(retired), "package"), slices.Min(retired), errRetired)
 	}
 	return err
