@@ -18,7 +18,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/bustest"
 )
 
 // certify writes a certificate for 127.0.0.1 and its key.
@@ -91,7 +91,7 @@ func TestNATSServesThePartiesOfAPolicyOverTLS(t *testing.T) {
 	place := newNATSPlace(t)
 	text := read(t, "nats/nats-server.conf")
 	t.Chdir(place.dir) // a configuration that is a text includes from here
-	server := boxtest.NATS(t, place.local(text))
+	server := bustest.NATS(t, place.local(text))
 	url := server.ClientURL()
 	if !strings.HasPrefix(url, "tls://") {
 		t.Fatalf("address is %s, want TLS", url)
@@ -123,7 +123,7 @@ func TestNATSAcceptsWhatIsCommentedOut(t *testing.T) {
 	if full == text {
 		t.Fatal("nothing is commented out")
 	}
-	boxtest.NATS(t, place.local(full))
+	bustest.NATS(t, place.local(full))
 }
 
 func TestNATSHasTheLimitsOfTheEmbeddedServer(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/box"
+	"github.com/reprosign/reprosign/internal/operate/box/natsbox"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
@@ -26,7 +27,7 @@ type single struct {
 	dsn      string
 	natsURL  string
 	postgres *box.Postgres
-	nats     *box.NATS
+	nats     *natsbox.Server
 	options  bus.ServerOptions // of nats
 	log      *slog.Logger      // of nats
 	admitted policy.Policy     // whose parties nats knows
@@ -128,7 +129,7 @@ func (b *single) openBus(ctx context.Context, s settings.Coordinator, p *policy.
 	if err != nil {
 		return err
 	}
-	b.nats, err = box.StartNATS(ctx, text, box.NATSOptions{Dir: b.options.StoreDir, Logger: log})
+	b.nats, err = natsbox.Start(ctx, text, natsbox.Options{Dir: b.options.StoreDir, Logger: log})
 	if err != nil {
 		return err
 	}
@@ -157,7 +158,7 @@ func (b *single) admit(ctx context.Context, p *policy.Version) error {
 	}
 	b.nats.Shutdown()
 	b.admitted = policy.Policy{} // until it runs again
-	nats, err := box.StartNATS(ctx, text, box.NATSOptions{Dir: b.options.StoreDir, Listen: address.Host, Logger: b.log})
+	nats, err := natsbox.Start(ctx, text, natsbox.Options{Dir: b.options.StoreDir, Listen: address.Host, Logger: b.log})
 	if err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/bustest"
 )
 
 func TestE2ECheckJudgesSettingsKeysAndConnections(t *testing.T) {
@@ -36,7 +37,7 @@ func TestE2ECheckJudgesSettingsKeysAndConnections(t *testing.T) {
 		t.Fatal(err)
 	}
 	text := fmt.Sprintf("name = \"coordinator\"\npolicy = %q\nopening_key = %q\nlog_key = %q\n[database]\ndsn = %q\n[nats]\nurl = %q\nseed = %q\n",
-		in("policy.json"), in("log.pem"), in("log.pem"), dsn, boxtest.NATS(t, conf).ClientURL(), in("nats.seed"))
+		in("policy.json"), in("log.pem"), in("log.pem"), dsn, bustest.NATS(t, conf).ClientURL(), in("nats.seed"))
 	for name, data := range map[string][]byte{"policy.json": trust, "nats.seed": seed, "coordinator.toml": []byte(text)} {
 		if err := os.WriteFile(in(name), data, 0o600); err != nil {
 			t.Fatal(err)

@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/bustest"
 	"github.com/reprosign/reprosign/internal/test/signertest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -40,7 +40,7 @@ func TestCheckComparesDeviceCertificateAndPolicy(t *testing.T) {
 	testkit.Check(t, err)
 	signertest.Write(t, in("signer.toml"), "[[certificate]]\nfile = \""+in("stable.asc")+"\"\nkey = \"artifacts\"\n[[certificate]]\nfile = \""+in("other.asc")+"\"\nkey = \"artifacts\"\n"+string(settings))
 	said, err := command(t, "check", "--config", in("signer.toml"), "--name", "signer", "--policy", in("policy.json"), "--key", in("key.pem"),
-		"--state", in("state"), "--nats-url", boxtest.NATS(t, conf).ClientURL(), "--nats-seed", in("nats.seed"))
+		"--state", in("state"), "--nats-url", bustest.NATS(t, conf).ClientURL(), "--nats-seed", in("nats.seed"))
 	for _, want := range []string{
 		"FAILED  statement key: the policy has another key for signer", "ok      certificate " + in("stable.asc") + ": " + strings.TrimSpace(fingerprint),
 		"FAILED  certificate " + in("other.asc") + `: key "artifacts" in the device is not the key of this certificate`, "ok      message bus: ",

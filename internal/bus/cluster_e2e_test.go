@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/box"
 	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/operate/box/natsbox"
 )
 
 // lines passes each write on, which is a line of a log.
@@ -30,10 +30,10 @@ func TestE2EACoordinatorWaitsForAClusterThatIsStarting(t *testing.T) {
 	for i := range routes {
 		routes[i] = boxtest.Address(t)
 	}
-	start := func(i int) *box.NATS {
+	start := func(i int) *natsbox.Server {
 		conf := h.conf + fmt.Sprintf("server_name: n%d\ncluster {\n  name: reprosign\n  listen: %q\n  routes: [\"nats://%s\"]\n}\n",
 			i, routes[i], strings.Join(routes, `", "nats://`))
-		server, err := box.StartNATS(t.Context(), conf, box.NATSOptions{Dir: t.TempDir(), Listen: "127.0.0.1:0"})
+		server, err := natsbox.Start(t.Context(), conf, natsbox.Options{Dir: t.TempDir(), Listen: "127.0.0.1:0"})
 		if err != nil {
 			t.Fatal(err)
 		}

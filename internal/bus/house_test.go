@@ -40,7 +40,7 @@ type house struct {
 func startHouse(t *testing.T) *house {
 	t.Helper()
 	h := newHouse(t)
-	h.NATS = boxtest.NATS(t, h.conf)
+	h.NATS = bustest.NATS(t, h.conf)
 	h.URL = h.NATS.ClientURL()
 	c := h.Connect(t, one)
 	if err := c.EnsureStreams(t.Context(), bus.StreamOptions{Replicas: 1}); err != nil {

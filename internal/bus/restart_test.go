@@ -11,8 +11,8 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/box"
 	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/operate/box/natsbox"
 )
 
 // startRestartable starts a server without streams. restart starts it again, on the same
@@ -20,10 +20,10 @@ import (
 func startRestartable(t *testing.T) (h *house, restart func()) {
 	t.Helper()
 	h = newHouse(t)
-	options := box.NATSOptions{Dir: t.TempDir(), Listen: boxtest.Address(t)}
+	options := natsbox.Options{Dir: t.TempDir(), Listen: boxtest.Address(t)}
 	start := func() {
 		var err error
-		if h.NATS, err = box.StartNATS(t.Context(), h.conf, options); err != nil {
+		if h.NATS, err = natsbox.Start(t.Context(), h.conf, options); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -31,7 +31,7 @@ type Cluster struct {
 // creates nor upgrades a cluster: if there is none, the error is [ErrNoCluster].
 func OpenCluster(ctx context.Context, dir string) (*Cluster, error) {
 	logger := slog.New(slog.DiscardHandler)
-	p := &Postgres{dir: dir, durable: true, logger: logger, output: &output{logger: logger, server: "postgres"}}
+	p := &Postgres{dir: dir, durable: true, logger: logger, output: NewOutput(logger, "postgres")}
 	major, err := dataMajor(p.data())
 	if err != nil {
 		return nil, err

@@ -15,9 +15,9 @@ const (
 	maxLine = 1000
 )
 
-// output passes on what a server program prints, line by line at debug level,
+// Output passes on what a server program prints, line by line at debug level,
 // and remembers the last lines for the error message when the server fails.
-type output struct {
+type Output struct {
 	logger *slog.Logger
 	server string // who prints: postgres or nats
 
@@ -26,8 +26,13 @@ type output struct {
 	tail    []string
 }
 
+// NewOutput returns the Output of the server with this name.
+func NewOutput(logger *slog.Logger, server string) *Output {
+	return &Output{logger: logger, server: server}
+}
+
 // Write implements io.Writer; it never fails.
-func (o *output) Write(p []byte) (int, error) {
+func (o *Output) Write(p []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	written := len(p)
@@ -46,7 +51,7 @@ func (o *output) Write(p []byte) (int, error) {
 }
 
 // keep logs and remembers one line. The caller holds o.mu.
-func (o *output) keep(line string) {
+func (o *Output) keep(line string) {
 	o.logger.Debug("server output", slog.String("server", o.server), slog.String("line", line))
 	if len(o.tail) == maxTail {
 		o.tail = append(o.tail[:0], o.tail[1:]...)
@@ -54,8 +59,8 @@ func (o *output) keep(line string) {
 	o.tail = append(o.tail, line)
 }
 
-// last returns the remembered lines, indented to stand below an error message.
-func (o *output) last() string {
+// Last returns the remembered lines, indented to stand below an error message.
+func (o *Output) Last() string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if len(o.tail) == 0 {

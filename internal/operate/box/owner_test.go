@@ -34,15 +34,6 @@ var owners = map[string]func(args []string){
 		fmt.Println(pid)
 		select {}
 	},
-	"nats": func(args []string) {
-		nats, err := box.StartNATS(context.Background(), args[1], box.NATSOptions{Dir: args[0], Listen: "127.0.0.1:0"})
-		if err != nil {
-			fmt.Println(err)
-			return
-		}
-		fmt.Println(nats.ClientURL())
-		select {}
-	},
 }
 
 // own starts an owner in a process of its own and returns the process and the

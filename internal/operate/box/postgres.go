@@ -65,7 +65,7 @@ type Postgres struct {
 	as        account
 	programs  programs
 	lock      *os.File
-	output    *output
+	output    *Output
 	logger    *slog.Logger
 
 	mu     sync.Mutex
@@ -91,7 +91,7 @@ func StartPostgres(ctx context.Context, opts PostgresOptions) (*Postgres, error)
 		reader:    opts.Reader,
 		as:        as,
 		logger:    logger,
-		output:    &output{logger: logger, server: "postgres"},
+		output:    NewOutput(logger, "postgres"),
 	}
 	if p.temporary {
 		p.dir, err = newTemporaryDir(as)
@@ -195,7 +195,7 @@ func (p *Postgres) initdb(ctx context.Context, of programs, more ...string) erro
 		return fmt.Errorf("starting initdb: %w", err)
 	}
 	if err := initdb.wait(ctx); err != nil {
-		return fmt.Errorf("creating the PostgreSQL cluster: %w\n%s", err, p.output.last())
+		return fmt.Errorf("creating the PostgreSQL cluster: %w\n%s", err, p.output.Last())
 	}
 	return nil
 }
@@ -263,12 +263,12 @@ func (p *Postgres) awaitReady(ctx context.Context) error {
 		case <-p.server.exited:
 			return p.exitError()
 		case <-ctx.Done():
-			return fmt.Errorf("waiting for PostgreSQL to be ready: %w; its last lines:\n%s", ctx.Err(), p.output.last())
+			return fmt.Errorf("waiting for PostgreSQL to be ready: %w; its last lines:\n%s", ctx.Err(), p.output.Last())
 		case <-ticker.C:
 		}
 	}
 }
 
 func (p *Postgres) exitError() error {
-	return fmt.Errorf("PostgreSQL in %s exited unexpectedly (%w); its last lines:\n%s", p.dir, p.server.err, p.output.last())
+	return fmt.Errorf("PostgreSQL in %s exited unexpectedly (%w); its last lines:\n%s", p.dir, p.server.err, p.output.Last())
 }

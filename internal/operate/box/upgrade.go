@@ -73,7 +73,7 @@ func (p *Postgres) copyInto(ctx context.Context, newer programs) error {
 		return fmt.Errorf("starting pg_upgrade: %w", err)
 	}
 	if err := upgrade.wait(ctx); err != nil {
-		return errors.Join(fmt.Errorf("pg_upgrade: %w\n%s", err, p.output.last()), p.stopLeftOver(p.programs, p.data()), p.stopLeftOver(newer, p.unfinished()))
+		return errors.Join(fmt.Errorf("pg_upgrade: %w\n%s", err, p.output.Last()), p.stopLeftOver(p.programs, p.data()), p.stopLeftOver(newer, p.unfinished()))
 	}
 	// It would remove the directory that the data is about to have.
 	return os.Remove(filepath.Join(p.unfinished(), "delete_old_cluster.sh"))
@@ -113,7 +113,7 @@ func (p *Postgres) forget(ctx context.Context) error {
 		return fmt.Errorf("starting vacuumdb: %w", err)
 	}
 	if err := analyze.wait(ctx); err != nil {
-		return fmt.Errorf("analyzing the databases: %w\n%s", err, p.output.last())
+		return fmt.Errorf("analyzing the databases: %w\n%s", err, p.output.Last())
 	}
 	if err := os.RemoveAll(p.unfinished()); err != nil {
 		return fmt.Errorf("removing the leftovers of the upgrade: %w", err)

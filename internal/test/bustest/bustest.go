@@ -10,15 +10,14 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/box"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/operate/box/natsbox"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // Bus is a NATS server and the keys of its parties. With the zero value, enrol the parties, write
 // their keys into a policy, and start the server.
 type Bus struct {
-	NATS  *box.NATS
+	NATS  *natsbox.Server
 	URL   string
 	Seeds map[bus.Identity]string // the files of the keys
 
@@ -54,10 +53,22 @@ func ServerConfig(t testing.TB, p *policy.Policy) string {
 	return text
 }
 
+// NATS starts a NATS server for this test, which ends with the test. config is the text of a
+// NATS configuration file. The server uses a free local port and a temporary directory.
+func NATS(t testing.TB, config string) *natsbox.Server {
+	t.Helper()
+	nats, err := natsbox.Start(t.Context(), config, natsbox.Options{Dir: t.TempDir(), Listen: "127.0.0.1:0"})
+	if err != nil {
+		t.Fatalf("starting NATS for the test: %v", err)
+	}
+	t.Cleanup(nats.Shutdown)
+	return nats
+}
+
 // StartBus runs a server for the parties of p until the test ends.
 func (b *Bus) StartBus(t testing.TB, p *policy.Policy) {
 	t.Helper()
-	b.NATS = boxtest.NATS(t, ServerConfig(t, p))
+	b.NATS = NATS(t, ServerConfig(t, p))
 	b.URL = b.NATS.ClientURL()
 }
 

@@ -6,14 +6,14 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/operate/box"
+	"github.com/reprosign/reprosign/internal/operate/box/natsbox"
 	"github.com/reprosign/reprosign/internal/test/bustest"
 )
 
 // StartNATS starts the bus on the streams that are there.
 func (h *Installation) StartNATS(t *testing.T, listen string, p *policy.Policy) {
 	t.Helper()
-	nats, err := box.StartNATS(context.Background(), bustest.ServerConfig(t, p), box.NATSOptions{Dir: h.Dir, Listen: listen})
+	nats, err := natsbox.Start(context.Background(), bustest.ServerConfig(t, p), natsbox.Options{Dir: h.Dir, Listen: listen})
 	if err != nil {
 		t.Error(err)
 		return

@@ -34,6 +34,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/box"
 	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/operate/box/natsbox"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
@@ -111,7 +112,7 @@ func benchNATS(ctx context.Context, t *testing.T, dir string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n, err := box.StartNATS(ctx, string(text), box.NATSOptions{Dir: filepath.Join(dir, "nats"), Listen: "127.0.0.1:0"})
+	n, err := natsbox.Start(ctx, string(text), natsbox.Options{Dir: filepath.Join(dir, "nats"), Listen: "127.0.0.1:0"})
 	if err != nil {
 		t.Fatal(err)
 	}

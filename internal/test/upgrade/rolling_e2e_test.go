@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/operate/box"
 	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/operate/box/natsbox"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -87,8 +88,8 @@ func (r *rolling) startServers(t *testing.T, then released) {
 	}
 	r.secret(t, "dashboard.dsn", r.postgres.DSN(thenDatabase, "reprosign_dashboard_login"))
 
-	nats, err := box.StartNATS(t.Context(), r.reprosign(t, "nats-config", "policy-2.json"),
-		box.NATSOptions{Dir: r.path("state/coordinator/nats"), Listen: r.now(thenBus)})
+	nats, err := natsbox.Start(t.Context(), r.reprosign(t, "nats-config", "policy-2.json"),
+		natsbox.Options{Dir: r.path("state/coordinator/nats"), Listen: r.now(thenBus)})
 	testkit.Check(t, err)
 	t.Cleanup(nats.Shutdown)
 	// Then the coordinator ran both itself.

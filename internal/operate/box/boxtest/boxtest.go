@@ -1,4 +1,4 @@
-// Package boxtest gives tests a real PostgreSQL and a real NATS server.
+// Package boxtest gives tests a real PostgreSQL.
 //
 // Call [Main] in TestMain, and [Database] in each test that needs a database:
 //
@@ -121,18 +121,6 @@ func Postgres(t testing.TB) *box.Postgres {
 		}
 	})
 	return postgres
-}
-
-// NATS starts a NATS server for this test, which ends with the test. config is the text of a
-// NATS configuration file. The server uses a free local port and a temporary directory.
-func NATS(t testing.TB, config string) *box.NATS {
-	t.Helper()
-	nats, err := box.StartNATS(t.Context(), config, box.NATSOptions{Dir: t.TempDir(), Listen: "127.0.0.1:0"})
-	if err != nil {
-		t.Fatalf("starting NATS for the test: %v", err)
-	}
-	t.Cleanup(nats.Shutdown)
-	return nats
 }
 
 // Address returns a local TCP address that is reserved for this test: see [box.ReserveAddress].

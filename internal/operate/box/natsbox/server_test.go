@@ -1,15 +1,21 @@
-package box_test
+package natsbox_test
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"io"
 	"net"
+	"os"
+	"os/exec"
 	"strings"
 	"testing"
 
-	"github.com/reprosign/reprosign/internal/operate/box"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"go.uber.org/goleak"
+
+	"github.com/reprosign/reprosign/internal/operate/box/natsbox"
+	"github.com/reprosign/reprosign/internal/test/bustest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // natsConfig is what a real cluster's nats-server reads too: its store_dir and
@@ -20,6 +26,33 @@ max_payload: 2048
 jetstream { store_dir: "/nonexistent", max_file_store: 64MB }
 authorization { users = [ { user: alice, password: secret } ] }
 `
+
+// ownerVariable makes this test binary run a server in the directory that it names, until it is killed.
+const ownerVariable = "REPROSIGN_NATSBOX_TEST_OWNER"
+
+func TestMain(m *testing.M) {
+	if dir := os.Getenv(ownerVariable); dir != "" {
+		server := testkit.Must(natsbox.Start(context.Background(), natsConfig, natsbox.Options{Dir: dir, Listen: "127.0.0.1:0"}))
+		fmt.Println(server.ClientURL())
+		select {}
+	}
+	goleak.VerifyTestMain(m)
+}
+
+// startOwner starts a server in another process.
+func startOwner(t *testing.T, dir string) (url string, kill func()) {
+	t.Helper()
+	cmd := exec.Command(testkit.Must(os.Executable()))
+	cmd.Env = append(os.Environ(), ownerVariable+"="+dir)
+	cmd.Stderr = os.Stderr
+	stdout := testkit.Must(cmd.StdoutPipe())
+	testkit.Check(t, cmd.Start())
+	kill = func() { _, _ = cmd.Process.Kill(), cmd.Wait() }
+	t.Cleanup(kill)
+	_, err := fmt.Fscanln(stdout, &url)
+	testkit.Check(t, err)
+	return url, kill
+}
 
 // natsClient speaks NATS's text protocol: this package must not know nats.go.
 type natsClient struct {
@@ -79,7 +112,7 @@ func (c natsClient) ask(t *testing.T, subject, body string) string {
 func TestStreamOutlivesShutdownAndKill(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	owner, url := own(t, "nats", dir, natsConfig)
+	url, kill := startOwner(t, dir)
 	client, hello := dialNATS(t, url, "alice")
 	if hello != "PONG" {
 		t.Fatalf("login: got %q", hello)
@@ -91,10 +124,10 @@ func TestStreamOutlivesShutdownAndKill(t *testing.T) {
 	if ack := client.ask(t, "vote.r1", "ballot"); !strings.Contains(ack, `"seq":1`) {
 		t.Fatalf("publishing: got %s", ack)
 	}
-	kill(t, owner)
+	kill()
 
 	for _, life := range []string{"after a kill", "after a shutdown"} {
-		nats, err := box.StartNATS(t.Context(), natsConfig, box.NATSOptions{Dir: dir, Listen: "127.0.0.1:0"})
+		nats, err := natsbox.Start(t.Context(), natsConfig, natsbox.Options{Dir: dir, Listen: "127.0.0.1:0"})
 		if err != nil {
 			t.Fatalf("starting %s: %v", life, err)
 		}
@@ -113,7 +146,7 @@ func TestStreamOutlivesShutdownAndKill(t *testing.T) {
 
 func TestConfigurationTextGovernsTheServer(t *testing.T) {
 	t.Parallel()
-	nats := boxtest.NATS(t, natsConfig)
+	nats := bustest.NATS(t, natsConfig)
 	if _, hello := dialNATS(t, nats.ClientURL(), "mallory"); hello != "-ERR 'Authorization Violation'" {
 		t.Errorf("login of a stranger: got %q", hello)
 	}
@@ -134,7 +167,7 @@ func TestMessagesAreSyncedUnlessTheConfigurationSaysOtherwise(t *testing.T) {
 		{"jetstream { sync_interval: always }", true},
 		{"jetstream { sync_interval: 5s }", false},
 	} {
-		if got := boxtest.NATS(t, test.jetstream).SyncsAlways(); got != test.want {
+		if got := bustest.NATS(t, test.jetstream).SyncsAlways(); got != test.want {
 			t.Errorf("%s: synced always %v, want %v", test.jetstream, got, test.want)
 		}
 	}
@@ -142,7 +175,7 @@ func TestMessagesAreSyncedUnlessTheConfigurationSaysOtherwise(t *testing.T) {
 
 func TestReloadChangesUsersWithoutARestart(t *testing.T) {
 	t.Parallel()
-	nats := boxtest.NATS(t, natsConfig)
+	nats := bustest.NATS(t, natsConfig)
 	url := nats.ClientURL()
 	alice, _ := dialNATS(t, url, "alice")
 	if err := nats.Reload(strings.ReplaceAll(natsConfig, "alice", "bob")); err != nil {
@@ -164,7 +197,7 @@ func TestReloadChangesUsersWithoutARestart(t *testing.T) {
 
 func TestUnusableNATSConfigurationsAreRefused(t *testing.T) {
 	t.Parallel()
-	taken := boxtest.NATS(t, natsConfig)
+	taken := bustest.NATS(t, natsConfig)
 	address := strings.TrimPrefix(taken.ClientURL(), "nats://")
 	for _, test := range []struct{ name, config, dir, listen, want string }{
 		{"no JetStream", "port: 4222", t.TempDir(), "127.0.0.1:0", "no jetstream block"},
@@ -178,7 +211,7 @@ func TestUnusableNATSConfigurationsAreRefused(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			nats, err := box.StartNATS(t.Context(), test.config, box.NATSOptions{Dir: test.dir, Listen: test.listen})
+			nats, err := natsbox.Start(t.Context(), test.config, natsbox.Options{Dir: test.dir, Listen: test.listen})
 			if err == nil {
 				nats.Shutdown()
 			}

@@ -1,4 +1,8 @@
-package box
+// Package natsbox runs a NATS server inside the calling process. It accepts connections from other
+// machines only if its configuration says so.
+//
+// It is apart from package box so that only the coordinator links nats-server.
+package natsbox
 
 import (
 	"cmp"
@@ -12,19 +16,21 @@ import (
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/reprosign/reprosign/internal/operate/box"
 )
 
-// natsPatience bounds the start of the embedded NATS server, which includes
+// startTimeout bounds the start of the embedded NATS server, which includes
 // reading its streams back from disk.
-const natsPatience = time.Minute
+const startTimeout = time.Minute
 
-// listenerPatience bounds the wait for listeners that the server opens in the background after
+// listenerTimeout bounds the wait for listeners that the server opens in the background after
 // its start, such as that for the routes of a cluster.
-const listenerPatience = 2 * time.Second
+const listenerTimeout = 2 * time.Second
 
-// NATSOptions are the settings of a NATS server that depend on the machine. They replace those
+// Options are the settings of a NATS server that depend on the machine. They replace those
 // of the configuration text, which holds everything else, such as users and permissions.
-type NATSOptions struct {
+type Options struct {
 	// Dir is the directory for JetStream's data. It is required and replaces store_dir.
 	Dir string
 
@@ -36,51 +42,51 @@ type NATSOptions struct {
 	Logger *slog.Logger
 }
 
-// NATS is a NATS server with JetStream inside this process.
-type NATS struct {
+// Server is a NATS server with JetStream inside this process.
+type Server struct {
 	server *server.Server
-	opts   NATSOptions
+	opts   Options
 	log    *natsLog
 }
 
-// StartNATS starts a NATS server and returns when it accepts clients. config is the text of a
+// Start starts a NATS server and returns when it accepts clients. config is the text of a
 // configuration file for the program nats-server. ctx limits only the time of the start; the
-// server runs until [NATS.Shutdown].
+// server runs until [Server.Shutdown].
 //
 // The configuration must enable JetStream. If it does not set sync_interval, each message is
 // written to disk before it is acknowledged. With the default of nats-server, a crash could
 // lose the messages of two minutes.
-func StartNATS(ctx context.Context, config string, opts NATSOptions) (*NATS, error) {
+func Start(ctx context.Context, config string, opts Options) (*Server, error) {
 	opts.Logger = cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
-	n := &NATS{opts: opts, log: &natsLog{output{logger: opts.Logger, server: "nats"}}}
-	options, err := n.parse(config)
+	s := &Server{opts: opts, log: &natsLog{box.NewOutput(opts.Logger, "nats"), opts.Logger}}
+	options, err := s.parse(config)
 	if err != nil {
 		return nil, err
 	}
-	n.server, err = server.NewServer(options)
+	s.server, err = server.NewServer(options)
 	if err != nil {
 		return nil, fmt.Errorf("preparing the NATS server: %w", err)
 	}
-	n.server.SetLogger(n.log, options.Debug, options.Trace)
+	s.server.SetLogger(s.log, options.Debug, options.Trace)
 
-	ctx, cancel := context.WithTimeout(ctx, natsPatience)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	abandon := context.AfterFunc(ctx, n.server.Shutdown)
+	abandon := context.AfterFunc(ctx, s.server.Shutdown)
 	// Start returns when the server listens, or when it has given up.
-	n.server.Start()
+	s.server.Start()
 	if !abandon() {
-		n.Shutdown()
-		return nil, fmt.Errorf("starting the NATS server: %w; its last lines:\n%s", ctx.Err(), n.log.last())
+		s.Shutdown()
+		return nil, fmt.Errorf("starting the NATS server: %w; its last lines:\n%s", ctx.Err(), s.log.Last())
 	}
-	if !n.server.ReadyForConnections(listenerPatience) {
-		n.Shutdown()
-		return nil, fmt.Errorf("starting the NATS server in %s; its last lines:\n%s", opts.Dir, n.log.last())
+	if !s.server.ReadyForConnections(listenerTimeout) {
+		s.Shutdown()
+		return nil, fmt.Errorf("starting the NATS server in %s; its last lines:\n%s", opts.Dir, s.log.Last())
 	}
-	return n, nil
+	return s, nil
 }
 
 // parse reads the configuration and adds what the machine decides.
-func (n *NATS) parse(config string) (*server.Options, error) {
+func (s *Server) parse(config string) (*server.Options, error) {
 	options := &server.Options{}
 	if err := options.ProcessConfigString(config); err != nil {
 		return nil, fmt.Errorf("parsing the NATS configuration: %w", err)
@@ -88,19 +94,20 @@ func (n *NATS) parse(config string) (*server.Options, error) {
 	if !options.JetStream {
 		return nil, errors.New("parsing the NATS configuration: no jetstream block")
 	}
-	if n.opts.Dir == "" {
+	if s.opts.Dir == "" {
 		return nil, errors.New("starting the NATS server: no directory for its streams")
 	}
-	options.StoreDir = n.opts.Dir
+	options.StoreDir = s.opts.Dir
 	if options.SyncInterval == 0 {
 		options.SyncAlways = true
 	}
-	if n.opts.Listen != "" {
-		host, port, err := splitListen(n.opts.Listen)
+	if s.opts.Listen != "" {
+		host, port, err := splitListen(s.opts.Listen)
 		if err != nil {
 			return nil, err
 		}
-		options.Host, options.Port = host, port
+		options.Host = host
+		options.Port = port
 	}
 	options.NoSigs = true // signals belong to the owner
 	return options, nil
@@ -123,7 +130,7 @@ func splitListen(listen string) (host string, port int, err error) {
 }
 
 // ClientURL returns the address for clients, as nats:// or tls:// URL.
-func (n *NATS) ClientURL() string { return n.server.ClientURL() }
+func (s *Server) ClientURL() string { return s.server.ClientURL() }
 
 // Reload applies a changed configuration without a restart. Clients that are no longer allowed
 // are disconnected. If a setting cannot be changed while the server runs, Reload returns an
@@ -135,13 +142,13 @@ func (n *NATS) ClientURL() string { return n.server.ClientURL() }
 //
 // Reload applies the text twice. After the first time, service imports of new accounts do not
 // work yet (nats-server 2.15.2).
-func (n *NATS) Reload(config string) error {
+func (s *Server) Reload(config string) error {
 	for range 2 {
-		options, err := n.parse(config)
+		options, err := s.parse(config)
 		if err != nil {
 			return err
 		}
-		if err := n.server.ReloadOptions(options); err != nil {
+		if err := s.server.ReloadOptions(options); err != nil {
 			return fmt.Errorf("reloading the NATS configuration: %w", err)
 		}
 	}
@@ -150,14 +157,18 @@ func (n *NATS) Reload(config string) error {
 
 // Shutdown disconnects all clients, writes the streams to disk and stops the server. Further
 // calls do nothing.
-func (n *NATS) Shutdown() {
-	n.server.Shutdown()
-	n.server.WaitForShutdown()
+func (s *Server) Shutdown() {
+	s.server.Shutdown()
+	s.server.WaitForShutdown()
 }
 
 // natsLog brings the server's log lines to slog, errors and warnings at their
 // levels and all else at debug level.
-type natsLog struct{ output }
+type natsLog struct {
+	*box.Output
+
+	logger *slog.Logger
+}
 
 var _ server.Logger = (*natsLog)(nil)
 
@@ -175,11 +186,11 @@ func (l *natsLog) Errorf(format string, v ...any) {
 	l.logger.Error("nats error", slog.String("line", fmt.Sprintf(format, v...)))
 }
 
-// Fatalf only logs: the server gives up by itself after it, and StartNATS
+// Fatalf only logs: the server gives up by itself after it, and Start
 // reports that with this line.
 func (l *natsLog) Fatalf(format string, v ...any) { l.Errorf(format, v...) }
 
-// line cannot fail, as output.Write does not.
+// line cannot fail, as Output.Write does not.
 func (l *natsLog) line(format string, v []any) {
 	_, _ = l.Write([]byte(strings.ReplaceAll(fmt.Sprintf(format, v...), "\n", " ") + "\n"))
 }
