@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/source/gitsource"
+	"github.com/reprosign/reprosign/internal/format/pep440"
 )
 
 // gitColumns returns the values of git_source and git_commit, which are empty for a request
@@ -54,7 +54,7 @@ func refuseMovedTag(ctx context.Context, tx pgx.Tx, r attest.Request) error {
 		return o, err
 	})
 	for _, o := range others {
-		if gitsource.SameVersion(o.version, r.Version) {
+		if pep440.Equal(o.version, r.Version) {
 			return bus.Errorf(bus.KindConflict, "the tag was moved: version %s is now commit %.64s, but %s", r.Version, commit, o.explain())
 		}
 	}
