@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/client/refresh"
 	"github.com/reprosign/reprosign/internal/client/verify"
 )
 
@@ -57,7 +58,7 @@ policy that follows from it. A file that verifies already stays as it is.`,
 	return cmd
 }
 
-func (a *app) updater(ctx context.Context) (*verify.Updater, error) {
+func (a *app) updater(ctx context.Context) (*refresh.Updater, error) {
 	if a.settings.Dashboard == "" {
 		return nil, failure.Usagef("setting dashboard is missing; give --dashboard URL")
 	}
@@ -69,11 +70,11 @@ func (a *app) updater(ctx context.Context) (*verify.Updater, error) {
 	if err != nil {
 		return nil, err
 	}
-	return verify.NewUpdater(ctx, dashboard, trust)
+	return refresh.NewUpdater(ctx, dashboard, trust)
 }
 
 // updateFiles continues after a file that fails, and returns the worst error.
-func (a *app) updateFiles(ctx context.Context, updater *verify.Updater, files []string, output string) error {
+func (a *app) updateFiles(ctx context.Context, updater *refresh.Updater, files []string, output string) error {
 	doc := updateDocument{Schema: "reprosign/evidence-update/v1"}
 	var failures []error
 	for _, file := range files {

@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/client/refresh"
 	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/monitor"
 )
@@ -75,7 +76,7 @@ func (e *exchange) open(ctx context.Context, s Service, now time.Time) error {
 	if e.dashboard, err = query.OpenDashboard(s.Dashboard); err != nil {
 		return err
 	}
-	if e.trusts, err = verify.Trusts(ctx, e.dashboard, trust); err != nil {
+	if e.trusts, err = refresh.Trusts(ctx, e.dashboard, trust); err != nil {
 		return err
 	}
 	chain, err := e.trusts[0].Chain()

@@ -53,7 +53,7 @@ func (d *directory) check(trust evidence.Trust, want Expected, approvals Approva
 	// is read first, and then decides what each file is.
 	for _, f := range d.gate.Files {
 		if f.Kind == "" && strings.HasSuffix(f.Path, indexformat.EvidenceEnding) {
-			d.readEvidence(f, trust, want)
+			d.ReadEvidence(f, trust, want)
 		}
 	}
 	for _, f := range d.gate.Files {
@@ -133,10 +133,10 @@ func (d *directory) add(at string, entry fs.DirEntry, unreadable error) error {
 	return nil
 }
 
-// readEvidence adds the release or approval of a file of evidence, or the reason why it does not verify.
-func (d *directory) readEvidence(f *GateFile, trust evidence.Trust, want Expected) {
+// ReadEvidence adds the release or approval of a file of evidence, or the reason why it does not verify.
+func (d *directory) ReadEvidence(f *GateFile, trust evidence.Trust, want Expected) {
 	f.Kind = KindEvidence
-	data, err := readEvidence(d.pathOf(f))
+	data, err := ReadEvidence(d.pathOf(f))
 	if err != nil {
 		f.err = err
 		return

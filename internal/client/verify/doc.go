@@ -5,9 +5,10 @@
 // compares a package's metadata with the request, and adds exit statuses and advice to errors.
 //
 // Read a trust file with [ReadTrust], then call [Files], [Directory] or [Tag]. They refuse what was approved
-// and not rebuilt, unless their [Approvals] accept it. An [Updater] adds to old evidence the proof
-// that a newer trust file requires; only that uses the network.
+// and not rebuilt, unless their [Approvals] accept it.
 //
-// Texts in the results contain no control
-// characters, and their JSON is part of the commands' output.
+// Texts in the results contain no control characters, and their JSON is part of the commands' output.
+//
+// With all that it imports, the package uses no network, runs no program, and compiles for macOS and
+// Windows too.
 package verify

@@ -28,7 +28,7 @@ func adviceOn(err error) string {
 	case errors.Is(err, evidence.ErrNeedsProof):
 		return ""
 	case errors.Is(err, evidence.ErrEnded):
-		return adviceOnLateDecision
+		return AdviceOnLateDecision
 	case errors.Is(err, translog.ErrNotWitnessed):
 		return "if the log's witnesses were replaced since you got your trust file, ask the admins for the new one"
 	case errors.Is(err, policy.ErrUnreadable):
@@ -39,7 +39,8 @@ func adviceOn(err error) string {
 	return ""
 }
 
-const adviceOnLateDecision = "do not use the file; tell the admins, because keys of that policy may have been stolen"
+// AdviceOnLateDecision is for a decision that was logged after its policy had ended.
+const AdviceOnLateDecision = "do not use the file; tell the admins, because keys of that policy may have been stolen"
 
 // adviseOnEvidence adds what to do when the evidence does not verify. Nothing is known of the file or
 // the tag then.

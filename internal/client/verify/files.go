@@ -60,7 +60,7 @@ type Evidence struct {
 
 // Open reads and verifies evidence of any kind.
 func Open(path string, trust evidence.Trust) (*Evidence, error) {
-	data, err := readEvidence(path)
+	data, err := ReadEvidence(path)
 	if err != nil {
 		return nil, err
 	}

@@ -30,7 +30,7 @@ func ReadTrust(path string) (evidence.Trust, error) {
 // ReadBundle reads the evidence of a release, and does not verify it. A file with other
 // content is [failure.Unverified].
 func ReadBundle(path string) (*evidence.Bundle, error) {
-	data, err := readEvidence(path)
+	data, err := ReadEvidence(path)
 	if err != nil {
 		return nil, err
 	}
@@ -39,7 +39,7 @@ func ReadBundle(path string) (*evidence.Bundle, error) {
 
 // ReadEither is [ReadBundle] for the evidence of a release or of an approval. The other one is nil.
 func ReadEither(path string) (*evidence.Bundle, *evidence.ApprovedBundle, error) {
-	data, err := readEvidence(path)
+	data, err := ReadEvidence(path)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -71,8 +71,8 @@ func errNoRelease(path string) error {
 		"reprosign evidence show prints it, and reprosign verify --accept-approved checks it")
 }
 
-// readEvidence returns a file of evidence in canonical form.
-func readEvidence(path string) ([]byte, error) {
+// ReadEvidence returns a file of evidence in canonical form.
+func ReadEvidence(path string) ([]byte, error) {
 	data, err := userfile.ReadJSON(path, evidence.MaxBundle)
 	if errors.Is(err, attest.ErrMalformed) {
 		return nil, invalid("not an evidence bundle", err)

@@ -29,7 +29,7 @@ func Tag(ctx context.Context, dir, name, bundle string, trust evidence.Trust, wa
 }
 
 func openTagEvidence(path string, trust evidence.Trust) (*evidence.ApprovedReport, error) {
-	data, err := readEvidence(path)
+	data, err := ReadEvidence(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, failure.Advise(err, "Git does not store the evidence of a tag; get it from the approval's page on the dashboard, and name it with --evidence")
 	}

@@ -1,4 +1,6 @@
-package verify
+// Package refresh gets from a dashboard what offline verification may lack: newer policies, and the
+// proofs that old evidence needs under them. It does the work of reprosign evidence update.
+package refresh
 
 import (
 	"context"
@@ -15,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/format/evidencefile"
 	"github.com/reprosign/reprosign/monitor"
 )
@@ -42,7 +45,7 @@ func Trusts(ctx context.Context, dashboard query.Dashboard, trust evidence.Trust
 	if err != nil {
 		return nil, unreachable(err)
 	}
-	newest, err := Follow(trust, policies)
+	newest, err := verify.Follow(trust, policies)
 	if err != nil || !sharesPolicy(newest, policies) {
 		return nil, failure.Advise(errors.Join(failure.Newf(failure.Unverified, "the policies of %s do not match the trust file", dashboard), err),
 			"check that dashboard and trust file belong to the same installation")
@@ -62,13 +65,13 @@ func (u *Updater) Update(ctx context.Context, path string) (bool, error) {
 	if userfile.IsPiped(path) {
 		return false, failure.Usagef("%s cannot be replaced; save the evidence in a file", path)
 	}
-	data, err := readEvidence(path)
+	data, err := verify.ReadEvidence(path)
 	if err != nil {
 		return false, err
 	}
 	f, err := evidencefile.Parse(data)
 	if err != nil {
-		return false, invalid(path, err)
+		return false, failure.Newf(failure.Unverified, "%s: %w", path, err)
 	}
 	if u.verify(f) == nil {
 		return false, nil
@@ -98,21 +101,21 @@ func (u *Updater) prove(ctx context.Context, f *evidencefile.File) ([]byte, erro
 		return nil, err
 	}
 	if err := u.verify(f); !errors.Is(err, evidence.ErrNeedsProof) {
-		return data, Explain(err)
+		return data, verify.Explain(err)
 	}
 	proof, err := u.download(ctx, f)
 	if err != nil {
 		return nil, err
 	}
 	if data, err = f.SetProof(proof); err != nil {
-		return nil, invalid("proof from "+u.dashboard.String(), err)
+		return nil, failure.Newf(failure.Unverified, "proof from %s: %w", u.dashboard, err)
 	}
 	err = u.verify(f)
 	if errors.Is(err, evidence.ErrNeedsProof) {
 		return nil, failure.Advise(err, "the dashboard has no checkpoint that the log key and the witnesses of your trust file signed; "+
 			"if the policy is new, retry in a minute; if you chose the witnesses yourself, check that they still cosign the log")
 	}
-	return data, Explain(err)
+	return data, verify.Explain(err)
 }
 
 func (u *Updater) download(ctx context.Context, f *evidencefile.File) (*evidence.Proof, error) {
@@ -134,11 +137,11 @@ func (u *Updater) download(ctx context.Context, f *evidencefile.File) (*evidence
 	}
 	proof, err := evidencefile.ParseProof(data)
 	if err != nil {
-		return nil, invalid(u.dashboard.String(), err)
+		return nil, failure.Newf(failure.Unverified, "%s: %w", u.dashboard, err)
 	}
 	if !endsPolicy(proof, f.Policy) {
 		return nil, failure.Advise(failure.Newf(failure.Unverified, "the decision is entry %d of the log, but its policy was not in force then", f.LogIndex),
-			adviceOnLateDecision)
+			verify.AdviceOnLateDecision)
 	}
 	return proof, nil
 }
