@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
 type verifyDocument struct {
@@ -88,7 +89,8 @@ rules have changed since, the evidence needs a proof, which reprosign evidence u
 				return a.printGate(gate, f.dir, f.output)
 			case f.tag != "":
 				bundle := cmp.Or(f.evidence, verify.TagEvidence(f.tag))
-				result := verify.Tag(ctx, ".", f.tag, bundle, trust, f.want, f.options.Approvals)
+				read := func() ([]byte, error) { return gitsource.ReadTag(ctx, ".", f.tag) }
+				result := verify.Tag(f.tag, read, bundle, trust, f.want, f.options.Approvals)
 				return a.printVerified([]verify.Result{result}, bundle, false, f.output)
 			}
 			return a.verifyFiles(ctx, &f, args, trust, progress)

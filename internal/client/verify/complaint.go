@@ -1,11 +1,12 @@
 package verify
 
 import (
+	"github.com/go-json-experiment/json"
+
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/userfile"
-	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // Justified is a complaint that proves that a decision leaves out a counted statement.
@@ -19,7 +20,7 @@ type Justified struct {
 	WhyLate   string         `json:"-"`
 }
 
-// Complaint checks a complaint from an agent's spool against the evidence in the file bundle,
+// Complaint checks a complaint from a rebuilder's spool against the evidence in the file bundle,
 // which may be of a decision that witnesses saw too late. A complaint that is not justified is
 // failure.Unverified.
 func Complaint(complaint, bundle string, trust evidence.Trust) (Justified, error) {
@@ -31,13 +32,9 @@ func Complaint(complaint, bundle string, trust evidence.Trust) (Justified, error
 	if err != nil {
 		return Justified{}, err
 	}
-	data, err := userfile.ReadJSON(complaint, bus.MaxRequest)
+	q, err := readComplaint(complaint)
 	if err != nil {
 		return Justified{}, err
-	}
-	q, err := bus.DecodeComplaint(data)
-	if err != nil {
-		return Justified{}, invalid(complaint, err)
 	}
 	c, err := policy.Dispute{
 		Policy: report.Policy, Opening: b.Opening, Request: b.Request, Decision: b.Decision.Envelope,
@@ -55,7 +52,33 @@ func Complaint(complaint, bundle string, trust evidence.Trust) (Justified, error
 		Outcome: s.Outcome, Dissents: s.Outcome == attest.Built && s.Set != report.Decision.Set,
 	}
 	if report.TooLate != nil {
-		j.TooLate, j.WhyLate = true, report.TooLate.Error()
+		j.TooLate = true
+		j.WhyLate = report.TooLate.Error()
 	}
 	return j, nil
+}
+
+// maxComplaint bounds a complaint's file, in bytes. The bus takes no larger request.
+const maxComplaint = 1 << 20
+
+// complaintFile is how a rebuilder stores a complaint: as the request that it sends on the bus.
+type complaintFile struct {
+	Complaint *attest.Envelope `json:"complaint"`
+	Receipt   *attest.Envelope `json:"receipt"`
+	Statement *attest.Envelope `json:"statement"`
+}
+
+func readComplaint(path string) (*complaintFile, error) {
+	data, err := userfile.ReadJSON(path, maxComplaint)
+	if err != nil {
+		return nil, err
+	}
+	var c complaintFile
+	if err := json.Unmarshal(data, &c, json.RejectUnknownMembers(true)); err != nil {
+		return nil, refusedf("%s: message is malformed: %w", path, err)
+	}
+	if c.Complaint == nil || c.Receipt == nil || c.Statement == nil {
+		return nil, refusedf("%s: complaint, receipt or statement is missing", path)
+	}
+	return &c, nil
 }

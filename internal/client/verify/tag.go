@@ -1,21 +1,16 @@
 package verify
 
 import (
-	"context"
 	"errors"
 	"io/fs"
 
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
-// Tag verifies the evidence in the file bundle, and then a tag of the Git repository in dir against it.
-func Tag(ctx context.Context, dir, name, bundle string, trust evidence.Trust, want Expected, approvals Approvals) Result {
-	object, err := gitsource.ReadTag(ctx, dir, name)
-	if errors.Is(err, gitsource.ErrLightweight) {
-		err = failure.Advise(refusedf("%w", err), "it has no signature; fetch the signed tag from the project's repository")
-	}
+// Tag verifies the evidence in the file bundle, and then a Git tag against it. read returns the tag's object.
+func Tag(name string, read func() ([]byte, error), bundle string, trust evidence.Trust, want Expected, approvals Approvals) Result {
+	object, err := read()
 	if err != nil {
 		return unverified(err)
 	}

@@ -122,13 +122,18 @@ func (l *Local) ReadTag(ctx context.Context, name string) ([]byte, error) {
 	return object.kept.Bytes(), nil
 }
 
-// ReadTag is [Local.ReadTag] in the repository that [OpenLocal] finds.
+// ReadTag is [Local.ReadTag] in the repository that [OpenLocal] finds, for a tag that is to be
+// verified. A lightweight one is [failure.Unverified].
 func ReadTag(ctx context.Context, dir, name string) ([]byte, error) {
 	l, err := OpenLocal(ctx, dir)
 	if err != nil {
 		return nil, err
 	}
-	return l.ReadTag(ctx, name)
+	object, err := l.ReadTag(ctx, name)
+	if errors.Is(err, ErrLightweight) {
+		err = failure.Advise(failure.New(failure.Unverified, err), "it has no signature; fetch the signed tag from the project's repository")
+	}
+	return object, err
 }
 
 // CreateTag stores a tag object and gives it its name. It fails if the name exists.
