@@ -6,17 +6,17 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/client/attach"
+	"github.com/reprosign/reprosign/internal/client/export"
 	"github.com/reprosign/reprosign/internal/client/verify"
 )
 
 type attachDocument struct {
 	Schema string `json:"schema"`
-	attach.Result
+	export.AttachResult
 }
 
 func (a *app) attachCommand() *cobra.Command {
-	var q attach.Request
+	var q export.AttachOptions
 	var output string
 	cmd := &cobra.Command{
 		Use:   "attach FILE [EVIDENCE]",
@@ -52,7 +52,7 @@ first in the policy.`,
 				return err
 			}
 		}
-		r, err := attach.Attach(ctx, q)
+		r, err := export.Attach(ctx, q)
 		if err != nil {
 			return a.explainEvidence(err, q.Evidence)
 		}
@@ -66,7 +66,7 @@ first in the policy.`,
 	return cmd
 }
 
-func (a *app) printAttached(r *attach.Result, output string) error {
+func (a *app) printAttached(r *export.AttachResult, output string) error {
 	if !r.Trusted {
 		a.warn("the evidence was checked only against its own policy, which does not show who made it; use --trust FILE")
 	}

@@ -1,5 +1,5 @@
 // Package export converts trusted keys and evidence into files that other tools read, such as
-// gpg, apt and cosign. It does the work of reprosign trust export and reprosign evidence extract.
+// gpg, apt, rpm and cosign. It does the work of reprosign trust export, evidence extract and attach.
 package export
 
 import (

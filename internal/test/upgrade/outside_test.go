@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/internal/client/attach"
+	"github.com/reprosign/reprosign/internal/client/export"
 	"github.com/reprosign/reprosign/internal/keys/sealed"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -46,7 +46,7 @@ func TestAttachGivesTheBytesOfAReleasedVersion(t *testing.T) {
 	eachWithSuites(t, func(t *testing.T, then released) {
 		dir := then.outside(t)
 		for release, name := range map[string]string{"rpm-1.0": "rpm-1.0-1.noarch.rpm", "boot-1.0": "boot-1.0.efi"} {
-			_, err := attach.Attach(t.Context(), attach.Request{
+			_, err := export.Attach(t.Context(), export.AttachOptions{
 				File:     filepath.Join(dir, "dist", release, name),
 				Evidence: evidenceOf(t, dir, release),
 				Trust:    trustOf(t, dir, "trust/trust.json"),

@@ -1,4 +1,4 @@
-package attach_test
+package export_test
 
 import (
 	"bytes"
@@ -11,7 +11,6 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/client/attach"
 	"github.com/reprosign/reprosign/internal/client/export"
 	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/format/derive/derivetest"
@@ -19,7 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-func verified(q attach.Request, o verify.Options) *verify.Result {
+func verified(q export.AttachOptions, o verify.Options) *verify.Result {
 	return &verify.Files([]string{q.File}, q.Evidence, q.Trust, o)[0]
 }
 
@@ -84,7 +83,7 @@ func TestAProgramVerifiesOnlyWithItsOwnSignaturesAndNothingElse(t *testing.T) {
 		"truncated":            withSignatures(built, good)[:2000],
 		"the decision has":     slices.Concat(built, []byte{0}), // the same digest, but no signature
 	} {
-		write(t, q.File, file)
+		writeAt(t, q.File, file)
 		wantError(t, verified(q, verify.Options{}).Err(), failure.Unverified, cause)
 	}
 }
@@ -103,7 +102,7 @@ func TestTheGateAcceptsSignedFilesButNoDetachedSignatureBesideThem(t *testing.T)
 			t.Fatalf("after %s: %v; missing: %v", name, g.Err(), g.Releases[0].Missing)
 		}
 	}
-	write(t, q.File+".asc", detached)
+	writeAt(t, q.File+".asc", detached)
 	files := gate().Files
 	wantError(t, files[len(files)-1].Err(), failure.Unverified, "remove the detached signature")
 }
@@ -116,7 +115,7 @@ func TestEvidenceIsFoundBesideAFileUnlessSeveralReleasesHaveIt(t *testing.T) {
 	}
 	_, err := verify.EvidenceBeside(q.File, "other.efi")
 	wantError(t, err, failure.Usage, "name a file and its evidence")
-	write(t, filepath.Join(filepath.Dir(q.File), attest.Digest{1}.String()+".evidence.json"), testkit.Must(os.ReadFile(q.Evidence)))
+	writeAt(t, filepath.Join(filepath.Dir(q.File), attest.Digest{1}.String()+".evidence.json"), testkit.Must(os.ReadFile(q.Evidence)))
 	_, err = verify.EvidenceBeside(q.File, "")
 	wantError(t, err, failure.Usage, "several releases")
 }

@@ -1,4 +1,4 @@
-package attach
+package export
 
 import (
 	"cmp"
@@ -26,22 +26,22 @@ type destination struct {
 	mode  fs.FileMode // of a new file, before the umask
 }
 
-func (q Request) destination() (destination, error) {
-	to := destination{given: cmp.Or(q.Out, q.File), mode: userfile.Mode}
+func (o AttachOptions) destination() (destination, error) {
+	to := destination{given: cmp.Or(o.Out, o.File), mode: userfile.Mode}
 	info, err := os.Stat(to.given)
 	switch {
 	case to.given == "-" || err == nil && !info.Mode().IsRegular():
 		return to, failure.Advise(failure.Usagef("%s is not a regular file, so it cannot be replaced", to.given), "name the signed file with --out FILE")
 	case errors.Is(err, fs.ErrNotExist):
-		if from, err := os.Stat(q.File); err == nil && from.Mode().IsRegular() {
+		if from, err := os.Stat(o.File); err == nil && from.Mode().IsRegular() {
 			to.mode = from.Mode().Perm()
 		}
 		to.path = to.given
 		return to, nil
 	case err != nil:
 		return to, err
-	case q.Out != "" && !q.Force:
-		return to, failure.Advise(fmt.Errorf("%s exists already and is not replaced", q.Out), "choose another place, or give --force")
+	case o.Out != "" && !o.Force:
+		return to, failure.Advise(fmt.Errorf("%s exists already and is not replaced", o.Out), "choose another place, or give --force")
 	}
 	to.path, err = filepath.EvalSymlinks(to.given)
 	return to, err
@@ -76,7 +76,7 @@ func (to destination) write(ctx context.Context, file *derive.SignedFile, chosen
 
 // removeDetached removes the signatures of the unsigned file from beside the signed one, where gpg
 // would call them bad. Nothing is lost: they are in the evidence.
-func (r *Result) removeDetached(path string, bundle *evidence.Bundle) {
+func (r *AttachResult) removeDetached(path string, bundle *evidence.Bundle) {
 	for _, stale := range verify.DetachedBeside(path, r.Artifact.Name, bundle) {
 		if err := os.Remove(stale); err != nil {
 			r.Caveats = append(r.Caveats, fmt.Sprintf("the signature of the unsigned file is still there: %v", err))
@@ -88,7 +88,7 @@ func (r *Result) removeDetached(path string, bundle *evidence.Bundle) {
 
 // noteRefusals says what verify --dir would refuse. That is no error: firmware prescribes names, and
 // other people's signatures are not ours to remove.
-func (r *Result) noteRefusals(path string) {
+func (r *AttachResult) noteRefusals(path string) {
 	if filepath.Base(path) != r.Artifact.Name {
 		r.Caveats = append(r.Caveats, fmt.Sprintf("verify --dir accepts this file only under the name %s; check it with reprosign verify --name", r.Artifact.Name))
 	}

@@ -1,6 +1,4 @@
-// Package attach puts signatures from the evidence of a release into an EFI program or an rpm
-// package. It requires no key and no server.
-package attach
+package export
 
 import (
 	"context"
@@ -20,8 +18,8 @@ import (
 	"github.com/reprosign/reprosign/internal/format/derive"
 )
 
-// Request says what to attach, and where the result goes.
-type Request struct {
+// AttachOptions say what to attach, and where the result goes.
+type AttachOptions struct {
 	File     string // it may have any name
 	Evidence string
 	// Trust verifies the evidence. Without a policy, that of the evidence does, which detects damage
@@ -34,8 +32,8 @@ type Request struct {
 	Force       bool   // Out may exist
 }
 
-// Result describes the signed file.
-type Result struct {
+// AttachResult describes the signed file.
+type AttachResult struct {
 	Path       string             `json:"path"`
 	Release    attest.Digest      `json:"release"`
 	Artifact   attest.Artifact    `json:"artifact"` // as it was built
@@ -46,31 +44,32 @@ type Result struct {
 	Removed    []string           `json:"removed"` // detached signatures of the unsigned file
 }
 
-// Attach writes the signed file. After an error no file has changed.
-func Attach(ctx context.Context, q Request) (*Result, error) {
-	from, err := userfile.Open(q.File)
+// Attach puts signatures from the evidence of a release into an EFI program or an rpm package. It
+// requires no key and no server. After an error no file has changed.
+func Attach(ctx context.Context, o AttachOptions) (*AttachResult, error) {
+	from, err := userfile.Open(o.File)
 	if err != nil {
 		return nil, err
 	}
 	defer from.Close()
-	to, err := q.destination()
+	to, err := o.destination()
 	if err != nil {
 		return nil, err
 	}
-	bundle, report, err := q.openEvidence()
+	bundle, report, err := o.openEvidence()
 	if err != nil {
 		return nil, err
 	}
-	file, chosen, err := q.choose(from, report)
+	file, chosen, err := o.choose(from, report)
 	if err == nil {
 		err = to.write(ctx, file, chosen, report)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("attaching a signature to %s: %w", q.File, err)
+		return nil, fmt.Errorf("attaching a signature to %s: %w", o.File, err)
 	}
-	r := &Result{
+	r := &AttachResult{
 		Path: to.given, Release: report.Release, Artifact: chosen.File, Attached: file.Derivation,
-		Trusted: q.Trust.Policy != nil, Caveats: report.Caveats(),
+		Trusted: o.Trust.Policy != nil, Caveats: report.Caveats(),
 	}
 	for _, s := range chosen.Signatures {
 		r.Signatures = append(r.Signatures, verify.Signature{Fingerprint: s.Certificate, UserID: words.Plain(s.UserID), Created: s.Created})
@@ -81,12 +80,12 @@ func Attach(ctx context.Context, q Request) (*Result, error) {
 	return r, nil
 }
 
-func (q Request) openEvidence() (*evidence.Bundle, *evidence.Report, error) {
-	bundle, err := verify.ReadBundle(q.Evidence)
+func (o AttachOptions) openEvidence() (*evidence.Bundle, *evidence.Report, error) {
+	bundle, err := verify.ReadBundle(o.Evidence)
 	if err != nil {
 		return nil, nil, err
 	}
-	trust := q.Trust
+	trust := o.Trust
 	if trust.Policy == nil && len(bundle.Policies) > 0 {
 		trust.Policy = bundle.Policies[len(bundle.Policies)-1]
 	}
@@ -95,7 +94,7 @@ func (q Request) openEvidence() (*evidence.Bundle, *evidence.Report, error) {
 }
 
 // choose requires that a file is exactly as it was decided, and returns the signatures that go into it.
-func (q Request) choose(from *os.File, report *evidence.Report) (*derive.SignedFile, *evidence.Embedded, error) {
+func (o AttachOptions) choose(from *os.File, report *evidence.Report) (*derive.SignedFile, *evidence.Embedded, error) {
 	file, err := derive.ReadSigned(from)
 	switch {
 	case errors.Is(err, derive.ErrOtherFormat):
@@ -107,7 +106,7 @@ func (q Request) choose(from *os.File, report *evidence.Report) (*derive.SignedF
 	}
 	built, err := report.CheckFile("", from)
 	if errors.Is(err, evidence.ErrNotVerified) && !errors.Is(err, evidence.ErrUnsigned) {
-		err = q.otherFile(report)
+		err = o.otherFile(report)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -119,20 +118,20 @@ func (q Request) choose(from *os.File, report *evidence.Report) (*derive.SignedF
 	if err != nil {
 		return nil, nil, err
 	}
-	chosen.Signatures, err = q.pick(chosen.Signatures, file.Room())
+	chosen.Signatures, err = o.pick(chosen.Signatures, file.Room())
 	return file, chosen, err
 }
 
-func (q Request) pick(all []evidence.EmbeddedSignature, room int) ([]evidence.EmbeddedSignature, error) {
-	if q.Certificate == "" {
+func (o AttachOptions) pick(all []evidence.EmbeddedSignature, room int) ([]evidence.EmbeddedSignature, error) {
+	if o.Certificate == "" {
 		return all[:min(len(all), room)], nil
 	}
 	// gpg prints fingerprints with spaces, and openssl with colons.
-	wanted := strings.ToUpper(strings.NewReplacer(" ", "", ":", "").Replace(q.Certificate))
+	wanted := strings.ToUpper(strings.NewReplacer(" ", "", ":", "").Replace(o.Certificate))
 	by := certificatesOf(all)
 	i := slices.Index(by, wanted)
 	if i < 0 {
-		return nil, failure.Advise(failure.Usagef("the evidence has no signature for it by certificate %s", q.Certificate), "--certificate takes %s", strings.Join(by, " or "))
+		return nil, failure.Advise(failure.Usagef("the evidence has no signature for it by certificate %s", o.Certificate), "--certificate takes %s", strings.Join(by, " or "))
 	}
 	return all[i : i+1], nil
 }
@@ -146,10 +145,10 @@ func certificatesOf(signatures []evidence.EmbeddedSignature) (fingerprints []str
 
 // otherFile refuses a sound file that the release does not have. It may still be truncated, because an
 // EFI program does not say how much follows its last section.
-func (q Request) otherFile(report *evidence.Report) error {
+func (o AttachOptions) otherFile(report *evidence.Report) error {
 	of := report.Request
-	err := failure.Newf(failure.Unverified, "the signatures in %s belong to other files, those of %s %s %s", q.Evidence, of.Source, of.Version, of.Architecture)
-	if slices.ContainsFunc(report.Decision.Artifacts, func(a attest.Agreed) bool { return a.Name == filepath.Base(q.File) }) {
+	err := failure.Newf(failure.Unverified, "the signatures in %s belong to other files, those of %s %s %s", o.Evidence, of.Source, of.Version, of.Architecture)
+	if slices.ContainsFunc(report.Decision.Artifacts, func(a attest.Agreed) bool { return a.Name == filepath.Base(o.File) }) {
 		return adviseFetch(fmt.Errorf("it is truncated, changed or from another build: %w", err), report)
 	}
 	return failure.Advise(err, "name the evidence of this file")

@@ -1,4 +1,4 @@
-package attach_test
+package export_test
 
 import (
 	"bytes"
@@ -16,7 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/client/attach"
+	"github.com/reprosign/reprosign/internal/client/export"
 	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/format/derive/derivetest"
 	"github.com/reprosign/reprosign/internal/format/efi"
@@ -27,7 +27,7 @@ import (
 
 const program, rpm = derivetest.Program, derivetest.Package
 
-func write(t *testing.T, path string, data []byte) {
+func writeAt(t *testing.T, path string, data []byte) {
 	t.Helper()
 	if err := os.WriteFile(path, data, 0o600); err != nil {
 		t.Fatal(err)
@@ -35,15 +35,15 @@ func write(t *testing.T, path string, data []byte) {
 }
 
 // request is for a file in a new directory with the whole release.
-func request(t *testing.T, r *derivetest.Release, name string) attach.Request {
+func request(t *testing.T, r *derivetest.Release, name string) export.AttachOptions {
 	t.Helper()
 	dir, bundle := r.Dist(t)
-	return attach.Request{File: filepath.Join(dir, name), Evidence: bundle, Trust: r.Trust}
+	return export.AttachOptions{File: filepath.Join(dir, name), Evidence: bundle, Trust: r.Trust}
 }
 
-func attached(t *testing.T, q attach.Request) []byte {
+func attached(t *testing.T, q export.AttachOptions) []byte {
 	t.Helper()
-	result, err := attach.Attach(t.Context(), q)
+	result, err := export.Attach(t.Context(), q)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,10 +89,10 @@ func TestAProgramGetsAllSignaturesOrTheChosenOne(t *testing.T) {
 func TestBadInputIsRefusedWithItsCauseAndNothingChanges(t *testing.T) {
 	t.Parallel()
 	r := derivetest.New(t)
-	refused := func(q attach.Request, status int, cause string) {
+	refused := func(q export.AttachOptions, status int, cause string) {
 		t.Helper()
 		before := beside(q.File)
-		_, err := attach.Attach(t.Context(), q)
+		_, err := export.Attach(t.Context(), q)
 		if wantError(t, err, status, cause); !maps.Equal(beside(q.File), before) {
 			t.Errorf("%s: the directory has changed", cause)
 		}
@@ -117,7 +117,7 @@ func TestBadInputIsRefusedWithItsCauseAndNothingChanges(t *testing.T) {
 		{otherRPM, failure.Unverified, "belong to other files"},
 	} {
 		q := request(t, r, program)
-		write(t, q.File, c.file)
+		writeAt(t, q.File, c.file)
 		refused(q, c.status, c.cause)
 	}
 	without := derivetest.With(t)
@@ -125,27 +125,27 @@ func TestBadInputIsRefusedWithItsCauseAndNothingChanges(t *testing.T) {
 	refused(request(t, without, rpm), failure.Refused, "--rpm-headers on")
 	refused(request(t, derivetest.With(t, attest.DeriveRPMHeader), program), failure.Refused, "the request did not ask for it")
 
-	with := func(change func(*attach.Request)) attach.Request {
+	with := func(change func(*export.AttachOptions)) export.AttachOptions {
 		q := request(t, r, program)
 		change(&q)
 		return q
 	}
-	refused(with(func(q *attach.Request) { q.Certificate = "AB" }), failure.Usage, r.Certificates[1].Fingerprint())
-	refused(with(func(q *attach.Request) { q.Out = q.Evidence }), failure.Failed, "--force")
-	refused(with(func(q *attach.Request) { q.Out, q.Force = t.TempDir(), true }), failure.Usage, "not a regular file")
-	refused(with(func(q *attach.Request) { q.Trust.Policy = evidencetest.New(t, evidencetest.Options{}).Envelope }), failure.Unverified, "policy")
+	refused(with(func(q *export.AttachOptions) { q.Certificate = "AB" }), failure.Usage, r.Certificates[1].Fingerprint())
+	refused(with(func(q *export.AttachOptions) { q.Out = q.Evidence }), failure.Failed, "--force")
+	refused(with(func(q *export.AttachOptions) { q.Out, q.Force = t.TempDir(), true }), failure.Usage, "not a regular file")
+	refused(with(func(q *export.AttachOptions) { q.Trust.Policy = evidencetest.New(t, evidencetest.Options{}).Envelope }), failure.Unverified, "policy")
 	r.Bundle.Votes = r.Bundle.Votes[:1]
-	refused(with(func(q *attach.Request) { q.Trust = evidence.Trust{} }), failure.Unverified, "not verified")
+	refused(with(func(q *export.AttachOptions) { q.Trust = evidence.Trust{} }), failure.Unverified, "not verified")
 }
 
 func TestAnInterruptedRunChangesNothingAndTheNextRemovesWhatAKilledOneLeft(t *testing.T) {
 	t.Parallel()
 	q := request(t, derivetest.New(t), rpm)
 	before := beside(q.File)
-	write(t, filepath.Join(filepath.Dir(q.File), ".reprosign-killed.partial"), nil)
+	writeAt(t, filepath.Join(filepath.Dir(q.File), ".reprosign-killed.partial"), nil)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := attach.Attach(ctx, q); !errors.Is(err, context.Canceled) || !maps.Equal(beside(q.File), before) {
+	if _, err := export.Attach(ctx, q); !errors.Is(err, context.Canceled) || !maps.Equal(beside(q.File), before) {
 		t.Errorf("got %v, and the files %v", err, slices.Sorted(maps.Keys(beside(q.File))))
 	}
 }
@@ -159,7 +159,7 @@ func TestReplacingKeepsTheModeTheLinksAndOtherPeoplesSignatures(t *testing.T) {
 	if err := errors.Join(os.Chmod(file, 0o567), os.Symlink(program, q.File), os.Link(file, file+".hard")); err != nil {
 		t.Fatal(err)
 	}
-	write(t, file+".sig", []byte("by the author"))
+	writeAt(t, file+".sig", []byte("by the author"))
 	want := beside(file)
 	want[program] = string(attached(t, q))
 	want[program+".symbolic"] = want[program]
@@ -185,8 +185,8 @@ func TestWhatTheGateWouldRefuseIsSaid(t *testing.T) {
 	t.Parallel()
 	q := request(t, derivetest.New(t), program)
 	q.Out = filepath.Join(t.TempDir(), "BOOTX64.EFI")
-	write(t, q.Out+".sig", []byte("by the author"))
-	said := strings.Join(testkit.Must(attach.Attach(t.Context(), q)).Caveats, "\n")
+	writeAt(t, q.Out+".sig", []byte("by the author"))
+	said := strings.Join(testkit.Must(export.Attach(t.Context(), q)).Caveats, "\n")
 	if !strings.Contains(said, "only under the name "+program) || !strings.Contains(said, "refuses "+q.Out+".sig") {
 		t.Errorf("it says:\n%s", said)
 	}
