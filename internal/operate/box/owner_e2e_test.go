@@ -3,8 +3,10 @@
 package box_test
 
 import (
+	"bufio"
 	"context"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -18,7 +20,7 @@ import (
 func TestE2EKilledOwnerTakesPostgresWithIt(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(shortDir(t), "pg")
-	owner, line := own(t, "postgres", dir)
+	owner, line := own(t, dir)
 	pid, _, ok := strings.Cut(line, "|")
 	if !ok {
 		t.Fatalf("the owner printed %q", line)
@@ -39,7 +41,7 @@ func TestE2EKilledOwnerTakesPostgresWithIt(t *testing.T) {
 func TestE2EDirectoryOfAKilledOwnerIsTakenOverOnlyWhenItsServerIsGone(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(shortDir(t), "pg")
-	owner, line := own(t, "postgres", dir)
+	owner, line := own(t, dir)
 	number, _, _ := strings.Cut(line, "|")
 	pid, err := strconv.Atoi(number)
 	if err != nil {
@@ -64,7 +66,7 @@ func TestE2EDirectoryOfAKilledOwnerIsTakenOverOnlyWhenItsServerIsGone(t *testing
 
 func TestE2EThrowAwayClusterOfAKilledOwnerIsSweptByTheNext(t *testing.T) {
 	t.Parallel()
-	owner, line := own(t, "postgres", "")
+	owner, line := own(t, "")
 	pid, data, ok := strings.Cut(line, "|")
 	if !ok {
 		t.Fatalf("the owner printed %q", line)
@@ -82,4 +84,48 @@ func TestE2EThrowAwayClusterOfAKilledOwnerIsSweptByTheNext(t *testing.T) {
 	if got := query(t, bystander, "postgres", "SELECT 1"); got != "1" {
 		t.Errorf("the bystander's answer: got %q", got)
 	}
+}
+
+// own starts an owner in a process of its own and returns the process and the
+// line that it printed.
+func own(t *testing.T, dir string) (*exec.Cmd, string) {
+	t.Helper()
+	executable, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command(executable)
+	cmd.Env = append(os.Environ(), ownerVariable+"="+dir)
+	cmd.Stderr = os.Stderr
+	stdout, err := cmd.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() }) // often ended by then
+	line, err := bufio.NewReader(stdout).ReadString('\n')
+	if err != nil {
+		t.Fatalf("reading from the owner: %v", err)
+	}
+	return cmd, strings.TrimSpace(line)
+}
+
+func kill(t *testing.T, owner *exec.Cmd) {
+	t.Helper()
+	if err := owner.Process.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	_ = owner.Wait() // "signal: killed" is what was asked for
+}
+
+// gone reports whether the process has ended; a zombie has.
+func gone(pid string) bool {
+	stat, err := os.ReadFile(filepath.Join("/proc", pid, "stat"))
+	if err != nil {
+		return true
+	}
+	_, after, _ := strings.Cut(string(stat), ") ")
+	return strings.HasPrefix(after, "Z")
 }

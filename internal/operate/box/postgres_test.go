@@ -15,8 +15,8 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if owner, ok := owners[os.Getenv(ownerVariable)]; ok {
-		owner(os.Args[1:])
+	if dir, ok := os.LookupEnv(ownerVariable); ok {
+		runOwner(dir)
 		return
 	}
 	goleak.VerifyTestMain(m)
