@@ -1,0 +1,11 @@
+//go:build long
+
+package rules_test
+
+import "testing"
+
+func TestLongOfflineVerifierCompilesForOtherSystems(t *testing.T) {
+	for _, system := range []string{"darwin", "windows"} {
+		goFor(t, system, "build", offlineVerifier)
+	}
+}
