@@ -13,11 +13,13 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 )
+
+// viewReported is the view of a rebuilder whose answer the embargo still hides.
+const viewReported = "reported"
 
 const (
 	// releasePatience bounds one release on a slow machine.
@@ -180,7 +182,7 @@ func soFar(status *bus.ReleaseStatus, waiting []string) string {
 func (d *demo) tellVotes(r *release, status *bus.ReleaseStatus, seen map[string]string) (waiting []string) {
 	for _, v := range status.Votes {
 		// What comes after the end is compared with the others a moment later.
-		compared := v.View != string(coordinator.Reported) || !status.Final
+		compared := v.View != viewReported || !status.Final
 		if v.View == string(policy.ViewPending) || !compared {
 			waiting = append(waiting, v.Rebuilder)
 		}
@@ -194,7 +196,7 @@ func (d *demo) tellVotes(r *release, status *bus.ReleaseStatus, seen map[string]
 			d.screen.good(v.Rebuilder, "agrees")
 		case string(policy.ViewDiffers):
 			d.screen.notable(v.Rebuilder, "differs")
-		case string(coordinator.Reported):
+		case viewReported:
 			d.screen.event(v.Rebuilder, "has built it and voted: it signed the hashes, which stay secret until the decision")
 		default:
 			d.screen.notable(v.Rebuilder, "%s (%s)", v.View, d.whyNotBuilt(v.Rebuilder, r))
