@@ -25,6 +25,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // Log is the log of a world, as files.
@@ -88,9 +89,7 @@ func (l *Log) Swap(files map[string][]byte) map[string][]byte {
 func (l *Log) body(tb testing.TB, digest attest.Digest, e *attest.Envelope) {
 	tb.Helper()
 	data, err := e.Encode()
-	if err != nil {
-		tb.Fatal(err)
-	}
+	testkit.Check(tb, err)
 	l.Set("body/"+digest.String(), data)
 }
 
@@ -127,9 +126,7 @@ func (l *Log) Decide(tb testing.TB, attempt int) *evidencetest.Release {
 func (l *Log) Show(tb testing.TB, r *evidencetest.Release, b *evidence.Bundle) {
 	tb.Helper()
 	data, err := b.Encode()
-	if err != nil {
-		tb.Fatal(err)
-	}
+	testkit.Check(tb, err)
 	l.Set(EvidencePath(r.ID), data)
 }
 
@@ -157,9 +154,7 @@ func (l *Log) Made(tb testing.TB, m attest.SignaturesMade, r *evidencetest.Relea
 		m.Signatures = append(m.Signatures, attest.ArtifactSignature{Artifact: a.Name, SHA512: a.SHA512, Signature: attest.SHA256(r.Signatures[i])})
 	}
 	statement, err := m.Seal(l.Signer)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	testkit.Check(tb, err)
 	return l.Append(tb, l.Signer, statement)
 }
 
@@ -168,9 +163,7 @@ func (l *Log) Made(tb testing.TB, m attest.SignaturesMade, r *evidencetest.Relea
 func (l *Log) SignApproved(tb testing.TB, x *evidencetest.Approved) {
 	tb.Helper()
 	data, err := x.Sign(tb).Bundle(tb).Encode()
-	if err != nil {
-		tb.Fatal(err)
-	}
+	testkit.Check(tb, err)
 	l.Set(ApprovedEvidencePath(x), data)
 	x.Made(tb)
 }
@@ -184,9 +177,7 @@ func ApprovedEvidencePath(x *evidencetest.Approved) string {
 func (l *Log) SignIndex(tb testing.TB, x *evidencetest.Index) {
 	tb.Helper()
 	data, err := x.Sign(tb).Bundle(tb).Encode()
-	if err != nil {
-		tb.Fatal(err)
-	}
+	testkit.Check(tb, err)
 	l.Set(IndexEvidencePath(x), data)
 	x.Made(tb)
 }
@@ -234,9 +225,7 @@ func Tiles(tb testing.TB, leaves [][]byte) map[string][]byte {
 			stored = append(stored, hashes...)
 			bundle, err = translog.AppendEntry(bundle, leaf)
 		}
-		if err != nil {
-			tb.Fatal(err)
-		}
+		testkit.Check(tb, err)
 		if n := i + 1; n%translog.TileWidth == 0 || n == len(leaves) {
 			files[translog.EntriesPath(int64(i/translog.TileWidth), (n-1)%translog.TileWidth+1)] = bundle
 			bundle = nil
@@ -244,9 +233,7 @@ func Tiles(tb testing.TB, leaves [][]byte) map[string][]byte {
 	}
 	for _, t := range tlog.NewTiles(translog.TileHeight, 0, int64(len(leaves))) {
 		data, err := tlog.ReadTileData(t, reader)
-		if err != nil {
-			tb.Fatal(err)
-		}
+		testkit.Check(tb, err)
 		files[translog.TilePath(t.L, t.N, t.W)] = data
 	}
 	return files
@@ -288,8 +275,6 @@ func (l *Log) Write(tb testing.TB, dir string) {
 		if err == nil {
 			err = os.WriteFile(name, data, 0o600)
 		}
-		if err != nil {
-			tb.Fatal(err)
-		}
+		testkit.Check(tb, err)
 	}
 }

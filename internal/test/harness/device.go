@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
 	"github.com/reprosign/reprosign/signer/key"
 )
@@ -49,9 +50,7 @@ func AnotherCertificate(t *testing.T) (signer.Certificate, *Device) {
 	c, err := openpgp.Certify(openpgp.NewCertificate{
 		UserID: "another <another@example.org>", Created: (attest.At(time.Now()) - 3600).Time(), Lifetime: 1000 * time.Hour,
 	}, device.Private)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return signer.Certificate{Certificate: c, Key: device}, device
 }
 

@@ -31,9 +31,7 @@ func NewConnectedGuide(t *testing.T, names ...string) *Guide {
 	testkit.Require(t, testkit.Mount)
 	g := &Guide{Dir: t.TempDir(), Machines: map[string]*Machine{}}
 	for _, name := range append([]string{"home"}, names...) {
-		if err := os.Mkdir(filepath.Join(g.Dir, name), 0o755); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.Mkdir(filepath.Join(g.Dir, name), 0o755))
 	}
 	for _, name := range names {
 		m := &Machine{Guide: g, Name: name}
@@ -52,9 +50,7 @@ func LockPorts(t *testing.T) (unlock func()) {
 	if err == nil {
 		err = syscall.Flock(int(dir.Fd()), syscall.LOCK_EX)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return func() { _ = dir.Close() }
 }
 

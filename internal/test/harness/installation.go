@@ -95,9 +95,7 @@ func Start(t *testing.T, o Options) *Installation {
 	certificate, err := openpgp.Certify(openpgp.NewCertificate{
 		UserID: "stable <stable@example.org>", Created: (now - 3600).Time(), Lifetime: 1000 * time.Hour,
 	}, h.Device.Private)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	h.World = evidencetest.New(t, evidencetest.Options{Rebuilders: o.Rebuilders, Threshold: o.Threshold, Witnesses: o.Witnesses, Change: func(p *policy.Policy) {
 		p.Issued, p.Expires = now-3600, now+30*24*3600
 		p.Suites[0].Certificates[0].Fingerprint = certificate.Fingerprint()
@@ -164,8 +162,6 @@ func Logger(t *testing.T) *slog.Logger {
 func (h *Installation) Trust(t *testing.T) *policy.Chain {
 	t.Helper()
 	chain, err := policy.Pin(h.Pinned)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return chain
 }

@@ -67,14 +67,10 @@ func (m *Machine) Start(t *testing.T, line string) {
 	c := m.Command("exec " + line)
 	path := filepath.Join(m.Guide.Dir, fmt.Sprintf("%s-%d.log", m.Name, len(m.Logs)))
 	log, err := os.Create(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	defer log.Close()
 	c.Stdout, c.Stderr = log, log
-	if err := c.Start(); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, c.Start())
 	m.Running, m.Logs = append(m.Running, c), append(m.Logs, path)
 }
 

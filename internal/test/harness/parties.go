@@ -22,19 +22,13 @@ import (
 func (h *Installation) NewCoordinator(t *testing.T) (*coordinator.Coordinator, *sequencer.Sequencer, *bus.Conn) {
 	t.Helper()
 	conn := h.Connect(t, bus.Identity{Role: bus.RoleCoordinator, Name: h.Coordinator.Name()})
-	if err := conn.EnsureStreams(t.Context(), bus.StreamOptions{Replicas: 1}); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, conn.EnsureStreams(t.Context(), bus.StreamOptions{Replicas: 1}))
 	writer, err := store.OpenWriter(t.Context(), h.DSN, Logger(t))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	t.Cleanup(writer.Close)
 	trust := h.Trust(t)
 	seq, err := sequencer.Open(h.logConfig(writer, trust, Logger(t)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	h.Tap = &Tap{Conn: conn, handle: make(chan func(context.Context, []bus.Message) error, 1)}
 	c, err := coordinator.New(coordinator.Config{
 		Store: h.faulty(writer), Reader: h.Reader, Bus: h.Tap, Prover: seq, Trust: trust, Key: h.Coordinator, UnsignedAfter: h.unsignedAfter, RetryAfter: h.retryAfter, Log: Logger(t),
@@ -47,9 +41,7 @@ func (h *Installation) NewCoordinator(t *testing.T) (*coordinator.Coordinator, *
 			return nil
 		},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return c, seq, conn
 }
 
@@ -57,9 +49,7 @@ func (h *Installation) NewCoordinator(t *testing.T) (*coordinator.Coordinator, *
 func (h *Installation) StartCoordinator(t *testing.T) {
 	t.Helper()
 	c, seq, conn := h.NewCoordinator(t)
-	if err := c.Prepare(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, c.Prepare(t.Context()))
 	stops := []func(){
 		testkit.Background(t, seq.Run), testkit.Background(t, c.Run),
 		testkit.Background(t, func(ctx context.Context) error { return conn.ServeAPI(ctx, c.API()) }),
@@ -78,24 +68,18 @@ func (h *Installation) StartSigner(t *testing.T) {
 	conn := h.Connect(t, bus.Identity{Role: bus.RoleSigner, Name: h.Signer.Name()})
 	trust := h.Trust(t)
 	memory, err := ledger.Open(ledger.Config{Directory: t.TempDir(), Trust: trust, Reader: ledger.OverBus(conn), Log: Logger(t)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if h.promises == "" {
 		h.promises = t.TempDir()
 	}
 	book, err := promise.Open(promise.Config{Directory: h.promises, Log: Logger(t)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	s, err := signer.New(signer.Config{
 		Trust: trust, Ledger: memory, Promises: book, Files: conn, Key: h.Signer, LinkKey: LinkKey(t), Log: Logger(t),
 		Now:          func() time.Time { return time.Now().Add(time.Duration(h.SignerAhead.Load())) },
 		Certificates: append([]signer.Certificate{{Certificate: h.Certificate, Key: h.Device}}, h.also...),
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	h.RunningSigner = s
 	follow := testkit.Background(t, memory.Run)
 	serve := testkit.Background(t, func(ctx context.Context) error { return conn.ServeSigner(ctx, s) })

@@ -7,15 +7,14 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // Successor returns the next policy, changed and signed by all admins.
 func (h *Installation) Successor(t *testing.T, change func(p *policy.Policy)) *attest.Envelope {
 	t.Helper()
 	p, err := policy.Parse(h.Envelope.Payload) // a copy
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	p.Serial++
 	p.Previous, p.Issued = h.Envelope.Digest(), attest.At(time.Now())
 	change(&p)

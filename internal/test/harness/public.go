@@ -28,9 +28,7 @@ func (h *Installation) EvidenceOf(t *testing.T, release attest.Digest) *evidence
 		return err == nil
 	})
 	b, err := evidence.Parse(data)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return b
 }
 
@@ -57,9 +55,7 @@ func (h *Installation) StartMonitor(t *testing.T) (*monitor.Log, *monitor.Monito
 		server := httptest.NewServer(handler)
 		t.Cleanup(server.Close)
 		source, err := monitor.Open(server.URL)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		sources = append(sources, source)
 	}
 	trust := evidence.Trust{Policy: h.Pinned}
@@ -68,9 +64,7 @@ func (h *Installation) StartMonitor(t *testing.T) (*monitor.Log, *monitor.Monito
 		// Certificates and policies of tests are short-lived.
 		Patience: monitor.Patience{Device: time.Nanosecond, Expiry: time.Second},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	t.Cleanup(func() {
 		if err := m.Close(); err != nil {
 			t.Error(err)
@@ -83,13 +77,9 @@ func (h *Installation) StartMonitor(t *testing.T) (*monitor.Log, *monitor.Monito
 func (h *Installation) Verify(t *testing.T, data []byte, b Built) {
 	t.Helper()
 	bundle, err := evidence.Parse(data)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	report, err := evidence.Verify(bundle, evidence.Trust{Policy: h.Pinned})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	for _, a := range b.Artifacts {
 		if err := report.Covers(a); err != nil {
 			t.Error(err)

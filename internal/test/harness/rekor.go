@@ -47,19 +47,13 @@ func NewRekor(t *testing.T, o RekorOptions) *Rekor {
 	}
 	r := &Rekor{dir: t.TempDir(), program: strings.TrimSpace(string(path))}
 	public, private, err := ed25519.GenerateKey(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if r.Key, err = attest.NewVerifierKey(RekorOrigin, public); err != nil {
 		t.Fatal(err)
 	}
 	der, err := x509.MarshalPKCS8PrivateKey(private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(r.path("key.pem"), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
+	testkit.Check(t, os.WriteFile(r.path("key.pem"), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), 0o600))
 	files := httptest.NewServer(http.FileServer(http.Dir(r.path("log"))))
 	t.Cleanup(files.Close)
 	r.Tiles = files.URL
@@ -76,21 +70,13 @@ func (r *Rekor) path(name string) string { return filepath.Join(r.dir, name) }
 func (r *Rekor) Start(t *testing.T, address string, o RekorOptions) {
 	t.Helper()
 	host, port, err := net.SplitHostPort(address)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	_, grpc, err := net.SplitHostPort(boxtest.Address(t))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	_, metrics, err := net.SplitHostPort(boxtest.Address(t))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	log, err := os.OpenFile(r.path("server.log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	defer log.Close()
 	r.Cmd = exec.Command(r.program, append([]string{
 		"serve", "--http-address", host, "--http-port", port, "--grpc-address", host, "--grpc-port", grpc,
@@ -98,9 +84,7 @@ func (r *Rekor) Start(t *testing.T, address string, o RekorOptions) {
 	}, o...)...)
 	r.Cmd.Stdout, r.Cmd.Stderr = log, log
 	r.Cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := r.Cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, r.Cmd.Start())
 	testkit.Await(t, "the start of Rekor", func() error {
 		if r.serves(t.Context()) {
 			return nil

@@ -27,9 +27,7 @@ func (h *Installation) Request(t *testing.T, version string, claimed attest.Arti
 	out := bus.SubmitRequest{}
 	if claimed != nil {
 		set, err := claimed.SetDigest()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		out.Claim = &attest.Claim{Salt: attest.SHA256([]byte("salt of " + version)), Set: set}
 		r.Claim = out.Claim.Digest()
 	}
@@ -80,9 +78,7 @@ func Build(t *testing.T, version, salt string, names ...string) Built {
 	for _, name := range names {
 		file := bytes.Repeat(fmt.Appendf(nil, "%s %s %s\n", name, version, salt), 20)
 		a, state, err := attest.HashArtifact(bytes.NewReader(file), name, "deb")
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		b.Files, b.Artifacts, b.States = append(b.Files, file), append(b.Artifacts, a), append(b.States, state)
 	}
 	return b
@@ -92,9 +88,7 @@ func Build(t *testing.T, version, salt string, names ...string) Built {
 func (h *Installation) Statement(t *testing.T, release attest.Digest, key attest.SigningKey, b Built, change ...func(*attest.Rebuild)) bus.Vote {
 	t.Helper()
 	set, err := b.Artifacts.SetDigest()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	now := attest.At(time.Now())
 	r := attest.Rebuild{
 		Release: release, Rebuilder: key.Name(), Outcome: attest.Built, Set: set, Isolation: attest.IsolationBwrap,
@@ -104,9 +98,7 @@ func (h *Installation) Statement(t *testing.T, release attest.Digest, key attest
 		f(&r)
 	}
 	e, err := r.Seal(key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	v := bus.Vote{Envelope: e}
 	if r.Outcome == attest.Built {
 		v.Artifacts, v.States = b.Artifacts, b.States
@@ -123,9 +115,7 @@ func Failed(outcome attest.Outcome, source attest.Digest) func(*attest.Rebuild) 
 func Encoded(t *testing.T, v bus.Vote) bus.EncodedVote {
 	t.Helper()
 	e, err := bus.EncodeVote(v)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return e
 }
 
@@ -182,13 +172,9 @@ func (h *Installation) Answers(t *testing.T, rebuilder string, statements ...att
 func SourceDigest(t *testing.T, r bus.SubmitRequest) attest.Digest {
 	t.Helper()
 	request, err := attest.ParseRequest(r.Request.Payload)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	d, err := request.Recipe.SourceDigest()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return d
 }
 

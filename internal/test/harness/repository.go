@@ -63,9 +63,7 @@ func (a *Repository) Submission(t *testing.T, x Index) bus.IndexSubmission {
 		Publisher: a.Publisher.Name(), Suite: evidencetest.Suite, Index: "main",
 		File: attest.IndexFile{SHA256: attest.SHA256([]byte(x.Release)), SHA512: sha512.Sum512([]byte(x.Release)), Size: int64(len(x.Release))},
 	}.Seal(a.Publisher)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return bus.IndexSubmission{Request: sealed, Files: []bus.RepositoryFile{RepositoryFile(x.Release), RepositoryFile(x.List)}}
 }
 
@@ -120,13 +118,9 @@ func (a *Repository) WantSigned(t *testing.T, x Index, s bus.IndexStatus) {
 		t.Error(err)
 	}
 	r, err := a.PublisherConn.Status(t.Context(), bus.StatusRequest{Index: s.Request, Evidence: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	bundle, err := evidence.ParseIndex(r.Evidence)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if _, err := evidence.VerifyIndex(bundle, evidence.Trust{Policy: a.Envelope}); err != nil {
 		t.Error(err)
 	}

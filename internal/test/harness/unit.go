@@ -134,7 +134,5 @@ func (u *Unit) terminate(t *testing.T) {
 	if u.process == nil {
 		t.Fatalf("%s does not run", u.name)
 	}
-	if err := u.process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, u.process.Signal(syscall.SIGTERM))
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator/sequencer"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/witness"
 )
 
@@ -29,24 +30,18 @@ func (h *Installation) StartWitness(t *testing.T, key attest.SigningKey) *Witnes
 	t.Helper()
 	c := &Witness{Name: key.Name()}
 	dir := filepath.Join(t.TempDir(), "memory")
-	if err := witness.Create(dir, key.VerifierKey); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, witness.Create(dir, key.VerifierKey))
 	logs := []attest.VerifierKey{h.Log.Key.VerifierKey}
 	for _, name := range []string{h.Log.Key.Name(), NextOrigin} {
 		later, err := LaterKey(name)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		logs = append(logs, later.VerifierKey)
 	}
 	w, err := witness.Open(witness.Config{
 		Key: key, Logs: logs, Dir: dir,
 		Now: func() time.Time { return time.Now().Add(time.Duration(c.Skew.Load())) },
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	handler := w.Handler()
 	server := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		if c.Away.Load() {

@@ -35,15 +35,11 @@ func (a *Repository) PrepareWorkspace(t *testing.T) *Workspace {
 	t.Helper()
 	w := &Workspace{Dir: t.TempDir()}
 	trust, err := a.Pinned.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	w.Write(t, "trust.json", string(trust))
 	w.Write(t, "certificate.asc", string(a.IndexCertificate.Armor()))
 	for file, who := range map[string]string{"publisher.pem": "publisher publisher", "alice.pem": "admin admin-1", "bob.pem": "admin admin-2"} {
-		if err := config.WriteKey(filepath.Join(w.Dir, file), evidencetest.Ed25519(who)); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, config.WriteKey(filepath.Join(w.Dir, file), evidencetest.Ed25519(who)))
 	}
 	w.Environ = append(slices.Concat(os.Environ(), a.PublisherEnv()), "LC_ALL=C", "PATH="+w.Dir+":"+os.Getenv("PATH"),
 		"REPROSIGN_TRUST="+filepath.Join(w.Dir, "trust.json"))
@@ -58,9 +54,7 @@ func (w *Workspace) Write(t *testing.T, name, text string) {
 	if err == nil {
 		err = os.WriteFile(path, []byte(text), 0o644)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 }
 
 // Run runs a program and wants this exit status.
@@ -85,9 +79,7 @@ func (w *Workspace) KillAt(t *testing.T, text string, args ...string) {
 	cmd := exec.CommandContext(t.Context(), filepath.Join(w.Dir, "reprosign"), append(args, "--timeout="+testkit.Patience.String())...)
 	cmd.Dir, cmd.Env = w.Dir, w.Environ
 	stderr, err := cmd.StderrPipe()
-	if err := errors.Join(err, cmd.Start()); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, errors.Join(err, cmd.Start()))
 	said := ""
 	for lines := bufio.NewScanner(stderr); !strings.Contains(said, text) && lines.Scan(); {
 		said += lines.Text() + "\n"

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/go-json-experiment/json"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // EachReleased runs a test on the lines of a file that each released version has
@@ -16,18 +18,14 @@ import (
 // is kept with the artifacts of the test, for the next version.
 func EachReleased(t *testing.T, files, today string, test func(t *testing.T, then []string)) {
 	t.Helper()
-	if err := os.WriteFile(filepath.Join(t.ArtifactDir(), filepath.Base(files)), []byte(today), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.WriteFile(filepath.Join(t.ArtifactDir(), filepath.Base(files)), []byte(today), 0o644))
 	found, err := filepath.Glob(files)
 	if err != nil || len(found) == 0 {
 		t.Fatalf("no released version has %s: %v", files, err)
 	}
 	for _, file := range found {
 		data, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		t.Run(filepath.Base(filepath.Dir(file)), func(t *testing.T) { test(t, strings.Split(strings.TrimSpace(string(data)), "\n")) })
 	}
 }
@@ -41,9 +39,7 @@ func WantAnswers(t *testing.T, files string, answers ...any) {
 	var today bytes.Buffer
 	for _, answer := range answers {
 		text, err := json.Marshal(answer)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		_, name, _ := strings.Cut(fmt.Sprintf("%T", answer), ".")
 		now[name] = text
 		fmt.Fprintf(&today, "%s %s\n", name, text)
@@ -60,9 +56,7 @@ func WantAnswers(t *testing.T, files string, answers ...any) {
 func WantMembers(t *testing.T, name string, then, now []byte) {
 	t.Helper()
 	had, err := Members(then)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	has, err := Members(now)
 	if err != nil {
 		t.Errorf("%s: %v", name, err)

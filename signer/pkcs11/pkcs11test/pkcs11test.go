@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // PIN is the user's PIN of every token.
@@ -35,9 +37,7 @@ var built = sync.OnceValues(func() (string, error) {
 func Program(t *testing.T) string {
 	t.Helper()
 	path, err := built()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return path
 }
 
@@ -61,12 +61,8 @@ func New(t *testing.T, labels ...string) SoftHSM {
 	if s.Module == "" {
 		t.Fatal("SoftHSM 2 is not installed; run .ci/setup test")
 	}
-	if err := os.Mkdir(s.Tokens, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(s.Config, []byte("directories.tokendir = "+s.Tokens+"\nlog.level = ERROR\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.Mkdir(s.Tokens, 0o700))
+	testkit.Check(t, os.WriteFile(s.Config, []byte("directories.tokendir = "+s.Tokens+"\nlog.level = ERROR\n"), 0o600))
 	for _, label := range labels {
 		s.run(t, "softhsm2-util", "--init-token", "--free", "--label", label, "--pin", PIN, "--so-pin", "officer-pin")
 	}

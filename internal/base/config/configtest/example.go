@@ -13,6 +13,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // Example loads the example with the program's own settings and returns them.
@@ -21,17 +22,11 @@ import (
 func Example[T any](t *testing.T, path string, defaults T) T {
 	t.Helper()
 	settings, err := config.Load(config.Source{File: path}, defaults)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	data, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	var given map[string]any
-	if err := toml.Unmarshal(data, &given); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, toml.Unmarshal(data, &given))
 	for _, key := range absent(reflect.TypeFor[T](), given) {
 		if !strings.Contains(string(data), "\n# [["+key+"]]\n") { // an optional table has no empty form
 			t.Errorf("%s: setting %s is missing", path, key)
@@ -82,13 +77,9 @@ func absent(settings reflect.Type, given map[string]any) []string {
 func Credentials(t *testing.T, path string) []string {
 	t.Helper()
 	data, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	var given map[string]any
-	if err := toml.Unmarshal(data, &given); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, toml.Unmarshal(data, &given))
 	names := map[string]bool{}
 	var walk func(any)
 	walk = func(value any) {

@@ -14,6 +14,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // request is a request for the file under test.
@@ -109,13 +111,9 @@ type Download func(t *testing.T, client *http.Client, mirrors []string) error
 func Run(t *testing.T, files fs.FS, name string, download Download) {
 	t.Helper()
 	content, err := fs.ReadFile(files, name)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	local := filepath.Join(t.TempDir(), "copy")
-	if err := os.WriteFile(local, content, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.WriteFile(local, content, 0o600))
 	for _, fault := range faults {
 		run := func(what string, succeeds bool, serve func(request), hosts ...string) {
 			t.Run(fault.name+"/"+what, func(t *testing.T) {

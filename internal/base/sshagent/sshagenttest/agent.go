@@ -14,6 +14,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/agent"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // Agent is an ssh-agent with a socket in a private directory of its own.
@@ -28,11 +30,11 @@ type Agent struct {
 func New(tb testing.TB) *Agent {
 	tb.Helper()
 	dir, err := os.MkdirTemp("", "agent") //nolint:usetesting // the path of a socket has at most 107 bytes
-	check(tb, err)
+	testkit.Check(tb, err)
 	a := &Agent{Socket: filepath.Join(dir, "socket"), tb: tb}
 	tb.Cleanup(func() {
 		a.Stop()
-		check(tb, os.RemoveAll(dir))
+		testkit.Check(tb, os.RemoveAll(dir))
 	})
 	a.Start("/bin/false")
 	return a
@@ -44,10 +46,10 @@ func (a *Agent) Start(askpass string) {
 	a.cmd = exec.CommandContext(context.WithoutCancel(a.tb.Context()), "ssh-agent", "-D", "-a", a.Socket)
 	a.cmd.Env = []string{"SSH_ASKPASS=" + askpass, "SSH_ASKPASS_REQUIRE=force"}
 	out, err := a.cmd.StdoutPipe()
-	check(a.tb, err)
-	check(a.tb, a.cmd.Start())
+	testkit.Check(a.tb, err)
+	testkit.Check(a.tb, a.cmd.Start())
 	_, err = bufio.NewReader(out).ReadString('\n') // it prints its variables when it listens
-	check(a.tb, err)
+	testkit.Check(a.tb, err)
 }
 
 // Stop ends the agent, if it runs.
@@ -61,15 +63,15 @@ func (a *Agent) Stop() {
 }
 
 // Hang makes the agent answer nothing any more.
-func (a *Agent) Hang() { check(a.tb, a.cmd.Process.Signal(syscall.SIGSTOP)) }
+func (a *Agent) Hang() { testkit.Check(a.tb, a.cmd.Process.Signal(syscall.SIGSTOP)) }
 
 // Do sends requests to the agent.
 func (a *Agent) Do(requests func(agent.Agent) error) {
 	a.tb.Helper()
 	conn, err := new(net.Dialer).DialContext(a.tb.Context(), "unix", a.Socket)
-	check(a.tb, err)
+	testkit.Check(a.tb, err)
 	defer conn.Close()
-	check(a.tb, requests(agent.NewClient(conn)))
+	testkit.Check(a.tb, requests(agent.NewClient(conn)))
 }
 
 // Add gives the agent a key.
@@ -82,13 +84,6 @@ func (a *Agent) Add(key ed25519.PrivateKey) {
 func PublicKey(tb testing.TB, key ed25519.PrivateKey) []byte {
 	tb.Helper()
 	public, err := ssh.NewPublicKey(key.Public())
-	check(tb, err)
+	testkit.Check(tb, err)
 	return ssh.MarshalAuthorizedKey(public)
-}
-
-func check(tb testing.TB, err error) {
-	tb.Helper()
-	if err != nil {
-		tb.Fatal(err)
-	}
 }

@@ -10,15 +10,14 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // Request returns the request for a file.
 func Request(tb testing.TB, name string, file []byte) []byte {
 	tb.Helper()
 	_, state, err := attest.HashArtifact(bytes.NewReader(file), "file", "file")
-	if err != nil {
-		tb.Fatal(err)
-	}
+	testkit.Check(tb, err)
 	var content []byte
 	for at := 4; at < 68; at += 8 {
 		content = binary.LittleEndian.AppendUint64(content, binary.BigEndian.Uint64(state[at:]))

@@ -18,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/format/derive"
 	"github.com/reprosign/reprosign/internal/format/efi/efitest"
 	"github.com/reprosign/reprosign/internal/format/rpmfile/rpmtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // The names of the two files. The release has one other file.
@@ -68,7 +69,7 @@ func With(tb testing.TB, derivations ...attest.Derivation) *Release {
 	var err error
 	r.Trust = evidence.Trust{Policy: world.Envelope}
 	r.Bundle, err = evidence.Build(r.sign(tb, world.Release(tb, 1)))
-	check(tb, err)
+	testkit.Check(tb, err)
 	return r
 }
 
@@ -84,15 +85,15 @@ func (r *Release) allow(tb testing.TB, s *policy.Suite) {
 func (r *Release) add(tb testing.TB, to *evidencetest.Release, name, kind string, derivations []attest.Derivation) {
 	content := bytes.NewReader(r.Files[name])
 	file, state, err := attest.HashArtifact(content, name, kind)
-	check(tb, err)
+	testkit.Check(tb, err)
 	to.Files, to.Artifacts, to.States = append(to.Files, r.Files[name]), append(to.Artifacts, file), append(to.States, state)
 	rules := derive.Rules{Derivations: derivations}
 	if d, ok := rules.For(kind); ok {
 		value, err := derive.Value(d, content, file)
-		check(tb, err)
+		testkit.Check(tb, err)
 		var kept bytes.Buffer
 		a, state, err := d.Hash(io.TeeReader(value, &kept), name)
-		check(tb, err)
+		testkit.Check(tb, err)
 		to.Files, to.Artifacts, to.States = append(to.Files, kept.Bytes()), append(to.Artifacts, a), append(to.States, state)
 	}
 }
@@ -106,7 +107,7 @@ func (r *Release) sign(tb testing.TB, made *evidencetest.Release) evidence.Parts
 	for n := range r.Certificates {
 		c, key := evidencetest.SecureBoot(tb, n)
 		s, err := authenticode.Sign(c, key, attest.Digest(made.Files[last]), evidence.Reference(evidencetest.Origin, made.Decision.Digest()))
-		check(tb, err)
+		testkit.Check(tb, err)
 		r.Signatures = append(r.Signatures, s)
 		parts.Signatures = append(parts.Signatures, evidence.Signature{Artifact: made.Artifacts[last].Name, Certificate: c.Fingerprint(), Kind: attest.Authenticode, Signature: s})
 	}
@@ -119,20 +120,13 @@ func (r *Release) Dist(tb testing.TB) (dir, bundle string) {
 	dir = tb.TempDir()
 	for _, s := range r.Bundle.Signatures {
 		if path := filepath.Join(dir, s.Artifact); !attest.IsDerived(s.Artifact) {
-			check(tb, os.WriteFile(path, r.Files[s.Artifact], 0o644))
-			check(tb, os.WriteFile(path+".asc", openpgp.Armor(s.Signature), 0o644))
+			testkit.Check(tb, os.WriteFile(path, r.Files[s.Artifact], 0o644))
+			testkit.Check(tb, os.WriteFile(path+".asc", openpgp.Armor(s.Signature), 0o644))
 		}
 	}
 	data, err := r.Bundle.Encode()
-	check(tb, err)
+	testkit.Check(tb, err)
 	bundle = filepath.Join(dir, r.Bundle.Opening.Digest().String()+".evidence.json")
-	check(tb, os.WriteFile(bundle, data, 0o644))
+	testkit.Check(tb, os.WriteFile(bundle, data, 0o644))
 	return dir, bundle
-}
-
-func check(tb testing.TB, err error) {
-	tb.Helper()
-	if err != nil {
-		tb.Fatal(err)
-	}
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/base/process"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 const spec = `Name: %s
@@ -36,9 +37,7 @@ func Build(t testing.TB, name, version string) (binary, source []byte) {
 	write(t, dir, "package.spec", fmt.Appendf(nil, spec, name, version, release))
 	err := run(t, dir, "rpmbuild", "-ba", "--target", "noarch", "--define", "_topdir "+dir, "--define", "_buildhost example.org",
 		"--define", "__os_install_post %{nil}", filepath.Join(dir, "package.spec"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	file := name + "-" + version + "-" + release
 	return read(t, dir, "RPMS/noarch/"+file+".noarch.rpm"), read(t, dir, "SRPMS/"+file+".src.rpm")
 }
@@ -47,9 +46,7 @@ func Build(t testing.TB, name, version string) (binary, source []byte) {
 func Check(t testing.TB, certificate, pkg []byte) error {
 	t.Helper()
 	dir := t.TempDir()
-	if err := run(t, dir, "rpmkeys", "--import", write(t, dir, "certificate.asc", certificate)); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, run(t, dir, "rpmkeys", "--import", write(t, dir, "certificate.asc", certificate)))
 	return run(t, dir, "rpmkeys", "--define", "_pkgverify_level all", "-Kv", write(t, dir, "package.rpm", pkg))
 }
 
@@ -69,17 +66,13 @@ func run(t testing.TB, dir, program string, args ...string) error {
 func write(t testing.TB, dir, name string, data []byte) string {
 	t.Helper()
 	path := filepath.Join(dir, name)
-	if err := os.WriteFile(path, data, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.WriteFile(path, data, 0o600))
 	return path
 }
 
 func read(t testing.TB, dir, name string) []byte {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join(dir, name))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return data
 }

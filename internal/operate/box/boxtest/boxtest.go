@@ -32,6 +32,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/reprosign/reprosign/internal/operate/box"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // superuser is the database user that tests connect as.
@@ -130,9 +131,7 @@ func Address(t testing.TB) string {
 	ctx, release := context.WithCancel(context.WithoutCancel(t.Context()))
 	t.Cleanup(release)
 	address, err := box.ReserveAddress(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return address
 }
 

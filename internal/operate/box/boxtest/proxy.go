@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // Proxy is a TCP address of a PostgreSQL server for tests. It can behave like a machine that
@@ -38,9 +40,7 @@ func Proxies(t testing.TB, dsn string, n int) (string, []*Proxy) {
 	proxies, hosts, ports := make([]*Proxy, n), make([]string, n), make([]string, n)
 	for i := range proxies {
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		p := &Proxy{
 			listener: listener, socket: server[1] + "/.s.PGSQL." + server[2],
 			ended: make(chan struct{}), silent: make(chan struct{}),

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // Key signs tags.
@@ -47,9 +49,7 @@ func NewOpenPGPKey(t testing.TB, args ...string) *Key {
 		args = []string{"ed25519", "sign", "never"}
 	}
 	home, err := os.MkdirTemp("", "gpg") //nolint:usetesting // the path of gpg-agent's socket must be short
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	k := &Key{PublicFile: filepath.Join(home, "public.asc"), format: "openpgp", env: []string{"GNUPGHOME=" + home}, t: t}
 	t.Cleanup(func() {
 		run(t, k.env, "", "gpgconf", "--kill", "gpg-agent")
@@ -69,9 +69,7 @@ func NewOpenPGPKey(t testing.TB, args ...string) *Key {
 func (k *Key) Configure(lines ...string) {
 	k.t.Helper()
 	text := "disable-dirmngr\nno-auto-check-trustdb\nno-tty\npinentry-mode loopback\n" + strings.Join(lines, "\n") + "\n"
-	if err := os.WriteFile(filepath.Join(filepath.Dir(k.PublicFile), "gpg.conf"), []byte(text), 0o600); err != nil {
-		k.t.Fatal(err)
-	}
+	testkit.Check(k.t, os.WriteFile(filepath.Join(filepath.Dir(k.PublicFile), "gpg.conf"), []byte(text), 0o600))
 }
 
 // GPG runs gpg with the keyring of an OpenPGP key, and returns its output.
@@ -84,7 +82,5 @@ func (k *Key) GPG(input string, args ...string) string {
 func (k *Key) Export() {
 	k.t.Helper()
 	k.Public = []byte(k.GPG("", "--export", "--armor", k.Fingerprint))
-	if err := os.WriteFile(k.PublicFile, k.Public, 0o600); err != nil {
-		k.t.Fatal(err)
-	}
+	testkit.Check(k.t, os.WriteFile(k.PublicFile, k.Public, 0o600))
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/base/process"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // Time is the time of all commits and tags, in seconds since 1970.
@@ -64,12 +65,8 @@ func (r *Repository) Commit(files map[string]string) string {
 		if strings.HasPrefix(content, "#!") {
 			mode = 0o755
 		}
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-			r.t.Fatal(err)
-		}
-		if err := os.WriteFile(path, []byte(content), mode); err != nil {
-			r.t.Fatal(err)
-		}
+		testkit.Check(r.t, os.MkdirAll(filepath.Dir(path), 0o755))
+		testkit.Check(r.t, os.WriteFile(path, []byte(content), mode))
 	}
 	r.Git("add", "--all", "--force")
 	r.Git("commit", "--quiet", "--allow-empty", "--message=Change files")
@@ -103,9 +100,7 @@ func (r *Repository) Pack(revision string, further ...string) string {
 	pack := run(r.t, gitEnv, strings.Join(append(strings.Fields(ids), further...), "\n")+"\n",
 		"git", "-C", r.Dir, "pack-objects", "--quiet", "--stdout", "--window=0", "--no-reuse-delta")
 	path := filepath.Join(r.t.TempDir(), r.Git("rev-parse", revision+"^{commit}")+".pack")
-	if err := os.WriteFile(path, pack, 0o644); err != nil {
-		r.t.Fatal(err)
-	}
+	testkit.Check(r.t, os.WriteFile(path, pack, 0o644))
 	return path
 }
 

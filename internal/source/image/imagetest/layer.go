@@ -6,6 +6,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // Entry is an entry of a layer. A Size of zero stands for that of Content.
@@ -32,9 +34,7 @@ func Layer(t testing.TB, entries ...Entry) []byte {
 	w := tar.NewWriter(&layer)
 	for _, e := range entries {
 		e.Size = max(e.Size, int64(len(e.Content)))
-		if err := w.WriteHeader(&e.Header); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, w.WriteHeader(&e.Header))
 		if _, err := w.Write([]byte(e.Content)); err != nil {
 			t.Fatal(err)
 		}
@@ -42,9 +42,7 @@ func Layer(t testing.TB, entries ...Entry) []byte {
 			return layer.Bytes()
 		}
 	}
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, w.Close())
 	return layer.Bytes()
 }
 

@@ -29,6 +29,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // Architecture is that of the archives' packages, beside all.
@@ -64,7 +65,7 @@ func New(tb testing.TB, release string) *Archive {
 	a.key = ed25519.NewKeyFromSeed(seed[:])
 	var err error
 	a.certificate, err = openpgp.Certify(openpgp.NewCertificate{UserID: release + " <archive@example.org>", Created: time.Unix(1_700_000_000, 0)}, a.key)
-	check(tb, err)
+	testkit.Check(tb, err)
 	a.Keyring = filepath.Join(tb.TempDir(), release+".gpg")
 	a.write(tb, a.Keyring, a.certificate.Binary())
 	server := httptest.NewServer(a)
@@ -141,9 +142,9 @@ func (a *Archive) Publish(tb testing.TB, date time.Time) {
 	}
 	text := []byte(release.String())
 	signature, err := openpgp.SignText(a.certificate, a.key, text, openpgp.Options{Created: date})
-	check(tb, err)
+	testkit.Check(tb, err)
 	message, err := openpgp.EncodeCleartext(text, signature)
-	check(tb, err)
+	testkit.Check(tb, err)
 	a.write(tb, filepath.Join(dir, "InRelease"), message)
 }
 
@@ -161,8 +162,8 @@ func gzipped(tb testing.TB, data []byte) []byte {
 	z := compressor.Writer
 	z.Reset(&packed)
 	_, err := z.Write(data)
-	check(tb, err)
-	check(tb, z.Close())
+	testkit.Check(tb, err)
+	testkit.Check(tb, z.Close())
 	return packed.Bytes()
 }
 
@@ -170,9 +171,9 @@ func gzipped(tb testing.TB, data []byte) []byte {
 func (a *Archive) Snapshot(tb testing.TB, at time.Time) {
 	tb.Helper()
 	dir := filepath.Join(a.Dir, "snapshots", at.UTC().Format("20060102T150405Z"))
-	check(tb, os.MkdirAll(dir, 0o755))
-	check(tb, os.CopyFS(filepath.Join(dir, "dists"), os.DirFS(filepath.Join(a.Dir, "dists"))))
-	check(tb, os.Symlink("../../pool", filepath.Join(dir, "pool")))
+	testkit.Check(tb, os.MkdirAll(dir, 0o755))
+	testkit.Check(tb, os.CopyFS(filepath.Join(dir, "dists"), os.DirFS(filepath.Join(a.Dir, "dists"))))
+	testkit.Check(tb, os.Symlink("../../pool", filepath.Join(dir, "pool")))
 	a.Policy.Snapshots = a.Policy.URLs[0] + "/snapshots"
 }
 
@@ -193,15 +194,8 @@ func (a *Archive) Clear() {
 
 func (a *Archive) write(tb testing.TB, file string, data []byte) {
 	tb.Helper()
-	check(tb, os.MkdirAll(filepath.Dir(file), 0o755))
-	check(tb, os.WriteFile(file, data, 0o644))
-}
-
-func check(tb testing.TB, err error) {
-	tb.Helper()
-	if err != nil {
-		tb.Fatal(err)
-	}
+	testkit.Check(tb, os.MkdirAll(filepath.Dir(file), 0o755))
+	testkit.Check(tb, os.WriteFile(file, data, 0o644))
 }
 
 // Stocked returns an archive with what every build has.

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // Package is a package of an archive.
@@ -93,11 +94,11 @@ func packed(tb testing.TB, files map[string][]byte) []byte {
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive)
 	for _, name := range slices.Sorted(maps.Keys(files)) {
-		check(tb, w.WriteHeader(&tar.Header{Name: "./" + name, Mode: 0o644, Size: int64(len(files[name]))}))
+		testkit.Check(tb, w.WriteHeader(&tar.Header{Name: "./" + name, Mode: 0o644, Size: int64(len(files[name]))}))
 		_, err := w.Write(files[name])
-		check(tb, err)
+		testkit.Check(tb, err)
 	}
-	check(tb, w.Close())
+	testkit.Check(tb, w.Close())
 	return gzipped(tb, archive.Bytes())
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // Repository is a directory with signed packages and a database.
@@ -60,9 +61,7 @@ func (r *Repository) KeyringFile() string {
 
 func (r *Repository) must(err error) {
 	r.t.Helper()
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	testkit.Check(r.t, err)
 }
 
 // File is a file in a package. One without a header's type is a regular file.
