@@ -21,5 +21,5 @@ func ExampleOr() {
 
 func ExampleShell() {
 	fmt.Println(words.Shell("cp", "--to=a/b_1.0+c", "", "a b", "it's", "a$(b)c", "~"))
-	// Output: cp --to=a/b_1.0+c ” 'a b' 'it'\”s' 'a$(b)c' '~'
+	// Output: cp --to=a/b_1.0+c '' 'a b' 'it'\''s' 'a$(b)c' '~'
 }
