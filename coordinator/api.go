@@ -138,7 +138,7 @@ func (c *Coordinator) confirm(ctx context.Context, v *View) error {
 func status(v *View) *bus.ReleaseStatus {
 	s := &bus.ReleaseStatus{
 		Release: v.Release, Request: v.Request, Attempt: v.Attempt, Newest: v.Newest, Suite: v.Suite, Source: v.Source,
-		Version: v.Version, Architecture: v.Architecture, State: string(v.State), Final: v.Final, Reason: v.Reason,
+		Version: v.Version, Architecture: v.Architecture, State: string(v.State), Final: v.Final, Reason: v.Reason, Code: v.Code,
 		PolicySerial: v.PolicySerial, Policy: v.Policy, Threshold: v.Threshold, Operators: v.Operators,
 		Opened: v.Opened, Deadline: v.Deadline, TreeSize: v.TreeSize, Votes: []bus.VoteStatus{},
 	}

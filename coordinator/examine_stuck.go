@@ -32,7 +32,8 @@ type Stuck struct {
 type StuckRelease struct {
 	Listed
 
-	Why string // one sentence, without a full stop; it holds no digest
+	Why  string            // one sentence, without a full stop; it holds no digest
+	Code policy.ReasonCode // of Why
 }
 
 // StuckReader reads what [FindStuck] requires.
@@ -78,7 +79,7 @@ func FindStuck(ctx context.Context, r StuckReader, p *policy.Policy, work map[st
 		if len(absent) > 0 {
 			why = "no agent of " + Absence(absent, work, now) + "; "
 		}
-		stuck.Releases = append(stuck.Releases, StuckRelease{release, why})
+		stuck.Releases = append(stuck.Releases, StuckRelease{Listed: release, Why: why})
 	}
 	return stuck, addReasons(ctx, r, stuck.Releases)
 }
@@ -131,7 +132,12 @@ func addReasons(ctx context.Context, r StuckReader, stuck []StuckRelease) error 
 	}
 	views, err := r.ReleasesOf(ctx, ids)
 	for _, v := range views {
-		stuck[slices.Index(ids, v.Release)].Why += v.Reason
+		s := &stuck[slices.Index(ids, v.Release)]
+		s.Code = v.Code
+		if s.Why != "" && s.Code.Kind != "" { // the absent rebuilders are the main reason
+			s.Code.Kind = policy.ReasonOther
+		}
+		s.Why += v.Reason
 	}
 	return err
 }

@@ -280,5 +280,6 @@ func (c *Coordinator) withDifferences(ctx context.Context, reply bus.StatusReply
 	if !q.Details {
 		reply.Differences.RemoveDetails()
 	}
+	reply.CauseCode = reply.Differences.CauseCode
 	return reply
 }

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -17,6 +18,7 @@ func conclude(d *bus.Differences, comparisons []ComparisonView) {
 	if f, c := leading(d.Files); c.Cause != "" {
 		kind = comparisons[slices.IndexFunc(comparisons, func(v ComparisonView) bool { return v.Number == c.Number })].Cause.Kind
 		d.Cause, d.Advice = causeOf(d.Files, f, c), kind.Advice(slices.ContainsFunc(f.Versions, onlyPublished))
+		d.CauseCode = cmp.Or(bus.Code(kind), bus.CodeOther)
 	} else if i := slices.IndexFunc(d.Files, func(f bus.DifferingFile) bool { return len(f.Versions) == 1 }); i >= 0 {
 		f := d.Files[i]
 		d.Cause = f.Name + " was not built by " + strings.Join(f.Absent, ", ") + "."

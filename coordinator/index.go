@@ -113,8 +113,8 @@ type IndexStore interface {
 	// RetryIndex has the signer asked again at a time; with anew for another decision,
 	// since a later one about the index is in the log. An empty reason keeps the last one.
 	RetryIndex(ctx context.Context, j IndexJob, reason string, again time.Time, anew bool) error
-	// RefuseIndex ends a request that will not be signed.
-	RefuseIndex(ctx context.Context, j IndexJob, reason string, verdict *bus.IndexVerdict) error
+	// EndIndex ends a request that will not be signed.
+	EndIndex(ctx context.Context, j IndexJob, reason string, code bus.Code, verdict *bus.IndexVerdict) error
 	// DropFiles removes the files that nobody needs any more: the signer reads those of
 	// waiting requests, of the newest signed index, and of what was decided after it;
 	// agents read those of releases.

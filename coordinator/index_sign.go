@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 // Bounds of the talk with the signer about repository indexes.
@@ -52,9 +53,9 @@ func (c *Coordinator) indexJob(j IndexJob) job {
 		},
 		refuse: func(ctx context.Context, why error) error {
 			if refused, ok := errors.AsType[*refusedIndex](why); ok {
-				return c.store.RefuseIndex(ctx, j, why.Error(), &refused.verdict)
+				return c.store.EndIndex(ctx, j, why.Error(), bus.CodeOther, &refused.verdict)
 			}
-			return c.store.RefuseIndex(ctx, j, why.Error(), nil)
+			return c.store.EndIndex(ctx, j, why.Error(), reason.OfError(why), nil)
 		},
 	}
 }
@@ -153,7 +154,7 @@ func (c *Coordinator) finishIndex(ctx context.Context, j IndexJob) error {
 	}
 	proof, err := c.proveDecision(ctx, j.LogIndex, version)
 	if bus.KindOf(err) == bus.KindConflict { // its date is used up, so it cannot be decided again
-		return bus.Errorf(bus.KindDenied, "%v; %s", err, indexformat.LaterDate)
+		return &bus.Error{Kind: bus.KindDenied, Message: fmt.Sprintf("%v; %v", err, indexformat.ErrLaterDate), Code: bus.CodeLaterDate}
 	}
 	if err != nil {
 		return err

@@ -2,12 +2,11 @@ package coordinator
 
 import (
 	"errors"
-	"strings"
 	"sync"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 const (
@@ -104,8 +103,7 @@ func refuses(kind bus.Kind) bool {
 }
 
 // isRefusal reports whether the signer has said no to this request, not to all. Without a policy
-// in force it denies everything until the admins sign one, and released signers say so only in words.
+// in force it denies everything until the admins sign one.
 func isRefusal(err error) bool {
-	return bus.Answered(err) && refuses(bus.KindOf(err)) &&
-		!strings.Contains(err.Error(), policy.ErrNotInForce.Error()) && !strings.Contains(err.Error(), "contradicting policies")
+	return bus.Answered(err) && refuses(bus.KindOf(err)) && reason.OfError(err) != bus.CodeNoPolicy
 }

@@ -45,7 +45,7 @@ func (s *leasingStore) RefuseJob(_ context.Context, _ Job, reason string) error 
 	return note(&s.refused, reason)
 }
 
-func (s *leasingStore) RefuseIndex(_ context.Context, _ IndexJob, reason string, _ *bus.IndexVerdict) error {
+func (s *leasingStore) EndIndex(_ context.Context, _ IndexJob, reason string, _ bus.Code, _ *bus.IndexVerdict) error {
 	return note(&s.refused, reason)
 }
 
@@ -53,10 +53,11 @@ func (s *leasingStore) RefuseApproved(_ context.Context, _ ApprovedJob, reason s
 	return note(&s.refused, reason)
 }
 
-func (s *leasingStore) Undecide(_ context.Context, _ attest.Digest, _ int64, reason string, _ time.Time, expire, _ bool) error {
-	if expire {
-		return note(&s.refused, reason)
-	}
+func (s *leasingStore) Expire(_ context.Context, _ attest.Digest, _ int64, reason string, _ policy.ReasonKind, _ bool) error {
+	return note(&s.refused, reason)
+}
+
+func (s *leasingStore) Postpone(_ context.Context, _ attest.Digest, _ int64, reason string, _ time.Time) error {
 	return note(&s.waits, reason)
 }
 
@@ -131,6 +132,7 @@ func TestNoOutageEndsALoggedRelease(t *testing.T) {
 		"the device hangs":          {errSilent},
 		"the signer is restarted":   {errDenied, errAway},
 		"the policy has expired":    {bus.Errorf(bus.KindDenied, "%v", (&policy.Policy{}).InForce(1))},
+		"the same in other words":   {&bus.Error{Kind: bus.KindDenied, Message: "reworded", Code: bus.CodeNoPolicy}},
 		"the coordinator has a bug": {errors.New("unforeseen")},
 	} {
 		if n, why := runFailing(t, "release", slices.Repeat(faults, 10)...); n > 0 {
@@ -144,7 +146,9 @@ func TestAReleaseThatTheSignerKeepsRefusingToDecideEndsBeforeItsDeadline(t *test
 	for why, ends := range map[error]bool{
 		errDenied: true,
 		errAway:   false,
-		bus.Errorf(bus.KindDenied, "%s: by a wrong clock", policy.Expired): false,
+		bus.Errorf(bus.KindDenied, "%s: by a wrong clock", policy.Expired):                         false,
+		&bus.Error{Kind: bus.KindDenied, Message: "reworded", Code: bus.CodeExpired}:               false,
+		&bus.Error{Kind: bus.KindDenied, Message: "expired.deb is withdrawn", Code: bus.CodeOther}: true,
 	} {
 		c, store := newLeasing(t)
 		for range refusedAttempts {

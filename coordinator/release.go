@@ -141,6 +141,8 @@ type Transition struct {
 	// PolicyEnded says that the release expires with its policy. With Retry it is then opened
 	// again, also after its last attempt.
 	PolicyEnded bool
+
+	ReasonCode, ExplanationCode policy.ReasonCode // zero if there is none
 }
 
 // ReportTime is how long after the deadline reports are counted: those whose

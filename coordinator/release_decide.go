@@ -82,7 +82,7 @@ func (c *Coordinator) dropSuperseded(ctx context.Context, cases []Undecided) ([]
 			left = append(left, u)
 			continue
 		}
-		if err := c.unlessFenced(c.store.Undecide(ctx, u.Release, u.Fence, superseded(version, newest), time.Time{}, true, true)); err != nil {
+		if err := c.unlessFenced(c.store.Expire(ctx, u.Release, u.Fence, superseded(version, newest), policy.ReasonOther, true)); err != nil {
 			return nil, err
 		}
 	}
@@ -263,17 +263,20 @@ func leavesOut(u Undecided, version *policy.Version, d attest.Decision) error {
 	return nil
 }
 
+// notSigned begins the reason of a release on which the operators agreed, and that the signer refuses.
+const notSigned = "the signer does not sign it: "
+
 // undecide puts back a case that the signer has answered without a usable decision, or ends it if
 // the signer refuses it for good. Whether a deadline has passed is left to the database's clock.
 func (c *Coordinator) undecide(ctx context.Context, u Undecided, why error) error {
-	refused := isRefusal(why) && !strings.HasPrefix(why.Error(), string(policy.Expired)) && c.signerCanKnow(ctx) == nil
+	refused := isRefusal(why) && reason.OfError(why) != bus.CodeExpired && c.signerCanKnow(ctx) == nil
 	if !c.decisions.refusedForGood(u.Release, refused) {
 		return c.undecideAll(ctx, []Undecided{u}, why)
 	}
 	c.log.WarnContext(ctx, "release refused", slog.Any("release", u.Release), slog.Any("reason", why))
-	said := reason.NotSigned + withoutSecrets(why.Error(), u.Artifacts)
+	said := notSigned + withoutSecrets(why.Error(), u.Artifacts)
 	reopen := u.Terms.Policy != c.trust.Newest().Digest
-	return c.unlessFenced(c.store.Undecide(ctx, u.Release, u.Fence, said, time.Time{}, true, reopen))
+	return c.unlessFenced(c.store.Expire(ctx, u.Release, u.Fence, said, policy.ReasonSignerRefuses, reopen))
 }
 
 // undecideAll puts cases back, with the reason shown to everybody who waits,
@@ -300,7 +303,12 @@ func (c *Coordinator) undecideAll(ctx context.Context, cases []Undecided, why er
 		if kind == bus.KindNotReady {
 			said = c.withDelay(said)
 		}
-		if err := c.unlessFenced(c.store.Undecide(ctx, u.Release, u.Fence, said, now.Add(retry.Jitter(2*pause)), expire, expire)); err != nil {
+		if expire {
+			err = c.store.Expire(ctx, u.Release, u.Fence, said, policy.ReasonDeadline, true)
+		} else {
+			err = c.store.Postpone(ctx, u.Release, u.Fence, said, now.Add(retry.Jitter(2*pause)))
+		}
+		if err := c.unlessFenced(err); err != nil {
 			return err
 		}
 	}

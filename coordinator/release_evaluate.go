@@ -41,7 +41,7 @@ func (c *Coordinator) judge(k Case, at attest.Time) Transition {
 	t.PolicyEnded = at >= version.Expires
 	if t.Close {
 		if err := c.acceptable(version, k, t.Set); err != nil {
-			return Transition{State: Conflict, Reason: err.Error(), Views: t.Views}
+			return Transition{State: Conflict, Reason: err.Error(), ReasonCode: policy.ReasonCode{Kind: policy.ReasonSuiteRefuses}, Views: t.Views}
 		}
 	}
 	if t.State == Expired && at <= min(k.Opening.Deadline, version.Expires-1) {
@@ -61,7 +61,10 @@ func Judge(version *policy.Version, k Case, at attest.Time) Transition {
 	verdict := policy.Evaluate(k.Case, at)
 	t := Transition{
 		State: Building, Reason: withoutSecrets(verdict.Progress, nil), Explanation: verdict.Explanation, Due: verdict.Next, Retry: verdict.Retry,
+		ReasonCode: verdict.ProgressCode, ExplanationCode: verdict.ExplanationCode,
 	}
+	t.ReasonCode.Detail = withoutSecrets(t.ReasonCode.Detail, nil)
+	t.ReasonCode.Download = withoutSecrets(t.ReasonCode.Download, nil)
 	if t.Due > k.Opening.Deadline {
 		t.Due = t.Due.Add(ReportTime)
 	}

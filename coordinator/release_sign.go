@@ -16,7 +16,6 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 // Bounds of the signing jobs.
@@ -48,7 +47,7 @@ func (c *Coordinator) releaseJob(j Job) job {
 			return c.store.RetryJob(ctx, j, why, at)
 		},
 		refuse: func(ctx context.Context, why error) error {
-			return c.store.RefuseJob(ctx, j, reason.NotSigned+why.Error())
+			return c.store.RefuseJob(ctx, j, notSigned+why.Error())
 		},
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
@@ -136,9 +137,10 @@ type Store interface {
 	// Decide stores decisions and their log entries. Those whose fence is old,
 	// or whose release was withdrawn, are left out and their ids returned.
 	Decide(ctx context.Context, d []Decision) (refused []attest.Digest, err error)
-	// Undecide ends a lease without a decision: again later with the reason
-	// shown, or expired for good (and the next attempt, if retry).
-	Undecide(ctx context.Context, release attest.Digest, fence int64, reason string, again time.Time, expire, retry bool) error
+	// Postpone ends a lease without a decision, and shows the reason until the next try.
+	Postpone(ctx context.Context, release attest.Digest, fence int64, reason string, again time.Time) error
+	// Expire ends a leased release without a decision. With retry, its next attempt follows.
+	Expire(ctx context.Context, release attest.Digest, fence int64, reason string, kind policy.ReasonKind, retry bool) error
 
 	// ClaimJobs leases signing jobs of logged releases, one per release at a time.
 	ClaimJobs(ctx context.Context, limit int, lease time.Duration) ([]Job, error)

@@ -21,8 +21,9 @@ type View struct {
 	Architecture string
 	Publisher    string
 	State        State
-	Final        bool   // neither another state nor another attempt will come
-	Reason       string // one sentence; holds no digest
+	Final        bool              // neither another state nor another attempt will come
+	Reason       string            // one sentence; holds no digest
+	Code         policy.ReasonCode // of Reason
 	PolicySerial uint64
 	Policy       attest.Digest
 	Threshold    int

@@ -497,6 +497,7 @@ CREATE TABLE reprosign.releases (
     explanation text DEFAULT ''::text NOT NULL,
     views text[],
     reword_at timestamp with time zone,
+    codes jsonb,
     CONSTRAINT claimable_while_undecided CHECK (((claimable_at IS NOT NULL) = ((state = 'building'::text) AND (closed_at IS NOT NULL)))),
     CONSTRAINT closed_has_set CHECK (((closed_at IS NULL) = (agreed_set IS NULL))),
     CONSTRAINT due_while_open CHECK (((due_at IS NULL) OR ((state = ANY (ARRAY['building'::text, 'held'::text])) AND (closed_at IS NULL)))),
@@ -1385,6 +1386,7 @@ CREATE TABLE reprosign.index_progress (
     claimable_at timestamp with time zone DEFAULT now(),
     fence bigint DEFAULT 0 NOT NULL,
     attempts integer DEFAULT 0 NOT NULL,
+    codes jsonb,
     CONSTRAINT state_fits CHECK (
 CASE state
     WHEN 'waiting'::text THEN (claimable_at IS NOT NULL)
@@ -2077,7 +2079,12 @@ CREATE VIEW public_face.releases WITH (security_barrier='true') AS
     (EXISTS ( SELECT
            FROM reprosign.evidence_bundles b
           WHERE ((b.release)::bytea = (o.id)::bytea))) AS has_evidence,
-    e.over AS embargo_over
+    e.over AS embargo_over,
+    (COALESCE(NULLIF(
+        CASE
+            WHEN (e.over AND (r.explanation <> ''::text) AND (r.state <> 'withdrawn'::text)) THEN (r.codes -> r.explanation)
+            ELSE (regexp_replace((r.codes ->> r.reason), '(?<!\\|\\u[0-9a-f]{0,3})[0-9a-fA-F]{40,}'::text, '…'::text, 'g'::text))::jsonb
+        END, 'null'::jsonb), '{}'::jsonb) || jsonb_build_object('abandoned', ((r.state = 'expired'::text) AND (o.attempt = p.attempts) AND (NOT p.wanted) AND (p.reason <> ''::text)))) AS code
    FROM ((((((((reprosign.openings o
      JOIN reprosign.releases r ON (((r.id)::bytea = (o.id)::bytea)))
      JOIN reprosign.requests q ON (((q.digest)::bytea = (o.request)::bytea)))

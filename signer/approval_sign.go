@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto"
+	"errors"
 	"log/slog"
 
 	"github.com/reprosign/reprosign/attest"
@@ -89,7 +90,7 @@ func (s *Signer) approvedWarrant(ctx context.Context, sealed *attest.Envelope, s
 func (s *Signer) orderApproved(v ledger.View, c *approvedCase, d translog.ApprovedState) (*approvedWarrant, error) {
 	w := &approvedWarrant{named: d, state: c.state, warrant: warrant{
 		suite: c.suite.Name, decided: d.Decision.Decided, maySign: (*policy.Suite).MaySignApproved, promisedOther: errBeingSigned,
-		logged: logged{Decision: stop.Approved(v.Follower, d), late: d.Late, advice: "approve it again"},
+		logged: logged{Decision: stop.Approved(v.Follower, d), late: d.Late, advice: errors.New("approve it again")},
 	}}
 	w.stopped = func(v ledger.View) error { return cmp.Or(stop.Approval(v.Follower, d), stillNamable(v, w.named)) }
 	// A signature that exists is given again, so that the log can explain the device's count.

@@ -23,7 +23,7 @@ func (c *indexCase) stillNamed(under *policy.Version) ([]policy.Certificate, err
 // maySign reports why a suite does not let a certificate sign the index.
 func (c *indexCase) maySign(suite *policy.Suite, fingerprint string) error {
 	if !slices.ContainsFunc(suite.IndexCertificates(c.request.Index), func(named policy.Certificate) bool { return named.Fingerprint == fingerprint }) {
-		return fmt.Errorf("certificate %s does not sign index %s; %s", fingerprint, c.request.Index, indexformat.LaterDate)
+		return fmt.Errorf("certificate %s does not sign index %s; %w", fingerprint, c.request.Index, indexformat.ErrLaterDate)
 	}
 	return nil
 }

@@ -186,21 +186,21 @@ func (c *indexCase) stillValid(v ledger.View, d attest.IndexDecision) (logged, e
 	}
 	l := logged{
 		Decision: stop.Decision{Policy: under, Entry: c.newest.Index, Signer: d.Signer, Publisher: c.request.Publisher},
-		late:     c.newest.Late, advice: indexformat.LaterDate,
+		late:     c.newest.Late, advice: indexformat.ErrLaterDate,
 	}
 	if err := l.counts(c.version); err != nil {
 		return logged{}, err
 	}
 	// Evidence is judged by the decision's own policy.
 	if err := under.InForce(c.at); err != nil {
-		return logged{}, refusal(bus.KindDenied, "%w; %s", err, indexformat.LaterDate)
+		return logged{}, refusal(bus.KindDenied, "%w; %w", err, indexformat.ErrLaterDate)
 	}
 	named, err := c.stillNamed(under)
 	if err != nil {
 		return logged{}, err
 	}
 	if len(named) == 0 {
-		return logged{}, refusal(bus.KindDenied, "policy %d names another certificate for it than policy %d, under which it was decided; %s", c.version.Serial, under.Serial, indexformat.LaterDate)
+		return logged{}, refusal(bus.KindDenied, "policy %d names another certificate for it than policy %d, under which it was decided; %w", c.version.Serial, under.Serial, indexformat.ErrLaterDate)
 	}
 	return l, nil
 }

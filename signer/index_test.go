@@ -259,7 +259,7 @@ func TestAnIndexMustFollowTheNewestOne(t *testing.T) {
 	if reply := b.ask(t, bus.IndexTask{Request: b.request(t, early)}); reply.Error == nil || reply.Error.Kind != bus.KindConflict {
 		t.Errorf("the same bytes again: %v", reply.Error)
 	}
-	if reply := b.ask(t, bus.IndexTask{Request: b.request(t, b.archive.release(b.clock-10, world1))}); reply.Error == nil || !strings.Contains(reply.Error.Message, "later Date") {
+	if reply := b.ask(t, bus.IndexTask{Request: b.request(t, b.archive.release(b.clock-10, world1))}); reply.Error == nil || reply.Error.Code != bus.CodeLaterDate {
 		t.Errorf("an index as old as the newest: %v", reply.Error)
 	}
 	if reply := b.ask(t, bus.IndexTask{Request: b.request(t, b.archive.release(b.clock+400, world1))}); reply.Error == nil || !strings.Contains(reply.Error.Message, "clock") {

@@ -105,7 +105,7 @@ func (s *Signer) viewLog(v ledger.View, opening *attest.Envelope, artifacts atte
 // inForce reports why nothing may be decided or signed now, whatever it is.
 func (m status) inForce(suite *policy.Suite, at attest.Time) error {
 	if m.problem != "" {
-		return refusal(bus.KindDenied, "the admins signed contradicting policies (%s); they must sign one that follows", m.problem)
+		return refusal(bus.KindDenied, "%w (%s); they must sign one that follows", errContradictingPolicies, m.problem)
 	}
 	if err := m.newest.InForce(at); err != nil {
 		return refusal(bus.KindDenied, "%w", err)

@@ -113,6 +113,8 @@ func (s *Signer) decide(c bus.DecideCase, log *logView) (*attest.Envelope, error
 	case policy.Agreed:
 	case policy.Waiting:
 		return nil, refusal(kindOf(verdict), "%s", verdict.Explanation)
+	case policy.Expired:
+		return nil, refusal(kindOf(verdict), "%w: %s", errExpired, verdict.Explanation)
 	default:
 		return nil, refusal(kindOf(verdict), "%s: %s", verdict.Outcome, verdict.Explanation)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -80,7 +81,7 @@ func (s *Signer) releaseWarrant(ctx context.Context, req bus.SignRequest) (*rele
 	}
 	w := &releaseWarrant{decision: d, digest: req.Decision.Digest(), warrant: warrant{
 		suite: log.Suite, decided: d.Decided, maySign: (*policy.Suite).MaySign, promisedOther: errBeingSigned,
-		logged: logged{late: log.Decision.Late, advice: againAdvice, Decision: stop.Decision{
+		logged: logged{late: log.Decision.Late, advice: errors.New(againAdvice), Decision: stop.Decision{
 			Policy: log.Policy, Entry: log.Decision.Index, Signer: d.Signer, Publisher: log.Publisher, Coordinator: k.Opening.Coordinator,
 		}},
 	}}

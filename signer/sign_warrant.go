@@ -34,7 +34,7 @@ type logged struct {
 	// signed says that its signatures exist, and are only given again. Keys that have merely ended
 	// do not prevent that.
 	signed bool
-	advice string // how to get a new decision
+	advice error // how to get a new decision
 }
 
 // stands reports why a warrant permits no signature now.
@@ -94,7 +94,7 @@ func (d logged) counts(newest *policy.Version) error {
 		err = d.outdated(newest)
 	}
 	if err != nil {
-		return refusal(bus.KindDenied, "%w; %s", err, d.advice)
+		return refusal(bus.KindDenied, "%w; %w", err, d.advice)
 	}
 	return nil
 }

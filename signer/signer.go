@@ -29,6 +29,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/lostnames"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/promise"
 )
@@ -163,5 +164,22 @@ func answer(err error) *bus.Error {
 	case fault != "":
 		kind = bus.KindUnavailable
 	}
-	return bus.Errorf(kind, "%s", cmp.Or(fault, err.Error()))
+	return &bus.Error{Kind: kind, Message: cmp.Or(fault, err.Error()), Code: codeOf(err)}
+}
+
+var (
+	errContradictingPolicies = errors.New("the admins signed contradicting policies")
+	errExpired               = errors.New("expired")
+)
+
+func codeOf(err error) bus.Code {
+	switch {
+	case errors.Is(err, indexformat.ErrLaterDate): // first, since its cause may be an earlier policy's end
+		return bus.CodeLaterDate
+	case errors.Is(err, policy.ErrNotInForce), errors.Is(err, errContradictingPolicies):
+		return bus.CodeNoPolicy
+	case errors.Is(err, errExpired):
+		return bus.CodeExpired
+	}
+	return bus.CodeOther
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/status/reason"
 	"github.com/reprosign/reprosign/signer"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/ledger"
@@ -333,6 +334,9 @@ func TestSignerRefusesToDecide(t *testing.T) {
 			}
 			if result.Error.Kind != test.kind || !strings.Contains(result.Error.Message, test.reason) {
 				t.Errorf("got %s: %s\nwant %s: …%s…", result.Error.Kind, result.Error.Message, test.kind, test.reason)
+			}
+			if want := reason.OfError(errors.New(result.Error.Message)); result.Error.Code != want {
+				t.Errorf("got code %q, want %q", result.Error.Code, want)
 			}
 			if set := b.release.Decided().Set; strings.Contains(result.Error.Message, set.Short()) {
 				t.Error("refusal tells the set digest, which is under embargo")

@@ -106,4 +106,6 @@ type Verdict struct {
 	// has not answered, until when the release waits and what happens then, but not who
 	// agrees with whom.
 	Progress string
+
+	ExplanationCode, ProgressCode ReasonCode // the same for programs
 }

@@ -77,7 +77,8 @@ func evaluate(c Case, at, since attest.Time) Verdict {
 	suite, err := c.validate()
 	if err != nil && !c.withdrawn() {
 		reason := "the policy does not admit this release: " + err.Error()
-		return Verdict{Outcome: Conflict, Explanation: reason, Progress: reason}
+		code := ReasonCode{Kind: ReasonNotAdmitted}
+		return Verdict{Outcome: Conflict, Explanation: reason, Progress: reason, ExplanationCode: code, ProgressCode: code}
 	}
 	if err != nil {
 		return Verdict{Outcome: Withdrawn, Explanation: headWithdrawn, Progress: headWithdrawn}
@@ -86,7 +87,8 @@ func evaluate(c Case, at, since attest.Time) Verdict {
 	t.count()
 	v := t.verdict()
 	t.judge(&v)
-	v.Explanation, v.Progress = t.explain(&v, true), t.explain(&v, false)
+	v.Explanation, v.ExplanationCode = t.explain(&v, true)
+	v.Progress, v.ProgressCode = t.explain(&v, false)
 	return v
 }
 

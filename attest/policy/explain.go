@@ -37,11 +37,14 @@ const maxNames = 6
 // explain says in one sentence how the verdict came about, who did not build and
 // why, and what is waited for. Before the release is decided not all may be said:
 // then it leaves out who agrees with whom, and what reports quote.
-func (t *tally) explain(v *Verdict, all bool) string {
-	parts := []string{t.head(v, all)}
+func (t *tally) explain(v *Verdict, all bool) (string, ReasonCode) {
+	head, kind := t.head(v, all)
 	if t.why == whyWithdrawn || t.why == whyClock {
-		return parts[0]
+		return head, ReasonCode{Kind: kind}
 	}
+	failures, code := t.failures(all)
+	code.Kind = kind
+	parts := []string{head}
 	add := func(names []string, one, many string) {
 		switch len(names) {
 		case 0:
@@ -53,6 +56,7 @@ func (t *tally) explain(v *Verdict, all bool) string {
 	}
 	if all {
 		differ := t.differences()
+		code.Differ = len(differ) > 0 || len(t.came(lateDiffers)) > 0
 		for _, how := range slices.Sorted(maps.Keys(differ)) {
 			add(differ[how], "differs"+strings.TrimPrefix(how, fromOneAnother), "differ"+how)
 		}
@@ -64,12 +68,12 @@ func (t *tally) explain(v *Verdict, all bool) string {
 		add(t.came(lateTwice), "voted for two sets, too late to count", "voted for two sets, too late to count")
 		add(t.came(lateNothing), "reported a failure, too late to count", "reported failures, too late to count")
 	}
-	parts = append(parts, t.failures(all)...)
+	parts = append(parts, failures...)
 	add(v.Lapsed, "has no valid key", "have no valid keys")
 	if end := t.end(v); end != "" {
 		parts = append(parts, end)
 	}
-	return strings.Join(parts, "; ")
+	return strings.Join(parts, "; "), code
 }
 
 const fromOneAnother = " from one another"
@@ -111,56 +115,59 @@ func (t *tally) difference(set attest.Digest) string {
 	return ""
 }
 
-func (t *tally) head(v *Verdict, all bool) string {
+func (t *tally) head(v *Verdict, all bool) (string, ReasonKind) {
 	switch t.why {
 	case whyWithdrawn:
-		return headWithdrawn
+		return headWithdrawn, ReasonOther
 	case whyClaim:
 		head := headClaim
+		kind := ReasonClaimDiffers
 		if t.c.Request.ClaimPublic {
 			head = headPublished
+			kind = ReasonPublishedDiffers
 		}
 		if t.other == 1 {
-			return head
+			return head, kind
 		}
-		return fmt.Sprintf("%s (%d of %d operators built the same)", head, t.other, v.Operators)
+		return fmt.Sprintf("%s (%d of %d operators built the same)", head, t.other, v.Operators), kind
 	case whyOutOfReach:
 		reach := fmt.Sprintf("at most %d of %s can agree, %d needed", t.agree+t.outstanding, plural(v.Operators, "operator", "operators"), v.Threshold)
 		switch {
 		case !all:
-			return "in this attempt too few operators can agree any more"
+			return "in this attempt too few operators can agree any more", ReasonAttemptFailed
 		case v.Retry:
-			return "in this attempt " + reach
+			return "in this attempt " + reach, ReasonAttemptFailed
 		}
-		return reach
+		return reach, ReasonOutOfReach
 	case whyClock:
-		return "the clock is before the time of the opening"
+		return "the clock is before the time of the opening", ReasonOther
 	case whyPolicy:
-		return fmt.Sprintf("policy %d expired at %s before the release was decided; the admins must sign its successor", t.c.Policy.Serial, t.clock(t.c.Policy.Expires))
+		return fmt.Sprintf("policy %d expired at %s before the release was decided; the admins must sign its successor", t.c.Policy.Serial, t.clock(t.c.Policy.Expires)), ReasonOther
 	case whyDeadline:
-		return fmt.Sprintf("the deadline of %s passed before the release was decided; %s", t.clock(t.c.Opening.Deadline), t.have(v, all))
+		have, _ := t.have(v, all)
+		return fmt.Sprintf("the deadline of %s passed before the release was decided; %s", t.clock(t.c.Opening.Deadline), have), ReasonDeadline
 	case whyCount, whyDissent, whySettle:
 	}
 	return t.have(v, all)
 }
 
 // have says how many agree, and what the rules ask for if that is not enough.
-func (t *tally) have(v *Verdict, all bool) string {
+func (t *tally) have(v *Verdict, all bool) (string, ReasonKind) {
 	agree, answered := len(v.Agree), v.Operators-len(v.Waiting)
 	have := fmt.Sprintf("%d of %s", agree, counted(v.Operators, agree, "agrees", "agree"))
 	switch dissent := t.agree >= v.Threshold && t.dissent > t.suite.MaxDissent; {
 	case dissent && !all:
-		return "more operators differ than the suite allows"
+		return "more operators differ than the suite allows", ReasonOther
 	case dissent && t.suite.MaxDissent > 0:
-		return fmt.Sprintf("%s, but the suite allows at most %d dissenting", have, t.suite.MaxDissent)
+		return fmt.Sprintf("%s, but the suite allows at most %d dissenting", have, t.suite.MaxDissent), ReasonEnoughAgree
 	case dissent:
-		return have + ", but the suite allows no dissent"
+		return have + ", but the suite allows no dissent", ReasonEnoughAgree
 	case agree >= v.Threshold:
-		return have
+		return have, ReasonEnoughAgree
 	case all:
-		return fmt.Sprintf("%s, %d needed", have, v.Threshold)
+		return fmt.Sprintf("%s, %d needed", have, v.Threshold), ReasonOther
 	}
-	return fmt.Sprintf("%d of %s, %d must agree", answered, counted(v.Operators, answered, "has answered", "have answered"), v.Threshold)
+	return fmt.Sprintf("%d of %s, %d must agree", answered, counted(v.Operators, answered, "has answered", "have answered"), v.Threshold), ReasonOther
 }
 
 // end says who is waited for, until when, and what happens then; or who was
@@ -189,27 +196,32 @@ func (t *tally) end(v *Verdict) string {
 	return fmt.Sprintf("waiting for %s until %s, %s", list(waiting), t.clock(until), then)
 }
 
-// failures says who did not build and why, those with the same reason together.
-func (t *tally) failures(all bool) []string {
-	var reasons []string
+// failures says who did not build and why, those with the same reason together. The code is that of
+// the first clause.
+func (t *tally) failures(all bool) (clauses []string, first ReasonCode) {
+	codes := map[string]ReasonCode{}
 	of := map[string][]string{}
 	for i := range t.operators {
 		o := &t.operators[i]
 		if o.class != classFailed && o.class != classErrored || o.late > lateNothing {
 			continue
 		}
-		reason := t.failure(o.last, all)
+		reason, code := t.failure(o.last, all)
 		if of[reason] == nil {
-			reasons = append(reasons, reason)
+			codes[reason] = code
 		}
 		of[reason] = append(of[reason], o.name)
 	}
-	for i, reason := range reasons {
-		slices.Sort(of[reason])
-		reasons[i] = list(of[reason]) + " " + reason
+	for reason, names := range of {
+		slices.Sort(names)
+		clause := list(names) + " " + reason
+		clauses = append(clauses, clause)
+		if clause == slices.Min(clauses) {
+			first = codes[reason]
+		}
 	}
-	slices.Sort(reasons)
-	return reasons
+	slices.Sort(clauses)
+	return clauses, first
 }
 
 // causes say what was missing, for people.
@@ -231,7 +243,7 @@ const lacksGit = "configure the back-end " + attest.GitBackend
 
 // failure says why a report gives no artifacts, who has to do what, and when
 // the agent tries again.
-func (t *tally) failure(report *Vote, all bool) string {
+func (t *tally) failure(report *Vote, all bool) (string, ReasonCode) {
 	said, cause := "could not build", causes[report.Cause()]
 	switch report.Outcome {
 	case attest.BuildFailed:
@@ -256,11 +268,16 @@ func (t *tally) failure(report *Vote, all bool) string {
 			remedy = "upgrade the agent to a version with the back-end git, and let it install build environments (packages.dir)"
 		}
 	}
+	code := ReasonCode{Failure: report.Outcome, Detail: cause}
+	if cause != "" && cause == causes[report.Cause()] { // only if the sentence names it
+		code.Cause = report.Cause()
+	}
 	if cause != "" {
 		said += ": " + cause
 	}
 	if report.Outcome == attest.FetchFailed && requested == "" && found != "" {
 		said += ": " + found // an input and what its servers answered, which is no secret
+		code.Download = found
 	}
 	var more []string
 	if all && requested != "" && found != "" {
@@ -275,7 +292,7 @@ func (t *tally) failure(report *Vote, all bool) string {
 	if len(more) > 0 {
 		said += " (" + strings.Join(more, "; ") + ")"
 	}
-	return said
+	return said, code
 }
 
 // came returns the operators that had said less in time than what came too late.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 func TestProgressSaysWhoIsWaitedForUntilWhenAndWhatHappensThen(t *testing.T) {
@@ -64,7 +65,7 @@ func TestProgressIsTheSameWhateverSetsWereVotedFor(t *testing.T) {
 		if !open(before) || !open(after) {
 			t.Skip("decidable, or held")
 		}
-		if diff := cmp.Diff(before.Progress, after.Progress); diff != "" {
+		if diff := cmp.Diff(before.Progress, after.Progress) + cmp.Diff(before.ProgressCode, after.ProgressCode); diff != "" {
 			t.Errorf("progress tells who voted alike:\n%s", diff)
 		}
 	})
@@ -94,6 +95,7 @@ func TestWhatComesLateChangesWordsAndViewsAndNoOutcome(t *testing.T) {
 				t.Errorf("%q, its view %s; want %q, %s", after.Explanation, view, test.explain, test.view)
 			}
 			after.Explanation, after.Progress, after.Views = before.Explanation, before.Progress, before.Views
+			after.ExplanationCode = before.ExplanationCode
 			if diff := cmp.Diff(before, after); diff != "" {
 				t.Errorf("more than words changed:\n%s", diff)
 			}
@@ -148,4 +150,30 @@ func TestAFailureThatIsReportedAgainTooLateIsToldOnce(t *testing.T) {
 	if got, want := policy.Evaluate(c, opened).Explanation, "2 of 3 operators agree; gamma failed to build"; got != want {
 		t.Errorf("says %q, want %q", got, want)
 	}
+}
+
+// So a sentence can be reworded, and a code tells nothing that the embargo hides.
+func TestACodeGivesTheSameAnswersAsItsSentence(t *testing.T) {
+	t.Parallel()
+	causes := rapid.SampledFrom([]attest.Cause{"", attest.CauseContradiction, attest.CauseLookalike, attest.CauseDisk, attest.CauseDownload})
+	found := rapid.SampledFrom([]string{"", "x", "x: HTTP status 404", "x: HTTP status 503 (twice)"})
+	rapid.Check(t, func(t *rapid.T) {
+		c := drawCase(t)
+		c.Request.ClaimPublic = c.Claim != nil && rapid.Bool().Draw(t, "public")
+		c.Late = rapid.SliceOfN(rapid.Custom(drawVote), 0, 2).Draw(t, "late")
+		for i := range c.Votes {
+			c.Votes[i].Environment = map[string]string{attest.EnvironmentCause: string(causes.Draw(t, "cause")), attest.EnvironmentFound: found.Draw(t, "found")}
+		}
+		same := func(text string, code policy.ReasonCode) {
+			head, _, _ := strings.Cut(text, "; ") // Short may quote it
+			got := [2]string{reason.Short(head, code), reason.Ended{Reason: "reworded", Code: code}.NextStep()}
+			want := [2]string{reason.Short(text, policy.ReasonCode{}), reason.Ended{Reason: text}.NextStep()}
+			if code.Kind == "" || got != want {
+				t.Errorf("%q gives %q, but %+v gives %q", text, want, code, got)
+			}
+		}
+		v := policy.Evaluate(c, drawTime(t))
+		same(v.Explanation, v.ExplanationCode)
+		same(v.Progress, v.ProgressCode)
+	})
 }

@@ -122,6 +122,9 @@ func TestAVerdictTellsWhoSaidWhat(t *testing.T) {
 		Next:        opened + deadline + 1,
 		Explanation: "3 of 8 operators agree, but the suite allows at most 1 dissenting; delta differs; eta voted for two sets; epsilon timed out; zeta could not build: a download failed; theta has no valid key; held" + untilDeadline,
 		Progress:    "more operators differ than the suite allows; epsilon timed out; zeta could not build: a download failed; theta has no valid key; held" + untilDeadline,
+
+		ExplanationCode: policy.ReasonCode{Kind: policy.ReasonEnoughAgree, Differ: true, Failure: attest.TimedOut},
+		ProgressCode:    policy.ReasonCode{Kind: policy.ReasonOther, Failure: attest.TimedOut},
 	}
 	for _, v := range c.Votes[:8] {
 		want.Accepted = append(want.Accepted, v.Statement)

@@ -55,41 +55,48 @@ func (p *Policy) Sentences() []string {
 		say("Key %v is stolen: it does not count in decisions from log entry %d on.", s.Key, s.Since)
 	}
 	for i := range p.Suites {
-		s := &p.Suites[i]
-		say("Suite %s signs %s when %d of %s agree.", s.Name, strings.Join(s.Kinds, ", "), s.Threshold, plural(p.Operators(s), "operator", "operators"))
-		say("  At most %d may disagree. When enough agree, the others have %v to answer. A release expires after %v, and is tried again %s.",
-			s.MaxDissent, s.Settle, s.Deadline, times(s.Retries))
-		say("  Builds with %s, isolated at least as %s, count. Recipes: %s.", strings.Join(s.Backends, ", "), s.MinIsolation, recipes(s))
-		if s.Archives != nil {
-			say("  Build environments are made from the archives %s.", strings.Join(s.Archives, ", "))
-		}
-		for _, image := range s.Images {
-			say("  Builds from Git may run in the image %s.", image)
-		}
-		for j := range s.Tags {
-			say("  %s", s.Tags[j].sentence())
-		}
-		if s.SignedTagsOnly {
-			say("  A source without tag keys is not released.")
-		}
-		if slices.Contains(s.Backends, attest.GitBackend) && !s.RequiresSignedTags() {
-			say("  For a source without tag keys, the publisher chooses the commit.")
-		}
-		for j := range s.Indexes {
-			say("  %s", s.Indexes[j].sentence())
-		}
-		for j := range s.Approvals {
-			say("  %s", p.approvalSentence(&s.Approvals[j]))
-		}
-		for _, c := range s.Certificates {
-			say("  %s", c.sentence())
-		}
-		if s.RPMHeaders {
-			say("  Its rpm packages also get the signature that rpm and dnf read.")
-		}
-		for _, fingerprint := range s.SecureBoot {
-			say("  Its EFI programs are signed for Secure Boot with X.509 certificate %s.", fingerprint)
-		}
+		all = append(all, p.SuiteSentences(&p.Suites[i])...)
+	}
+	return all
+}
+
+// SuiteSentences returns the lines of [Policy.Sentences] that are about one suite.
+func (p *Policy) SuiteSentences(s *Suite) []string {
+	var all []string
+	say := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
+	say("Suite %s signs %s when %d of %s agree.", s.Name, strings.Join(s.Kinds, ", "), s.Threshold, plural(p.Operators(s), "operator", "operators"))
+	say("  At most %d may disagree. When enough agree, the others have %v to answer. A release expires after %v, and is tried again %s.",
+		s.MaxDissent, s.Settle, s.Deadline, times(s.Retries))
+	say("  Builds with %s, isolated at least as %s, count. Recipes: %s.", strings.Join(s.Backends, ", "), s.MinIsolation, recipes(s))
+	if s.Archives != nil {
+		say("  Build environments are made from the archives %s.", strings.Join(s.Archives, ", "))
+	}
+	for _, image := range s.Images {
+		say("  Builds from Git may run in the image %s.", image)
+	}
+	for j := range s.Tags {
+		say("  %s", s.Tags[j].sentence())
+	}
+	if s.SignedTagsOnly {
+		say("  A source without tag keys is not released.")
+	}
+	if slices.Contains(s.Backends, attest.GitBackend) && !s.RequiresSignedTags() {
+		say("  For a source without tag keys, the publisher chooses the commit.")
+	}
+	for j := range s.Indexes {
+		say("  %s", s.Indexes[j].sentence())
+	}
+	for j := range s.Approvals {
+		say("  %s", p.approvalSentence(&s.Approvals[j]))
+	}
+	for _, c := range s.Certificates {
+		say("  %s", c.sentence())
+	}
+	if s.RPMHeaders {
+		say("  Its rpm packages also get the signature that rpm and dnf read.")
+	}
+	for _, fingerprint := range s.SecureBoot {
+		say("  Its EFI programs are signed for Secure Boot with X.509 certificate %s.", fingerprint)
 	}
 	return all
 }

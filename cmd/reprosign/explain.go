@@ -112,7 +112,7 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 	switch {
 	case d.State == "signed", d.State == "withdrawn":
 		a.print("%s: %s", d.Title(), state)
-	case d.State == "conflict" && reason.Ended{Reason: d.Reason, Differences: x.Differences}.BuildFailed():
+	case d.State == "conflict" && reason.Ended{Reason: d.Reason, Code: d.Code, Differences: x.Differences}.BuildFailed():
 		a.print("%s: the build failed; its state is %s", d.Title(), state)
 	default:
 		a.print("%s: not signed; its state is %s", d.Title(), state)

@@ -133,7 +133,7 @@ func attention(o *overview, c *concerns, findings []health.Finding, now attest.T
 func stuckNotices(stuck coordinator.Stuck) []Notice {
 	var notices []Notice
 	for _, r := range stuck.Releases {
-		text := fmt.Sprintf("%s %s (%s): %s", r.Source, r.Version, r.Architecture, reason.Short(r.Why))
+		text := fmt.Sprintf("%s %s (%s): %s", r.Source, r.Version, r.Architecture, reason.Short(r.Why, r.Code))
 		notices = append(notices, Notice{What: "Stuck", Text: text, Link: "/releases/" + r.Release.String()})
 	}
 	if more := stuck.Count - len(stuck.Releases); more > 0 {

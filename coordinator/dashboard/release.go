@@ -33,6 +33,7 @@ type Summary struct {
 	State        coordinator.State `json:"state"`
 	Final        bool              `json:"final"`
 	Reason       string            `json:"reason"` // why it is in this state, as the coordinator says
+	Code         policy.ReasonCode `json:"-"`
 	Policy       PolicyOf          `json:"policy"`
 	Opened       attest.Time       `json:"opened"`
 	Deadline     attest.Time       `json:"deadline"`
@@ -150,7 +151,7 @@ func summarize(v *coordinator.View) Summary {
 	return Summary{
 		Release: v.Release, Request: v.Request, Attempt: v.Attempt, Attempts: v.Attempts, Newest: v.Newest,
 		Suite: v.Suite, Source: v.Source, Version: v.Version, Architecture: v.Architecture, Publisher: v.Publisher,
-		State: v.State, Final: v.Final, Reason: v.Reason,
+		State: v.State, Final: v.Final, Reason: v.Reason, Code: v.Code,
 		Policy: PolicyOf{v.PolicySerial, v.Policy, v.Threshold, v.Operators},
 		Opened: v.Opened, Deadline: v.Deadline, Decided: v.DecidedAt, Logged: v.LoggedAt, Signed: v.SignedAt, Ended: v.EndedAt,
 	}

@@ -20,7 +20,7 @@ const (
 
 // showFailure marks a release that nobody could build, and adds the end of one of its logs.
 func (b *Board) showFailure(ctx context.Context, r *Release) error {
-	r.Failed = r.State == coordinator.Conflict && reason.Ended{Reason: r.Reason, Differences: r.Differences}.BuildFailed()
+	r.Failed = r.State == coordinator.Conflict && reason.Ended{Reason: r.Reason, Code: r.Code, Differences: r.Differences}.BuildFailed()
 	if !r.Failed || b.explanations == nil {
 		return nil
 	}

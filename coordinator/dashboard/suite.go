@@ -93,15 +93,13 @@ func (b *Board) suite(r *http.Request) (any, error) {
 
 // rulesOf returns what a policy says about a suite.
 func rulesOf(p *policy.Policy, suite string) []string {
-	var rules []string
-	about := false
-	for _, s := range p.Sentences() {
-		if !strings.HasPrefix(s, " ") {
-			about = strings.HasPrefix(s, "Suite "+suite+" ")
-		}
-		if about {
-			rules = append(rules, strings.TrimSpace(s))
-		}
+	s, err := p.Suite(suite)
+	if err != nil {
+		return nil
+	}
+	rules := p.SuiteSentences(s)
+	for i, rule := range rules {
+		rules[i] = strings.TrimSpace(rule)
 	}
 	return rules
 }

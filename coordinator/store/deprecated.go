@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // Evaluate judges due releases, and then leases closed ones if lease is not zero.
@@ -17,4 +18,21 @@ func (w *Writer) Evaluate(ctx context.Context, limit int, lease time.Duration, j
 		closed, err = w.ClaimUndecided(ctx, limit, lease)
 	}
 	return n, closed, err
+}
+
+// Undecide ends a lease without a decision.
+//
+// Deprecated: use [Writer.Postpone] or [Writer.Expire].
+func (w *Writer) Undecide(ctx context.Context, release attest.Digest, fence int64, reason string, again time.Time, expire, retry bool) error {
+	if expire {
+		return w.Expire(ctx, release, fence, reason, "", retry)
+	}
+	return w.Postpone(ctx, release, fence, reason, again)
+}
+
+// RefuseIndex ends a request that will not be signed.
+//
+// Deprecated: use [Writer.EndIndex].
+func (w *Writer) RefuseIndex(ctx context.Context, j coordinator.IndexJob, reason string, verdict *bus.IndexVerdict) error {
+	return w.EndIndex(ctx, j, reason, "", verdict)
 }

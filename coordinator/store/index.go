@@ -238,17 +238,18 @@ func (w *Writer) RetryIndex(ctx context.Context, j coordinator.IndexJob, reason 
 	})
 }
 
-// RefuseIndex ends a request that will not be signed. What was decided stays readable:
+// EndIndex ends a request that will not be signed. What was decided stays readable:
 // the next index follows on it.
-func (w *Writer) RefuseIndex(ctx context.Context, j coordinator.IndexJob, reason string, verdict *bus.IndexVerdict) error {
+func (w *Writer) EndIndex(ctx context.Context, j coordinator.IndexJob, reason string, code bus.Code, verdict *bus.IndexVerdict) error {
 	return w.tx(ctx, "refusing the index of request "+j.Request.Short(), func(tx pgx.Tx) error {
 		if err := indexLease(j).end(ctx, tx); err != nil {
 			return err
 		}
 		b := &pgx.Batch{}
 		exec(b, `
-			UPDATE index_progress SET state = 'refused', reason = $2, verdict = COALESCE($3, verdict), claimable_at = NULL, reads = decision IS NOT NULL
-			 WHERE request = $1`, j.Request[:], attest.CleanReason(reason), verdict)
+			UPDATE index_progress SET state = 'refused', reason = $2, codes = jsonb_build_object($2::text, $4::text),
+			       verdict = COALESCE($3, verdict), claimable_at = NULL, reads = decision IS NOT NULL
+			 WHERE request = $1`, j.Request[:], attest.CleanReason(reason), verdict, string(code))
 		exec(b, `DELETE FROM index_request_files WHERE request = $1 AND NOT (SELECT reads FROM index_progress WHERE request = $1)`, j.Request[:])
 		if err := send(ctx, tx, b); err != nil {
 			return err
@@ -269,14 +270,14 @@ func (w *Writer) Index(ctx context.Context, request attest.Digest) (*bus.IndexSt
 			                  WHERE p.state = 'waiting' AND first.state = 'waiting' AND first.suite = p.suite AND first.index = p.index
 			                    AND (first.waits_since, first.request) < (p.waits_since, p.request)
 			                  ORDER BY first.waits_since, first.request LIMIT 1), p.reason),
-			       p.verdict, q.stored_at, i.index, s.kinds, s.certificate, s.signatures, s.second_certificate, s.second_signatures
+			       COALESCE(p.codes ->> p.reason, ''), p.verdict, q.stored_at, i.index, s.kinds, s.certificate, s.signatures, s.second_certificate, s.second_signatures
 			  FROM index_requests q
 			  JOIN index_progress p ON p.request = q.digest
 			  LEFT JOIN index_decisions d ON d.digest = p.decision
 			  LEFT JOIN log_entries i ON i.leaf = d.leaf
 			  LEFT JOIN index_signed s ON s.decision = p.decision
 			 WHERE q.digest = $1`, request[:]).
-			Scan(&s.Publisher, &s.Suite, &s.Index, digest{&s.SHA256}, &s.State, &s.Reason, &s.Verdict, timestamp{&s.Requested}, &s.LogIndex,
+			Scan(&s.Publisher, &s.Suite, &s.Index, digest{&s.SHA256}, &s.State, &s.Reason, &s.Code, &s.Verdict, timestamp{&s.Requested}, &s.LogIndex,
 				&kinds, &first.certificate, &first.signatures, &second.certificate, &second.signatures)
 		return s.State != bus.IndexWaiting, err
 	})

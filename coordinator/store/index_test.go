@@ -349,10 +349,10 @@ func TestOfAnIndexOneRequestAtATimeIsInHandTheOldestFirst(t *testing.T) {
 	if ready := w.claimIndexes(time.Minute); len(ready) != 0 {
 		t.Fatal("the second is in hand beside the first")
 	}
-	testkit.Check(t, w.writer.RefuseIndex(t.Context(), j, "no", nil))
+	testkit.Check(t, w.writer.EndIndex(t.Context(), j, "no", bus.CodeLaterDate, nil))
 	w.signIndex(second)
-	if s := w.index(first); s.State != bus.IndexRefused || s.Reason != "no" {
-		t.Errorf("the first is %s: %s", s.State, s.Reason)
+	if s := w.index(first); s.State != bus.IndexRefused || s.Reason != "no" || s.Code != bus.CodeLaterDate {
+		t.Errorf("the first is %s: %s (%s)", s.State, s.Reason, s.Code)
 	}
 	// What stood in its way may be gone: requested again, it waits again.
 	w.request(randomFile(1))

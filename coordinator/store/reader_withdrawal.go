@@ -6,6 +6,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 )
 
@@ -62,6 +63,9 @@ func showWithdrawn(ctx context.Context, q querier, views ...*coordinator.View) e
 		case isLifted && v.State == coordinator.Withdrawn:
 			said := "; the admins lifted this, its files may be signed in new releases: " + why
 			v.Withdrawn, v.Reason = v.Withdrawn+said, v.Reason+said
+		}
+		if v.State == coordinator.Withdrawn { // the reason is in a person's words
+			v.Code = policy.ReasonCode{Kind: policy.ReasonOther}
 		}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -74,4 +75,37 @@ func TestWhatAdminsWithdrawOrLiftIsUnpublishedUntilACheckpointCoversIt(t *testin
 	publish("an admin's withdrawal", true)
 	testkit.Check(t, w.lift(1, withdrawal))
 	publish("its lifting", true)
+}
+
+func TestASentenceOfAnOlderReplicaHasNoCode(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	release := w.logged(1, fingerprint)[0]
+	testkit.Check(t, w.writer.RefuseJob(t.Context(), w.jobs()[0], "no"))
+	before := w.view(release).Code.Kind
+	w.count(`UPDATE releases SET explanation = 'another reason' RETURNING 1`)
+	if after := w.view(release).Code.Kind; before != policy.ReasonSignerRefuses || after != "" {
+		t.Errorf("got %q and then %q, want a code and then none", before, after)
+	}
+}
+
+func TestACodeIsUnderTheSameEmbargoAsItsSentence(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	r := w.open("hello", "1", rules{invited: operators("alpha", "beta"), threshold: 2, retries: 1})
+	w.count(`UPDATE releases SET due_at = now() RETURNING 1`)
+	testkit.Must(w.writer.EvaluateDue(t.Context(), 1, func(coordinator.Case, attest.Time) coordinator.Transition {
+		return coordinator.Transition{
+			State: coordinator.Expired, Retry: true,
+			Reason: "public", ReasonCode: policy.ReasonCode{Detail: "\f" + r.ID.String()},
+			Explanation: "secret", ExplanationCode: policy.ReasonCode{Differ: true},
+		}
+	}))
+	if got := w.view(r.ID).Code; got != (policy.ReasonCode{Detail: "\f…"}) {
+		t.Errorf("under the embargo: %+v", got)
+	}
+	testkit.Check(t, w.writer.Abandon(t.Context(), w.view(r.ID).Request, "no such suite"))
+	if got := w.view(r.ID).Code; got != (policy.ReasonCode{Differ: true, Abandoned: true}) {
+		t.Errorf("after it: %+v", got)
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
 )
@@ -269,9 +270,17 @@ func queueArtifacts(b *pgx.Batch, due []verdict) {
 // isSuperseded holds if there is a newer policy than that of release $1.
 const isSuperseded = `EXISTS (SELECT FROM openings o JOIN policies p ON p.serial > o.policy_serial WHERE o.id = $1)`
 
-// Undecide ends a lease without a decision. ErrFenced if it was lost before.
-func (w *Writer) Undecide(ctx context.Context, release attest.Digest, fence int64, reason string, again time.Time, expire, retry bool) error {
-	reason = attest.CleanReason(reason)
+// Postpone ends a lease without a decision, until the next try. ErrFenced if it was lost before.
+func (w *Writer) Postpone(ctx context.Context, release attest.Digest, fence int64, reason string, again time.Time) error {
+	return w.mark(ctx, "ending the lease of release "+release.Short(), func(tx pgx.Tx) error {
+		return fenced(tx.QueryRow(ctx, `
+			UPDATE releases SET reason = $3, claimable_at = $4 WHERE id = $1 AND fence = $2 AND claimable_at IS NOT NULL RETURNING id`,
+			release[:], fence, attest.CleanReason(reason), again).Scan(nil))
+	})
+}
+
+// Expire ends a leased release without a decision. ErrFenced if the lease was lost before.
+func (w *Writer) Expire(ctx context.Context, release attest.Digest, fence int64, reason string, kind policy.ReasonKind, retry bool) error {
 	return w.mark(ctx, "ending the lease of release "+release.Short(), func(tx pgx.Tx) error {
 		var superseded bool
 		if err := tx.QueryRow(ctx, `
@@ -279,12 +288,8 @@ func (w *Writer) Undecide(ctx context.Context, release attest.Digest, fence int6
 			  FROM releases WHERE id = $1 AND fence = $2 AND claimable_at IS NOT NULL FOR NO KEY UPDATE`, release[:], fence).Scan(&superseded); err != nil {
 			return fenced(err)
 		}
-		if !expire {
-			_, err := tx.Exec(ctx, `UPDATE releases SET reason = $2, claimable_at = $3 WHERE id = $1`, release[:], reason, again)
-			return err
-		}
 		end := transitions{{release: release, Transition: coordinator.Transition{
-			State: coordinator.Expired, Reason: reason, Retry: retry, PolicyEnded: superseded,
+			State: coordinator.Expired, Reason: attest.CleanReason(reason), ReasonCode: policy.ReasonCode{Kind: kind}, Retry: retry, PolicyEnded: superseded,
 		}}}
 		return end.apply(ctx, tx)
 	})

@@ -91,6 +91,10 @@ type move struct {
 
 type transitions []move
 
+// reasonCodes are the codes of a release by their sentences. So whoever writes only a sentence, as
+// older replicas do, leaves no wrong code beside it.
+type reasonCodes map[string]policy.ReasonCode
+
 // apply writes transitions set by set. The releases are locked.
 func (ts transitions) apply(ctx context.Context, tx pgx.Tx) error {
 	if len(ts) == 0 {
@@ -100,11 +104,14 @@ func (ts transitions) apply(ctx context.Context, tx pgx.Tx) error {
 	states, reasons, explanations := make([]string, len(ts)), make([]string, len(ts)), make([]string, len(ts))
 	due, next, views := make([]*time.Time, len(ts)), make([]*time.Time, len(ts)), make([]*string, len(ts))
 	ended, retry, excused := make([]bool, len(ts)), make([]bool, len(ts)), make([]bool, len(ts))
+	codes := make([]reasonCodes, len(ts))
 	var topics topicSet
 	for i, t := range ts {
 		ids[i], states[i], reasons[i], views[i] = t.release[:], string(t.State), t.Reason, arrayOf(t.Views)
+		codes[i] = reasonCodes{t.Reason: t.ReasonCode}
 		if t.Close || t.State == coordinator.Conflict || t.State == coordinator.Expired {
 			explanations[i] = t.Explanation
+			codes[i][t.Explanation] = t.ExplanationCode
 		}
 		switch {
 		case t.Close:
@@ -124,15 +131,15 @@ func (ts transitions) apply(ctx context.Context, tx pgx.Tx) error {
 	b := &pgx.Batch{}
 	exec(b, `
 		UPDATE releases r
-		   SET state = u.state, reason = u.reason, explanation = u.explanation, views = COALESCE(u.views::text[], r.views),
+		   SET state = u.state, reason = u.reason, explanation = u.explanation, codes = u.codes, views = COALESCE(u.views::text[], r.views),
 		       due_at = CASE WHEN u.set_digest IS NULL AND NOT u.ended THEN GREATEST(u.due, now() + interval '1 second') END,
 		       closed_at = CASE WHEN u.set_digest IS NOT NULL THEN now() ELSE r.closed_at END,
 		       agreed_set = COALESCE(u.set_digest, r.agreed_set),
 		       claimable_at = CASE WHEN u.set_digest IS NOT NULL THEN now() END,
 		       ended_at = CASE WHEN u.ended THEN now() END
-		  FROM unnest($1::bytea[], $2::text[], $3::text[], $4::timestamptz[], $5::bytea[], $6::boolean[], $7::text[], $8::text[])
-		           AS u (id, state, reason, due, set_digest, ended, explanation, views)
-		 WHERE r.id = u.id`, ids, states, reasons, due, sets, ended, explanations, views)
+		  FROM unnest($1::bytea[], $2::text[], $3::text[], $4::timestamptz[], $5::bytea[], $6::boolean[], $7::text[], $8::text[], $9::jsonb[])
+		           AS u (id, state, reason, due, set_digest, ended, explanation, views, codes)
+		 WHERE r.id = u.id`, ids, states, reasons, due, sets, ended, explanations, views, codes)
 	exec(b, `
 		UPDATE request_progress p SET wanted = u.again AND NOT p.withdrawn, open = u.again AND NOT p.withdrawn, next_at = u.next
 		  FROM (SELECT o.request, o.attempt, e.retry AND (o.attempt <= o.retries OR e.excused AND o.attempt < $6) AS again, e.next

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 )
 
@@ -177,6 +178,7 @@ func (w *Writer) RefuseJob(ctx context.Context, j coordinator.Job, reason string
 		}
 		end := transitions{{release: j.Release, Transition: coordinator.Transition{
 			State: coordinator.Expired, Reason: reason, Explanation: reason, Retry: superseded, PolicyEnded: superseded,
+			ExplanationCode: policy.ReasonCode{Kind: policy.ReasonSignerRefuses},
 		}}}
 		if err := end.apply(ctx, tx); err != nil {
 			return err

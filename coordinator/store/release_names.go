@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 )
 
@@ -45,8 +46,9 @@ type problem struct {
 func (p problem) transition(now attest.Time) coordinator.Transition {
 	if p.bound {
 		return coordinator.Transition{
-			State:  coordinator.Conflict,
-			Reason: fmt.Sprintf("agreed, but %s%s", p.why, p.advice),
+			State:      coordinator.Conflict,
+			Reason:     fmt.Sprintf("agreed, but %s%s", p.why, p.advice),
+			ReasonCode: policy.ReasonCode{Kind: policy.ReasonFileBlocked},
 		}
 	}
 	return coordinator.Transition{

@@ -45,18 +45,21 @@ func (w *Writer) Reword(ctx context.Context, limit int, judge func(coordinator.C
 			return err
 		}
 		views, explanations := make([]*string, n), make([]*string, n)
+		codes := make([]reasonCodes, n)
 		for i, s := range found {
 			t := judge(cases[i], attest.At(s.at))
 			views[i] = arrayOf(t.Views)
 			if t.Close && s.closed && s.state != coordinator.Expired || !t.Close && t.State == s.state {
 				explanations[i] = &t.Explanation
+				codes[i] = reasonCodes{t.Explanation: t.ExplanationCode}
 			}
 		}
 		_, err = tx.Exec(ctx, `
 			UPDATE releases r
-			   SET reword_at = NULL, views = COALESCE(u.views::text[], r.views), explanation = COALESCE(u.explanation, r.explanation)
-			  FROM unnest($1::bytea[], $2::text[], $3::text[]) AS u (id, views, explanation)
-			 WHERE r.id = u.id`, column(ids), views, explanations)
+			   SET reword_at = NULL, views = COALESCE(u.views::text[], r.views), explanation = COALESCE(u.explanation, r.explanation),
+			       codes = CASE WHEN u.explanation IS NULL THEN r.codes ELSE jsonb_build_object(r.reason, r.codes -> r.reason) || u.codes END
+			  FROM unnest($1::bytea[], $2::text[], $3::text[], $4::jsonb[]) AS u (id, views, explanation, codes)
+			 WHERE r.id = u.id`, column(ids), views, explanations, codes)
 		return err
 	})
 	if err != nil {

@@ -375,3 +375,19 @@ func TestQuestionsAreRepeatedWhileNobodyAnswers(t *testing.T) {
 		t.Errorf("a question that was asked too early: %v", err)
 	}
 }
+
+func TestCodesAreSentOnlyToThoseWhoAskForThem(t *testing.T) {
+	t.Parallel()
+	h := startHouse(t)
+	serveAPI(t, h, one, &fakeAPI{status: func(context.Context, bus.StatusRequest) bus.StatusReply {
+		return bus.StatusReply{Differences: &bus.Differences{}, CauseCode: bus.CodeOther}
+	}})
+	p := h.Connect(t, press)
+	if d, err := p.Differences(within(t), digestOf("x")); err != nil || d.CauseCode != bus.CodeOther {
+		t.Errorf("got %+v, %v; want a code", d, err)
+	}
+	m, err := p.Raw().RequestWithContext(within(t), "api.v1.status", []byte(`{"release":"`+digestOf("x").String()+`"}`))
+	if err != nil || strings.Contains(string(m.Data), "causeCode") {
+		t.Errorf("without the header: got %+v, %v; want no code", m, err)
+	}
+}

@@ -24,6 +24,9 @@ type Differences struct {
 	// lower case, with commands between backquotes and no final period.
 	Cause  string `json:"cause,omitzero"`
 	Advice string `json:"advice,omitzero"`
+	// CauseCode is the diffoscope.Kind of Cause, or [CodeOther]. It is sent in the [StatusReply],
+	// because commands and the dashboard print this struct.
+	CauseCode Code `json:"-"`
 	// RetryUseless is true if the same request would end in the same way again.
 	RetryUseless bool `json:"retryUseless,omitzero"`
 	// Pending is true while a comparison is expected soon.
@@ -58,6 +61,9 @@ func (c *Conn) Differences(ctx context.Context, release attest.Digest) (*Differe
 	}
 	if KindOf(err) == KindInvalid {
 		err = nil
+	}
+	if reply.Differences != nil {
+		reply.Differences.CauseCode = reply.CauseCode
 	}
 	return reply.Differences, err
 }

@@ -25,6 +25,7 @@ const (
 type Error struct {
 	Kind    Kind   `json:"kind"`
 	Message string `json:"message"`
+	Code    Code   `json:"code,omitempty"`
 }
 
 // Error implements error.

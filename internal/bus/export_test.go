@@ -49,6 +49,6 @@ func cell(subjects []string) string {
 // any if it is empty, answers to a reply subject.
 func Answerable(asker Role, reply string) bool { return (&endpoint{asker: asker}).answerable(reply) }
 
-// Encode and Decode are how a message comes to its bytes and back.
-func Encode(m any) ([]byte, error)    { return encode(m, MaxMessage) }
+// Encode and Decode are how a message comes to its bytes and back, for a party that asks for no codes.
+func Encode(m any) ([]byte, error)    { return encode(m, MaxMessage, withoutCodes) }
 func Decode(data []byte, m any) error { return decode(data, MaxMessage, m) }

@@ -1,6 +1,9 @@
 package bus
 
-import "github.com/reprosign/reprosign/attest"
+import (
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+)
 
 // Every message is JSON with exactly the members below. Messages are not
 // signed: what matters in them are envelopes, and those are.
@@ -224,6 +227,7 @@ type StatusReply struct {
 	Evidence    []byte           `json:"evidence,omitzero"`    // the bundle's bytes
 	Task        *Task            `json:"task,omitzero"`        // if it was asked for
 	Differences *Differences     `json:"differences,omitzero"` // if it was asked for
+	CauseCode   Code             `json:"causeCode,omitempty"`  // that of Differences
 	Dashboard   string           `json:"dashboard,omitzero"`   // if it was asked for, and the coordinator knows it
 	Index       *IndexStatus     `json:"index,omitzero"`       // if it was asked for
 	Approved    *ApprovedStatus  `json:"approved,omitzero"`    // if it was asked for
@@ -237,28 +241,29 @@ type StatusReply struct {
 
 // ReleaseStatus is what anybody on the bus may know of a release.
 type ReleaseStatus struct {
-	Release      attest.Digest    `json:"release"`
-	Request      attest.Digest    `json:"request"`
-	Attempt      int              `json:"attempt"`
-	Newest       attest.Digest    `json:"newest"` // the newest attempt at the same request
-	Suite        string           `json:"suite"`
-	Source       string           `json:"source"`
-	Version      string           `json:"version"`
-	Architecture string           `json:"architecture"`
-	State        string           `json:"state"`
-	Final        bool             `json:"final"`  // no later state and no further attempt will come
-	Reason       string           `json:"reason"` // one sentence: why it is in this state
-	PolicySerial uint64           `json:"policySerial"`
-	Policy       attest.Digest    `json:"policy"`
-	Threshold    int              `json:"threshold"`
-	Operators    int              `json:"operators"`
-	Ground       string           `json:"ground,omitzero"`
-	Opened       attest.Time      `json:"opened"`
-	Deadline     attest.Time      `json:"deadline"`
-	Votes        []VoteStatus     `json:"votes"`
-	Artifacts    []ArtifactStatus `json:"artifacts,omitzero"`
-	LogIndex     *int64           `json:"logIndex,omitzero"`
-	TreeSize     int64            `json:"treeSize,omitzero"`
+	Release      attest.Digest     `json:"release"`
+	Request      attest.Digest     `json:"request"`
+	Attempt      int               `json:"attempt"`
+	Newest       attest.Digest     `json:"newest"` // the newest attempt at the same request
+	Suite        string            `json:"suite"`
+	Source       string            `json:"source"`
+	Version      string            `json:"version"`
+	Architecture string            `json:"architecture"`
+	State        string            `json:"state"`
+	Final        bool              `json:"final"`  // no later state and no further attempt will come
+	Reason       string            `json:"reason"` // one sentence: why it is in this state
+	Code         policy.ReasonCode `json:"code,omitzero,omitempty"`
+	PolicySerial uint64            `json:"policySerial"`
+	Policy       attest.Digest     `json:"policy"`
+	Threshold    int               `json:"threshold"`
+	Operators    int               `json:"operators"`
+	Ground       string            `json:"ground,omitzero"`
+	Opened       attest.Time       `json:"opened"`
+	Deadline     attest.Time       `json:"deadline"`
+	Votes        []VoteStatus      `json:"votes"`
+	Artifacts    []ArtifactStatus  `json:"artifacts,omitzero"`
+	LogIndex     *int64            `json:"logIndex,omitzero"`
+	TreeSize     int64             `json:"treeSize,omitzero"`
 }
 
 // VoteStatus is one rebuilder's view of a release: pending, reported (it has

@@ -113,7 +113,8 @@ type IndexStatus struct {
 	Index      string            `json:"index"`
 	SHA256     attest.Digest     `json:"sha256"`
 	State      string            `json:"state"`
-	Reason     string            `json:"reason"` // why it is in this state, in one sentence
+	Reason     string            `json:"reason"`         // why it is in this state, in one sentence
+	Code       Code              `json:"code,omitempty"` // of a refusal
 	Verdict    *IndexVerdict     `json:"verdict,omitzero"`
 	Requested  attest.Time       `json:"requested"`
 	LogIndex   *int64            `json:"logIndex,omitzero"` // of the decision

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/go-json-experiment/json"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/micro"
 )
@@ -51,6 +52,7 @@ type service struct {
 type request struct {
 	subject, reply string
 	reconnects     uint64 // of the connection, when it was received
+	codes          bool   // the sender has asked for them
 }
 
 // begin runs do beside others, unless the service has ended.
@@ -73,14 +75,14 @@ func (s *service) end() {
 }
 
 // receiver returns the function that takes the requests of an endpoint.
-func (s *service) receiver(e endpoint) func(subject, reply string, data []byte) {
+func (s *service) receiver(e endpoint) func(subject, reply string, header nats.Header, data []byte) {
 	house, guests := make(chan struct{}, e.atOnce), make(chan struct{}, e.guests)
-	return func(subject, reply string, data []byte) {
+	return func(subject, reply string, header nats.Header, data []byte) {
 		s.conn.metrics.count(received, subject, len(data))
 		if !e.answerable(reply) {
 			return
 		}
-		r := request{subject, reply, s.conn.nc.Stats().Reconnects}
+		r := request{subject, reply, s.conn.nc.Stats().Reconnects, header.Get(codesHeader) != ""}
 		slots := house
 		if e.guests > 0 && fromOutside(reply) {
 			slots = guests
@@ -137,7 +139,11 @@ func (s *service) answer(e endpoint, r request, data []byte) {
 	ctx, cancel := context.WithTimeout(s.ctx, e.time)
 	defer cancel()
 	value, problem := s.protect(ctx, e, r.subject, data)
-	answer, err := encode(value, MaxMessage)
+	var options []json.Options
+	if !r.codes {
+		options = append(options, withoutCodes)
+	}
+	answer, err := encode(value, MaxMessage, options...)
 	if err != nil {
 		problem = Errorf(KindInternal, "internal error in the service; see its log")
 		if len(answer) > MaxMessage {
@@ -225,7 +231,7 @@ func (c *Conn) serveQueue(ctx context.Context, queue string, endpoints []endpoin
 	defer s.end()
 	for _, e := range endpoints {
 		receive := s.receiver(e)
-		sub, err := c.nc.QueueSubscribe(e.subject, queue, func(m *nats.Msg) { receive(m.Subject, m.Reply, m.Data) })
+		sub, err := c.nc.QueueSubscribe(e.subject, queue, func(m *nats.Msg) { receive(m.Subject, m.Reply, m.Header, m.Data) })
 		if err != nil {
 			return c.explain(ctx, err, "serving %s", e.subject)
 		}
@@ -256,7 +262,7 @@ func (c *Conn) serveMicro(ctx context.Context, config micro.Config, endpoints []
 		receive := s.receiver(e)
 		// Answers are sent by the service itself: micro's Request may not be
 		// used after its handler has returned.
-		handle := micro.HandlerFunc(func(r micro.Request) { receive(r.Subject(), r.Reply(), r.Data()) })
+		handle := micro.HandlerFunc(func(r micro.Request) { receive(r.Subject(), r.Reply(), nats.Header(r.Headers()), r.Data()) })
 		if err := service.AddEndpoint(e.name, handle, micro.WithEndpointSubject(e.subject)); err != nil {
 			return fmt.Errorf("serving %s: %w", e.subject, err)
 		}

@@ -8,8 +8,8 @@ var (
 )
 
 // encode writes a message of at most limit bytes.
-func encode(v any, limit int) ([]byte, error) {
-	data, err := json.Marshal(v, deterministic)
+func encode(v any, limit int, options ...json.Options) ([]byte, error) {
+	data, err := json.Marshal(v, append(options, deterministic)...)
 	if err != nil {
 		return nil, failed(err, KindInvalid, "encoding a message")
 	}

@@ -3,10 +3,10 @@ package publisher
 import (
 	"errors"
 	"fmt"
-	"regexp"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 var (
@@ -38,11 +38,10 @@ func IsRefusal(err error) bool {
 	return bus.Answered(err) && (kind == bus.KindDenied || kind == bus.KindInvalid || kind == bus.KindConflict)
 }
 
-// whoAsked begins a refusal that a coordinator passes on from the signer.
-var whoAsked = regexp.MustCompile(`^(asking [^:]+: )+`)
-
-// WithoutAskers returns the cause of a refusal, without who passed it on.
-func WithoutAskers(reason string) string { return whoAsked.ReplaceAllString(reason, "") }
+// refusalOf returns why an index is refused, with its code.
+func refusalOf(s *bus.IndexStatus) error {
+	return &bus.Error{Kind: bus.KindDenied, Message: reason.WithoutAskers(s.Reason), Code: s.Code}
+}
 
 // AdviseRetry adds what a publisher can do if a server did not answer in time.
 func AdviseRetry(err error) error {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -16,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 // signersOf returns the fingerprints of the certificates that sign an index under the newest
@@ -119,7 +119,7 @@ func (q *indexRequest) needsRenewal(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if status != nil && status.State == bus.IndexRefused && status.LogIndex != nil && strings.HasSuffix(status.Reason, indexformat.LaterDate) {
+	if status != nil && status.State == bus.IndexRefused && status.LogIndex != nil && reason.OfError(refusalOf(status)) == bus.CodeLaterDate {
 		return neverSigned, nil
 	}
 	bundle, err := q.evidenceSoFar(ctx, status)

@@ -126,7 +126,7 @@ func (q *indexRequest) await(ctx context.Context) (*bus.IndexStatus, error) {
 	case refusesPackages(status):
 		return status, q.listsRefused(status.Verdict)
 	}
-	return status, refusedf("%v is refused: %s", q.as, WithoutAskers(status.Reason))
+	return status, refusedf("%v is refused: %w", q.as, refusalOf(status))
 }
 
 // resume is decide for a request that may have been made before. It takes a signature that is

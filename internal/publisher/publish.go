@@ -18,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 // maxAhead is how far the date of an index may lie in the future: apt takes one of up to
@@ -83,11 +84,10 @@ func (c *Client) Publish(ctx context.Context, p Publication) (result *IndexResul
 			return nil, err
 		}
 		signed, err := q.finish(ctx, r, p.Dir, func(*filesDatabase) (*bus.IndexStatus, error) { return q.decide(ctx, c.AwaitPackages) })
-		if again || !errors.Is(err, ErrRefused) || !strings.HasSuffix(err.Error(), indexformat.LaterDate) {
+		if again || !errors.Is(err, ErrRefused) || reason.OfError(err) != bus.CodeLaterDate {
 			return signed, err
 		}
-		// The status of a request has only its text to tell this refusal from others. finish has
-		// waited for the next second.
+		// finish has waited for the next second.
 		c.Progress.Warnf("another run or directory has published %v with this Date or a later one, or the policy has changed; retrying", t.Name())
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
@@ -43,6 +44,8 @@ type Release struct {
 	Cause       string           `json:"cause,omitzero"` // the likely one, in a sentence, if files differ
 	Page        string           `json:"page,omitzero"`  // URL on the dashboard
 	Differences *bus.Differences `json:"-"`
+
+	Code policy.ReasonCode `json:"-"` // of Reason; its texts are not cleaned
 }
 
 // Policy is the policy of a release, under which N of M operators must agree.
@@ -90,7 +93,7 @@ func Describe(r *bus.ReleaseStatus) *Release {
 		Schema: "reprosign/release/v1", Release: r.Release, Request: r.Request, Attempt: r.Attempt, Newest: r.Newest,
 		Suite: words.Plain(r.Suite), Source: words.Plain(r.Source), Version: words.Plain(r.Version), Architecture: words.Plain(r.Architecture),
 		Policy: Policy{r.PolicySerial, r.Policy, r.Threshold, r.Operators},
-		State:  words.Plain(r.State), Final: r.Final, Ground: words.Plain(r.Ground), Reason: words.Plain(r.Reason),
+		State:  words.Plain(r.State), Final: r.Final, Ground: words.Plain(r.Ground), Reason: words.Plain(r.Reason), Code: r.Code,
 		Opened: r.Opened, Deadline: r.Deadline,
 		Votes: []Vote{}, Artifacts: []Artifact{},
 	}
@@ -131,7 +134,7 @@ func (d *Release) Advice() string {
 	case d.State == "withdrawn":
 		return "a withdrawn release cannot be retried; submit another version"
 	case d.Final:
-		return strings.ReplaceAll(reason.Ended{Release: d.Release, Reason: d.Reason, Git: d.Git != nil, Differences: d.Differences}.NextStep(), "`", "")
+		return strings.ReplaceAll(reason.Ended{Release: d.Release, Reason: d.Reason, Code: d.Code, Git: d.Git != nil, Differences: d.Differences}.NextStep(), "`", "")
 	case d.State == "expired":
 		return fmt.Sprintf("another attempt follows; reprosign wait %v waits for it", d.Release)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// Kind is what differs. Kinds are stored, so their values must not change.
+// Kind is what differs. Kinds are stored and sent, so their values must not change.
 type Kind string
 
 // The kinds that are recognised. The empty one stands for anything else.
@@ -76,17 +76,6 @@ func CauseOf(text []byte, o Options) Cause {
 		sentence += " There are other differences in " + some(others) + "."
 	}
 	return Cause{Sentence: attest.CleanReason(sentence + r.caveat()), Kind: found[0]}
-}
-
-// KindOf returns the [Cause].Kind that belongs to a sentence. Only the sentence is sent to publishers.
-func KindOf(sentence string) Kind {
-	sentence = strings.TrimPrefix(strings.ToLower(sentence), "only ")
-	for _, k := range kinds {
-		if strings.HasPrefix(sentence, string(k)) {
-			return k
-		}
-	}
-	return ""
 }
 
 func subject(found []Kind, only bool) string {

@@ -59,9 +59,6 @@ func TestTheCauseIsNamedWhereDiffoscopeShowsIt(t *testing.T) {
 		if got := diffoscope.CauseOf([]byte(recorded(t, name)), diffoscope.Options{Published: true}); got.Kind != want.kind || !strings.HasPrefix(got.Sentence, want.begins) {
 			t.Errorf("%s: got %+v, want %+v", name, got, want)
 		}
-		if got := diffoscope.KindOf(want.begins); got != want.kind {
-			t.Errorf("%s: its sentence has the kind %q, want %q", name, got, want.kind)
-		}
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 // Signing says where the approved file or tag is.
@@ -218,7 +219,7 @@ func (q *request) await(ctx context.Context) error {
 
 // refused returns a refusal of the coordinator or the signer.
 func (q *request) refused(cause error) error {
-	return q.approval.refusal(errors.New(publisher.WithoutAskers(cause.Error())))
+	return q.approval.refusal(errors.New(reason.WithoutAskers(cause.Error())))
 }
 
 // checkAbout refuses valid evidence that does not answer this approval. That of an earlier approval

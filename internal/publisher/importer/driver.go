@@ -5,16 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
-	"github.com/reprosign/reprosign/internal/format/diffoscope"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 // driver requests a published package in another way after a conflict. Each try claims the
@@ -120,22 +119,10 @@ func (d *driver) submit(ctx context.Context, r publisher.Request, replaces attes
 // rebuilders got different files, a person must look at it, and another try would hide that.
 // No other way to build helps against a date.
 func worthAnotherTry(d *bus.Differences) bool {
-	if d == nil || slices.ContainsFunc(d.Files, disputed) || likelyKind(d) == diffoscope.Date {
+	if d == nil || slices.ContainsFunc(d.Files, disputed) || reason.DateDiffers(d) {
 		return false
 	}
 	return len(d.Files) > 0 || slices.ContainsFunc(d.Builds, func(b bus.BuildOf) bool { return b.Outcome == attest.BuildFailed })
-}
-
-// likelyKind returns the kind of the cause that is shown to the user, or the empty one.
-func likelyKind(d *bus.Differences) diffoscope.Kind {
-	for _, f := range d.Files {
-		for _, c := range f.Comparisons {
-			if c.Cause != "" && strings.Contains(d.Cause, c.Cause) {
-				return diffoscope.KindOf(c.Cause)
-			}
-		}
-	}
-	return ""
 }
 
 // disputed reports whether the rebuilders got several results for a file. Not getting it is one.

@@ -43,4 +43,7 @@ func TestNoFurtherTryFollowsIfTheLikelyCauseIsADate(t *testing.T) {
 			t.Errorf("%q: got %v, want %v", likely, got, want)
 		}
 	}
+	if worthAnotherTry(&bus.Differences{Files: files, Cause: "reworded", CauseCode: "a date"}) {
+		t.Error("the code of a date is ignored")
+	}
 }

@@ -12,10 +12,10 @@ import (
 // maxAhead is how much later than its decision an index may be dated.
 const maxAhead = 5 * time.Minute
 
-// LaterDate ends a refusal that the same packages in a later file avoid: of a Date that is not
+// ErrLaterDate ends a refusal that the same packages in a later file avoid: of a Date that is not
 // later than that of the previous index, or of a decision that a change of the policy has outdated.
-// Publishers of all versions recognise the refusal by this text, so it must not change.
-const LaterDate = "write the index again, with a later Date"
+// Released publishers get no code, and recognise the refusal by this text.
+var ErrLaterDate = errors.New("write the index again, with a later Date")
 
 // Dates are the fields Date and Valid-Until of an index. Each is zero if it is missing.
 type Dates struct{ Date, ValidUntil time.Time }
@@ -74,7 +74,7 @@ func (f *Format) CheckNewDates(d Dates, rules *policy.Index, now, previous attes
 	}
 	switch date, until := d.Recorded(); {
 	case date <= previous:
-		return fmt.Errorf("its Date is %v, the one before it has %v; %s", date, previous, LaterDate)
+		return fmt.Errorf("its Date is %v, the one before it has %v; %w", date, previous, ErrLaterDate)
 	case !d.ValidUntil.IsZero() && until <= now:
 		return fmt.Errorf("it was valid until %v and has expired; write the index again", until)
 	}

@@ -34,7 +34,7 @@ func TestDatesPassUpToTheirLimits(t *testing.T) {
 		"a year":               {format: &apt, date: at(0), until: at(year)},
 		"more than a year":     {format: &apt, date: at(0), until: at(year + 1), why: "at most"},
 		"after the previous":   {format: &apt, date: at(0), previous: now - 1},
-		"same as the previous": {format: &apt, date: at(0), previous: now, why: LaterDate, signerOnly: true},
+		"same as the previous": {format: &apt, date: at(0), previous: now, why: ErrLaterDate.Error(), signerOnly: true},
 		"about to expire":      {format: &apt, date: at(-1), until: at(1)},
 		"expired":              {format: &apt, date: at(-1), until: at(0), why: "expired", signerOnly: true},
 		"end of zero seconds":  {format: &apt, date: at(0), until: epoch, why: "expired", signerOnly: true},

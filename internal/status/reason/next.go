@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
@@ -14,51 +15,42 @@ import (
 type Ended struct {
 	Release     attest.Digest
 	Reason      string
+	Code        policy.ReasonCode
 	Git         bool             // it is built from a Git tag
 	Differences *bus.Differences // nil if they are not known
 }
 
-// Causes in the clause about operators that built nothing, and the clause about a request that
-// the policy no longer admits.
-const (
-	causeContradiction = "source or files are not what the request says"
-	causeLookalike     = "a client would take a built file for"
-	causeDownload      = "a download failed"
-	clauseNoAttempt    = "; no further attempt: "
-)
-
 // NextStep says what helps. It names reprosign retry only where the same request can end
 // differently. Commands are between backquotes, and there is no final period.
 func (e Ended) NextStep() string {
-	begins := func(words string) bool { return strings.HasPrefix(e.Reason, words) }
-	_, cause := failure(e.Reason)
+	code := ofRelease(e.Reason, e.Code)
 	found := cmp.Or(e.Differences, &bus.Differences{})
 	switch {
-	case begins(headRefused), strings.Contains(e.Reason, clauseNoAttempt):
+	case code.Kind == policy.ReasonNotAdmitted, code.Abandoned:
 		return "change the request, or have the admins change the policy, as the reason says; then submit it again"
-	case begins(NotSigned):
+	case code.Kind == policy.ReasonSignerRefuses:
 		return "do what the reason says; if the source stays the same, then submit it with `--again`, or use " + e.retry()
-	case begins(headSuite), begins(headTaken):
+	case code.Kind == policy.ReasonSuiteRefuses, code.Kind == policy.ReasonFileBlocked:
 		return "these files cannot be signed in this suite; change what the reason names, and submit that"
-	case begins(headClaimed):
+	case code.Kind == policy.ReasonClaimDiffers:
 		return "compare your files with " + e.rebuilt() + "; then submit it again with the right files, or without a claim"
 	case found.Advice != "":
 		return strings.TrimSuffix(found.Advice, ".")
-	case begins(headPublished):
+	case code.Kind == policy.ReasonPublishedDiffers:
 		return "the same request would give the same files again; submit the .buildinfo of the published file if another environment was used, or else " + e.newVersion()
-	case differs.MatchString(e.Reason) && found.RetryUseless:
+	case code.Differ && found.RetryUseless:
 		return "the build is not reproducible; " + e.newVersion()
-	case differs.MatchString(e.Reason):
+	case code.Differ:
 		return fmt.Sprintf("if the build is not reproducible, %s; if a rebuilder was at fault, have its operator fix that, then the publisher can use %s", e.newVersion(), e.retry())
-	case cause == causeContradiction:
+	case code.Cause == attest.CauseContradiction:
 		return "correct the name, version or architecture in the request or in the source, and submit that"
-	case strings.HasPrefix(cause, causeLookalike):
+	case code.Cause == attest.CauseLookalike:
 		return "change the built file as the report says: " + e.newVersion()
 	case e.BuildFailed():
 		return e.whyFailed() + "; fix the source or the recipe, and submit that"
 	case found.RetryUseless:
 		return "the same request would end in the same way; change what the reason names, and submit that"
-	case strings.HasPrefix(cause, causeDownload) && isGone(cause):
+	case isGone(firstClause(code.Download)):
 		return "the file is not at its URL; submit it again with a URL that has the file"
 	}
 	return "fix the cause; then its publisher can use " + e.retry()
@@ -66,8 +58,8 @@ func (e Ended) NextStep() string {
 
 // BuildFailed reports whether the release ended because its build failed, and nobody could build it.
 func (e Ended) BuildFailed() bool {
-	what, _ := failure(e.Reason)
-	return strings.HasPrefix(e.Reason, headOutOfReach) && what == "failed to build" &&
+	code := ofRelease(e.Reason, e.Code)
+	return code.Kind == policy.ReasonOutOfReach && code.Failure == attest.BuildFailed &&
 		(e.Differences == nil || !slices.ContainsFunc(e.Differences.Builds, built))
 }
 
@@ -84,11 +76,6 @@ func NoDownloads(files []bus.DifferingFile) string {
 }
 
 func built(b bus.BuildOf) bool { return b.Outcome == attest.Built }
-
-// isGone reports whether every server said that it does not have the file.
-func isGone(cause string) bool {
-	return strings.HasSuffix(cause, ": HTTP status 404") || strings.HasSuffix(cause, ": HTTP status 410")
-}
 
 func (e Ended) retry() string { return fmt.Sprintf("`reprosign retry %v`", e.Release) }
 

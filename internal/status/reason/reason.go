@@ -1,56 +1,24 @@
-// Package reason reads the sentence in which a coordinator says why a release is in its state. It
-// gives the short form for lists, and the next step for a release that ended unsigned.
+// Package reason interprets why a release or an index is not signed. It gives the short form for
+// lists, and the next step for a release that ended unsigned.
 //
-// The sentence is all that every version of a coordinator stores and sends, so its clauses are
-// recognised by their words. The tests of the dashboard give it those of real releases. Nothing here
-// has a part in a decision, and a sentence that is not recognised gets general answers.
+// It goes by the code beside a sentence. Only prose.go reads words, where no code came. Nothing
+// here has a part in the signer's decisions, and an unknown code gets general answers.
 package reason
 
 import (
-	"regexp"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 )
 
 // MaxShort is the most characters that [Short] returns.
 const MaxShort = 60
 
-// NotSigned begins the reason of a release on which the operators agreed, and that the signer did not sign.
-const NotSigned = "the signer does not sign it: "
-
-// How sentences begin.
-const (
-	headPublished  = "a rebuilt file differs from the published one"
-	headClaimed    = "a rebuilt file differs from the one that the publisher built"
-	headRefused    = "the policy does not admit this release"
-	headSuite      = `suite "`
-	headTaken      = "agreed, but "
-	headWithdrawn  = "withdrawn: "
-	headDeadline   = "the deadline of "
-	headOutOfReach = "at most "
-	headAttempt    = "in this attempt "
-)
-
-var (
-	// failed matches the clause about operators that built nothing: what happened, and its cause.
-	failed = regexp.MustCompile(`; [^;:(]+ (failed to build|timed out|could not build)(?:: ([^;(]+))?`)
-	// differs matches the clause about operators that built other files.
-	differs = regexp.MustCompile(`; [^;:(]+ differs?(?:$|[;,]| from )`)
-	// agree matches a sentence that begins with enough operators who agree.
-	agree = regexp.MustCompile(`^\d+ of \d+ operators? agrees?(?:$|;|, but)`)
-)
-
 // Short returns what matters most of a reason, as one line of at most [MaxShort] characters.
-func Short(text string) string {
-	line := essence(text)
-	if download, ok := strings.CutPrefix(line, causeDownload+": "); ok {
-		// What the server answered matters more than the end of a long name.
-		if file, answer, ok := strings.Cut(download, ": "); ok {
-			answer = cut(answer, MaxShort/2)
-			return cut(file, MaxShort-utf8.RuneCountInString(answer)-len(": ")) + ": " + answer
-		}
-	}
-	return cut(line, MaxShort)
+func Short(text string, code policy.ReasonCode) string {
+	return cut(essence(text, ofRelease(text, code)), MaxShort)
 }
 
 // cut returns at most n characters of a text. The last one is an ellipsis if some are missing.
@@ -61,44 +29,50 @@ func cut(text string, n int) string {
 	return text
 }
 
-func essence(text string) string {
+var shortForms = map[policy.ReasonKind]string{
+	policy.ReasonPublishedDiffers: "differs from the published file",
+	policy.ReasonClaimDiffers:     "differs from the publisher's file",
+	policy.ReasonNotAdmitted:      "the policy does not admit it",
+	policy.ReasonSignerRefuses:    "the signer does not sign it",
+	policy.ReasonSuiteRefuses:     "the suite does not admit the built files",
+}
+
+func essence(text string, code policy.ReasonCode) string {
 	head, _, _ := strings.Cut(text, "; ")
-	begins := func(words string) bool { return strings.HasPrefix(text, words) }
 	switch {
-	case begins(headPublished):
-		return "differs from the published file"
-	case begins(headClaimed):
-		return "differs from the publisher's file"
-	case begins(headRefused):
-		return "the policy does not admit it"
-	case begins(NotSigned):
-		return "the signer does not sign it"
-	case begins(headSuite):
-		return "the suite does not admit the built files"
-	case begins(headWithdrawn), begins(headTaken), agree.MatchString(text):
+	case shortForms[code.Kind] != "":
+		return shortForms[code.Kind]
+	case code.Kind == policy.ReasonFileBlocked, code.Kind == policy.ReasonEnoughAgree:
 		return head
-	case differs.MatchString(text):
+	case code.Differ:
 		return "the builds differ"
-	}
-	switch what, cause := failure(text); {
-	case cause != "":
-		return cause
-	case what != "":
-		return what
-	case begins(headDeadline):
+	case code.Download != "":
+		file, answer, ok := strings.Cut(firstClause(code.Download), ": ")
+		if !ok {
+			return code.Detail + ": " + file
+		}
+		// What the server answered matters more than the end of a long name.
+		answer = cut(answer, MaxShort/2)
+		return cut(file, MaxShort-utf8.RuneCountInString(answer)-len(": ")) + ": " + answer
+	case firstClause(code.Detail) != "":
+		return firstClause(code.Detail)
+	case code.Failure == attest.BuildFailed:
+		return "failed to build"
+	case code.Failure == attest.TimedOut:
+		return "timed out"
+	case code.Failure != "":
+		return "could not build"
+	case code.Kind == policy.ReasonDeadline:
 		return "the deadline passed"
-	case begins(headOutOfReach), begins(headAttempt):
+	case code.Kind == policy.ReasonOutOfReach, code.Kind == policy.ReasonAttemptFailed:
 		return "too few operators can agree"
 	}
 	return head
 }
 
-// failure returns what happened to the first operators that built nothing, and the cause if the
-// reason names one. Both are empty if there are no such operators.
-func failure(text string) (what, cause string) {
-	m := failed.FindStringSubmatch(text)
-	if m == nil {
-		return "", ""
+func firstClause(text string) string {
+	if i := strings.IndexAny(text, ";("); i >= 0 {
+		text = text[:i]
 	}
-	return m[1], strings.TrimSpace(m[2])
+	return strings.TrimSpace(text)
 }

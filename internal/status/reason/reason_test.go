@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
@@ -40,7 +41,7 @@ func TestShortKeepsWhatMattersInOneLine(t *testing.T) {
 		"0 of 4 operators have answered, 3 must agree; waiting for a until 12:00 UTC":  "0 of 4 operators have answered, 3 must agree",
 		"withdrawn: " + strings.Repeat("x", 100):                                       "withdrawn: " + strings.Repeat("x", 48) + "…",
 	} {
-		if got := reason.Short(text); got != want || utf8.RuneCountInString(got) > reason.MaxShort {
+		if got := reason.Short(text, policy.ReasonCode{}); got != want || utf8.RuneCountInString(got) > reason.MaxShort {
 			t.Errorf("%q\ngives %q, want %q", text, got, want)
 		}
 	}

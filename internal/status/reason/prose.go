@@ -1,0 +1,111 @@
+package reason
+
+// Released versions send and store sentences without codes. This file recognises those sentences,
+// so its words stay as they are when a message is reworded.
+
+import (
+	"errors"
+	"regexp"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/diffoscope"
+)
+
+// OfError returns the code of a refusal, which must not be nil.
+func OfError(err error) bus.Code {
+	if e, ok := errors.AsType[*bus.Error](err); ok && e.Code != "" {
+		return e.Code
+	}
+	switch text := err.Error(); {
+	case strings.HasSuffix(text, "write the index again, with a later Date"):
+		return bus.CodeLaterDate
+	case strings.Contains(text, "policy is not in force"), strings.Contains(text, "contradicting policies"):
+		return bus.CodeNoPolicy
+	case strings.HasPrefix(text, "expired"):
+		return bus.CodeExpired
+	}
+	return bus.CodeOther
+}
+
+// whoAsked begins a refusal that a coordinator passes on from the signer.
+var whoAsked = regexp.MustCompile(`^(asking [^:]+: )+`)
+
+// WithoutAskers returns the cause of a refusal, without who passed it on.
+func WithoutAskers(reason string) string { return whoAsked.ReplaceAllString(reason, "") }
+
+// DateDiffers reports whether the likely cause of the differences is a date.
+func DateDiffers(d *bus.Differences) bool {
+	if d.CauseCode != "" {
+		return diffoscope.Kind(d.CauseCode) == diffoscope.Date
+	}
+	for _, f := range d.Files {
+		for _, c := range f.Comparisons {
+			if c.Cause != "" && strings.Contains(d.Cause, c.Cause) {
+				return strings.HasPrefix(c.Cause, "A date") || strings.HasPrefix(c.Cause, "Only a date")
+			}
+		}
+	}
+	return false
+}
+
+var (
+	beginnings = map[string]policy.ReasonKind{
+		"a rebuilt file differs from the published one":                policy.ReasonPublishedDiffers,
+		"a rebuilt file differs from the one that the publisher built": policy.ReasonClaimDiffers,
+
+		"the policy does not admit this release": policy.ReasonNotAdmitted,
+		"the signer does not sign it: ":          policy.ReasonSignerRefuses,
+		`suite "`:                                policy.ReasonSuiteRefuses,
+		"agreed, but ":                           policy.ReasonFileBlocked,
+		"the deadline of ":                       policy.ReasonDeadline,
+		"at most ":                               policy.ReasonOutOfReach,
+		"in this attempt ":                       policy.ReasonAttemptFailed,
+	}
+	outcomes = map[string]attest.Outcome{"failed to build": attest.BuildFailed, "timed out": attest.TimedOut, "could not build": attest.InfraError}
+
+	// failed matches the clause about operators that built nothing: what happened, and its cause.
+	failed = regexp.MustCompile(`; [^;:(]+ (failed to build|timed out|could not build)(?:: ([^;(]+))?`)
+	// differs matches the clause about operators that built other files.
+	differs = regexp.MustCompile(`; [^;:(]+ differs?(?:$|[;,]| from )`)
+	// agree matches a sentence that begins with enough operators who agree.
+	agree = regexp.MustCompile(`^\d+ of \d+ operators? agrees?(?:$|;|, but)`)
+)
+
+// ofRelease returns the code of a release's reason.
+func ofRelease(text string, code policy.ReasonCode) policy.ReasonCode {
+	if code.Kind != "" {
+		return code
+	}
+	for words, kind := range beginnings {
+		if strings.HasPrefix(text, words) {
+			code.Kind = kind
+		}
+	}
+	if agree.MatchString(text) {
+		code.Kind = policy.ReasonEnoughAgree
+	}
+	code.Differ = differs.MatchString(text)
+	code.Abandoned = code.Abandoned || strings.Contains(text, "; no further attempt: ")
+	if m := failed.FindStringSubmatch(text); m != nil {
+		code.Failure = outcomes[m[1]]
+		code.Detail = strings.TrimSpace(m[2])
+	}
+	switch {
+	case code.Detail == "source or files are not what the request says":
+		code.Cause = attest.CauseContradiction
+	case strings.HasPrefix(code.Detail, "a client would take a built file for"):
+		code.Cause = attest.CauseLookalike
+	case strings.HasPrefix(code.Detail, "a download failed: "):
+		code.Detail, code.Download, _ = strings.Cut(code.Detail, ": ")
+	}
+	return code
+}
+
+// isGone reports whether every server said that it does not have the file. These words are from a
+// signed report, which has no code for them in any version.
+func isGone(download string) bool {
+	return strings.HasSuffix(download, ": HTTP status 404") || strings.HasSuffix(download, ": HTTP status 410")
+}
