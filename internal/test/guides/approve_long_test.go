@@ -83,7 +83,7 @@ reprosign sign fix.json hello-1.1.1.tar.gz`)
 		one.Run(t, "echo late >late.iso\nreprosign approve late.iso --suite stable --reason late --key alice.pem --key bob.pem --out late.json")
 		g.Machines["admin"] = one
 		g.Follow(t, "guides/approve.md#disable", func(*harness.Machine, string) {})
-		harness.Expect(t, one.Run(t, "! reprosign sign late.json late.iso"), "by approval")
+		harness.Expect(t, one.Run(t, "! reprosign sign late.json late.iso"), "no rule for approvals of files")
 	})
 }
 
