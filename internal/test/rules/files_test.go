@@ -46,7 +46,7 @@ var forms = []struct {
 	}},
 	{regexp.MustCompile(`\.IsLoopback\(\)`), "httpclient.IsLoopback", []string{
 		"internal/base/httpclient",
-		"internal/operate/setup/answers.go", // an address to listen on, not a URL
+		"internal/operate/setup/init_answers.go", // an address to listen on, not a URL
 	}},
 	{regexp.MustCompile(`exec\.Command`), "process.Tool", []string{
 		"internal/base/process",
