@@ -119,15 +119,16 @@ func TestEveryPageThatTheCodeNamesExists(t *testing.T) {
 	}
 }
 
-func TestTheLayoutNamesEveryInternalPackage(t *testing.T) {
-	layout := pages(t)["docs/develop/layout.md"]
-	packages, err := fs.ReadDir(tree, "internal")
-	if err != nil {
-		t.Fatal(err)
+func TestTheLayoutShowsEveryInternalPackage(t *testing.T) {
+	picture := strings.Fields(strings.ToLower(fence.FindString(files(t, ".md")["docs/develop/layout.md"])))
+	sources, err := fs.Glob(tree, "internal/*/*/*.go")
+	if err != nil || len(sources) == 0 {
+		t.Fatalf("%d files, %v", len(sources), err)
 	}
-	for _, p := range packages {
-		if !strings.HasSuffix(p.Name(), "test") && !strings.Contains(layout, "`"+p.Name()+"`") {
-			t.Errorf("the layout does not name internal/%s", p.Name())
+	for _, source := range sources {
+		parts := strings.Split(source, "/")
+		if parts[1] != "test" && !(slices.Contains(picture, parts[1]) && slices.Contains(picture, parts[2])) {
+			t.Fatalf("the picture in docs/develop/layout.md lacks %s", path.Dir(source))
 		}
 	}
 }
