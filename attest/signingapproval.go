@@ -53,8 +53,13 @@ func (a *SigningApproval) SetTag(source, text string) error {
 	if err != nil {
 		return err
 	}
-	a.Kind, a.Name, a.Source, a.Text = ApprovedTag, tag.Name, source, text
-	a.Size, a.SHA256, a.SHA512 = int64(len(text)), SHA256([]byte(text)), sha512.Sum512([]byte(text))
+	a.Kind = ApprovedTag
+	a.Name = tag.Name
+	a.Source = source
+	a.Text = text
+	a.Size = int64(len(text))
+	a.SHA256 = SHA256([]byte(text))
+	a.SHA512 = sha512.Sum512([]byte(text))
 	return nil
 }
 

@@ -74,7 +74,9 @@ func ofAgent(rebuilder string, a AgentView, online bool, now attest.Time) health
 		}
 	case AgentWrongKey:
 		// With this topic, those who wait for a release are told too.
-		f.Level, f.Topic, said = health.Problem, health.RebuilderKey, "builds nothing, because its key is not the one in the policy"
+		f.Level = health.Problem
+		f.Topic = health.RebuilderKey
+		said = "builds nothing, because its key is not the one in the policy"
 		f.Advice = "its operator must correct the setting `key` and restart it; it then builds the waiting releases"
 	case AgentMissing:
 		f.Level, said = health.Warning, "is missing: it "+said
@@ -113,9 +115,13 @@ func ofStuck(s Stuck) health.Finding {
 // waitingReleases gets those that wait for signatures apart from counts, because a release of a
 // suite that only observes stays [Logged] and waits for nothing.
 func waitingReleases(counts map[string]map[State]int, signing int) health.Finding {
-	building, held, agreed := 0, 0, signing
+	building := 0
+	held := 0
+	agreed := signing
 	for _, of := range counts {
-		building, held, agreed = building+of[Building], held+of[Held], agreed+of[Agreed]
+		building = building + of[Building]
+		held = held + of[Held]
+		agreed = agreed + of[Agreed]
 	}
 	f := health.Finding{Level: health.OK, Topic: health.Releases, Text: "no release waits"}
 	if building+held+agreed > 0 {

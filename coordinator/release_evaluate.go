@@ -84,7 +84,9 @@ func Judge(version *policy.Version, k Case, at attest.Time) Transition {
 	case policy.Withdrawn:
 		t.State = Withdrawn
 	case policy.Agreed:
-		t.Close, t.Set, t.Reason = true, verdict.Set, t.Reason+"; waiting for the signer's decision"
+		t.Close = true
+		t.Set = verdict.Set
+		t.Reason = t.Reason + "; waiting for the signer's decision"
 	}
 	return t
 }

@@ -146,7 +146,9 @@ func (c *Coordinator) ask(ctx context.Context, made *Made, parts *Parts, p prove
 		}
 		made.Signatures[s.Artifact] = reply.Signatures[i]
 	}
-	made.Envelope, made.Entry, made.Certificate = reply.Made, &logged, reply.Certificate
+	made.Envelope = reply.Made
+	made.Entry = &logged
+	made.Certificate = reply.Certificate
 	made.Links, err = linksOf(j, p.under.LinkKey, reply.Links)
 	return err
 }

@@ -124,7 +124,9 @@ func Describe(d Disclosed) ([]Package, []DifferingFile) {
 	for _, name := range slices.Sorted(maps.Keys(contents)) {
 		p := Package{File: name, Name: name, Version: d.Version, Architecture: d.Architecture, Result: ResultUnknown, SHA256: claimed[name]}
 		if named, ok := packaging.ParseFileName(name); ok {
-			p.Kind, p.Name, p.Version = named.Kind, named.Name, packaging.FullVersion(named.Version, d.Version)
+			p.Kind = named.Kind
+			p.Name = named.Name
+			p.Version = packaging.FullVersion(named.Version, d.Version)
 			if named.Architecture != "" {
 				p.Architecture = named.Architecture
 			}

@@ -253,7 +253,9 @@ func comparisonsOf(f bus.DifferingFile, all []ComparisonView) []bus.ComparisonOf
 		}
 		shown := bus.ComparisonOf{Number: c.Number, First: letters[c.First], Second: letters[c.Second], Outcome: c.Outcome}
 		if c.Outcome != "" {
-			shown.MadeBy, shown.Size, shown.Head = c.MadeBy, c.Size, head(diffoscope.Excerpt(c.Head))
+			shown.MadeBy = c.MadeBy
+			shown.Size = c.Size
+			shown.Head = head(diffoscope.Excerpt(c.Head))
 		}
 		if c.Outcome == bus.Compared {
 			shown.Cause = c.Cause.Sentence

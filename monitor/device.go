@@ -80,7 +80,9 @@ func (w *watch) restoring(ctx context.Context, begun attest.Time) {
 
 // compareCount takes a look at the count of one certificate.
 func (w *watch) compareCount(ctx context.Context, c counts, certificate string) error {
-	now, count, logged := w.time(), c.made[certificate], c.logged(certificate, w.auditor.signed, c.recorded)
+	now := w.time()
+	count := c.made[certificate]
+	logged := c.logged(certificate, w.auditor.signed, c.recorded)
 	record, known := w.state.Device[certificate]
 	switch {
 	case !known:
@@ -186,7 +188,9 @@ func (d *deviceRecord) balance(certificate string, count, unseen, logged int64, 
 		attempts = unseen
 	}
 	before, least := d.Count, d.Least
-	d.Count, d.Retries, d.Looked = count, unseen, now
+	d.Count = count
+	d.Retries = unseen
+	d.Looked = now
 	if attempts > 0 {
 		d.Explained += attempts
 		d.Needed = max(d.Needed, d.Explained) // the device may still be at it
@@ -226,7 +230,10 @@ func (d *deviceRecord) restore(finished attest.Time, count, logged int64, now at
 	d.Explained = count - logged - owed
 	d.Count, d.Restored = count, finished
 	d.Ahead, d.Since = 0, 0 // the signer could not finish its work without a device, so the wait begins again
-	d.Period, d.Begun, d.Needed, d.Least = now, count, d.Explained, min(d.Least, count)
+	d.Period = now
+	d.Begun = count
+	d.Needed = d.Explained
+	d.Least = min(d.Least, count)
 }
 
 // goBack takes from what is known what the device has lost. How much it needed before
@@ -246,5 +253,8 @@ func (d *deviceRecord) turn(count, logged int64, now attest.Time) {
 		return
 	}
 	d.Explained = min(d.Explained, d.Needed)
-	d.Least, d.Begun, d.Needed, d.Period = d.Begun, count, count-logged, now
+	d.Least = d.Begun
+	d.Begun = count
+	d.Needed = count - logged
+	d.Period = now
 }

@@ -94,7 +94,9 @@ func (w *watch) changeLog(ctx context.Context, signed []byte, seen, next translo
 	w.over(Shrunk)
 	w.raise(alarm(NextLog, next.Origin, "log %s has ended; the next log %s lacks its entries %d to %d (%v); they are described in %s",
 		seen.Origin, next.Origin, lost.from, seen.Size-1, lost, kept))
-	w.state.Seen, w.state.First, w.auditor = signed, w.time(), nil
+	w.state.Seen = signed
+	w.state.First = w.time()
+	w.auditor = nil
 	w.state.forgetEntries()
 	if err := w.memory.save(w.state, nil); err != nil {
 		return false, err

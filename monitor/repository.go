@@ -92,7 +92,9 @@ func (w *watch) repositories(ctx context.Context) {
 			w.raise(alarm(IndexDiffers, cause+" "+known.counted.String(), "%s: %v", cause, err))
 		}
 		w.overOf(IndexUnknown, cause)
-		known.newest, known.next, known.since = newest.Statement, w.time().Add(repositoryPause), 0
+		known.newest = newest.Statement
+		known.next = w.time().Add(repositoryPause)
+		known.since = 0
 	}
 }
 
@@ -114,7 +116,10 @@ func (w *watch) count(ctx context.Context, r Repository, newest translog.IndexSt
 	if content, _, err = format.Unwrap(content); err != nil {
 		return err
 	}
-	published, decided, current, there := attest.SHA256(content), newest, true, true
+	published := attest.SHA256(content)
+	decided := newest
+	current := true
+	there := true
 	for there && decided.Decision.File.SHA256 != published {
 		current = current && decided.Repeats // pacman's file lists are decided after their database
 		decided, there = w.auditor.follower.IndexDecision(decided.Decision.Previous)

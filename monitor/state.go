@@ -75,7 +75,12 @@ type state struct {
 }
 
 // forgetEntries has the log read again. What was seen and told stays.
-func (s *state) forgetEntries() { s.Facts, s.Entries, s.Pending, s.Complaints = 0, 0, nil, nil }
+func (s *state) forgetEntries() {
+	s.Facts = 0
+	s.Entries = 0
+	s.Pending = nil
+	s.Complaints = nil
+}
 
 // pending is a decision whose evidence was not checked yet.
 type pending struct {

@@ -187,7 +187,9 @@ func (v *verification) witnessed(ctx context.Context, signed []byte) error {
 		}
 		by, err := cosigned(signed, set)
 		if err == nil {
-			v.cosigners, v.report.Witnesses, lacking = set, by, nil
+			v.cosigners = set
+			v.report.Witnesses = by
+			lacking = nil
 		}
 		return err == nil
 	})

@@ -45,7 +45,9 @@ func (w *watch) open(dir string) error {
 	if err != nil {
 		return err
 	}
-	pinned, a, rejected := w.Trust.Policy.Digest(), newAuditor(w.log, w.Trust, chain), false
+	pinned := w.Trust.Policy.Digest()
+	a := newAuditor(w.log, w.Trust, chain)
+	rejected := false
 	w.memory, w.state, err = openMemory(dir, pinned, func(f translog.Fact) error {
 		rejected = rejected || f.MayBePolicy()
 		return a.learn(f)
@@ -69,7 +71,9 @@ func (w *watch) open(dir string) error {
 
 // pass takes one look at the log. Errors are of the memory, or of the context.
 func (w *watch) pass(ctx context.Context) (Pass, error) {
-	w.found, w.lost, w.deaf = Pass{}, false, false
+	w.found = Pass{}
+	w.lost = false
+	w.deaf = false
 	if err := w.follow(ctx); err != nil {
 		return w.found, err
 	}

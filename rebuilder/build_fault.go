@@ -39,7 +39,9 @@ func (a *Agent) putOff(ctx context.Context, j *job, report backend.Report) (v bu
 	}
 	again = retry.Backoff(a.Retry, longestRetry, min(t.Failed, 10))
 	next := time.Now().Add(again)
-	t.Failed, t.Running, t.Next = t.Failed+1, false, attest.At(next)
+	t.Failed = t.Failed + 1
+	t.Running = false
+	t.Next = attest.At(next)
 	t.Took += int64(report.Finished.Sub(report.Started))
 	if !next.Before(cutOff(j.opening)) || time.Duration(t.Took) >= a.Timeout {
 		again, t.Next = 0, 0

@@ -132,7 +132,9 @@ func (r *reading) take(ctx context.Context, reply bus.LogReply) error {
 	if newest.Origin != r.kept.Origin {
 		// Only admins can name another log, in a policy.
 		r.agent.Log.WarnContext(ctx, "the policy names another log, reading it from its first entry", slog.String("before", r.kept.Origin), slog.String("log", newest.Origin))
-		r.kept, r.tree, r.next = place{Origin: newest.Origin}, translog.Range{}, translog.Checkpoint{}
+		r.kept = place{Origin: newest.Origin}
+		r.tree = translog.Range{}
+		r.next = translog.Checkpoint{}
 		return nil
 	}
 	if newest.Size < r.tree.Size() {

@@ -117,7 +117,9 @@ func (c *indexCase) bind(sealed *attest.Envelope, v ledger.View) error {
 // follow finds the indexes to compare with: that of the previous decision, which is zero for
 // the first index, and the last signed one.
 func (c *indexCase) follow(v ledger.View, previous attest.Digest) error {
-	c.previous, c.before, c.signed = previous, nil, nil
+	c.previous = previous
+	c.before = nil
+	c.signed = nil
 	made, _ := c.made.Load(c.name())
 	for d, there := v.IndexDecision(previous); there && c.signed == nil; d, there = v.IndexDecision(d.Decision.Previous) {
 		index, err := decidedUnder(v, d.Decision)

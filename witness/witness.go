@@ -164,7 +164,10 @@ func (w *Witness) recall(l *watched) error {
 	if note == nil {
 		c = translog.Checkpoint{Origin: l.origin, Root: tlog.Hash(attest.SHA256(nil))}
 	}
-	l.note, l.last, l.at, l.loaded = note, c, at, true
+	l.note = note
+	l.last = c
+	l.at = at
+	l.loaded = true
 	w.metrics.cosigned(l)
 	return nil
 }
@@ -226,7 +229,10 @@ func (w *Witness) cosign(l *watched, r translog.AddCheckpoint, c translog.Checkp
 	if err := w.memory.store(l.origin, note); err != nil {
 		return nil, err
 	}
-	l.note, l.last, l.at, l.loaded = note, c, now, true
+	l.note = note
+	l.last = c
+	l.at = now
+	l.loaded = true
 	w.metrics.cosigned(l)
 	return line, nil
 }

@@ -56,7 +56,9 @@ func Open(der []byte) (*Signature, error) {
 	}
 	// The values are taken from where encode puts them. Encoding them again checks everything else.
 	signedData := member(der, 1, 0)
-	indirectData, certificate, signerInfo := member(signedData, 2, 1, 0), member(signedData, 3, 0), member(signedData, 4, 0)
+	indirectData := member(signedData, 2, 1, 0)
+	certificate := member(signedData, 3, 0)
+	signerInfo := member(signedData, 4, 0)
 	value := content(member(signerInfo, 5))
 	s := &Signature{Description: descriptionIn(member(signerInfo, 3))}
 	copy(s.Digest[:], content(member(indirectData, 1, 1)))

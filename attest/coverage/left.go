@@ -14,7 +14,9 @@ func (e *evaluation) leave(now *Listing) {
 	stays := map[attest.Key]bool{} // whether the packages of those files are still listed
 	for p, q := range e.before.pairs(now) {
 		if q == nil {
-			gone, stays[p.id], stays[p.instead] = append(gone, p), false, false
+			gone = append(gone, p)
+			stays[p.id] = false
+			stays[p.instead] = false
 		}
 	}
 	for pkg := range now.keys {

@@ -62,7 +62,11 @@ func (v *approvedVerifier) extend() (string, error) {
 		return "", err
 	}
 	r := v.report
-	r.Policy, r.Pinned, r.Origin, r.Unwitnessed, r.Insecure = version, v.pinned, version.Log.Origin, v.unwitnessed, v.insecure
+	r.Policy = version
+	r.Pinned = v.pinned
+	r.Origin = version.Log.Origin
+	r.Unwitnessed = v.unwitnessed
+	r.Insecure = v.insecure
 	return detail, nil
 }
 
@@ -77,7 +81,11 @@ func (v *approvedVerifier) decision() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	r.Decision, r.LogIndex, r.TreeSize, r.Seen, r.Witnesses = d, e.index, e.treeSize, e.seen, e.by
+	r.Decision = d
+	r.LogIndex = e.index
+	r.TreeSize = e.treeSize
+	r.Seen = e.seen
+	r.Witnesses = e.by
 	return e.describe(d.Decided), nil
 }
 
@@ -88,7 +96,9 @@ func (v *approvedVerifier) approval() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	r.Approval, r.ID, v.approvers = approved.Approval, r.Decision.Approval.Digest(), approved.Keys
+	r.Approval = approved.Approval
+	r.ID = r.Decision.Approval.Digest()
+	v.approvers = approved.Keys
 	if err := v.beforeEnd(r.Seen); err != nil {
 		return "", err
 	}

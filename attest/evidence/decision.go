@@ -40,7 +40,9 @@ func (v *verifier) decision() (string, error) {
 		return "", err
 	}
 	v.decided = decided{Decision: d, digest: v.bundle.Decision.Envelope.Digest(), index: proof.Index, origin: v.report.Origin}
-	v.report.Decision, v.report.decision, v.report.LogIndex = d, v.decided.digest, proof.Index
+	v.report.Decision = d
+	v.report.decision = v.decided.digest
+	v.report.LogIndex = proof.Index
 	v.report.TreeSize = v.bundle.Decision.Material.Entries[0].InclusionProof.TreeSize
 	return fmt.Sprintf("signer %s decided at %v: entry %d of %s, in a tree of %d%s",
 		d.Signer, d.Decided, proof.Index, v.report.Origin, v.report.TreeSize, cosigners(v.report.Witnesses)), nil

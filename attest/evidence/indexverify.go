@@ -66,7 +66,11 @@ func (v *indexVerifier) extend() (string, error) {
 		return "", err
 	}
 	r := v.report
-	r.Policy, r.Pinned, r.Origin, r.Unwitnessed, r.Insecure = version, v.pinned, version.Log.Origin, v.unwitnessed, v.insecure
+	r.Policy = version
+	r.Pinned = v.pinned
+	r.Origin = version.Log.Origin
+	r.Unwitnessed = v.unwitnessed
+	r.Insecure = v.insecure
 	return detail, nil
 }
 
@@ -88,7 +92,9 @@ func (v *indexVerifier) request() (string, error) {
 
 // decision verifies who decided, about what, and that the log holds it.
 func (v *indexVerifier) decision() (string, error) {
-	r, p, sealed := v.report, v.report.Policy, v.bundle.Decision
+	r := v.report
+	p := v.report.Policy
+	sealed := v.bundle.Decision
 	d, err := attest.OpenIndexDecision(sealed.Envelope, p.SignerKey)
 	if err != nil {
 		return "", err
@@ -105,7 +111,11 @@ func (v *indexVerifier) decision() (string, error) {
 	case d.PolicySerial != p.Serial:
 		return "", fmt.Errorf("it says policy %d, but its digest is that of policy %d", d.PolicySerial, p.Serial)
 	}
-	r.Decision, r.LogIndex, r.TreeSize, r.Seen, r.Witnesses = d, e.index, e.treeSize, e.seen, e.by
+	r.Decision = d
+	r.LogIndex = e.index
+	r.TreeSize = e.treeSize
+	r.Seen = e.seen
+	r.Witnesses = e.by
 	return e.describe(d.Decided), nil
 }
 

@@ -72,8 +72,12 @@ func agreed(v policy.Verdict, set attest.Digest) error {
 // own. Nobody is waited for: the release did wait for those that were invited then.
 func (v *verifier) backdated(rules *policy.Policy, suite policy.Suite) *policy.Version {
 	then := &policy.Version{Policy: *rules, Digest: v.own.Digest}
-	then.Serial, then.Issued, then.Expires = v.own.Serial, v.own.Issued, v.own.Expires
-	suite.Deadline, suite.Retries, suite.Settle = v.suite.Deadline, v.suite.Retries, 0
+	then.Serial = v.own.Serial
+	then.Issued = v.own.Issued
+	then.Expires = v.own.Expires
+	suite.Deadline = v.suite.Deadline
+	suite.Retries = v.suite.Retries
+	suite.Settle = 0
 	then.Suites, then.Rebuilders = []policy.Suite{suite}, slices.Clone(rules.Rebuilders)
 	for i := range then.Rebuilders {
 		r := &then.Rebuilders[i]

@@ -122,8 +122,12 @@ func (v *verifier) extend() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	v.c.Policy, v.report.Policy, v.report.Origin = version, version, version.Log.Origin
-	v.report.Pinned, v.report.Unwitnessed, v.report.Insecure = v.pinned, v.unwitnessed, v.insecure
+	v.c.Policy = version
+	v.report.Policy = version
+	v.report.Origin = version.Log.Origin
+	v.report.Pinned = v.pinned
+	v.report.Unwitnessed = v.unwitnessed
+	v.report.Insecure = v.insecure
 	return detail, nil
 }
 
@@ -139,7 +143,9 @@ func (v *verifier) request() (string, error) {
 	if v.suite, err = p.Suite(r.Suite); err != nil {
 		return "", err
 	}
-	v.c.Request, v.c.RequestDigest, v.report.Request = r, v.bundle.Request.Digest(), r
+	v.c.Request = r
+	v.c.RequestDigest = v.bundle.Request.Digest()
+	v.report.Request = r
 	return fmt.Sprintf("publisher %s asked for %s %s (%s) in suite %s, as the policy allows", r.Publisher, r.Source, r.Version, r.Architecture, r.Suite), nil
 }
 
@@ -151,7 +157,9 @@ func (v *verifier) opening() (string, error) {
 	if o.Request != v.c.RequestDigest {
 		return "", errors.New("it opens another request")
 	}
-	v.c.Opening, v.c.Release, v.report.Release = o, v.bundle.Opening.Digest(), v.bundle.Opening.Digest()
+	v.c.Opening = o
+	v.c.Release = v.bundle.Opening.Digest()
+	v.report.Release = v.bundle.Opening.Digest()
 	return fmt.Sprintf("coordinator %s opened attempt %d at %v, until %v", o.Coordinator, o.Attempt, o.Opened, o.Deadline), nil
 }
 
@@ -177,7 +185,9 @@ func (v *verifier) openingLogged() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	v.openingIndex, v.report.Seen.Opening, v.report.OpeningLeaf = proof.Index, at, leaf
+	v.openingIndex = proof.Index
+	v.report.Seen.Opening = at
+	v.report.OpeningLeaf = leaf
 	return fmt.Sprintf("entry %d of %s, in a tree of %d%s", proof.Index, checkpoint.Origin, checkpoint.Size, cosigners(by)), nil
 }
 

@@ -115,7 +115,9 @@ func (f *buildInfoFields) read() BuildInfo {
 	b.Version, b.Architecture = f.one("pkgver", pacmanVersion), f.one("pkgarch", pacmanArch)
 	b.Packager, b.BuildDir = f.one("packager", anyText), f.directory("builddir")
 	if format == "2" {
-		b.StartDir, b.Tool, b.ToolVersion = f.directory("startdir"), f.one("buildtool", anyText), f.one("buildtoolver", anyText)
+		b.StartDir = f.directory("startdir")
+		b.Tool = f.one("buildtool", anyText)
+		b.ToolVersion = f.one("buildtoolver", anyText)
 	}
 	if err := b.PKGBUILD.UnmarshalText([]byte(f.one("pkgbuild_sha256sum", anyText))); err != nil {
 		f.fail("pkgbuild_sha256sum: %w", err)

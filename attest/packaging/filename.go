@@ -32,7 +32,9 @@ func ParseFileName(name string) (FileName, bool) {
 		case Wheel: // name-version[-build]-python-abi-platform
 			parts := strings.Split(stem, "-")
 			if ok = len(parts) == 5 || len(parts) == 6; ok {
-				f.Name, f.Version, f.Architecture = parts[0], parts[1], parts[len(parts)-1]
+				f.Name = parts[0]
+				f.Version = parts[1]
+				f.Architecture = parts[len(parts)-1]
 			}
 		}
 		return f, ok && f.Name != "" && f.Version != ""

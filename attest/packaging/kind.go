@@ -69,7 +69,9 @@ func isDeb(r io.Reader) bool {
 	if _, err := io.ReadFull(r, buf); err != nil {
 		return false
 	}
-	first, content, second := buf[8:8+header], buf[8+header:8+header+4], buf[8+header+4:]
+	first := buf[8 : 8+header]
+	content := buf[8+header : 8+header+4]
+	second := buf[8+header+4:]
 	return arName(first) == "debian-binary" && string(content) == "2.0\n" && strings.HasPrefix(arName(second), "control.tar")
 }
 

@@ -72,7 +72,10 @@ func readRPM(r io.ReaderAt, size int64) (Description, error) {
 	source := text[rpmSource]
 	if source == "" {
 		// The architecture of a source rpm is that of the machine which packed it.
-		d.Kind, d.Architecture, d.Source, d.SourceVersion = SourceRPM, "", d.Name, d.Version
+		d.Kind = SourceRPM
+		d.Architecture = ""
+		d.Source = d.Name
+		d.SourceVersion = d.Version
 		return d, nil
 	}
 	// NAME-VERSION-RELEASE.src.rpm; version and release hold no hyphen.
@@ -97,7 +100,9 @@ func (h rpmHeader) texts(r io.ReaderAt, text map[uint32]string) error {
 		if _, err := io.ReadFull(index, entry); err != nil {
 			return noEOF(err)
 		}
-		tag, kind, offset := binary.BigEndian.Uint32(entry), binary.BigEndian.Uint32(entry[4:]), int64(binary.BigEndian.Uint32(entry[8:]))
+		tag := binary.BigEndian.Uint32(entry)
+		kind := binary.BigEndian.Uint32(entry[4:])
+		offset := int64(binary.BigEndian.Uint32(entry[8:]))
 		if _, wanted := text[tag]; !wanted {
 			continue
 		}

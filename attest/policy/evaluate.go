@@ -144,16 +144,24 @@ func (t *tally) judge(v *Verdict) {
 		v.Outcome, t.why = Conflict, whyOutOfReach
 		return
 	case t.at < o.Opened:
-		v.Outcome, v.Next, t.why = Waiting, o.Opened, whyClock
+		v.Outcome = Waiting
+		v.Next = o.Opened
+		t.why = whyClock
 		return
 	case t.at >= t.c.Policy.Expires:
-		v.Outcome, v.Retry, t.why = Expired, true, whyPolicy
+		v.Outcome = Expired
+		v.Retry = true
+		t.why = whyPolicy
 		return
 	case t.at > o.Deadline.Add(Grace):
-		v.Outcome, v.Retry, t.why = Expired, true, whyDeadline
+		v.Outcome = Expired
+		v.Retry = true
+		t.why = whyDeadline
 		return
 	case t.agree+t.outstanding+t.returning < n:
-		v.Outcome, v.Retry, t.why = Expired, true, whyOutOfReach
+		v.Outcome = Expired
+		v.Retry = true
+		t.why = whyOutOfReach
 		return
 	case t.agree >= n && t.dissent > most:
 		v.Outcome, t.why = Held, whyDissent
@@ -169,7 +177,9 @@ func (t *tally) judge(v *Verdict) {
 		}
 	}
 	if v.Outcome != Agreed && t.at > o.Deadline {
-		v.Outcome, v.Retry, t.why = Expired, true, whyDeadline
+		v.Outcome = Expired
+		v.Retry = true
+		t.why = whyDeadline
 		return
 	}
 	v.Next = min(late, t.c.Policy.Expires, t.lapse)

@@ -187,7 +187,9 @@ func (t *tally) take(v *Vote) {
 	}
 	o := &t.operators[s.operator]
 	o.twice = o.twice || o.voted && o.set != v.Set
-	o.set, o.voted, s.voted = v.Set, true, true
+	o.set = v.Set
+	o.voted = true
+	s.voted = true
 	o.valid = o.valid || !s.lapsed
 }
 
@@ -212,7 +214,9 @@ func (t *tally) nominate() {
 		case !t.c.claimed(o.set):
 			t.other = max(t.other, size)
 		case size > t.agree:
-			t.agree, t.candidate, leaders = size, o.set, 1
+			t.agree = size
+			t.candidate = o.set
+			leaders = 1
 		case size == t.agree:
 			leaders++
 		}

@@ -109,7 +109,9 @@ func (s *scanner) malformed(line int, format string, args ...any) error {
 // next returns the next paragraph, or nil after the last one.
 func (s *scanner) next() (*Paragraph, error) {
 	p := &s.paragraph
-	p.text, p.fields, s.size = p.text[:0], p.fields[:0], 0
+	p.text = p.text[:0]
+	p.fields = p.fields[:0]
+	s.size = 0
 	if len(s.names) > maxFields {
 		clear(s.names)
 	}

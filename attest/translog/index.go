@@ -265,7 +265,10 @@ func (x *index) decided(at int64, fact *Fact) error {
 		return errFact
 	}
 	r := &x.releases[i]
-	r.decision, r.decided, r.at, r.ground = fact.Statement, at, d.Decided, x.word(string(d.Ground))
+	r.decision = fact.Statement
+	r.decided = at
+	r.at = d.Decided
+	r.ground = x.word(string(d.Ground))
 	r.artifacts, r.files = uint16(len(d.Artifacts)), uint32(len(x.files))
 	r.late = fact.Late != ""
 	suite := x.words[r.suite]

@@ -121,7 +121,9 @@ func (r *reader) fileWithdrawal(body *attest.Envelope) error {
 	for _, p := range r.anyPolicy() {
 		w, err := attest.OpenWithdrawal(body, p.AuthorKey)
 		if err == nil {
-			r.fact.Record.File, r.fact.Record.Role, r.fact.Record.By = w.File, w.Role, w.By
+			r.fact.Record.File = w.File
+			r.fact.Record.Role = w.Role
+			r.fact.Record.By = w.By
 			return nil
 		}
 		first = cmp.Or(first, err)
@@ -138,7 +140,9 @@ func (r *reader) approval(body *attest.Envelope) error {
 		return problemf("%w", err)
 	}
 	if a.Kind == attest.ApprovalListing {
-		r.fact.Record.Exempts, r.fact.Record.At, r.fact.Record.Until = a.Digests, a.At, a.Until
+		r.fact.Record.Exempts = a.Digests
+		r.fact.Record.At = a.At
+		r.fact.Record.Until = a.Until
 		for _, key := range body.SignedBy(admins.Keys) {
 			r.fact.Record.Admins = append(r.fact.Record.Admins, key.Name())
 		}

@@ -22,7 +22,9 @@ import (
 func defaults() settings.Coordinator {
 	var s settings.Coordinator
 	s.Log = settings.DefaultLog
-	s.NATS.Replicas, s.NATS.MaxAge, s.NATS.MaxUnread = 1, config.Duration(bus.DefaultMaxAge), bus.DefaultMaxUnread
+	s.NATS.Replicas = 1
+	s.NATS.MaxAge = config.Duration(bus.DefaultMaxAge)
+	s.NATS.MaxUnread = bus.DefaultMaxUnread
 	s.NATS.Listen = "127.0.0.1:4222"
 	s.WitnessTimeout = config.Duration(sequencer.DefaultTimeout)
 	return s

@@ -50,7 +50,9 @@ func newComparer(s settings.Rebuilder, box *sandbox.Sandbox, conn *bus.Conn, p *
 	}
 	start := func() (*compare.Worker, error) {
 		c := comparerConfig(s, box)
-		c.Bus, c.Log, c.StateFile = conn, p.Log, filepath.Join(s.Spool, "comparison.json")
+		c.Bus = conn
+		c.Log = p.Log
+		c.StateFile = filepath.Join(s.Spool, "comparison.json")
 		worker, err := compare.New(c)
 		if err == nil {
 			p.Measure(worker)

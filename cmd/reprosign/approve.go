@@ -96,14 +96,22 @@ func argument(args []string, i int) string {
 // checkApproveFlags reports whether the command line is that of the first approver.
 func checkApproveFlags(cmd *cobra.Command, args []string) (first bool, err error) {
 	given := cmd.Flags().Changed
-	who, required, excluded := "a further approver", []string{}, []string{"reason", "valid-for", "message", "source"}
+	who := "a further approver"
+	required := []string{}
+	excluded := []string{"reason", "valid-for", "message", "source"}
 	switch {
 	case given("tag") == (len(args) > 0):
 		return false, failure.Usagef("name either a file, or an approval, or a tag with --tag")
 	case given("tag"):
-		first, who, required, excluded = true, "the first approver of a tag", []string{"commit", "suite", "reason", "out"}, nil
+		first = true
+		who = "the first approver of a tag"
+		required = []string{"commit", "suite", "reason", "out"}
+		excluded = nil
 	case given("reason") && len(args) == 1:
-		first, who, required, excluded = true, "the first approver of a file", []string{"suite", "reason", "out"}, []string{"commit", "message", "source"}
+		first = true
+		who = "the first approver of a file"
+		required = []string{"suite", "reason", "out"}
+		excluded = []string{"commit", "message", "source"}
 	}
 	for _, name := range required {
 		if cmd.Flags().Lookup(name).Value.String() == "" {

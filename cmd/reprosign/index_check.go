@@ -66,7 +66,12 @@ func indexResultOf(r *publisher.IndexResult) indexResult {
 	if v == nil {
 		return d
 	}
-	d.Rule, d.Packages, d.Covered, d.Exempt, d.Kept, d.Refused = v.Rule, v.Packages, v.Covered, v.Exempt, v.Kept, v.Refused
+	d.Rule = v.Rule
+	d.Packages = v.Packages
+	d.Covered = v.Covered
+	d.Exempt = v.Exempt
+	d.Kept = v.Kept
+	d.Refused = v.Refused
 	d.Uncompared = v.Uncompared
 	for _, s := range v.UncomparedFiles {
 		d.UncomparedFiles = append(d.UncomparedFiles, words.Plain(s))

@@ -93,7 +93,9 @@ func (a *app) printSubmitted(s publisher.Submitted, status *bus.ReleaseStatus, u
 	var release *query.Release
 	if status != nil {
 		release = s.Target().Describe(status)
-		doc.State, doc.Final, doc.Reason = release.State, release.Final, release.Reason
+		doc.State = release.State
+		doc.Final = release.Final
+		doc.Reason = release.Reason
 	}
 	if output != "json" {
 		a.print("%v", s.Release)

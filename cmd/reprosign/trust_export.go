@@ -52,7 +52,9 @@ Distribute these files over a channel that people already trust, and never toget
 		Args: cobra.NoArgs,
 	}
 	cmd.RunE = a.do(func(ctx context.Context, _ []string) error {
-		options.Dir, options.Force, options.RequireServer = to.dir, to.force, cmd.Flags().Changed("dashboard")
+		options.Dir = to.dir
+		options.Force = to.force
+		options.RequireServer = cmd.Flags().Changed("dashboard")
 		r, err := a.exportTrust(ctx, options)
 		if err != nil {
 			return a.explainEvidence(err, options.Bundle)
@@ -81,7 +83,9 @@ func (a *app) exportTrust(ctx context.Context, o export.Options) (*export.Export
 	if err != nil {
 		return nil, err
 	}
-	o.Installation, o.Now, o.Warn = filepath.Dir(a.settings.Trust), time.Now(), a.warn
+	o.Installation = filepath.Dir(a.settings.Trust)
+	o.Now = time.Now()
+	o.Warn = a.warn
 	if a.settings.Dashboard != "" {
 		dashboard, err := query.OpenDashboard(a.settings.Dashboard)
 		if err != nil {

@@ -89,7 +89,9 @@ func (b *Board) description(*http.Request) (any, error) {
 		var in []object
 		for _, part := range regexp.MustCompile(`\{(\w+)\}`).FindAllStringSubmatch(o.path, -1) {
 			p := maps.Clone(inPath[part[1]])
-			p["name"], p["in"], p["required"] = part[1], "path", true
+			p["name"] = part[1]
+			p["in"] = "path"
+			p["required"] = true
 			in = append(in, p)
 		}
 		for _, name := range slices.Sorted(maps.Keys(o.parameters)) {

@@ -198,7 +198,11 @@ func (b *Board) latest(ctx context.Context, p *PackagePage) error {
 	}
 	for _, v := range views {
 		l := &p.Latest[slices.Index(ids, v.Release)]
-		l.State, l.Opened, l.Final, l.Head, l.Sentence = v.State, v.Opened, v.Final, headOf(v), sentenceOf(v)
+		l.State = v.State
+		l.Opened = v.Opened
+		l.Final = v.Final
+		l.Head = headOf(v)
+		l.Sentence = sentenceOf(v)
 		if l.Insecure, err = b.marks.insecure(ctx, v.Policy); err != nil {
 			return err
 		}

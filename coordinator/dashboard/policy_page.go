@@ -54,7 +54,10 @@ func (b *Board) policy(r *http.Request) (any, error) {
 	if found == nil {
 		return nil, errNoPolicy
 	}
-	page.Serial, page.Issued, page.Expires, page.Insecure = found.Serial, found.Issued, found.Expires, found.Insecure
+	page.Serial = found.Serial
+	page.Issued = found.Issued
+	page.Expires = found.Expires
+	page.Insecure = found.Insecure
 	page.Sentences = found.Sentences()
 	if before != nil {
 		page.Changes = policydiff.Compare(before, found)

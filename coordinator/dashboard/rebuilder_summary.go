@@ -140,7 +140,9 @@ func summarizeRebuilders(o *overview, now attest.Time) []RebuilderSummary {
 
 // showAgents adds the heartbeats to what the answers have shown.
 func (s *RebuilderSummary) showAgents(w coordinator.WorkView, now attest.Time) {
-	s.Building, s.Seen, s.Agents = len(w.Building), w.Seen, agentsOf(w, now)
+	s.Building = len(w.Building)
+	s.Seen = w.Seen
+	s.Agents = agentsOf(w, now)
 	switch {
 	case s.Status == StatusLeft, !s.sendsHeartbeats():
 	case !w.Online(now):

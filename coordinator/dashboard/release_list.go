@@ -87,7 +87,9 @@ func (b *Board) list(r *http.Request) (any, error) {
 	// One more than is shown tells whether there are more.
 	found, err := b.reader.Releases(r.Context(), f, limit+1)
 	if low, changed := q.lower("source", "architecture"); err == nil && len(found) == 0 && changed {
-		q, f.Source, f.Architecture = low, low["source"], low["architecture"]
+		q = low
+		f.Source = low["source"]
+		f.Architecture = low["architecture"]
 		found, err = b.reader.Releases(r.Context(), f, limit+1)
 	}
 	if err != nil {

@@ -31,7 +31,9 @@ func (b *Board) summaries(ctx context.Context, views []*coordinator.View) ([]Sum
 	}
 	for i, v := range views {
 		s := summarize(v)
-		s.Part, s.Try, s.Tries = parts[v.Release], 1+slices.Index(tries[v.Release], v.Release), len(tries[v.Release])
+		s.Part = parts[v.Release]
+		s.Try = 1 + slices.Index(tries[v.Release], v.Release)
+		s.Tries = len(tries[v.Release])
 		if s.Insecure, err = b.marks.insecure(ctx, v.Policy); err != nil {
 			return nil, err
 		}

@@ -139,7 +139,9 @@ func (s *stream) look(ctx context.Context) error {
 func (s *stream) begin(after int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.since, s.last, s.recent = after, after, nil
+	s.since = after
+	s.last = after
+	s.recent = nil
 }
 
 // add takes in what was read, and whether that is all there is.
@@ -169,7 +171,9 @@ func (s *stream) newest() (int64, bool) {
 // number that is all.
 func (s *stream) after(ctx context.Context, number int64) ([]event, int64, error) {
 	s.mu.Lock()
-	recent, since, last := s.recent, s.since, s.last
+	recent := s.recent
+	since := s.since
+	last := s.last
 	s.mu.Unlock()
 	if number >= since {
 		i, _ := slices.BinarySearchFunc(recent, number+1, func(e event, n int64) int { return cmp.Compare(e.Sequence, n) })

@@ -75,7 +75,9 @@ func (w *Writer) DecideApproved(ctx context.Context, j coordinator.ApprovedJob, 
 // logApprovedDecision logs a decision once. A signer that is asked twice in one second makes the
 // same statement, and monitors alarm if it is in the log twice.
 func logApprovedDecision(ctx context.Context, tx pgx.Tx, d coordinator.ApprovedDecision) error {
-	decision, body, approval := d.Envelope.Digest(), translog.BodyDigest(d.Envelope), d.Decision.Approval.Digest()
+	decision := d.Envelope.Digest()
+	body := translog.BodyDigest(d.Envelope)
+	approval := d.Decision.Approval.Digest()
 	var logged bool
 	if err := tx.QueryRow(ctx, `SELECT EXISTS (SELECT FROM approved_decisions WHERE digest = $1)`, decision[:]).Scan(&logged); err != nil || logged {
 		return err

@@ -67,9 +67,13 @@ func takePending(ctx context.Context, tx pgx.Tx, limit int) ([]int64, []tlog.Has
 }
 
 func writeTree(ctx context.Context, tx pgx.Tx, old, tree coordinator.Tree, ids []int64, tiles []coordinator.Tile) error {
-	levels, numbers, data := make([]int16, len(tiles)), make([]int64, len(tiles)), make([][]byte, len(tiles))
+	levels := make([]int16, len(tiles))
+	numbers := make([]int64, len(tiles))
+	data := make([][]byte, len(tiles))
 	for i, t := range tiles {
-		levels[i], numbers[i], data[i] = int16(t.Level), t.N, t.Data
+		levels[i] = int16(t.Level)
+		numbers[i] = t.N
+		data[i] = t.Data
 	}
 	b := &pgx.Batch{}
 	// By an array of keys: a subquery here costs a second per thousand rows

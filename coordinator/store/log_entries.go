@@ -47,7 +47,9 @@ func appendEntries(ctx context.Context, tx pgx.Tx, entries []coordinator.Entry, 
 		}
 		out[i], ids[tlog.Hash(hashes[i])] = left[0], left[1:]
 		for d, body := range e.Bodies {
-			bodyLeaves, digests, bodies = append(bodyLeaves, out[i]), append(digests, d[:]), append(bodies, body)
+			bodyLeaves = append(bodyLeaves, out[i])
+			digests = append(digests, d[:])
+			bodies = append(bodies, body)
 		}
 	}
 	_, err = tx.Exec(ctx, `

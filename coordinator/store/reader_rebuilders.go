@@ -31,7 +31,9 @@ func (r *Reader) Work(ctx context.Context) (map[string]coordinator.WorkView, err
 	_, err = pgx.ForEachRow(rows, []any{&rebuilder, &a.Name, timestamp{&a.Seen}, timestamp{&a.Next}, &a.Stopped, &a.WrongKey, &a.Version, &a.Slots, &a.FreeBytes, &releases}, func() error {
 		a.Building = len(releases)
 		w := all[rebuilder]
-		w.Seen, w.Next, w.Agents = max(w.Seen, a.Seen), max(w.Next, a.Next), append(w.Agents, a)
+		w.Seen = max(w.Seen, a.Seen)
+		w.Next = max(w.Next, a.Next)
+		w.Agents = append(w.Agents, a)
 		for _, release := range releases {
 			w.Building = append(w.Building, attest.Digest(release))
 		}

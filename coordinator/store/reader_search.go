@@ -81,7 +81,10 @@ func (r *Reader) describeMatches(ctx context.Context, found []search.Row) error 
 	for i, m := range found {
 		if at := turn[m.Release]; at > 0 {
 			d := described[at-1]
-			d.By, d.Digest, d.File, d.Package = m.By, m.Digest, m.File, m.Package
+			d.By = m.By
+			d.Digest = m.Digest
+			d.File = m.File
+			d.Package = m.Package
 			found[i] = d
 		}
 	}

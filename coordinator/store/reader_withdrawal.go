@@ -59,7 +59,10 @@ func showWithdrawn(ctx context.Context, q querier, views ...*coordinator.View) e
 		switch {
 		case stands && (v.State == coordinator.Logged || v.State == coordinator.Signed),
 			stands && isLifted && v.State == coordinator.Withdrawn: // and withdrawn again
-			v.State, v.Final, v.Withdrawn, v.Reason = coordinator.Withdrawn, true, c.String(), c.String()
+			v.State = coordinator.Withdrawn
+			v.Final = true
+			v.Withdrawn = c.String()
+			v.Reason = c.String()
 		case isLifted && v.State == coordinator.Withdrawn:
 			said := "; the admins lifted this, its files may be signed in new releases: " + why
 			v.Withdrawn, v.Reason = v.Withdrawn+said, v.Reason+said

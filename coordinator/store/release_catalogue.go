@@ -109,7 +109,10 @@ func (c *catalogued) add(release attest.Digest, packages []coordinator.Package, 
 		if !p.SHA256.IsZero() {
 			sum = p.SHA256[:]
 		}
-		c.of, c.files, c.kinds, c.names = append(c.of, release[:]), append(c.files, p.File), append(c.kinds, p.Kind), append(c.names, p.Name)
+		c.of = append(c.of, release[:])
+		c.files = append(c.files, p.File)
+		c.kinds = append(c.kinds, p.Kind)
+		c.names = append(c.names, p.Name)
 		c.versions, c.architectures = append(c.versions, p.Version), append(c.architectures, p.Architecture)
 		c.results, c.digests = append(c.results, string(p.Result)), append(c.digests, sum)
 	}

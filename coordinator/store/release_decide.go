@@ -256,9 +256,15 @@ func queueArtifacts(b *pgx.Batch, due []verdict) {
 		v := &due[i]
 		for at := range v.artifacts {
 			a := &v.artifacts[at]
-			releases, positions, suites = append(releases, v.Release[:]), append(positions, int16(at)), append(suites, v.suite)
-			sources, names, kinds = append(sources, v.source), append(names, a.Name), append(kinds, a.Kind)
-			sizes, sha256s, sha512s = append(sizes, a.Size), append(sha256s, a.SHA256[:]), append(sha512s, a.SHA512[:])
+			releases = append(releases, v.Release[:])
+			positions = append(positions, int16(at))
+			suites = append(suites, v.suite)
+			sources = append(sources, v.source)
+			names = append(names, a.Name)
+			kinds = append(kinds, a.Kind)
+			sizes = append(sizes, a.Size)
+			sha256s = append(sha256s, a.SHA256[:])
+			sha512s = append(sha512s, a.SHA512[:])
 		}
 	}
 	exec(b, `

@@ -101,13 +101,22 @@ func (ts transitions) apply(ctx context.Context, tx pgx.Tx) error {
 		return nil
 	}
 	ids, sets := make([][]byte, len(ts)), make([][]byte, len(ts))
-	states, reasons, explanations := make([]string, len(ts)), make([]string, len(ts)), make([]string, len(ts))
-	due, next, views := make([]*time.Time, len(ts)), make([]*time.Time, len(ts)), make([]*string, len(ts))
-	ended, retry, excused := make([]bool, len(ts)), make([]bool, len(ts)), make([]bool, len(ts))
+	states := make([]string, len(ts))
+	reasons := make([]string, len(ts))
+	explanations := make([]string, len(ts))
+	due := make([]*time.Time, len(ts))
+	next := make([]*time.Time, len(ts))
+	views := make([]*string, len(ts))
+	ended := make([]bool, len(ts))
+	retry := make([]bool, len(ts))
+	excused := make([]bool, len(ts))
 	codes := make([]reasonCodes, len(ts))
 	var topics topicSet
 	for i, t := range ts {
-		ids[i], states[i], reasons[i], views[i] = t.release[:], string(t.State), t.Reason, arrayOf(t.Views)
+		ids[i] = t.release[:]
+		states[i] = string(t.State)
+		reasons[i] = t.Reason
+		views[i] = arrayOf(t.Views)
 		codes[i] = reasonCodes{t.Reason: t.ReasonCode}
 		if t.Close || t.State == coordinator.Conflict || t.State == coordinator.Expired {
 			explanations[i] = t.Explanation
@@ -122,7 +131,10 @@ func (ts transitions) apply(ctx context.Context, tx pgx.Tx) error {
 			// again soon rather than never: a deadline must not be missed.
 			due[i] = timeOrNull(t.Due)
 		default:
-			ended[i], retry[i], excused[i], next[i] = true, t.Retry, t.PolicyEnded, timeOrNull(t.Again)
+			ended[i] = true
+			retry[i] = t.Retry
+			excused[i] = t.PolicyEnded
+			next[i] = timeOrNull(t.Again)
 			if retry[i] {
 				topics.add(coordinator.TopicRetry)
 			}

@@ -182,7 +182,9 @@ func nameColumns(wanted []wantedName) columns {
 	var c columns
 	for i := range wanted {
 		w := &wanted[i]
-		c.suites, c.names, c.sources = append(c.suites, w.suite), append(c.names, w.name), append(c.sources, w.source)
+		c.suites = append(c.suites, w.suite)
+		c.names = append(c.names, w.name)
+		c.sources = append(c.sources, w.source)
 		c.sha256s, c.releases = append(c.sha256s, w.sha256[:]), append(c.releases, w.release[:])
 	}
 	return c

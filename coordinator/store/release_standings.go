@@ -173,7 +173,9 @@ func (w *Writer) queueStanding(ctx context.Context, tx pgx.Tx, b *pgx.Batch, p *
 		if err != nil {
 			return nil, err
 		}
-		releases, signed, insecure = append(releases, t.Release), signed && t.Signed, insecure || marked
+		releases = append(releases, t.Release)
+		signed = signed && t.Signed
+		insecure = insecure || marked
 	}
 	worst := p.counted[0]
 	return b.Queue(`

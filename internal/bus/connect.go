@@ -171,7 +171,8 @@ func (c *Conn) options() []nats.Option {
 
 // dial connects, and tries again while there is nobody to answer.
 func (c *Conn) dial(ctx context.Context, cfg Config, public string, options []nats.Option) error {
-	addresses, waiting := cfg.URL, false
+	addresses := cfg.URL
+	waiting := false
 	for {
 		nc, err := nats.Connect(addresses, options...)
 		if err == nil {

@@ -44,7 +44,8 @@ func (d *Differences) RemoveDetails() {
 	}
 	for _, f := range d.Files {
 		for i := range f.Versions {
-			f.Versions[i].Stored, f.Versions[i].URL = false, ""
+			f.Versions[i].Stored = false
+			f.Versions[i].URL = ""
 		}
 		for i := range f.Comparisons {
 			f.Comparisons[i].Cause = ""

@@ -58,7 +58,8 @@ type pieceAnswer struct {
 // ask asks for the pieces that come next.
 func (r *fileReader) ask() {
 	for ; len(r.ahead) < piecesAhead && r.asked < r.file.Pieces(); r.asked++ {
-		p, answer := PieceOf{File: r.file, Number: r.asked}, make(chan pieceAnswer, 1)
+		p := PieceOf{File: r.file, Number: r.asked}
+		answer := make(chan pieceAnswer, 1)
 		r.ahead = append(r.ahead, answer)
 		go func() {
 			data, err := r.get(r.ctx, p)

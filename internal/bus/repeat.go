@@ -77,7 +77,8 @@ func repeat[R any](ctx context.Context, c *Conn, try func() (R, error)) (R, erro
 	pauses := newPauses()
 	for begun := time.Now(); ; {
 		reply, err := try()
-		kind, left := KindOf(err), c.repeats.left(begun)
+		kind := KindOf(err)
+		left := c.repeats.left(begun)
 		if kind != KindUnavailable && kind != KindNotReady || left <= 0 || ctx.Err() != nil || c.nc.IsClosed() {
 			return reply, err
 		}

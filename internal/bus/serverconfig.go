@@ -81,7 +81,8 @@ func membersOf(p *policy.Policy) ([]member, error) {
 		all = append(all, member{Identity{RolePublisher, b.Key.Name()}, b.NATS})
 	}
 	var members []member
-	names, keys := map[Identity]bool{}, map[string]Identity{}
+	names := map[Identity]bool{}
+	keys := map[string]Identity{}
 	for _, m := range all {
 		if err := m.Check(); err != nil {
 			return nil, err

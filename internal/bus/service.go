@@ -76,7 +76,8 @@ func (s *service) end() {
 
 // receiver returns the function that takes the requests of an endpoint.
 func (s *service) receiver(e endpoint) func(subject, reply string, header nats.Header, data []byte) {
-	house, guests := make(chan struct{}, e.atOnce), make(chan struct{}, e.guests)
+	house := make(chan struct{}, e.atOnce)
+	guests := make(chan struct{}, e.guests)
 	return func(subject, reply string, header nats.Header, data []byte) {
 		s.conn.metrics.count(received, subject, len(data))
 		if !e.answerable(reply) {

@@ -158,7 +158,8 @@ func await[S any](ctx context.Context, c *Conn, what string, ask func(waitSecond
 		}
 		pauses.Reset()
 		if wait = min(2*wait, questionWait); reason != told {
-			wait, told = 1, reason
+			wait = 1
+			told = reason
 		}
 		c.repeats.tell(reason)
 	}

@@ -75,16 +75,26 @@ func (c *Conn) EnsureStreams(ctx context.Context, o StreamOptions) error {
 		MaxAge: o.MaxAge, Replicas: o.Replicas, MaxMsgSize: MaxMessage,
 		DenyDelete: true, DenyPurge: true,
 	}
-	tasks, votes, receipts, events := file, file, file, file
-	tasks.Name, tasks.Subjects = StreamTasks, []string{"task.*.*"}
-	votes.Name, votes.Subjects = StreamVotes, []string{"vote.*"}
+	tasks := file
+	votes := file
+	receipts := file
+	events := file
+	tasks.Name = StreamTasks
+	tasks.Subjects = []string{"task.*.*"}
+	votes.Name = StreamVotes
+	votes.Subjects = []string{"vote.*"}
 	votes.MaxMsgSize = MaxVote
 	votes.DenyPurge = false
-	votes.Discard, votes.DiscardNewPerSubject, votes.MaxMsgsPerSubject = jetstream.DiscardNew, true, int64(o.MaxUnread)
-	receipts.Name, receipts.Subjects = StreamReceipts, []string{"receipt.*"}
+	votes.Discard = jetstream.DiscardNew
+	votes.DiscardNewPerSubject = true
+	votes.MaxMsgsPerSubject = int64(o.MaxUnread)
+	receipts.Name = StreamReceipts
+	receipts.Subjects = []string{"receipt.*"}
 	receipts.MaxMsgsPerSubject = maxReceipts
-	events.Name, events.Subjects = StreamEvents, []string{"event.*.*"}
-	events.Storage, events.MaxMsgs = jetstream.MemoryStorage, maxEvents
+	events.Name = StreamEvents
+	events.Subjects = []string{"event.*.*"}
+	events.Storage = jetstream.MemoryStorage
+	events.MaxMsgs = maxEvents
 	for _, s := range []jetstream.StreamConfig{tasks, votes, receipts, events} {
 		if err := c.awaitJetStream(ctx, func(ctx context.Context) error { return c.ensureStream(ctx, s) }); err != nil {
 			return err

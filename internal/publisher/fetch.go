@@ -101,11 +101,13 @@ func (c *Client) download(ctx context.Context, out *outDir, missing []attest.Art
 		}
 		switch {
 		case len(missing) < before:
-			advanced, uploaded = time.Now(), 0
+			advanced = time.Now()
+			uploaded = 0
 			pauses.Reset()
 			continue
 		case d.Uploaded >= uploaded+bus.MaxPiece && d.Uploaded <= sizeOf(missing): // so no answer can postpone the deadline for ever
-			advanced, uploaded = time.Now(), d.Uploaded
+			advanced = time.Now()
+			uploaded = d.Uploaded
 			c.Progress.Transfer("a rebuilder uploads the files", d.Uploaded, sizeOf(missing))
 		case time.Since(advanced) > uploadPatience:
 			if err := c.stalled(out, d); err != nil {

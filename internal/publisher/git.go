@@ -51,7 +51,10 @@ func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (S
 
 	r := Request{Statement: s.Statement, again: s.Again}
 	q := &r.Statement
-	q.Source, q.Version, q.Architecture, q.Recipe = g.Source, g.Version, g.Architecture, g.Recipe
+	q.Source = g.Source
+	q.Version = g.Version
+	q.Architecture = g.Architecture
+	q.Recipe = g.Recipe
 	if err := c.admitGit(*q, suite, g, s.NoEnvironment); err != nil {
 		return Submitted{}, err
 	}
@@ -73,7 +76,8 @@ func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (S
 			return Submitted{}, err
 		}
 	}
-	q.Recipe, r.Files = g.Recipe, uploadsOf(g.Files)
+	q.Recipe = g.Recipe
+	r.Files = uploadsOf(g.Files)
 	c.Progress.Wait("for the coordinators to store the request and its files")
 	submitted, err := c.Submit(ctx, r)
 	if refusal, ok := errors.AsType[*bus.Error](err); ok && refusal.Kind == bus.KindConflict { // this version has another commit

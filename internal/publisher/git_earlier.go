@@ -105,7 +105,8 @@ func (c *Client) earlierReleases(ctx context.Context, q attest.Request) ([]earli
 			return nil, err
 		}
 		for _, s := range listed {
-			page.Opened, page.Release = s.Opened, s.Release
+			page.Opened = s.Opened
+			page.Release = s.Release
 			if s.Version != q.Version {
 				continue
 			}

@@ -146,7 +146,8 @@ func (c *Client) ChooseIndex(x *Index, n IndexName) (IndexTarget, error) {
 }
 
 func chooseForRelease(x *Index, all targets) (IndexTarget, error) {
-	codename, suite := x.parsed.Codename, x.parsed.Suite
+	codename := x.parsed.Codename
+	suite := x.parsed.Suite
 	calls := x.parsed.IsCalled
 	found := all.only(func(t IndexTarget) bool { return calls(t.Index.PublishedAs) }).
 		prefer(func(t IndexTarget) bool { return t.Index.PublishedAs == codename })

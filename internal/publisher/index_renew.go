@@ -140,7 +140,8 @@ func (q *indexRequest) upToDate(ctx context.Context) (*indexRequest, error) {
 	if x.parsed, err = x.parsed.Renewed(); err != nil {
 		return nil, refusedf("%s must be signed again, because %s: %w", x.path, why, err)
 	}
-	x.renewedBecause, x.files = why, slices.Clone(x.files)
+	x.renewedBecause = why
+	x.files = slices.Clone(x.files)
 	x.files[0] = File{RepositoryFile: repositoryFile(x.parsed.Content), Path: x.path, content: x.parsed.Content}
 	return q.newIndexRequest(&x, q.as)
 }

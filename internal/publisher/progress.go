@@ -53,10 +53,12 @@ func (p Progress) Activityf(format string, args ...any) {
 // Transfer sends a [Transfer] event. The numbers are bytes.
 func (p Progress) Transfer(what string, done, size int64) {
 	const step, percent = 1024, 100
-	total, unit := float64(size)/step, "KiB"
+	total := float64(size) / step
+	unit := "KiB"
 	for _, larger := range []string{"MiB", "GiB"} {
 		if total >= step {
-			total, unit = total/step, larger
+			total = total / step
+			unit = larger
 		}
 	}
 	p.send(Transfer, what, fmt.Sprintf("%s: %d%% of %.1f %s", what, percent*min(done, size)/max(size, 1), total, unit))

@@ -176,7 +176,8 @@ func (c *Client) SubmitSource(ctx context.Context, p *Prepared) (Batch, error) {
 		submitted, err := c.submitGit(ctx, p.source, *p.tag)
 		return Batch{Releases: []Submitted{submitted}}, err
 	}
-	s, r := p.source, p.request
+	s := p.source
+	r := p.request
 	if p.takesEnvironment() && c.Policy != nil {
 		if err := c.addEnvironment(ctx, s, &r); err != nil {
 			return Batch{}, err

@@ -167,7 +167,8 @@ func (c *Client) submitWithCopies(ctx context.Context, r Request, dir string) (S
 	if err != nil {
 		return Submitted{}, err
 	}
-	with, left := r, int64(maxUploads)
+	with := r
+	left := int64(maxUploads)
 	for _, f := range r.Files {
 		left -= f.Size
 	}
@@ -193,7 +194,8 @@ func (c *Client) submitWithCopies(ctx context.Context, r Request, dir string) (S
 			c.warnOfLocal(s, err)
 			continue
 		}
-		with.Files, left = append(slices.Clip(with.Files), f), left-s.Size
+		with.Files = append(slices.Clip(with.Files), f)
+		left = left - s.Size
 	}
 	s, refusal := c.Submit(ctx, with)
 	if kind := bus.KindOf(refusal); len(with.Files) == len(r.Files) || kind != bus.KindInvalid && kind != bus.KindDenied {

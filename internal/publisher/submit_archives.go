@@ -184,7 +184,8 @@ func uploadsOf(files []archive.File) []File {
 // too large together, it returns none and leaves the recipe as it is.
 func localSources(r *attest.Recipe) []File {
 	var files []File
-	sources, left := slices.Clone(r.Sources), int64(maxLocalSources)
+	sources := slices.Clone(r.Sources)
+	left := int64(maxLocalSources)
 	for i, s := range sources {
 		file := localPath(s)
 		if file == "" {

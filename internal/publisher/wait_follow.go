@@ -57,7 +57,8 @@ func (f *follower) find(ctx context.Context) error {
 	for {
 		r, err := f.target.Find(ctx, f.client.Conn)
 		if err == nil {
-			f.last, f.known = r, r.Release
+			f.last = r
+			f.known = r.Release
 			if r.Newest != r.Release {
 				return f.ask(ctx, bus.StatusRequest{Request: r.Request})
 			}

@@ -204,7 +204,9 @@ func startdirFiles(job Job) ([]string, error) {
 }
 
 func (archlinux) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sandbox.Result, error) {
-	build, start, check := job.Recipe.Parameters["builddir"], startdirOf(job), "--nocheck"
+	build := job.Recipe.Parameters["builddir"]
+	start := startdirOf(job)
+	check := "--nocheck"
 	if job.Recipe.Parameters["check"] != "" {
 		check = "--check"
 	}

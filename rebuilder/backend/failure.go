@@ -129,7 +129,9 @@ func failedDownload(err error, ifMissing string) map[string]string {
 
 // Explain returns a report on a build that did not happen, or gave nothing that can be used, for the reason err.
 func (r Report) Explain(err error) Report {
-	r.Err, r.Artifacts, r.States = err, nil, nil
+	r.Err = err
+	r.Artifacts = nil
+	r.States = nil
 	outcome, why := classify(err)
 	r.Outcome = outcome
 	environment := maps.Clone(r.Environment)

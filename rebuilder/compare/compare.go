@@ -86,7 +86,9 @@ func New(c Config) (*Worker, error) {
 	if info, err := os.Stat(c.Program); !path.IsAbs(c.Program) || err != nil || !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("%q is not the absolute path of a program; install the package diffoscope-minimal", c.Program)
 	}
-	c.Timeout, c.Memory, c.Pause = cmp.Or(c.Timeout, DefaultTimeout), cmp.Or(c.Memory, DefaultMemory), cmp.Or(c.Pause, DefaultPause)
+	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
+	c.Memory = cmp.Or(c.Memory, DefaultMemory)
+	c.Pause = cmp.Or(c.Pause, DefaultPause)
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	return &Worker{c, prometheus.NewCounterVec(prometheus.CounterOpts{
 		Namespace: "reprosign", Subsystem: "rebuilder", Name: "comparisons_total", Help: "Comparisons made for the coordinators, by outcome.",

@@ -79,7 +79,11 @@ func (s *Store) findRoots(ctx context.Context) error {
 				return err
 			}
 			r := newRootEntry(digest)
-			r.ready, r.used, r.vouched, r.base, r.shared = true, info.ModTime(), m.Rules, m.Base, m.Shared
+			r.ready = true
+			r.used = info.ModTime()
+			r.vouched = m.Rules
+			r.base = m.Base
+			r.shared = m.Shared
 			s.roots[digest] = r
 		}
 	}
@@ -114,7 +118,9 @@ func (s *Store) makeRoot(ctx context.Context, r *root, m mark, fill func(dir str
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r.ready, r.base, r.shared = true, m.Base, m.Shared
+	r.ready = true
+	r.base = m.Base
+	r.shared = m.Shared
 	return nil
 }
 

@@ -79,7 +79,9 @@ func (s *Slot) Run(ctx context.Context, spec Spec) (Result, error) {
 		return Result{}, fmt.Errorf("the build log is still open, so a process of the build is still running: %w", err)
 	}
 	result.Finished = time.Now()
-	result.LogDigest, result.LogBytes, result.LogTruncated = log.digest(), log.total, log.total > log.size
+	result.LogDigest = log.digest()
+	result.LogBytes = log.total
+	result.LogTruncated = log.total > log.size
 
 	if err := ctx.Err(); err != nil {
 		return result, fmt.Errorf("build interrupted: %w", context.Cause(ctx))

@@ -32,7 +32,11 @@ func (s *session) locate(grip string) (holder, error) {
 	if len(f) < 6 {
 		return holder{}, fmt.Errorf("%w: KEYINFO with %d fields", errProtocol, len(f))
 	}
-	kind, serial, slot, cached, protection := f[1], f[2], f[3], f[4], f[5]
+	kind := f[1]
+	serial := f[2]
+	slot := f[3]
+	cached := f[4]
+	protection := f[5]
 	if kind != "T" {
 		return holder{locked: protection != "C" && cached != "1", tries: unknownTries}, nil
 	}

@@ -39,7 +39,9 @@ func (l *Ledger) prepare(ctx context.Context) error {
 // restart begins with the first entry again. The policies stay known.
 func (l *Ledger) restart() error {
 	l.begin(l.follower.Chain())
-	l.head, l.note, l.seen = head{}, nil, 0
+	l.head = head{}
+	l.note = nil
+	l.seen = 0
 	return l.breakOn(l.file.empty())
 }
 

@@ -223,7 +223,9 @@ func (c *client) build(ctx context.Context, r request) (*http.Request, string, e
 		return nil, "", fmt.Errorf("%w: building the request: %w", key.ErrMisconfigured, err)
 	}
 	if r.stream != nil {
-		sent.Body, sent.GetBody, sent.ContentLength = r.stream, nil, int64(len(r.stream.data))
+		sent.Body = r.stream
+		sent.GetBody = nil
+		sent.ContentLength = int64(len(r.stream.data))
 	}
 	if r.contentType != "" {
 		sent.Header.Set("Content-Type", r.contentType)
@@ -305,7 +307,9 @@ func (c *client) remember(ctx context.Context, status int, passphrase string) {
 	case status == http.StatusUnauthorized && passphrase != "":
 		now := time.Now()
 		if c.refused != sent {
-			c.refusedBefore, c.refused, c.since = c.refused, sent, now
+			c.refusedBefore = c.refused
+			c.refused = sent
+			c.since = now
 		}
 		c.loginAt = now.Add(loginPause)
 		c.logger.ErrorContext(ctx, "the device refuses the credentials, nothing is signed", slog.String("user", c.config.User),

@@ -35,9 +35,13 @@ func (d *Device) sourceOf(kind Kind) source {
 	case Admin:
 		s.flag, s.question = "--hsm-admin-passphrase", "Passphrase of the NetHSM's user admin"
 	case Backup:
-		s.flag, s.question, stored = "--hsm-backup-passphrase", "Backup passphrase of the NetHSM", in.HSMBackupPassphrase()
+		s.flag = "--hsm-backup-passphrase"
+		s.question = "Backup passphrase of the NetHSM"
+		stored = in.HSMBackupPassphrase()
 	case NamespaceAdmin:
-		s.flag, s.question, stored = "--namespace-passphrase", "Passphrase of the HSM's user "+d.Wanted.NamespaceAdmin, in.HSMNamespaceAdmin()
+		s.flag = "--namespace-passphrase"
+		s.question = "Passphrase of the HSM's user " + d.Wanted.NamespaceAdmin
+		stored = in.HSMNamespaceAdmin()
 	}
 	if !exists(stored) {
 		stored = ""

@@ -74,6 +74,8 @@ func (m *machine) explain(ctx context.Context, different []Difference, firstDir,
 			return
 		}
 		found := diffoscope.CauseOf(report, diffoscope.Options{})
-		different[i].Report, different[i].Cause, different[i].Advice = string(report), found.Sentence, found.Kind.Advice(false)
+		different[i].Report = string(report)
+		different[i].Cause = found.Sentence
+		different[i].Advice = found.Kind.Advice(false)
 	}
 }

@@ -90,7 +90,8 @@ func (c Client) Get(ctx context.Context, urls []string, limit int64, use func(ur
 				return context.Cause(ctx)
 			}
 			if t, ok := errors.AsType[*temporary](err); ok && t.retryAfter > 0 {
-				pause, busy[hostOf(from)] = max(pause, t.retryAfter), err
+				pause = max(pause, t.retryAfter)
+				busy[hostOf(from)] = err
 			}
 			errs[i] = fmt.Errorf("%s: %w", Redacted(from), err)
 		}
@@ -150,7 +151,8 @@ func Redacted(from string) string {
 	if err != nil || u.Opaque != "" {
 		return "(invalid URL)"
 	}
-	u.User, u.RawQuery = nil, ""
+	u.User = nil
+	u.RawQuery = ""
 	return u.String()
 }
 

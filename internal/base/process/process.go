@@ -41,7 +41,9 @@ const pipeGrace = 2 * time.Second
 // Start starts a program.
 func Start(c Command) (*Process, error) {
 	p := &Process{command: exec.Command(c.Program, c.Args...), exited: make(chan struct{})} //nolint:noctx // Stop ends it, in an order
-	p.command.Stdin, p.command.Stdout, p.command.Stderr = c.Stdin, c.Stdout, c.Stderr
+	p.command.Stdin = c.Stdin
+	p.command.Stdout = c.Stdout
+	p.command.Stderr = c.Stderr
 	p.command.Env = append(os.Environ(), c.Env...)
 	p.command.WaitDelay = pipeGrace
 	// Its own process group, so that an interrupt at the terminal reaches the caller

@@ -95,7 +95,8 @@ func PIN(saved []byte) ([]byte, error) {
 }
 
 func faultOfPIN(line []byte, moreFollow bool) string {
-	first, last := line[0], line[len(line)-1]
+	first := line[0]
+	last := line[len(line)-1]
 	switch {
 	case bytes.ContainsFunc(line, invisible):
 		return "has an invisible character"

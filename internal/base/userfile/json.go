@@ -51,7 +51,8 @@ func CanonicalJSON(data []byte) ([]byte, error) {
 
 // checkForm refuses JSON that is small as a file and large in memory.
 func checkForm(data []byte) error {
-	depth, values := 0, 0
+	depth := 0
+	values := 0
 	for i := 0; i < len(data); i++ {
 		switch data[i] {
 		case '"':

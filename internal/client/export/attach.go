@@ -170,9 +170,11 @@ func adviseFetch(err error, report *evidence.Report) error {
 // noSignature says how to get a release with the signature that this one lacks.
 func noSignature(d attest.Derivation, report *evidence.Report) error {
 	suite := report.Request.Suite
-	what, how := "for Secure Boot", "reprosign secure-boot enable --suite "+suite+" --key ADMINKEY"
+	what := "for Secure Boot"
+	how := "reprosign secure-boot enable --suite " + suite + " --key ADMINKEY"
 	if d == attest.DeriveRPMHeader {
-		what, how = "over its rpm header", "reprosign policy edit --suite "+suite+" --rpm-headers on --key ADMINKEY"
+		what = "over its rpm header"
+		how = "reprosign policy edit --suite " + suite + " --rpm-headers on --key ADMINKEY"
 	}
 	err := failure.Newf(failure.Refused, "its release has no signature %s", what)
 	if derive.Allowed(report, d) {

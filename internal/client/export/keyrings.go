@@ -135,7 +135,8 @@ func (h history) keyrings() []keyring {
 	for _, p := range h {
 		i := slices.IndexFunc(all, func(r keyring) bool { return r.purpose == p.Purpose })
 		if i < 0 {
-			i, all = len(all), append(all, keyring{purpose: p.Purpose})
+			i = len(all)
+			all = append(all, keyring{purpose: p.Purpose})
 		}
 		if r := &all[i]; h.uses(p.Fingerprint, p.Purpose) {
 			r.current = appendOnce(r.current, p.Fingerprint)

@@ -33,7 +33,8 @@ func (p *policies) follow(envelopes []*attest.Envelope) error {
 	if err != nil {
 		return err
 	}
-	p.trust, p.seen = newest, slices.Concat(p.seen, policiesOf(p.trust), envelopes)
+	p.seen = slices.Concat(p.seen, policiesOf(p.trust), envelopes)
+	p.trust = newest
 	return nil
 }
 
@@ -52,9 +53,11 @@ func (p *policies) all() ([]*policy.Version, error) {
 
 // askServer follows the policies of the dashboard, or else those of the coordinator.
 func (p *policies) askServer(ctx context.Context, o Options) error {
-	ask, whom := o.Coordinator, "the coordinator"
+	ask := o.Coordinator
+	whom := "the coordinator"
 	if o.Dashboard != nil {
-		ask, whom = o.Dashboard.Policies, o.Dashboard.String()
+		ask = o.Dashboard.Policies
+		whom = o.Dashboard.String()
 	}
 	if ask == nil {
 		return nil

@@ -80,7 +80,8 @@ func Trust(ctx context.Context, trust evidence.Trust, o Options) (*Exported, err
 	}
 	var c collection
 	k.addFiles(&c, o.LogURL)
-	result, now := &Exported{Policy: k.policy}, before.Packages
+	result := &Exported{Policy: k.policy}
+	now := before.Packages
 	if p := k.withoutApproved().packages(cmp.Or(o.Keyring, now.Name), o.Warn); p != nil {
 		now = p.add(&c, now)
 		result.Version = now.Version.String()
@@ -168,7 +169,9 @@ func settle(p *policies, o Options) (*keys, error) {
 		return nil, err
 	}
 	k := &keys{trust: p.trust, policies: all, policy: all[len(all)-1], history: historyOf(all), certificates: certificates{}, foreign: foreign != nil}
-	k.fromFile, k.fromEvidence, k.boot = map[string]bool{}, map[string]bool{}, bootCertificatesOf(all...)
+	k.fromFile = map[string]bool{}
+	k.fromEvidence = map[string]bool{}
+	k.boot = bootCertificatesOf(all...)
 	if saved.serial > k.policy.Serial {
 		o.Warn("%s holds policy %d, but policy %d is exported; if that policy is in force, give its file with --trust", saved.file, saved.serial, k.policy.Serial)
 	}

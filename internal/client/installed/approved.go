@@ -24,9 +24,12 @@ func learnApproved(byName map[string][]*Package, files []query.ApprovedFile) {
 			if p.Status == Withdrawn && status != Withdrawn { // keep the link to the withdrawal
 				continue
 			}
-			p.Approval, p.Ground = f.ID, f.Sentence
+			p.Approval = f.ID
+			p.Ground = f.Sentence
 			if slices.Index(precedence, status) >= slices.Index(precedence, p.Status) {
-				p.Status, p.Release, p.Insecure = status, attest.Digest{}, f.Insecure
+				p.Status = status
+				p.Release = attest.Digest{}
+				p.Insecure = f.Insecure
 			}
 		}
 	}

@@ -48,7 +48,8 @@ func Read(root string) (System, error) {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return System{}, fmt.Errorf("reading the installed packages: %w", err)
 		}
-		all, paths = append(all, found...), append(paths, d.path)
+		all = append(all, found...)
+		paths = append(paths, d.path)
 	}
 	if len(all) == 0 {
 		return System{}, failure.Usagef("no installed packages in %s: none in %s; use --root to name another system", root, strings.Join(paths, " or "))

@@ -139,13 +139,17 @@ func (p *Package) learn(e exported) {
 	status := e.status()
 	if !p.hasVersion(e.Version) {
 		if e.Newest && status != NotRebuilt {
-			p.Other, p.OtherStatus, p.OtherInsecure = e.Version, status, e.Insecure
+			p.Other = e.Version
+			p.OtherStatus = status
+			p.OtherInsecure = e.Insecure
 		}
 		return
 	}
 	order := cmp.Compare(slices.Index(precedence, status), slices.Index(precedence, p.Status))
 	if order > 0 || order == 0 && (p.Release.IsZero() || p.Insecure && !e.Insecure) {
-		p.Status, p.Release, p.Insecure = status, e.Release, e.Insecure && status != NotRebuilt
+		p.Status = status
+		p.Release = e.Release
+		p.Insecure = e.Insecure && status != NotRebuilt
 	}
 }
 
@@ -160,10 +164,15 @@ func report(packages []Package, export Export, o Options) Report {
 			r.Unrelated = false
 		}
 		if p.Status != NotRebuilt {
-			p.Other, p.OtherStatus, p.OtherInsecure = "", "", false
+			p.Other = ""
+			p.OtherStatus = ""
+			p.OtherInsecure = false
 		}
 		if o.lists(p.Status) {
-			p.Name, p.Version, p.Architecture, p.Other = words.Plain(p.Name), words.Plain(p.Version), words.Plain(p.Architecture), words.Plain(p.Other)
+			p.Name = words.Plain(p.Name)
+			p.Version = words.Plain(p.Version)
+			p.Architecture = words.Plain(p.Architecture)
+			p.Other = words.Plain(p.Other)
 			p.URL = cmp.Or(export.page("releases", p.Release), export.page("approvals", p.Approval))
 			r.Packages = append(r.Packages, p)
 		}

@@ -88,7 +88,8 @@ func (s System) locate(file string) string {
 // resolve is [filepath.EvalSymlinks] as the system itself would do it: an absolute link leads to
 // its own root. What does not exist is kept as it is.
 func (s System) resolve(file string) string {
-	done, rest := "/", strings.Split(file, "/")
+	done := "/"
+	rest := strings.Split(file, "/")
 	for links := 0; len(rest) > 0; {
 		next := filepath.Join(done, rest[0])
 		rest = rest[1:]

@@ -73,7 +73,8 @@ func (s System) named(arg string, w selector) ([]Package, error) {
 		return nil, failure.Usagef("%q has no name of a package", arg)
 	}
 	if w.source == "" && !slices.ContainsFunc(s.Packages, selector{name: w.name}.fits) {
-		w.name, w.source = "", w.name
+		w.source = w.name
+		w.name = ""
 	}
 	if found := s.where(w.fits); len(found) > 0 {
 		return found, nil
@@ -111,7 +112,9 @@ func (s System) ofURL(arg string, warn func(format string, args ...any)) ([]Pack
 	}
 	w := selector{name: u.Name, source: u.Source, architecture: u.Arch, version: u.Version, kind: u.Kind()}
 	if u.Arch == purl.ArchSource {
-		w.name, w.source, w.architecture = "", u.Name, ""
+		w.name = ""
+		w.source = u.Name
+		w.architecture = ""
 	}
 	return s.named(arg, w)
 }

@@ -137,7 +137,9 @@ func monitorConfig(s settings.Monitor) (monitor.Config, error) {
 		c.Webhook = strings.TrimSpace(string(url))
 	}
 	for _, l := range s.Logs {
-		l.Trust, l.MaxSerial, l.HSMCount = cmp.Or(l.Trust, s.Trust), cmp.Or(l.MaxSerial, s.MaxSerial), cmp.Or(l.HSMCount, s.HSMCount)
+		l.Trust = cmp.Or(l.Trust, s.Trust)
+		l.MaxSerial = cmp.Or(l.MaxSerial, s.MaxSerial)
+		l.HSMCount = cmp.Or(l.HSMCount, s.HSMCount)
 		w, err := watched(l)
 		if err != nil {
 			return c, err

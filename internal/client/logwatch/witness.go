@@ -84,7 +84,8 @@ func CheckWitness(_ context.Context, c *program.Checkup, s settings.Witness) {
 	found := s.State
 	w, err := witness.Open(witness.Config{Key: key, Others: logs, Dir: s.State})
 	if errors.Is(err, durable.ErrInUse) {
-		found, err = s.State+", in use by a running witness", nil
+		found = s.State + ", in use by a running witness"
+		err = nil
 	} else if err == nil {
 		err = w.Close()
 	}

@@ -40,7 +40,8 @@ func (m *MissingAgents) Warn(ctx context.Context, conn *bus.Conn, r *bus.Release
 		ctx, cancel := context.WithTimeout(ctx, agentsTime)
 		defer cancel()
 		h, _ := conn.Health(ctx, bus.HealthRequest{}) // older coordinators refuse the question
-		m.asked, m.findings = time.Now(), h.Findings
+		m.asked = time.Now()
+		m.findings = h.Findings
 	}
 	for _, f := range m.findings {
 		if f.Topic == health.Agent && f.Level.AtLeast(health.Warning) && awaits(r, f.Name) && !slices.Contains(m.told, f.Name) {

@@ -63,7 +63,8 @@ func (q Inquiry) Explain(ctx context.Context, t Target) (Explanation, error) {
 		return x, err
 	}
 	err = q.Complete(ctx, x.Release)
-	x.Differences, x.Page = x.Release.Differences, x.Release.Page
+	x.Differences = x.Release.Differences
+	x.Page = x.Release.Page
 	return x, err
 }
 
@@ -185,7 +186,8 @@ func (d Dashboard) Explain(ctx context.Context, t Target) (Explanation, error) {
 		x.notef("  commit %s, which the publisher names as tag %s of %s", g.Commit, g.Tag, g.Repository)
 	}
 	base := strings.TrimSuffix(d.String(), "/")
-	x.Page, x.NextStep = base+"/releases/"+t.Digest.String(), words.Plain(strings.ReplaceAll(shown.NextStep, "`", ""))
+	x.Page = base + "/releases/" + t.Digest.String()
+	x.NextStep = words.Plain(strings.ReplaceAll(shown.NextStep, "`", ""))
 	x.Differences = &shown.Differences
 	cleanDifferences(x.Differences, base)
 	return x, nil

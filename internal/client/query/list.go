@@ -63,7 +63,8 @@ func List(ctx context.Context, conn *bus.Conn, f Filter) ([]Listed, error) {
 				Architecture: r.Architecture, State: r.State, Final: r.Final, Reason: r.Reason, Opened: r.Opened, Deadline: r.Deadline,
 				Insecure: insecure[r.Policy],
 			})
-			q.Opened, q.Release = r.Opened, r.Release
+			q.Opened = r.Opened
+			q.Release = r.Release
 		}
 		return page, len(page) >= bus.MaxList, nil
 	})

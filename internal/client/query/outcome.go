@@ -65,7 +65,8 @@ func (q Inquiry) Complete(ctx context.Context, d *Release) error {
 			found.Link(d.Release)
 		}
 		cleanDifferences(found, base)
-		d.Differences, d.Cause = found, found.Cause
+		d.Differences = found
+		d.Cause = found.Cause
 		left := time.Until(q.Until)
 		if !found.Pending || left <= 0 {
 			return nil

@@ -180,11 +180,15 @@ func (t Target) matching(m bus.Match, purpose Purpose) Target {
 	case m.Release.IsZero(), purpose != ToShow && (m.By == bus.MatchedFile || m.By == bus.MatchedOther):
 		t.Digest = m.Digest
 	case m.By == bus.MatchedRelease:
-		t.Digest, t.isRelease = m.Digest, true
+		t.Digest = m.Digest
+		t.isRelease = true
 	case m.By == bus.MatchedRequest:
-		t.Digest, t.Request, t.isRelease = m.Release, m.Digest, true
+		t.Digest = m.Release
+		t.Request = m.Digest
+		t.isRelease = true
 	default:
-		t.Digest, t.isRelease = m.Release, true
+		t.Digest = m.Release
+		t.isRelease = true
 	}
 	return t
 }

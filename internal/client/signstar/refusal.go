@@ -126,7 +126,8 @@ var versioned = regexp.MustCompile(`^(.+?)[-_](v?[0-9]+(?:\.[0-9]+)*)`)
 func (e *exchange) parseName() packaging.FileName {
 	file, ok := packaging.ParseFileName(e.FileName)
 	if m := versioned.FindStringSubmatch(e.FileName); !ok && m != nil {
-		file.Name, file.Version = m[1], m[2]
+		file.Name = m[1]
+		file.Version = m[2]
 	}
 	return file
 }

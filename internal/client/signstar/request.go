@@ -156,7 +156,8 @@ func finish(content []byte) (Request, error) {
 		return Request{}, fmt.Errorf("%d numbers, expected %d", len(content), stateSize)
 	}
 	const maxBlocks = math.MaxUint64 / 8 / sha512.BlockSize // Go counts bits in 64 bits
-	blocks, fill := binary.LittleEndian.Uint64(content[atBlocks:]), int(content[atFill])
+	blocks := binary.LittleEndian.Uint64(content[atBlocks:])
+	fill := int(content[atFill])
 	switch {
 	case blocks > maxBlocks || binary.LittleEndian.Uint64(content[atBlocks+8:]) != 0:
 		return Request{}, errors.New("the count of blocks is larger than any file")

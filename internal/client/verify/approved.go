@@ -159,7 +159,9 @@ func ApprovedContentsOf(b *evidence.ApprovedBundle, report *evidence.ApprovedRep
 	}
 	c := ApprovedContents{Caveats: []string{nothingVerified}, Ground: string(attest.GroundApproval), Approval: approvalOf(d)}
 	if report != nil {
-		c.Verified, c.Caveats, c.Witnesses = true, report.Caveats(), WitnessesOf(report.Witnesses)
+		c.Verified = true
+		c.Caveats = report.Caveats()
+		c.Witnesses = WitnessesOf(report.Witnesses)
 	}
 	return c, nil
 }

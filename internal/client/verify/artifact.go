@@ -27,7 +27,8 @@ func openRelease(path string, data []byte, trust evidence.Trust) (*Evidence, err
 	if err != nil {
 		return nil, err
 	}
-	q, d := report.Request, report.Decision
+	q := report.Request
+	d := report.Decision
 	return &Evidence{
 		Policies: bundle.Policies, Certificates: bundle.Certificates, Signatures: bundle.Signatures,
 		result: Result{
@@ -72,7 +73,8 @@ func (r *Result) checkArtifact(report *evidence.Report, path, name string) error
 	if err := r.checkPackage(f, file.Artifact, report.Request); err != nil {
 		return err
 	}
-	r.Artifact, r.Attached = &file.Artifact, file.attached
+	r.Artifact = &file.Artifact
+	r.Attached = file.attached
 	r.addSignatures(file)
 	switch {
 	case r.Attached != "":

@@ -61,7 +61,9 @@ func ContentsOf(b *evidence.Bundle, report *evidence.Report) (Contents, error) {
 		return Contents{}, invalid("evidence bundle", err)
 	}
 	if report != nil {
-		c.Verified, c.Caveats, c.Witnesses = true, report.Caveats(), WitnessesOf(report.Witnesses)
+		c.Verified = true
+		c.Caveats = report.Caveats()
+		c.Witnesses = WitnessesOf(report.Witnesses)
 		c.Git = report.Git()
 	}
 	return c, nil

@@ -74,7 +74,8 @@ func (d *directory) check(trust evidence.Trust, want Expected, approvals Approva
 	}
 	for _, f := range d.gate.Files {
 		if f.Kind == "" {
-			f.Kind, f.err = KindOther, d.whyUnknown(f)
+			f.err = d.whyUnknown(f)
+			f.Kind = KindOther
 		}
 	}
 	for _, r := range d.gate.Releases {
@@ -123,13 +124,17 @@ func (d *directory) add(at string, entry fs.DirEntry, unreadable error) error {
 	f := &GateFile{Path: words.Plain(name), name: name}
 	switch {
 	case unreadable != nil:
-		f.Kind, f.err = KindOther, unreadable
+		f.Kind = KindOther
+		f.err = unreadable
 	case entry.Type()&fs.ModeSymlink != 0:
-		f.Kind, f.err = KindOther, failure.Advise(refusedf("it is a symbolic link"), "remove it, or replace it by the file")
+		f.Kind = KindOther
+		f.err = failure.Advise(refusedf("it is a symbolic link"), "remove it, or replace it by the file")
 	case !entry.Type().IsRegular():
-		f.Kind, f.err = KindOther, refusedf("it is not a regular file")
+		f.Kind = KindOther
+		f.err = refusedf("it is not a regular file")
 	}
-	d.entries[name], d.gate.Files = f, append(d.gate.Files, f)
+	d.entries[name] = f
+	d.gate.Files = append(d.gate.Files, f)
 	return nil
 }
 
@@ -156,8 +161,11 @@ func (d *directory) ReadEvidence(f *GateFile, trust evidence.Trust, want Expecte
 		return
 	}
 	r := releaseOf(report)
-	r.file, r.signatures, r.unexpected = f, bundle.Signatures, want.check(report.Request)
-	f.Release, f.err = r.Release, r.unexpected
+	r.file = f
+	r.signatures = bundle.Signatures
+	r.unexpected = want.check(report.Request)
+	f.Release = r.Release
+	f.err = r.unexpected
 	d.gate.Releases = append(d.gate.Releases, r)
 }
 
@@ -178,7 +186,8 @@ func (d *directory) naming(f *GateFile) []*GateRelease {
 
 // checkArtifact verifies a file that a release names, and gives a verdict on the signatures beside it.
 func (d *directory) checkArtifact(f *GateFile) error {
-	name, releases := path.Base(f.name), d.naming(f)
+	name := path.Base(f.name)
+	releases := d.naming(f)
 	// Several releases may have this name, with different bytes or signatures.
 	r, armored := d.checkSignature(f, ArmoredEnding, releases)
 	if r == nil {
@@ -193,7 +202,9 @@ func (d *directory) checkArtifact(f *GateFile) error {
 	if err := result.checkArtifact(r.report, d.pathOf(f), name); err != nil {
 		return err
 	}
-	f.Artifact, f.Signatures, f.Caveats = result.Artifact, result.Signatures, result.Caveats
+	f.Artifact = result.Artifact
+	f.Signatures = result.Signatures
+	f.Caveats = result.Caveats
 	if f.Attached = result.Attached; f.Attached != "" {
 		for _, detached := range []*GateFile{armored, binary} {
 			if detached != nil && detached.Kind == KindSignature {
@@ -237,7 +248,8 @@ func (d *directory) checkSignature(of *GateFile, ending string, releases []*Gate
 	f := d.checkBeside(of, ending, func(f *GateFile, data []byte) error {
 		for _, r := range releases {
 			if isAmong(r.signatures, path.Base(of.name), ending, data) {
-				has, f.Release = r, r.Release
+				has = r
+				f.Release = r.Release
 				return nil
 			}
 		}

@@ -33,8 +33,10 @@ func Files(files []string, bundle string, trust evidence.Trust, o Options) []Res
 	results := make([]Result, len(files))
 	for i, file := range files {
 		r := e.result
-		r.Steps, r.Caveats = slices.Clone(r.Steps), slices.Clone(r.Caveats)
-		r.sharedSteps, r.sharedCaveats = len(r.Steps), len(r.Caveats)
+		r.Steps = slices.Clone(r.Steps)
+		r.Caveats = slices.Clone(r.Caveats)
+		r.sharedSteps = len(r.Steps)
+		r.sharedCaveats = len(r.Caveats)
 		r.end(adviseOnFile(e.check(&r, file, o)))
 		results[i] = r
 	}

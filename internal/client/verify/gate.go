@@ -62,7 +62,8 @@ func (g *Gate) Err() error { return g.err }
 
 // end sets the verdicts.
 func (g *Gate) end(dir string) {
-	failed, status := 0, failure.Failed
+	failed := 0
+	status := failure.Failed
 	for _, f := range g.Files {
 		if f.Verified = f.err == nil; f.Verified {
 			continue

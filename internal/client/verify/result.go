@@ -76,7 +76,8 @@ func (r *Result) addSignature(over, certificate, userID string, created time.Tim
 
 // end sets the verdict.
 func (r *Result) end(err error) {
-	r.err, r.Verified = err, err == nil
+	r.err = err
+	r.Verified = err == nil
 	if err != nil {
 		r.Error = words.Plain(err.Error())
 	}

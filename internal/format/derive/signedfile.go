@@ -121,7 +121,8 @@ func (f *SignedFile) Check(report *evidence.Report, name string) (*evidence.Embe
 	if len(f.Signatures) == 0 {
 		return nil, notVerified(errors.New("the file has none"))
 	}
-	found, unused := &evidence.Embedded{File: decided.File}, decided.Signatures
+	found := &evidence.Embedded{File: decided.File}
+	unused := decided.Signatures
 	for n, data := range f.Signatures {
 		i := slices.IndexFunc(unused, func(s evidence.EmbeddedSignature) bool { return bytes.Equal(s.Data, data) })
 		if i < 0 {

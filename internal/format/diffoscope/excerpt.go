@@ -17,7 +17,8 @@ func Excerpt(text []byte) []byte {
 	if r.first == nil {
 		return text
 	}
-	top, titles := r.first.headings[0], strings.Join(r.first.headings[1:], "")
+	top := r.first.headings[0]
+	titles := strings.Join(r.first.headings[1:], "")
 	if len(top)+len(titles) == r.first.start {
 		return text
 	}

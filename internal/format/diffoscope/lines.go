@@ -81,7 +81,8 @@ func (r *report) examine(s section, f *file) bool {
 	removed := map[string][]masked{}
 	for _, line := range s.lines {
 		if line[0] == ' ' {
-			first, second = append(first, line), append(second, line)
+			first = append(first, line)
+			second = append(second, line)
 			continue
 		}
 		if r.budget -= len(line); r.budget < 0 {
@@ -89,9 +90,11 @@ func (r *report) examine(s section, f *file) bool {
 			return false
 		}
 		if m := maskLine(line[1:]); line[0] == '-' {
-			first, removed[m.rest] = append(first, m.rest), append(removed[m.rest], m)
+			first = append(first, m.rest)
+			removed[m.rest] = append(removed[m.rest], m)
 		} else {
-			second, added = append(second, m.rest), append(added, m)
+			second = append(second, m.rest)
+			added = append(added, m)
 		}
 	}
 	order := LineOrder

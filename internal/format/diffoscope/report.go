@@ -69,14 +69,17 @@ func (r *report) read(text string) {
 	end := 0
 	for line := range strings.Lines(strings.TrimSuffix(text, CutNote)) {
 		end += len(line)
-		rest, depth := strings.TrimSuffix(line, "\n"), 0
+		rest := strings.TrimSuffix(line, "\n")
+		depth := 0
 		for strings.HasPrefix(rest, "│ ") && depth < maxDepth {
-			rest, depth = rest[len("│ "):], depth+1
+			rest = rest[len("│ "):]
+			depth = depth + 1
 		}
 		if s.titles == nil {
 			if name, ok := strings.CutPrefix(rest, "+++ "); ok {
 				s.titles = []string{bounded(name[strings.LastIndexByte(name, '/')+1:])}
-				s.headings, s.start = []string{text[:end]}, end
+				s.headings = []string{text[:end]}
+				s.start = end
 			}
 		} else if title, ok := strings.CutPrefix(rest, "├── "); ok {
 			s.leaf = depth+1 < len(s.titles)
@@ -103,7 +106,8 @@ func bounded(title string) string { return title[:min(len(title), maxTitle)] }
 func (r *report) take(s section) {
 	for _, c := range s.comments {
 		if m := missingTool.FindStringSubmatch(c); m != nil {
-			r.lacks, r.incomplete = m[1], true
+			r.lacks = m[1]
+			r.incomplete = true
 		}
 		r.incomplete = r.incomplete || strings.HasPrefix(c, "Timeout exceeded") || strings.HasPrefix(c, "Reached max container depth")
 	}
@@ -111,7 +115,8 @@ func (r *report) take(s section) {
 	if len(s.lines) == 0 && !s.leaf {
 		return
 	}
-	f, title := r.fileOf(s), s.titles[len(s.titles)-1]
+	f := r.fileOf(s)
+	title := s.titles[len(s.titles)-1]
 	switch {
 	case slices.ContainsFunc(s.comments, recompressed.MatchString):
 		f.examples[Compression] = example{}

@@ -144,7 +144,8 @@ func (h *headers) readDirectory(file *io.SectionReader) error {
 // byte to the last. Only with this layout do they agree, and hash every byte once.
 func (h *headers) checkSections(size int64) (end int64, err error) {
 	slices.SortStableFunc(h.sections, func(a, b pe.SectionHeader32) int { return cmp.Compare(a.PointerToRawData, b.PointerToRawData) })
-	end, previous := int64(h.SizeOfHeaders), "the headers"
+	end = int64(h.SizeOfHeaders)
+	previous := "the headers"
 	for _, s := range h.sections {
 		if s.SizeOfRawData == 0 {
 			continue

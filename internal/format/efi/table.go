@@ -23,7 +23,8 @@ func padding(n int64) []byte { return make([]byte, aligned(n)-n) }
 // readTable returns the signatures in the certificate table. Firmware leaves as many bytes unhashed
 // at the end of the file as the table has, wherever it is. So it must be exactly there.
 func readTable(file *io.SectionReader, entry pe.DataDirectory, sectionsEnd int64) ([][]byte, error) {
-	at, size := int64(entry.VirtualAddress), int64(entry.Size)
+	at := int64(entry.VirtualAddress)
+	size := int64(entry.Size)
 	switch {
 	case size == 0 || size > MaxTable:
 		return nil, malformed("its certificate table has %d bytes, 1 to %d allowed", size, MaxTable)
@@ -44,7 +45,8 @@ func readTable(file *io.SectionReader, entry pe.DataDirectory, sectionsEnd int64
 // parseTable splits a table whose length is aligned.
 func parseTable(table []byte) (signatures [][]byte, err error) {
 	for len(table) > 0 {
-		n, length := len(signatures)+1, int64(binary.LittleEndian.Uint32(table))
+		n := len(signatures) + 1
+		length := int64(binary.LittleEndian.Uint32(table))
 		switch {
 		case n > MaxSignatures:
 			return nil, malformed("its certificate table has more than %d entries", MaxSignatures)

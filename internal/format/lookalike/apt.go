@@ -77,7 +77,8 @@ func (f *field) readLine(r *bufio.Reader) bool {
 			if len(bytes.TrimLeft(name, blanks+"\n")) > 0 {
 				f.hash = ""
 			}
-			f.inName, part = !found, value
+			f.inName = !found
+			part = value
 		}
 		for i := 0; f.hash != "" && i < len(part); i++ {
 			f.take(part[i])

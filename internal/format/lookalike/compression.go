@@ -69,7 +69,8 @@ func members(r *bufio.Reader, magic string, next func() (io.Reader, error)) io.R
 			}
 			n, err := member.Read(p)
 			if errors.Is(err, io.EOF) {
-				member, err = nil, nil
+				member = nil
+				err = nil
 			}
 			if n > 0 || err != nil {
 				return n, err
@@ -99,7 +100,8 @@ func isLzma(head []byte) bool {
 	if len(head) <= header || head[0] > mostProperties || head[header] != 0 {
 		return false
 	}
-	window, size := binary.LittleEndian.Uint32(head[1:]), binary.LittleEndian.Uint64(head[5:])
+	window := binary.LittleEndian.Uint32(head[1:])
+	size := binary.LittleEndian.Uint64(head[5:])
 	usual := (head[0] == 0x5d || head[0] == 0x5e) && size == unknownSize
 	if window < minWindow || window > decompress.MaxWindow || bits.OnesCount32(window) != 1 && !usual || size < uint64(len(fileNameField)) {
 		return false

@@ -90,7 +90,8 @@ func unreadFormat(head []byte) string {
 	}
 	// These are also found behind the code of a program that unpacks itself. Other programs have
 	// the magic numbers as constants, so more of the header must fit.
-	windows, program := at(head, 0, "MZ"), at(head, 0, "MZ") || at(head, 0, "\x7fELF")
+	windows := at(head, 0, "MZ")
+	program := at(head, 0, "MZ") || at(head, 0, "\x7fELF")
 	for _, f := range []struct {
 		name, magic string
 		offset      int // of the magic in the header

@@ -90,8 +90,10 @@ func nextTarMember(r *bufio.Reader) (m tarMember, err error) {
 
 // header takes the last header of a member.
 func (m *tarMember) header(h []byte, size int64) error {
-	name, kind := cString(h[:100]), h[156]
-	m.names, m.size = append(m.names, name), size
+	name := cString(h[:100])
+	kind := h[156]
+	m.names = append(m.names, name)
+	m.size = size
 	if prefix := cString(h[345:500]); prefix != "" {
 		m.names = append(m.names, strings.TrimSuffix(prefix, "/")+"/"+name)
 	}
@@ -139,7 +141,8 @@ func isTarHeader(h []byte) bool {
 		if from <= i && i < to {
 			c = ' '
 		}
-		signed, unsigned = signed+int64(int8(c)), unsigned+int64(c)
+		signed = signed + int64(int8(c))
+		unsigned = unsigned + int64(c)
 	}
 	sum, _ := octal(h[from:to])
 	return sum == signed || sum == unsigned
@@ -149,7 +152,8 @@ func isTarHeader(h []byte) bool {
 func octal(field []byte) (n int64, clean bool) {
 	field = bytes.TrimLeft(field, " ")
 	for len(field) > 0 && '0' <= field[0] && field[0] <= '7' {
-		n, field = n*8+int64(field[0]-'0'), field[1:]
+		n = n*8 + int64(field[0]-'0')
+		field = field[1:]
 	}
 	return n, len(bytes.Trim(field, " \x00")) == 0
 }

@@ -40,7 +40,9 @@ func (s *search) zip(l layer) error {
 			if err := s.spend(len(h)); err != nil {
 				return err
 			}
-			names, method, length := zipNames(h), binary.LittleEndian.Uint16(h[8:]), len(h)
+			names := zipNames(h)
+			method := binary.LittleEndian.Uint16(h[8:])
+			length := len(h)
 			if i := slices.IndexFunc(names, isEntry); i >= 0 && method == 0 {
 				stored = names[i]
 			} else if i >= 0 {

@@ -115,7 +115,8 @@ func (u URL) checkDistro(a Archive) (doubt string, err error) {
 
 // majorVersion leaves out the point release: 12 for 12.5 and 12-updates, but 24.04 for Ubuntu's 24.04.1.
 func (u URL) majorVersion(version string) string {
-	parts, n := strings.FieldsFunc(version, isSeparator), 1
+	parts := strings.FieldsFunc(version, isSeparator)
+	n := 1
 	if u.Namespace == "ubuntu" {
 		n = 2
 	}

@@ -99,7 +99,8 @@ func (r *Repository) readPending() error {
 	if err != nil {
 		return err
 	}
-	r.change, r.kept = c, true
+	r.change = c
+	r.kept = true
 	if c.Number <= r.published() { // it was signed, and only the last steps are missing
 		return r.publish()
 	}
@@ -177,7 +178,8 @@ func (r *Repository) publish() error {
 
 func (r *Repository) moveAdded() error {
 	for _, file := range r.change.Added {
-		from, to := r.in(pending, addedFiles, path.Base(file)), filepath.Join(r.dir, filepath.FromSlash(file))
+		from := r.in(pending, addedFiles, path.Base(file))
+		to := filepath.Join(r.dir, filepath.FromSlash(file))
 		if err := os.MkdirAll(filepath.Dir(to), directoryMode); err != nil {
 			return err
 		}

@@ -103,7 +103,8 @@ func (r *Repository) add(from string, p listed) error {
 	}
 	r.packages = slices.DeleteFunc(r.packages, p.replaces)
 	i, _ := slices.BinarySearchFunc(r.packages, p, compareListed)
-	r.packages, r.changed = slices.Insert(r.packages, i, p), true
+	r.packages = slices.Insert(r.packages, i, p)
+	r.changed = true
 	return nil
 }
 
@@ -189,7 +190,9 @@ func (r *Repository) remove(name string) bool {
 	var file string
 	if i := slices.IndexFunc(r.packages, func(p listed) bool { return called(p.file) }); i >= 0 {
 		file = r.packages[i].file
-		r.packages, r.replaced, r.changed = slices.Delete(r.packages, i, i+1), append(r.replaced, file), true
+		r.packages = slices.Delete(r.packages, i, i+1)
+		r.replaced = append(r.replaced, file)
+		r.changed = true
 	} else if i := slices.IndexFunc(r.replaced, called); i >= 0 {
 		file = r.replaced[i]
 	} else {

@@ -187,7 +187,9 @@ func (r *Repository) Renew() { r.changed = true }
 // later than this one.
 func (r *Repository) Continue(other *Repository) {
 	if other.date.After(r.date) {
-		r.packages, r.date, r.changed = other.packages, other.date, true
+		r.packages = other.packages
+		r.date = other.date
+		r.changed = true
 	}
 }
 

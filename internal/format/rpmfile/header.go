@@ -63,7 +63,8 @@ func readHeader(file *io.SectionReader, start int64, regionTag, maxEntries, maxD
 	if err != nil {
 		return header{}, err
 	}
-	count, dataSize := binary.BigEndian.Uint32(intro[8:]), binary.BigEndian.Uint32(intro[12:])
+	count := binary.BigEndian.Uint32(intro[8:])
+	dataSize := binary.BigEndian.Uint32(intro[12:])
 	if string(intro[:len(HeaderMagic)]) != HeaderMagic || count == 0 {
 		return header{}, fmt.Errorf("no header begins at byte %d", start)
 	}

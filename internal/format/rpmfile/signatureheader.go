@@ -37,13 +37,15 @@ func readSignatureHeader(file *io.SectionReader) (signatureHeader, int64, error)
 		return nil, 0, err
 	}
 	data := raw[introSize+(1+len(h.entries))*entrySize:][:h.data.Size()]
-	s, used := signatureHeader{}, uint32(0)
+	s := signatureHeader{}
+	used := uint32(0)
 	for _, e := range h.entries {
 		v, ok := cutValue(data, e)
 		if !ok || e.Offset < used {
 			return nil, 0, fmt.Errorf("the value of tag %d is malformed, or overlaps another", e.Tag)
 		}
-		s[e.Tag], used = value{e.Type, e.Count, v}, e.Offset+uint32(len(v))
+		s[e.Tag] = value{e.Type, e.Count, v}
+		used = e.Offset + uint32(len(v))
 	}
 	if !bytes.Equal(pad(s.encode(), headerAlignment), raw) {
 		return nil, 0, errors.New("it is not as rpm writes it: tags are repeated or not sorted, or bytes belong to no tag")
@@ -81,7 +83,8 @@ func (s signatureHeader) encode() []byte {
 		index = entry{tag, v.kind, uint32(len(data)), v.count}.appendTo(index)
 		data = append(data, v.data...)
 	}
-	count, dataSize := uint32(len(s)+1), uint32(len(data)+entrySize)
+	count := uint32(len(s) + 1)
+	dataSize := uint32(len(data) + entrySize)
 	first, trailer := region(tagSignatureRegion, count, dataSize)
 	intro := appendNumbers([]byte(HeaderMagic), count, dataSize)
 	return slices.Concat(first.appendTo(intro), index, data, trailer.appendTo(nil))

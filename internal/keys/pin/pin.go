@@ -143,7 +143,9 @@ func (g *Guard) check(pin []byte) error {
 
 // refuse records a wrong PIN. Its result is never nil.
 func (g *Guard) refuse(pin []byte) error {
-	g.accepted, g.excused, g.wrong = nil, nil, bytes.Clone(pin)
+	g.accepted = nil
+	g.excused = nil
+	g.wrong = bytes.Clone(pin)
 	return errors.Join(g.store(refused), g.check(pin))
 }
 
@@ -152,14 +154,16 @@ func same(known, pin []byte) bool { return known != nil && subtle.ConstantTimeCo
 func (g *Guard) path() string { return filepath.Join(g.directory, MarkFile) }
 
 func (g *Guard) withheld() error {
-	mark, step := g.mark, "run the command again"
+	mark := g.mark
+	step := "run the command again"
 	if g.directory != "" {
 		data, err := os.ReadFile(g.path())
 		if errors.Is(err, os.ErrNotExist) {
 			return nil
 		}
 		// A mark that cannot be read, such as that of another user, still counts.
-		mark, step = strings.TrimSpace(string(data)), "remove "+g.path()
+		mark = strings.TrimSpace(string(data))
+		step = "remove " + g.path()
 	} else if mark == "" {
 		return nil
 	}

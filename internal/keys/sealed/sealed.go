@@ -96,7 +96,9 @@ func (o *Opened) set(file *File, key group.Scalar, content []byte) error {
 	}
 	content = bytes.Clone(content) // it may be o.Content
 	o.Close()
-	o.File, o.Content, o.key = &f, content, key
+	o.File = &f
+	o.Content = content
+	o.key = key
 	return nil
 }
 
@@ -106,7 +108,8 @@ func (o *Opened) Close() {
 	if o.key != nil {
 		o.key.SetUint64(0)
 	}
-	o.Content, o.key = nil, nil
+	o.Content = nil
+	o.key = nil
 }
 
 // openWith decrypts the content with the values of enough verified shares.

@@ -99,7 +99,8 @@ type deviceKey struct {
 func (y Ceremony) key(ctx context.Context, c Certificate) (deviceKey, error) {
 	k, _, found := Find(y.Keys, c.Fingerprint())
 	if y.KeyID != "" {
-		k.ID, found = y.KeyID, true
+		k.ID = y.KeyID
+		found = true
 	}
 	switch {
 	case y.Settings == "":

@@ -132,7 +132,8 @@ func choose(keys []openpgp.SecretKey, fingerprint string) (openpgp.SecretKey, er
 		case k.Unfit != nil:
 			reasons = append(reasons, fmt.Sprintf("\n  %s: %v", k.Fingerprint, k.Unfit))
 		default:
-			fit, good = append(fit, k), append(good, k.Fingerprint)
+			fit = append(fit, k)
+			good = append(good, k.Fingerprint)
 		}
 	}
 	switch {

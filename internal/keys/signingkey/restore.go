@@ -85,7 +85,8 @@ func (s State) Restore() (Restore, error) {
 			begun = begun[:len(begun)-1]
 		case r.Restore == restoreFinished:
 			newest := begun[len(begun)-1]
-			last, begun = Restore{Finished: r.Time, Counts: r.Counts, Recorded: maps.Clone(recorded), Entries: newest.Entries, Leaf: newest.Leaf}, nil
+			last = Restore{Finished: r.Time, Counts: r.Counts, Recorded: maps.Clone(recorded), Entries: newest.Entries, Leaf: newest.Leaf}
+			begun = nil
 		}
 	}
 	if len(begun) > 0 {

@@ -61,7 +61,8 @@ func (y Ceremony) Rotate(ctx context.Context, oldFile, newFile, dir string) erro
 	if old.Fingerprint() == next.Fingerprint() {
 		return fmt.Errorf("%s and %s are the same key; create the next one with reprosign signer add-key", oldFile, newFile)
 	}
-	old.File, next.File = filepath.Join(dir, "old.asc"), filepath.Join(dir, "new.asc")
+	old.File = filepath.Join(dir, "old.asc")
+	next.File = filepath.Join(dir, "new.asc")
 	text := durable.File{Path: filepath.Join(dir, "announcement.asc"), Mode: public}
 	if err := prepareDirectory(dir, text.Path, old.File, next.File); err != nil {
 		return err
@@ -131,7 +132,8 @@ func (y Ceremony) announce(old, next party) ([]byte, error) {
 
 func (y Ceremony) adviseRotation(old, next Certificate, announcement string) {
 	for _, pair := range [][2]Certificate{{old, next}, {next, old}} {
-		by, subject := pair[0], pair[1]
+		by := pair[0]
+		subject := pair[1]
 		switch {
 		case by.primary() == subject.primary():
 		case by.offline():

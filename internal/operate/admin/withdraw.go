@@ -236,7 +236,8 @@ func (d *withdrawalDraft) file(ctx context.Context) error {
 		return failure.Advise(failure.Usagef("%s has an attached signature, so withdrawing these bytes would not stop the file that was built", t.Given),
 			"nothing was withdrawn; name its release, or the SHA-256 that reprosign verify prints for it; for exactly these bytes, name %v with --only-file", t.Digest)
 	}
-	d.statement.Release, d.statement.File = attest.Digest{}, d.target.Digest
+	d.statement.Release = attest.Digest{}
+	d.statement.File = d.target.Digest
 	reply, err := d.submit(ctx)
 	if bus.KindOf(err) == bus.KindInvalid {
 		return failure.Advise(err, "nothing was withdrawn: a coordinator that is older than this program withdraws only releases; upgrade the signer, then the coordinator")

@@ -93,7 +93,10 @@ func (p Approver) beginFile(ctx context.Context, a *Approval, path string) (*Res
 		return nil, failure.Advise(failure.Usagef("%s is an approval, and has its reason already", path), "to add your signature, leave out --reason")
 	}
 	// The digests stand in for the real ones, so that all else is checked before a long file is read.
-	a.Kind, a.Name, a.SHA256, a.SHA512 = attest.ApprovedFile, filepath.Base(path), attest.Digest{1}, attest.Digest512{1}
+	a.Kind = attest.ApprovedFile
+	a.Name = filepath.Base(path)
+	a.SHA256 = attest.Digest{1}
+	a.SHA512 = attest.Digest512{1}
 	if err := attest.CheckArtifactName(a.Name); err != nil {
 		return nil, failure.Advise(failure.New(failure.Usage, err), "rename the file")
 	}
@@ -104,7 +107,9 @@ func (p Approver) beginFile(ctx context.Context, a *Approval, path string) (*Res
 	defer f.Close()
 	return p.approve(ctx, a, "", func() ([]string, error) {
 		own, _, err := f.hash(ctx, a.Name, lookalike.CheckStrictly, p.Progress)
-		a.Size, a.SHA256, a.SHA512 = own.Size, own.SHA256, own.SHA512
+		a.Size = own.Size
+		a.SHA256 = own.SHA256
+		a.SHA512 = own.SHA512
 		return a.describeFile(path), err
 	})
 }

@@ -225,7 +225,8 @@ func (q *request) refused(cause error) error {
 // checkAbout refuses valid evidence that does not answer this approval. That of an earlier approval
 // does if it is about the same bytes, and its certificate signs for this suite.
 func (q *request) checkAbout(r *evidence.ApprovedReport) error {
-	a, signed := q.approval, r.Approval
+	a := q.approval
+	signed := r.Approval
 	if signed.Kind != a.Kind || signed.Size != a.Size || signed.SHA256 != a.SHA256 || signed.SHA512 != a.SHA512 {
 		return fmt.Errorf("%w: the evidence is about the %s with the SHA-256 %v", evidence.ErrNotVerified, signed.Subject(), signed.SHA256)
 	}

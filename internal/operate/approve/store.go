@@ -53,7 +53,8 @@ func (p Approver) checkReplaced(path, approved string) error {
 // store signs the approval and writes it, whole or not at all. from is the file that it was read
 // from, or empty.
 func (p Approver) store(ctx context.Context, a *Approval, from string, keys []attest.SigningKey) error {
-	path, inPlace := p.Out, p.Out == "" || p.Out == from
+	path := p.Out
+	inPlace := p.Out == "" || p.Out == from
 	if inPlace {
 		path = from
 	}

@@ -85,13 +85,16 @@ func Write(ctx context.Context, o Options) (w Written, err error) {
 	if err := b.guardMove(); err != nil {
 		return w, err
 	}
-	w.Time, w.File = b.manifest.Time.Truncate(time.Second), b.target.file
+	w.Time = b.manifest.Time.Truncate(time.Second)
+	w.File = b.target.file
 	if w.Bytes, err = b.target.write(func(file io.Writer) error { return b.encrypt(ctx, file, recipients) }); err != nil {
 		return w, failure.Advise(fmt.Errorf("writing the backup %s: %w", w.File, err), "earlier backups are unchanged; run the command again")
 	}
-	w.Log, w.Entries = b.policies.Newest().Log.Origin, b.manifest.Entries
+	w.Log = b.policies.Newest().Log.Origin
+	w.Entries = b.manifest.Entries
 	if b.in.HSM != setup.SoftwareHSM {
-		w.Device, w.DeviceBackup = b.in.HSM, b.device.Time
+		w.Device = b.in.HSM
+		w.DeviceBackup = b.device.Time
 		if s, err := setup.ReadSigner(b.in.Public(setup.SignerFile)); err == nil && s.Kind() == setup.NetHSM {
 			w.Device = s.NetHSM.URL // it may have been replaced
 		}

@@ -27,7 +27,8 @@ const maxRecipients = 1 << 20
 
 // recipients returns who can decrypt the backup.
 func (o Options) recipients(place setup.Place) ([]age.Recipient, error) {
-	texts, files := slices.Clone(o.Recipients), o.RecipientFiles
+	texts := slices.Clone(o.Recipients)
+	files := o.RecipientFiles
 	if o.MoveTo != "" {
 		texts = append(texts, o.MoveTo)
 	}

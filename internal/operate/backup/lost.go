@@ -40,7 +40,8 @@ type Lost struct {
 
 func (l *Lost) saw(c translog.Checkpoint, by string) {
 	if c.Size > l.Size {
-		l.Size, l.SeenBy = c.Size, by
+		l.Size = c.Size
+		l.SeenBy = by
 	}
 }
 
@@ -71,7 +72,8 @@ func (o RestoreOptions) findLost(ctx context.Context, in setup.Existing, db data
 			o.Warn("%s: %v", file, err)
 			continue
 		}
-		files, decisions = append(files, file), append(decisions, translog.BodyDigest(decision.Envelope))
+		files = append(files, file)
+		decisions = append(decisions, translog.BodyDigest(decision.Envelope))
 		if c, err := checkpointOf(decision, newest); err == nil { // older evidence may be of another log
 			lost.saw(c, file)
 		}

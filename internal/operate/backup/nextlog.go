@@ -137,7 +137,8 @@ func (o RestoreOptions) change(ctx context.Context, in setup.Existing, chain *po
 		}
 	}
 	if tally := policyedit.Count(before.Admins, draft.Envelope); tally.Missing > 0 {
-		next.Missing, next.Previous = tally.String(), policyFile(in.Place, before.Serial)
+		next.Missing = tally.String()
+		next.Previous = policyFile(in.Place, before.Serial)
 		return next, storeDraft(next.Previous, before)
 	}
 	if err := chain.Add(draft.Envelope); err != nil {

@@ -61,9 +61,11 @@ func (r *restore) unpack(ctx context.Context) error {
 // extract writes a file below a directory. Only settings can be readable by others, and nothing
 // is writable by them.
 func (e entry) extract(dir string) error {
-	mode, dirMode := private, privateDir
+	mode := private
+	dirMode := privateDir
 	if e.area == settingsArea && !strings.HasPrefix(e.path, "private/") {
-		mode, dirMode = e.mode&publicDir|private, publicDir
+		mode = e.mode&publicDir | private
+		dirMode = publicDir
 	}
 	if e.area == deviceArea { // everybody may see when the last one was made
 		dirMode = publicDir

@@ -55,7 +55,8 @@ func (a account) command(dir, program string, args ...string) *exec.Cmd {
 // until the child is gone.
 func spawn(cmd *exec.Cmd, output io.Writer) (*child, error) {
 	c := &child{exited: make(chan struct{})}
-	cmd.Stdout, cmd.Stderr = output, output
+	cmd.Stdout = output
+	cmd.Stderr = output
 	started := make(chan error, 1)
 	go func() {
 		runtime.LockOSThread()

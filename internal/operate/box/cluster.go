@@ -139,7 +139,9 @@ func (c *Cluster) client(ctx context.Context, db string, in io.Reader, out io.Wr
 	cmd.Env = []string{childPath, "LC_ALL=C", "PGCLIENTENCODING=UTF8", "PGTZ=UTC"}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: c.p.as.credential}
 	var stderr bytes.Buffer
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = in, out, &stderr
+	cmd.Stdin = in
+	cmd.Stdout = out
+	cmd.Stderr = &stderr
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("%s: %w: %s", program, err, bytes.TrimSpace(stderr.Bytes()))
 	}

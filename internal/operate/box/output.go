@@ -46,7 +46,8 @@ func (o *Output) Write(p []byte) (int, error) {
 			return written, nil
 		}
 		o.keep(string(o.partial))
-		o.partial, p = o.partial[:0], rest
+		o.partial = o.partial[:0]
+		p = rest
 	}
 }
 

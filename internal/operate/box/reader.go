@@ -47,7 +47,8 @@ func (p *Postgres) access() ([]string, error) {
 	if !filepath.IsAbs(r.Dir) || strings.ContainsAny(r.Dir+r.Database+r.Login+owner.Username, "\",\n") {
 		return nil, fmt.Errorf("directory %q for the reader's socket: expected an absolute path, and names without quotes and commas", r.Dir)
 	}
-	rules, names := filepath.Join(p.dir, "hba.conf"), filepath.Join(p.dir, "ident.conf")
+	rules := filepath.Join(p.dir, "hba.conf")
+	names := filepath.Join(p.dir, "ident.conf")
 	err = errors.Join(p.as.write(rules, fmt.Sprintf(accessRules, r.Database, r.Login)), p.as.write(names, fmt.Sprintf(accessMap, owner.Username)))
 	if err != nil {
 		return nil, fmt.Errorf("writing the access rules: %w", err)

@@ -25,13 +25,17 @@ func (in installation) examineBackup(now time.Time) health.Finding {
 	f.Text = "the last backup was made on " + last.Time.UTC().Format(backupTime)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		f.Level, f.Text = health.Note, "no backup was made since this installation was created or restored"
+		f.Level = health.Note
+		f.Text = "no backup was made since this installation was created or restored"
 	case err != nil:
-		f.Level, f.Text, f.Detail = health.Warning, "the time of the last backup is not known", err.Error()
+		f.Level = health.Warning
+		f.Text = "the time of the last backup is not known"
+		f.Detail = err.Error()
 	case now.Sub(last.Time) > oldBackup:
 		f.Level = health.Warning
 	default:
-		f.Level, f.Advice = health.OK, ""
+		f.Level = health.OK
+		f.Advice = ""
 	}
 	return f
 }

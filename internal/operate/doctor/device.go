@@ -67,13 +67,17 @@ func ExamineHSMBackup(s *setup.Signer, now time.Time) health.Finding {
 	f.Text = "the last backup of the HSM was made on " + last.Time.UTC().Format(backupTime)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		f.Text, f.Advice = "the HSM has no backup on this machine", "run `reprosign hsm backup` (docs/operate/backup.md#back-up-the-hsm)"
+		f.Text = "the HSM has no backup on this machine"
+		f.Advice = "run `reprosign hsm backup` (docs/operate/backup.md#back-up-the-hsm)"
 	case err != nil:
-		f.Text, f.Detail = "the time of the HSM's last backup is not known", err.Error()
+		f.Text = "the time of the HSM's last backup is not known"
+		f.Detail = err.Error()
 	case osfile.NameExists(s.Place().HSMBackupDue()) && !osfile.NameExists(s.Place().HSMRotating()): // a rotation has its own finding
-		f.Text, f.Advice = "a change of the HSM has not ended with a backup", "run `reprosign hsm setup`, which ends with one (docs/operate/backup.md#back-up-the-hsm)"
+		f.Text = "a change of the HSM has not ended with a backup"
+		f.Advice = "run `reprosign hsm setup`, which ends with one (docs/operate/backup.md#back-up-the-hsm)"
 	case now.Sub(last.Time) <= oldBackup:
-		f.Level, f.Advice = health.OK, ""
+		f.Level = health.OK
+		f.Advice = ""
 	}
 	return f
 }
@@ -139,7 +143,8 @@ func (in installation) examineSealing(s *setup.Signer) []health.Finding {
 	case len(files) == 0, !sealed && isSoftware(s.NetHSM.URL):
 		return nil
 	case sealed:
-		f.Level, f.Advice = health.Warning, "they should be only in the sealed file; `reprosign hsm setup` finishes an interrupted change"
+		f.Level = health.Warning
+		f.Advice = "they should be only in the sealed file; `reprosign hsm setup` finishes an interrupted change"
 	}
 	return []health.Finding{f}
 }

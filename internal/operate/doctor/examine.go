@@ -76,11 +76,16 @@ func (in installation) examineProcesses(ctx context.Context, run string) []healt
 		f := health.Finding{Topic: health.Process, Name: p.name}
 		switch {
 		case p.unreadable != nil:
-			f.Level, f.Text, f.Detail, f.Advice = health.Problem, "the settings of "+p.name+" cannot be read", p.unreadable.Error(), "fix "+p.file
+			f.Level = health.Problem
+			f.Text = "the settings of " + p.name + " cannot be read"
+			f.Detail = p.unreadable.Error()
+			f.Advice = "fix " + p.file
 		case p.rebuilder.Once.Every > 0:
-			f.Level, f.Text = health.OK, fmt.Sprintf("process %s runs on a schedule, every %v", p.name, time.Duration(p.rebuilder.Once.Every))
+			f.Level = health.OK
+			f.Text = fmt.Sprintf("process %s runs on a schedule, every %v", p.name, time.Duration(p.rebuilder.Once.Every))
 		case p.address == "":
-			f.Level, f.Text = health.Note, "process "+p.name+" is not examined: its settings have no address for health checks"
+			f.Level = health.Note
+			f.Text = "process " + p.name + " is not examined: its settings have no address for health checks"
 		default:
 			services = append(services, p.service)
 			continue
@@ -132,7 +137,8 @@ func askCoordinator(ctx context.Context, connect func(context.Context) (*bus.Con
 	f := health.Finding{Level: health.Problem, Topic: health.Process, Name: coordinator}
 	conn, err := connect(ctx)
 	if err != nil {
-		f.Text, f.Detail = "connecting to the bus failed", err.Error()
+		f.Text = "connecting to the bus failed"
+		f.Detail = err.Error()
 		f.Advice = "see docs/operate/troubleshooting.md, \"The bus does not work\""
 		return []health.Finding{f}
 	}
@@ -140,11 +146,16 @@ func askCoordinator(ctx context.Context, connect func(context.Context) (*bus.Con
 	h, err := conn.Health(ctx, bus.HealthRequest{})
 	switch {
 	case bus.KindOf(err) == bus.KindInvalid:
-		f.Level, f.Text = health.Note, "the coordinator is an older version, which reports nothing"
+		f.Level = health.Note
+		f.Text = "the coordinator is an older version, which reports nothing"
 	case err != nil:
-		f.Level, f.Text, f.Detail, f.Advice = health.Stopped, "no coordinator answers", err.Error(), "ask its operator to run `reprosign doctor`"
+		f.Level = health.Stopped
+		f.Text = "no coordinator answers"
+		f.Detail = err.Error()
+		f.Advice = "ask its operator to run `reprosign doctor`"
 	default:
-		f.Level, f.Text = health.OK, "the coordinator answers"
+		f.Level = health.OK
+		f.Text = "the coordinator answers"
 	}
 	return append(h.Findings, f)
 }

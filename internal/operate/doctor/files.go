@@ -127,7 +127,8 @@ func (in installation) newestPolicy() (newest *policy.Policy, pinned string, pro
 				Advice: "put the file back; processes do not start without it",
 			})
 		} else if newest == nil || trust.Newest().Serial > newest.Serial {
-			newest, pinned = &trust.Newest().Policy, p.policy
+			newest = &trust.Newest().Policy
+			pinned = p.policy
 		}
 	}
 	if p, here := in.find(coordinator); here && p.coordinator.State != "" {
@@ -161,7 +162,8 @@ func examineTagRules(p *policy.Policy, now time.Time) (findings []health.Finding
 func perhapsOutdated(file string, findings []health.Finding) []health.Finding {
 	for i := range findings {
 		if f := &findings[i]; f.Level.AtLeast(health.Warning) {
-			f.Level, f.Detail = health.Warning, "according to "+file+"; a newer policy may be in force"
+			f.Level = health.Warning
+			f.Detail = "according to " + file + "; a newer policy may be in force"
 		}
 	}
 	return findings

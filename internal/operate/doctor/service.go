@@ -55,19 +55,26 @@ func (a answer) findings() []health.Finding {
 	explained := slices.ContainsFunc(a.state.Findings, func(f health.Finding) bool { return f.Level == health.Stopped && f.Topic != health.Process })
 	switch {
 	case a.absent:
-		f.Text, f.Advice = "process "+a.name+" does not run", "start it with `reprosign run`"
+		f.Text = "process " + a.name + " does not run"
+		f.Advice = "start it with `reprosign run`"
 	case errors.Is(a.err, observe.ErrNoState):
 		f.Level = health.Problem
-		f.Text, f.Detail, f.Advice = "process "+a.name+" cannot be examined", a.err.Error(), "restart it if it was upgraded; otherwise see who listens at "+a.address
+		f.Text = "process " + a.name + " cannot be examined"
+		f.Detail = a.err.Error()
+		f.Advice = "restart it if it was upgraded; otherwise see who listens at " + a.address
 	case errors.Is(a.err, context.DeadlineExceeded):
-		f.Text, f.Advice = "process "+a.name+" does not answer at "+a.address, "it is overloaded, suspended or hangs; if this lasts, restart it"
+		f.Text = "process " + a.name + " does not answer at " + a.address
+		f.Advice = "it is overloaded, suspended or hangs; if this lasts, restart it"
 	case a.err != nil:
-		f.Text, f.Advice = "process "+a.name+" does not answer at "+a.address, a.start
+		f.Text = "process " + a.name + " does not answer at " + a.address
+		f.Advice = a.start
 	case !a.state.Started, len(a.state.Failing) > 0 && !explained:
-		f.Text, f.Detail = "process "+a.name+" is not ready", strings.Join(a.state.Failing, "; ")
+		f.Text = "process " + a.name + " is not ready"
+		f.Detail = strings.Join(a.state.Failing, "; ")
 		f.Advice = "its log says what it waits for; see docs/operate/troubleshooting.md"
 	default:
-		f.Level, f.Text = health.OK, "process "+a.name+" runs"
+		f.Level = health.OK
+		f.Text = "process " + a.name + " runs"
 	}
 	return append(slices.Clone(a.state.Findings), f)
 }

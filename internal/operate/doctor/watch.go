@@ -88,7 +88,8 @@ func (w *watcher) take(answers []answer, now time.Time) {
 		if !f.ForEverybody() && (f.Topic != health.Process || f.Level == health.OK) {
 			continue
 		}
-		about, grace := subject{f.Level, f.Topic, f.Name}, findingGrace
+		about := subject{f.Level, f.Topic, f.Name}
+		grace := findingGrace
 		if f.Topic == health.Process {
 			grace = startGrace
 		}
@@ -100,13 +101,15 @@ func (w *watcher) take(answers []answer, now time.Time) {
 			s.told = true
 			w.tell(f)
 			if f.Level == health.Stopped || f.Topic == health.Process {
-				w.saidReady, w.saidStopped = false, true
+				w.saidReady = false
+				w.saidStopped = true
 			}
 		}
 		w.standing[about] = s
 	}
 	if ready && !w.saidReady {
-		w.saidReady, w.saidStopped = true, false
+		w.saidReady = true
+		w.saidStopped = false
 		w.ready()
 	}
 }

@@ -48,7 +48,8 @@ func lastSeen(ctx context.Context, p *policy.Version, from []string, more ...[]b
 			return nil, nil, failure.Advise(failure.Newf(failure.Unverified, "%s: the tree of %d entries has root %v, but another source shows root %v", where, c.Size, c.Root, all[i].Root),
 				twoHistories)
 		}
-		all, notes[c] = append(all, seenCheckpoint{c, where}), withLines(notes[c], signed)
+		all = append(all, seenCheckpoint{c, where})
+		notes[c] = withLines(notes[c], signed)
 	}
 	for _, signed := range more {
 		if c, err := translog.OpenCheckpoint(signed, p.Log.Key); err == nil && notes[c] != nil {

@@ -68,9 +68,12 @@ func withKey(chain *policy.Chain, key attest.VerifierKey, ends bool, now attest.
 				"the next log needs a name that no log had before")
 		}
 	}
-	p.Serial, p.Previous = newest.Serial+1, newest.Digest
-	p.Issued, p.Expires = now, now+(newest.Expires-newest.Issued)
-	p.Log.Key, p.Log.Origin = key, key.Name()
+	p.Serial = newest.Serial + 1
+	p.Previous = newest.Digest
+	p.Issued = now
+	p.Expires = now + (newest.Expires - newest.Issued)
+	p.Log.Key = key
+	p.Log.Origin = key.Name()
 	if err := p.Check(); err != nil {
 		return p, failure.Usagef("--key: %w", err)
 	}

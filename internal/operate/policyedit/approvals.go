@@ -127,7 +127,8 @@ func parseApprovalRule(arg string) (rule policy.ApprovalRule, ok bool) {
 		if err != nil || n < 1 {
 			return rule, false
 		}
-		threshold, who = n, rest
+		threshold = n
+		who = rest
 	}
 	var names []string
 	if who != "" {

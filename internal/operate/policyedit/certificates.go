@@ -23,7 +23,8 @@ func AddCertificate(p *policy.Policy, added, old string) error {
 		for _, c := range p.Suites[i].Certificates {
 			list = append(list, c)
 			if c.Fingerprint == old {
-				c.Fingerprint, c.Shared = added, n > 1
+				c.Fingerprint = added
+				c.Shared = n > 1
 				list = append(list, c)
 			}
 		}

@@ -30,7 +30,8 @@ func (d Derived) setRelations(p *policy.Policy) error {
 	for _, s := range p.Suites {
 		for i := range s.Indexes {
 			if x := &s.Indexes[i]; cmp.Or(d.Suite, s.Name) == s.Name && cmp.Or(d.Index, x.Name) == x.Name {
-				x.Relations, found = *d.Relations, true
+				x.Relations = *d.Relations
+				found = true
 			}
 		}
 	}

@@ -86,7 +86,8 @@ func (p *Proposal) ReadCurrent(path, flag string) error {
 	if err != nil {
 		return failure.Advise(fmt.Errorf("%s: %w", path, err), "reprosign policy check %s shows whose signatures are missing", path)
 	}
-	p.Current, p.Earlier = chain.Newest(), d.History
+	p.Current = chain.Newest()
+	p.Earlier = d.History
 	return nil
 }
 

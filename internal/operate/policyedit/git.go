@@ -17,7 +17,9 @@ import (
 // ForGit returns the rules of a suite, changed so that it releases from Git tags only. The
 // commands of projects build all kinds of files.
 func ForGit(like policy.Suite) policy.Suite {
-	like.Backends, like.Recipes, like.Kinds = []string{attest.GitBackend}, nil, slices.Clone(kinds)
+	like.Backends = []string{attest.GitBackend}
+	like.Recipes = nil
+	like.Kinds = slices.Clone(kinds)
 	return like
 }
 
@@ -35,7 +37,8 @@ func ReadTagKeys(args []string) ([]TagKeyFile, error) {
 	for _, arg := range args {
 		source, file, found := strings.Cut(arg, "=")
 		if _, err := os.Stat(arg); err == nil || !found {
-			source, file = "", arg
+			source = ""
+			file = arg
 		} else if source == "" {
 			return nil, failure.Usagef("--tag-key %s: the source before = is empty; * stands for all sources", arg)
 		}
@@ -175,7 +178,8 @@ func addTagKey(s *policy.Suite, source string, key policy.TagKey) {
 func removeTagKey(s *policy.Suite, arg string) error {
 	source, fingerprint, found := strings.Cut(arg, "=")
 	if !found {
-		source, fingerprint = "", arg
+		source = ""
+		fingerprint = arg
 	}
 	if !strings.HasPrefix(fingerprint, "SHA256:") { // gpg prints groups of digits
 		fingerprint = strings.ToUpper(strings.ReplaceAll(fingerprint, " ", ""))

@@ -157,7 +157,10 @@ func (o Operators) replaceKey(p *policy.Policy, file string) error {
 		return failure.Advise(failure.Usagef("the policy has no rebuilder %s; it has %s", r.Key.Name(), words.Names(rebuilderKeys(p))), "to add it, use --add")
 	}
 	old := &p.Rebuilders[i]
-	old.Key, old.NATS, old.ValidFrom, old.ValidUntil = r.Key, r.NATS, p.Issued, p.Expires
+	old.Key = r.Key
+	old.NATS = r.NATS
+	old.ValidFrom = p.Issued
+	old.ValidUntil = p.Expires
 	if r.Admin != nil {
 		if j := indexOf(p.Admins.Keys, r.Admin.Name()); j >= 0 {
 			p.Admins.Keys[j] = *r.Admin

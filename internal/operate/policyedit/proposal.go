@@ -151,7 +151,10 @@ func (p Proposal) successor(at attest.Time, change Change) (policy.Policy, error
 	if err != nil {
 		return next, err
 	}
-	next.Serial, next.Previous, next.Issued, next.Expires = p.Current.Serial+1, p.Current.Digest, at, at.Add(Validity)
+	next.Serial = p.Current.Serial + 1
+	next.Previous = p.Current.Digest
+	next.Issued = at
+	next.Expires = at.Add(Validity)
 	for i := range next.Rebuilders {
 		// A key that ends before its policy was limited on purpose.
 		if r := &next.Rebuilders[i]; r.ValidUntil >= p.Current.Expires {
@@ -235,7 +238,8 @@ func (p Proposal) complete(ctx context.Context, next Draft) (Result, error) {
 	case p.Submit == nil:
 		r.State = Signed
 	default:
-		r.State, err = Submitted, p.Submit(ctx, r.File)
+		r.State = Submitted
+		err = p.Submit(ctx, r.File)
 	}
 	return r, err
 }

@@ -178,7 +178,8 @@ func unknownHolder(name string, known []*policy.Version) error {
 		return failure.Advise(failure.Usagef("--stolen does not take an OpenPGP key"),
 			"replace it with reprosign-signer key rotate, and revoke it with reprosign-signer key revoke (docs/operate/stolen-key.md)")
 	}
-	oldest, current := known[0], known[len(known)-1]
+	oldest := known[0]
+	current := known[len(known)-1]
 	advice := fmt.Sprintf("policy %d has %s", current.Serial, strings.Join(labels(&current.Policy), ", "))
 	if !oldest.Previous.IsZero() {
 		advice += "; for the keys of earlier policies, give --policy the trust.json of reprosign trust export"

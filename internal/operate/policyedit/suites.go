@@ -46,7 +46,10 @@ func AddSuite(p *policy.Policy, name string, like policy.Suite, publishers []str
 	if err != nil {
 		return err
 	}
-	like.Name, like.Certificates, like.Indexes, like.Approvals = name, []policy.Certificate{c}, nil, nil
+	like.Name = name
+	like.Certificates = []policy.Certificate{c}
+	like.Indexes = nil
+	like.Approvals = nil
 	like.SecureBoot = nil
 	like.Tags = slices.Clone(like.Tags) // so that a key for the new suite does not reach the other
 	for i := range like.Tags {
@@ -78,10 +81,12 @@ func AddIndex(p *policy.Policy, suite string, x policy.Index, key Signing) error
 	if err != nil {
 		return err
 	}
-	s.Indexes, s.Certificates = append(s.Indexes, x), append(s.Certificates, c)
+	s.Indexes = append(s.Indexes, x)
+	s.Certificates = append(s.Certificates, c)
 	// A suite that allows the kind has chosen its back-ends for it.
 	if !slices.Contains(s.Kinds, format.PackageKind) {
-		s.Kinds, s.Backends = with(s.Kinds, format.PackageKind), with(s.Backends, format.Backend)
+		s.Kinds = with(s.Kinds, format.PackageKind)
+		s.Backends = with(s.Backends, format.Backend)
 	}
 	return nil
 }
@@ -111,7 +116,9 @@ func findIndex(p *policy.Policy, suite, index string) (inPolicy, inSuite int, er
 			flags := "--suite " + s.Name + " --index " + x.Name
 			all = append(all, flags)
 			if cmp.Or(suite, s.Name) == s.Name && cmp.Or(index, x.Name) == x.Name {
-				inPolicy, inSuite, found = i, j, append(found, flags)
+				inPolicy = i
+				inSuite = j
+				found = append(found, flags)
 			}
 		}
 	}

@@ -69,13 +69,15 @@ func (t Template) fill(now attest.Time) (templateData, error) {
 	if t.Insecure {
 		f.MinIsolation = attest.IsolationNone
 	}
-	f.Log, f.Origin = "LOG-KEY", "LOG-ORIGIN"
+	f.Log = "LOG-KEY"
+	f.Origin = "LOG-ORIGIN"
 	if t.Log != "" {
 		key, err := attest.ParseVerifierKey(t.Log)
 		if err != nil {
 			return f, failure.Usagef("--log: %w", err)
 		}
-		f.Log, f.Origin = key.String(), key.Name()
+		f.Log = key.String()
+		f.Origin = key.Name()
 	}
 	witnesses, err := ParseWitnesses(t.Witnesses, t.WitnessQuorum)
 	if err != nil {

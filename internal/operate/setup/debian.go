@@ -55,7 +55,8 @@ func debianArchives(keyrings, codename string) ([]policy.Archive, error) {
 		return nil, err
 	}
 	security, err := archive(codename+"-security", "debian-security")
-	updates.With, security.With = []string{main.Name}, []string{main.Name}
+	updates.With = []string{main.Name}
+	security.With = []string{main.Name}
 	if err != nil || security.Keys == nil {
 		return []policy.Archive{main, updates}, err
 	}

@@ -110,7 +110,9 @@ func (s DebianServices) addTo(archives []policy.Archive, keyrings string) (n int
 		switch s.Snapshots {
 		case "":
 		case answerNone:
-			a.Snapshots, a.SnapshotKeys, a.BuiltIn = "", nil, nil
+			a.Snapshots = ""
+			a.SnapshotKeys = nil
+			a.BuiltIn = nil
 		default:
 			addSnapshots(a, s.Snapshots, known[at].directory, known)
 		}
@@ -163,7 +165,8 @@ func debianKeys(keyrings string) ([]debianKey, error) {
 	var keys []debianKey
 	for _, file := range files {
 		name := strings.TrimSuffix(filepath.Base(file), filepath.Ext(file))
-		retired, automatic := strings.HasSuffix(name, "-removed-keys"), strings.HasSuffix(name, "-automatic")
+		retired := strings.HasSuffix(name, "-removed-keys")
+		automatic := strings.HasSuffix(name, "-automatic")
 		if !retired && !automatic && !strings.HasSuffix(name, "-stable") {
 			continue
 		}

@@ -180,7 +180,8 @@ func (s softHSM) Close() {
 
 // wakeSoftHSM starts the signer's software HSM if its installation is stopped. Call stop after use.
 func (s *Signer) wakeSoftHSM(ctx context.Context) (stop func(), err error) {
-	dir, address := s.Place().Dir, strings.TrimPrefix(s.NetHSM.URL, "http://")
+	dir := s.Place().Dir
+	address := strings.TrimPrefix(s.NetHSM.URL, "http://")
 	list, _ := selectProcesses(dir, []string{hsmName}) // most installations have none
 	stopped := len(list) > 0 && slices.Contains(list[0].Args, address) && Process{Health: address}.checkStopped(ctx, dir) == nil
 	if !stopped {

@@ -59,13 +59,15 @@ func (i Installer) answers(ctx context.Context, place Place, o *InitOptions, deb
 	if a.Repository == answerNone {
 		a.Repository = ""
 	}
-	a.Imported, a.Address = o.Import.given(), cmp.Or(a.Address, loopback)
+	a.Imported = o.Import.given()
+	a.Address = cmp.Or(a.Address, loopback)
 	if err := a.Check(); err != nil {
 		return a, failure.New(failure.Usage, err)
 	}
 	switch {
 	case a.HSM == SoftwareHSM:
-		a.HSMTrust, err = "insecure-plain-http", nil // within this machine
+		a.HSMTrust = "insecure-plain-http"
+		err = nil // within this machine
 	case a.Kind() == NetHSM:
 		a.HSMTrust, err = i.Driver.Trust(ctx, a.HSM, a.HSMTrust)
 	default:

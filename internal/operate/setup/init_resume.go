@@ -16,7 +16,9 @@ func (i Installer) resume(ctx context.Context, place Place, earlier, given Answe
 		return earlier, earlier.checkFlags(given)
 	}
 	a = earlier
-	a.UserID, a.KeyType, a.Imported = cmp.Or(given.UserID, a.UserID), cmp.Or(given.KeyType, a.KeyType), a.Imported || given.Imported
+	a.UserID = cmp.Or(given.UserID, a.UserID)
+	a.KeyType = cmp.Or(given.KeyType, a.KeyType)
+	a.Imported = a.Imported || given.Imported
 	// The kind stays: a passphrase that was generated for one kind must not be sent to another as its PIN.
 	switch otherKind := given.HSM != "" && (given.Kind() != a.Kind() || (given.HSM == SoftwareHSM) != (a.HSM == SoftwareHSM)); {
 	case otherKind:

@@ -93,13 +93,15 @@ func (i Installer) joinRebuilder(ctx context.Context, place Place, o JoinOptions
 		return j, err
 	}
 	// Earlier versions wrote no settings for an admin.
-	j.AdminKey, j.Settings = op.AdminKey(), op.Public(commandSettings)
+	j.AdminKey = op.AdminKey()
+	j.Settings = op.Public(commandSettings)
 	return j, i.create(ctx, Plan{Files: []File{op.adminSettings()}}, "reprosign join")
 }
 
 // planRebuilder checks the options and looks at this machine. It creates nothing.
 func planRebuilder(ctx context.Context, place Place, o JoinOptions) (op Operator, j Joined, err error) {
-	op, j = Operator{Place: place, Admin: o.Admin}, Joined{Place: place}
+	op = Operator{Place: place, Admin: o.Admin}
+	j = Joined{Place: place}
 	if _, err := os.Lstat(place.Public(answersFile)); err == nil {
 		return op, j, failure.Advise(failure.Usagef("%s contains a full installation, which has a rebuilder", place.Public("")), "choose another directory with --dir")
 	}
@@ -110,7 +112,8 @@ func planRebuilder(ctx context.Context, place Place, o JoinOptions) (op Operator
 	if err != nil {
 		return op, j, err
 	}
-	op.Name, op.Admin = cmp.Or(o.Name, earlier.Key.Name()), o.Admin || earlier.Admin != nil
+	op.Name = cmp.Or(o.Name, earlier.Key.Name())
+	op.Admin = o.Admin || earlier.Admin != nil
 	if err := attest.CheckName(op.Name); err != nil {
 		return op, j, failure.Usagef("--name: %w", err)
 	}

@@ -68,7 +68,8 @@ func (i Installer) joinWitness(ctx context.Context, place Place, o JoinOptions) 
 	if err != nil {
 		return j, err
 	}
-	w.trusted, j.Trusted = offered.Newest(), offered.Newest()
+	w.trusted = offered.Newest()
+	j.Trusted = offered.Newest()
 	j.Outcome.Plan = w.plan()
 	if j.Outcome.Missing, err = j.Outcome.Plan.Missing(); err != nil || o.DryRun {
 		return j, err
@@ -138,7 +139,8 @@ func planWitness(ctx context.Context, place Place, o JoinOptions, bus string) (w
 	if err != nil {
 		return w, err
 	}
-	w.listen, w.metrics = f.get("listen"), f.get("metrics")
+	w.listen = f.get("listen")
+	w.metrics = f.get("metrics")
 	if f.get("name") != w.name || cmp.Or(o.Listen, w.listen) != w.listen {
 		return w, failure.Advise(failure.Usagef("this witness is called %s and listens at %s", f.get("name"), w.listen),
 			"to move it, change listen in %s, and run this command with --url and the new address", f.path)

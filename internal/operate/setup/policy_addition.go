@@ -102,14 +102,17 @@ func (i Installer) AddIndex(ctx context.Context, a Addition, suite string, x pol
 		if err := a.checkPublishers(); err != nil {
 			return Added{}, err
 		}
-		x.Publishers, x.Rule, x.Relations = a.Publishers, cmp.Or(x.Rule, firstRule), true
+		x.Publishers = a.Publishers
+		x.Rule = cmp.Or(x.Rule, firstRule)
+		x.Relations = true
 	} else {
 		if !matches(*existing, x) {
 			return Added{}, failure.Advise(failure.Usagef("policy %d has %s already, with other settings than the flags", current.Serial, it.what),
 				"change its rule with reprosign index rule, and other settings with reprosign policy edit")
 		}
 		c, _ := s.IndexCertificate(x.Name) // each index of a valid policy has one
-		x, it.present = *existing, []string{c.Fingerprint}
+		x = *existing
+		it.present = []string{c.Fingerprint}
 	}
 	added, err := i.add(ctx, a, it)
 	if err != nil || added.Certificate.File == "" {
@@ -284,7 +287,8 @@ func (e *RemoteSignerError) Error() string {
 func (i Installer) keyFor(ctx context.Context, a Addition, it item, old *signingkey.Existing) (Certificate, error) {
 	answers, _ := readAnswers(Place{Dir: filepath.Dir(a.Signer)}) // they are there only after init
 	k := it.key(answers.UserID)
-	k.UserID, k.Type = cmp.Or(a.UserID, k.UserID), a.Type
+	k.UserID = cmp.Or(a.UserID, k.UserID)
+	k.Type = a.Type
 	s, here, err := a.signer()
 	if err != nil {
 		return Certificate{}, err

@@ -165,7 +165,8 @@ func (x Approvals) setRules(p *policy.Policy) error {
 	for _, kind := range x.Kinds {
 		rule := policyedit.NewApprovalRule(kind, names, x.Threshold)
 		if before := s.ApprovalRule(kind); before != nil && names == nil {
-			rule.Approvers, rule.Threshold = before.Approvers, cmp.Or(x.Threshold, before.Threshold)
+			rule.Approvers = before.Approvers
+			rule.Threshold = cmp.Or(x.Threshold, before.Threshold)
 		}
 		if err := policyedit.SetApprovalRule(p, x.Suite, rule); err != nil {
 			return err

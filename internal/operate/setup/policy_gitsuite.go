@@ -87,7 +87,8 @@ func forRPM(s *policy.Suite, key additionKey) error {
 			return failure.Advise(failure.New(failure.Usage, err), "use another key for suite %s", s.Name)
 		}
 	}
-	s.RPMHeaders, s.Kinds = true, []string{packaging.RPM, packaging.SourceRPM}
+	s.RPMHeaders = true
+	s.Kinds = []string{packaging.RPM, packaging.SourceRPM}
 	return nil
 }
 

@@ -54,9 +54,11 @@ func aptHooks(publishedAs string) []string {
 
 func pacmanConfig(c client) []string {
 	// Unless it is told never to look, pacman refuses a package that an unknown key has signed.
-	packages, why := "PackageNever", "pacman needs no other signature"
+	packages := "PackageNever"
+	why := "pacman needs no other signature"
 	if c.signsPackages {
-		packages, why = "PackageOptional", "a package's own signature is checked if it has one"
+		packages = "PackageOptional"
+		why = "a package's own signature is checked if it has one"
 	}
 	return []string{
 		fmt.Sprintf("# as root, once: pacman-key --add %s && pacman-key --lsign-key %s", c.certificate, c.fingerprint),

@@ -113,9 +113,11 @@ func (in Installation) adoptSettings(ctx context.Context, from Place, was, now p
 
 // adoptDatabase replaces the dashboard's setting for the database, whose name depends on the place.
 func (in Installation) adoptDatabase(f *settingsFile, s setting) {
-	name, value := "dsn_file", in.dashboardDSN()
+	name := "dsn_file"
+	value := in.dashboardDSN()
 	if in.System() {
-		name, value = "dsn", readerDSN
+		name = "dsn"
+		value = readerDSN
 	}
 	f.splice(bytes.LastIndex(f.text[:s.start], []byte("dsn")), s.end, name+" = ", value)
 }

@@ -46,7 +46,8 @@ func readSettings(path string) (*settingsFile, error) {
 }
 
 func (f *settingsFile) parse(text []byte) {
-	f.text, f.values = text, nil
+	f.text = text
+	f.values = nil
 	// The parser below checks only the syntax.
 	if err := toml.Unmarshal(text, &map[string]any{}); err != nil {
 		f.fail(err)
@@ -67,7 +68,8 @@ func (f *settingsFile) parse(text []byte) {
 func (f *settingsFile) keyOf(n *unstable.Node) (parts []string, prefix string) {
 	var offsets []uint32
 	for it := n.Key(); it.Next(); {
-		parts, offsets = append(parts, string(it.Node().Data)), append(offsets, it.Node().Raw.Offset)
+		parts = append(parts, string(it.Node().Data))
+		offsets = append(offsets, it.Node().Raw.Offset)
 	}
 	return parts, string(f.text[offsets[0]:offsets[len(offsets)-1]])
 }
@@ -138,10 +140,12 @@ func (f *settingsFile) insert(name, value string) {
 		f.fail(fmt.Errorf("the table of setting %s is missing", name))
 		return
 	}
-	at, separator := before.end, ", "
+	at := before.end
+	separator := ", "
 	if !before.inline {
 		rest, _, _ := bytes.Cut(f.text[at:], []byte("\n"))
-		at, separator = at+len(bytes.TrimSuffix(rest, []byte("\r"))), "\n"
+		at = at + len(bytes.TrimSuffix(rest, []byte("\r")))
+		separator = "\n"
 	}
 	f.splice(at, at, separator+before.prefix+strings.TrimPrefix(name, section)+" = ", value)
 }

@@ -48,7 +48,8 @@ func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *sig
 	}
 	for _, held := range s.Certificates {
 		if held.Key == k.ID {
-			k.Type, k.UserID = cmp.Or(k.Type, KeyType(held.Type)), cmp.Or(k.UserID, held.UserID)
+			k.Type = cmp.Or(k.Type, KeyType(held.Type))
+			k.UserID = cmp.Or(k.UserID, held.UserID)
 		}
 	}
 	imported := ""

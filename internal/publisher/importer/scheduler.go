@@ -60,7 +60,8 @@ func (r *scheduler) requestAll(ctx context.Context, sources []source, result *Re
 		if r.memory.has(s) { // through another argument or package URL of this run
 			continue
 		}
-		r.done, r.all = i, len(sources)
+		r.done = i
+		r.all = len(sources)
 		switch err := r.request(ctx, s); {
 		case err == nil:
 			result.Requested++

@@ -78,7 +78,8 @@ func sourcesOfURLs(catalogs archive.Catalogs, architecture string, urls io.Reade
 	err := eachURL(urls, func(url string) error {
 		s, err := sourceOfURL(catalogs, architecture, url)
 		if err == nil && !seen[s] { // several packages may have one source
-			seen[s], sources = true, append(sources, s)
+			seen[s] = true
+			sources = append(sources, s)
 		}
 		return err
 	})
@@ -115,7 +116,8 @@ func sourceOfURL(catalogs archive.Catalogs, architecture, url string) (source, e
 		if s.Name != p.Name || s.Version != p.Version {
 			s.Rebuild = ""
 		}
-		s.Name, s.Version = p.Name, p.Version
+		s.Name = p.Name
+		s.Version = p.Version
 	}
 	return source{s, from, only}, nil
 }

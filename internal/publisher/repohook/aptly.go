@@ -124,7 +124,8 @@ func isByHash(name string) bool { return strings.Contains("/"+name, "/by-hash/")
 // copyIndex copies what aptly wrote of the distribution into dir, and gives it the date.
 func (a *aptly) copyIndex(dir string, date time.Time) error {
 	return walk(a.staged, func(name string, e fs.DirEntry) error {
-		from, to := filepath.Join(a.staged, name), filepath.Join(dir, name)
+		from := filepath.Join(a.staged, name)
+		to := filepath.Join(dir, name)
 		switch {
 		case e.IsDir() && isDistribution(from):
 			return fs.SkipDir
@@ -164,7 +165,8 @@ func (a *aptly) carryOver(dir string) error {
 	}
 	var inner []string
 	return walk(a.served, func(name string, e fs.DirEntry) error {
-		from, to := filepath.Join(a.served, name), filepath.Join(dir, name)
+		from := filepath.Join(a.served, name)
+		to := filepath.Join(dir, name)
 		if !e.Type().IsRegular() && isDistribution(from) {
 			inner = append(inner, name+"/")
 		}

@@ -30,7 +30,8 @@ func (a *aptly) keepPackages(dir string) error {
 		if !filepath.IsLocal(name) {
 			return fmt.Errorf("the file %q is outside the repository", name)
 		}
-		from, to := filepath.Join(a.staging, name), filepath.Join(a.published, name)
+		from := filepath.Join(a.staging, name)
+		to := filepath.Join(a.published, name)
 		if osfile.Exists(to) && (checksum != "" && served[name] == checksum || sameContent(to, from)) {
 			continue
 		}

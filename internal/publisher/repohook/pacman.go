@@ -179,7 +179,8 @@ func (r *pacman) names() map[string]string {
 	for _, kind := range kinds {
 		file := r.file(kind)
 		for _, ending := range []string{"", signatureEnding} {
-			names[file+ending], names[r.name+kind+ending] = file+ending, file+ending
+			names[file+ending] = file + ending
+			names[r.name+kind+ending] = file + ending
 		}
 		names[file+evidenceEnding] = file + evidenceEnding
 	}

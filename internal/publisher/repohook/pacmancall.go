@@ -50,7 +50,9 @@ func parsePacmanCall(command []string) (*pacmanCall, error) {
 	if parts == nil {
 		return nil, fmt.Errorf("%w: %s is not the name of a database, such as core.db.tar.gz", ErrUsage, words[0])
 	}
-	c.name, c.ending, c.packages = parts[1], parts[2], words[1:]
+	c.name = parts[1]
+	c.ending = parts[2]
+	c.packages = words[1:]
 	var err error
 	c.dir, err = filepath.Abs(filepath.Dir(words[0]))
 	return c, err

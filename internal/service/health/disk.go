@@ -76,7 +76,10 @@ func ofDisk(what, dir string, s unix.Statfs_t) Finding {
 	case free < fullDisk, s.Files > 0 && s.Ffree == 0:
 		return FullDisk(what, dir)
 	case free < lowDisk:
-		f.Level, f.Text, f.Detail, f.Advice = Warning, fmt.Sprintf("only %d MiB are free for %s", free>>20, what), dir, diskAdvice
+		f.Level = Warning
+		f.Text = fmt.Sprintf("only %d MiB are free for %s", free>>20, what)
+		f.Detail = dir
+		f.Advice = diskAdvice
 	default:
 		f.Text = fmt.Sprintf("%d GiB are free for %s", free>>30, what)
 	}

@@ -38,13 +38,18 @@ func (e Expiry) At(now time.Time) Finding {
 	date := e.Ends.Time().UTC().Format(time.DateOnly)
 	switch left := e.Ends.Time().Sub(now); {
 	case left <= 0:
-		f.Level, f.Text = e.After, fmt.Sprintf("%s expired on %s", e.What, date)
+		f.Level = e.After
+		f.Text = fmt.Sprintf("%s expired on %s", e.What, date)
 	case left < day:
-		f.Level, f.Text = Warning, fmt.Sprintf("%s expires on %s, in less than a day", e.What, date)
+		f.Level = Warning
+		f.Text = fmt.Sprintf("%s expires on %s, in less than a day", e.What, date)
 	case left <= e.Notice:
-		f.Level, f.Text = Warning, fmt.Sprintf("%s expires on %s, in %s", e.What, date, words.Count(int(left/day), "day"))
+		f.Level = Warning
+		f.Text = fmt.Sprintf("%s expires on %s, in %s", e.What, date, words.Count(int(left/day), "day"))
 	default:
-		f.Level, f.Text, f.Advice = OK, fmt.Sprintf("%s is valid until %s", e.What, date), ""
+		f.Level = OK
+		f.Text = fmt.Sprintf("%s is valid until %s", e.What, date)
+		f.Advice = ""
 	}
 	return f
 }

@@ -51,10 +51,12 @@ func ofRebuilders(p *policy.Policy, s *policy.Suite, online func(string) bool, n
 		Text: fmt.Sprintf("suite %s has %s online, and requires %d", s.Name, words.Count(fewest, "operator"), s.Threshold),
 	}
 	if len(away) > 0 {
-		f.Level, f.Text = Note, f.Text+"; offline or without a valid key: "+strings.Join(away, ", ")
+		f.Level = Note
+		f.Text = f.Text + "; offline or without a valid key: " + strings.Join(away, ", ")
 	}
 	if fewest < s.Threshold {
-		f.Level, f.Advice = Problem, "ask their operators to run `reprosign doctor`; releases wait until their deadline"
+		f.Level = Problem
+		f.Advice = "ask their operators to run `reprosign doctor`; releases wait until their deadline"
 		if format := p.Format(); format > 1 {
 			f.Advice += fmt.Sprintf("; an agent that is too old for policy format %d halts, and needs an upgrade", format)
 		}

@@ -66,7 +66,9 @@ func (r *Recent) start(ctx context.Context) <-chan struct{} {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		close(r.running)
-		r.findings, r.made, r.running = findings, time.Now(), nil
+		r.findings = findings
+		r.made = time.Now()
+		r.running = nil
 	}()
 	return r.running
 }

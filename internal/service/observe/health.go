@@ -119,7 +119,8 @@ func (h *checks) serveState(w http.ResponseWriter, r *http.Request) {
 // also get the checks that pass, and the findings that stop nothing.
 func reply(w http.ResponseWriter, r *http.Request, results []result, findings []health.Finding) {
 	var text strings.Builder
-	status, verbose := http.StatusOK, r.URL.Query().Has("verbose")
+	status := http.StatusOK
+	verbose := r.URL.Query().Has("verbose")
 	for _, c := range results {
 		if c.err != nil {
 			status = http.StatusServiceUnavailable

@@ -43,7 +43,8 @@ func (c *Checkup) Report(what, found string, err error) bool {
 	one := checked{What: what, OK: err == nil, Found: found}
 	if err != nil {
 		c.failed++
-		one.Found, one.Error = "", strings.ReplaceAll(err.Error(), "\n", "; ")
+		one.Found = ""
+		one.Error = strings.ReplaceAll(err.Error(), "\n", "; ")
 	}
 	switch {
 	case c.asJSON:

@@ -23,7 +23,8 @@ func (c *Checkup) Directory(what, dir string) {
 			}
 			break
 		}
-		found, err = dir+", which will be created", nil
+		found = dir + ", which will be created"
+		err = nil
 		at = filepath.Dir(at)
 	}
 	if err == nil && unix.Access(at, unix.W_OK|unix.X_OK) != nil {

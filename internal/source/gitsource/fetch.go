@@ -93,7 +93,8 @@ func (f *fetcher) fetch(ctx context.Context, t Target) (*Source, error) {
 	}
 	s := &Source{Repository: name, Name: projectName(name), Dirty: top.dirty(ctx, pin.commit)}
 	s.Tree, err = load(ctx, pin.commit, pin.tag, func(ctx context.Context, want wanted) (string, error) {
-		r, tagObject := top, pin.tagObject
+		r := top
+		tagObject := pin.tagObject
 		if want.parent != "" {
 			var err error
 			if r, err = f.submodule(ctx, want); err != nil {

@@ -29,7 +29,8 @@ const gitConfig = `[core]
 
 // gitDirectory writes the .git directory for the top directory of a repository.
 func (w *writer) gitDirectory(root *os.Root, top *node) error {
-	p, t := top.repository, w.tree
+	p := top.repository
+	t := w.tree
 	packIndex, err := p.index(w.buffer)
 	if err != nil {
 		return err
@@ -84,7 +85,8 @@ func (p *pack) index(buffer []byte) ([]byte, error) {
 	var ids, checksums, offsets []byte
 	var fanout [256]uint32
 	for _, id := range slices.Sorted(maps.Keys(p.byID)) {
-		o, raw := p.byID[id], rawID(id)
+		o := p.byID[id]
+		raw := rawID(id)
 		crc := crc32.NewIEEE()
 		if _, err := io.CopyBuffer(crc, io.NewSectionReader(p.file, o.offset, o.end-o.offset), buffer); err != nil {
 			return nil, err
@@ -109,16 +111,22 @@ func fileIndex(top *node, at time.Time) []byte {
 	collectEntries(entries, top, "")
 	out := binary.BigEndian.AppendUint32([]byte("DIRC\x00\x00\x00\x02"), uint32(len(entries)))
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
-		n, start := entries[name], len(out)
+		n := entries[name]
+		start := len(out)
 		var mode, size uint32
 		var id string
 		switch n.mode {
 		case modeDir:
-			mode, id = 0o160000, n.repository.commit
+			mode = 0o160000
+			id = n.repository.commit
 		case modeLink:
-			mode, size, id = 0o120000, uint32(n.blob.size), n.blob.id
+			mode = 0o120000
+			size = uint32(n.blob.size)
+			id = n.blob.id
 		default:
-			mode, size, id = 0o100000|uint32(n.mode), uint32(n.blob.size), n.blob.id
+			mode = 0o100000 | uint32(n.mode)
+			size = uint32(n.blob.size)
+			id = n.blob.id
 		}
 		// ctime and mtime with nanoseconds, device, inode, mode, user, group, size
 		for _, field := range [...]uint32{0, 0, uint32(at.Unix()), 0, 0, 0, mode, 0, 0, size} {

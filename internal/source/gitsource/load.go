@@ -64,7 +64,8 @@ func (l *loader) load(ctx context.Context) error {
 		return err
 	}
 	if i := slices.IndexFunc(p.objects, func(o *object) bool { return o.kind == kindTag }); i >= 0 && t.Tag != "" {
-		t.tagObject, t.Annotated = p.objects[i], true
+		t.tagObject = p.objects[i]
+		t.Annotated = true
 		t.tagObject.used = true
 		if err := checkTagObject(t.tagObject.data, t.Tag, t.Commit); err != nil {
 			return err
@@ -142,7 +143,8 @@ func (l *loader) directory(ctx context.Context, dir *node, id string, at place) 
 		}
 		dir.children = append(dir.children, n)
 		key := e.sortKey()
-		sorted, previous = sorted && previous < key, key
+		sorted = sorted && previous < key
+		previous = key
 	}
 	slices.SortFunc(dir.children, func(a, b *node) int { return strings.Compare(a.name, b.name) })
 	for i := 1; i < len(dir.children); i++ {
@@ -202,7 +204,8 @@ func (l *loader) submodule(ctx context.Context, dir *node, commit, path string, 
 		return err
 	}
 	l.tree.Submodules = append(l.tree.Submodules, path)
-	at.pack, at.root = p, at.dir
+	at.pack = p
+	at.root = at.dir
 	_, err = l.repository(ctx, dir, at)
 	return err
 }
@@ -247,7 +250,8 @@ func readEntry(data []byte, idSize int) (e entry, rest []byte, err error) {
 	case "40000", "040000":
 		e.mode = modeDir
 	case "160000":
-		e.mode, e.gitlink = modeDir, true
+		e.mode = modeDir
+		e.gitlink = true
 	default:
 		return e, nil, fmt.Errorf("entry %.100q has the unknown mode %.20q", name, mode)
 	}

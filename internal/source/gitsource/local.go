@@ -60,7 +60,9 @@ func (r *repository) resolve(ctx context.Context, tag string, untagged bool) (pi
 	for line := range strings.Lines(list) {
 		// The pattern also matches the tags below TAG/.
 		if fields := strings.Fields(line); len(fields) == 3 && (tag == "" || fields[0] == tag) {
-			names, objectKind, id = append(names, fields[0]), fields[1], fields[2]
+			names = append(names, fields[0])
+			objectKind = fields[1]
+			id = fields[2]
 		}
 	}
 	switch {

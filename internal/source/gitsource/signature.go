@@ -44,7 +44,9 @@ func verifyTagObject(data []byte, keys []policy.TagKey) (policy.TagKey, error) {
 		return policy.TagKey{}, errors.New("has more than one signature")
 	}
 	start := starts[0]
-	signed, signature, block := data[:start[0]], data[start[0]:], string(data[start[2]:start[3]])
+	signed := data[:start[0]]
+	signature := data[start[0]:]
+	block := string(data[start[2]:start[3]])
 	_, after, ended := bytes.Cut(signature, []byte("-----END "+block+"-----"))
 	switch {
 	case !ended:

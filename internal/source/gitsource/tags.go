@@ -50,7 +50,8 @@ func OpenLocal(ctx context.Context, dir string) (*Local, error) {
 	}
 	l := &Local{git: repository{dir: gitDir, byGitDir: true}}
 	if l.Dir, err = find("--show-toplevel"); err != nil || l.Dir == "" {
-		l.Dir, l.Bare = gitDir, true
+		l.Dir = gitDir
+		l.Bare = true
 	}
 	return l, context.Cause(ctx)
 }

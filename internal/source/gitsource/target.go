@@ -103,7 +103,8 @@ func splitRemote(a address) Target {
 	}
 	var tag string
 	if end >= 0 {
-		a.path, tag = a.path[:end], a.path[end+1:]
+		tag = a.path[end+1:]
+		a.path = a.path[:end]
 	}
 	return Target{URL: a.String(), Tag: tag}
 }

@@ -185,7 +185,8 @@ func (d Downloader) store(ctx context.Context, f File, path string) (Stored, err
 	if err := cmp.Or(context.Cause(ctx), os.MkdirAll(filepath.Dir(path), 0o700)); err != nil {
 		return Stored{}, err
 	}
-	stored, key := Stored{File: f}, f.Name()+" "+f.Sum
+	stored := Stored{File: f}
+	key := f.Name() + " " + f.Sum
 	write := func(_ string, content io.Reader) error {
 		h := sha256.New()
 		return fetch.StoreChecked(path, io.TeeReader(content, h), func(written *os.File) error {
@@ -193,7 +194,8 @@ func (d Downloader) store(ctx context.Context, f File, path string) (Stored, err
 			if err != nil {
 				return err
 			}
-			stored.SHA256, stored.Size = attest.Digest(h.Sum(nil)), info.Size()
+			stored.SHA256 = attest.Digest(h.Sum(nil))
+			stored.Size = info.Size()
 			return f.verify(written)
 		})
 	}

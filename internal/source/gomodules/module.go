@@ -42,7 +42,8 @@ func Read(tree fs.FS, o Options) (*Module, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.Programs, m.Platforms = programs, o.Platforms
+	m.Programs = programs
+	m.Platforms = o.Platforms
 	return m, nil
 }
 

@@ -41,7 +41,8 @@ func findPrograms(tree fs.FS, dirs []string) ([]Program, error) {
 	if err != nil {
 		return nil, err
 	}
-	modulePath, s := modfile.ModulePath(goMod), newScanner(tree)
+	modulePath := modfile.ModulePath(goMod)
+	s := newScanner(tree)
 	if len(dirs) == 0 {
 		if dirs, err = findMainPackages(s); err != nil {
 			return nil, err
@@ -94,9 +95,11 @@ func findMainPackages(s *scanner) ([]string, error) {
 		if err != nil || !d.IsDir() {
 			return err
 		}
-		found, skipped := &others, unreleased
+		found := &others
+		skipped := unreleased
 		if dir == "." || strings.HasPrefix(dir+"/", "cmd/") {
-			found, skipped = &usual, unreleasedCommands
+			found = &usual
+			skipped = unreleasedCommands
 		}
 		if dir != "." && (slices.Contains(skipped, d.Name()) || ignoredByGo(s.tree, dir)) {
 			return fs.SkipDir

@@ -43,7 +43,8 @@ func readWorkspace(tree fs.FS) (*workspace, error) {
 	if len(w.work.Use) > maxUses {
 		return nil, fmt.Errorf("go.work has more than %d use lines", maxUses)
 	}
-	w.goLine, w.toolchain = w.work.Go, w.work.Toolchain
+	w.goLine = w.work.Go
+	w.toolchain = w.work.Toolchain
 	for _, use := range w.work.Use {
 		dir := path.Clean(use.Path)
 		if !fs.ValidPath(dir) {
@@ -122,7 +123,9 @@ func (w *workspace) dependencies(tree fs.FS) ([]File, error) {
 	if err != nil {
 		return nil, err
 	}
-	replacements, required, complete := w.replacements(), map[module.Version]bool{}, true
+	replacements := w.replacements()
+	required := map[module.Version]bool{}
+	complete := true
 	for _, dir := range w.dirs() {
 		// Since Go 1.17, go.mod lists every module that provides a package. go.sum also has
 		// those that only tests of dependencies import.
@@ -163,7 +166,8 @@ func (w *workspace) sums(tree fs.FS) (map[File]string, error) {
 	if w.work != nil {
 		names = append(names, "go.work.sum")
 	}
-	sums, b := map[File]string{}, &budget{kind: "go.sum files", limit: MaxSumBytes}
+	sums := map[File]string{}
+	b := &budget{kind: "go.sum files", limit: MaxSumBytes}
 	for _, name := range names {
 		data, err := b.read(tree, name)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -99,7 +99,8 @@ func (f *filter) pass(h *tar.Header) error {
 		plain.Mode = dirMode(h.FileInfo().Mode())
 		return f.write(plain)
 	case tar.TypeReg, tar.TypeGNUSparse: // holes count, and are written
-		plain.Typeflag, plain.Size = tar.TypeReg, h.Size
+		plain.Typeflag = tar.TypeReg
+		plain.Size = h.Size
 	case tar.TypeSymlink: // its target is only text here, and is never followed
 		if plain.Linkname = h.Linkname; h.Linkname == "" || len(h.Linkname) > maxPath {
 			return refuse("link %.100q: expected a target of 1 to %d bytes", name, maxPath)
@@ -190,7 +191,9 @@ func (f *filter) hardLink(link *tar.Header, to string) error {
 	case err != nil:
 		return err
 	}
-	link.Linkname, link.Mode, link.ModTime = target, plainMode(info.Mode()), info.ModTime()
+	link.Linkname = target
+	link.Mode = plainMode(info.Mode())
+	link.ModTime = info.ModTime()
 	return nil
 }
 

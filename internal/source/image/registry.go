@@ -55,9 +55,11 @@ func (c Client) connect(ref Reference) (*repository, error) {
 func (r *repository) RoundTrip(request *http.Request) (*http.Response, error) {
 	response, err := r.auth.Do(request)
 	if token, ok := errors.AsType[*errcode.ErrorResponse](err); ok {
-		response, err = &http.Response{StatusCode: token.StatusCode, Body: http.NoBody}, nil
+		response = &http.Response{StatusCode: token.StatusCode, Body: http.NoBody}
+		err = nil
 	} else if errors.Is(err, auth.ErrBasicCredentialNotFound) {
-		response, err = &http.Response{StatusCode: http.StatusUnauthorized, Body: http.NoBody}, nil
+		response = &http.Response{StatusCode: http.StatusUnauthorized, Body: http.NoBody}
+		err = nil
 	}
 	r.denied = err == nil && (response.StatusCode == http.StatusUnauthorized || response.StatusCode == http.StatusForbidden)
 	return response, httpclient.WithoutURL(err)

@@ -68,7 +68,8 @@ func (p *Project) findOutputs(built fs.FS, name, version string) ([]string, erro
 			if err := checkOutput(built, match); err != nil {
 				return nil, err
 			}
-			paths[path.Base(match)], found = match, append(found, match)
+			paths[path.Base(match)] = match
+			found = append(found, match)
 		}
 	}
 	slices.Sort(found)

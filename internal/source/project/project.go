@@ -98,7 +98,8 @@ func (f buildFile) wants(setting *bool) bool {
 // nameBy takes a file's name for the project, unless an earlier file had one.
 func (p *Project) nameBy(file, name string) {
 	if p.name == "" && checkName(name) == nil {
-		p.name, p.namedIn = name, file
+		p.name = name
+		p.namedIn = file
 	}
 }
 
@@ -116,7 +117,8 @@ func (p *Project) addPython(tree fs.FS, f buildFile) error {
 		return nil
 	}
 	p.nameBy(found.namedIn, found.name)
-	p.likelyName, p.sdistName = found.likelyName, true
+	p.likelyName = found.likelyName
+	p.sdistName = true
 	if f.wants(f.python) {
 		p.python = found
 	}

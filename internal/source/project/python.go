@@ -95,11 +95,15 @@ func parsePython(pyprojectTOML []byte, setupCfg, setupPy string) (*python, error
 	p := &python{compiles: t.Tool.Setuptools.ExtModules != nil || setupExtension.MatchString(setupPy)}
 	switch {
 	case t.Project != nil && t.Project.Name != "":
-		p.name, p.version, p.namedIn = t.Project.Name, t.Project.Version, "pyproject.toml"
+		p.name = t.Project.Name
+		p.version = t.Project.Version
+		p.namedIn = "pyproject.toml"
 	case t.Tool.Poetry.Name != "": // its version is often a placeholder that a plugin replaces
-		p.name, p.namedIn = t.Tool.Poetry.Name, "pyproject.toml"
+		p.name = t.Tool.Poetry.Name
+		p.namedIn = "pyproject.toml"
 	case cfgName != "":
-		p.name, p.namedIn = cfgName, "setup.cfg"
+		p.name = cfgName
+		p.namedIn = "setup.cfg"
 	}
 	if m := setupName.FindStringSubmatch(setupPy); m != nil {
 		p.likelyName = m[1]
@@ -157,7 +161,8 @@ func requiredBySetup(setupCfg, setupPy string) []string {
 // iniValue returns a value of a file for Python's configparser, with the indented lines that continue it.
 func iniValue(file, section, key string) string {
 	var value strings.Builder
-	inSection, inValue := false, false
+	inSection := false
+	inValue := false
 	for line := range strings.Lines(file) {
 		content := strings.TrimSpace(line)
 		switch {
@@ -167,7 +172,8 @@ func iniValue(file, section, key string) string {
 				value.WriteString(content + "\n")
 			}
 		case content[0] == '[':
-			inSection, inValue = content == "["+section+"]", false
+			inSection = content == "["+section+"]"
+			inValue = false
 		default:
 			end := strings.IndexAny(content, "=:")
 			if inValue = inSection && end > 0 && strings.TrimSpace(content[:end]) == key; inValue {

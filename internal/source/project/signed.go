@@ -39,7 +39,8 @@ var tagSeparators = strings.NewReplacer("/", "-", "@", "-")
 // isTagOf reports whether a tag ends in its version, and has nothing before it but the source's
 // name and words that name no project. One key often signs the tags of several projects.
 func isTagOf(source, tag, version string) bool {
-	prefix, end := tag[:len(tag)-len(version)], tag[len(tag)-len(version):]
+	prefix := tag[:len(tag)-len(version)]
+	end := tag[len(tag)-len(version):]
 	if strings.ReplaceAll(end, "_", ".") != strings.ReplaceAll(version, "_", ".") {
 		return false
 	}

@@ -103,7 +103,8 @@ func directoryURL(dir string, files []attest.Source) (string, error) {
 func withoutFile(base string, files []attest.Source) (string, error) {
 	base = strings.TrimSuffix(base, "/")
 	slash := strings.LastIndexByte(base, '/')
-	directory, last := base[:max(slash, 0)], base[slash+1:]
+	directory := base[:max(slash, 0)]
+	last := base[slash+1:]
 	name, query, _ := strings.Cut(last, "?")
 	if unescaped, err := url.PathUnescape(name); err == nil {
 		name = unescaped

@@ -83,8 +83,10 @@ func (c *comparison) members(place string, before, after reflect.Value) {
 
 // list compares two lists. Items with the same name are the same item.
 func (c *comparison) list(place string, e edit) {
-	before, after := names(e.before), names(e.after)
-	gained, lost := without(after, before), without(before, after)
+	before := names(e.before)
+	after := names(e.after)
+	gained := without(after, before)
+	lost := without(before, after)
 	if e.member.hasItems() {
 		c.items(place, e, before, after)
 	} else {
@@ -115,7 +117,8 @@ func (c *comparison) words(place string, e edit, gained, lost []string) {
 // items compares lists of things that have a name, such as suites or admins' keys.
 func (c *comparison) items(place string, e edit, before, after []string) {
 	for i, name := range after {
-		label, is := e.member.item()+" "+name, e.after.Index(i)
+		label := e.member.item() + " " + name
+		is := e.after.Index(i)
 		j := slices.Index(before, name)
 		switch {
 		case j < 0:
@@ -155,7 +158,8 @@ func describe(v reflect.Value) (lines []string) {
 
 // names returns what identifies each item of a list. No two are the same.
 func names(list reflect.Value) []string {
-	all, seen := make([]string, list.Len()), map[string]int{}
+	all := make([]string, list.Len())
+	seen := map[string]int{}
 	for i := range all {
 		name := nameOf(list.Index(i), i)
 		if seen[name]++; seen[name] > 1 {

@@ -56,7 +56,8 @@ func (e edit) loosens() bool {
 	case "Rebuilder.ValidUntil": // a key that was to last as long as the policy is renewed with it
 		return e.after.Int() > e.before.Int() && attest.Time(e.before.Int()) < e.earlier.Expires
 	case "Suite.MaxCheckpointAge":
-		before, after := policy.Suite{MaxCheckpointAge: policy.Seconds(e.before.Int())}, policy.Suite{MaxCheckpointAge: policy.Seconds(e.after.Int())}
+		before := policy.Suite{MaxCheckpointAge: policy.Seconds(e.before.Int())}
+		after := policy.Suite{MaxCheckpointAge: policy.Seconds(e.after.Int())}
 		return after.CheckpointAge() > before.CheckpointAge()
 	case "Index.Validity": // without it an index need not end at all
 		return !e.before.IsZero() && (e.after.IsZero() || e.after.Int() > e.before.Int())

@@ -48,7 +48,8 @@ func Parse(text string) (Query, error) {
 		return Query{Prefix: prefix}, nil
 	}
 	name, version, _ := strings.Cut(text, "=")
-	name, version = strings.TrimSpace(name), strings.TrimSpace(version)
+	name = strings.TrimSpace(name)
+	version = strings.TrimSpace(version)
 	if !isWord(name) || !isWord(version) || len(text) > purl.MaxLength {
 		return Query{}, ErrNoQuery
 	}

@@ -47,7 +47,8 @@ func (q Query) Run(ctx context.Context, x Index, policies Policies) (bus.Found, 
 	}
 	found := bus.Found{More: len(rows) >= MaxMatches}
 	for _, row := range rows {
-		fits, note := true, ""
+		fits := true
+		note := ""
 		if !row.Policy.IsZero() {
 			p, err := policies(ctx, row.Policy)
 			if err != nil {

@@ -48,7 +48,8 @@ func fitsSuite(u purl.URL, p *policy.Policy, name string) (fits bool, note strin
 		case err == nil && doubt == "":
 			return true, ""
 		case err == nil:
-			fits, note = true, fmt.Sprintf("suite %s: %s", name, doubt)
+			fits = true
+			note = fmt.Sprintf("suite %s: %s", name, doubt)
 		case note == "":
 			note = fmt.Sprintf("suite %s does not match: %v", name, err)
 		}

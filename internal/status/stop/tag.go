@@ -52,7 +52,8 @@ func Tag(log *translog.Follower, id attest.Digest, revoked func(certificate stri
 // sameRule refuses a source whose tag the agents may have accepted for a reason that has ended. Their
 // votes do not say which key signed it, so all keys must still count.
 func sameRule(source string, then, now *policy.Suite) error {
-	before, after := then.TagKeys(source), now.TagKeys(source)
+	before := then.TagKeys(source)
+	after := now.TagKeys(source)
 	if len(before) == 0 && (len(after) > 0 || now.SignedTagsOnly) {
 		return fmt.Errorf("source %s now requires a signed tag, which nobody has checked; submit a tag that a key of the policy has signed", source)
 	}
@@ -70,7 +71,8 @@ func sameRule(source string, then, now *policy.Suite) error {
 // kept reports whether keys accept all that an earlier one did. For agents, one version of a
 // certificate with a revocation outweighs all others.
 func kept(earlier policy.TagKey, keys []policy.TagKey) bool {
-	fingerprint, found := earlier.Fingerprint(), false
+	fingerprint := earlier.Fingerprint()
+	found := false
 	for _, key := range keys {
 		switch {
 		case key.Equal(earlier):

@@ -47,7 +47,11 @@ func newLZW(r *bufio.Reader) (io.Reader, error) {
 	return &parts{next: z.group}, nil
 }
 
-func (z *lzw) clear() { z.width, z.table, z.previous = lzwMinWidth, z.table[:lzwClear+1], -1 }
+func (z *lzw) clear() {
+	z.width = lzwMinWidth
+	z.table = z.table[:lzwClear+1]
+	z.previous = -1
+}
 
 // group decodes the next eight codes, or the last ones. They have the same width.
 func (z *lzw) group() (io.Reader, error) {

@@ -54,7 +54,8 @@ type findings struct {
 func newHistory(a *Catalog, info *BuildInfo, s *source) *history {
 	h := &history{apt: a, info: info, source: s, recorded: map[string][]relation{}, wanted: map[string]relation{}, outdated: map[string]bool{}}
 	for _, r := range info.installed {
-		h.recorded[r.name], h.wanted[r.String()] = append(h.recorded[r.name], r), r
+		h.recorded[r.name] = append(h.recorded[r.name], r)
+		h.wanted[r.String()] = r
 	}
 	return h
 }

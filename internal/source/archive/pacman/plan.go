@@ -89,7 +89,8 @@ func (a *Catalog) Next(ctx context.Context, last archive.Try) (*archive.Plan, er
 	if err != nil {
 		return nil, err
 	}
-	plan.Recipe.Parameters["check"], plan.Try = "yes", last
+	plan.Recipe.Parameters["check"] = "yes"
+	plan.Try = last
 	plan.Try.Way = archive.WithTests
 	return &plan, nil
 }
@@ -286,7 +287,8 @@ func buildOf(packages []string) (packaging.BuildInfo, error) {
 		if err != nil {
 			return first, fmt.Errorf("%s: %w", file, err)
 		}
-		build.Name, build.Architecture = "", "" // the packages differ in these
+		build.Name = ""
+		build.Architecture = "" // the packages differ in these
 		if i == 0 {
 			first = build
 		}
