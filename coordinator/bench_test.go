@@ -7,6 +7,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // many is enough releases that no two in a row are alike to a processor.
@@ -18,9 +19,7 @@ func BenchmarkCheckVote(b *testing.B) {
 	var messages []bus.Message
 	for _, r := range releases {
 		data, err := bus.EncodeVote(bus.Vote{Envelope: r.Votes[0], Artifacts: r.Artifacts, States: r.States})
-		if err != nil {
-			b.Fatal(err)
-		}
+		testkit.Check(b, err)
 		name := w.Rebuilders[0].Name()
 		messages = append(messages, bus.Message{Subject: "vote." + name, Rebuilder: name, Data: data.Data()})
 	}
@@ -36,16 +35,12 @@ func BenchmarkCheckVote(b *testing.B) {
 func BenchmarkAcceptDecision(b *testing.B) {
 	w, releases := benchReleases(b)
 	trust, err := policy.Pin(w.Envelope)
-	if err != nil {
-		b.Fatal(err)
-	}
+	testkit.Check(b, err)
 	c := &Coordinator{trust: trust}
 	var cases []Undecided
 	for _, r := range releases {
 		terms, err := attest.ParseOpening(r.Opening.Payload)
-		if err != nil {
-			b.Fatal(err)
-		}
+		testkit.Check(b, err)
 		cases = append(cases, Undecided{
 			Release: r.ID, Suite: evidencetest.Suite, Terms: terms, Opening: r.Opening, Request: r.Request,
 			Votes: r.Votes, Artifacts: r.Artifacts,

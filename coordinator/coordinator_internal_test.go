@@ -7,18 +7,15 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestWithoutALogWarningsAreDiscarded(t *testing.T) {
 	w := evidencetest.New(t, evidencetest.Options{})
 	trust, err := policy.Pin(w.Envelope)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	c, err := New(Config{Trust: trust, Key: w.Coordinator})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := c.retrying(ctx, "a test", func(context.Context) error { return ErrUnavailable }); !errors.Is(err, context.Canceled) {

@@ -6,19 +6,16 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestDeprecatedMethodsCheckRequestsAsTheBusDoes(t *testing.T) {
 	t.Parallel()
 	w, ctx := evidencetest.New(t, evidencetest.Options{}), t.Context()
 	trust, err := policy.Pin(w.Envelope)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	c, err := New(Config{Trust: trust, Key: w.Coordinator})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	for method, problem := range map[string]*bus.Error{
 		"Submit":   c.Submit(ctx, "publisher", bus.SubmitRequest{}).Error,
 		"Status":   c.Status(ctx, bus.StatusRequest{}).Error,

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // fullStore has every file.
@@ -49,21 +50,15 @@ func TestChecksOfIndexesLeaveRoomAtTheSigner(t *testing.T) {
 			policy.Certificate{Fingerprint: evidencetest.Certify(t, "archive").Fingerprint(), Use: policy.UseIndex, Index: "main"})
 	}})
 	trust, err := policy.Pin(w.Envelope)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	const all = 10
 	signer := slowSigner{asked: make(chan struct{}, all), answer: make(chan struct{})}
 	c, err := New(Config{Store: fullStore{}, Bus: signer, Trust: trust, Key: w.Coordinator, Log: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	text := []byte("an index")
 	file := attest.IndexFile{SHA256: attest.SHA256(text), SHA512: sha512.Sum512(text), Size: int64(len(text))}
 	request, err := attest.IndexRequest{Publisher: "publisher", Suite: evidencetest.Suite, Index: "main", File: file}.Seal(w.Publisher)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	q := bus.IndexSubmission{Request: request, Files: []bus.RepositoryFile{{SHA256: file.SHA256, Size: file.Size}}, Check: true}
 	results := make(chan error, all)
 	for range all {

@@ -6,6 +6,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestAVoteWhoseKeyLapsedMayBeLeftOutBesideAClaimAboutSomeFiles(t *testing.T) {
@@ -18,9 +19,7 @@ func TestAVoteWhoseKeyLapsedMayBeLeftOutBesideAClaimAboutSomeFiles(t *testing.T)
 		t.Fatalf("the decision lists %d of %d votes, want 2 of 3", len(d.Votes), len(r.Votes))
 	}
 	terms, err := attest.ParseOpening(r.Opening.Payload)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	u := Undecided{
 		Release: r.ID, RequestDigest: r.Request.Digest(), Suite: evidencetest.Suite, Terms: terms, Claim: r.Claim,
 		Opening: r.Opening, Request: r.Request, Votes: r.Votes, Artifacts: r.Artifacts,

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // Messages are checked by the handful, and a refused one must cost no other its place.
@@ -22,9 +23,7 @@ func TestAMessageIsCheckedAsIfItCameAlone(t *testing.T) {
 		v := bus.Vote{Envelope: r.Votes[rebuilder], Artifacts: r.Artifacts, States: r.States}
 		change(&v)
 		data, err := bus.EncodeVote(v)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		name := w.Rebuilders[rebuilder].Name()
 		return bus.Message{Subject: "vote." + name, Rebuilder: name, Data: data.Data()}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/monitor"
 	"github.com/reprosign/reprosign/monitor/monitortest"
 )
@@ -104,9 +105,7 @@ func TestWhatAnApprovalDoesNotAllowIsAnAlarm(t *testing.T) {
 func withdrawFile(t *testing.T, l *monitortest.Log, file attest.Digest) {
 	t.Helper()
 	e, err := attest.Withdrawal{Role: attest.RoleAdmin, By: "admin-1", File: file, Reason: "malware", At: evidencetest.Opened}.Seal(l.Admins[0])
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	l.Record(t, attest.RecordWithdrawal, e)
 }
 
@@ -124,9 +123,7 @@ func TestAnApprovedSignatureWithoutItsEvidenceIsAnAlarmUntilThatIsServed(t *test
 	t.Parallel()
 	encode := func(x *evidencetest.Approved) []byte {
 		data, err := x.Bundle(t).Encode()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		return data
 	}
 	for text, served := range map[string]func(x, other evidencetest.Approved) []byte{
@@ -166,9 +163,7 @@ func TestEvidenceMustHaveTheSignatureThatTheLogNames(t *testing.T) {
 	l := withApprovers(t, 0)
 	x := l.NewApprovedFile().Sign(t)
 	data, err := x.Bundle(t).Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	l.Set(monitortest.ApprovedEvidencePath(x), data)
 	x.Signature = []byte("made in secret")
 	x.Made(t)
@@ -183,9 +178,7 @@ func TestApprovedSignaturesExplainTheDevicesCount(t *testing.T) {
 	t.Parallel()
 	m := &metered{certificate: evidencetest.Certify(t, evidencetest.ApprovedHolder).Fingerprint()}
 	source, err := monitor.Open(serve(t, m))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	s := newScene(t, withApprovers(t, 0), func(c *monitor.Config) { c.Logs[0].Device = source })
 	s.quiet(t)
 	s.SignApproved(t, s.NewApprovedFile())

@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -27,9 +28,7 @@ func TestTheAlarmNamesTheEndThatCountsAndNoWithdrawnFile(t *testing.T) {
 	s.exempt(t, s.now-1, s.now+2*day, file) // older, and kept back
 	s.quiet(t, monitor.ExemptionEnds)
 	e, err := attest.Withdrawal{Role: attest.RoleAdmin, By: "admin-1", File: file, Reason: "malware", At: s.now}.Seal(s.Admins[0])
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	s.Record(t, attest.RecordWithdrawal, e)
 	s.Publish(t)
 	s.quiet(t)
@@ -42,9 +41,7 @@ func TestAnIndexOfASignerThatIgnoresWithdrawnFilesIsAnAlarm(t *testing.T) {
 	p := publish(t, attest.IndexReport)
 	entry, file := other("1")
 	e, err := attest.Withdrawal{Role: attest.RoleAdmin, By: "admin-1", File: file, Reason: "malware", At: p.now}.Seal(p.Admins[0])
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	p.Record(t, attest.RecordWithdrawal, e)
 	p.put(t, nil, entry, nil)
 	p.wants(t, "withdrawn by admin-1", monitor.IndexDiffers)

@@ -7,6 +7,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/monitor"
 	"github.com/reprosign/reprosign/monitor/monitortest"
 )
@@ -95,9 +96,7 @@ func TestAnExemptionThatSoonEndsIsAnAlarmUntilALaterOne(t *testing.T) {
 		if err == nil {
 			err = e.AddSignature(s.Admins[1])
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		s.Record(t, attest.RecordApproval, e)
 		s.Publish(t)
 	}
@@ -121,9 +120,7 @@ func TestSignaturesOverIndexesExplainTheDevicesCount(t *testing.T) {
 	m := &metered{certificate: evidencetest.Certify(t, evidencetest.IndexName).Fingerprint()}
 	m.made.Store(3) // with the certificate's own
 	source, err := monitor.Open(serve(t, m))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	s := newScene(t, l, func(c *monitor.Config) { c.Logs[0].Device = source })
 	s.quiet(t)
 	s.SignIndex(t, follow(x))

@@ -8,6 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/monitor"
 	"github.com/reprosign/reprosign/monitor/monitortest"
 )
@@ -134,9 +135,7 @@ func TestAComplaintIsNotCalledUnjustifiedForWhatIsServed(t *testing.T) {
 	body := func(i int) func(*testing.T, *monitortest.Log, *evidencetest.Release, []*attest.Envelope) {
 		return func(t *testing.T, l *monitortest.Log, _ *evidencetest.Release, parts []*attest.Envelope) {
 			data, err := unsigned(parts[i]).Encode()
-			if err != nil {
-				t.Fatal(err)
-			}
+			testkit.Check(t, err)
 			l.Set("body/"+parts[i].Digest().String(), data)
 		}
 	}
@@ -199,9 +198,7 @@ func TestAComplaintOfARebuilderWithAllThatMayBeListedIsNotJustified(t *testing.T
 	t.Parallel()
 	another := func(tb testing.TB, e *attest.Envelope, key attest.SigningKey, i int) *attest.Envelope {
 		vote, err := attest.ParseRebuild(e.Payload)
-		if err != nil {
-			tb.Fatal(err)
-		}
+		testkit.Check(tb, err)
 		vote.Log = attest.SHA256(fmt.Appendf(nil, "build %d", i))
 		if e, err = vote.Seal(key); err != nil {
 			tb.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -51,9 +52,7 @@ func counted(t *testing.T) (*scene, *metered) {
 	m := &metered{certificate: l.Certificate.Fingerprint()}
 	m.made.Store(4)
 	source, err := monitor.Open(serve(t, m))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	monitor.Hasten(source)
 	return newScene(t, l, func(c *monitor.Config) { c.Logs[0].Device = source }), m
 }
@@ -103,9 +102,7 @@ func TestCertificatesOfOneKeyExplainItsCountTogether(t *testing.T) {
 			fmt.Fprintf(w, "reprosign_hsm_signatures{certificate=%q,key=\"stable\"} %d\n", c, made.Load())
 		}
 	})))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	s := newScene(t, l, func(c *monitor.Config) { c.Logs[0].Device = source })
 	s.quiet(t)
 	s.SignIndex(t, follow(x))

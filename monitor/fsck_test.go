@@ -16,6 +16,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/monitor"
 	"github.com/reprosign/reprosign/monitor/monitortest"
 )
@@ -35,9 +36,7 @@ func TestLongTesserasFsckAgreesOnIntactAndDamagedLogs(t *testing.T) {
 	l.Publish(t)
 	url := l.Serve(t)
 	key := filepath.Join(t.TempDir(), "log.pub")
-	if err := os.WriteFile(key, []byte(l.World.Log.Key.VerifierKey.String()), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.WriteFile(key, []byte(l.World.Log.Key.VerifierKey.String()), 0o600))
 	// It ends with status 0 also where the log is bad, and with one worker never.
 	fsck := func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

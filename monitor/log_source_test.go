@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -49,9 +50,7 @@ func TestAnswersAreReadCompressedOrNotAndWithinLimits(t *testing.T) {
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
 	s, err := monitor.Open(server.URL + "/log")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	monitor.Hasten(s)
 	for path, want := range map[string]error{
 		"plain": nil, "gzip": nil, "identity": nil, "long": monitor.ErrTooLarge, "bomb": monitor.ErrTooLarge,
@@ -119,14 +118,10 @@ func TestADirectoryGivesItsOwnFilesAlone(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
 	for name, text := range map[string]string{"checkpoint": "content", "../secret": "secret", "long": strings.Repeat("x", 101)} {
 		path := filepath.Join(dir, name)
-		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o600)); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o600)))
 	}
 	s, err := monitor.Open(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	for path, want := range map[string]error{
 		"checkpoint": nil, "../secret": monitor.ErrMissing, "nothing": monitor.ErrMissing, ".": monitor.ErrMissing, "long": monitor.ErrTooLarge,
 		"checkpoint/x": monitor.ErrUnreachable,
@@ -140,9 +135,7 @@ func TestADirectoryGivesItsOwnFilesAlone(t *testing.T) {
 func TestAddressesThatAreNoLogAreRefused(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "file")
-	if err := os.WriteFile(file, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.WriteFile(file, nil, 0o600))
 	for _, where := range []string{
 		"", file, "/nonexistent", "ftp://log.example.org", "https://", "https://log.example.org?x", "https://log.example.org#x",
 		"https://somebody:secret@log.example.org", "https://%zz", "https://somebody:secret@%zz",

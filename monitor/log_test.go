@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/monitor"
 	"github.com/reprosign/reprosign/monitor/monitortest"
 )
@@ -21,9 +22,7 @@ func grown(t *testing.T) (l *monitortest.Log, small, large translog.Checkpoint) 
 		fill(t, l, r, size)
 		l.Publish(t)
 		c, err := translog.OpenCheckpoint(l.File("checkpoint"), l.World.Log.Key.VerifierKey)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		return c
 	}
 	return l, publish(300), publish(600)

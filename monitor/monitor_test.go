@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/monitor"
 	"github.com/reprosign/reprosign/monitor/monitortest"
 )
@@ -34,9 +35,7 @@ func newScene(t *testing.T, l *monitortest.Log, change func(*monitor.Config)) *s
 	t.Helper()
 	s := &scene{Log: l, now: l.World.Log.Now + 60, change: change}
 	source, err := monitor.Open(l.Serve(t))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	monitor.Hasten(source)
 	s.config = monitor.Config{
 		Dir: t.TempDir(), Logs: []monitor.Watched{{Source: source, Trust: pinned(l)}},
@@ -75,9 +74,7 @@ func (s *scene) restart(t *testing.T) {
 func (s *scene) pass(t *testing.T) monitor.Pass {
 	t.Helper()
 	p, err := s.monitor.Once(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return p
 }
 
@@ -266,9 +263,7 @@ func TestADecisionThatItsVotesDoNotCarryIsAnAlarm(t *testing.T) {
 			b := *r.Bundle(t)
 			b.Votes = b.Votes[1:]
 			data, err := b.Encode()
-			if err != nil {
-				t.Fatal(err)
-			}
+			testkit.Check(t, err)
 			l.Set(monitortest.EvidencePath(r.ID), data)
 		},
 		"the evidence is for another release": func(t *testing.T, l *monitortest.Log, r *evidencetest.Release) {
@@ -298,9 +293,7 @@ func TestASecondDecisionOnAReleaseIsAnAlarm(t *testing.T) {
 	again := r.Decided()
 	again.Decided++
 	second, err := again.Seal(l.Signer)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	l.Append(t, l.Signer, second)
 	l.Publish(t)
 	s := newScene(t, l, nil)
@@ -317,9 +310,7 @@ func TestANameDecidedTwiceIsAnAlarm(t *testing.T) {
 	forged.Artifacts = slices.Clone(forged.Artifacts)
 	forged.Artifacts[0].SHA256[0] ^= 1
 	statement, err := forged.Seal(l.Signer)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	// It stands where the release's own decision would.
 	again := rebuilt(t, l, l.World.Log.Entries[:r.DecisionIndex])
 	again.Append(t, l.Signer, statement)
@@ -500,9 +491,7 @@ func TestAnUnreachableLogIsAnAlarmAfterATimeAndStopsNoOther(t *testing.T) {
 	other.Publish(t)
 	s := newScene(t, l, func(c *monitor.Config) {
 		source, err := monitor.Open(other.Serve(t))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		c.Logs = append(c.Logs, monitor.Watched{Source: source, Trust: pinned(other)})
 	})
 	s.quiet(t)

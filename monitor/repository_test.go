@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/monitor"
 	"github.com/reprosign/reprosign/monitor/monitortest"
 )
@@ -32,9 +33,7 @@ func publish(t *testing.T, rule attest.IndexRule) *published {
 	p := &published{dir: t.TempDir(), release: l.Release(t, 1)}
 	l.Publish(t)
 	source, err := monitor.Open(p.dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	p.scene = newScene(t, l, func(c *monitor.Config) {
 		c.Logs[0].Repositories = []monitor.Repository{{Suite: evidencetest.Suite, Index: evidencetest.IndexName, Source: source, File: "InRelease"}}
 	})
@@ -73,9 +72,7 @@ func (p *published) put(t *testing.T, before *evidencetest.Index, others string,
 	p.SignIndex(t, x)
 	p.Publish(t)
 	message, err := openpgp.EncodeCleartext(x.Content, x.Signatures[0].Signature)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	p.write(t, "InRelease", message)
 	p.write(t, "main/binary-amd64/Packages", []byte(list.String()))
 	return x
@@ -88,9 +85,7 @@ func (p *published) write(t *testing.T, name string, data []byte) {
 	if err == nil {
 		err = os.WriteFile(path, data, 0o600)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 }
 
 func TestAPublishedIndexIsCountedAgain(t *testing.T) {
@@ -148,9 +143,7 @@ func TestAnIndexThatIsInNoDecisionIsAnAlarmAfterATime(t *testing.T) {
 	p.quiet(t)
 	lawful := p.dir + "/InRelease"
 	before, err := os.ReadFile(lawful)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	p.write(t, "InRelease", append(x.Content, "MD5Sum:\n"...))
 	p.quiet(t) // it was read a moment ago
 	p.now += 15 * 60

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -161,9 +162,7 @@ func TestTheStateOfAReleasedMonitorFollowsARestore(t *testing.T) {
 			}
 			s.stop(t)
 			released := regexp.MustCompile(`"looked":"[^"]+",`).ReplaceAllString(stateOf(t, s), "")
-			if err := os.WriteFile(fileOf(t, s, "state.json"), []byte(released), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			testkit.Check(t, os.WriteFile(fileOf(t, s, "state.json"), []byte(released), 0o600))
 			s.start(t)
 			s.wants(t, "restored from a backup", monitor.DeviceRestored)
 			s.staysQuiet(t)

@@ -8,15 +8,15 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // stateOf returns the state file of a scene's log.
 func stateOf(t *testing.T, s *scene) string {
 	t.Helper()
 	data, err := os.ReadFile(fileOf(t, s, "state.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return string(data)
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -20,9 +21,7 @@ func (s *scene) releaseProgram(t *testing.T, certificate int) {
 			Artifact: signature.Artifact, SHA512: r.Artifacts[evidencetest.AuthenticodeAt].SHA512, Signature: attest.SHA256(signature.Signature),
 		}},
 	}.Seal(s.Signer)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	s.Append(t, s.Signer, statement)
 	s.Publish(t)
 }
@@ -32,9 +31,7 @@ func TestOnlyASecretSignatureForSecureBootIsAnAlarm(t *testing.T) {
 	certificate, _ := evidencetest.SecureBoot(t, 0)
 	m := &metered{certificate: certificate.Fingerprint()}
 	source, err := monitor.Open(serve(t, m))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	s := newScene(t, lawful(t, evidencetest.Options{Derived: true}), func(c *monitor.Config) { c.Logs[0].Device = source })
 	s.quiet(t)
 	s.releaseProgram(t, 0)

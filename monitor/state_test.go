@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/monitor"
 	"github.com/reprosign/reprosign/monitor/monitortest"
 )
@@ -22,9 +23,7 @@ func TestFactsOfAPassThatDidNotHappenAreReadAgain(t *testing.T) {
 	// A crash between the facts and the state leaves the facts.
 	before := stateOf(t, s)
 	s.wants(t, "", monitor.LoneSignature)
-	if err := os.WriteFile(fileOf(t, s, "state.json"), []byte(before), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.WriteFile(fileOf(t, s, "state.json"), []byte(before), 0o600))
 	s.restart(t)
 	s.wants(t, "", monitor.LoneSignature)
 	s.quiet(t)
@@ -53,18 +52,14 @@ func TestMemoryThatWasChangedIsRefused(t *testing.T) {
 			var whole [][]byte
 			for _, path := range paths {
 				data, err := os.ReadFile(path)
-				if err != nil {
-					t.Fatal(err)
-				}
+				testkit.Check(t, err)
 				whole = append(whole, data)
 			}
 			s.stop(t)
 			state, facts := change(slices.Clone(whole[0]), slices.Clone(whole[1]))
 			put := func(state, facts []byte) {
 				for i, data := range [][]byte{state, facts} {
-					if err := os.WriteFile(paths[i], data, 0o600); err != nil {
-						t.Fatal(err)
-					}
+					testkit.Check(t, os.WriteFile(paths[i], data, 0o600))
 				}
 			}
 			put(state, facts)

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/monitor"
 	"github.com/reprosign/reprosign/monitor/monitortest"
 )
@@ -86,9 +87,7 @@ func TestMemoryOfAnEarlierFormIsReadAnewWithoutGoingBackOrTellingTwice(t *testin
 	state, facts := fileOf(t, s, "state.json"), fileOf(t, s, "facts")
 	old := strings.Replace(stateOf(t, s), "monitor-state/v7", "monitor-state/v6", 1)
 	for path, data := range map[string][]byte{state: []byte(old), facts: bytes.Repeat([]byte("?"), 10_000)} {
-		if err := os.WriteFile(path, data, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.WriteFile(path, data, 0o600))
 	}
 	s.start(t)
 	whole := s.Swap(shorter)

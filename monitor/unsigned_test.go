@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/monitor"
 	"github.com/reprosign/reprosign/monitor/monitortest"
 )
@@ -98,9 +99,7 @@ func TestAnUnsignedDecisionOfTooFewIsAnAlarm(t *testing.T) {
 	forged := r.Decided()
 	forged.Votes = []attest.Digest{votes[0].Digest(), votes[1].Digest()}
 	statement, err := forged.Seal(l.Signer)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	again := rebuilt(t, l, l.World.Log.Entries[:r.DecisionIndex])
 	index := again.Append(t, l.Signer, statement)
 	b := *r.UnsignedBundle(t)

@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/monitor"
 	"github.com/reprosign/reprosign/monitor/monitortest"
 )
@@ -31,9 +32,7 @@ func lawful(tb testing.TB, o evidencetest.Options) *monitortest.Log {
 func open(tb testing.TB, where string) *monitor.Log {
 	tb.Helper()
 	s, err := monitor.Open(where)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	testkit.Check(tb, err)
 	return monitor.NewLog(s)
 }
 
@@ -79,9 +78,7 @@ func TestALogOfManyTilesVerifies(t *testing.T) {
 	fill(t, l, r, 600)
 	l.Publish(t)
 	report, err := monitor.Verify(t.Context(), open(t, l.Serve(t)), pinned(l), monitor.VerifyOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if want := "600 entries in 3 bundles give the 4 tiles that are served, and the signed root"; report.Steps[3].Detail != want {
 		t.Errorf("got %q, want %q", report.Steps[3].Detail, want)
 	}
@@ -91,16 +88,12 @@ func TestALogOfManyTilesVerifies(t *testing.T) {
 func fill(tb testing.TB, l *monitortest.Log, r *evidencetest.Release, size int) {
 	tb.Helper()
 	like, err := attest.ParseOpening(r.Opening.Payload)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	testkit.Check(tb, err)
 	for i := len(l.World.Log.Leaves); i < size; i++ {
 		o := like
 		o.Nonce = attest.SHA256(fmt.Appendf(nil, "filler %d", i))
 		e, err := o.Seal(l.Coordinator)
-		if err != nil {
-			tb.Fatal(err)
-		}
+		testkit.Check(tb, err)
 		l.Append(tb, l.Coordinator, e)
 	}
 }
@@ -150,9 +143,7 @@ func TestABrokenLogIsRefusedWithTheReason(t *testing.T) {
 			b := *r.Bundle(t)
 			b.Votes = b.Votes[1:]
 			data, err := b.Encode()
-			if err != nil {
-				t.Fatal(err)
-			}
+			testkit.Check(t, err)
 			l.Set(monitortest.EvidencePath(r.ID), data)
 		}, "violations of the log's rules: 1"},
 	} {

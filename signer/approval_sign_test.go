@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
 	"github.com/reprosign/reprosign/signer/key"
 )
@@ -128,9 +129,7 @@ func TestAForgedStatementAboutASignatureDoesNotReviveAnEndedApproval(t *testing.
 				b.restart(t)
 			}
 			sealed, err := forged.Seal(b.World.Signer)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testkit.Check(t, err)
 			b.clock = x.Approval.Until
 			b.log(t, sealed)
 			wantRefusal(t, b.askToSign(t, x).Error, bus.KindDenied, test.reason)
@@ -163,15 +162,11 @@ func TestTheSecondCertificateSignsByApprovalOnceTheFirstIsRevoked(t *testing.T) 
 	b := newApprovedBench(t, evidencetest.Options{Change: func(p *policy.Policy) {
 		p.Suites[0].Certificates = append(p.Suites[0].Certificates, policy.Certificate{Fingerprint: second.Certificate.Fingerprint(), Use: policy.UseApproved})
 	}})
-	if err := b.signer.Hold(second); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, b.signer.Hold(second))
 	b.finish(t, b.NewApprovedTag())
 	x := b.NewApprovedFile()
 	b.decideApproved(t, x)
-	if err := b.signer.Replace(signer.Certificate{Certificate: b.certificates[0].Certificate, Revoked: true}); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, b.signer.Replace(signer.Certificate{Certificate: b.certificates[0].Certificate, Revoked: true}))
 	wantRefusal(t, b.askToSign(t, x).Error, bus.KindConflict, "but "+second.Certificate.Fingerprint()+" signs")
 	b.decideApproved(t, x)
 	if reply := b.signApproved(t, x); !bytes.Equal(reply.Certificate, second.Certificate.Binary()) {
@@ -312,9 +307,7 @@ func TestNothingIsSignedByApprovalWithoutAPromise(t *testing.T) {
 	b := newApprovedBench(t, evidencetest.Options{})
 	x := b.NewApprovedFile()
 	b.decideApproved(t, x)
-	if err := b.book.Close(); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, b.book.Close())
 	wantRefusal(t, b.askToSign(t, x).Error, bus.KindUnavailable, "promises cannot be written")
 	b.expectDeviceAsked(t, 0)
 }
@@ -324,9 +317,7 @@ func TestAnApprovalIsNotDecidedForACertificateThatCannotSignIt(t *testing.T) {
 	var err error
 	young.Certificate, err = openpgp.Certify(openpgp.NewCertificate{UserID: "young", Created: (evidencetest.Opened + 3600).Time(), Lifetime: time.Hour},
 		evidencetest.Ed25519("openpgp "+evidencetest.ApprovedHolder))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	for reason, test := range map[string]struct {
 		certificate signer.Certificate
 		kind        bus.Kind
@@ -335,9 +326,7 @@ func TestAnApprovalIsNotDecidedForACertificateThatCannotSignIt(t *testing.T) {
 			named := p.Suites[0].Certificates
 			named[len(named)-1].Fingerprint = test.certificate.Certificate.Fingerprint()
 		}})
-		if err := b.signer.Replace(test.certificate); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, b.signer.Replace(test.certificate))
 		wantRefusal(t, b.submit(t, b.NewApprovedFile()).Error, test.kind, reason)
 	}
 }

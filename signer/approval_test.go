@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
 )
 
@@ -40,9 +41,7 @@ func stateOf(t *testing.T, x *evidencetest.Approved) attest.State {
 		return nil
 	}
 	_, state, err := attest.HashArtifact(bytes.NewReader(x.Content), x.Approval.Name, "file")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return state
 }
 
@@ -136,9 +135,7 @@ func TestWhatIsApprovedGetsASignatureWithEvidenceThatVerifies(t *testing.T) {
 			b.expectDeviceAsked(t, 0)
 			reply := b.signApproved(t, x)
 			report, err := evidence.VerifyApproved(x.Bundle(t), evidence.Trust{Policy: b.Envelope})
-			if err != nil {
-				t.Fatal(err)
-			}
+			testkit.Check(t, err)
 			if kind == "file" {
 				if _, err := report.CheckFile(x.Approval.Name, bytes.NewReader(x.Content)); err != nil {
 					t.Error(err)
@@ -235,9 +232,7 @@ func TestSignerRefusesABadApprovalWithItsCause(t *testing.T) {
 			payload := bytes.Replace(s.Approve(t).Payload, []byte("object a1"), []byte("object b2"), 1)
 			s.envelope = &attest.Envelope{Payload: payload, PayloadType: attest.StatementType}
 			for _, key := range s.Approvers {
-				if err := s.envelope.AddSignature(key); err != nil {
-					t.Fatal(err)
-				}
+				testkit.Check(t, s.envelope.AddSignature(key))
 			}
 		}, bus.KindInvalid, "text"},
 		"a statement of another type": {func(_ *testing.T, b *approvedBench, s *submitted) {
@@ -305,9 +300,7 @@ func TestADecisionHoldsOnlyTheSignaturesThatCount(t *testing.T) {
 		t.Fatal(reply.Error)
 	}
 	d, err := attest.ParseApprovedDecision(reply.Approved.Decision.Payload)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if diff := cmp.Diff(expected, d.Approval.Signatures); diff != "" {
 		t.Errorf("signatures (-expected +got):\n%s", diff)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
 	"github.com/reprosign/reprosign/signer/key/keytest"
 )
@@ -26,9 +27,7 @@ import (
 func (b *bench) holdSecureBoot(t *testing.T, number int) (*evidencetest.SecureBootKey, bus.SignRequest) {
 	t.Helper()
 	certificate, key := evidencetest.SecureBoot(t, number)
-	if err := b.signer.HoldSecureBoot(certificate, key); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, b.signer.HoldSecureBoot(certificate, key))
 	req := b.signRequest(t)
 	req.Certificate = certificate.Fingerprint()
 	return key, req
@@ -114,17 +113,11 @@ func TestAKeyForSecureBootServesNoOtherCertificate(t *testing.T) {
 		t.Fatal(err)
 	}
 	pgp, err := openpgp.Certify(openpgp.NewCertificate{UserID: "a <a@example.org>", Created: evidencetest.Issued.Time(), Lifetime: time.Hour}, private)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{}, &x509.Certificate{}, private.Public(), private)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	certificate, err := authenticode.ParseCertificate(der)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	holds := []func(*signer.Signer) error{
 		func(s *signer.Signer) error {
 			return s.Hold(signer.Certificate{Certificate: pgp, Key: sha512Key{private}})
@@ -135,9 +128,7 @@ func TestAKeyForSecureBootServesNoOtherCertificate(t *testing.T) {
 	}
 	for first := range holds {
 		s := newBench(t, evidencetest.Options{}).signer
-		if err := holds[first](s); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, holds[first](s))
 		if err := holds[1-first](s); err == nil || !strings.Contains(err.Error(), "signs nothing else") {
 			t.Errorf("got %v", err)
 		}

@@ -10,15 +10,14 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
 	"github.com/reprosign/reprosign/signer/key"
 )
 
 func TestARevokedCertificateSignsNoFile(t *testing.T) {
 	b := newBench(t, evidencetest.Options{})
-	if err := b.signer.Replace(signer.Certificate{Certificate: b.Certificate, Key: b.device, Revoked: true}); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, b.signer.Replace(signer.Certificate{Certificate: b.Certificate, Key: b.device, Revoked: true}))
 	reply := b.signer.Sign(t.Context(), b.signRequest(t))
 	if reply.Error == nil || reply.Error.Kind != bus.KindUnavailable || !strings.Contains(reply.Error.Message, "is revoked") || b.device.asked.Load() != 0 {
 		t.Errorf("got %v, and the device was asked %d times", reply.Error, b.device.asked.Load())
@@ -28,16 +27,12 @@ func TestARevokedCertificateSignsNoFile(t *testing.T) {
 func TestAnExtendedCertificateMakesTheSameSignaturesAndIsSentWithThem(t *testing.T) {
 	b := newBench(t, evidencetest.Options{})
 	p, err := openpgp.ParsePublished(b.Certificate.Binary())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	end, _ := b.Certificate.Expires()
 	if p, err = p.Extend(key.Signer(t.Context(), b.device), end, end.AddDate(1, 0, 0)); err != nil {
 		t.Fatal(err)
 	}
-	if err := b.signer.Replace(signer.Certificate{Certificate: p.Certificate(), Key: b.device}); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, b.signer.Replace(signer.Certificate{Certificate: p.Certificate(), Key: b.device}))
 	reply := b.signer.Sign(t.Context(), b.signRequest(t))
 	if diff := cmp.Diff(b.release.Signatures, reply.Signatures); diff != "" || !bytes.Equal(reply.Certificate, p.Binary()) {
 		t.Errorf("got %v, certificate %x, signatures (-want +got):\n%s", reply.Error, reply.Certificate, diff)

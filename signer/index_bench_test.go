@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
@@ -38,17 +39,13 @@ func (b *indexBench) logHistory(t *testing.T, indexes, removed int) {
 			attest.SortRemoved(d.Removed)
 		}
 		decision, err := d.Seal(b.Signer)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		previous = decision.Digest()
 		made, err := attest.IndexSigned{
 			Signer: b.Signer.Name(), Decision: previous, LogIndex: b.Log.Append(t, decision, b.Signer.VerifierKey), Certificate: certificate,
 			Signatures: []attest.IndexSignature{{Kind: attest.DetachedBinary, Signature: number}},
 		}.Seal(b.Signer)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		b.Log.Append(t, made, b.Signer.VerifierKey)
 	}
 	b.publish(t)
@@ -64,14 +61,10 @@ func TestBenchALongHistoryOfIndexes(t *testing.T) {
 		b.copied = t.TempDir()
 		var start time.Duration
 		for range 2 { // the first one fetches the log
-			if err := b.memory.Close(); err != nil {
-				t.Fatal(err)
-			}
+			testkit.Check(t, b.memory.Close())
 			began := time.Now()
 			b.restart(t)
-			if err := b.memory.Ask(t.Context(), 0, nil, func(ledger.View) error { return nil }); err != nil {
-				t.Fatal(err)
-			}
+			testkit.Check(t, b.memory.Ask(t.Context(), 0, nil, func(ledger.View) error { return nil }))
 			start = time.Since(began)
 		}
 		runtime.GC() // of the start

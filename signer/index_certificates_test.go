@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
 )
 
@@ -34,9 +35,7 @@ func expired(t *testing.T, holder string) signer.Certificate {
 	c := certificateOf(t, holder)
 	var err error
 	c.Certificate, err = openpgp.Certify(openpgp.NewCertificate{UserID: holder, Created: c.Certificate.KeyCreated(), Lifetime: time.Hour}, evidencetest.Ed25519("openpgp "+holder))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return c
 }
 

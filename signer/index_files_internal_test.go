@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/pure/indexfile"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // Whoever requests indexes says how long they are.
@@ -22,13 +23,9 @@ func TestLargeListingsAreNotAllRemembered(t *testing.T) {
 	}
 	text, list := evidencetest.Repository(evidencetest.Opened, packages...)
 	release, err := repoindex.ParseRelease([]byte(text))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	long, err := coverage.ReadApt(release, func(repoindex.File) (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(list)), nil }, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	for _, tt := range []struct {
 		listing *coverage.Listing
 		content []byte

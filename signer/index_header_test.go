@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // wantBothDenied wants the same refusal from a check and from a request.
@@ -89,9 +90,7 @@ func TestAnIndexOfAnUnknownFormatIsNotSigned(t *testing.T) {
 	b := newIndexBench(t, attest.IndexReport)
 	request, decision := b.decideIndex(t, b.archive.release(b.clock, hello1))
 	format, err := indexformat.Lookup(policy.IndexApt)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	format.Name = "other"
 	defer func() { format.Name = policy.IndexApt }()
 	wantDenied(t, b.signer.SignIndex(t.Context(), request, decision.Digest()), "unknown index format")

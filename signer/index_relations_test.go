@@ -6,6 +6,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func withRelations(x *policy.Index) { x.Relations = true }
@@ -33,9 +34,7 @@ func TestADecisionThatHidesUncomparedPackagesGetsNoSignature(t *testing.T) {
 	}
 	d.Counts.Uncompared = 0
 	forged, err := d.Seal(b.Signer)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	b.Log.Append(t, forged, b.Signer.VerifierKey)
 	b.publish(t)
 	wantDenied(t, b.ask(t, bus.IndexTask{Request: request, Decision: forged.Digest()}), "counts other packages")

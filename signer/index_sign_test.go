@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // wantDenied wants a final refusal with a reason.
@@ -70,14 +71,10 @@ func TestAForgedDecisionAboutAnIndexGetsNoSignature(t *testing.T) {
 		b.publishIndex(t, b.archive.release(b.clock, hello1))
 		request := b.request(t, b.archive.release(b.clock, hello2))
 		d, err := attest.ParseIndexDecision(b.ask(t, bus.IndexTask{Request: request}).Index.Decision.Payload)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		forge(&d)
 		forged, err := d.Seal(b.Signer)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		b.Log.Append(t, forged, b.Signer.VerifierKey)
 		b.publish(t)
 		wantDenied(t, b.ask(t, bus.IndexTask{Request: request, Decision: forged.Digest()}), why)

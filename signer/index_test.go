@@ -20,6 +20,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
 )
 
@@ -93,9 +94,7 @@ func (b *indexBench) decided(t *testing.T, packages ...evidencetest.Package) []*
 func (b *indexBench) request(t *testing.T, text string) *attest.Envelope {
 	t.Helper()
 	e, err := attest.IndexRequest{Publisher: b.Publisher.Name(), Suite: evidencetest.Suite, Index: "main", File: fileOf(text)}.Seal(b.Publisher)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return e
 }
 
@@ -175,9 +174,7 @@ func TestAnIndexIsSignedAsItsDecisionSays(t *testing.T) {
 	}
 	certificate := evidencetest.Certify(t, indexHolder)
 	clear, err := openpgp.VerifyText(certificate, reply.Signatures[0], []byte(text))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	want := evidence.Notations(evidencetest.Origin, sealed.Digest(), attest.GroundCoverage, d.File.SHA512)
 	if diff := cmp.Diff(want, clear.Notations); diff != "" || !clear.Created.Equal(d.Decided.Time()) {
 		t.Errorf("made at %v, decided at %v\n%s", clear.Created, d.Decided, diff)
@@ -241,12 +238,8 @@ func TestAnOldVersionCannotComeBackButAMistakenRemovalCan(t *testing.T) {
 		Kind: attest.ApprovalListing, Digests: []attest.Digest{attest.SHA256([]byte(hello1.Content))}, Reason: "2.0 loses data",
 		At: b.clock, Until: b.clock + 1000,
 	}.Seal(b.Admins[0])
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := e.AddSignature(b.Admins[1]); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
+	testkit.Check(t, e.AddSignature(b.Admins[1]))
 	b.Log.Record(t, attest.RecordApproval, b.Coordinator, e)
 	b.publish(t)
 	b.publishIndex(t, b.archive.release(b.clock, hello1, world1))
@@ -275,16 +268,12 @@ func TestOnlyThePublishersOfAnIndexMayRequestIt(t *testing.T) {
 	b := newIndexBench(t, attest.IndexReport)
 	text := b.archive.release(b.clock, hello1)
 	e, err := attest.IndexRequest{Publisher: "stranger", Suite: evidencetest.Suite, Index: "main", File: fileOf(text)}.Seal(evidencetest.Ed25519Key(t, "publisher", "stranger"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if reply := b.ask(t, bus.IndexTask{Request: e}); reply.Error == nil {
 		t.Error("a stranger's request is decided")
 	}
 	other, err := attest.IndexRequest{Publisher: b.Publisher.Name(), Suite: evidencetest.Suite, Index: "other", File: fileOf(text)}.Seal(b.Publisher)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if reply := b.ask(t, bus.IndexTask{Request: other}); reply.Error == nil || reply.Error.Kind != bus.KindDenied {
 		t.Errorf("an index that the policy does not name: %v", reply.Error)
 	}
@@ -346,9 +335,7 @@ func TestWhatMayStayUncheckedInOneIndexIsReadInAnother(t *testing.T) {
 	text, list := evidencetest.Repository(b.clock, world1)
 	b.archive.put(text)
 	e, err := attest.IndexRequest{Publisher: b.Publisher.Name(), Suite: evidencetest.Suite, Index: "loose", File: fileOf(text)}.Seal(b.Publisher)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if reply := b.ask(t, bus.IndexTask{Request: e, Check: true}); reply.Error != nil || reply.Index.Verdict.Packages != 0 {
 		t.Fatalf("without its list: %+v, %+v", reply.Error, reply.Index)
 	}
@@ -367,9 +354,7 @@ func TestBothDigestsOfAnIndexAreCompared(t *testing.T) {
 	file := fileOf(text)
 	file.SHA512[0]++
 	e, err := attest.IndexRequest{Publisher: b.Publisher.Name(), Suite: evidencetest.Suite, Index: "main", File: file}.Seal(b.Publisher)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if reply := b.ask(t, bus.IndexTask{Request: e}); reply.Error == nil || reply.Error.Kind != bus.KindInvalid {
 		t.Errorf("an index with another SHA-512 than its file: %+v, %+v", reply.Error, reply.Index)
 	}
@@ -419,9 +404,7 @@ func (a archive) databaseWith(t *testing.T, more, files string, packages ...evid
 	var out bytes.Buffer
 	w := tar.NewWriter(&out)
 	write := func(name, content string) {
-		if err := w.WriteHeader(&tar.Header{Name: name, Size: int64(len(content)), Mode: 0o644, Format: tar.FormatUSTAR}); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, w.WriteHeader(&tar.Header{Name: name, Size: int64(len(content)), Mode: 0o644, Format: tar.FormatUSTAR}))
 		if _, err := w.Write([]byte(content)); err != nil {
 			t.Fatal(err)
 		}
@@ -434,9 +417,7 @@ func (a archive) databaseWith(t *testing.T, more, files string, packages ...evid
 			write(p.Name+"-"+p.Version+"/files", files)
 		}
 	}
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, w.Close())
 	a.put(out.String())
 	return out.String()
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/promise"
 )
 
@@ -60,9 +61,7 @@ func TestACoordinatorThatWithholdsWhatWasSignedGetsNoOtherSignature(t *testing.T
 	parts := b.release.Parts()
 	parts.Earlier = []evidence.Logged{{Envelope: one.Decision, Proof: b.Log.Prove(t, one.DecisionIndex)}}
 	bundle, err := evidence.Build(parts)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if _, err := evidence.Verify(bundle, evidence.Trust{Policy: b.Envelope}); err != nil {
 		t.Error(err)
 	}
@@ -132,9 +131,7 @@ func (b *bench) counter(t *testing.T, name string) (sum float64) {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(b.signer.Collectors()...)
 	families, err := registry.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	for _, f := range families {
 		if f.GetName() == "reprosign_signer_"+name {
 			for _, m := range f.GetMetric() {
@@ -154,9 +151,7 @@ func TestAPromiseWhoseDecisionIsNotInTheLogIsNotBroken(t *testing.T) {
 	b.sign(t)
 	lost := newBenchAt(t, evidencetest.Options{}, 2) // a log without the first attempt
 	lost.state = b.state
-	if err := b.book.Close(); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, b.book.Close())
 	lost.signer = lost.startSigner(t, lost.Envelope)
 	req := lost.signRequest(t)
 	e := lost.signer.Sign(t.Context(), req).Error
@@ -176,9 +171,7 @@ func TestAPromiseOfAnotherDecisionAboutTheReleaseIsNotBrokenEither(t *testing.T)
 	b := newBench(t, evidencetest.Options{})
 	req := b.signRequest(t)
 	other := promise.Decision{Release: b.release.ID, Statement: b.release.Opening.Digest()}
-	if err := b.book.Give(req.Certificate, []promise.Promise{{SHA512: req.Artifacts[1].SHA512, Decision: other}}); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, b.book.Give(req.Certificate, []promise.Promise{{SHA512: req.Artifacts[1].SHA512, Decision: other}}))
 	wantRefusal(t, b.signer.Sign(t.Context(), req).Error, bus.KindDenied, req.Artifacts[1].Name)
 	if b.device.asked.Load() != 0 {
 		t.Error("the device was asked")

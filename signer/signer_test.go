@@ -21,6 +21,7 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/status/reason"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/ledger"
@@ -135,26 +136,20 @@ func (b *bench) newSigner(t testing.TB, pinned *attest.Envelope) *signer.Signer 
 // restart starts the signer again, with its promises and no copy of the log.
 func (b *bench) restart(t testing.TB) {
 	t.Helper()
-	if err := b.book.Close(); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, b.book.Close())
 	b.signer = b.startSigner(t, b.Envelope)
 }
 
 func (b *bench) startSigner(t testing.TB, pinned *attest.Envelope) *signer.Signer {
 	t.Helper()
 	trust, err := policy.Pin(pinned)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	dir := b.copied
 	if dir == "" {
 		dir = t.TempDir()
 	}
 	memory, err := ledger.Open(ledger.Config{Directory: dir, Trust: trust, Reader: b.shelf})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	b.memory = memory
 	t.Cleanup(func() { _ = memory.Close() })
 	if b.book, err = promise.Open(promise.Config{Directory: b.state}); err != nil {
@@ -165,9 +160,7 @@ func (b *bench) startSigner(t testing.TB, pinned *attest.Envelope) *signer.Signe
 		Trust: trust, Ledger: watched{memory, b}, Promises: b.book, State: b.state, Key: b.Signer, Now: func() time.Time { return b.now() }, Files: b.files, LinkKey: b.linkKey,
 		Certificates: append([]signer.Certificate{{Certificate: b.Certificate, Key: b.device}}, b.certificates...),
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return s
 }
 
@@ -237,9 +230,7 @@ func (b *bench) wantDecided(t *testing.T, result bus.DecideResult) {
 		t.Fatal(result.Error)
 	}
 	got, err := attest.OpenDecision(result.Decision, b.Version.SignerKey)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if diff := cmp.Diff(b.release.Decided(), got); diff != "" {
 		t.Errorf("decision differs from the one that follows from the votes (-want +got):\n%s", diff)
 	}
@@ -303,9 +294,7 @@ func TestSignerRefusesToDecide(t *testing.T) {
 		}, bus.KindInvalid, "malformed"},
 		"an opening by somebody who is no coordinator": {func(t *testing.T, b *bench, c *bus.DecideCase) {
 			o, err := attest.ParseOpening(c.Opening.Payload)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testkit.Check(t, err)
 			o.Coordinator = "stranger"
 			if c.Opening, err = o.Seal(evidencetest.P256Key(t, "coordinator", "stranger")); err != nil {
 				t.Fatal(err)
@@ -382,9 +371,7 @@ func TestSignerTakesPoliciesFromTheLogAndDecidesOnlyUnderTheNewest(t *testing.T)
 	p := b.Policy
 	p.Serial, p.Previous, p.Issued = 2, b.Version.Digest, p.Issued+1
 	forged, err := p.Seal(b.Admins[0])
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	fresh := b.Open(t, evidencetest.Suite, "other", 1) // not decided: the bench's own release is by now
 	b.Log.Record(t, attest.RecordPolicy, b.Coordinator, forged)
 	b.publish(t)
@@ -452,9 +439,7 @@ func TestSignerSignsALoggedDecision(t *testing.T) {
 		}
 	}
 	made, err := attest.OpenSignaturesMade(reply.Made, b.Version.SignerKey)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if made.Decision != b.release.Decision.Digest() || made.LogIndex != b.release.DecisionIndex || len(made.Signatures) != 5 {
 		t.Errorf("statement is about another decision or other signatures: %+v", made)
 	}
@@ -499,9 +484,7 @@ func TestSignerRefusesToSign(t *testing.T) {
 			d := b.release.Decided()
 			d.Decided++
 			e, err := d.Seal(b.Signer)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testkit.Check(t, err)
 			req.Decision = e
 		}, bus.KindDenied, "is another one"},
 		"a decision at another place in the log": {func(_ *testing.T, _ *bench, req *bus.SignRequest) {
@@ -620,9 +603,7 @@ func TestAFailingDeviceIsUnavailableAndLeavesNothing(t *testing.T) {
 func TestSignerRefusesACertificateWhoseKeyTheDeviceDoesNotHold(t *testing.T) {
 	w := evidencetest.New(t, evidencetest.Options{})
 	trust, err := policy.Pin(w.Envelope)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	_, err = signer.New(signer.Config{
 		Trust: trust, Key: w.Signer, Now: time.Now,
 		Certificates: []signer.Certificate{{Certificate: w.Certificate, Key: &device{private: evidencetest.Ed25519("another")}}},

@@ -6,6 +6,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // sameBytes logs another request for the release's source that has the same result,
@@ -21,9 +22,7 @@ func (b *bench) sameBytes(t *testing.T) bus.SignRequest {
 	}
 	attest.SortDigests(d.Votes)
 	sealed, err := d.Seal(b.Signer)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	index := b.Log.Append(t, sealed, b.Signer.VerifierKey)
 	req := b.signRequest(t)
 	req.Decision, req.Opening, req.Request, req.Claim, req.Votes = sealed, o.Opening, o.Request, nil, c.Votes

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestE2EIndependentVerifierReachesTheSameVerdictsOnOldEvidence(t *testing.T) {
@@ -29,9 +30,7 @@ func TestE2EIndependentVerifierReachesTheSameVerdictsOnOldEvidence(t *testing.T)
 			continue
 		}
 		var verdict struct{ Caveats []string }
-		if err := json.Unmarshal(answer, &verdict); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, json.Unmarshal(answer, &verdict))
 		checkMarks(t, c, verdict.Caveats)
 	}
 }

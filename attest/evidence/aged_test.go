@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func encodeAged(tb testing.TB, c evidencetest.Aged) []byte {
@@ -24,9 +25,7 @@ func encodeAged(tb testing.TB, c evidencetest.Aged) []byte {
 		b = c.Approved
 	}
 	data, err := attest.MarshalCanonical(b)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	testkit.Check(tb, err)
 	return data
 }
 
@@ -99,23 +98,15 @@ func TestAProofAndAHistoryFoundYearsLaterVerify(t *testing.T) {
 	t.Parallel()
 	read := func(name string) []byte {
 		data, err := os.ReadFile("testdata/" + name)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		return data
 	}
 	b, err := evidence.Parse(read("ended.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	trust, err := evidence.ParseTrust(read("ended-trust.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	report, err := evidence.Verify(b, trust)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	last := report.Steps[len(report.Steps)-1]
 	if report.Policy.Serial != 1 || report.Pinned.Serial != 2 || !strings.HasPrefix(last.Detail, "the decision is entry 2, before policy 2 replaced policy 1 at entry 3") {
 		t.Errorf("under policy %d with policy %d pinned: %q", report.Policy.Serial, report.Pinned.Serial, last)
@@ -152,9 +143,7 @@ func TestTheHistoryOfATrustFileIsWhatItsPolicyVouchesFor(t *testing.T) {
 		"of another installation": {[]*attest.Envelope{foreign, three}, false},
 	} {
 		data, err := attest.MarshalCanonical(map[string]any{"mediaType": evidence.TrustMediaType, "policy": want.Policy, "previous": c.history})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		_, err = evidence.ParseTrust(data)
 		if independently := p.ask(t, question{What: "trust", Data: data}); (err == nil) != c.valid || (independently == nil) != c.valid {
 			t.Errorf("%s: %v, and independently %v", name, err, independently)
@@ -181,9 +170,7 @@ func FuzzForgedEvidenceIsRefusedWithAnyProof(f *testing.F) {
 	forged := agedCase(f, "forged after the end")
 	for _, name := range []string{forged.Name, "forged, with a later policy as the end", "forged, with the proof of another decision"} {
 		seed, err := attest.MarshalCanonical(agedCase(f, name).Bundle.Proof)
-		if err != nil {
-			f.Fatal(err)
-		}
+		testkit.Check(f, err)
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {

@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 const otherLog = "rekor.example.org"
@@ -19,13 +20,9 @@ func anchored(t *testing.T, r *evidencetest.Release, log *evidencetest.Log) []by
 	log.Add(t, translog.Entry{Leaf: []byte("of others")})
 	index := log.Append(t, r.Decision, r.World.Signer.VerifierKey)
 	s, err := evidence.NewSigstore(r.Decision, r.World.Signer.VerifierKey, log.Key.VerifierKey, log.Prove(t, index))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	data, err := s.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return data
 }
 
@@ -35,9 +32,7 @@ func TestAnAnchorIsOfTheVerifiedDecisionAndUnderTheOtherLogsKey(t *testing.T) {
 	log := &evidencetest.Log{Key: evidencetest.Ed25519Key(t, "log", otherLog)}
 	anchor, other := anchored(t, first, log), anchored(t, second, log)
 	report, err := evidence.Verify(first.Bundle(t), evidence.Trust{Policy: w.Envelope})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	got, err := report.CheckAnchor(anchor, log.Key.VerifierKey)
 	if want := (evidence.Anchored{Log: otherLog, Index: 1, TreeSize: 2}); err != nil || got != want {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
@@ -65,8 +60,6 @@ func TestAnAnchorIsOfTheVerifiedDecisionAndUnderTheOtherLogsKey(t *testing.T) {
 func encoded(t *testing.T, r *evidencetest.Release) []byte {
 	t.Helper()
 	data, err := r.Bundle(t).Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return data
 }

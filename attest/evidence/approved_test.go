@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func approving(tb testing.TB) *evidencetest.World {
@@ -25,22 +26,16 @@ func approving(tb testing.TB) *evidencetest.World {
 func approvedReport(t *testing.T, x *evidencetest.Approved) *evidence.ApprovedReport {
 	t.Helper()
 	report, err := evidence.VerifyApproved(x.Bundle(t), evidence.Trust{Policy: x.World.Envelope})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return report
 }
 
 func encodeApproved(tb testing.TB, x *evidencetest.Approved) []byte {
 	tb.Helper()
 	b, err := evidence.BuildApproved(x.Parts(tb))
-	if err != nil {
-		tb.Fatal(err)
-	}
+	testkit.Check(tb, err)
 	data, err := b.Encode()
-	if err != nil {
-		tb.Fatal(err)
-	}
+	testkit.Check(tb, err)
 	return data
 }
 
@@ -61,16 +56,12 @@ func TestEvidenceOfAnApprovalFoundYearsLaterVerifies(t *testing.T) {
 		"testdata/approved-tag.json":  approving(t).NewApprovedTag().Sign(t),
 	} {
 		data, err := os.ReadFile(name)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		if diff := cmp.Diff(string(data), string(encodeApproved(t, x))); diff != "" {
 			t.Errorf("%s drifted (-pinned +made):\n%s", name, diff)
 		}
 		b, err := evidence.ParseApproved(data)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		r, err := evidence.VerifyApproved(b, evidence.Trust{Policy: x.World.Envelope})
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
@@ -178,9 +169,7 @@ func TestOnlyTheApprovedFilePasses(t *testing.T) {
 		}
 	}
 	_, state, err := attest.HashArtifact(bytes.NewReader(missigned.Content), "file", "file")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	_, err = approvedReport(t, missigned).CheckState(state)
 	expectRefusal(t, "the state of bytes that were signed, but not approved", err, "file: ")
 	_, err = new(evidence.ApprovedReport).CheckFile("", bytes.NewReader(nil))

@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // cosign is the stock program that tools/cosign.mod pins, and what one run of it is given.
@@ -48,9 +49,7 @@ func (c cosign) verify(t *testing.T) (string, error) {
 		if err == nil {
 			err = os.WriteFile(path, data, 0o600)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		return path
 	}
 	root, err := evidence.TrustedRoot(c.log, evidencetest.Issued)
@@ -143,9 +142,7 @@ func TestLongStockCosignIgnoresWhatOnlyReprosignChecks(t *testing.T) {
 	} {
 		c := newCosign(t, r)
 		before, err := c.bundle.Encode()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		spoil(&c)
 		if after, err := c.bundle.Encode(); err != nil || bytes.Equal(before, after) {
 			t.Fatalf("%s changes nothing, %v", name, err)

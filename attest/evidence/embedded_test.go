@@ -9,14 +9,13 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func reportOn(t *testing.T, r *evidencetest.Release) *evidence.Report {
 	t.Helper()
 	report, err := evidence.Verify(r.Bundle(t), evidence.Trust{Policy: r.World.Envelope})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return report
 }
 

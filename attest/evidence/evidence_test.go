@@ -17,43 +17,32 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func verify(tb testing.TB, r *evidencetest.Release) *evidence.Report {
 	tb.Helper()
 	report, err := evidence.Verify(r.Bundle(tb), evidence.Trust{Policy: r.World.Envelope})
-	if err != nil {
-		tb.Fatal(err)
-	}
+	testkit.Check(tb, err)
 	return report
 }
 
 func TestBundleReadsBackAndVerifies(t *testing.T) {
 	r := evidencetest.New(t, evidencetest.Options{}).Release(t, 1)
 	data, err := r.Bundle(t).Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	again, err := r.Bundle(t).Encode()
 	if err != nil || !bytes.Equal(data, again) {
 		t.Errorf("the same evidence has two encodings, %v", err)
 	}
 	b, err := evidence.Parse(data)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	trust, err := r.World.Envelope.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	parsed, err := evidence.ParseTrust(append(trust, '\n'))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	report, err := evidence.Verify(b, parsed)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if diff := cmp.Diff(r.Decided(), report.Decision); diff != "" {
 		t.Errorf("decision (-made +reported):\n%s", diff)
 	}
@@ -95,25 +84,15 @@ func TestEvidenceFoundYearsLaterVerifies(t *testing.T) {
 	} {
 		r := evidencetest.New(t, c.world).Release(t, 1)
 		made, err := r.Bundle(t).Encode()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		data, err := os.ReadFile(c.bundle)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		pinned, err := os.ReadFile(c.trust)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		b, err := evidence.Parse(data)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		trust, err := evidence.ParseTrust(pinned)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		report, err := evidence.Verify(b, trust)
 		if err != nil {
 			t.Fatalf("%s: %v", c.bundle, err)
@@ -148,17 +127,13 @@ func TestClaimHoldsFilesOnlyIfOthersWereBuiltToo(t *testing.T) {
 func TestPartsInAnyOrderMakeTheSameBundle(t *testing.T) {
 	r := evidencetest.New(t, evidencetest.Options{Rebuilders: 7, Artifacts: 5}).Release(t, 1)
 	want, err := r.Bundle(t).Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	parts := r.Parts()
 	parts.Votes, parts.Signatures = slices.Clone(parts.Votes), slices.Clone(parts.Signatures)
 	slices.Reverse(parts.Votes)
 	slices.Reverse(parts.Signatures)
 	b, err := evidence.Build(parts)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if got, err := b.Encode(); err != nil || !bytes.Equal(got, want) {
 		t.Errorf("another bundle, %v", err)
 	}
@@ -207,13 +182,9 @@ func TestFileWithoutSignatureIsNotVerified(t *testing.T) {
 	parts := r.Parts()
 	parts.Signatures = parts.Signatures[:1]
 	b, err := evidence.Build(parts)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	report, err := evidence.Verify(b, evidence.Trust{Policy: r.World.Envelope})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if _, err := report.CheckFile(r.Artifacts[0].Name, bytes.NewReader(r.Files[0])); err != nil {
 		t.Error(err)
 	}
@@ -229,9 +200,7 @@ func TestSignatureOverOtherBytesIsRefused(t *testing.T) {
 		Created:   r.Decided().Decided.Time(),
 		Notations: evidence.Notations(evidencetest.Origin, r.Decision.Digest(), attest.GroundQuorum, r.Artifacts[0].SHA512),
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	r.Signatures[0] = forged
 	report := verify(t, r)
 	if _, err := report.CheckFile("", bytes.NewReader(r.Files[0])); !errors.Is(err, openpgp.ErrBadSignature) {
@@ -249,13 +218,9 @@ func TestReusedSignatureNamesTheEarlierDecision(t *testing.T) {
 	}
 	parts.Earlier = []evidence.Logged{{Envelope: first.Decision, Proof: first.DecisionProof}}
 	b, err := evidence.Build(parts)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	report, err := evidence.Verify(b, evidence.Trust{Policy: w.Envelope})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	f, err := report.CheckFile("", bytes.NewReader(second.Files[0]))
 	if err != nil || !f.Signatures[0].Reused {
 		t.Errorf("%+v, %v", f, err)
@@ -280,9 +245,7 @@ func TestChainLeadsFromThePinnedPolicy(t *testing.T) {
 	parts := r.Parts()
 	parts.Policies = []*attest.Envelope{first, secondPolicy}
 	b, err := evidence.Build(parts)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	for what, pinned := range map[string]*attest.Envelope{"first": first, "the release's own": secondPolicy} {
 		if _, err := evidence.Verify(b, evidence.Trust{Policy: pinned}); err != nil {
 			t.Errorf("%s policy pinned: %v", what, err)
@@ -299,14 +262,10 @@ func TestChainLeadsFromThePinnedPolicy(t *testing.T) {
 func TestTrustFileMustConvinceByItself(t *testing.T) {
 	w := evidencetest.New(t, evidencetest.Options{})
 	half, err := w.Policy.Seal(w.Admins[0])
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	for what, e := range map[string]*attest.Envelope{"half the admins": half, "a vote": w.Release(t, 1).Votes[0]} {
 		data, err := e.Encode()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		if _, err := evidence.ParseTrust(data); err == nil {
 			t.Errorf("%s: trusted", what)
 		}
@@ -321,17 +280,11 @@ func TestTrustFileMustConvinceByItself(t *testing.T) {
 func TestSigstoreBundleIsSelfContained(t *testing.T) {
 	r := evidencetest.New(t, evidencetest.Options{}).Release(t, 1)
 	data, err := r.Bundle(t).SigstoreBundle()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	root, err := evidence.TrustedRoot(r.World.Log.Key.VerifierKey, evidencetest.Issued)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	var b, tr map[string]any
-	if err := errors.Join(json.Unmarshal(data, &b), json.Unmarshal(root, &tr)); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, errors.Join(json.Unmarshal(data, &b), json.Unmarshal(root, &tr)))
 	at := func(v any, path ...any) any {
 		for _, p := range path {
 			switch p := p.(type) {
@@ -370,9 +323,7 @@ func TestSigstoreBundleIsSelfContained(t *testing.T) {
 
 func TestBundleIsRefusedInAnyOtherSpelling(t *testing.T) {
 	data, err := evidencetest.New(t, evidencetest.Options{}).Release(t, 1).Bundle(t).Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	s := string(data)
 	for what, bad := range map[string]string{
 		"trailing newline":   s + "\n",
@@ -404,15 +355,11 @@ func TestBundleIsRefusedInAnyOtherSpelling(t *testing.T) {
 func FuzzBundleParseEncodeIsIdentityOrRefused(f *testing.F) {
 	r := evidencetest.New(f, evidencetest.Options{Artifacts: 1}).Release(f, 1)
 	data, err := r.Bundle(f).Encode()
-	if err != nil {
-		f.Fatal(err)
-	}
+	testkit.Check(f, err)
 	f.Add(data)
 	w := evidencetest.New(f, evidencetest.Options{Artifacts: 1, Witnesses: 2})
 	witnessed, err := w.Release(f, 1).Bundle(f).Encode()
-	if err != nil {
-		f.Fatal(err)
-	}
+	testkit.Check(f, err)
 	f.Add(witnessed)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		b, err := evidence.Parse(data)
@@ -435,18 +382,12 @@ func FuzzBundleParseEncodeIsIdentityOrRefused(f *testing.F) {
 func BenchmarkVerifyBundle7Rebuilders(b *testing.B) {
 	r := evidencetest.New(b, evidencetest.Options{Rebuilders: 7, Threshold: 4, Witnesses: 3}).Release(b, 1)
 	data, err := r.Bundle(b).Encode()
-	if err != nil {
-		b.Fatal(err)
-	}
+	testkit.Check(b, err)
 	for b.Loop() {
 		bundle, err := evidence.Parse(data)
-		if err != nil {
-			b.Fatal(err)
-		}
+		testkit.Check(b, err)
 		report, err := evidence.Verify(bundle, evidence.Trust{Policy: r.World.Envelope})
-		if err != nil {
-			b.Fatal(err)
-		}
+		testkit.Check(b, err)
 		if _, err := report.CheckFile("", bytes.NewReader(r.Files[0])); err != nil {
 			b.Fatal(err)
 		}

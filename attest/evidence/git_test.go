@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestBothVerifiersSayWhoChoseTheCommit(t *testing.T) {
@@ -19,9 +20,7 @@ func TestBothVerifiersSayWhoChoseTheCommit(t *testing.T) {
 		w := evidencetest.New(t, evidencetest.FromGit(evidencetest.TagRule(source, "ann")))
 		b, trust := w.Release(t, 1).Bundle(t), evidence.Trust{Policy: w.Envelope}
 		report, err := evidence.Verify(b, trust)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		if got := report.Git(); got.GitSource != from || got.ChosenBy != want {
 			t.Errorf("rule %s: %+v", source, got)
 		}
@@ -54,15 +53,11 @@ func TestIndependentVerifierAgreesOnChangedTagRules(t *testing.T) {
 	rule.Keys = append(rule.Keys, policy.TagKey{OpenPGP: []byte("a key")})
 	suite := evidencetest.New(t, evidencetest.FromGit(rule)).Policy
 	whole, err := suite.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	python := startPython(t)
 	for _, member := range []any{suite.Suites[0].Tags, suite.Suites[0].Images} {
 		part, err := attest.MarshalCanonical(member)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		for _, other := range changes(t, part, 1) {
 			changed := []byte(strings.Replace(string(whole), string(part), string(other), 1))
 			_, want := policy.Parse(changed)

@@ -16,19 +16,16 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func signedIndex(t *testing.T, o evidencetest.Options) (*evidencetest.Index, *evidence.IndexReport) {
 	t.Helper()
 	x := evidencetest.New(t, o).NewIndex().Sign(t)
 	b, err := evidence.BuildIndex(x.Parts(t))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	report, err := evidence.VerifyIndex(b, evidence.Trust{Policy: x.World.Envelope})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return x, report
 }
 
@@ -44,24 +41,16 @@ func TestEvidenceOfAnIndexFoundYearsLaterVerifies(t *testing.T) {
 	} {
 		x := evidencetest.New(t, c.world).NewIndex().Sign(t)
 		b, err := evidence.BuildIndex(x.Parts(t))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		made, err := b.Encode()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		data, err := os.ReadFile(c.bundle)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		if diff := cmp.Diff(string(data), string(made)); diff != "" {
 			t.Errorf("%s drifted (-pinned +made):\n%s", c.bundle, diff)
 		}
 		found, err := evidence.ParseIndex(data)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		report, err := evidence.VerifyIndex(found, evidence.Trust{Policy: x.World.Envelope})
 		if err != nil {
 			t.Fatalf("%s: %v", c.bundle, err)
@@ -124,9 +113,7 @@ func TestIndexFilesAreTheDecidedOnesOrRefused(t *testing.T) {
 	x, report := signedIndex(t, evidencetest.Options{Index: policy.IndexApt})
 	inRelease := func(text, signature []byte) []byte {
 		message, err := openpgp.EncodeCleartext(text, signature)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		return message
 	}
 	own := x.Signatures[0].Signature
@@ -180,9 +167,7 @@ func TestSignaturesOverAnotherIndexAreRefused(t *testing.T) {
 		b := other.Bundle(t)
 		b.Signatures = x.Signatures
 		report, err := evidence.VerifyIndex(b, evidence.Trust{Policy: x.World.Envelope})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		if _, err := report.CheckFile("index", bytes.NewReader(content)); !errors.Is(err, openpgp.ErrBadSignature) || !errors.Is(err, evidence.ErrNotVerified) {
 			t.Errorf("%s, signature %d: %v", format, kind, err)
 		}
@@ -197,9 +182,7 @@ func TestSummaryAndCaveatsSayWhatWasNotReproduced(t *testing.T) {
 	x.Decision.Previous = attest.Digest{1}
 	x.Decision.Counts = attest.Counts{Packages: 1234567, Covered: 412, Exempt: 3, Kept: 1000}
 	report, err := evidence.VerifyIndex(x.Sign(t).Bundle(t), evidence.Trust{Policy: x.World.Envelope})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	want := "index main of suite stable, dated 2027-01-16T08:02:20Z; 412 of 1,234,567 packages reproduced; rule: report"
 	if got := evidence.IndexSummary(report.Decision); got != want {
 		t.Errorf("summary %q, want %q", got, want)
@@ -218,9 +201,7 @@ func TestSummaryAndCaveatsSayWhatWasNotReproduced(t *testing.T) {
 func FuzzIndexBundleParseEncodeIsIdentityOrRefused(f *testing.F) {
 	for _, format := range []policy.IndexFormat{policy.IndexApt, policy.IndexPacman} {
 		data, err := evidencetest.New(f, evidencetest.Options{Index: format}).NewIndex().Sign(f).Bundle(f).Encode()
-		if err != nil {
-			f.Fatal(err)
-		}
+		testkit.Check(f, err)
 		f.Add(data)
 	}
 	trust := evidence.Trust{Policy: evidencetest.New(f, evidencetest.Options{Index: policy.IndexApt}).Envelope}
@@ -244,9 +225,7 @@ func FuzzIndexBundleParseEncodeIsIdentityOrRefused(f *testing.F) {
 func TestEvidenceOfAnIndexOfAnUnknownFormatIsRefused(t *testing.T) {
 	x := evidencetest.New(t, evidencetest.Options{Index: policy.IndexApt}).NewIndex().Sign(t)
 	format, err := indexformat.Lookup(policy.IndexApt)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	format.Name = "other"
 	defer func() { format.Name = policy.IndexApt }()
 	_, err = evidence.VerifyIndex(x.Bundle(t), evidence.Trust{Policy: x.World.Envelope})

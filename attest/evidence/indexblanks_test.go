@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // The signature in InRelease does not cover blanks at the ends of lines. The decision does.
@@ -21,14 +22,10 @@ func TestBothVerifiersTakeExactlyTheDecidedBlanksOfAnInRelease(t *testing.T) {
 	x.Decision.File = x.Request.File
 	x.Sign(t)
 	inRelease, err := openpgp.EncodeCleartext(x.Content, x.Signatures[0].Signature)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	trust := evidence.Trust{Policy: x.World.Envelope}
 	report, err := evidence.VerifyIndex(x.Bundle(t), trust)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	p := startPython(t)
 	for name, c := range map[string]struct {
 		file []byte

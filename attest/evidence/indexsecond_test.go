@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestBothVerifiersAcceptAnIndexByEitherOrBothCertificatesOfItsPolicy(t *testing.T) {
@@ -57,9 +58,7 @@ func TestBothVerifiersRequireBothSignaturesOfTheEvidence(t *testing.T) {
 	wantRefused := func(what string, file []byte) {
 		t.Helper()
 		report, err := evidence.VerifyIndex(b, trust)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		if _, err := report.CheckFile("InRelease", bytes.NewReader(file)); !errors.Is(err, evidence.ErrNotVerified) {
 			t.Errorf("%s: %v", what, err)
 		}
@@ -77,8 +76,6 @@ func TestBothVerifiersRequireBothSignaturesOfTheEvidence(t *testing.T) {
 func inRelease(t *testing.T, text, packets []byte) []byte {
 	t.Helper()
 	file, err := openpgp.EncodeCleartext(text, packets)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return file
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // More changes, and of bundles of all kinds: without signatures, and with older
@@ -82,9 +83,7 @@ func TestE2EIndependentReaderAgreesOnEveryChangedValue(t *testing.T) {
 	}})
 	r := w.Release(t, 3) // one file for each derivation
 	artifacts, err := r.Artifacts.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	trust := encodeTrust(t, evidence.Trust{Policy: w.Envelope, Witnesses: evidencetest.WitnessesOf(evidencetest.WitnessKey(t, "mine"), w.Witnesses[0])})
 	agreed, both := 0, 0
 	for _, c := range []struct {
@@ -155,13 +154,9 @@ func TestE2EIndependentReaderAgreesOnEveryChangedValueOfAnIndex(t *testing.T) {
 		next.Suites[0].Indexes[0].Unchecked = []string{pattern}
 		_, want := next.Encode()
 		quoted, err := attest.MarshalCanonical([]string{pattern})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		own, err := attest.MarshalCanonical(x.World.Policy.Suites[0].Indexes[0].Unchecked)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		got := p.ask(t, question{What: "policy", Data: bytes.Replace(x.World.Envelope.Payload, own, quoted, 1)})
 		if (want == nil) != (got == nil) {
 			t.Errorf("pattern %q: %v, but independently %v", pattern, want, got)
@@ -203,16 +198,12 @@ func TestE2EIndependentVerifierRunsAsACommand(t *testing.T) {
 	r := evidencetest.New(t, evidencetest.Options{Witnesses: 3, Approvals: true}).Release(t, 1)
 	write := func(name string, data []byte) string {
 		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, data, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.WriteFile(path, data, 0o600))
 		return path
 	}
 	trust := write("trust.json", append(encodeTrust(t, evidence.Trust{Policy: r.World.Envelope}), '\n'))
 	laterPolicy, err := r.World.SealLater(t, r.World.Policy, evidencetest.LaterFormat()).Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	later := write("later.json", laterPolicy)
 	bundle := write("bundle.json", encode(t, r.Bundle(t)))
 	unsigned := write("unsigned.json", encode(t, r.UnsignedBundle(t)))

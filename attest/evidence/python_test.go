@@ -125,25 +125,19 @@ func (p *python) ask(t *testing.T, q question) error {
 func (p *python) verdict(t *testing.T, q question) (json.RawMessage, error) {
 	t.Helper()
 	line, err := json.Marshal(q)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if _, err := p.in.Write(append(line, '\n')); err != nil {
 		t.Fatal(err)
 	}
 	answer, err := p.out.ReadBytes('\n')
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	var a struct {
 		Refused, Failed string
 		Verdict         json.RawMessage
 	}
-	if err := json.Unmarshal(answer, &a); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, json.Unmarshal(answer, &a))
 	if a.Failed != "" {
 		t.Errorf("the independent verifier fails: %s", a.Failed)
 	}
@@ -157,18 +151,14 @@ func (p *python) verdict(t *testing.T, q question) (json.RawMessage, error) {
 func encode(t *testing.T, b *evidence.Bundle) []byte {
 	t.Helper()
 	data, err := attest.MarshalCanonical(b)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return data
 }
 
 func encodeTrust(t *testing.T, trust evidence.Trust) []byte {
 	t.Helper()
 	data, err := trust.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return data
 }
 
@@ -208,18 +198,14 @@ func changes(t *testing.T, data []byte, stride int) [][]byte {
 	var root any
 	decode := json.NewDecoder(bytes.NewReader(data))
 	decode.UseNumber()
-	if err := decode.Decode(&root); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, decode.Decode(&root))
 	made := 0
 	emit := func() {
 		if made++; made%stride != 0 {
 			return
 		}
 		changed, err := attest.MarshalCanonical(numbers(root))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		if !bytes.Equal(changed, data) {
 			out = append(out, changed)
 		}
@@ -319,9 +305,7 @@ func verifyWithMLDSA44(t *testing.T, python, before string) (string, error) {
 	w.Log.Witnesses = w.Witnesses[1:]
 	dir := t.TempDir()
 	for name, data := range map[string][]byte{"bundle": encode(t, w.Release(t, 1).Bundle(t)), "trust": encodeTrust(t, evidence.Trust{Policy: w.Envelope})} {
-		if err := os.WriteFile(filepath.Join(dir, name), data, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.WriteFile(filepath.Join(dir, name), data, 0o600))
 	}
 	code := "import sys; sys.path.insert(0, sys.argv[1]); import keys, verify; " + before + "; sys.exit(verify.main(sys.argv[2:]))"
 	cmd := exec.CommandContext(t.Context(), python, "-c", code, pythonExample, "--trust", filepath.Join(dir, "trust"), filepath.Join(dir, "bundle"))

@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // everyApprovalMember is a world whose policy says of approvals all that one can say.
@@ -33,9 +34,7 @@ func everyApprovalMember() evidencetest.Options {
 func mustMarshal(t *testing.T, v any) []byte {
 	t.Helper()
 	data, err := attest.MarshalCanonical(v)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return data
 }
 

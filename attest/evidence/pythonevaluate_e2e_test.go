@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // voteQuestion is a statement in a case, as examples/python has it.
@@ -102,17 +103,13 @@ func evaluateIndependently(t *testing.T, p *python, q caseQuestion, at, since at
 	t.Helper()
 	q.At, q.Since = int64(at), int64(since)
 	data, err := json.Marshal(q)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	answer, err := p.verdict(t, question{What: "evaluate", Data: data})
 	if err != nil {
 		return verdictAnswer{}, err
 	}
 	var v verdictAnswer
-	if err := json.Unmarshal(answer, &v); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, json.Unmarshal(answer, &v))
 	return v, nil
 }
 
@@ -160,9 +157,7 @@ func randomCase(t *testing.T, r *rand.Rand, release *evidencetest.Release) (poli
 	}
 	rules.SLSAProperties = r.IntN(2) == 0
 	payload, err := rules.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	c := release.Case(t, nil)
 	c.Policy = &policy.Version{Policy: rules, Digest: attest.SHA256(payload)}
 	claimed, other := slices.Clone(release.Artifacts), slices.Clone(release.Artifacts)
@@ -177,15 +172,11 @@ func randomCase(t *testing.T, r *rand.Rand, release *evidencetest.Release) (poli
 		c.Request.Claim = c.Claim.Digest()
 	}
 	request, err := c.Request.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	c.RequestDigest = attest.SHA256(request)
 	c.Opening.Policy, c.Opening.Request = c.Policy.Digest, c.RequestDigest
 	opening, err := c.Opening.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	c.Release = attest.SHA256(opening)
 	q := caseQuestion{Policy: payload, Request: request, Opening: opening, Claim: c.Claim, Votes: []voteQuestion{}}
 	own := evidencetest.Claim(t, release.Artifacts).Set

@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // everyIndexMember is a world whose policy says of indexes all that one can say.
@@ -40,9 +41,7 @@ func everyIndexMember(format policy.IndexFormat) evidencetest.Options {
 func encodeIndex(t *testing.T, b *evidence.IndexBundle) []byte {
 	t.Helper()
 	data, err := attest.MarshalCanonical(b) // whatever is wrong with it
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return data
 }
 
@@ -80,9 +79,7 @@ func TestBothVerifiersCountPackagesWhoseRelationsWereNotCompared(t *testing.T) {
 	}
 	var independent verdict
 	answer, err := startPython(t).verdict(t, question{What: "evidence", Data: encodeIndex(t, bundle), Trust: encodeTrust(t, trust), Name: "index", File: x.Content})
-	if err := errors.Join(err, json.Unmarshal(answer, &independent)); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, errors.Join(err, json.Unmarshal(answer, &independent)))
 	for _, v := range []verdict{{evidence.IndexSummary(report.Decision), report.Caveats()}, independent} {
 		if !strings.Contains(v.Summary, "412 of 1,893 packages reproduced (relations of 12 not compared);") ||
 			!slices.Contains(v.Caveats, "packages reproduced without a vote on their relations, which the index may state differently: 12") {

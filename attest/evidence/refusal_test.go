@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestSpoiledEvidenceIsRefusedWithTheReason(t *testing.T) {
@@ -40,9 +41,7 @@ func TestSoundEvidenceOfAllKindsIsAccepted(t *testing.T) {
 			t.Parallel()
 			b, trust, name, file := c.Case(t)
 			report, err := evidence.Verify(b, trust)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testkit.Check(t, err)
 			if _, err := report.CheckFile(name, bytes.NewReader(file)); err != nil {
 				t.Error(err)
 			}
@@ -60,12 +59,8 @@ func TestForeignTrustRefusesTheBundle(t *testing.T) {
 	key := evidencetest.Ed25519Key(t, "admin", "mallory")
 	foreign.Admins.Keys[0] = key.VerifierKey
 	e, err := foreign.Seal(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := e.AddSignature(r.World.Admins[1]); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
+	testkit.Check(t, e.AddSignature(r.World.Admins[1]))
 	if _, err := evidence.Verify(r.Bundle(t), evidence.Trust{Policy: e}); !errors.Is(err, evidence.ErrNotVerified) {
 		t.Errorf("verified under foreign trust: %v", err)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // trustFile returns a trust file with witnesses of its own.
@@ -21,9 +22,7 @@ func trustFile(tb testing.TB, w *evidencetest.World) []byte {
 	tb.Helper()
 	own := evidencetest.WitnessesOf(evidencetest.WitnessKey(tb, "mine"), evidencetest.WitnessKey(tb, "theirs"))
 	data, err := evidence.Trust{Policy: w.Envelope, Witnesses: own}.Encode()
-	if err != nil {
-		tb.Fatal(err)
-	}
+	testkit.Check(tb, err)
 	return data
 }
 
@@ -31,9 +30,7 @@ func TestTrustFileReadsBackInBothForms(t *testing.T) {
 	t.Parallel()
 	w := evidencetest.New(t, evidencetest.Options{Witnesses: 3})
 	bare, err := evidence.Trust{Policy: w.Envelope}.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if envelope, err := w.Envelope.Encode(); err != nil || !bytes.Equal(bare, envelope) {
 		t.Errorf("trust without witnesses is not the bare envelope, %v", err)
 	}
@@ -60,9 +57,7 @@ func TestTrustFileIsRefusedInAnyOtherSpelling(t *testing.T) {
 	w := evidencetest.New(t, evidencetest.Options{Witnesses: 3})
 	good := string(trustFile(t, w))
 	logKey, err := attest.NewCosigningKey("mine", evidencetest.Ed25519("log "+evidencetest.Origin))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	mine := evidencetest.WitnessKey(t, "mine").VerifierKey.String()
 	for what, c := range map[string]struct{ bad, want string }{
 		"other media type":         {strings.Replace(good, "trust.v1", "trust.v2", 1), "media type"},
@@ -114,9 +109,7 @@ func TestBundleIsBuiltWithTheWitnessesOfItsPolicy(t *testing.T) {
 	parts := r.Parts()
 	parts.Policies = []*attest.Envelope{first, w.Envelope}
 	b, err := evidence.Build(parts)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if _, err := evidence.Verify(b, evidence.Trust{Policy: first}); !errors.Is(err, translog.ErrNotWitnessed) {
 		t.Errorf("witnesses of a later policy count: %v", err)
 	}
@@ -155,13 +148,9 @@ func TestReportNamesTheOlderPolicyOfASignature(t *testing.T) {
 		{reused, "1 in the log, before this one; entry 1 was decided under policy 1, older than the pinned policy 2", true},
 	} {
 		b, err := evidence.Build(c.parts)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		report, err := evidence.Verify(b, evidence.Trust{Policy: w.Envelope})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		if !slices.Contains(report.Steps, evidence.Step{What: "earlier decisions", Detail: c.detail}) || report.Insecure != c.insecure {
 			t.Errorf("insecure %t, want %t; steps %q, want %q", report.Insecure, c.insecure, report.Steps, c.detail)
 		}
@@ -172,14 +161,10 @@ func FuzzTrustParseEncodeIsIdentityOrRefused(f *testing.F) {
 	w := evidencetest.New(f, evidencetest.Options{Witnesses: 2})
 	f.Add(trustFile(f, w))
 	bare, err := evidence.Trust{Policy: w.Envelope}.Encode()
-	if err != nil {
-		f.Fatal(err)
-	}
+	testkit.Check(f, err)
 	f.Add(bare)
 	history, err := agedCase(f, renewedThrice).Trust.Encode()
-	if err != nil {
-		f.Fatal(err)
-	}
+	testkit.Check(f, err)
 	f.Add(history)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		trust, err := evidence.ParseTrust(data)

@@ -9,15 +9,14 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func FuzzVotesParseEncodeIsIdentityOrRefused(f *testing.F) {
 	w := evidencetest.New(f, evidencetest.Options{Rebuilders: 2, Threshold: 2})
 	v := evidence.Votes{MediaType: evidence.VotesMediaType, Opening: w.Envelope, Policies: []*attest.Envelope{w.Envelope}, Sets: []attest.Artifacts{}, Statements: []*attest.Envelope{w.Envelope}}
 	data, err := v.Encode()
-	if err != nil {
-		f.Fatal(err)
-	}
+	testkit.Check(f, err)
 	f.Add(data)
 	f.Add([]byte(`{"mediaType":"application/vnd.reprosign.votes.v1+json"}`))
 	f.Fuzz(func(t *testing.T, data []byte) {

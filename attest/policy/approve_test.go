@@ -31,17 +31,13 @@ func approval(t *testing.T, change func(*attest.SigningApproval), keys ...attest
 	t.Helper()
 	a := attest.SigningApproval{Log: "log.example.org", Suite: "stable", Reason: "release", At: opened, Until: opened.Add(day)}
 	tag := attest.Tag{Commit: strings.Repeat("a", 40), Name: "v1", Tagger: "Team", Email: "team@example.org", At: opened, Zone: "+0000", Message: "release\n"}
-	if err := a.SetTag("hello", testkit.Must(tag.Text())); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, a.SetTag("hello", testkit.Must(tag.Text())))
 	if change != nil {
 		change(&a)
 	}
 	e := testkit.Must(a.Seal(keys[0]))
 	for _, key := range keys[1:] {
-		if err := e.AddSignature(key); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, e.AddSignature(key))
 	}
 	return e
 }

@@ -25,9 +25,7 @@ func first(t *testing.T) (*attest.Envelope, *policy.Chain) {
 	t.Helper()
 	e := sign(t, newPolicy(2, 0, "alpha", "beta", "gamma"), "ann", "bob")
 	c, err := policy.Pin(e)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return e, c
 }
 
@@ -41,9 +39,7 @@ func TestAChainGrowsByItsAdminsSignatures(t *testing.T) {
 	two := sign(t, after(one, nil), "bob", "cem")
 	four := sign(t, after(two, func(p *policy.Policy) { p.Serial = 4; p.Previous = digest("three, unseen") }), "ann", "cem")
 	for _, e := range []*attest.Envelope{two, four, two, one} {
-		if err := c.Add(e); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, c.Add(e))
 	}
 	if got := c.Newest(); got.Serial != 4 || got.Digest != four.Digest() {
 		t.Errorf("newest is policy %d", got.Serial)
@@ -130,9 +126,7 @@ func TestTwoPoliciesWithOneSerialAreRefusedWhereverTheyStand(t *testing.T) {
 			p.Admins.Keys[i] = admin(name).VerifierKey
 		}
 	}), "ann", "bob", "xin", "yan")
-	if err := errors.Join(c.Add(two), c.Add(four)); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, errors.Join(c.Add(two), c.Add(four)))
 	if err := c.Add(rival); !errors.Is(err, policy.ErrTwoPolicies) {
 		t.Errorf("a second policy 2: %v", err)
 	}
@@ -140,9 +134,7 @@ func TestTwoPoliciesWithOneSerialAreRefusedWhereverTheyStand(t *testing.T) {
 		t.Errorf("a policy that was skipped: %v", err)
 	}
 	late, err := policy.Pin(four)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if err := late.Add(two); !errors.Is(err, policy.ErrStale) {
 		t.Errorf("a policy before the pinned one: %v", err)
 	}

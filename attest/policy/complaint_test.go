@@ -80,9 +80,7 @@ func TestACountedVoteThatADecisionLacksJustifiesAComplaint(t *testing.T) {
 	t.Parallel()
 	q := newQuarrel(t)
 	got, err := q.Judge()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if got != q.said {
 		t.Errorf("got %+v, want %+v", got, q.said)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestADerivationIsAdmittedOnlyWithItsSwitchOfFormat3(t *testing.T) {
@@ -22,9 +23,7 @@ func TestADerivationIsAdmittedOnlyWithItsSwitchOfFormat3(t *testing.T) {
 		request := r.Case(t, nil).Request
 		request.Recipe = request.Recipe.WithDerivations(d)
 		value, _, err := d.Hash(strings.NewReader("value"), r.Artifacts[0].Name)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		set, p := attest.Artifacts{r.Artifacts[0], value}, w.Policy
 		if err := p.Admit(request); err == nil || !strings.Contains(err.Error(), "asks to derive "+string(d)) || p.Format() != 2 {
 			t.Errorf("%s without its switch: format %d, %v", d, p.Format(), err)
@@ -38,9 +37,7 @@ func TestADerivationIsAdmittedOnlyWithItsSwitchOfFormat3(t *testing.T) {
 		if err == nil {
 			p, err = policy.ParseYAML(text)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		if got := p.Derivations(&p.Suites[0]); p.Format() != 3 || !slices.Equal(got, []attest.Derivation{d}) {
 			t.Errorf("%s: got format %d with %v", d, p.Format(), got)
 		}

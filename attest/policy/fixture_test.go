@@ -108,13 +108,9 @@ func newPolicy(threshold, maxDissent int, operators ...string) policy.Policy {
 func sign(t testing.TB, p policy.Policy, admins ...string) *attest.Envelope {
 	t.Helper()
 	e, err := p.Seal(admin(admins[0]))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	for _, a := range admins[1:] {
-		if err := e.AddSignature(admin(a)); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, e.AddSignature(admin(a)))
 	}
 	return e
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // A program that reads two formats, the second of which brought witnesses. The
@@ -66,9 +67,7 @@ func TestAPolicyIsWrittenInTheLowestFormatThatHasItsMembers(t *testing.T) { //no
 func file(t *testing.T, name string) []byte {
 	t.Helper()
 	data, err := os.ReadFile("testdata/" + name)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return bytes.TrimSuffix(data, []byte("\n"))
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestAChainGrowsBackwardsByTheDigestsThatItsPoliciesName(t *testing.T) {
@@ -14,9 +15,7 @@ func TestAChainGrowsBackwardsByTheDigestsThatItsPoliciesName(t *testing.T) {
 	two := sign(t, after(one, nil), "ann", "bob")
 	three := sign(t, after(two, nil), "ann", "bob")
 	c, err := policy.Pin(three)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if err := c.Precede(one); !errors.Is(err, policy.ErrBroken) {
 		t.Errorf("policy 1 before policy 3: %v", err)
 	}
@@ -25,9 +24,7 @@ func TestAChainGrowsBackwardsByTheDigestsThatItsPoliciesName(t *testing.T) {
 		t.Errorf("another policy 2: %v", err)
 	}
 	for _, e := range []*attest.Envelope{two, one} {
-		if err := c.Precede(e); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, c.Precede(e))
 	}
 	if c.Oldest().Serial != 1 || c.Newest().Serial != 3 {
 		t.Errorf("chain leads from policy %d to policy %d", c.Oldest().Serial, c.Newest().Serial)
@@ -45,9 +42,7 @@ func TestCheckSaysWhatAddWouldDoAndDoesNothing(t *testing.T) {
 	one, c := first(t)
 	good := sign(t, after(one, nil), "ann", "bob")
 	for range 2 {
-		if err := c.Check(good); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, c.Check(good))
 	}
 	if c.Newest().Serial != 1 {
 		t.Error("the policy was added")

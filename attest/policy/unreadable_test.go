@@ -22,9 +22,7 @@ func signPayload(t *testing.T, payload []byte, admins ...string) *attest.Envelop
 	t.Helper()
 	e := testkit.Must(attest.Seal(attest.PolicyType, payload, admin(admins[0])))
 	for _, name := range admins[1:] {
-		if err := e.AddSignature(admin(name)); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, e.AddSignature(admin(name)))
 	}
 	return e
 }
@@ -35,9 +33,7 @@ func TestAPolicyThatCannotBeReadCountsIfTheNewestAdminsSignedIt(t *testing.T) {
 	two := sign(t, after(one, func(p *policy.Policy) { // ann is no admin any more
 		p.Admins.Keys = p.Admins.Keys[1:]
 	}), "ann", "bob", "cem")
-	if err := c.Add(two); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, c.Add(two))
 	three := after(two, nil)
 	invalid := testkit.Must(after(two, nil).Encode())
 	invalid = []byte(strings.Replace(string(invalid), `"mode":"enforce"`, `"mode":"observe"`, 1))

@@ -108,9 +108,7 @@ func goldenIndexes() policy.Policy {
 func read(t testing.TB, name string) []byte {
 	t.Helper()
 	data, err := os.ReadFile(name)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return data
 }
 
@@ -121,9 +119,7 @@ func TestYAMLAndJSONSayTheSame(t *testing.T) {
 		yaml, json := testkit.Must(p.YAML()), testkit.Must(p.Encode())
 		if *update {
 			for name, data := range map[string][]byte{g.yaml: yaml, g.json: json} {
-				if err := os.WriteFile(name, data, 0o600); err != nil {
-					t.Fatal(err)
-				}
+				testkit.Check(t, os.WriteFile(name, data, 0o600))
 			}
 		}
 		if diff := cmp.Diff(string(read(t, g.yaml)), string(yaml)); diff != "" {
@@ -133,9 +129,7 @@ func TestYAMLAndJSONSayTheSame(t *testing.T) {
 			t.Errorf("%s (-golden +got):\n%s", g.json, diff)
 		}
 		fromYAML, err := policy.ParseYAML(yaml)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		if got := testkit.Must(fromYAML.Encode()); !bytes.Equal(got, json) {
 			t.Errorf("%s says %s, want %s", g.yaml, got, json)
 		}
@@ -271,9 +265,7 @@ func FuzzPolicyParseEncodeIsIdentityOrRefused(f *testing.F) {
 			t.Errorf("%q is encoded as %q, %v", data, again, err)
 		}
 		yaml, err := p.YAML()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		typed, err := policy.ParseYAML(yaml)
 		if err != nil {
 			t.Fatalf("its own YAML is refused: %v\n%s", err, yaml)

@@ -5,15 +5,15 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestACacheThatOthersCouldChangeIsRefused(t *testing.T) {
 	t.Parallel()
 	open, link := t.TempDir(), filepath.Join(t.TempDir(), "link")
 	own, err := ownDirectory(filepath.Join(t.TempDir(), "new"))
-	if err := errors.Join(err, os.Chmod(open, 0o777), os.Symlink(own, link)); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, errors.Join(err, os.Chmod(open, 0o777), os.Symlink(own, link)))
 	for dir, usable := range map[string]bool{own: true, open: false, link: false, link + "/": false} {
 		if _, err := ownDirectory(dir); (err == nil) != usable {
 			t.Errorf("%s: %v", dir, err)

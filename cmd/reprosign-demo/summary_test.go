@@ -8,6 +8,8 @@ import (
 
 	"github.com/go-json-experiment/json"
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestSummaryNamesEverythingAVerifierNeeds(t *testing.T) {
@@ -21,20 +23,14 @@ func TestSummaryNamesEverythingAVerifierNeeds(t *testing.T) {
 		Refusals:   []refusal{{Tried: "cheat", By: "signer", Reason: "signature does not verify"}},
 		Signatures: accounts{HSM: 3, Log: 1, Ceremony: 2},
 	}.encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	const want = `{"schema":"reprosign/demo/v1","verified":true,"releases":[{"name":"hello","suite":"stable","version":"1","release":"ab",` +
 		`"state":"signed","reason":"signed","votes":{"alpha":"agrees","beta":"differs"},"evidence":"evidence/hello.evidence.json",` +
 		`"artifacts":[{"file":"artifacts/hello","sha256":"cd","signature":"signatures/hello.sig"}]}],` +
 		`"refusals":[{"tried":"cheat","by":"signer","reason":"signature does not verify"}],"signatures":{"hsm":3,"log":1,"ceremony":2}}`
 	var got, expected any
-	if err := json.Unmarshal(data, &got); err != nil {
-		t.Fatal(err)
-	}
-	if err := json.Unmarshal([]byte(want), &expected); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, json.Unmarshal(data, &got))
+	testkit.Check(t, json.Unmarshal([]byte(want), &expected))
 	if diff := cmp.Diff(expected, got); diff != "" {
 		t.Errorf("summary (-want +got):\n%s", diff)
 	}

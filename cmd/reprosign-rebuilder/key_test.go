@@ -10,14 +10,13 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/base/sshagent"
 	"github.com/reprosign/reprosign/internal/base/sshagent/sshagenttest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestNoKeyInSSHAgentIsUsedWithoutIsolation(t *testing.T) {
 	dir := t.TempDir()
 	public := filepath.Join(dir, "key.pub")
-	if err := os.WriteFile(public, sshagenttest.PublicKey(t, evidencetest.Ed25519("key")), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.WriteFile(public, sshagenttest.PublicKey(t, evidencetest.Ed25519("key")), 0o644))
 	t.Setenv(sshagent.SocketVariable, filepath.Join(dir, "socket"))
 	for _, c := range []struct {
 		key, seed string

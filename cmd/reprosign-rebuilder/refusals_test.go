@@ -23,9 +23,7 @@ func TestMain(m *testing.M) {
 // holds no seed.
 func TestScripts(t *testing.T) {
 	policy, err := evidencetest.New(t, evidencetest.Options{}).Envelope.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	testscript.Run(t, testscript.Params{Dir: "testdata", RequireExplicitExec: true, Setup: func(env *testscript.Env) error {
 		return writeFiles(env.WorkDir, policy)
 	}})

@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/source/gitsource/gitsourcetest"
 	"github.com/reprosign/reprosign/internal/source/image/imagetest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // localBuild is a run of reprosign build with the tools of this machine.
@@ -64,15 +65,11 @@ func TestLongBuildUsesOnlyTheBuildFileOfWhatIsUncommitted(t *testing.T) {
 	r := gitsourcetest.New(t, map[string]string{"a": "committed\n"})
 	r.Submodule("lib", lib)
 	for name, content := range map[string]string{"a": "changed\n", ".reprosign.yaml": "command: cat a lib/b >out.txt\noutputs: [out.txt]\n"} {
-		if err := os.WriteFile(filepath.Join(r.Dir, name), []byte(content), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.WriteFile(filepath.Join(r.Dir, name), []byte(content), 0o644))
 	}
 	state := func() string { return r.Git("for-each-ref") + r.Git("status", "--porcelain") }
 	before, out := state(), t.TempDir()
-	if err := os.WriteFile(filepath.Join(out, "out.txt"), []byte("older"), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.WriteFile(filepath.Join(out, "out.txt"), []byte("older"), 0o644))
 	buildLocally(t.Context(), t, io.Discard, r.Dir, "--out", out).
 		expect(t, failure.OK, "  out.txt\n", ".reprosign.yaml is not committed", "0.0.0 from HEAD", "commit and tag first",
 			"out.txt, which had other content", "out.txt lacks the version")
@@ -160,9 +157,7 @@ func TestLongBuildOfGoProgramsEqualsThatOfTheGoCommand(t *testing.T) {
 		t.Fatalf("%v: %s", err, said)
 	}
 	want, err := os.ReadFile(own)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	got, err := os.ReadFile(filepath.Join(out, "greet_v1.2.3_linux_"+runtime.GOARCH))
 	if err != nil || !bytes.Equal(got, want) || !bytes.Contains(got, []byte("vcs.revision="+r.Head())) {
 		t.Errorf("the program is not that of go build, with its commit: %v", err)

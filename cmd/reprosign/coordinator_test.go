@@ -87,9 +87,7 @@ func (c *coordinator) set(t testing.TB, name string) error {
 	first, second := c.world.first, c.world.second
 	bundle := func(r *evidencetest.Release) []byte {
 		data, err := r.Bundle(t).Encode()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		return data
 	}
 	scenes := map[string]scene{

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // The files that trust export and evidence extract write, as their help says to
@@ -47,13 +48,9 @@ func TestLongStockCosignRefusesAnApprovedDecisionForItsFile(t *testing.T) {
 	}
 	// Keys and log are right: it accepts the decision for what it is about.
 	data, err := os.ReadFile(in("parts/approved/approval.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	approval, err := attest.ParseEnvelope(data)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	about := []string{"--digest", approval.Digest().String(), "--digestAlg", "sha256", "--type"}
 	for kind, expected := range map[string]bool{attest.ApprovedDecisionType: true, documentedType: false} {
 		if accepted, out := cosign(t, dir, decision, append(about, kind)...); accepted != expected {

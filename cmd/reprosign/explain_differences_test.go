@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // differing is why the builds of a release differ, with words that attack a terminal.
@@ -86,9 +87,7 @@ func TestExplainSaysFirstThatABuildFailedAndWhyFilesHaveNoLinks(t *testing.T) {
 		`{"release": {"state": "conflict"}, "differences": {"files": [{"name": "hello.deb"}]}}`:                          "can be downloaded only if",
 	} {
 		var x query.Explanation
-		if err := json.Unmarshal([]byte(document), &x); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, json.Unmarshal([]byte(document), &x))
 		var out strings.Builder
 		(&app{stdout: &out, stderr: &out}).printExplanation(x)
 		if !strings.Contains(out.String(), want) {

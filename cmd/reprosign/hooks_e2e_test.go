@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/coverage"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestE2ERepreproHook(t *testing.T) {
@@ -114,9 +115,7 @@ func TestE2EPacmanHooks(t *testing.T) {
 	built := filepath.Join(p.dir, p.world.first.Artifacts[0].Name)
 	write(t, built, p.world.first.Files[0], nil)
 	for scene, want := range map[string]bool{"signed": true, "building": false} {
-		if err := p.set(t, scene); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, p.set(t, scene))
 		if out, err := p.tool(t, "bash", "-ec", functions+`check_quorum "$@"`, "db-update", built); (err == nil) != want {
 			t.Errorf("check_quorum of a package that is %s: %v\n%s", scene, err, out)
 		}

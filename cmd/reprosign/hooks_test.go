@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // tool runs a program with the publisher's settings; hooks find reprosign in the PATH.
@@ -35,9 +36,7 @@ func (p *press) mustTool(t *testing.T, name string, args ...string) {
 func hook(t *testing.T, name string) string {
 	t.Helper()
 	path, err := filepath.Abs("../../deploy/hooks/" + name)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return path
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/source/archive/apt/apttest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // imports runs the command, and returns what was requested and what it printed.
@@ -62,9 +63,7 @@ func TestE2EAnArchiveIsRequestedOnceAndThenWhatChanges(t *testing.T) {
 	p.archive.AddSource(t, apttest.Source{Name: "bar", Version: "2.0-1"})
 	p.archive.Add(t, apttest.Package{Name: "bar", Version: "2.0-1", Source: "bar", Architecture: "all"})
 	p.archive.Publish(t, time.Now())
-	if err := p.coordinator.set(t, "signed"); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, p.coordinator.set(t, "signed"))
 
 	want := []string{"foo 1.0-1 any", "foo 1.0-1 all", "bar 2.0-1 all"}
 	got, printed := p.imports(t, "", "trixie:main", "--first", "f*", "--open", "1")
@@ -218,9 +217,7 @@ func TestE2EAReleaseThatIsNotShownYetCountsAsOpen(t *testing.T) {
 func TestE2EImportWaitsForTheReleasesOfEarlierRuns(t *testing.T) {
 	t.Parallel()
 	p := newArchiveUser(t)
-	if err := p.coordinator.set(t, "building"); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, p.coordinator.set(t, "building"))
 	p.wantImport(t, "pkg:deb/debian/foo?arch=all", "foo 1.0-1 all")
 
 	ctx := p.untilLook(t, 2) // every run begins with one
@@ -228,9 +225,7 @@ func TestE2EImportWaitsForTheReleasesOfEarlierRuns(t *testing.T) {
 		t.Fatalf("requested %q without a look at the open release\n%s", got, printed)
 	}
 
-	if err := p.coordinator.set(t, "signed"); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, p.coordinator.set(t, "signed"))
 	if got, printed := p.imports(t, "", "--open", "1"); !cmp.Equal(got, []string{"foo 1.0-1 any"}) {
 		t.Errorf("after the release ended, %q was requested\n%s", got, printed)
 	}
@@ -239,9 +234,7 @@ func TestE2EImportWaitsForTheReleasesOfEarlierRuns(t *testing.T) {
 func TestE2EAnOlderCoordinatorGetsAClaimAboutAllFiles(t *testing.T) {
 	t.Parallel()
 	p := newArchiveUser(t)
-	if err := p.coordinator.set(t, "older"); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, p.coordinator.set(t, "older"))
 	if got, printed := p.imports(t, "pkg:deb/debian/foo?arch=all", "-"); len(got) != 1 || !strings.Contains(printed, "only claims about all files") {
 		t.Errorf("requested %q\n%s", got, printed)
 	}

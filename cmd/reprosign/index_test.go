@@ -27,6 +27,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // indexSigner takes the files of indexes as coordinators do, and signs each index that
@@ -212,12 +213,8 @@ func newPublisher(t *testing.T, format policy.IndexFormat) *press {
 	p := &press{coordinator: startCoordinator(t, w), dir: t.TempDir()}
 	p.signing.t = t
 	home := t.TempDir()
-	if err := config.WriteSecretFile(filepath.Join(home, "seed"), w.seeds["publisher"]); err != nil {
-		t.Fatal(err)
-	}
-	if err := config.WriteKey(filepath.Join(home, "key"), evidencetest.Ed25519("publisher publisher")); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, config.WriteSecretFile(filepath.Join(home, "seed"), w.seeds["publisher"]))
+	testkit.Check(t, config.WriteKey(filepath.Join(home, "key"), evidencetest.Ed25519("publisher publisher")))
 	trust, err := w.Envelope.Encode()
 	write(t, filepath.Join(home, "trust.json"), trust, err)
 	p.environ = []string{
@@ -235,17 +232,13 @@ func write(t testing.TB, path string, data []byte, err error) {
 	if err == nil {
 		err = os.WriteFile(path, data, 0o644)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 }
 
 func read(t testing.TB, path string) []byte {
 	t.Helper()
 	data, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return data
 }
 

@@ -19,6 +19,7 @@ import (
 	domain "github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // exportOf writes packages as the dashboard does. Each is "kind name version architecture
@@ -32,9 +33,7 @@ func exportOf(t *testing.T, packages ...string) string {
 			Kind: f[0], Name: f[1], Version: f[2], Architecture: f[3], Result: domain.Result(f[4]), State: domain.State(f[5]),
 			Suite: "stable", Release: attest.SHA256([]byte(text)), Newest: true,
 		})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		out.Write(append(line, '\n'))
 	}
 	return out.String()
@@ -67,15 +66,11 @@ func TestInstalledReadsWhatDpkgAndPacmanInstalled(t *testing.T) {
 	t.Parallel()
 	root := t.TempDir()
 	for _, dir := range []string{"var/lib/dpkg/info", "var/lib/dpkg/updates", "var/lib/pacman", "gpg", "hooks", "cache"} {
-		if err := os.MkdirAll(filepath.Join(root, dir), 0o755); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.MkdirAll(filepath.Join(root, dir), 0o755))
 	}
 	config := fmt.Sprintf("[options]\nArchitecture = x86_64\nSigLevel = Never\nGPGDir = %[1]s/gpg\nHookDir = %[1]s/hooks\nLogFile = %[1]s/log\nCacheDir = %[1]s/cache\n", root)
 	for file, content := range map[string]string{"var/lib/dpkg/status": "", "pacman.conf": config} {
-		if err := os.WriteFile(filepath.Join(root, file), []byte(content), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.WriteFile(filepath.Join(root, file), []byte(content), 0o644))
 	}
 	const files = "../../attest/packaging/testdata/"
 	dpkg := []string{"dpkg", "--root=" + root, "--force-not-root", "--force-bad-path", "--force-architecture", "--force-depends", "--log=/dev/null"}
@@ -167,9 +162,7 @@ withdrawn    bad 1.0 amd64  release 666773e7a870
 	} {
 		dir := t.TempDir()
 		for i, file := range []string{"status", "export"} {
-			if err := os.WriteFile(filepath.Join(dir, file), []byte(files[i]), 0o644); err != nil {
-				t.Fatal(err)
-			}
+			testkit.Check(t, os.WriteFile(filepath.Join(dir, file), []byte(files[i]), 0o644))
 		}
 		status, out, errs := runInstalled(t, "--all", "--dpkg-status", filepath.Join(dir, "status"), "--export", filepath.Join(dir, "export"))
 		if diff := cmp.Diff(want, out); diff != "" || status != failure.OK || errs != "" {
@@ -185,9 +178,7 @@ func TestInstalledMarksInsecureResultsAndFiltersByStatus(t *testing.T) {
 {"name":"hello","version":"2.10-3","architecture":"amd64","kind":"deb","result":"equal","state":"signed","newest":true,"insecure":true}`
 	url, _ := serveExport(t, export)
 	file := filepath.Join(t.TempDir(), "status")
-	if err := os.WriteFile(file, []byte(statusFile), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.WriteFile(file, []byte(statusFile), 0o644))
 	for statuses, want := range map[string]string{
 		"differs,signed": "signed       bash 5.2-1 amd64  (insecure)\ndiffers      bad 1.0 amd64  (insecure)\n",
 		"not-rebuilt":    "not rebuilt  hello 2.12-1 amd64  (version 2.10-3: signed, insecure)\nnot rebuilt  soon 1:3.0 all\n",
@@ -205,9 +196,7 @@ func TestInstalledSaysWhatIsWrong(t *testing.T) {
 	dir := t.TempDir()
 	file := func(name, content string) string {
 		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, []byte(content), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.WriteFile(path, []byte(content), 0o644))
 		return path
 	}
 	status, export := file("status", statusFile), file("export", exportOf(t, "deb other 1 amd64 equal signed"))
@@ -263,9 +252,7 @@ func TestInstalledPrintsAnApprovedPackageAsNotRebuilt(t *testing.T) {
 	}))
 	defer server.Close()
 	status := filepath.Join(t.TempDir(), "status")
-	if err := os.WriteFile(status, []byte(statusFile), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.WriteFile(status, []byte(statusFile), 0o600))
 	_, out, errs := runInstalled(t, "--dpkg-status", status, "--dashboard", server.URL, "bash")
 	expected := fmt.Sprintf(`approved     bash 5.2-1 amd64  (approved by 2 of 3, not rebuilt)  %s/approvals/%v
 1 package installed: 0 signed, 0 not rebuilt, 1 approved, 0 differ

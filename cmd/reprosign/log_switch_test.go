@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/monitor/monitortest"
 )
 
@@ -73,9 +74,7 @@ func newTurning(t testing.TB) *turning {
 	w := &world{seeds: map[string][]byte{}}
 	enrol := func(who string) string {
 		seed, public, err := bus.GenerateNKey()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		w.seeds[who] = seed
 		return public
 	}
@@ -104,9 +103,7 @@ func newTurning(t testing.TB) *turning {
 func (l *turning) follow(t testing.TB) {
 	t.Helper()
 	p, err := policy.Parse(l.next.Payload)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	l.content.World.Log.Key = nextKey(t, p.Log.Origin)
 	l.content.Record(t, attest.RecordPolicy, l.next)
 	l.content.Publish(t)

@@ -46,9 +46,7 @@ func newWorldWith(t testing.TB, o evidencetest.Options) *world {
 	w := &world{seeds: map[string][]byte{}}
 	enrol := func(who string) string {
 		seed, public, err := bus.GenerateNKey()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		w.seeds[who] = seed
 		return public
 	}
@@ -125,17 +123,13 @@ func (w *world) write(t testing.TB, dir string) {
 	for file, word := range map[string]string{
 		"carol.pem": "carol", "publisher.pem": "publisher publisher", "alice.pem": "admin admin-1", "bob.pem": "admin admin-2", "mallory.pem": "mallory",
 	} {
-		if err := config.WriteKey(filepath.Join(dir, file), evidencetest.Ed25519(word)); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, config.WriteKey(filepath.Join(dir, file), evidencetest.Ed25519(word)))
 	}
 	files.put("nats.seed", w.seeds["publisher"], nil)
 	// An operator joins, and later has new keys.
 	for name, word := range map[string]string{"request.txt": "first", "new-keys.txt": "second"} {
 		_, nats, err := bus.GenerateNKey()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		r := policydiff.JoinRequest{Architectures: []string{"amd64"}, Key: evidencetest.Ed25519Key(t, word, "gamma").VerifierKey, NATS: nats, Operator: "gamma"}
 		data, err := r.Encode()
 		files.put(name, data, err)
@@ -159,9 +153,7 @@ func (w *world) write(t testing.TB, dir string) {
 	files.put("invented.evidence.json", data, err)
 	// The next policy: carol comes, bob goes.
 	carol, err := attest.NewVerifierKey("carol", evidencetest.Ed25519("carol").Public())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	next.Admins.Keys = []attest.VerifierKey{next.Admins.Keys[0], carol}
 	yaml, err = next.YAML()
 	files.put("policy-2.yaml", yaml, err)
@@ -190,9 +182,7 @@ func (w *world) writeOthers(t testing.TB, dir string) {
 	late := *seen.Bundle(t)
 	witnessed.Log.Now += 2 * 3600
 	late.Decision, err = evidence.NewSigstore(seen.Decision, witnessed.Signer.VerifierKey, witnessed.Log.Key.VerifierKey, witnessed.Log.Prove(t, seen.DecisionIndex))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	data, err = late.Encode()
 	files.put("seen-late.evidence.json", data, err)
 	// A decision that leaves out a counted vote, and complaints about it and another.
@@ -234,9 +224,7 @@ func (w *world) writeOthers(t testing.TB, dir string) {
 	for name, r := range map[string]*evidencetest.Release{"hello": w.first, "seen": seen} {
 		index := rekor.Append(t, r.Decision, r.World.Signer.VerifierKey)
 		anchor, err := evidence.NewSigstore(r.Decision, r.World.Signer.VerifierKey, rekor.Key.VerifierKey, rekor.Prove(t, index))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		data, err = anchor.Encode()
 		files.put(name+".anchor.sigstore.json", data, err)
 	}

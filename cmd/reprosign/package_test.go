@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // debOf returns a Debian package that holds nothing but what it says of itself.
@@ -27,9 +28,7 @@ func debOf(t testing.TB, control string) []byte {
 			err = closing()
 		}
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	deb := []byte("!<arch>\n")
 	for _, m := range []struct {
 		name string
@@ -54,13 +53,9 @@ func writePackages(t testing.TB, dir string) *evidencetest.Release {
 			"Source: hello\nArchitecture: amd64\n", "Source: sesame\nArchitecture: amd64\n", "",
 		}[i])
 	}}).Release(t, 1)
-	if err := os.Mkdir(dir, 0o755); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.Mkdir(dir, 0o755))
 	for i, a := range r.Artifacts {
-		if err := os.WriteFile(filepath.Join(dir, a.Name), r.Files[i], 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.WriteFile(filepath.Join(dir, a.Name), r.Files[i], 0o600))
 	}
 	return r
 }

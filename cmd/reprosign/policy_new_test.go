@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // reprosign runs the command in this process and returns what it printed.
@@ -48,13 +49,9 @@ func TestNewPolicyWithAllKeysIsValid(t *testing.T) {
 				"--witness", evidencetest.WitnessKey(t, "w.example.net/one").VerifierKey.String()+",one", "--witness", evidencetest.WitnessKey(t, "two").VerifierKey.String()+",two", "--witness", evidencetest.WitnessKey(t, "three").VerifierKey.String()+",three")
 		}
 		p, err := policy.ParseYAML([]byte(reprosign(t, args...)))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		suite, err := p.Suite("testing")
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		if why := policyedit.WhyInsecure(p); insecure && !strings.HasPrefix(why, `suite "testing": minimum isolation`) {
 			t.Errorf("the policy is insecure because of %q, want the isolation", why)
 		}

@@ -8,14 +8,13 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/cmd/internal/backends"
 	"github.com/reprosign/reprosign/internal/source/recipe"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestRecipesInTheDocumentationAreComplete(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../docs/reference/recipes.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	found := map[string]bool{}
 	for _, block := range regexp.MustCompile("(?s)```yaml recipe\n(.*?)```").FindAllSubmatch(page, -1) {
 		r, err := recipe.Parse(block[1])

@@ -1,14 +1,16 @@
 package main
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
 
 func TestEveryCommandHasHelpWithAnExample(t *testing.T) {
 	t.Parallel()
 	a := &app{settings: defaults()}
 	root, err := a.root()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	for _, group := range append(root.Commands(), root) {
 		for _, c := range group.Commands() {
 			if c.HasSubCommands() || !c.Runnable() {

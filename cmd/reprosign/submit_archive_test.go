@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/source/archive/apt/apttest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // archiveUser submits to a coordinator whose suite may build with an archive.
@@ -69,9 +70,7 @@ func (p *archiveUser) requested(t *testing.T) (all []attest.Request) {
 	defer p.coordinator.mu.Unlock()
 	for _, q := range p.coordinator.requests {
 		r, err := attest.ParseRequest(q.Request.Payload)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		all = append(all, r)
 	}
 	p.coordinator.requests = nil
@@ -143,9 +142,7 @@ func TestWhatTheArchivesCannotAnswerIsExplained(t *testing.T) {
 	t.Parallel()
 	p := newArchiveUser(t)
 	info := filepath.Join(p.dir, "foo.buildinfo")
-	if err := os.WriteFile(info, []byte("Source: foo\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.WriteFile(info, []byte("Source: foo\n"), 0o600))
 	for _, c := range []struct {
 		args   []string
 		status int

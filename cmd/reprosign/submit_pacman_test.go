@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/source/archive/pacman/pacmantest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // pacmanUser is a publisher whose suite has an archive for pacman.
@@ -49,9 +50,7 @@ func (p *pacmanUser) publish(t *testing.T, version string) {
 	for name, text := range map[string]string{
 		"PKGBUILD": pkgbuild, ".SRCINFO": "pkgbase = sesame\n\tpkgver = " + version + "\n\tpkgrel = 1\n\tarch = x86_64\n\npkgname = sesame\n", "keyring": string(r.Keyring),
 	} {
-		if err := os.WriteFile(filepath.Join(p.dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.WriteFile(filepath.Join(p.dir, name), []byte(text), 0o600))
 	}
 	tar := exec.CommandContext(t.Context(), "tar", "-czf", "sesame-"+version+"-1.tar.gz", "--transform=s,^,sesame/,", "PKGBUILD", ".SRCINFO")
 	tar.Dir = p.dir

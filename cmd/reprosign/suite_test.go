@@ -16,6 +16,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/reprosign/reprosign/internal/keys/sealed/sealedtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/nethsm"
 	"github.com/reprosign/reprosign/signer/nethsm/nethsmtest"
 )
@@ -31,9 +32,7 @@ func oldSecretKey(t *testing.T) ([]byte, string) {
 	if err == nil {
 		err = e.SerializePrivateWithoutSigning(&out, nil)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return out.Bytes(), fmt.Sprintf("%X", e.PrimaryKey.Fingerprint)
 }
 
@@ -48,9 +47,7 @@ func TestSuitesAndIndexesAreAdded(t *testing.T) {
 		server := httptest.NewTLSServer(device)
 		t.Cleanup(server.Close)
 		trust, err := nethsm.Identify(t.Context(), server.URL)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		// The script command "counts ID=N…" fails unless the device has these keys with so many signatures.
 		counts := func(ts *testscript.TestScript, _ bool, want []string) {
 			var got []string

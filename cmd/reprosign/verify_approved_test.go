@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/source/gitsource/gitsourcetest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // writeApproved writes what reprosign sign leaves of an image and of the tag of a commit, a release,
@@ -43,9 +44,7 @@ func writeApproved(t *testing.T, dir, commit string) {
 	} {
 		err = errors.Join(err, os.WriteFile(filepath.Join(dir, name), data, 0o600))
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 }
 
 func TestApprovedEvidence(t *testing.T) {
@@ -72,9 +71,7 @@ func TestAnInterruptEndsTheReadingOfALargeImage(t *testing.T) {
 	dir := t.TempDir()
 	writeApproved(t, dir, strings.Repeat("a1", 20))
 	image := filepath.Join(dir, evidencetest.ImageName)
-	if err := os.Truncate(image, 1<<30); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.Truncate(image, 1<<30))
 	ctx, interrupt := context.WithCancel(t.Context())
 	interrupt()
 	var told strings.Builder

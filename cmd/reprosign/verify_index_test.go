@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestVerifyTellsHowMuchOfAnIndexWasReproduced(t *testing.T) {
@@ -22,9 +23,7 @@ func TestVerifyTellsHowMuchOfAnIndexWasReproduced(t *testing.T) {
 		if err == nil {
 			err = os.WriteFile(filepath.Join(dir, name), data, 0o600)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 	}
 	for suffix, o := range map[string]evidencetest.Options{
 		"apt":    {Index: policy.IndexApt, Change: func(p *policy.Policy) { p.Suites[0].Certificates[1].Shared = true }},

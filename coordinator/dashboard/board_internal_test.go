@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // largeBodies is a reader of a log with large statements.
@@ -19,9 +20,7 @@ func (largeBodies) Body(context.Context, attest.Digest) ([]byte, error) {
 func TestLargeFilesInMemoryAreBounded(t *testing.T) {
 	t.Parallel()
 	b, err := New(Config{Reader: largeBodies{}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	want := func(status int) {
 		t.Helper()
 		w := httptest.NewRecorder()

@@ -74,9 +74,7 @@ func TestReleaseGoesThroughTheWholeCycle(t *testing.T) {
 		if len(jobs) != 1 || jobs[0].Certificate != certificate || len(jobs[0].Missing) != 2 {
 			t.Fatalf("job %d: %+v, want one of certificate %s", i, jobs, certificate)
 		}
-		if err := attest.CheckStates(jobs[0].Artifacts, jobs[0].States); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, attest.CheckStates(jobs[0].Artifacts, jobs[0].States))
 		parts, err := w.writer.Parts(t.Context(), r.ID)
 		testkit.Check(t, err)
 		if len(parts.Votes) != 3 || len(parts.Signatures) != 2*i {

@@ -13,13 +13,12 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func write(t *testing.T, path string, data []byte) {
 	t.Helper()
-	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, data, 0o644)); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, data, 0o644)))
 }
 
 // databaseFor returns a database with one package.
@@ -30,9 +29,7 @@ func databaseFor(t *testing.T, architecture string) []byte {
 	w := tar.NewWriter(&b)
 	err := w.WriteHeader(&tar.Header{Name: "a-1-1/desc", Size: int64(len(desc))})
 	_, written := w.Write([]byte(desc))
-	if err := errors.Join(err, written, w.Close()); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, errors.Join(err, written, w.Close()))
 	return b.Bytes()
 }
 
@@ -54,9 +51,7 @@ func clientWith(w *evidencetest.World, format policy.IndexFormat, indexes string
 func chosen(t *testing.T, c *Client, path string, n IndexName) string {
 	t.Helper()
 	x, err := ReadIndex(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	target, err := c.ChooseIndex(x, n)
 	if err != nil {
 		return fmt.Sprintf("status %d: %v; %s", failure.StatusOf(err), err, strings.Join(failure.Advice(err), "; "))
@@ -107,9 +102,7 @@ func TestADatabaseIsTiedToItsIndexByNameAndArchitecture(t *testing.T) {
 	t.Parallel()
 	w := evidencetest.New(t, evidencetest.Options{Index: policy.IndexPacman})
 	signedAsMain, err := w.NewIndex().Sign(t).Bundle(t).Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	const both = "stable/arm/core/aarch64 stable/main/core/x86_64"
 	for _, c := range []struct {
 		indexes, file, architecture, evidence string
@@ -148,13 +141,9 @@ func TestTheScriptOfEarlierVersionsCanMakeItsOwnLink(t *testing.T) {
 	for dir, want := range map[string]int{"repository": 2, ".core/AbCd1234": 1} {
 		path := filepath.Join(t.TempDir(), dir, "core.db.tar")
 		write(t, path, databaseFor(t, "any"))
-		if err := os.Symlink("core.db.tar", strings.TrimSuffix(path, ".tar")); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.Symlink("core.db.tar", strings.TrimSuffix(path, ".tar")))
 		x, err := ReadIndex(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		if got := x.paths(packagesKind); len(got) != want {
 			t.Errorf("in %s, signatures are written for %q", dir, got)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/pure/indexfile"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestEvidenceForAnotherFormatGivesNoSignatures(t *testing.T) {
@@ -19,9 +20,7 @@ func TestEvidenceForAnotherFormatGivesNoSignatures(t *testing.T) {
 	w := evidencetest.New(t, evidencetest.Options{Index: policy.IndexApt})
 	signed := w.NewIndex().Sign(t)
 	data, err := signed.Bundle(t).Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	for _, format := range indexformat.All() {
 		q := &indexRequest{
 			Client: &Client{Trust: evidence.Trust{Policy: w.Envelope}}, as: nameOf(signed.Request),
@@ -43,9 +42,7 @@ func TestAFilesDatabaseOfAnotherFormatIsUnreadable(t *testing.T) {
 	write(t, filepath.Join(dir, "core.db"), databaseFor(t, "any"))
 	write(t, filepath.Join(dir, "core.files"), []byte("Suite: stable\nDate: Fri, 02 Jan 2026 03:04:05 UTC\n"))
 	x, err := ReadIndex(filepath.Join(dir, "core.db"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if files, err := x.filesBeside(); err != nil || files.index != nil || !strings.Contains(fmt.Sprint(files.unreadable), "not a database") {
 		t.Errorf("got %+v, %v", files, err)
 	}

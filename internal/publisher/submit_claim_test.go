@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/source/archive/apt/apttest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
@@ -20,26 +21,18 @@ func TestClaimIsTheSetThatRebuildersFind(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	program, err := os.ReadFile("/proc/self/exe")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	var files []string
 	for name, data := range map[string][]byte{
 		"b-program": program, "a.txt": []byte("text\n"), "c.deb": []byte("!<arch>\nnot a package"), "empty": nil,
 	} {
 		files = append(files, filepath.Join(dir, name))
-		if err := os.WriteFile(files[len(files)-1], data, 0o644); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.WriteFile(files[len(files)-1], data, 0o644))
 	}
 	claimed, err := claimedSet(files, attest.Request{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	built, _, err := backend.Collect(dir, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if diff := cmp.Diff(built, claimed); diff != "" {
 		t.Errorf("rebuilders' set and claim (-built +claimed):\n%s", diff)
 	}
@@ -52,13 +45,9 @@ func TestClaimedFilesAreFoundByPatternsAndAsAptNamesThem(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	_, deb := apttest.New(t, "trixie").Add(t, apttest.Package{Name: "sesame", Version: "1:2.3-1", Architecture: "all"})
-	if err := os.WriteFile(filepath.Join(dir, "sesame_1%3a2.3-1_all.deb"), deb, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.WriteFile(filepath.Join(dir, "sesame_1%3a2.3-1_all.deb"), deb, 0o600))
 	files, err := claimedPaths([]string{filepath.Join(dir, "*.deb")})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	claimed, err := claimedSet(files, attest.Request{Source: "sesame", Version: "1:2.3-1", Architecture: "amd64"})
 	if err != nil || len(claimed) != 1 || claimed[0].Name != "sesame_2.3-1_all.deb" {
 		t.Errorf("got %v, %v", claimed, err)
@@ -70,9 +59,7 @@ func TestFilesOfOneNameAreNoClaim(t *testing.T) {
 	var files []string
 	for range 2 {
 		files = append(files, filepath.Join(t.TempDir(), "hello.deb"))
-		if err := os.WriteFile(files[len(files)-1], []byte("x"), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.WriteFile(files[len(files)-1], []byte("x"), 0o644))
 	}
 	if _, err := claimedSet(files, attest.Request{}); err == nil {
 		t.Error("two files of one name were accepted")
@@ -88,9 +75,7 @@ func TestSaltHidesEveryClaimOnItsOwn(t *testing.T) {
 		r := request
 		change(&r)
 		s, err := saltOf(key, r, set)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		return s
 	}
 	same := func(*attest.Request) {}
@@ -125,9 +110,7 @@ func TestOnlyAWholeSetIsClaimedToBeAllThatIsBuilt(t *testing.T) {
 	for _, partial := range []bool{false, true} {
 		given := attest.Artifacts{b, a}
 		claim, err := claimOf(key, attest.Request{}, given, partial)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		if !claim.Matches(claim.Digest()) || (claim.Files != nil) != partial {
 			t.Errorf("partial %v: claim %+v", partial, claim)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/source/archive/apt/apttest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestEvidenceCoversWhatWasAskedFor(t *testing.T) {
@@ -19,9 +20,7 @@ func TestEvidenceCoversWhatWasAskedFor(t *testing.T) {
 	w := evidencetest.New(t, evidencetest.Options{})
 	first, second := w.Release(t, 1), w.Release(t, 2)
 	report, err := evidence.Verify(second.Bundle(t), evidence.Trust{Policy: w.Envelope})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	other := attest.SHA256([]byte("other"))
 	for name, test := range map[string]struct {
 		target  query.Target
@@ -70,9 +69,7 @@ func TestWaitTakesNoFileThatSaysItIsSomethingElse(t *testing.T) {
 		write(t, filepath.Join(dir, a.Name), r.Files[i])
 	}
 	report, err := evidence.Verify(r.Bundle(t), evidence.Trust{Policy: r.World.Envelope})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	for i, covered := range []bool{true, false} {
 		err := covers(report, query.Target{File: filepath.Join(dir, r.Artifacts[i].Name)}, &bus.ReleaseStatus{Release: r.ID})
 		if covered && err != nil || !covered && !errors.Is(err, evidence.ErrNotVerified) {

@@ -28,6 +28,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive/pacman"
 	"github.com/reprosign/reprosign/internal/source/archive/pacman/pacmantest"
 	"github.com/reprosign/reprosign/internal/test/sandboxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
@@ -108,17 +109,11 @@ func newDistribution(t *testing.T) (*distribution, *roots.Root) {
 	d.Archive.URLs, d.Archive.Snapshots = []string{server.URL}, server.URL+"/"+pacmantest.ArchiveDir
 	d.pacman = archive.Config{Archives: []policy.Archive{d.Archive}, Keyring: d.KeyringFile(), Cache: sandboxtest.Dir(t)}
 	archives, err := pacman.Open(t.Context(), d.pacman)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	list, err := archives.Environment(t.Context(), "x86_64", installed, time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	data, err := list.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	d.box = newSite(t).box
 	if d.store, err = roots.Open(t.Context(), roots.Config{Dir: sandboxtest.Dir(t), Sandbox: d.box}); err != nil {
 		t.Fatal(err)
@@ -137,16 +132,12 @@ func newDistribution(t *testing.T) (*distribution, *roots.Root) {
 func (d *distribution) publish(t *testing.T, root *roots.Root, dir string) {
 	t.Helper()
 	slot, err := d.box.Acquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	defer slot.Close()
 	var mounts []sandbox.Mount
 	for _, inside := range []string{"/build", "/startdir", "/pkgdest", "/srcpkgdest", "/logdest"} {
 		host, err := slot.Dir(filepath.Base(inside), sandbox.BuildWrites)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		mounts = append(mounts, sandbox.Mount{Host: host, Inside: inside, Writable: true})
 	}
 	mounts = append(mounts, sandbox.Mount{Host: dir, Inside: "/packaging"}, sandbox.Mount{Host: mounts[1].Host, Inside: "/srcdest", Writable: true})
@@ -170,9 +161,7 @@ func (d *distribution) publish(t *testing.T, root *roots.Root, dir string) {
 		d.Retire(to, time.Unix(1_700_000_000, 0))
 	}
 	system, err := os.ReadFile("/etc/makepkg.conf")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	d.List(d.Devtools("1:1.0-1", string(system), "RUSTFLAGS=-g"))
 	copyFile(t, mounts[2].Host+"/.SRCINFO", filepath.Join(dir, ".SRCINFO"))
 }
@@ -183,9 +172,7 @@ func copyFile(t *testing.T, from, to string) {
 	if err == nil {
 		err = os.WriteFile(to, data, 0o644)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 }
 
 // sesame writes a PKGBUILD with all that belongs to it, and returns its directory.
@@ -200,22 +187,16 @@ func sesame(t *testing.T) string {
 	if err == nil {
 		_, err = io.WriteString(archive, text)
 	}
-	if err := errors.Join(err, archive.Close(), z.Close()); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, errors.Join(err, archive.Close(), z.Close()))
 	const open = "#!/bin/sh\necho open\n"
 	for name, content := range map[string]string{
 		"PKGBUILD":          fmt.Sprintf(sesamePKGBUILD, attest.SHA256(source.Bytes()), attest.SHA256([]byte(open))),
 		"sesame-2.3.tar.gz": source.String(), "open.sh": open, "sesame.install": "post_install() {\n  true\n}\n",
 		"_sesame": "#compdef sesame\n", "makepkg.conf": "exit 1\n",
 	} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o644))
 	}
-	if err := os.Chmod(filepath.Join(dir, "open.sh"), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.Chmod(filepath.Join(dir, "open.sh"), 0o755))
 	bundle := exec.CommandContext(t.Context(), "/bin/sh", "-c", `set -e
 git init -q && git config user.name A && git config user.email a@example.org
 echo manual >text && git add text && git commit -q -m Begin && git tag v2 && git bundle create -q "$1" --all`, "sh", filepath.Join(dir, "manual.git.bundle"))
@@ -232,17 +213,11 @@ func TestE2EAPublishedPackageOfArchLinuxIsRebuiltFromItsBuildInfo(t *testing.T) 
 	d.publish(t, root, dir)
 	d.pacman.Packaging = dir
 	archives, err := pacman.Open(t.Context(), d.pacman)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	plans, err := archives.Plan(t.Context(), archive.Target{Name: "sesame-doc", Version: "1:2.3-1"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	plan, err := archives.Next(t.Context(), plans[0].Try) // its tests change a file
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	for i, s := range plan.Recipe.Sources {
 		if len(s.URLs) > 0 { // the one that the PKGBUILD names by URL, which nobody serves
 			plan.Recipe.Sources[i].URLs = []string{"file://" + filepath.Join(dir, s.Name)}
@@ -259,9 +234,7 @@ func TestE2EAPublishedPackageOfArchLinuxIsRebuiltFromItsBuildInfo(t *testing.T) 
 	job := backend.Job{Source: plan.Source, Version: plan.Version, Architecture: plan.Architecture, Recipe: plan.Recipe, Archives: d.pacman.Archives}
 
 	slot, err := d.box.Acquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	defer slot.Close()
 	var log bytes.Buffer
 	keep := t.TempDir()

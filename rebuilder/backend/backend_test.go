@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/test/sandboxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -37,9 +38,7 @@ func newSite(t *testing.T) *site {
 func (s *site) run(b backend.Backend, job backend.Job) backend.Report {
 	s.t.Helper()
 	slot, err := s.box.Acquire(s.t.Context())
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	testkit.Check(s.t, err)
 	defer func() {
 		if err := slot.Close(); err != nil {
 			s.t.Error(err)
@@ -116,8 +115,6 @@ func wantContradiction(t *testing.T, err error, requested string) {
 func sourceFile(t *testing.T, dir, name string, content []byte) attest.Source {
 	t.Helper()
 	file := filepath.Join(dir, name)
-	if err := os.WriteFile(file, content, 0o644); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.WriteFile(file, content, 0o644))
 	return attest.Source{Name: name, SHA256: attest.SHA256(content), Size: int64(len(content)), URLs: []string{"file://" + file}}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
@@ -51,9 +52,7 @@ func TestE2EReadingPackagesEndsWithTheTimeOfTheBuild(t *testing.T) {
 	dir := filepath.Dir(strings.TrimPrefix(s.job.Recipe.Sources[0].URLs[0], "file://"))
 	s.job.Recipe.Sources = []attest.Source{sourceFile(t, dir, "bomb", bomb(t))}
 	slot, err := s.box.Acquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	ctx, cancel := context.WithTimeoutCause(t.Context(), time.Second, errors.New("the deadline is near"))
 	defer cancel()
 	report := backend.Run(ctx, s.backend, s.job, slot, backend.Options{Log: &s.log, Keep: t.TempDir()})

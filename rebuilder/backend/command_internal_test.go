@@ -9,13 +9,12 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestAnInstalledCommandRunsWhileOtherProcessesStart(t *testing.T) {
 	program, err := os.ReadFile("/bin/true")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	dir := t.TempDir()
 	var slots sync.WaitGroup
 	for slot := range 8 {

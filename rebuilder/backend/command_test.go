@@ -32,9 +32,7 @@ func newShell(t *testing.T, script string) *shell {
 	dir := sandboxtest.Dir(t)
 	content := []byte("#!/bin/sh\nset -e\n" + script)
 	exe := filepath.Join(dir, "build-it")
-	if err := os.WriteFile(exe, content, 0o755); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.WriteFile(exe, content, 0o755))
 	digest := attest.SHA256(content)
 	return &shell{
 		site:    newSite(t),
@@ -64,9 +62,7 @@ echo why > "$REPROSIGN_EVIDENCE/note"`)
 	got := map[string]string{}
 	for _, a := range report.Artifacts {
 		content, err := os.ReadFile(filepath.Join(s.keep, a.Name))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		got[a.Name] = string(content)
 	}
 	want := map[string]string{
@@ -212,9 +208,7 @@ func TestAnExecutableThatChangedIsNeverRun(t *testing.T) {
 	s := newShell(t, "echo x > $REPROSIGN_OUT/x")
 	s.built(s.backend, s.job)
 	exe := filepath.Join(filepath.Dir(strings.TrimPrefix(s.job.Recipe.Sources[0].URLs[0], "file://")), "build-it")
-	if err := os.WriteFile(exe, []byte("#!/bin/sh\necho evil > $REPROSIGN_OUT/x\n"), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.WriteFile(exe, []byte("#!/bin/sh\necho evil > $REPROSIGN_OUT/x\n"), 0o755))
 	wantOutcome(t, s.run(s.backend, s.job), attest.InfraError, "not the pinned")
 	if s.log.Len() != 0 {
 		t.Errorf("something ran: %s", s.log.String())
@@ -268,9 +262,7 @@ func TestAnOutageOfAGrantedNetworkIsAFailedDownload(t *testing.T) {
 		s := newShell(t, `echo "`+said+`"; exit 6`)
 		dir := filepath.Dir(strings.TrimPrefix(s.job.Recipe.Sources[0].URLs[0], "file://"))
 		exe := backend.Executable{Path: filepath.Join(dir, "build-it"), Network: true}
-		if err := exe.SHA256.UnmarshalText([]byte(s.job.Recipe.Parameters["sha256"])); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, exe.SHA256.UnmarshalText([]byte(s.job.Recipe.Parameters["sha256"])))
 		report := s.run(backend.Command(backend.Fetcher{FileRoots: []string{dir}}, map[string]backend.Executable{"shell": exe}), s.job)
 		wantCause(t, report, cause, "")
 		if cause == attest.CauseDownload {

@@ -73,9 +73,7 @@ func TestE2EADebianBuildOnAFullDiskIsTheMachinesFault(t *testing.T) {
 	t.Parallel()
 	testkit.Require(t, testkit.Mount)
 	work := sandboxtest.Dir(t)
-	if err := unix.Mount("tmpfs", work, "tmpfs", 0, "size=4m,mode=711"); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, unix.Mount("tmpfs", work, "tmpfs", 0, "size=4m,mode=711"))
 	t.Cleanup(func() { _ = unix.Unmount(work, unix.MNT_DETACH) })
 	box := sandboxtest.Open(t, sandboxtest.Config(work))
 	b, job := debianSource(t, "build binary clean:\n\thead -c 9000000 /dev/zero > big || { rm big; exit 1; }\n")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/test/sandboxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
@@ -27,12 +28,8 @@ func debianSource(t *testing.T, rules string, fields ...string) (backend.Backend
 		"content":              "tiny\n",
 	} {
 		file := filepath.Join(tree, name)
-		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(file, []byte(content), 0o755); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.MkdirAll(filepath.Dir(file), 0o755))
+		testkit.Check(t, os.WriteFile(file, []byte(content), 0o755))
 	}
 	cmd := exec.CommandContext(t.Context(), "dpkg-source", "-b", tree)
 	cmd.Dir = dir
@@ -42,9 +39,7 @@ func debianSource(t *testing.T, rules string, fields ...string) (backend.Backend
 	job := backend.Job{Source: "tiny", Version: "1.0", Architecture: "all", Recipe: attest.Recipe{Backend: "debian", Parameters: map[string]string{}}}
 	for _, name := range []string{"tiny_1.0.dsc", "tiny_1.0.tar.xz"} {
 		content, err := os.ReadFile(filepath.Join(dir, name))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		job.Recipe.Sources = append(job.Recipe.Sources, sourceFile(t, dir, name, content))
 	}
 	return backend.Debian(backend.Fetcher{FileRoots: []string{dir}}), job

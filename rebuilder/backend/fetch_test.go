@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/fetch/fetchtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
@@ -94,9 +95,7 @@ func TestAFileURLReachesOnlyRegularFilesBelowTheRoots(t *testing.T) {
 	content := []byte("a source")
 	source := sourceFile(t, root, "inside", content)
 	sourceFile(t, outside, "secret", content)
-	if err := errors.Join(os.Symlink(outside+"/secret", root+"/link"), syscall.Mkfifo(root+"/pipe", 0o600)); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, errors.Join(os.Symlink(outside+"/secret", root+"/link"), syscall.Mkfifo(root+"/pipe", 0o600)))
 	for path, want := range map[string]attest.Outcome{
 		root + "/inside": attest.Built, outside + "/secret": attest.FetchFailed, root + "/link": attest.FetchFailed, root + "/pipe": attest.FetchFailed,
 		root + "/../" + filepath.Base(outside) + "/secret": attest.FetchFailed,

@@ -19,29 +19,24 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/gitsource/gitsourcetest"
 	"github.com/reprosign/reprosign/internal/source/project"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // members lists a compressed tar archive.
 func members(t *testing.T, path string) []*tar.Header {
 	t.Helper()
 	f, err := os.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	defer f.Close()
 	z, err := gzip.NewReader(f)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	var all []*tar.Header
 	for r := tar.NewReader(z); ; {
 		h, err := r.Next()
 		if errors.Is(err, io.EOF) {
 			return all
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		all = append(all, h)
 	}
 }
@@ -75,9 +70,7 @@ func TestE2EATagMustBeSignedByAKeyOfThePolicy(t *testing.T) {
 	t.Parallel()
 	maintainer, stranger := gitsourcetest.NewSSHKey(t), gitsourcetest.NewSSHKey(t)
 	keys, err := gitsource.ReadKeys(maintainer.Public)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	r := gitsourcetest.New(t, map[string]string{"README": ""})
 	r.SignTag("v1", maintainer)
 	r.SignTag("v2", stranger)

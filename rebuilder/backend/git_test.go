@@ -19,6 +19,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/gitsource/gitsourcetest"
 	"github.com/reprosign/reprosign/internal/source/project"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
@@ -32,15 +33,11 @@ func planOf(t *testing.T, r *gitsourcetest.Repository, tag string, o project.Opt
 	t.Helper()
 	dir := t.TempDir()
 	src, err := gitsource.Fetch(t.Context(), gitsource.Target{Dir: r.Dir, Tag: tag}, dir, gitsource.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	defer src.Close()
 	o.Architecture = runtime.GOARCH
 	plan, err := project.NewPlan(t.Context(), src, o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return tagged{plan, dir}
 }
 

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/test/sandboxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
@@ -25,18 +26,14 @@ func (s *site) warmCache(targets ...string) string {
 	cache := sandboxtest.Dir(s.t)
 	s.prepare = func(slot *sandbox.Slot) {
 		dir, err := slot.SharedDir(cache)
-		if err != nil {
-			s.t.Fatal(err)
-		}
+		testkit.Check(s.t, err)
 		for _, file := range files {
 			to := filepath.Join(dir, filepath.Base(filepath.Dir(file)), filepath.Base(file))
 			if _, err := os.Stat(to); err == nil {
 				continue
 			}
 			content, err := os.ReadFile(file)
-			if err := errors.Join(err, os.MkdirAll(filepath.Dir(to), 0o755), slot.Give(filepath.Dir(to)), os.WriteFile(to, content, 0o644), slot.Give(to)); err != nil {
-				s.t.Fatal(err)
-			}
+			testkit.Check(s.t, errors.Join(err, os.MkdirAll(filepath.Dir(to), 0o755), slot.Give(filepath.Dir(to)), os.WriteFile(to, content, 0o644), slot.Give(to)))
 		}
 	}
 	return cache

@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/test/sandboxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
@@ -36,34 +37,22 @@ func (p proxy) add(mod, version string, files map[string]string) (content []byte
 			continue
 		}
 		w, err := z.Create(mod + "@" + version + "/" + name)
-		if err != nil {
-			p.t.Fatal(err)
-		}
+		testkit.Check(p.t, err)
 		if _, err := w.Write([]byte(files[name])); err != nil {
 			p.t.Fatal(err)
 		}
 	}
-	if err := z.Close(); err != nil {
-		p.t.Fatal(err)
-	}
+	testkit.Check(p.t, z.Close())
 	at := filepath.Join(p.dir, mod, "@v")
-	if err := os.MkdirAll(at, 0o755); err != nil {
-		p.t.Fatal(err)
-	}
+	testkit.Check(p.t, os.MkdirAll(at, 0o755))
 	for ext, content := range map[string]string{
 		".zip": buf.String(), ".mod": files["go.mod"], ".info": fmt.Sprintf(`{"Version":%q,"Time":"2024-01-01T00:00:00Z"}`, version),
 	} {
-		if err := os.WriteFile(filepath.Join(at, version+ext), []byte(content), 0o644); err != nil {
-			p.t.Fatal(err)
-		}
+		testkit.Check(p.t, os.WriteFile(filepath.Join(at, version+ext), []byte(content), 0o644))
 	}
-	if err := os.WriteFile(filepath.Join(at, "list"), []byte(version+"\n"), 0o644); err != nil {
-		p.t.Fatal(err)
-	}
+	testkit.Check(p.t, os.WriteFile(filepath.Join(at, "list"), []byte(version+"\n"), 0o644))
 	sum, err := dirhash.HashZip(filepath.Join(at, version+".zip"), dirhash.Hash1)
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	testkit.Check(p.t, err)
 	return buf.Bytes(), sum
 }
 
@@ -97,9 +86,7 @@ func golangJob(t *testing.T, depSum func(right string) string) (backend.GolangCo
 func goCommand(t *testing.T) string {
 	t.Helper()
 	exe, err := exec.LookPath("go")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return exe
 }
 

@@ -29,9 +29,7 @@ func buildInImage(t *testing.T, store *roots.Store, image, command string) (repo
 	t.Helper()
 	g := hello(t, map[string]string{project.FileName: "image: " + image + "\noutputs: [hello.txt]\ncommand: |\n  " + command})
 	slot, err := sandboxtest.Shared(t).Acquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	defer slot.Close()
 	var log strings.Builder
 	keep := t.TempDir()

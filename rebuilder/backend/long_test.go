@@ -20,6 +20,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/test/sandboxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
@@ -38,13 +39,9 @@ func TestLongDistroInfoDataEqualsTheArchives(t *testing.T) {
 			continue
 		}
 		digest, err := attest.ParseDigest(strings.TrimPrefix(f[3], "SHA256:"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		size, err := strconv.ParseInt(f[2], 10, 64)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		job.Recipe.Sources = append(job.Recipe.Sources, attest.Source{Name: f[1], SHA256: digest, Size: size, URLs: []string{strings.Trim(f[0], "'")}})
 	}
 	show := apt("apt-cache", "show", "--no-all-versions", name)
@@ -66,15 +63,11 @@ func privateAPT(t *testing.T) func(name string, args ...string) string {
 	t.Helper()
 	dir := t.TempDir()
 	for _, sub := range []string{"lists/partial", "cache/archives/partial"} {
-		if err := os.MkdirAll(filepath.Join(dir, sub), 0o755); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.MkdirAll(filepath.Join(dir, sub), 0o755))
 	}
 	// The host's own mirrors and suites, with their sources. Only the answers of the archive are private.
 	targets, err := exec.CommandContext(t.Context(), "apt-get", "indextargets", "--format", "$(SITE) $(RELEASE)", "Created-By: Packages", "Component: main").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	var list strings.Builder
 	for line := range strings.Lines(string(targets)) {
 		for _, kind := range []string{"deb", "deb-src"} {
@@ -84,9 +77,7 @@ func privateAPT(t *testing.T) func(name string, args ...string) string {
 	conf := fmt.Sprintf("Dir::State::lists %q;\nDir::State::status \"/dev/null\";\nDir::Cache %q;\nDir::Etc::sourcelist %q;\nDir::Etc::sourceparts \"-\";\nAPT::Sandbox::User \"root\";\n",
 		filepath.Join(dir, "lists"), filepath.Join(dir, "cache"), filepath.Join(dir, "sources.list"))
 	for name, content := range map[string]string{"sources.list": list.String(), "apt.conf": conf} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o644))
 	}
 	apt := func(name string, args ...string) string {
 		cmd := exec.CommandContext(t.Context(), name, args...)
@@ -133,9 +124,7 @@ func TestLongAWrappedGoThatDropsTrimpathDiffers(t *testing.T) {
 	good := s.built(backend.Golang(cfg), job)
 	dir := sandboxtest.Dir(t)
 	wrapper := "#!/bin/bash\nfor a; do shift; [ \"$a\" = -trimpath ] || set -- \"$@\" \"$a\"; done\nexec " + cfg.Go + " \"$@\"\n"
-	if err := os.WriteFile(filepath.Join(dir, "go"), []byte(wrapper), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.WriteFile(filepath.Join(dir, "go"), []byte(wrapper), 0o755))
 	cfg.Go = filepath.Join(dir, "go")
 	if faulty := s.built(backend.Golang(cfg), job); cmp.Diff(good.Artifacts, faulty.Artifacts) == "" {
 		t.Error("dropping -trimpath changed nothing")
@@ -145,22 +134,16 @@ func TestLongAWrappedGoThatDropsTrimpathDiffers(t *testing.T) {
 func goEnv(t *testing.T, name string) string {
 	t.Helper()
 	out, err := exec.CommandContext(t.Context(), goCommand(t), "env", name).Output()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return strings.TrimSpace(string(out))
 }
 
 func remoteDigest(t *testing.T, url string) (attest.Digest, int64) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, http.NoBody)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	resp, err := new(http.Client).Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	defer resp.Body.Close()
 	h := sha256.New()
 	n, err := io.Copy(h, resp.Body)

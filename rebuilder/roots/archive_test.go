@@ -27,6 +27,7 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/test/sandboxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -120,20 +121,14 @@ type content map[string]string
 func newArchive(t *testing.T, packages map[string]content, packed ...string) *archive {
 	t.Helper()
 	basic, err := system()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	debs, a := t.TempDir(), &archive{dir: t.TempDir(), date: time.Now(), indexes: map[attest.Digest][]byte{}}
 	r, err := repository.Open(a.dir, policy.IndexApt, "trixie")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	defer r.Close()
 	add := func(err error, deb string) {
 		t.Helper()
-		if err := errors.Join(err, r.Add(deb)); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, errors.Join(err, r.Add(deb)))
 	}
 	add(nil, filepath.Join(basic, "base_1.0_all.deb"))
 	for _, deb := range packed {
@@ -147,33 +142,21 @@ func newArchive(t *testing.T, packages map[string]content, packed ...string) *ar
 				continue
 			}
 			file := filepath.Join(debs, name, path)
-			if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(text), 0o755)); err != nil {
-				t.Fatal(err)
-			}
+			testkit.Check(t, errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(text), 0o755)))
 		}
 		add(packDeb(debs, name, "1.0", fields), filepath.Join(debs, name+"_1.0_all.deb"))
 	}
 	key := ed25519.NewKeyFromSeed(bytes.Repeat([]byte{7}, ed25519.SeedSize))
 	certificate, err := openpgp.Certify(openpgp.NewCertificate{UserID: "Archive <archive@example.org>", Created: time.Unix(1_700_000_000, 0)}, key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	index, err := r.Write(a.date, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	text, err := os.ReadFile(index)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	signature, err := openpgp.SignText(certificate, key, text, openpgp.Options{Created: time.Now().Truncate(time.Second)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	message, err := openpgp.EncodeCleartext(text, signature)
-	if err := errors.Join(err, r.Publish()); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, errors.Join(err, r.Publish()))
 	a.list = buildenv.List{Architecture: "amd64", Format: policy.IndexApt, Keyring: certificate.Binary(), Indexes: []buildenv.Index{{Archive: "trixie", Release: a.index(message)}}}
 	a.read(t, text)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
@@ -199,13 +182,9 @@ func (a *archive) read(t *testing.T, release []byte) {
 	t.Helper()
 	const name = "main/binary-all/Packages"
 	parsed, err := repoindex.ParseRelease(release)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	packages, err := os.ReadFile(filepath.Join(a.dir, "dists/trixie", name))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	a.list.Indexes[0].Lists = []buildenv.PackageList{{Name: name, File: a.index(packages)}}
 	at := slices.IndexFunc(parsed.Files, func(f repoindex.File) bool { return f.Name == name })
 	err = repoindex.ReadList(parsed.Files[at], bytes.NewReader(packages), func(e repoindex.Entry) error {
@@ -214,9 +193,7 @@ func (a *archive) read(t *testing.T, release []byte) {
 		})
 		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	slices.SortFunc(a.list.Packages, func(a, b buildenv.Package) int { return strings.Compare(a.Name, b.Name) })
 }
 
@@ -256,9 +233,7 @@ func (a *archive) config(t *testing.T, box *sandbox.Sandbox) roots.Config {
 func openStore(t *testing.T, c roots.Config) *roots.Store {
 	t.Helper()
 	s, err := roots.Open(t.Context(), c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	t.Cleanup(func() { _ = s.Close() })
 	return s
 }
@@ -267,9 +242,7 @@ func openStore(t *testing.T, c roots.Config) *roots.Store {
 func namesIn(t *testing.T, dir ...string) (names []string) {
 	t.Helper()
 	entries, err := os.ReadDir(filepath.Join(dir...))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	for _, e := range entries {
 		names = append(names, e.Name())
 	}

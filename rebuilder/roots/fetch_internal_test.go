@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/fetch/fetchtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestOnlyTheListedPackageIsStoredWhateverMirrorsDo(t *testing.T) {
@@ -22,9 +23,7 @@ func TestOnlyTheListedPackageIsStoredWhateverMirrorsDo(t *testing.T) {
 	fetchtest.Run(t, fstest.MapFS{name: {Data: content}}, name, func(t *testing.T, client *http.Client, mirrors []string) error {
 		t.Helper()
 		s, err := Open(t.Context(), Config{Dir: t.TempDir(), Client: client})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		defer s.Close()
 		err = s.downloadAll(t.Context(), list, []policy.Archive{{Name: "stable", URLs: mirrors}})
 		got, _ := os.ReadFile(s.files.path(file.SHA256))

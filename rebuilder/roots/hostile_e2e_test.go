@@ -16,6 +16,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/test/sandboxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 )
 
@@ -32,9 +33,7 @@ func rawDeb(t *testing.T, fields string, files ...*tar.Header) string {
 			err = errors.Join(err, w.WriteHeader(h))
 		}
 		_, unwritten := io.WriteString(w, text)
-		if err := errors.Join(err, unwritten, w.Close()); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, errors.Join(err, unwritten, w.Close()))
 		return out.String()
 	}
 	deb := []byte("!<arch>\n")
@@ -46,9 +45,7 @@ func rawDeb(t *testing.T, fields string, files ...*tar.Header) string {
 		deb = fmt.Appendf(deb, "%-16s%-12d%-6d%-6d%-8d%-10d`\n%s", member[0], 0, 0, 0, 644, len(member[1]), member[1])
 	}
 	name := filepath.Join(t.TempDir(), "attack_1.0_all.deb")
-	if err := os.WriteFile(name, deb, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.WriteFile(name, deb, 0o600))
 	return name
 }
 
@@ -57,9 +54,7 @@ func TestE2ENoPackageReachesFilesOutsideItsRoot(t *testing.T) {
 	const essential = "Essential: yes\n"
 	box, host := newSandbox(t), sandboxtest.Dir(t)
 	key := filepath.Join(host, "key")
-	if err := errors.Join(os.Chmod(host, 0o777), os.WriteFile(key, []byte("secret"), 0o600)); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, errors.Join(os.Chmod(host, 0o777), os.WriteFile(key, []byte("secret"), 0o600)))
 	script := func(text string) map[string]content {
 		return map[string]content{"attack": {"DEBIAN/postinst": "#!/bin/sh\n" + text}}
 	}

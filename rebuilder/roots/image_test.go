@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/source/image/imagetest"
 	"github.com/reprosign/reprosign/internal/test/sandboxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -58,9 +59,7 @@ func TestAnImageIsUnpackedOnceAndKeptUntilOthersDisplaceIt(t *testing.T) {
 	builds.Wait()
 	wantDownloads("two builds at once", 3)
 
-	if err := s.Close(); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, s.Close())
 	s = openStore(t, config)
 	buildInImage(t, box, s, first, "tool", "tool\n")
 	wantDownloads("after a restart", 0)

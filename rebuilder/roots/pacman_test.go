@@ -14,6 +14,7 @@ import (
 	sources "github.com/reprosign/reprosign/internal/source/archive"
 	"github.com/reprosign/reprosign/internal/source/archive/pacman"
 	"github.com/reprosign/reprosign/internal/source/archive/pacman/pacmantest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 )
 
@@ -24,13 +25,9 @@ func servePacman(t *testing.T, repository *pacmantest.Repository, installed []pa
 	t.Cleanup(server.Close)
 	repository.Archive.URLs = []string{server.URL}
 	reader, err := pacman.Open(t.Context(), sources.Config{Archives: []policy.Archive{repository.Archive}, Keyring: repository.KeyringFile(), Cache: t.TempDir()})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	list, err := reader.Environment(t.Context(), "x86_64", installed, time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	a := &archive{rules: repository.Archive, list: list}
 	a.encode(t)
 	return a

@@ -19,6 +19,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 )
 
@@ -55,9 +56,7 @@ func describe(t *testing.T, root string) (lines []string) {
 		lines = append(lines, fmt.Sprintln(name, info.Mode(), owner.Uid, owner.Gid, target, attest.SHA256(data)))
 		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return lines
 }
 
@@ -89,9 +88,7 @@ func TestE2EARootIsTheSameWhateverWasInstalledBefore(t *testing.T) {
 	}
 	for _, name := range namesIn(t, warm, "opt") {
 		ours, err := os.Stat(filepath.Join(warm, "opt", name))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		theirs, err := os.Stat(filepath.Join(untidy, "opt", name))
 		if shared := err == nil && os.SameFile(ours, theirs); shared != (name == "shared") {
 			t.Errorf("both root directories have the same file %s: %v", name, shared)
@@ -106,9 +103,7 @@ func TestE2EABaseStaysAsLongAsARootThatWasMadeFromIt(t *testing.T) {
 	config.Roots = 1
 	s := openStore(t, config)
 	installed(t, s, a.only(t, "build-essential", "debhelper"))
-	if err := s.Close(); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, s.Close())
 	if _, log := installed(t, openStore(t, config), a.only(t, "build-essential")); strings.Contains(log, "Setting up") {
 		t.Errorf("after a restart the bases were not used:\n%s", log)
 	}
@@ -164,9 +159,7 @@ func TestE2ETheListSaysWhetherUsrIsMerged(t *testing.T) {
 	} {
 		t.Run(test.name+" "+test.version, func(t *testing.T) {
 			dir := t.TempDir()
-			if err := errors.Join(os.MkdirAll(filepath.Join(dir, test.name, "lib32/library"), 0o755), packDeb(dir, test.name, test.version, "")); err != nil {
-				t.Fatal(err)
-			}
+			testkit.Check(t, errors.Join(os.MkdirAll(filepath.Join(dir, test.name, "lib32/library"), 0o755), packDeb(dir, test.name, test.version, "")))
 			a := newArchive(t, nil, filepath.Join(dir, test.name+"_"+test.version+"_all.deb"))
 			root, _ := installed(t, openStore(t, a.config(t, box)), a.wanted())
 			_, unmerged := os.Stat(filepath.Join(root, "usr/lib32/library"))

@@ -17,6 +17,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -39,9 +40,7 @@ func TestE2EPeersHaveWhatTheArchiveRemoved(t *testing.T) {
 	build(t, box, first, a, "true")
 	peer := httptest.NewServer(first)
 	defer peer.Close()
-	if err := os.RemoveAll(filepath.Join(a.dir, "pool")); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.RemoveAll(filepath.Join(a.dir, "pool")))
 	config := a.config(t, box)
 	config.Peers = []string{peer.URL}
 	build(t, box, openStore(t, config), a, "true")
@@ -52,9 +51,7 @@ func TestE2ESnapshotsHaveWhatTheArchiveRemoved(t *testing.T) {
 	a := newArchive(t, nil)
 	// The first snapshot that has the package was taken a day after its index.
 	snapshot := filepath.Join(a.dir, "old", a.date.Add(24*time.Hour).UTC().Format(buildenv.SnapshotForm))
-	if err := errors.Join(os.MkdirAll(snapshot, 0o755), os.Rename(filepath.Join(a.dir, "pool"), filepath.Join(snapshot, "pool"))); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, errors.Join(os.MkdirAll(snapshot, 0o755), os.Rename(filepath.Join(a.dir, "pool"), filepath.Join(snapshot, "pool"))))
 	box := newSandbox(t)
 	a.rules.Snapshots = a.rules.URLs[0] + "/other"
 	if err := refusal(t, a, a.config(t, box)); !errors.Is(err, roots.ErrFetch) || !strings.Contains(err.Error(), "and no snapshot") {
@@ -86,9 +83,7 @@ func sizeOfPackages(t *testing.T, config roots.Config) (size int64) {
 	t.Helper()
 	for _, name := range namesIn(t, config.Dir, "packages") {
 		info, err := os.Stat(filepath.Join(config.Dir, "packages", name))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		size += info.Size()
 	}
 	return size
@@ -103,13 +98,9 @@ func TestE2EPackagesStayAsLongAsTheirSuiteSays(t *testing.T) {
 	wanted.Keep = time.Hour
 	s := openStore(t, config)
 	root, err := s.Root(t.Context(), wanted, io.Discard)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	root.Release()
-	if err := s.Close(); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, s.Close())
 	want := namesIn(t, config.Dir, "packages")
 	config.Limit = sizeOfPackages(t, config)
 	build(t, box, openStore(t, config), later, "true")
@@ -126,9 +117,7 @@ func TestE2EWhatAPowerFailureCutOffIsNotUsed(t *testing.T) {
 	build(t, box, s, a, "true")
 	root := filepath.Join(config.Dir, "roots", attest.SHA256(a.data).String())
 	mark, err := os.ReadFile(root + ".vouched")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	mark = bytes.Replace(mark, []byte(`"boot":"`), []byte(`"boot":"another `), 1)
 	if err := errors.Join(
 		s.Close(), os.WriteFile(root+".vouched", mark, 0o600), sandbox.RemoveRoot(t.Context(), filepath.Join(root, "usr/tool")),
@@ -147,9 +136,7 @@ func TestE2EAListMustHaveWhatTheSourceRequiresAlsoIfItIsInstalled(t *testing.T) 
 	s, w := openStore(t, a.config(t, newSandbox(t))), a.wanted()
 	w.Packages = []string{"tool"}
 	root, err := s.Root(t.Context(), w, io.Discard)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	root.Release()
 	for cause, packages := range map[string][]string{"tool 1.0": {"library"}, "other": {"tool", "other"}} {
 		w.Packages = packages

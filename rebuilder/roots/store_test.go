@@ -31,9 +31,7 @@ func build(t *testing.T, box *sandbox.Sandbox, s *roots.Store, a *archive, scrip
 	}
 	defer root.Release()
 	slot, err := box.Acquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	defer slot.Close()
 	log.Reset()
 	result, err := slot.Run(t.Context(), sandbox.Spec{Root: root.Dir, Command: []string{"/bin/sh", "-c", script}, Log: &log})
@@ -57,9 +55,7 @@ func TestPackagesAreInstalledWithTheirScriptsAndThenKept(t *testing.T) {
 		t.Errorf("the first build prints %q, want %q", got, want)
 	}
 	downloads := a.served.Load()
-	if err := s.Close(); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, s.Close())
 	// Also after a restart, and when the archive has nothing of it any more.
 	testkit.Check(t, os.RemoveAll(a.dir))
 	s = openStore(t, config)
@@ -82,15 +78,11 @@ func TestListsAndPackagesThatAreNotAsTheyShouldBeAreRefused(t *testing.T) {
 		"index gone":          {nil, func(_ *testing.T, a *archive) { clear(a.indexes) }, roots.ErrFetch, "signed index"},
 		"package gone": {nil, func(t *testing.T, a *archive) {
 			t.Helper()
-			if err := os.Remove(filepath.Join(a.dir, a.list.Packages[0].Path)); err != nil {
-				t.Fatal(err)
-			}
+			testkit.Check(t, os.Remove(filepath.Join(a.dir, a.list.Packages[0].Path)))
 		}, roots.ErrFetch, "package base 1.0 all: no mirror has it"},
 		"package changed": {nil, func(t *testing.T, a *archive) {
 			t.Helper()
-			if err := os.WriteFile(filepath.Join(a.dir, a.list.Packages[0].Path), []byte("evil"), 0o644); err != nil {
-				t.Fatal(err)
-			}
+			testkit.Check(t, os.WriteFile(filepath.Join(a.dir, a.list.Packages[0].Path), []byte("evil"), 0o644))
 		}, roots.ErrFetch, "package base 1.0 all"},
 		"no basic system": {map[string]content{"tool": {"usr/bin/tool": ""}}, func(t *testing.T, a *archive) {
 			t.Helper()
@@ -112,9 +104,7 @@ func TestListsAndPackagesThatAreNotAsTheyShouldBeAreRefused(t *testing.T) {
 func TestAnAgentWithoutNamespacesSaysSoBeforeItDownloadsPackages(t *testing.T) {
 	t.Parallel()
 	box, err := sandbox.Open(t.Context(), sandbox.Config{WorkDir: t.TempDir(), Level: attest.IsolationNone, Insecure: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	a := newArchive(t, nil)
 	s := openStore(t, a.config(t, box))
 	if _, err := s.Root(t.Context(), a.wanted(), io.Discard); !errors.Is(err, sandbox.ErrNoRoots) || a.served.Load() > 0 {

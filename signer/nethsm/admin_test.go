@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/nethsm"
 	"github.com/reprosign/reprosign/signer/nethsm/nethsmtest"
@@ -21,9 +22,7 @@ func as(t testing.TB, c nethsm.Config, user, passphrase string) *nethsm.Admin {
 	t.Helper()
 	c.User, c.Passphrase = user, func() (string, error) { return passphrase, nil }
 	admin, err := nethsm.OpenAdmin(c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	t.Cleanup(func() { admin.Close() })
 	return admin
 }
@@ -35,9 +34,7 @@ func TestADeviceFromTheFactoryIsSetUpForSigning(t *testing.T) {
 	ctx := t.Context()
 	check := func(err error) {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 	}
 
 	admin := as(t, c, "admin", root)
@@ -140,9 +137,7 @@ func TestAWrongUnlockPassphraseThrottlesTheRightOne(t *testing.T) {
 	s := softHSM(t, frozen())
 	url, pin := nethsmtest.Start(t, s)
 	admin := as(t, config(t, url, "sha256:"+pin), "admin", nethsmtest.DefaultPassphrase)
-	if err := admin.Lock(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, admin.Lock(t.Context()))
 	if err := admin.Unlock(t.Context(), "not the passphrase"); !errors.Is(err, key.ErrMisconfigured) {
 		t.Errorf("got %v, want ErrMisconfigured", err)
 	}

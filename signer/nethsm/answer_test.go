@@ -17,6 +17,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/nethsm"
 	"github.com/reprosign/reprosign/signer/nethsm/nethsmtest"
@@ -48,9 +49,7 @@ func TestAnswersThatMakeNoSenseAreErrors(t *testing.T) {
 			_, _ = w.Write([]byte(text))
 		}))
 		device, err := nethsm.Open(config(t, server.URL, "insecure-plain-http"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		if _, err := device.Open(t.Context(), "k"); !errors.Is(err, c.kind) {
 			t.Errorf("%s: got %v, want %v", name, err, c.kind)
 		}
@@ -64,9 +63,7 @@ func publicPEM(t *testing.T, id string) string {
 	t.Helper()
 	device := openDevice(t, softHSM(t), nil)
 	der, err := x509.MarshalPKIXPublicKey(openKey(t, device, id).Public())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}))
 }
 
@@ -80,9 +77,7 @@ func TestARedirectIsNotFollowed(t *testing.T) {
 	}))
 	defer server.Close()
 	device, err := nethsm.Open(config(t, server.URL, "insecure-plain-http"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if _, err := device.Open(t.Context(), "k"); !errors.Is(err, key.ErrMisconfigured) || followed {
 		t.Errorf("got %v, followed = %v, want ErrMisconfigured and no second request", err, followed)
 	}
@@ -119,13 +114,9 @@ func provoke(t *testing.T, fault nethsmtest.Fault, logged io.Writer) {
 	c := config(t, "http://nethsm.invalid", "insecure-plain-http")
 	c.Logger = slog.New(slog.NewTextHandler(logged, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	device, err := nethsm.Open(c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	admin, err := nethsm.OpenAdmin(c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	device.SetTransport(w)
 	admin.SetTransport(w)
 	for name, f := range map[string]func() error{
@@ -159,9 +150,7 @@ func TestRequestsAreCountedByStatusAndRepetition(t *testing.T) {
 		t.Fatal(err)
 	}
 	families, err := registry.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	got := make(map[string]float64)
 	for _, family := range families {
 		for _, metric := range family.GetMetric() {

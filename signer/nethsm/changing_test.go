@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/nethsm"
 	"github.com/reprosign/reprosign/signer/nethsm/nethsmtest"
@@ -21,9 +22,7 @@ func TestOfTwoPassphrasesTheAcceptedOneIsUsedAndRefusedOnesAreSentOnceAMinute(t 
 				c := config(t, "http://nethsm.invalid", "insecure-plain-http")
 				c.Passphrase = func() (string, error) { return text, nil }
 				device, err := nethsm.Open(c)
-				if err != nil {
-					t.Fatal(err)
-				}
+				testkit.Check(t, err)
 				device.SetTransport(&wire{server: s})
 				seconds := time.NewTicker(time.Second)
 				defer seconds.Stop()

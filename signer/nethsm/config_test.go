@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/nethsm"
 	"github.com/reprosign/reprosign/signer/nethsm/nethsmtest"
@@ -59,9 +60,7 @@ func TestAnotherCertificateThanThePinnedOneIsRefusedBeforeAnythingIsSent(t *test
 	url, pin := nethsmtest.Start(t, s)
 	for trust, says := range map[string]string{somePin: pin, "system": "pin the device's"} {
 		device, err := nethsm.Open(config(t, url, trust))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		if _, err := device.Open(t.Context(), "ed"); !errors.Is(err, key.ErrMisconfigured) || !strings.Contains(err.Error(), says) {
 			t.Errorf("trust %s: got %v, want ErrMisconfigured saying %q", trust, err, says)
 		}
@@ -70,9 +69,7 @@ func TestAnotherCertificateThanThePinnedOneIsRefusedBeforeAnythingIsSent(t *test
 		t.Errorf("%d requests reached the device", got)
 	}
 	device, err := nethsm.Open(config(t, url, somePin+",sha256:"+pin))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	openKey(t, device, "ed")
 }
 
@@ -103,17 +100,13 @@ func TestPassphraseFilesAreReadEachTimeAndMustBePrivate(t *testing.T) {
 		t.Errorf("absent file: got %v, want ErrMisconfigured", err)
 	}
 	for text, want := range map[string]string{"first passphrase": "first passphrase", "second passphrase\n": "second passphrase", " third\n\n": " third\n"} {
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.WriteFile(file, []byte(text), 0o600))
 		if got, err := source(); err != nil || got != want {
 			t.Errorf("file %q: got %q, %v", text, got, err)
 		}
 	}
 	for mode, ok := range map[os.FileMode]bool{0o600: true, 0o400: true, 0o440: true, 0o620: false, 0o604: false, 0o644: false} {
-		if err := os.Chmod(file, mode); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.Chmod(file, mode))
 		if _, err := source(); (err == nil) != ok {
 			t.Errorf("mode %04o: got %v, want accepted = %v", mode, err, ok)
 		}

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/key/keytest"
 	"github.com/reprosign/reprosign/signer/nethsm"
@@ -33,17 +34,11 @@ func softHSM(tb testing.TB, options ...nethsmtest.Option) *nethsmtest.Server {
 	tb.Helper()
 	block, _ := pem.Decode(keytest.RSA4096PEM)
 	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	testkit.Check(tb, err)
 	small, err := rsa.GenerateKey(rand.Reader, 1024) //nolint:gosec // too small on purpose
-	if err != nil {
-		tb.Fatal(err)
-	}
+	testkit.Check(tb, err)
 	curve, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	testkit.Check(tb, err)
 	s, err := nethsmtest.Provisioned(nethsmtest.Setup{
 		Namespaces: []string{"stable"},
 		Users: []nethsmtest.User{
@@ -60,9 +55,7 @@ func softHSM(tb testing.TB, options ...nethsmtest.Option) *nethsmtest.Server {
 			{ID: "root"},
 		},
 	}, options...)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	testkit.Check(tb, err)
 	return s
 }
 
@@ -70,9 +63,7 @@ func softHSM(tb testing.TB, options ...nethsmtest.Option) *nethsmtest.Server {
 func config(tb testing.TB, url, trust string) nethsm.Config {
 	tb.Helper()
 	parsed, err := nethsm.ParseTrust(trust)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	testkit.Check(tb, err)
 	return nethsm.Config{
 		URL: url, Trust: parsed, User: operatorID,
 		Passphrase: func() (string, error) { return operatorPassphrase, nil },
@@ -88,9 +79,7 @@ func openDevice(tb testing.TB, s *nethsmtest.Server, change func(*nethsm.Config)
 		change(&c)
 	}
 	device, err := nethsm.Open(c)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	testkit.Check(tb, err)
 	tb.Cleanup(func() { device.Close() })
 	return device
 }
@@ -98,9 +87,7 @@ func openDevice(tb testing.TB, s *nethsmtest.Server, change func(*nethsm.Config)
 func openKey(tb testing.TB, device key.Device, id string) key.Key {
 	tb.Helper()
 	k, err := device.Open(tb.Context(), id)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	testkit.Check(tb, err)
 	return k
 }
 
@@ -235,15 +222,11 @@ func TestALockedDeviceIsSeenAsLockedAndUsableOnceUnlocked(t *testing.T) {
 	url, pin := nethsmtest.Start(t, s)
 	c := config(t, url, "sha256:"+pin)
 	device, err := nethsm.Open(c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	k := openKey(t, device, "ed")
 	c.User, c.Passphrase = "admin", func() (string, error) { return nethsmtest.DefaultPassphrase, nil }
 	admin, err := nethsm.OpenAdmin(c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	state := func(want string) {
 		t.Helper()
 		if got, err := device.State(t.Context()); err != nil || got != want {
@@ -251,16 +234,12 @@ func TestALockedDeviceIsSeenAsLockedAndUsableOnceUnlocked(t *testing.T) {
 		}
 	}
 	state("Operational")
-	if err := admin.Lock(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, admin.Lock(t.Context()))
 	state("Locked")
 	if _, err := k.Sign(t.Context(), digest); !errors.Is(err, key.ErrLocked) {
 		t.Errorf("got %v, want ErrLocked", err)
 	}
-	if err := admin.Unlock(t.Context(), nethsmtest.DefaultPassphrase); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, admin.Unlock(t.Context(), nethsmtest.DefaultPassphrase))
 	if _, err := k.Sign(t.Context(), digest); err != nil {
 		t.Errorf("after unlocking: %v", err)
 	}

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/key/keytest"
 	"github.com/reprosign/reprosign/signer/nethsm"
@@ -28,9 +29,7 @@ func rsaKey(t *testing.T) *rsa.PrivateKey {
 	t.Helper()
 	block, _ := pem.Decode(keytest.RSA4096PEM)
 	private, err := x509.ParsePKCS8PrivateKey(block.Bytes)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return private.(*rsa.PrivateKey)
 }
 
@@ -39,17 +38,11 @@ func TestAnImportedKeySignsForTheOperatorOfItsTag(t *testing.T) {
 	c := config(t, url, "sha256:"+pin)
 	admin := as(t, c, "stable~admin", operatorPassphrase)
 	tags, err := admin.UserTags(t.Context(), operatorID)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	device, err := nethsm.Open(c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	for id, private := range map[string]crypto.Signer{"old-ed": ed25519Key(), "old-rsa": rsaKey(t)} {
-		if err := admin.ImportKey(t.Context(), nethsm.KeyImport{ID: id, Private: private, Tags: tags}); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, admin.ImportKey(t.Context(), nethsm.KeyImport{ID: id, Private: private, Tags: tags}))
 		k := openKey(t, device, id)
 		if !private.Public().(interface{ Equal(crypto.PublicKey) bool }).Equal(k.Public()) {
 			t.Errorf("%s: the device has another public key", id)
@@ -62,9 +55,7 @@ func TestAnImportedKeySignsForTheOperatorOfItsTag(t *testing.T) {
 			t.Errorf("%s once more: got %v, want ErrMisconfigured", id, err)
 		}
 	}
-	if err := admin.ImportKey(t.Context(), nethsm.KeyImport{ID: "elsewhere", Private: ed25519Key(), Tags: []string{"index"}}); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, admin.ImportKey(t.Context(), nethsm.KeyImport{ID: "elsewhere", Private: ed25519Key(), Tags: []string{"index"}}))
 	if _, err := openKey(t, device, "elsewhere").Sign(t.Context(), digest); !errors.Is(err, key.ErrMisconfigured) {
 		t.Errorf("with a key of another tag: got %v, want ErrMisconfigured", err)
 	}
@@ -102,9 +93,7 @@ func TestTheSecretIsGoneFromTheRequestAfterAnImport(t *testing.T) {
 	admin := as(t, config(t, "http://nethsm.invalid", "insecure-plain-http"), "stable~admin", operatorPassphrase)
 	transport := new(slow)
 	admin.SetTransport(transport)
-	if err := admin.ImportKey(t.Context(), nethsm.KeyImport{ID: "new", Private: ed25519Key()}); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, admin.ImportKey(t.Context(), nethsm.KeyImport{ID: "new", Private: ed25519Key()}))
 	if rest, err := io.ReadAll(transport.body); err != nil || len(rest) != 0 {
 		t.Errorf("a transport that goes on reading gets %d bytes, %v", len(rest), err)
 	}

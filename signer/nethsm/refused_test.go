@@ -12,6 +12,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/nethsm"
 	"github.com/reprosign/reprosign/signer/nethsm/nethsmtest"
@@ -29,9 +30,7 @@ func metrics(t *testing.T, device *nethsm.Device) map[string]float64 {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(device.Collectors()...)
 	families, err := registry.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	found := map[string]float64{}
 	for _, f := range families {
 		for _, m := range f.GetMetric() {
@@ -56,9 +55,7 @@ func TestRefusedCredentialsAreTriedOnceAMinuteForAllTogether(t *testing.T) {
 		c := config(t, "http://nethsm.invalid", "insecure-plain-http")
 		c.Workers = nethsm.MaxWorkers
 		device, err := nethsm.Open(c)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		device.SetTransport(&wire{server: s})
 		keys := []key.Key{openKey(t, device, "ed"), openKey(t, device, "rsa")}
 		var mu sync.Mutex
@@ -140,9 +137,7 @@ func TestTheStateOfTheDeviceIsTheReasonAndSaysWhatToDo(t *testing.T) {
 					c.Passphrase = func() (string, error) { return "not the right passphrase", nil }
 				}
 				device, err := nethsm.Open(c)
-				if err != nil {
-					t.Fatal(err)
-				}
+				testkit.Check(t, err)
 				device.SetTransport(w)
 				if _, err := device.Signatures(t.Context(), "ed"); refused != errors.Is(err, key.ErrUnauthorized) {
 					t.Fatal(err)
@@ -168,13 +163,9 @@ func lock(t *testing.T, s *nethsmtest.Server) *nethsmtest.Server {
 	c := config(t, "http://nethsm.invalid", "insecure-plain-http")
 	c.User, c.Passphrase = "admin", func() (string, error) { return nethsmtest.DefaultPassphrase, nil }
 	admin, err := nethsm.OpenAdmin(c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	admin.SetTransport(&wire{server: s})
-	if err := admin.Lock(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, admin.Lock(t.Context()))
 	return s
 }
 
@@ -190,9 +181,7 @@ func (switchedOff) RoundTrip(*http.Request) (*http.Response, error) {
 func TestARequestThatFoundNoConnectionIsNoneThatTheDeviceMayHaveCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		device, err := nethsm.Open(config(t, "http://nethsm.invalid", "insecure-plain-http"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		device.SetTransport(&wire{server: softHSM(t)})
 		k := openKey(t, device, "ed")
 		device.SetTransport(switchedOff{})

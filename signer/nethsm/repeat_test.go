@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/nethsm"
 	"github.com/reprosign/reprosign/signer/nethsm/nethsmtest"
@@ -52,9 +53,7 @@ func inTheLab(t *testing.T, change func(*nethsm.Config), f func(t *testing.T, w 
 			change(&c)
 		}
 		device, err := nethsm.Open(c)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		device.SetTransport(w)
 		f(t, w, openKey(t, device, "ed"))
 	})
@@ -91,9 +90,7 @@ func TestALostAnswerIsAskedForAgainAndEveryAttemptIsAnnounced(t *testing.T) {
 	}
 	inTheLab(t, record, func(t *testing.T, w *wire, k key.Key) {
 		want, err := k.Sign(t.Context(), digest)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		lost := 0
 		w.server.SetFault(func(*http.Request) *nethsmtest.Fault {
 			lost++

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/key"
 )
 
@@ -15,9 +16,7 @@ func TestAnEd25519KeyIsReadInEachFormThatModulesGive(t *testing.T) {
 	// It begins like an OCTET STRING, which a bare point may.
 	point := ed25519.PublicKey(append([]byte{0x04, 0x1e}, bytes.Repeat([]byte{7}, 30)...))
 	info, err := x509.MarshalPKIXPublicKey(point)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	for name, values := range map[string]attributes{
 		"name and OCTET STRING":      {ckaECParams: curveName, ckaECPoint: slices.Concat(octetString, point)},
 		"OID and bare point":         {ckaECParams: curveOID, ckaECPoint: point},

@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestPackagesComeFromTheArchivesOfTheSuite(t *testing.T) {
@@ -23,13 +24,9 @@ func TestPackagesComeFromTheArchivesOfTheSuite(t *testing.T) {
 		p.Archives, p.Suites[0].Archives = want, []string{"trixie"}
 	}})
 	data, err := evidence.Trust{Policy: w.Envelope}.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	file := filepath.Join(t.TempDir(), "trust.json")
-	if err := os.WriteFile(file, data, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.WriteFile(file, data, 0o600))
 	got, err := Environment{Suite: evidencetest.Suite, Policy: file}.archives()
 	if diff := cmp.Diff(want, got); err != nil || diff != "" {
 		t.Errorf("%v (-want +got):\n%s", err, diff)

@@ -8,14 +8,13 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestSecondRunWaitsForTheFirstAndSaysSo(t *testing.T) {
 	o := Options{Cache: t.TempDir()}
 	first, err := lockMachine(t.Context(), o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	var reason string
 	end := sync.OnceValue(first.close)
 	o.Progress = func(e publisher.Event) {
@@ -25,9 +24,7 @@ func TestSecondRunWaitsForTheFirstAndSaysSo(t *testing.T) {
 		}
 	}
 	second, err := lockMachine(t.Context(), o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	defer second.lock.Close()
 	if !strings.Contains(reason, "another reprosign build") {
 		t.Errorf("reason: %q", reason)
@@ -38,9 +35,7 @@ func TestOnlyTheNewestResultsAreKept(t *testing.T) {
 	m := &machine{dir: t.TempDir()}
 	parent := filepath.Join(m.dir, resultsDir)
 	for _, name := range []string{"1", "2", "3"} {
-		if err := os.MkdirAll(filepath.Join(parent, "0"+name, "first"), 0o700); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.MkdirAll(filepath.Join(parent, "0"+name, "first"), 0o700))
 	}
 	if _, err := m.newResults(); err != nil {
 		t.Fatal(err)

@@ -29,9 +29,7 @@ const program, rpm = derivetest.Program, derivetest.Package
 
 func writeAt(t *testing.T, path string, data []byte) {
 	t.Helper()
-	if err := os.WriteFile(path, data, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.WriteFile(path, data, 0o600))
 }
 
 // request is for a file in a new directory with the whole release.
@@ -44,9 +42,7 @@ func request(t *testing.T, r *derivetest.Release, name string) export.AttachOpti
 func attached(t *testing.T, q export.AttachOptions) []byte {
 	t.Helper()
 	result, err := export.Attach(t.Context(), q)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return testkit.Must(os.ReadFile(result.Path))
 }
 
@@ -156,9 +152,7 @@ func TestReplacingKeepsTheModeTheLinksAndOtherPeoplesSignatures(t *testing.T) {
 	q := request(t, r, program)
 	file := q.File
 	q.File += ".symbolic"
-	if err := errors.Join(os.Chmod(file, 0o567), os.Symlink(program, q.File), os.Link(file, file+".hard")); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, errors.Join(os.Chmod(file, 0o567), os.Symlink(program, q.File), os.Link(file, file+".hard")))
 	writeAt(t, file+".sig", []byte("by the author"))
 	want := beside(file)
 	want[program] = string(attached(t, q))

@@ -51,9 +51,7 @@ func TestNoByteOfASignedFileCanChangeButTheChecksumOfAProgram(t *testing.T) {
 		file := attached(t, q)
 		f := testkit.Must(os.OpenFile(q.File, os.O_WRONLY, 0))
 		defer f.Close()
-		if err := verify.File(report, q.File); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, verify.File(report, q.File))
 		var free []int
 		for at, b := range append(file, 0) { // and one more at the end
 			if at > 512 && at < len(file)-16 && at%31 != 0 {

@@ -15,14 +15,13 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/client/export"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func write(t *testing.T, data []byte) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "input")
-	if err := os.WriteFile(path, data, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.WriteFile(path, data, 0o600))
 	return path
 }
 
@@ -38,9 +37,7 @@ func TestTheCertificateOfAnIndexIsExportedApartFromThoseOfFiles(t *testing.T) {
 	w := evidencetest.New(t, evidencetest.Options{Index: policy.IndexApt})
 	ofIndex, ofFiles := evidencetest.Certify(t, evidencetest.IndexName), write(t, w.Certificate.Armor())
 	bundle, err := w.NewIndex().Sign(t).Bundle(t).Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	for from, o := range map[string]export.Options{
 		"bundle":      {Bundle: write(t, bundle), Certificates: []string{ofFiles}},
 		"certificate": {Certificates: []string{write(t, ofIndex.Armor()), ofFiles}},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestTheReleaseThatAddedADerivedValueIsFoundBesideTheEarlierOne(t *testing.T) {
@@ -19,9 +20,7 @@ func TestTheReleaseThatAddedADerivedValueIsFoundBesideTheEarlierOne(t *testing.T
 		if err == nil {
 			err = os.WriteFile(want, data, 0o644)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		if got, err := verify.EvidenceBeside(filepath.Join(dir, r.Artifacts[0].Name), ""); err != nil || got != want {
 			t.Errorf("got %s, %v, want %s", got, err, want)
 		}

@@ -13,14 +13,13 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func encoded(t *testing.T, b interface{ Encode() ([]byte, error) }) []byte {
 	t.Helper()
 	data, err := b.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return data
 }
 
@@ -40,9 +39,7 @@ func dist(t *testing.T, r *evidencetest.Release, changes map[string][]byte) stri
 	dir := t.TempDir()
 	for name, data := range files {
 		path := filepath.Join(dir, name)
-		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, data, 0o600)); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, data, 0o600)))
 	}
 	return dir
 }
@@ -51,9 +48,7 @@ func dist(t *testing.T, r *evidencetest.Release, changes map[string][]byte) stri
 func wantFailing(t *testing.T, dir string, r *evidencetest.Release, e verify.Expected, failing map[string]string) *verify.Gate {
 	t.Helper()
 	g, err := verify.Directory(dir, evidence.Trust{Policy: r.World.Envelope}, e, verify.Approvals{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	expectFailing(t, g, failing)
 	return g
 }

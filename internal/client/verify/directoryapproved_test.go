@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestAnApprovedFileOfADirectoryNeedsConsentSignatureAndEvidence(t *testing.T) {
@@ -46,9 +47,7 @@ func TestAnApprovedFileOfADirectoryNeedsConsentSignatureAndEvidence(t *testing.T
 		files := maps.Clone(signed)
 		maps.Copy(files, c.changes)
 		g, err := verify.Directory(dist(t, r, files), evidence.Trust{Policy: w.Envelope}, c.expected, verify.Approvals{Accept: !c.refuse})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		t.Run(what, func(t *testing.T) { expectFailing(t, g, c.failing) })
 	}
 }

@@ -11,24 +11,21 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // write returns the path of a new file, in a directory of its own.
 func write(t *testing.T, name string, data []byte) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
-	if err := os.WriteFile(path, data, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.WriteFile(path, data, 0o600))
 	return path
 }
 
 func writeBundle(t *testing.T, b *evidence.Bundle) string {
 	t.Helper()
 	data, err := b.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return write(t, "evidence.json", data)
 }
 
@@ -99,9 +96,7 @@ func TestFileRefusesOtherBytes(t *testing.T) {
 	t.Parallel()
 	r := evidencetest.New(t, evidencetest.Options{}).Release(t, 1)
 	report, err := evidence.Verify(r.Bundle(t), evidence.Trust{Policy: r.World.Envelope})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if err := verify.File(report, write(t, r.Artifacts[0].Name, r.Files[0])); err != nil {
 		t.Error(err)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestAPackageForAllArchitecturesAndOneForASingleOneReplaceEachOther(t *testing.T) {
@@ -31,9 +32,7 @@ func TestAPackageForAllArchitecturesAndOneForASingleOneReplaceEachOther(t *testi
 		}
 	}
 	r, err := repository.Open(dir, policy.IndexApt, "stable")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	defer r.Close()
 	if err := errors.Join(r.Add(deb(t, "hello", "4", "all")), r.Add(deb(t, "hello", "4", "arm64"))); err == nil {
 		t.Error("both were added in one call")
@@ -65,18 +64,14 @@ func packageWith(t *testing.T, info string, files ...string) string {
 	t.Helper()
 	var b bytes.Buffer
 	z, err := zstd.NewWriter(&b)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	w := tar.NewWriter(z)
 	for _, name := range files {
 		err = errors.Join(err, w.WriteHeader(&tar.Header{Name: name}))
 	}
 	err = errors.Join(err, w.WriteHeader(&tar.Header{Name: ".PKGINFO", Size: int64(len(info))}))
 	_, written := w.Write([]byte(info))
-	if err := errors.Join(err, written, w.Close(), z.Close()); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, errors.Join(err, written, w.Close(), z.Close()))
 	path := filepath.Join(t.TempDir(), "odd.pkg.tar.zst")
 	write(t, path, b.String())
 	return path
@@ -91,9 +86,7 @@ func TestTheSignerAndPacmanReadBothDatabasesWhateverPackagesSay(t *testing.T) {
 		packageWith(t, "pkgname = fields\npkgdesc = %SHA256SUM%\nlicense = %NAME%\nurl = a\nurl = b\n"+rest, "%NAME%", "usr/a\n\n%VERSION%\n2-1", "usr/b"),
 	})
 	// A directory of an earlier version has no files database.
-	if err := errors.Join(os.Remove(filepath.Join(dir, ".stable/current/stable.files")), os.Remove(filepath.Join(dir, "stable.files"))); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, errors.Join(os.Remove(filepath.Join(dir, ".stable/current/stable.files")), os.Remove(filepath.Join(dir, "stable.files"))))
 	change(t, dir, policy.IndexPacman, s, []string{packageWith(t, "pkgname = later\n"+rest, "usr/c")})
 	for _, database := range []string{"stable.db", "stable.files"} {
 		var names []string
@@ -114,9 +107,7 @@ func TestTheSignerAndPacmanReadBothDatabasesWhateverPackagesSay(t *testing.T) {
 	}
 
 	r, err := repository.Open(dir, policy.IndexPacman, "stable")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	defer r.Close()
 	for _, name := range []string{"grüße", "../outside", long + long} {
 		if err := r.Add(packageWith(t, "pkgname = "+name+"\n"+rest)); err == nil || !strings.Contains(err.Error(), "cannot be the name of a file") {
@@ -133,9 +124,7 @@ func TestAnIndexIsRenewedForAnotherValidity(t *testing.T) {
 		new      bool
 	}{{0, true}, {0, false}, {time.Hour, true}, {time.Hour, false}, {2 * time.Hour, true}, {time.Hour, true}, {0, true}} {
 		r, err := repository.Open(dir, policy.IndexApt, "stable")
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		index, err := r.Write(date.Add(time.Duration(i)*time.Second), c.validity)
 		if err := errors.Join(err, r.Publish(), r.Close()); err != nil || (index != "") != c.new {
 			t.Errorf("step %d: index %q, %v", i, index, err)

@@ -37,9 +37,7 @@ func run(t *testing.T, dir, name string, args ...string) (string, error) {
 func read(t *testing.T, path string) []byte {
 	t.Helper()
 	data, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return data
 }
 
@@ -49,9 +47,7 @@ func write(t *testing.T, path, text string) {
 	if err == nil {
 		err = os.WriteFile(path, []byte(text), 0o644)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 }
 
 // deb builds a package and returns its path.
@@ -76,24 +72,18 @@ var key = evidencetest.Ed25519("repository")
 func newSigner(t *testing.T) *signer {
 	t.Helper()
 	c, err := openpgp.Certify(openpgp.NewCertificate{UserID: "repository <repository@example.org>", Created: time.Now().Truncate(time.Second).Add(-time.Hour), Lifetime: 24 * time.Hour}, key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return &signer{c}
 }
 
 func (s *signer) sign(t *testing.T, index string) {
 	t.Helper()
 	data, err := os.ReadFile(index)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	o := openpgp.Options{Created: time.Now().Truncate(time.Second)}
 	if filepath.Base(index) != "Release" {
 		signature, err := openpgp.SignBytes(s.certificate, key, data, o)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		write(t, index+".sig", string(signature))
 		return
 	}
@@ -101,9 +91,7 @@ func (s *signer) sign(t *testing.T, index string) {
 	if err == nil {
 		data, err = openpgp.EncodeCleartext(data, signature)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	write(t, filepath.Join(filepath.Dir(index), "InRelease"), string(data))
 }
 
@@ -111,9 +99,7 @@ func (s *signer) sign(t *testing.T, index string) {
 func change(t *testing.T, dir string, format policy.IndexFormat, s *signer, add []string, remove ...string) string {
 	t.Helper()
 	r, err := repository.Open(dir, format, "stable")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	for _, file := range add {
 		if err := r.Add(file); err != nil {
 			t.Error(err)
@@ -125,15 +111,11 @@ func change(t *testing.T, dir string, format policy.IndexFormat, s *signer, add 
 		}
 	}
 	index, err := r.Write(r.NextDate(time.Now()), 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if index != "" {
 		s.sign(t, index)
 	}
-	if err := errors.Join(r.Publish(), r.Close()); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, errors.Join(r.Publish(), r.Close()))
 	return index
 }
 
@@ -144,9 +126,7 @@ func newApt(t *testing.T, s *signer, url string) *apt {
 	t.Helper()
 	a := &apt{t.TempDir()}
 	for _, sub := range []string{"lists/partial", "archives/partial"} {
-		if err := os.MkdirAll(filepath.Join(a.dir, sub), 0o755); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.MkdirAll(filepath.Join(a.dir, sub), 0o755))
 	}
 	write(t, filepath.Join(a.dir, "key.asc"), string(s.certificate.Armor()))
 	write(t, filepath.Join(a.dir, "sources.list"), fmt.Sprintf("deb [signed-by=%s/key.asc] %s stable main\n", a.dir, url))
@@ -212,13 +192,9 @@ func TestAptInstallsWhatIsListed(t *testing.T) {
 
 	// A client that has the old Release file still gets the lists that it names.
 	release, err := os.ReadFile(filepath.Join(dir, "dists/stable/Release"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	old, err := repoindex.ParseRelease(release)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	change(t, dir, policy.IndexApt, s, []string{deb(t, "hello", "1:2.11-1", "amd64")}, doc)
 	change(t, dir, policy.IndexApt, s, []string{deb(t, "world", "1", "all")})
 	if got, want := client.offers(t), []string{"hello 1:2.11-1", "world 1"}; !slices.Equal(got, want) {
@@ -229,9 +205,7 @@ func TestAptInstallsWhatIsListed(t *testing.T) {
 			continue
 		}
 		answer, err := server.Client().Get(server.URL + "/dists/stable/" + filepath.Dir(f.Name) + "/by-hash/SHA256/" + f.SHA256.String())
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		if n, err := io.Copy(io.Discard, answer.Body); err != nil || n != f.Size || answer.StatusCode != http.StatusOK {
 			t.Errorf("%s of the old index: %s, %d bytes, %v", f.Name, answer.Status, n, err)
 		}
@@ -260,14 +234,10 @@ func TestAClientIsToldOfEachIndexHoweverSoonItFollows(t *testing.T) {
 		for _, added := range c.packages {
 			change(t, dir, format, s, []string{added})
 			request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, server.URL+c.file, nil)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testkit.Check(t, err)
 			request.Header.Set("If-Modified-Since", seen)
 			answer, err := server.Client().Do(request)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testkit.Check(t, err)
 			answer.Body.Close()
 			if answer.StatusCode != http.StatusOK {
 				t.Errorf("%s: the index after that of %s: %s", format, seen, answer.Status)
@@ -287,15 +257,11 @@ func tampered(t *testing.T, pattern string, change func([]byte) []byte, client f
 	for _, file := range files {
 		data := read(t, file)
 		info, err := os.Stat(file)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		// A client asks only for what is newer than its copy.
 		set := func(data []byte, modified time.Time) {
 			write(t, file, string(data))
-			if err := os.Chtimes(file, modified, modified); err != nil {
-				t.Fatal(err)
-			}
+			testkit.Check(t, os.Chtimes(file, modified, modified))
 		}
 		set(change(bytes.Clone(data)), time.Now().Add(time.Minute))
 		defer set(data, info.ModTime())
@@ -332,9 +298,7 @@ func TestAptRefusesWhatTheKeyDidNotSign(t *testing.T) {
 	tampered(t, filepath.Join(dir, "dists/.stable/lists/*"), halved, refuses(newApt(t, s, url), "a truncated list", "update"))
 	stranger := newApt(t, s, url)
 	other, err := openpgp.Certify(openpgp.NewCertificate{UserID: "other <other@example.org>", Created: s.certificate.KeyCreated(), Lifetime: 24 * time.Hour}, evidencetest.Ed25519("other"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	write(t, filepath.Join(stranger.dir, "key.asc"), string(other.Armor()))
 	refuses(stranger, "an unknown key", "update")()
 
@@ -347,9 +311,7 @@ func TestAptRefusesWhatTheKeyDidNotSign(t *testing.T) {
 
 	// An older index, signed as it is, does not take back what the client has seen.
 	old, err := os.ReadFile(suite + "/InRelease")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	change(t, dir, policy.IndexApt, s, []string{deb(t, "hello", "2", "amd64")})
 	if got := client.offers(t); !slices.Equal(got, []string{"hello 2"}) {
 		t.Fatalf("after an update apt offers %q", got)
@@ -362,21 +324,13 @@ func TestAptRefusesWhatTheKeyDidNotSign(t *testing.T) {
 
 	// The index of another suite under the same key: apt asks a person.
 	testing, err := repository.Open(dir, policy.IndexApt, "testing")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	index, err := testing.Write(testing.NextDate(time.Now()), 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	s.sign(t, index)
-	if err := errors.Join(testing.Publish(), testing.Close()); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, errors.Join(testing.Publish(), testing.Close()))
 	foreign, err := os.ReadFile(filepath.Join(dir, "dists/testing/InRelease"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	tampered(t, suite+"/InRelease", func([]byte) []byte { return foreign }, refuses(client, "the index of another suite", "update"))
 	client.offers(t)
 }
@@ -392,22 +346,14 @@ func TestTheSamePackagesGiveTheSameIndex(t *testing.T) {
 		for range 2 {
 			slices.Reverse(files)
 			r, err := repository.Open(t.TempDir(), format, "stable")
-			if err != nil {
-				t.Fatal(err)
-			}
+			testkit.Check(t, err)
 			for _, file := range files {
-				if err := r.Add(file); err != nil {
-					t.Fatal(err)
-				}
+				testkit.Check(t, r.Add(file))
 			}
 			index, err := r.Write(date, time.Hour)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testkit.Check(t, err)
 			data, err := os.ReadFile(index)
-			if err := errors.Join(err, r.Close()); err != nil {
-				t.Fatal(err)
-			}
+			testkit.Check(t, errors.Join(err, r.Close()))
 			indexes = append(indexes, data)
 		}
 		if !bytes.Equal(indexes[0], indexes[1]) {
@@ -420,9 +366,7 @@ func TestTheSamePackagesGiveTheSameIndex(t *testing.T) {
 func pacmanPackage(t *testing.T, name string) string {
 	t.Helper()
 	data, err := os.ReadFile("../../../attest/packaging/testdata/" + name + ".pkg.tar.zst")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	file := filepath.Join(t.TempDir(), map[string]string{"plain": "sesame-1:2.3-1-x86_64", "other-name": "sesame-doc-1:2.3-1-any"}[name]+".pkg.tar.zst")
 	write(t, file, string(data))
 	return file
@@ -433,9 +377,7 @@ func TestPacmanInstallsWhatIsListed(t *testing.T) {
 	s, dir, home := newSigner(t), t.TempDir(), t.TempDir()
 	change(t, dir, policy.IndexPacman, s, []string{pacmanPackage(t, "plain"), pacmanPackage(t, "other-name")})
 	for _, sub := range []string{"root", "db/sync", "cache", "gpg", "hooks"} {
-		if err := os.MkdirAll(filepath.Join(home, sub), 0o700); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.MkdirAll(filepath.Join(home, sub), 0o700))
 	}
 	write(t, filepath.Join(home, "key.asc"), string(s.certificate.Armor()))
 	write(t, filepath.Join(home, "gpg/gpg.conf"), "disable-dirmngr\n") // or pacman asks key servers for unknown keys
@@ -468,9 +410,7 @@ func TestPacmanInstallsWhatIsListed(t *testing.T) {
 	change(t, other, policy.IndexPacman, s, []string{pacmanPackage(t, "other-name")})
 	stranger, err := openpgp.SignBytes(evidencetest.Certify(t, "stranger"), evidencetest.Ed25519("openpgp stranger"),
 		read(t, filepath.Join(dir, "stable.db")), openpgp.Options{Created: evidencetest.Opened.Time()})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	reinstall := func() (string, error) {
 		testkit.Check(t, os.RemoveAll(filepath.Join(home, "cache")))
 		return client("pacman", "-Syy", "--noconfirm", "-dd", "--noscriptlet", "sesame")
@@ -551,9 +491,7 @@ func TestAnIndexIsRenewedWhenHalfOfItsTimeIsOver(t *testing.T) {
 		new   bool
 	}{{0, true}, {11 * time.Hour, false}, {13 * time.Hour, true}} {
 		r, err := repository.Open(dir, policy.IndexApt, "stable")
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		index, err := r.Write(date.Add(c.after), 24*time.Hour)
 		if err := errors.Join(err, r.Publish(), r.Close()); err != nil || (index != "") != c.new {
 			t.Errorf("after %v: index %q, %v", c.after, index, err)
@@ -570,26 +508,18 @@ func TestWhatIsNotPublishedLeavesNoTrace(t *testing.T) {
 			all = append(all, path)
 			return err
 		})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		return all
 	}
 	before := list()
 	r, err := repository.Open(dir, policy.IndexApt, "stable")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if _, err := repository.Open(dir, policy.IndexApt, "stable"); !errors.Is(err, repository.ErrInUse) {
 		t.Errorf("opened twice: %v", err)
 	}
-	if err := r.Add(deb(t, "world", "1", "all")); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, r.Add(deb(t, "world", "1", "all")))
 	_, err = r.Write(time.Now(), 0)
-	if err := errors.Join(err, r.Close()); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, errors.Join(err, r.Close()))
 	if after := list(); !slices.Equal(before, after) {
 		t.Errorf("before %q, after %q", before, after)
 	}
@@ -599,19 +529,13 @@ func TestWhatIsRefusedIsNamed(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	r, err := repository.Open(dir, policy.IndexApt, "stable")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	defer r.Close()
 	one, other := deb(t, "hello", "1", "all"), deb(t, "hello", "2", "all")
-	if err := r.Add(one); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, r.Add(one))
 	changed := filepath.Join(t.TempDir(), filepath.Base(one))
 	data, err := os.ReadFile(deb(t, "hello", "1:1", "all"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	write(t, changed, string(data))
 	text := filepath.Join(t.TempDir(), "text.deb")
 	write(t, text, "no package")

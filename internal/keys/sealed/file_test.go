@@ -154,9 +154,7 @@ func TestADamagedShareAffectsOnlyItsHolder(t *testing.T) {
 
 func FuzzParse(f *testing.F) {
 	data, err := os.ReadFile(golden)
-	if err != nil {
-		f.Fatal(err)
-	}
+	testkit.Check(f, err)
 	f.Add(data)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if file, err := sealed.Parse(data); err == nil && !bytes.Equal(file.Bytes(), data) {

@@ -6,22 +6,20 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func stored(f *testing.F, name string) []byte {
 	f.Helper()
 	data, err := os.ReadFile("testdata/" + name)
-	if err != nil {
-		f.Fatal(err)
-	}
+	testkit.Check(f, err)
 	return data
 }
 
 func FuzzOnlyAHoldersShareIsAccepted(f *testing.F) {
 	file, err := Parse(stored(f, "v1.sealed"))
-	if err != nil {
-		f.Fatal(err)
-	}
+	testkit.Check(f, err)
 	var shares [][]byte
 	for _, name := range file.Names() {
 		share := bytes.TrimSpace(stored(f, name+".share"))
@@ -37,9 +35,7 @@ func FuzzOnlyAHoldersShareIsAccepted(f *testing.F) {
 
 func FuzzStoredKeysAreReadAsTheSame(f *testing.F) {
 	file, err := Parse(stored(f, "v1.sealed"))
-	if err != nil {
-		f.Fatal(err)
-	}
+	testkit.Check(f, err)
 	for _, h := range file.Holders {
 		f.Add("# a comment\r\n" + h.Keys[0] + " another\r\n")
 	}

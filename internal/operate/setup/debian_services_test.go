@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestDebiansArchivesGetItsServicesAndEarlierKeys(t *testing.T) {
@@ -21,9 +22,7 @@ func TestDebiansArchivesGetItsServicesAndEarlierKeys(t *testing.T) {
 	p := &policy.Policy{Archives: archives()}
 	apply := func(s DebianServices) {
 		t.Helper()
-		if err := s.Apply(p); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, s.Apply(p))
 	}
 	apply(DebianServices{Snapshots: "debian"})
 	apply(DebianServices{Snapshots: "debian"})

@@ -4,6 +4,8 @@ import (
 	"os"
 	"slices"
 	"testing"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestAServiceGetsOnlyAnAgentThatItCanReach(t *testing.T) {
@@ -54,9 +56,7 @@ func TestOnlyANetHSMWithAUserForBackupsGetsTheTimer(t *testing.T) {
 		}
 	}
 	expect("https://hsm.example.org")
-	if err := os.MkdirAll(in.HSMBackupUser(), privateDir); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.MkdirAll(in.HSMBackupUser(), privateDir))
 	expect("https://hsm.example.org", "reprosign-hsm-backup.timer")
 	expect(SoftwareHSM)
 }

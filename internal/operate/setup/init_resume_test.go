@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // present is a NetHSM that has every pin.
@@ -50,9 +52,7 @@ func TestFlagsCorrectTheDeviceUntilThereIsAKey(t *testing.T) {
 				err = os.WriteFile(file, nil, private)
 			}
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		_, refusal := i.resume(t.Context(), in.Place, in.Answers, test.given, test.dryRun)
 		expected := test.stored
 		if expected == "" {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/operate/setup"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestAnInstallationWhosePortIsInUseIsNotStarted(t *testing.T) {
@@ -19,9 +20,7 @@ func TestAnInstallationWhosePortIsInUseIsNotStarted(t *testing.T) {
 	running, dir := httptest.NewServer(http.NotFoundHandler()), t.TempDir()
 	defer running.Close()
 	list := fmt.Sprintf("[[process]]\nname = 'signer'\nprogram = 'reprosign-signer'\nhealth = '%s'\n", running.Listener.Addr())
-	if err := os.WriteFile(filepath.Join(dir, setup.ProcessesFile), []byte(list), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.WriteFile(filepath.Join(dir, setup.ProcessesFile), []byte(list), 0o600))
 	if _, err := setup.Programs(t.Context(), dir, nil); err == nil || !strings.Contains(err.Error(), "address already in use") {
 		t.Errorf("got %v", err)
 	}
@@ -31,9 +30,7 @@ func TestASecondRunOfTheSameProcessesIsRefused(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	list := "[[process]]\nname = 'softhsm'\nprogram = 'reprosign-softhsm'\n[[process]]\nname = 'signer'\nprogram = 'reprosign-signer'\n"
-	if err := os.WriteFile(filepath.Join(dir, setup.ProcessesFile), []byte(list), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.WriteFile(filepath.Join(dir, setup.ProcessesFile), []byte(list), 0o600))
 	lock := func(expected error, names ...string) (release func()) {
 		t.Helper()
 		release, err := setup.LockRun(dir, names)

@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func newInstallation(t *testing.T) Installation {
@@ -42,9 +43,7 @@ func contents(t *testing.T, dir string) map[string]string {
 		files[path] = string(data)
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return files
 }
 
@@ -83,9 +82,7 @@ func TestACompleteInstallationStaysAsItIsEvenIfAKeyWasMovedAway(t *testing.T) {
 	if _, err := in.Plan().Make(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Remove(in.AdminKey()); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.Remove(in.AdminKey()))
 	before := contents(t, in.Dir)
 	if made, err := in.Plan().Make(t.Context()); err != nil || len(made) != 0 {
 		t.Errorf("made %v, %v", made, err)
@@ -105,13 +102,9 @@ func TestWithOneOperatorThePolicyIsInsecureAndNamesTheArchives(t *testing.T) {
 		t.Fatal(err)
 	}
 	data, err := os.ReadFile(in.InvitationFile())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	invitation, p, err := parseInvitation(data)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if !p.Insecure || p.Suites[0].Threshold != 1 || !slices.Equal(p.Suites[0].Archives, []string{"trixie"}) {
 		t.Errorf("policy is %+v", p.Policy)
 	}
@@ -130,9 +123,7 @@ func TestOtherMachinesReachTheBusWithTLSOnly(t *testing.T) {
 		t.Fatal(err)
 	}
 	data, err := os.ReadFile(in.InvitationFile())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if i, _, err := parseInvitation(data); err != nil || i.Bus != "tls://192.0.2.1:4222" || !strings.Contains(i.CA, "CERTIFICATE") {
 		t.Errorf("invitation is %+v, %v", i, err)
 	}
@@ -153,9 +144,7 @@ func TestArchivesOfADebianReleaseHaveTheKeysOfThisMachine(t *testing.T) {
 		if strings.HasSuffix(name, ".asc") {
 			data = certificate.Armor()
 		}
-		if err := os.WriteFile(filepath.Join(dir, name), data, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.WriteFile(filepath.Join(dir, name), data, 0o600))
 	}
 	archives, err := debianArchives(dir, "trixie")
 	if err != nil || len(archives) != 3 {
@@ -191,9 +180,7 @@ func TestOnlyProgramsOfReprosignAreRun(t *testing.T) {
 		t.Errorf("an empty directory: %v", err)
 	}
 	for _, text := range []string{"", "[[process]]\nname = \"a\"\nprogram = \"sh\"\n", "[[process]]\nname = \"a\"\nprogram = \"reprosign-/../sh\"\n", "[[program]]\n"} {
-		if err := os.WriteFile(filepath.Join(dir, ProcessesFile), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.WriteFile(filepath.Join(dir, ProcessesFile), []byte(text), 0o600))
 		if list, err := ReadProcesses(dir); err == nil {
 			t.Errorf("%q: %v", text, list)
 		}

@@ -54,18 +54,14 @@ func tryFetch(t *testing.T, arg string, o gitsource.Options) (fetched, error) {
 func fetch(t *testing.T, arg string) fetched {
 	t.Helper()
 	f, err := tryFetch(t, arg, gitsource.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return f
 }
 
 func checkout(t *testing.T, tree *gitsource.Tree) *gitsourcetest.Repository {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "source")
-	if err := tree.Checkout(t.Context(), dir); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, tree.Checkout(t.Context(), dir))
 	return gitsourcetest.At(t, dir)
 }
 

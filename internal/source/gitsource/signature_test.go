@@ -23,9 +23,7 @@ import (
 func readKeys(t testing.TB, file []byte) []policy.TagKey {
 	t.Helper()
 	keys, err := gitsource.ReadKeys(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return keys
 }
 
@@ -184,9 +182,7 @@ func FuzzVerifyTag(f *testing.F) {
 	text := tagText(new(forge).commit(), "commit", "v1")
 	f.Add(securityKeyTag("git"), []byte(securityKeyLine()))
 	certificate, err := openpgp.SplitKeyring([]byte(sampleCertificate))
-	if err != nil {
-		f.Fatal(err)
-	}
+	testkit.Check(f, err)
 	f.Add(text+sampleSignature, certificate[0])
 	f.Fuzz(func(t *testing.T, tag string, file []byte) {
 		keys, _ := gitsource.ReadKeys(file)

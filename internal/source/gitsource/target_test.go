@@ -7,15 +7,14 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestTargetsAreSplitIntoRepositoryAndTag(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
 	for _, path := range []string{".git", "job@2/.git", "a b/.git", "bare.git/HEAD", "plain"} {
-		if err := os.MkdirAll(path, 0o755); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.MkdirAll(path, 0o755))
 	}
 	for arg, want := range map[string]Target{
 		"git+https://example.org/hello.git@v1.2":           {URL: "https://example.org/hello.git", Tag: "v1.2"},

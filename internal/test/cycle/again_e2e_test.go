@@ -16,15 +16,14 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // retryRelease runs reprosign retry as the publisher, and returns the new release.
 func retryRelease(t *testing.T, h *harness.Installation, program string, release attest.Digest) attest.Digest {
 	t.Helper()
 	key := filepath.Join(t.TempDir(), "key")
-	if err := config.WriteKey(key, evidencetest.Ed25519("publisher "+h.Publisher.Name())); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, config.WriteKey(key, evidencetest.Ed25519("publisher "+h.Publisher.Name())))
 	cmd := exec.CommandContext(t.Context(), program, "retry", release.String(), "--name", h.Publisher.Name(), "--key", key,
 		"--nats-url", h.URL, "--nats-seed", h.Seeds[bus.Identity{Role: bus.RolePublisher, Name: h.Publisher.Name()}])
 	var said bytes.Buffer
@@ -34,9 +33,7 @@ func retryRelease(t *testing.T, h *harness.Installation, program string, release
 		t.Fatalf("retry: %v\n%s", err, said.String())
 	}
 	next, err := attest.ParseDigest(strings.TrimSpace(string(out)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return next
 }
 
@@ -71,9 +68,7 @@ func TestE2EARequestIsHandedBackToWhoAsksForIt(t *testing.T) {
 	release := h.Submit(t, q)
 	for _, asked := range []bool{false, true} {
 		reply, err := h.PublisherConn.Status(t.Context(), bus.StatusRequest{Release: release, Task: asked})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		if (reply.Task != nil) != asked {
 			t.Fatalf("asked for the task: %v; got %v", asked, reply.Task)
 		}
@@ -117,9 +112,7 @@ func TestE2EReleasesAreListedWithFilters(t *testing.T) {
 	list := func(q bus.ListRequest) (ids []attest.Digest) {
 		t.Helper()
 		reply, err := h.PublisherConn.Status(t.Context(), bus.StatusRequest{List: &q})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		for _, r := range reply.List {
 			ids = append(ids, r.Release)
 		}
@@ -130,9 +123,7 @@ func TestE2EReleasesAreListedWithFilters(t *testing.T) {
 		t.Fatalf("got %v, want %v and %v", all, older, newer)
 	}
 	reply, err := h.PublisherConn.Status(t.Context(), bus.StatusRequest{Release: all[0]})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if rest := list(bus.ListRequest{Opened: reply.Release.Opened, Release: all[0]}); !slices.Equal(rest, all[1:]) {
 		t.Errorf("behind %v: got %v, want %v", all[0], rest, all[1:])
 	}

@@ -30,9 +30,7 @@ import (
 func anchorIn(t *testing.T, h *harness.Installation, r *harness.Rekor, at string) {
 	t.Helper()
 	a, err := anchor.New(anchor.Config{Store: h.Writer, URL: at, Tiles: r.Tiles, Key: r.Key, Log: harness.Logger(t)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	testkit.Background(t, a.Run)
 }
 
@@ -59,9 +57,7 @@ func awaitAnchor(t *testing.T, h *harness.Installation, r *harness.Rekor, releas
 		return err == nil
 	})
 	var s evidence.Sigstore
-	if err := attest.UnmarshalStrict(a.Bundle, 1<<20, &s); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, attest.UnmarshalStrict(a.Bundle, 1<<20, &s))
 	d, proof, err := s.Open(h.Version.SignerKey, r.Key)
 	if err != nil {
 		t.Fatalf("anchor does not verify: %v", err)
@@ -105,16 +101,12 @@ func TestLongStockCosignAcceptsAnAnchorByTheOtherLogsKey(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name string, data []byte) string {
 		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, data, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.WriteFile(path, data, 0o600))
 		return path
 	}
 	verify := func(file []byte, log attest.VerifierKey) ([]byte, error) {
 		root, err := evidence.TrustedRoot(log, attest.At(time.Now())-3600)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		cmd := exec.CommandContext(t.Context(), strings.TrimSpace(string(program)), "verify-blob-attestation",
 			"--key", write("statement.pub", pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: h.Signer.SPKI()})),
 			"--bundle", write("anchor.sigstore.json", anchored.Bundle), "--trusted-root", write("trusted_root.json", root),
@@ -138,9 +130,7 @@ func TestLongAnAnchorWhoseAnswerWasLostIsFoundInARealRekor(t *testing.T) {
 	h := harness.Start(t, harness.Options{})
 	r := harness.NewRekor(t, harness.RekorDurable)
 	to, err := url.Parse(r.URL)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	// The entry reaches the log, its answer does not reach us.
 	var statuses [2]atomic.Int64 // of lost answers, of those that came
 	proxy := httputil.NewSingleHostReverseProxy(to)

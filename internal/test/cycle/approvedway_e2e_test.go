@@ -53,9 +53,7 @@ func (a *approving) expectLogged(t *testing.T, decisions, signatures int) {
 	var decided, signed int
 	testkit.Eventually(t, "statement about the signature in the log", func() bool {
 		_, entries, err := a.Writer.LogEntries(t.Context(), 0, 1000, bus.MaxLogBytes)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		decided, signed = 0, 0
 		for _, e := range entries {
 			if _, err := attest.ParseApprovedDecision(e.Envelope.Payload); err == nil {
@@ -158,9 +156,7 @@ func TestE2EAnApprovalFollowsAPolicyThatRemovesAnApprover(t *testing.T) {
 	// What was signed is still handed out, and verifies under the new policy with a proof.
 	a.submitApproved(t, before)
 	reply, err := a.PublisherConn.Status(t.Context(), bus.StatusRequest{Proof: &report.LogIndex})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	bundle, err := evidence.ParseApproved(old)
 	if err == nil {
 		bundle.Proof, err = evidencefile.ParseProof(reply.Evidence)

@@ -52,9 +52,7 @@ func newApproving(t *testing.T, o harness.Options) *approving {
 func (a *approving) image(t *testing.T, content string) (attest.SigningApproval, attest.State) {
 	t.Helper()
 	f, state, err := attest.HashArtifact(strings.NewReader(content), "image.iso", "file")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	now := attest.At(time.Now())
 	return attest.SigningApproval{
 		Kind: attest.ApprovedFile, Log: a.Policy.Log.Origin, Suite: evidencetest.Suite, Name: f.Name, Size: f.Size, SHA256: f.SHA256, SHA512: f.SHA512,
@@ -66,22 +64,16 @@ func (a *approving) image(t *testing.T, content string) (attest.SigningApproval,
 func (a *approving) signedBy(t *testing.T, x attest.SigningApproval, state attest.State, first int, others ...int) bus.ApprovedSubmission {
 	t.Helper()
 	e, err := x.Seal(a.approvers[first])
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	for _, i := range others {
-		if err := e.AddSignature(a.approvers[i]); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, e.AddSignature(a.approvers[i]))
 	}
 	return bus.ApprovedSubmission{Approval: e, State: state}
 }
 
 func (a *approving) submitApproved(t *testing.T, q bus.ApprovedSubmission) attest.Digest {
 	t.Helper()
-	if err := a.PublisherConn.SubmitApproved(t.Context(), q); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, a.PublisherConn.SubmitApproved(t.Context(), q))
 	return q.Approval.Digest()
 }
 
@@ -109,17 +101,11 @@ func (a *approving) evidenceOf(t *testing.T, id attest.Digest, pinned ...*attest
 	t.Helper()
 	a.awaitApproved(t, id, bus.ApprovedSigned, "")
 	data, err := a.PublisherConn.ApprovedEvidence(t.Context(), id)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	bundle, err := evidence.ParseApproved(data)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	report, err := evidence.VerifyApproved(bundle, evidence.Trust{Policy: append(pinned, a.Pinned)[0]})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return data, report
 }
 

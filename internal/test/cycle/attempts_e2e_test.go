@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestE2EWhoTriesAgainIsWaitedForAndDecidesInTheSameAttempt(t *testing.T) {
@@ -56,9 +57,7 @@ func TestE2EAfterFaultsOfMachinesTheNextAttemptWaitsAndIsSigned(t *testing.T) {
 	s := h.Await(t, first, "followed by another attempt", func(s *bus.ReleaseStatus) bool { return s.Newest != first })
 	second := h.Await(t, s.Newest, "open", func(*bus.ReleaseStatus) bool { return true })
 	over, err := h.Reader.View(t.Context(), first)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if second.Opened < over.EndedAt+2 {
 		t.Errorf("attempt 2 was opened at %v, attempt 1 ended at %v", second.Opened, over.EndedAt)
 	}

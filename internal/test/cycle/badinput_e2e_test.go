@@ -46,15 +46,11 @@ func badVotes(t *testing.T, h *harness.Installation, release attest.Digest, b ha
 		v := h.Statement(t, release, mine, b, append(change, distinct)...)
 		spoil(&v)
 		encoded, err := bus.EncodeVote(v)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		bad = append(bad, badVote{name, encoded.Data(), v.Envelope.Digest(), code, reason})
 	}
 	encoded, err := bus.EncodeVote(h.Statement(t, release, mine, b))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	good := string(encoded.Data())
 	bytesOf("no JSON", "\x00\xff not JSON", "malformed")
 	bytesOf("nothing", "", "malformed")
@@ -75,9 +71,7 @@ func badVotes(t *testing.T, h *harness.Installation, release attest.Digest, b ha
 	})
 	vote("signed by another", attest.RejectedSignature, "signature", func(v *bus.Vote) {
 		sig, err := other.Sign(v.Envelope.PAE())
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		v.Envelope.Signatures[0].Sig = sig
 	})
 	vote("another's statement on my subject", attest.RejectedNotAllowed, "came on the subject", func(v *bus.Vote) {
@@ -119,13 +113,9 @@ func badVotes(t *testing.T, h *harness.Installation, release attest.Digest, b ha
 func TestE2EBadInputIsRejectedWithAReasonAndTouchesNothingElse(t *testing.T) {
 	t.Parallel()
 	postgres := boxtest.Postgres(t)
-	if err := postgres.EnsureDatabase(t.Context(), "house"); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, postgres.EnsureDatabase(t.Context(), "house"))
 	dsn := postgres.DSN("house", "postgres")
-	if err := harness.Migrate(dsn); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, harness.Migrate(dsn))
 	h := harness.Start(t, harness.Options{DSN: dsn})
 	attacked, neighbour := harness.Build(t, "1.0", ""), harness.Build(t, "2.0", "")
 	target := h.Submit(t, h.Request(t, "1.0", nil))
@@ -170,9 +160,7 @@ func TestE2EBadInputIsRejectedWithAReasonAndTouchesNothingElse(t *testing.T) {
 		t.Errorf("a name that the policy does not list: %+v", r)
 	}
 	letters, err := postgres.Query(t.Context(), "house", "SELECT subject || ' ' || code || ' ' || reason FROM reprosign.dead_letters")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if !strings.HasPrefix(letters, "vote.stranger unknown ") || !strings.Contains(letters, "stranger") {
 		t.Errorf("dead letters %q do not tell of the unknown rebuilder", letters)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
 )
 
@@ -72,9 +73,7 @@ func TestE2ETheSameBytesInTwoSuitesAreSignedByEachCertificate(t *testing.T) {
 	for suite, certificate := range map[string]string{evidencetest.Suite: h.Certificate.Fingerprint(), other: second.Certificate.Fingerprint()} {
 		q := h.Request(t, "1.0", nil)
 		r, err := attest.ParseRequest(q.Request.Payload)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		r.Suite = suite
 		if q.Request, err = r.Seal(h.Publisher); err != nil {
 			t.Fatal(err)

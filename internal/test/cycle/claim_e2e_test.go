@@ -23,9 +23,7 @@ func claiming(t *testing.T, h *harness.Installation, version string, files attes
 	t.Helper()
 	first = h.Request(t, version, nil)
 	r, err := attest.ParseRequest(first.Request.Payload)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	first.Claim = evidencetest.PartialClaim(t, files)
 	r.Claim = first.Claim.Digest()
 	if first.Request, err = r.Seal(h.Publisher); err != nil {
@@ -51,9 +49,7 @@ func TestE2EAReleaseWithMoreThanTheClaimedFilesIsSigned(t *testing.T) {
 		t.Errorf("claim in the evidence (-made +shown):\n%s", diff)
 	}
 	data, err := bundle.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	h.Verify(t, data, b)
 
 	// Signers of released versions know no files in a claim.

@@ -37,16 +37,10 @@ type spooled struct {
 func spoolVote(t *testing.T, h *harness.Installation, s *rebuilder.Spool, release attest.Digest, key attest.SigningKey, b harness.Built) spooled {
 	t.Helper()
 	r, err := h.Writer.Release(t.Context(), release)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	out := spooled{release, bus.Task{Opening: r.Opening, Request: r.Body}, h.Statement(t, release, key, b)}
-	if err := s.Start(release, out.task); err != nil {
-		t.Fatal(err)
-	}
-	if err := s.Put(release, harness.Encoded(t, out.vote)); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, s.Start(release, out.task))
+	testkit.Check(t, s.Put(release, harness.Encoded(t, out.vote)))
 	return out
 }
 
@@ -57,18 +51,14 @@ func startAgent(t *testing.T, h *harness.Installation, key attest.SigningKey, sp
 		Name: key.Name(), Key: key, Trust: h.Trust(t), Bus: h.Agents[key.Name()], Spool: spool, Slots: 1, Patience: 200 * time.Millisecond,
 		Backends: []backend.Backend{backend.Command(backend.Fetcher{}, nil)}, Log: harness.Logger(t),
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	testkit.Background(t, agent.Run)
 }
 
 func shownRelease(t *testing.T, h *harness.Installation, release attest.Digest) dashboard.Release {
 	t.Helper()
 	var shown dashboard.Release
-	if err := json.Unmarshal([]byte(h.Page(t, "/api/v1/releases/"+release.String())), &shown); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, json.Unmarshal([]byte(h.Page(t, "/api/v1/releases/"+release.String())), &shown))
 	return shown
 }
 
@@ -76,9 +66,7 @@ func shownRelease(t *testing.T, h *harness.Installation, release attest.Digest) 
 func entryBody(t *testing.T, h *harness.Installation, url string) *attest.Envelope {
 	t.Helper()
 	e, err := attest.ParseEnvelope([]byte(h.Page(t, url)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return e
 }
 
@@ -86,9 +74,7 @@ func entryBody(t *testing.T, h *harness.Installation, url string) *attest.Envelo
 func decisionOf(t *testing.T, h *harness.Installation, release attest.Digest) *attest.Envelope {
 	t.Helper()
 	var entry dashboard.Entry
-	if err := json.Unmarshal([]byte(h.Page(t, fmt.Sprintf("/api/v1/log/%d", shownRelease(t, h, release).Decision.Index))), &entry); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, json.Unmarshal([]byte(h.Page(t, fmt.Sprintf("/api/v1/log/%d", shownRelease(t, h, release).Decision.Index))), &entry))
 	return entryBody(t, h, fmt.Sprintf("/body/%v", entry.Statement))
 }
 
@@ -115,9 +101,7 @@ func TestE2EAVoteThatTheSignerIsNotToldOfIsComplainedAboutInPublic(t *testing.T)
 	key := h.Rebuilders[2]
 	fair, foul := harness.Build(t, "1.0", ""), harness.Build(t, "2.0", "")
 	spool, err := rebuilder.OpenSpool(filepath.Join(t.TempDir(), "spool"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	t.Cleanup(func() { _ = spool.Close() })
 	honest := spoolVote(t, h, spool, h.Submit(t, h.Request(t, "1.0", nil)), key, fair)
 	cheated := spoolVote(t, h, spool, h.Submit(t, h.Request(t, "2.0", nil)), key, foul)

@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestAnAgreedReleaseIsSignedAndItsEvidenceVerifies(t *testing.T) {
@@ -23,9 +24,7 @@ func TestAnAgreedReleaseIsSignedAndItsEvidenceVerifies(t *testing.T) {
 	reply, err := h.PublisherConn.Status(t.Context(), bus.StatusRequest{
 		Release: release, WaitFor: string(coordinator.Signed), WaitSeconds: bus.MaxWait, Evidence: true,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	s := reply.Release
 	if s.State != string(coordinator.Signed) || len(s.Artifacts) != len(b.Files) {
 		t.Fatalf("got %+v, want signed", s)
@@ -39,13 +38,9 @@ func TestAnAgreedReleaseIsSignedAndItsEvidenceVerifies(t *testing.T) {
 		}
 	}
 	bundle, err := evidence.Parse(reply.Evidence)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	report, err := evidence.Verify(bundle, evidence.Trust{Policy: h.Envelope})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if !report.Unwitnessed {
 		t.Error("verdict does not say that the log is unwitnessed")
 	}

@@ -24,9 +24,7 @@ func buildDerived(t *testing.T, salt string) harness.Built {
 	for i, d := range attest.Derivations() {
 		at, value := 2*i+1, attest.SHA256([]byte(salt+string(d)))
 		a, state, err := d.Hash(bytes.NewReader(value[:]), b.Artifacts[at-1].Name)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		b = harness.Built{
 			Files:     slices.Insert(b.Files, at, value[:]),
 			Artifacts: slices.Insert(b.Artifacts, at, a),
@@ -46,9 +44,7 @@ func TestDerivedValuesAreSignedOnceAndNeverListedAsFiles(t *testing.T) {
 	before := h.Submit(t, h.Request(t, "0.9", nil))
 	h.VoteAll(t, before, harness.Build(t, "1.0", "", "c.rpm"))
 	h.AwaitState(t, before, coordinator.Signed)
-	if err := h.RunningSigner.HoldSecureBoot(certificate, key); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, h.RunningSigner.HoldSecureBoot(certificate, key))
 
 	b := buildDerived(t, "")
 	var release attest.Digest
@@ -61,13 +57,9 @@ func TestDerivedValuesAreSignedOnceAndNeverListedAsFiles(t *testing.T) {
 			t.Fatalf("got %+v, %v", reply.Release, err)
 		}
 		bundle, err := evidence.Parse(reply.Evidence)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		report, err := evidence.Verify(bundle, evidence.Trust{Policy: h.Envelope})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		for _, at := range []int{evidencetest.AuthenticodeAt, evidencetest.RPMHeaderAt} {
 			e, err := report.CheckDerived("", b.Artifacts[at].Derivation(), bytes.NewReader(b.Files[at]))
 			if err != nil || e.Signatures[0].Reused != (i > 0) {

@@ -29,9 +29,7 @@ import (
 func wantedFiles(t *testing.T, h *harness.Installation, rebuilder string, release attest.Digest) []bus.BuildFile {
 	t.Helper()
 	reply, err := h.Agents[rebuilder].Explain(t.Context(), rebuilder, bus.ExplainRequest{Releases: []attest.Digest{release}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return reply.Wanted
 }
 
@@ -136,9 +134,7 @@ func TestE2EBuildsThatDifferAreExplainedOnceTheirEmbargoIsOver(t *testing.T) {
 		t.Errorf("comparison %+v, want %+v", *c, want)
 	}
 	file, err := h.Agents[names[3]].OpenFile(t.Context(), c.Second)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if content, err := io.ReadAll(file); err != nil || !bytes.Equal(content, other.Files[0]) {
 		t.Errorf("second file: %d bytes, %v", len(content), err)
 	}
@@ -150,14 +146,10 @@ func TestE2EBuildsThatDifferAreExplainedOnceTheirEmbargoIsOver(t *testing.T) {
 	if _, err := h.Agents[names[3]].Explain(t.Context(), names[3], bus.ExplainRequest{Result: &result}); err != nil {
 		t.Fatal(err)
 	}
-	if err := uploadFile(t, h, names[3], result.TextFile(), text); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, uploadFile(t, h, names[3], result.TextFile(), text))
 
 	status, err := h.PublisherConn.Status(t.Context(), bus.StatusRequest{Release: release, Differences: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	d := status.Differences
 	if d == nil || len(d.Builds) != 5 || d.Alike != 1 || len(d.Files) != 1 {
 		t.Fatalf("differences: %+v", d)
@@ -195,9 +187,7 @@ func TestE2EAnAgentRunsDiffoscopeOnWhatRebuildersBuiltDifferently(t *testing.T) 
 		brought := 0
 		for i, key := range h.Rebuilders {
 			for _, f := range wantedFiles(t, h, key.Name(), release) {
-				if err := uploadFile(t, h, key.Name(), f, builds[i/last].Files[0]); err != nil {
-					t.Fatal(err)
-				}
+				testkit.Check(t, uploadFile(t, h, key.Name(), f, builds[i/last].Files[0]))
 				brought++
 			}
 		}
@@ -205,28 +195,18 @@ func TestE2EAnAgentRunsDiffoscopeOnWhatRebuildersBuiltDifferently(t *testing.T) 
 	})
 
 	work, err := os.MkdirTemp("", "reprosign-compare-") //nolint:usetesting // other users must be able to pass through it
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(work) })
-	if err := os.Chmod(work, 0o711); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.Chmod(work, 0o711))
 	box, err := sandbox.Open(t.Context(), sandbox.Config{WorkDir: work, LockDir: filepath.Join(work, "locks")})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	name := h.Rebuilders[0].Name()
 	worker, err := compare.New(compare.Config{Rebuilder: name, Bus: h.Agents[name], Sandbox: box, Program: "/usr/bin/diffoscope", Log: harness.Logger(t)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	testkit.Background(t, worker.Run)
 	testkit.Eventually(t, "compared", func() bool {
 		made, err := h.Reader.Comparisons(t.Context(), release)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		return len(made) == 1 && made[0].Outcome == bus.Compared && made[0].MadeBy == name
 	})
 	text, err := h.Reader.Comparison(t.Context(), release, 1)
@@ -260,16 +240,12 @@ func TestE2EAPublishedFileThatNobodyRebuiltIsComparedOrTheReasonIsGiven(t *testi
 	asks := func(agent bus.ExplainClient, want ...bus.BuildFile) {
 		t.Helper()
 		got, err := agent.WantedFiles(t.Context(), []attest.Digest{release})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		wantWanted(t, agent.Rebuilder, got, want...)
 	}
 	must := func(err error) {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 	}
 	file := func(kind, name string, content []byte) bus.BuildFile {
 		return bus.BuildFile{Release: release, Kind: kind, Name: name, File: harness.RepositoryFile(string(content))}
@@ -338,9 +314,7 @@ func publicClaim(t *testing.T, h *harness.Installation, published harness.Built)
 	out.Claim.Files = &published.Artifacts
 	copy(out.Claim.Salt[:], attest.PartialSalt)
 	r, err := attest.ParseRequest(out.Request.Payload)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	r.Claim, r.ClaimPublic = out.Claim.Digest(), true
 	if out.Request, err = r.Seal(h.Publisher); err != nil {
 		t.Fatal(err)
@@ -360,13 +334,9 @@ func TestE2ELogsAreWantedIfRebuildersAgreeButNotWithTheClaim(t *testing.T) {
 	name := h.Rebuilders[0].Name()
 	log := bus.BuildFile{Release: release, Kind: bus.FileLog, Name: name, File: bus.RepositoryFile{SHA256: attest.SHA256(text)}}
 	wantWanted(t, name, wantedFiles(t, h, name, release), log)
-	if err := uploadFile(t, h, name, log, text); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, uploadFile(t, h, name, log, text))
 	status, err := h.PublisherConn.Status(t.Context(), bus.StatusRequest{Release: release, Differences: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if d := status.Differences; d == nil || d.Builds[0].Log == nil || d.NotCompared == "" {
 		t.Errorf("differences: %+v", d)
 	}

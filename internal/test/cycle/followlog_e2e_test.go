@@ -42,9 +42,7 @@ func TestE2EWhoFollowsTheLogHearsOfNewEntries(t *testing.T) {
 	}
 	r := read(0)
 	c, err := translog.OpenCheckpoint(r.Checkpoint, h.Log.Key.VerifierKey)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if err := follower.Advance(c); err != nil {
 		t.Error(err)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
 )
 
@@ -34,9 +35,7 @@ func (k oldKey) Sign(_ context.Context, digest []byte) ([]byte, error) {
 func exportedSubkey(t *testing.T) []byte {
 	t.Helper()
 	home, err := os.MkdirTemp("/tmp", "pgp") //nolint:usetesting // t.TempDir is too long for gpg's sockets
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	run := func(program string, arguments ...string) string {
 		t.Helper()
 		cmd := exec.Command(program, arguments...) // also after t.Context
@@ -67,18 +66,14 @@ func exportedSubkey(t *testing.T) []byte {
 	out := filepath.Join(home, "exported")
 	gpg("--output", out, "--export-secret-subkeys", primary)
 	data, err := os.ReadFile(out)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return data
 }
 
 func TestE2EASuiteIsSignedByTheSubkeyOfAnOldCertificate(t *testing.T) {
 	t.Parallel()
 	keys, err := openpgp.ParseSecretKeys(exportedSubkey(t), time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	subkey := keys[1]
 	err = subkey.Use(nil, func(private crypto.Signer) error {
 		if _, ok := private.(*rsa.PrivateKey); !ok {

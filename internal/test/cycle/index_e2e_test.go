@@ -30,9 +30,7 @@ func TestE2EAnIndexIsSignedOnceWhereverCoordinatorsCrash(t *testing.T) {
 	var statements int
 	testkit.Eventually(t, "statement about the signatures in the log", func() bool {
 		_, entries, err := a.Writer.LogEntries(t.Context(), 0, 1000, bus.MaxLogBytes)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		statements = 0
 		for _, e := range entries {
 			if _, err := attest.ParseIndexSigned(e.Envelope.Payload); err == nil {

@@ -72,15 +72,11 @@ func TestAnIndexThatBreaksItsRuleIsRefusedByName(t *testing.T) {
 	approval, err := attest.Approval{
 		Kind: attest.ApprovalListing, Digests: []attest.Digest{attest.SHA256([]byte(hello.Content))}, Reason: "firmware", At: now, Until: now.Add(time.Hour),
 	}.Seal(a.Admins[0])
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if _, err := a.PublisherConn.Withdraw(t.Context(), bus.WithdrawRequest{Approval: approval}); bus.KindOf(err) != bus.KindDenied {
 		t.Errorf("exempted by one admin: %v, want denied", err)
 	}
-	if err := approval.AddSignature(a.Admins[1]); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, approval.AddSignature(a.Admins[1]))
 	for range 2 { // saying it again changes nothing
 		if _, err := a.PublisherConn.Withdraw(t.Context(), bus.WithdrawRequest{Approval: approval}); err != nil {
 			t.Fatal(err)
@@ -105,9 +101,7 @@ func TestOnlyItsPublishersRequestAnIndex(t *testing.T) {
 		}
 	}
 	other, err := attest.IndexRequest{Publisher: a.Publisher.Name(), Suite: evidencetest.Suite, Index: "other", File: attest.IndexFile{SHA256: attest.Digest{1}, SHA512: attest.Digest512{1}, Size: 1}}.Seal(a.Publisher)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	refused("another index", bus.KindDenied, bus.SubmitRequest{Index: &bus.IndexSubmission{Request: other, Files: q.Files}})
 	refused("without the index itself", bus.KindInvalid, bus.SubmitRequest{Index: &bus.IndexSubmission{Request: q.Request, Files: q.Files[1:]}})
 	refused("with a piece", bus.KindInvalid, bus.SubmitRequest{Index: &q, Piece: &bus.Piece{}})

@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // laterPolicy returns the next policy with a member that only a later program knows.
@@ -28,26 +29,18 @@ func laterPolicy(t *testing.T, h *harness.Installation) *attest.Envelope {
 func storeLater(t *testing.T, h *harness.Installation, e *attest.Envelope) {
 	t.Helper()
 	record, err := attest.NewRecord(h.Coordinator.Name(), attest.RecordPolicy, e)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	sealed, err := record.Seal(h.Coordinator)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	leaf, err := translog.Leaf(sealed, h.Coordinator.VerifierKey)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	logged := coordinator.Entry{Leaf: leaf, Bodies: map[attest.Digest][]byte{}}
 	for digest, body := range map[attest.Digest]*attest.Envelope{translog.BodyDigest(sealed): sealed, e.Digest(): e} {
 		if logged.Bodies[digest], err = body.Encode(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := h.Writer.AddPolicy(t.Context(), 2, e.Digest(), e, logged); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, h.Writer.AddPolicy(t.Context(), 2, e.Digest(), e, logged))
 }
 
 func TestE2EACoordinatorEndsWhenALaterOneStoresAPolicyThatItCannotRead(t *testing.T) {
@@ -55,9 +48,7 @@ func TestE2EACoordinatorEndsWhenALaterOneStoresAPolicyThatItCannotRead(t *testin
 	h := harness.Start(t, harness.Options{})
 	h.StopCoordinator()
 	c, _, _ := h.NewCoordinator(t)
-	if err := c.Prepare(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, c.Prepare(t.Context()))
 	ended := make(chan error, 1)
 	go func() { ended <- c.Run(t.Context()) }()
 	storeLater(t, h, laterPolicy(t, h))

@@ -33,9 +33,7 @@ func TestE2EASignedPackageHasAnAttestationUntilItIsWithdrawn(t *testing.T) {
 				Artifact int `json:"artifact_id"`
 			} `json:"records"`
 		}
-		if err := json.Unmarshal([]byte(h.Page(t, "/api/v1/packages/binary?name=hello&version=1.0&architecture=amd64")), &found); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, json.Unmarshal([]byte(h.Page(t, "/api/v1/packages/binary?name=hello&version=1.0&architecture=amd64")), &found))
 		if len(found.Records) != 1 || found.Records[0].Artifact == 0 {
 			return false
 		}
@@ -46,9 +44,7 @@ func TestE2EASignedPackageHasAnAttestationUntilItIsWithdrawn(t *testing.T) {
 	counted := func() bool { return strings.Contains(h.Page(t, "/"), "equal: 1 of 1 package") }
 	testkit.Eventually(t, "the package in the share", counted)
 	signature, err := link.Sign(key, b.Artifacts[1])
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	want, err := link.Encode(key.VerifierKey, b.Artifacts[1], signature)
 	if got := h.Page(t, path); err != nil || got != string(want) {
 		t.Errorf("got %s, want %s, %v", got, want, err)

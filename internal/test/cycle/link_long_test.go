@@ -33,13 +33,9 @@ func packHello(t *testing.T, path string) harness.Built {
 	// repro-threshold reads only xz. The checks of dpkg-deb would depend on the umask.
 	harness.Succeed(t, "", nil, "dpkg-deb", "--nocheck", "-Zxz", "--build", dir, path)
 	file, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	artifact, state, err := attest.HashArtifact(bytes.NewReader(file), "hello_1.0_amd64.deb", "deb")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return harness.Built{Files: [][]byte{file}, Artifacts: attest.Artifacts{artifact}, States: []attest.State{state}}
 }
 
@@ -52,9 +48,7 @@ func saveLinkKey(t *testing.T, h *harness.Installation, path string) {
 	testkit.Eventually(t, "the link key", func() bool {
 		return json.Unmarshal([]byte(h.Page(t, "/api/v1/meta/public-keys")), &keys) == nil && len(keys.Current) == 1
 	})
-	if err := os.WriteFile(path, []byte(keys.Current[0]), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.WriteFile(path, []byte(keys.Current[0]), 0o600))
 }
 
 func TestLongReproThresholdAcceptsOnlyWhatAQuorumBuilt(t *testing.T) {

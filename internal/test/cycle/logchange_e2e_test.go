@@ -42,17 +42,11 @@ func newTerminal(t *testing.T, h *harness.Installation) *terminal {
 	// The bus restarts after a policy.
 	o.environ = append(h.PublisherEnv(), "HOME="+dir, "REPROSIGN_NATS_PATIENCE="+testkit.Patience.String())
 	for _, admin := range h.Admins {
-		if err := config.WriteKey(filepath.Join(dir, admin.Name()+".pem"), evidencetest.Ed25519("admin "+admin.Name())); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, config.WriteKey(filepath.Join(dir, admin.Name()+".pem"), evidencetest.Ed25519("admin "+admin.Name())))
 	}
 	data, err := h.Envelope.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(dir, "policy.json"), data, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
+	testkit.Check(t, os.WriteFile(filepath.Join(dir, "policy.json"), data, 0o600))
 	return o
 }
 
@@ -75,9 +69,7 @@ func (o *terminal) types(t *testing.T, want int, args ...string) (stdout, stderr
 func (o *terminal) read(t *testing.T, name string) []byte {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join(o.dir, name))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return data
 }
 
@@ -95,9 +87,7 @@ func signRelease(t *testing.T, h *harness.Installation, version string) (b harne
 func bundleOf(t *testing.T, h *harness.Installation, release attest.Digest) []byte {
 	t.Helper()
 	reply, err := h.PublisherConn.Status(t.Context(), bus.StatusRequest{Release: release, Evidence: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return reply.Evidence
 }
 
@@ -113,9 +103,7 @@ func changeLog(t *testing.T, verb, origin string) {
 	o.types(t, 0, watch...)
 
 	next, err := harness.LaterKey(origin)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	o.types(t, 0, "log", verb, o.url, "--policy", "policy.json", "--key", next.VerifierKey.String(), "--out", "policy-2.yaml")
 	o.types(t, 0, "policy", "sign", "policy-2.yaml", "--previous", "policy.json", "--key", "admin-1.pem", "--out", "policy-2.json")
 	o.types(t, 0, "policy", "sign", "policy-2.json", "--previous", "policy.json", "--key", "admin-2.pem", "--out", "policy-2.json", "--force")
@@ -137,18 +125,14 @@ func changeLog(t *testing.T, verb, origin string) {
 	h.AwaitState(t, waiting, coordinator.Signed)
 
 	second, err := attest.ParseEnvelope(bytes.TrimSpace(o.read(t, "policy-2.json")))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	h.Use(t, second)
 	<-h.Admitted
 	young, bundle := signRelease(t, h, "3.0")
 	h.Verify(t, bundle, young)
 	h.Verify(t, oldBundle, old)
 	parsed, err := evidence.Parse(bundle)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if report, err := evidence.Verify(parsed, evidence.Trust{Policy: first}); err != nil || report.Origin != origin || report.Unwitnessed {
 		t.Errorf("evidence made afterwards: %+v, %v", report, err)
 	}
@@ -168,13 +152,9 @@ func changeLog(t *testing.T, verb, origin string) {
 func (o *terminal) wantContinuation(t *testing.T, h *harness.Installation, next attest.SigningKey) {
 	t.Helper()
 	last, err := translog.OpenCheckpoint(o.read(t, "record/last-checkpoint"), h.Log.Key.VerifierKey)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	c, err := translog.ParseAddCheckpoint(o.read(t, "record/continuation"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	newer, err := translog.OpenCheckpoint(c.Checkpoint, next.VerifierKey)
 	if err != nil || c.Old != last.Size || !bytes.Equal(c.Checkpoint, o.read(t, "record/first-checkpoint")) {
 		t.Fatalf("continuation of %d entries, last were %d: %v", c.Old, last.Size, err)
@@ -209,9 +189,7 @@ func TestE2EWhatAChangeAtOnceLeavesUnsignedIsNamedAndCanBeRequestedAgain(t *test
 	h.StopSigner() // so that it is still logged when the command lists it
 
 	next, err := harness.LaterKey(harness.NextOrigin)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	o.types(t, 0, "log", "end", o.url, "--policy", "policy.json", "--key", next.VerifierKey.String(), "--out", "policy-2.yaml")
 	o.types(t, 0, "policy", "sign", "policy-2.yaml", "--previous", "policy.json", "--key", "admin-1.pem", "--key", "admin-2.pem", "--out", "policy-2.json")
 	_, told := o.types(t, 0, "log", "switch", o.url, "--policy", "policy.json", "--next", "policy-2.json", "--dir", "record", "--at-once")
@@ -219,9 +197,7 @@ func TestE2EWhatAChangeAtOnceLeavesUnsignedIsNamedAndCanBeRequestedAgain(t *test
 		t.Errorf("what is stranded is not named: %s", told)
 	}
 	second, err := attest.ParseEnvelope(bytes.TrimSpace(o.read(t, "policy-2.json")))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	h.Use(t, second)
 	<-h.Admitted
 	h.Device.Recover()

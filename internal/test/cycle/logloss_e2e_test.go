@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/box"
 	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // replaceDatabase ends all sessions of a database and runs statements on it
@@ -33,13 +34,9 @@ func replaceDatabase(t *testing.T, p *box.Postgres, statements ...string) {
 func TestE2EALogWhoseNewestEntriesAreLostIsEndedInPublicAndTheNextOneSigns(t *testing.T) {
 	t.Parallel()
 	postgres := boxtest.Postgres(t)
-	if err := postgres.EnsureDatabase(t.Context(), "house"); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, postgres.EnsureDatabase(t.Context(), "house"))
 	dsn := postgres.DSN("house", "postgres")
-	if err := harness.Migrate(dsn); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, harness.Migrate(dsn))
 	h := harness.Start(t, harness.Options{Witnesses: 3, DSN: dsn})
 	o := newTerminal(t, h)
 	signRelease(t, h, "1.0")
@@ -55,9 +52,7 @@ func TestE2EALogWhoseNewestEntriesAreLostIsEndedInPublicAndTheNextOneSigns(t *te
 	h.AwaitState(t, third, coordinator.Building)
 
 	next, err := harness.LaterKey(harness.NextOrigin)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	o.types(t, 0, "log", "end", o.url, "--policy", "policy.json", "--key", next.VerifierKey.String(), "--out", "policy-2.yaml")
 	o.types(t, 0, "policy", "sign", "policy-2.yaml", "--previous", "policy.json", "--key", "admin-1.pem", "--key", "admin-2.pem", "--out", "policy-2.json")
 	change := []string{"log", "switch", o.url, "--policy", "policy.json", "--next", "policy-2.json", "--dir", "ended", "--at-once", "--last", h.WitnessServers[0].URL}

@@ -18,9 +18,7 @@ func TestE2EAMonitorFindsNothingWrongWithTheInstallationButWhatIsDoneInSecret(t 
 	look := func() monitor.Pass {
 		t.Helper()
 		pass, err := m.Once(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		return pass
 	}
 	verified := func(want int64) {

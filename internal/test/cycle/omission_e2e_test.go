@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestE2EADecisionThatLeavesOutAVoteWhichTheSignerWasSentIsRefused(t *testing.T) {
@@ -33,9 +34,7 @@ func TestE2EADecisionThatLeavesOutAVoteWhichTheSignerWasSentIsRefused(t *testing
 	h.Tap.Omits.Store(nil)
 	h.AwaitState(t, release, coordinator.Signed)
 	d, err := attest.ParseDecision(decisionOf(t, h, release).Payload)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	attest.SortDigests(votes)
 	if !slices.Equal(d.Votes, votes) {
 		t.Errorf("the decision lists %d statements, %d were made", len(d.Votes), len(votes))
@@ -62,9 +61,7 @@ func TestE2EADecisionMayLeaveOutAStatementThatCountsForNothing(t *testing.T) {
 	h.Deliver(t, messages...)
 	h.AwaitState(t, release, coordinator.Signed)
 	d, err := attest.ParseDecision(decisionOf(t, h, release).Payload)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if len(d.Votes) != 4 {
 		t.Errorf("the decision lists %d statements, want the 4 that count", len(d.Votes))
 	}

@@ -87,9 +87,7 @@ func newScheduled(t *testing.T, o harness.Options) *scheduled {
 		first := 1<<29 + uint32(os.Getpid()%1_000_000)*256 + onceSandboxes.Add(1)*users%256
 		s.sandbox, err = sandbox.Open(t.Context(), sandbox.Config{WorkDir: dir, LockDir: filepath.Join(dir, "locks"), UIDBase: first, UIDCount: users})
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return s
 }
 
@@ -106,27 +104,21 @@ func (s *scheduled) backlog(t *testing.T) bus.Backlog {
 	t.Helper()
 	s.Agents[s.name].RepeatUntil(time.Now().Add(testkit.Patience))
 	b, err := s.Agents[s.name].Backlog(t.Context(), s.name)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return b
 }
 
 func (s *scheduled) sql(t *testing.T, query string, result ...any) {
 	t.Helper()
 	db, err := pgx.Connect(t.Context(), s.DSN)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	defer func() { _ = db.Close(t.Context()) }()
 	if len(result) == 0 {
 		_, err = db.Exec(t.Context(), query)
 	} else {
 		err = db.QueryRow(t.Context(), query).Scan(result...)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 }
 
 // wantStatements checks how many different statements were ever published, and are stored.
@@ -215,16 +207,12 @@ func (s *scheduled) prepare(t *testing.T, changes ...func(*onceRun)) (r *onceRun
 	r.Conn = s.Connect(t, bus.Identity{Role: bus.RoleRebuilder, Name: s.name})
 	r.RepeatUntil(time.Now().Add(r.patience))
 	spool, err := rebuilder.OpenSpool(r.spool)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	agent, err := rebuilder.New(rebuilder.Config{
 		Name: s.name, Key: r.key, Trust: s.Trust(t), Bus: r, Explainer: r.Conn, Spool: spool, Sandbox: s.sandbox, Slots: 1,
 		Backends: []backend.Backend{&s.backend}, Patience: r.patience, Drain: testkit.Patience, Log: r.log,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return r, func() {
 		defer r.Close()
 		r.summary, r.err = agent.Once(t.Context(), rebuilder.OnceOptions{Every: time.Hour, Report: func(line string) { r.output += line + "\n" }})
@@ -273,9 +261,7 @@ func TestE2EOnceAnswersWhatWaitsAndThenFindsNothing(t *testing.T) {
 	s.open(t, "1.1")
 
 	other, err := attest.NewSigningKey(s.name, s.Device.Private)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if r := s.run(t, func(r *onceRun) { r.key = other }); bus.KindOf(r.err) != bus.KindDenied || s.backlog(t).New != 2 {
 		t.Fatalf("a run with another key ended with %v, and left %+v", r.err, s.backlog(t))
 	}
@@ -319,9 +305,7 @@ func TestE2EOnceWithAFreshDiskRepeatsTheStatementOfAKilledRun(t *testing.T) {
 			s.sql(t, `DELETE FROM reprosign.deposits`)
 			// The coordinator answers questions, but stores no vote until the next run has asked.
 			c, _, conn := s.NewCoordinator(t)
-			if err := c.Prepare(t.Context()); err != nil {
-				t.Fatal(err)
-			}
+			testkit.Check(t, c.Prepare(t.Context()))
 			asked := make(chan struct{})
 			api := askedAPI{c.API(), sync.OnceFunc(func() { close(asked) })}
 			testkit.Background(t, func(ctx context.Context) error { return conn.ServeAPI(ctx, api) })
@@ -383,9 +367,7 @@ func TestE2EOnceBuildsNothingAgainAfterTheBusWasRestored(t *testing.T) {
 	restart := func(streams string) {
 		s.NATS.Shutdown()
 		s.Dir = t.TempDir()
-		if err := os.CopyFS(s.Dir, os.DirFS(streams)); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.CopyFS(s.Dir, os.DirFS(streams)))
 		s.RestartNATS(t, &s.Policy)
 	}
 	old := s.Dir

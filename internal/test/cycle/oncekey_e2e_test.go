@@ -24,13 +24,9 @@ func TestE2EOnceWaitsALimitedTimeForAKeyInSSHAgent(t *testing.T) {
 	s := newScheduled(t, harness.Options{})
 	private, agent := evidencetest.Ed25519("rebuilder "+s.name), sshagenttest.New(t)
 	held, err := sshagent.Select(sshagenttest.PublicKey(t, private), agent.Socket)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	key, err := attest.NewSigningKey(s.name, held)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	s.backend.during = func(backend.Job, io.Writer) error {
 		agent.Stop()
 		return nil

@@ -44,9 +44,7 @@ func TestE2EAnOldExemptionCountsUnderALaterPin(t *testing.T) {
 	// One of the two admins who signed the exemption is replaced.
 	newcomer := evidencetest.Ed25519Key(t, "admin", "admin-3")
 	second := a.Successor(t, func(p *policy.Policy) { p.Admins.Keys[1] = newcomer.VerifierKey })
-	if err := second.AddSignature(newcomer); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, second.AddSignature(newcomer))
 	pinPolicy(t, a.Installation, second)
 	a.Use(t, second)
 	unchanged := harness.WriteIndex(1, hello)
@@ -74,9 +72,7 @@ func TestE2EReleasesUnderWayAreSignedAfterALaterPolicyIsPinned(t *testing.T) {
 	h.AwaitState(t, decided, coordinator.Signed)
 	h.AwaitState(t, again, coordinator.Signed)
 	reply, err := h.PublisherConn.Status(t.Context(), bus.StatusRequest{Release: again, Evidence: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	h.Verify(t, reply.Evidence, b)
 }
 
@@ -95,22 +91,16 @@ func TestE2EACoordinatorLogsThePoliciesOfItsPinnedFileAndLeavesNoGap(t *testing.
 	prepare := func(pinned *attest.Envelope, history ...*attest.Envelope) error {
 		h.Pinned = pinned
 		trust := h.Trust(t)
-		if err := trust.Trace(policy.Among(history)); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, trust.Trace(policy.Among(history)))
 		conn := h.Connect(t, bus.Identity{Role: bus.RoleCoordinator, Name: h.Coordinator.Name()})
 		c, err := coordinator.New(coordinator.Config{Store: h.Writer, Reader: h.Reader, Bus: conn, Trust: trust, Key: h.Coordinator})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		return c.Prepare(t.Context())
 	}
 	if err := prepare(third); err == nil || !strings.Contains(err.Error(), "submit them in order") {
 		t.Errorf("policy 3 alone: %v", err)
 	}
-	if err := prepare(third, first, second); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, prepare(third, first, second))
 	if stored, err := h.Writer.Policies(t.Context(), 0); err != nil || len(stored) != 3 {
 		t.Errorf("%d policies are stored, %v", len(stored), err)
 	}

@@ -50,9 +50,7 @@ func TestE2EANewPolicySupersedesOpenReleasesWhichAreOpenedAgainUnderIt(t *testin
 	h.VoteAll(t, second.Release, b)
 	h.AwaitState(t, second.Release, coordinator.Signed)
 	reply, err := h.PublisherConn.Status(t.Context(), bus.StatusRequest{Release: second.Release, Evidence: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	h.Verify(t, reply.Evidence, b) // from the first policy, by the chain in the bundle
 }
 
@@ -106,9 +104,7 @@ func TestE2EPoliciesThatDoNotFollowAreDenied(t *testing.T) {
 	usurper := h.Successor(t, longer(2))
 	usurper.Signatures = nil
 	for _, name := range []string{"usurper-1", "usurper-2"} {
-		if err := usurper.AddSignature(evidencetest.Ed25519Key(t, "admin", name)); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, usurper.AddSignature(evidencetest.Ed25519Key(t, "admin", name)))
 	}
 	broken := h.Successor(t, func(p *policy.Policy) { p.Previous = attest.SHA256([]byte("another")) })
 	twin := h.Successor(t, longer(3))

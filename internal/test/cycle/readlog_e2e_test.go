@@ -26,9 +26,7 @@ func TestE2EAnEntryIsGivenToNobodyBeforeItIsWitnessed(t *testing.T) {
 		return err == nil && tree.Size > decision && !published
 	})
 	reply, err := h.Agents["rebuilder-1"].ReadLog(t.Context(), bus.LogRequest{From: decision})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if len(reply.Entries) != 0 {
 		t.Errorf("given before two witnesses saw it: %+v", reply.Entries)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
@@ -40,9 +41,7 @@ func requestWith(t *testing.T, h *harness.Installation, inputs, name string, sou
 			Backend: "command", Sources: []attest.Source{{Name: name, SHA256: source.SHA256, Size: source.Size}},
 		},
 	}.Seal(h.Publisher)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return bus.SubmitRequest{Request: sealed, Files: files}
 }
 

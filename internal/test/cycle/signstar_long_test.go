@@ -38,9 +38,7 @@ type signstarHost struct {
 
 func (s signstarHost) check(err error) {
 	s.t.Helper()
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	testkit.Check(s.t, err)
 }
 
 func (s signstarHost) write(name string, data []byte) string {

@@ -124,9 +124,7 @@ func TestE2ETheSameBytesInTwoReleasesHaveOneSignature(t *testing.T) {
 	}
 	for _, release := range []attest.Digest{first, second} {
 		reply, err := h.PublisherConn.Status(t.Context(), bus.StatusRequest{Release: release, Evidence: true})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		h.Verify(t, reply.Evidence, b)
 	}
 }
@@ -155,14 +153,10 @@ func TestE2ENothingShownBeforeTheDecisionHoldsADigestOfTheArtifacts(t *testing.T
 		return strings.Contains(s.Reason, "the signer has not decided")
 	})
 	view, err := h.Reader.View(t.Context(), release)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	show(view)
 	sets, err := h.Reader.Sets(t.Context(), release)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if len(sets) > 0 {
 		t.Errorf("%d artifact lists are shown", len(sets))
 	}
@@ -170,9 +164,7 @@ func TestE2ENothingShownBeforeTheDecisionHoldsADigestOfTheArtifacts(t *testing.T
 		t.Errorf("looking for an undecided artifact: %v, want not found", err)
 	}
 	set, err := b.Artifacts.SetDigest()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	secrets := [][]byte{set[:], b.Artifacts[0].SHA256[:], b.Artifacts[1].SHA512[:]}
 	mu.Lock()
 	for _, s := range secrets {

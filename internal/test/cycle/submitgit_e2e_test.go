@@ -47,9 +47,7 @@ func newTagger(t *testing.T) *tagger {
 	}
 	u.packages.Publish(t, time.Now())
 	keys, err := gitsource.ReadKeys(u.key.Public)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	u.Installation = harness.Start(t, harness.Options{Change: func(p *policy.Policy) {
 		s := &p.Suites[0]
 		s.Backends, s.Kinds, s.Tags = []string{"command", "git"}, []string{"file"}, []policy.TagRule{{Source: "signed", Keys: keys}}
@@ -89,9 +87,7 @@ func (u *tagger) fail(t *testing.T, release attest.Digest) {
 	t.Helper()
 	u.AwaitState(t, release, coordinator.Building)
 	reply, err := u.PublisherConn.Status(t.Context(), bus.StatusRequest{Release: release, Task: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	for i := range u.Rebuilders {
 		u.Report(t, release, i, bus.SubmitRequest{Request: reply.Task.Request}, attest.BuildFailed, nil)
 	}

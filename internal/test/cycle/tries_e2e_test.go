@@ -114,9 +114,7 @@ func (u *securityUpdate) requestOf(t *testing.T, release attest.Digest) bus.Subm
 	t.Helper()
 	u.AwaitState(t, release, coordinator.Building)
 	reply, err := u.PublisherConn.Status(t.Context(), bus.StatusRequest{Release: release, Task: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return bus.SubmitRequest{Request: reply.Task.Request}
 }
 
@@ -179,13 +177,9 @@ func TestE2EAPublishedPackageIsTriedInOtherWaysAfterAConflict(t *testing.T) {
 		t.Parallel()
 		u := newSecurityUpdate(t, program)
 		u.allBuild(t, u.imports(t, 1)[0], u.other, coordinator.Conflict)
-		if err := os.Rename(u.pool, u.pool+".away"); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.Rename(u.pool, u.pool+".away"))
 		u.imports(t, 0)
-		if err := os.Rename(u.pool+".away", u.pool); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.Rename(u.pool+".away", u.pool))
 		u.imports(t, 1)
 	})
 	t.Run("unless rebuilders differ from one another", func(t *testing.T) {
@@ -205,9 +199,7 @@ func TestE2EAPublishedPackageIsTriedInOtherWaysAfterAConflict(t *testing.T) {
 		cmd := u.command(t, "submit", "pkg:deb/debian/hello", "--wait", "--timeout", testkit.Patience.String())
 		cmd.Stdout = t.Output()
 		said, err := cmd.StderrPipe()
-		if err := errors.Join(err, cmd.Start()); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, errors.Join(err, cmd.Start()))
 		var releases []attest.Digest
 		for lines := bufio.NewScanner(said); lines.Scan(); {
 			t.Log(lines.Text())

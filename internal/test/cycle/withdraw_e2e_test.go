@@ -20,9 +20,7 @@ func withdrawal(t *testing.T, release attest.Digest, role attest.Role, key attes
 	e, err := attest.Withdrawal{
 		Role: role, By: key.Name(), Release: release, Reason: "the source has a backdoor", At: attest.At(time.Now()),
 	}.Seal(key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return bus.WithdrawRequest{Withdrawal: e}
 }
 
@@ -116,14 +114,10 @@ func TestE2EAReleaseWithdrawnBetweenDecisionAndSignatureIsNeverSigned(t *testing
 func changedRequest(t *testing.T, h *harness.Installation, version, comment string) bus.SubmitRequest {
 	t.Helper()
 	r, err := attest.ParseRequest(h.Request(t, version, nil).Request.Payload)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	r.Recipe.Parameters["comment"] = comment
 	e, err := r.Seal(h.Publisher)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return bus.SubmitRequest{Request: e}
 }
 

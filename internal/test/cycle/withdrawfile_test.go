@@ -10,14 +10,13 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func fileWithdrawal(t *testing.T, file attest.Digest, key attest.SigningKey) bus.WithdrawRequest {
 	t.Helper()
 	e, err := attest.Withdrawal{Role: attest.RoleAdmin, By: key.Name(), File: file, Reason: "a backdoor", At: attest.At(time.Now())}.Seal(key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return bus.WithdrawRequest{Withdrawal: e}
 }
 
@@ -25,9 +24,7 @@ func fileWithdrawal(t *testing.T, file attest.Digest, key attest.SigningKey) bus
 func withdrawAndSettle(t *testing.T, h *harness.Installation, q bus.WithdrawRequest) bus.WithdrawReply {
 	t.Helper()
 	reply, err := h.PublisherConn.Withdraw(t.Context(), q)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	h.WantLogged(t, cmp.Or(q.Withdrawal, q.Approval).Digest())
 	return reply
 }

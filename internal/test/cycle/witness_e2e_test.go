@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // The keys of the rebuilders end in two minutes. Coordinator and signer have
@@ -46,9 +47,7 @@ func TestE2EADecisionThatItsWitnessesSawTooLateExpiresAndIsTriedAgain(t *testing
 	}
 	// The decision is in the log, and does not count.
 	_, note, err := h.Writer.Checkpoint(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if _, _, err := translog.WitnessesOf(h.Policy.Witnesses).Time(note); err != nil {
 		t.Error(err)
 	}
@@ -87,13 +86,9 @@ func TestE2EAfterADecisionThatCameTooLateTheNextAttemptIsSigned(t *testing.T) {
 	vote(s.Newest, h.Rebuilders[short:])
 	h.AwaitState(t, s.Newest, coordinator.Signed)
 	reply, err := h.PublisherConn.Status(t.Context(), bus.StatusRequest{Release: s.Newest, Evidence: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	bundle, err := evidence.Parse(reply.Evidence)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if _, err := evidence.Verify(bundle, evidence.Trust{Policy: h.Envelope}); err != nil {
 		t.Error(err)
 	}

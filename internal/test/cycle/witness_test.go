@@ -8,6 +8,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestAWitnessedReleaseIsSignedAndItsEvidenceNamesTheWitnesses(t *testing.T) {
@@ -17,17 +18,11 @@ func TestAWitnessedReleaseIsSignedAndItsEvidenceNamesTheWitnesses(t *testing.T) 
 	h.VoteAll(t, release, harness.Build(t, "1.0", ""))
 	h.AwaitState(t, release, coordinator.Signed)
 	reply, err := h.PublisherConn.Status(t.Context(), bus.StatusRequest{Release: release, Evidence: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	bundle, err := evidence.Parse(reply.Evidence)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	report, err := evidence.Verify(bundle, evidence.Trust{Policy: h.Envelope})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if report.Unwitnessed || len(report.Witnesses) < 2 {
 		t.Errorf("unwitnessed %v, witnesses %v", report.Unwitnessed, report.Witnesses)
 	}

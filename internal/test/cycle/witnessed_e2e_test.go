@@ -25,18 +25,12 @@ func TestE2ETheIndependentVerifierAcceptsTheEvidenceOfAWitnessedRelease(t *testi
 	reply, err := h.PublisherConn.Status(t.Context(), bus.StatusRequest{
 		Release: release, WaitFor: string(coordinator.Signed), WaitSeconds: bus.MaxWait, Evidence: true,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	trust, err := h.Envelope.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	dir := t.TempDir()
 	for name, content := range map[string][]byte{"trust.json": trust, "bundle.json": reply.Evidence, b.Artifacts[0].Name: b.Files[0]} {
-		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.WriteFile(filepath.Join(dir, name), content, 0o600))
 	}
 	python := "/usr/bin/python3" // .ci/setup puts the package cryptography there
 	if exec.CommandContext(t.Context(), python, "-c", "import cryptography").Run() != nil {

@@ -75,13 +75,9 @@ func layOut(t *testing.T) *estate {
 	t.Helper()
 	// Not t.TempDir: builds and PostgreSQL run as other users and must pass through.
 	dir, err := os.MkdirTemp("", "reprosign-estate-") //nolint:usetesting // see above
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	if err := os.Chmod(dir, 0o711); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.Chmod(dir, 0o711))
 	e := &estate{
 		Installation: &harness.Installation{}, dir: dir, script: []byte(buildScript),
 		units: map[string]*harness.Unit{}, listen: map[string]string{}, hsmURL: "https://" + boxtest.Address(t),
@@ -94,17 +90,13 @@ func (e *estate) path(name string) string { return filepath.Join(e.dir, name) }
 
 func (e *estate) write(t *testing.T, name string, data []byte, mode os.FileMode) string {
 	t.Helper()
-	if err := os.WriteFile(e.path(name), data, mode); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.WriteFile(e.path(name), data, mode))
 	return e.path(name)
 }
 
 func (e *estate) secret(t *testing.T, name string, data []byte) string {
 	t.Helper()
-	if err := config.WriteSecretFile(e.path(name), data); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, config.WriteSecretFile(e.path(name), data))
 	return e.path(name)
 }
 
@@ -114,9 +106,7 @@ func (e *estate) unit(t *testing.T, name, program string, settings map[string]an
 	e.listen[name] = boxtest.Address(t)
 	settings["listen"] = e.listen[name]
 	text, err := toml.Marshal(settings)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	file := e.write(t, name+".toml", text, 0o600)
 	e.units[name] = harness.StartUnit(t, e.dir, name, program, "--config", file)
 	e.victims = append(e.victims, name)
@@ -138,16 +128,12 @@ func (e *estate) startHSM(t *testing.T) {
 		return e.trust != ""
 	})
 	trust, err := nethsm.ParseTrust(e.trust)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	const root = "the administrator's passphrase"
 	admin, err := nethsm.OpenAdmin(nethsm.Config{
 		URL: e.hsmURL, Trust: trust, User: "admin", Passphrase: func() (string, error) { return root, nil },
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	defer admin.Close()
 	ctx := t.Context()
 	for _, step := range []func() error{
@@ -162,17 +148,13 @@ func (e *estate) startHSM(t *testing.T) {
 			return admin.GenerateKey(ctx, nethsm.KeySpec{ID: hsmIndexKey, Type: nethsm.Curve25519})
 		},
 	} {
-		if err := step(); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, step())
 	}
 	e.secret(t, "hsm.passphrase", []byte(hsmPassphrase))
 	e.hsm, err = nethsm.Open(nethsm.Config{
 		URL: e.hsmURL, Trust: trust, User: hsmUser, Passphrase: func() (string, error) { return hsmPassphrase, nil },
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	t.Cleanup(func() { _ = e.hsm.Close() })
 }
 
@@ -180,15 +162,11 @@ func (e *estate) startHSM(t *testing.T) {
 func (e *estate) certify(t *testing.T, id string, created attest.Time) *openpgp.Certificate {
 	t.Helper()
 	device, err := e.hsm.Open(t.Context(), id)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	certificate, err := openpgp.Certify(openpgp.NewCertificate{
 		UserID: id + " <" + id + "@example.org>", Created: created.Time(), Lifetime: 1000 * time.Hour,
 	}, key.Signer(t.Context(), device))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	e.write(t, id+".pgp", certificate.Binary(), 0o644)
 	return certificate
 }
@@ -200,20 +178,14 @@ func (e *estate) ceremony(t *testing.T, witnesses int) {
 	certificate := e.certify(t, hsmKey, now-3600)
 	e.index = e.certify(t, hsmIndexKey, now-3600)
 	write := func(file string, private crypto.Signer, name string) attest.VerifierKey {
-		if err := config.WriteKey(e.path(file), private); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, config.WriteKey(e.path(file), private))
 		k, err := attest.NewSigningKey(name, private)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		return k.VerifierKey
 	}
 	fresh := func(file, name string) attest.VerifierKey {
 		private, err := config.GenerateKey(attest.ECDSAP256)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		return write(file, private, name)
 	}
 	write("log.pem", evidencetest.Ed25519("log "+evidencetest.Origin), evidencetest.Origin)
@@ -235,9 +207,7 @@ func (e *estate) ceremony(t *testing.T, witnesses int) {
 	}})
 	e.Certificate, e.Pinned = certificate, e.Envelope
 	data, err := e.Envelope.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	e.write(t, "policy.json", data, 0o644)
 }
 
@@ -281,9 +251,7 @@ func (e *estate) startParties(t *testing.T) {
 
 func (e *estate) mkdir(t *testing.T, name string, mode os.FileMode) string {
 	t.Helper()
-	if err := os.Mkdir(e.path(name), mode); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.Mkdir(e.path(name), mode))
 	return e.path(name)
 }
 
@@ -315,9 +283,7 @@ func (e *estate) submitPiece(t *testing.T, version int) piece {
 			Sources: []attest.Source{source},
 		},
 	}.Seal(e.Publisher)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	p.release = e.Submit(t, q)
 	return p
 }
@@ -361,9 +327,7 @@ func (e *estate) wantSigned(t *testing.T, p *piece) {
 		t.Fatalf("%s: %d artifacts: %+v", p.name, n, reply.Release.Artifacts)
 	}
 	bundle, err := evidence.Parse(reply.Evidence)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if _, err := evidence.Verify(bundle, evidence.Trust{Policy: e.Pinned}); err != nil {
 		t.Fatalf("%s: %v", p.name, err)
 	}
@@ -378,9 +342,7 @@ func (e *estate) wantCount(t *testing.T, releases, kills int) {
 	t.Helper()
 	const ceremony, inHand = 1, 4
 	made, err := e.hsm.Signatures(t.Context(), hsmKey)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	least, most := uint64(ceremony+releases), uint64(ceremony+releases+inHand*kills)
 	if made < least || made > most {
 		t.Errorf("the HSM counts %d signatures, want %d to %d", made, least, most)
@@ -509,9 +471,7 @@ func killPostmaster(t *testing.T, cluster string) {
 	if errors.Is(err, os.ErrNotExist) {
 		return // it is on its way back
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	line, _, _ := strings.Cut(string(text), "\n")
 	pid, err := strconv.Atoi(strings.TrimSpace(line))
 	if err != nil || pid <= 1 {

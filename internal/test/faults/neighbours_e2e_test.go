@@ -38,9 +38,7 @@ type neighbours struct {
 func newNeighbouredEstate(t *testing.T, programs string, anchored bool) *estate {
 	t.Helper()
 	e := layOut(t)
-	if err := os.Symlink(programs, e.path("bin")); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.Symlink(programs, e.path("bin")))
 	n := &neighbours{}
 	e.neighbours = n
 	e.startHSM(t)
@@ -59,13 +57,9 @@ func newNeighbouredEstate(t *testing.T, programs string, anchored bool) *estate 
 	}
 
 	postgres := boxtest.Postgres(t)
-	if err := postgres.EnsureDatabase(t.Context(), "reprosign"); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, postgres.EnsureDatabase(t.Context(), "reprosign"))
 	dsn := postgres.DSN("reprosign", "postgres")
-	if err := harness.Migrate(dsn); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, harness.Migrate(dsn))
 	host, rest, _ := strings.Cut(strings.TrimPrefix(dsn, "host="), " ")
 	const socket = ".s.PGSQL.5432"
 	sockets := e.mkdir(t, "database", 0o700)
@@ -94,9 +88,7 @@ func (n *neighbours) startLog(t *testing.T, e *estate) {
 	rekor := harness.NewRekor(t, harness.RekorDurable)
 	n.log = newValve(t, "tcp", boxtest.Address(t), dialer("tcp", strings.TrimPrefix(rekor.URL, "http://")))
 	der, err := x509.MarshalPKIXPublicKey(rekor.Key.Public())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	key := e.write(t, "rekor.pem", pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}), 0o644)
 	n.anchor = map[string]any{"url": "http://" + n.log.address, "key": key, "origin": harness.RekorOrigin, "tiles": rekor.Tiles}
 }
@@ -174,14 +166,10 @@ func (e *estate) readiness(t *testing.T, unit string) string {
 	t.Helper()
 	client := &http.Client{Timeout: testkit.Patience}
 	a, err := client.Get("http://" + e.listen[unit] + "/readyz?verbose")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	defer a.Body.Close()
 	text, err := io.ReadAll(a.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return a.Status + "\n" + string(text)
 }
 

@@ -90,24 +90,16 @@ func TestE2ENothingIsLostWhenTheBusRestarts(t *testing.T) {
 func TestE2ENothingIsLostWhenTheDatabaseCrashes(t *testing.T) {
 	t.Parallel()
 	postgres := boxtest.Postgres(t)
-	if err := postgres.EnsureDatabase(t.Context(), "house"); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, postgres.EnsureDatabase(t.Context(), "house"))
 	dsn := postgres.DSN("house", "postgres")
-	if err := harness.Migrate(dsn); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, harness.Migrate(dsn))
 	h := harness.Start(t, harness.Options{DSN: dsn, Coordinators: 2})
 	releases, builds := h.SubmitSeveral(t, 6)
 	crash := func() {
-		if err := postgres.Crash(); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, postgres.Crash())
 	}
 	restart := func() {
-		if err := postgres.Restart(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, postgres.Restart(t.Context()))
 	}
 	for i, release := range releases[:3] {
 		h.VoteAll(t, release, builds[i])

@@ -85,9 +85,7 @@ reprosign --config reprosign/config.toml policy edit --key reprosign/private/adm
 		NATS      struct{ URL, Seed, CA string }
 	}
 	for file, into := range map[string]any{"config.toml": &publisher, "rebuilder.toml": &agent} {
-		if err := toml.Unmarshal([]byte(c.Run(t, "cat reprosign/"+file)), into); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, toml.Unmarshal([]byte(c.Run(t, "cat reprosign/"+file)), into))
 	}
 	secret := func(file string) string { return strings.TrimSpace(c.Run(t, "cat "+file)) }
 	c.secrets = map[string]string{
@@ -168,9 +166,7 @@ func (c *ciService) serve(t *testing.T) {
 	})
 
 	socket, err := net.Listen("unix", filepath.Join(c.home, "gh")) // gh sends everything there
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	loopback := c.listen(t)
 	c.address = "http://" + loopback.Addr().String()
 	for _, listener := range []net.Listener{socket, loopback} {
@@ -185,9 +181,7 @@ func (c *ciService) serve(t *testing.T) {
 func (c *ciService) listen(t *testing.T) (listener net.Listener) {
 	t.Helper()
 	namespace, err := os.Open("/run/netns/" + c.Namespace)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	defer namespace.Close()
 	done := make(chan struct{})
 	go func() {
@@ -209,9 +203,7 @@ func readJob(t *testing.T, file string, into any) {
 	if err == nil {
 		err = yaml.Unmarshal(data, into)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 }
 
 func exports(variables map[string]string) (script string) {

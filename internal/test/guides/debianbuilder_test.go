@@ -24,6 +24,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/fetch"
 	sources "github.com/reprosign/reprosign/internal/source/archive"
 	"github.com/reprosign/reprosign/internal/source/archive/apt"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
@@ -44,14 +45,10 @@ func newDebianBuilder(t *testing.T) *debianBuilder {
 	t.Helper()
 	// Not t.TempDir: builds run as other users.
 	dir, err := os.MkdirTemp("", "reprosign-debian-") //nolint:usetesting // see above
-	if err := errors.Join(err, os.Chmod(dir, 0o711)); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, errors.Join(err, os.Chmod(dir, 0o711)))
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	for _, name := range []string{"work", "packages", "apt"} {
-		if err := os.Mkdir(filepath.Join(dir, name), 0o711); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.Mkdir(filepath.Join(dir, name), 0o711))
 	}
 	w := &debianBuilder{archives: debianArchives(t), cache: filepath.Join(dir, "apt"), files: map[attest.Digest]string{}}
 	w.client = &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment}}
@@ -67,9 +64,7 @@ func newDebianBuilder(t *testing.T) *debianBuilder {
 		Dir: filepath.Join(dir, "packages"), Roots: 1, Sandbox: w.box, Client: w.client,
 		Open: func(_ context.Context, f buildenv.File) (io.ReadCloser, error) { return os.Open(w.files[f.SHA256]) },
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	t.Cleanup(func() { _ = w.store.Close() })
 	return w
 }
@@ -80,9 +75,7 @@ func newDebianBuilder(t *testing.T) *debianBuilder {
 func (w *debianBuilder) updates(t *testing.T, size int64) (recent, earlier []sources.Available) {
 	t.Helper()
 	release, err := apt.Open(t.Context(), sources.Config{Archives: w.archives[:1], Architecture: "amd64", Cache: w.cache})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	defer release.Close()
 	released := map[string]string{}
 	for _, a := range release.Available() {
@@ -140,13 +133,9 @@ func (w *debianBuilder) plans(t *testing.T, source sources.Available) []sources.
 			continue
 		}
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodHead, s.URLs[0], http.NoBody)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		response, err := w.client.Do(request)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		_ = response.Body.Close()
 		if response.StatusCode != http.StatusOK {
 			return nil
@@ -161,17 +150,13 @@ func (w *debianBuilder) follow(t *testing.T, p sources.Plan) rebuilt {
 		w.files[f.SHA256] = f.Path
 	}
 	slot, err := w.box.Acquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	defer slot.Close()
 	var log bytes.Buffer
 	r := rebuilt{source: p.Source + " " + p.Version, packages: p.Recipe.Parameters["build"], try: p.Try, files: len(p.Published)}
 	began := time.Now()
 	list, err := p.List.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	// Apart from the build, to know how long each takes.
 	root, err := w.store.Root(t.Context(), roots.Wanted{List: list, Archives: w.archives}, &log)
 	if err == nil {
@@ -203,9 +188,7 @@ func (w *debianBuilder) follow(t *testing.T, p sources.Plan) rebuilt {
 func (w *debianBuilder) download(t *testing.T, p sources.Published) (path string) {
 	t.Helper()
 	path = filepath.Join(t.TempDir(), p.Name)
-	if err := (fetch.Client{HTTP: w.client}).Save(t.Context(), p.URLs, p.File, path); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, (fetch.Client{HTTP: w.client}).Save(t.Context(), p.URLs, p.File, path))
 	return path
 }
 

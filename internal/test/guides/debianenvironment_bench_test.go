@@ -18,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/attest/buildenv"
 	sources "github.com/reprosign/reprosign/internal/source/archive"
 	"github.com/reprosign/reprosign/internal/source/archive/apt/apttest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -42,16 +43,12 @@ func TestBenchSharedEnvironments(t *testing.T) {
 	w.runIn(t, w.environmentFor(t, strings.Join(small, ", ")))
 	dir := filepath.Join(filepath.Dir(w.cache), "packages")
 	err := errors.Join(w.store.Close(), sandbox.RemoveRoot(t.Context(), filepath.Join(dir, "roots")))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	w.store, err = roots.Open(t.Context(), roots.Config{
 		Dir: dir, Sandbox: w.box, Client: w.client,
 		Open: func(_ context.Context, f buildenv.File) (io.ReadCloser, error) { return os.Open(w.files[f.SHA256]) },
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	for _, dependencies := range append([]string{first}, small...) {
 		list, before := w.environmentFor(t, dependencies), megabytesIn(t, dir)
 		ours := measured(t, func() { w.runIn(t, list) })
@@ -69,9 +66,7 @@ func (w *debianBuilder) environmentFor(t *testing.T, dependencies string) builde
 		source.Fields = "Build-Depends: " + dependencies + "\n"
 	}
 	environment, err := w.apt.Environment(apttest.New(t, "local").AddSource(t, source), sources.Dependent)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	for _, f := range environment.Files {
 		w.files[f.SHA256] = f.Path
 	}
@@ -85,9 +80,7 @@ func mmdebstrap(t *testing.T, list buildenv.List, downloaded string) func() {
 	repository, root := t.TempDir(), t.TempDir()
 	var names []string
 	for _, p := range list.Packages {
-		if err := os.Link(filepath.Join(downloaded, p.SHA256.String()), filepath.Join(repository, p.Name+".deb")); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.Link(filepath.Join(downloaded, p.SHA256.String()), filepath.Join(repository, p.Name+".deb")))
 		names = append(names, p.Name)
 	}
 	outputIn(t, repository, "/bin/sh", "-c", "dpkg-scanpackages . >Packages")
@@ -102,9 +95,7 @@ func megabytesIn(t *testing.T, dir string) int {
 	t.Helper()
 	number, _, _ := strings.Cut(outputIn(t, dir, "du", "-s", "--block-size=MB"), "MB")
 	size, err := strconv.Atoi(number)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return size
 }
 
@@ -131,9 +122,7 @@ func measured(t *testing.T, work func()) spent {
 	cpu := func() (sum time.Duration) {
 		for _, who := range []int{syscall.RUSAGE_SELF, syscall.RUSAGE_CHILDREN} {
 			var used syscall.Rusage
-			if err := syscall.Getrusage(who, &used); err != nil {
-				t.Fatal(err)
-			}
+			testkit.Check(t, syscall.Getrusage(who, &used))
 			sum += time.Duration(used.Utime.Nano() + used.Stime.Nano())
 		}
 		return sum
@@ -148,18 +137,12 @@ func measured(t *testing.T, work func()) spent {
 func (w *debianBuilder) runIn(t *testing.T, list buildenv.List) {
 	t.Helper()
 	encoded, err := list.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	root, err := w.store.Root(t.Context(), roots.Wanted{List: encoded, Archives: w.archives}, io.Discard)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	defer root.Release()
 	slot, err := w.box.Acquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	defer slot.Close()
 	if result, err := slot.Run(t.Context(), sandbox.Spec{Command: []string{"/bin/true"}, Root: root.Dir}); err != nil || !result.OK() {
 		t.Fatalf("ended with %+v, %v", result, err)

@@ -20,6 +20,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive/apt"
 	"github.com/reprosign/reprosign/internal/source/archive/apt/apttest"
 	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // recordedSource makes the source of foo, and builds it as its builder did. The package shows the
@@ -61,9 +62,7 @@ func newRecordedArchive(t *testing.T, m *harness.Machine, debian policy.Archive)
 	m.Run(t, recordedSource)
 	read := func(name string) []byte {
 		data, err := os.ReadFile(filepath.Join(m.Guide.Dir, "home", name))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		return data
 	}
 	tool := func(version, text string) apttest.Package {
@@ -110,9 +109,7 @@ func basePackages(t *testing.T, m *harness.Machine, debian policy.Archive) strin
 	t.Helper()
 	c := sources.Config{Archives: []policy.Archive{debian}, Architecture: "amd64", Cache: filepath.Join(m.Guide.Dir, "home/cache")}
 	e, err := apt.PackageEnvironment(t.Context(), c, []string{"build-essential"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	var installed []string
 	for _, p := range e.List.Packages {
 		installed = append(installed, fmt.Sprintf("%s (= %s)", p.Name, p.Version))
@@ -127,9 +124,7 @@ const joinArchives = `EDITOR="sed -i -e '/^archives:/r own.yaml' -e '/^  - [a-z]
 // It is not parallel, because init takes ports of the host that are free at that moment.
 func TestLongAnOldPackageIsSignedOnceItsRecordedEnvironmentIsAvailable(t *testing.T) {
 	release, err := setup.DebianRelease()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	debian, err := setup.DebianArchives(release)
 	if err != nil || debian == nil {
 		t.Fatalf("no archives of %s (package debian-archive-keyring): %v", release, err)

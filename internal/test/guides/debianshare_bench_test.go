@@ -15,6 +15,7 @@ import (
 	"time"
 
 	sources "github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 const (
@@ -35,9 +36,7 @@ type update struct {
 // published ones. REPROSIGN_SHARE is how many, 20 if it is not set.
 func TestBenchDebianShare(t *testing.T) {
 	want, err := strconv.Atoi(cmp.Or(os.Getenv("REPROSIGN_SHARE"), "20"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	w := newDebianBuilder(t)
 	updates := w.lastUpdates(t, want)
 	var table strings.Builder
@@ -79,9 +78,7 @@ func (w *debianBuilder) tryAll(t *testing.T, p sources.Plan) rebuilt {
 	if errors.Is(err, sources.ErrLastTry) {
 		return r
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	t.Logf("%v\ntrying %s", r, next.Try.Way)
 	return w.tryAll(t, *next)
 }
@@ -124,9 +121,7 @@ func compiledBytes(plans []sources.Plan) (sum int64) {
 func (w *debianBuilder) dateOf(t *testing.T, p sources.Published) time.Time {
 	t.Helper()
 	deb, err := os.ReadFile(w.download(t, p))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	seconds, err := strconv.ParseInt(strings.TrimSpace(string(deb[24:36])), 10, 64)
 	if err != nil {
 		t.Fatalf("%s: %v", p.Name, err)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 const (
@@ -47,9 +48,7 @@ func newDecade(t *testing.T) *decade {
 
 	// What the user installs stays from shell to shell. Not every file system can hold an overlay's changes.
 	changes := filepath.Join(g.Dir, "user")
-	if err := syscall.Mount("none", changes, "tmpfs", 0, ""); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, syscall.Mount("none", changes, "tmpfs", 0, ""))
 	t.Cleanup(func() {
 		if err := os.NewSyscallError("umount", syscall.Unmount(changes, syscall.MNT_DETACH)); err != nil {
 			t.Error(err)

@@ -13,6 +13,7 @@ import (
 	sources "github.com/reprosign/reprosign/internal/source/archive"
 	"github.com/reprosign/reprosign/internal/source/archive/apt"
 	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestLongRealProjectsAreReleasedFromTheirTagsByThreeAgents(t *testing.T) {
@@ -105,17 +106,11 @@ done`)
 func debianUpstream(t *testing.T, m *harness.Machine) func(t *testing.T, among ...string) (name, version string) {
 	t.Helper()
 	codename, err := setup.DebianRelease()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	archives, err := setup.DebianArchives(codename)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	apt, err := apt.Open(t.Context(), sources.Config{Archives: archives, Architecture: "amd64", Cache: t.TempDir()})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	t.Cleanup(apt.Close)
 	original := regexp.MustCompile(`_([0-9.]+)\.orig\.tar\.(gz|xz|bz2)$`)
 	return func(t *testing.T, among ...string) (name, version string) {

@@ -111,12 +111,8 @@ func withDistribution(t *testing.T, m *harness.Machine) (editor string) {
 	r := pacmantest.New(t, filepath.Join(srv, "distribution"))
 	put := func(path, text string) {
 		t.Helper()
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(path, []byte(text), 0o755); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.MkdirAll(filepath.Dir(path), 0o755))
+		testkit.Check(t, os.WriteFile(path, []byte(text), 0o755))
 	}
 	put(filepath.Join(r.Dir, "README"), "The packages of this machine, packed for pacman.\n")
 	r.System()

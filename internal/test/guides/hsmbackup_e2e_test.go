@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // withHolders defines shell functions for the installation in $D: shares has two holders decrypt
@@ -63,9 +64,7 @@ func startHSM(t *testing.T, m *harness.Machine, address string) string {
 	m.Start(t, "reprosign-softhsm --listen "+address+":443")
 	m.Ready(t)
 	said, err := os.ReadFile(m.Logs[len(m.Logs)-1])
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return string(regexp.MustCompile(`sha256:\w+`).Find(said))
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/pkcs11/pkcs11test"
 )
 
@@ -25,9 +26,7 @@ func TestLongAPKCS11TokenSignsAsThePageSays(t *testing.T) {
 			return
 		}
 		harness.Expect(t, one.Run(t, "! "+again+"--hsm-pin pin && test ! -e reprosign"), "reprosign-pkcs11 is not installed")
-		if err := os.Symlink(pkcs11test.Program(t), filepath.Join(g.Dir, "bin", "reprosign-pkcs11")); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, os.Symlink(pkcs11test.Program(t), filepath.Join(g.Dir, "bin", "reprosign-pkcs11")))
 		harness.Expect(t, one.Run(t, "(umask 077 && echo wrong-pin >wrong)\n! "+again+"--hsm-pin wrong"), "refused the PIN")
 	})
 	harness.Expect(t, printed, "the token created key stable")

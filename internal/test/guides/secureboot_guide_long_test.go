@@ -17,9 +17,7 @@ import (
 func TestLongFirmwareStartsTheSignedLoaderAndRefusesTheUnsignedOne(t *testing.T) {
 	t.Parallel()
 	one := operators(t)
-	if err := os.CopyFS(filepath.Join(one.Guide.Dir, "home", "loader"), os.DirFS("../testdata/loader")); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.CopyFS(filepath.Join(one.Guide.Dir, "home", "loader"), os.DirFS("../testdata/loader")))
 	one.Run(t, "cd loader && git init -q && git add .")
 
 	one.Guide.Others = []string{"admin"} // the next test runs these

@@ -171,9 +171,7 @@ func listPackages(t *testing.T) []listedPackage {
 		if errors.Is(err, io.EOF) {
 			return packages
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		packages = append(packages, p)
 	}
 }
@@ -237,14 +235,10 @@ func TestImportRulesFindViolations(t *testing.T) {
 func TestMainFilesAreShort(t *testing.T) {
 	t.Parallel()
 	mains, err := filepath.Glob(testkit.Path("cmd/*/main.go"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	for _, name := range mains {
 		text, err := os.ReadFile(name)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		if lines := strings.Count(string(text), "\n"); lines > maxMainLines {
 			t.Errorf("%s has %d lines, at most %d: put commands and wiring beside it", name, lines, maxMainLines)
 		}

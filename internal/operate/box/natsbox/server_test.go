@@ -64,9 +64,7 @@ type natsClient struct {
 func dialNATS(t *testing.T, url, user string) (natsClient, string) {
 	t.Helper()
 	conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", strings.TrimPrefix(url, "nats://"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	t.Cleanup(func() { _ = conn.Close() }) // often closed by the server
 	c := natsClient{conn, bufio.NewReader(conn)}
 	if info := c.line(t); !strings.HasPrefix(info, "INFO ") {
@@ -89,9 +87,7 @@ func (c natsClient) line(t *testing.T) string {
 	t.Helper()
 	for {
 		line, err := c.in.ReadString('\n')
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		if line = strings.TrimSpace(line); line != "PING" {
 			return line
 		}
@@ -178,9 +174,7 @@ func TestReloadChangesUsersWithoutARestart(t *testing.T) {
 	nats := bustest.NATS(t, natsConfig)
 	url := nats.ClientURL()
 	alice, _ := dialNATS(t, url, "alice")
-	if err := nats.Reload(strings.ReplaceAll(natsConfig, "alice", "bob")); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, nats.Reload(strings.ReplaceAll(natsConfig, "alice", "bob")))
 	if got := nats.ClientURL(); got != url {
 		t.Errorf("address after reload: got %s, want %s", got, url)
 	}
