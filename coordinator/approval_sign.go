@@ -60,7 +60,7 @@ func (c *Coordinator) decideApproved(ctx context.Context, j ApprovedJob) error {
 	if _, err := c.judgeApproval(ctx, j.Envelope); err != nil {
 		return err
 	}
-	reply, err := c.askSigner(ctx, "the approval", signPatience, func(ctx context.Context) (bus.SignReply, error) {
+	reply, err := c.askSigner(ctx, "the approval", signTimeout, func(ctx context.Context) (bus.SignReply, error) {
 		return c.signer.DecideApproved(ctx, j.Envelope, j.State)
 	})
 	switch {
@@ -156,7 +156,7 @@ func (c *Coordinator) finishApproved(ctx context.Context, j ApprovedJob, decisio
 	if err != nil {
 		return err
 	}
-	reply, err := c.askSigner(ctx, "the approval", signPatience, func(ctx context.Context) (bus.SignReply, error) {
+	reply, err := c.askSigner(ctx, "the approval", signTimeout, func(ctx context.Context) (bus.SignReply, error) {
 		return c.signer.SignApproved(ctx, p.Envelope, j.State)
 	})
 	if err != nil {

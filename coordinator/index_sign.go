@@ -23,8 +23,8 @@ const (
 	indexesAtOnce = 2
 	// checksWaiting bounds the checks in hand: each holds a place among the submissions.
 	checksWaiting = 4
-	// indexPatience is for one answer: the signer may have to read all of two large indexes.
-	indexPatience = time.Minute
+	// indexTimeout is for one answer: the signer may have to read all of two large indexes.
+	indexTimeout = time.Minute
 	// overtakenOften is when others came before the decision about an index so often
 	// that somebody must look why.
 	overtakenOften = 3
@@ -94,7 +94,7 @@ func (r *refusedIndex) Unwrap() error { return bus.Errorf(bus.KindDenied, "%s", 
 
 // askIndex makes one of the signer's calls about a requested index.
 func (c *Coordinator) askIndex(ctx context.Context, request *attest.Envelope, call func(context.Context, *attest.Envelope) (bus.SignReply, error)) (bus.SignReply, error) {
-	return c.askSigner(ctx, "the index", indexPatience, func(ctx context.Context) (bus.SignReply, error) { return call(ctx, request) })
+	return c.askSigner(ctx, "the index", indexTimeout, func(ctx context.Context) (bus.SignReply, error) { return call(ctx, request) })
 }
 
 // decideIndex gets a decision from the signer, and stores it if it is about what

@@ -22,8 +22,8 @@ const (
 	decideBatch = 256
 	// decideLease is how long a crash of the coordinator delays a decision.
 	decideLease = 30 * time.Second
-	// decidePatience is for one message; it ends before the lease does.
-	decidePatience = 20 * time.Second
+	// decideTimeout is for one message; it ends before the lease does.
+	decideTimeout = 20 * time.Second
 	// decideBytes keeps a request for decisions well below bus.MaxMessage.
 	decideBytes = bus.MaxMessage / 2
 
@@ -125,7 +125,7 @@ func encodedEnvelope(e *attest.Envelope) int {
 // askDecisions returns the signer's answer to each case. The error is about
 // the signer, not about a case.
 func (c *Coordinator) askDecisions(ctx context.Context, cases []Undecided) ([]bus.DecideResult, error) {
-	ctx, cancel := context.WithTimeout(ctx, decidePatience)
+	ctx, cancel := context.WithTimeout(ctx, decideTimeout)
 	defer cancel()
 	req := bus.DecideRequest{Cases: make([]bus.DecideCase, len(cases))}
 	for i, u := range cases {

@@ -22,10 +22,10 @@ import (
 const (
 	// signAtOnce is as many requests as a signer handles at one time.
 	signAtOnce = 4
-	// signPatience and perSignature bound the wait for the signer: one that
+	// signTimeout and perSignature bound the wait for the signer: one that
 	// died with the request in hand must not hold the job for long. The slowest
 	// device makes an RSA signature in well under perSignature.
-	signPatience = 20 * time.Second
+	signTimeout  = 20 * time.Second
 	perSignature = time.Second
 )
 
@@ -127,7 +127,7 @@ func (c *Coordinator) ask(ctx context.Context, made *Made, parts *Parts, p prove
 		Claim: parts.Claim.Beside(j.Artifacts), Votes: parts.Votes, Certificate: j.Certificate, Only: j.Missing,
 		Proof: shown(p.decision), OpeningProof: shown(p.opening),
 	}
-	patience := min(signPatience+time.Duration(len(req.Only))*perSignature, bus.MaxSignerTime)
+	patience := min(signTimeout+time.Duration(len(req.Only))*perSignature, bus.MaxSignerTime)
 	reply, err := c.askSigner(ctx, "the release", patience, func(ctx context.Context) (bus.SignReply, error) { return c.bus.Sign(ctx, req) })
 	if err != nil {
 		return err

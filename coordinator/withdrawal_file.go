@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// signerPatience is how long the author of a withdrawal waits for the signer's answer.
-const signerPatience = 3 * time.Second
+// signerTimeout is how long the author of a withdrawal waits for the signer's answer.
+const signerTimeout = 3 * time.Second
 
 // withdrawFile takes an admin's withdrawal of a file. The reply has a warning if the signer
 // may ignore it.
@@ -42,7 +42,7 @@ func (c *Coordinator) withdrawFile(ctx context.Context, w attest.Withdrawal, e *
 // signerIgnores says why the signer may ignore withdrawals of files, "" if it knows them.
 // An older one takes them for invalid log entries and goes on signing indexes.
 func (c *Coordinator) signerIgnores(ctx context.Context) string {
-	within, cancel := context.WithTimeout(ctx, signerPatience)
+	within, cancel := context.WithTimeout(ctx, signerTimeout)
 	defer cancel()
 	err := c.signer.ProbeFileWithdrawals(within)
 	switch {

@@ -13,9 +13,9 @@ import (
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// logPatience is how long a request waits for entries that it rests on and
+// logTimeout is how long a request waits for entries that it rests on and
 // that are not published yet: a checkpoint is on its way a moment later.
-const logPatience = 500 * time.Millisecond
+const logTimeout = 500 * time.Millisecond
 
 // recallTime bounds the whole look at the log. Who asked gives up not much later,
 // and must not have the device sign for nothing.
@@ -58,7 +58,7 @@ var errNoLog = refusal(bus.KindUnavailable, "signer does not know the log")
 func (s *Signer) recall(ctx context.Context, ready func(ledger.View) bool, use func(ledger.View)) error {
 	ctx, cancel := context.WithTimeout(ctx, recallTime)
 	defer cancel()
-	err := s.ledger.Ask(ctx, logPatience, ready, func(v ledger.View) error {
+	err := s.ledger.Ask(ctx, logTimeout, ready, func(v ledger.View) error {
 		use(v)
 		return nil
 	})

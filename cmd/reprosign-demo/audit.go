@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
-// auditPatience bounds the wait until the last statement is in the log.
-const auditPatience = 30 * time.Second
+// auditTimeout bounds the wait until the last statement is in the log.
+const auditTimeout = 30 * time.Second
 
 // count compares how many signatures the HSM says it made with what the log explains.
 func (d *demo) count(ctx context.Context) error {
@@ -59,7 +59,7 @@ func (d *demo) hsmCount(ctx context.Context) (uint64, error) {
 // a statement about signatures is logged a moment after they were stored.
 func (d *demo) explained(ctx context.Context, want uint64) (uint64, error) {
 	pauses := retry.Pauses{First: watchPause, Longest: time.Second}
-	for end := time.Now().Add(auditPatience); ; {
+	for end := time.Now().Add(auditTimeout); ; {
 		out, err := d.reprosign(ctx, "log", "verify", d.in.PagesURL(), "--trust", d.policyPath(), "-o", "json")
 		if err != nil {
 			return 0, err

@@ -104,11 +104,11 @@ func (d *demo) debianSource(ctx context.Context, r *release) ([]string, error) {
 
 // downloadDebian sets the release's version, and returns the paths of its source and of the published package.
 func (d *demo) downloadDebian(ctx context.Context, r *release) (dsc, published string, err error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, downloadPatience, fmt.Errorf("not finished after %v", downloadPatience))
+	ctx, cancel := context.WithTimeoutCause(ctx, downloadTimeout, fmt.Errorf("not finished after %v", downloadTimeout))
 	defer cancel()
 	d.screen.live("reading Debian's archive at %s", fetch.Redacted(d.archives[0].URLs[0]))
 	dir := d.place.party(archiveDir)
-	client := fetch.Client{HTTP: impatientClient(mirrorPatience)}
+	client := fetch.Client{HTTP: impatientClient(mirrorTimeout)}
 	catalog, err := formats.Open(ctx, policy.IndexApt, archive.Config{Archives: d.archives, Architecture: d.architecture, Cache: dir, HTTP: client.HTTP})
 	if err != nil {
 		return "", "", err

@@ -22,11 +22,11 @@ import (
 const viewReported = "reported"
 
 const (
-	// releasePatience bounds one release on a slow machine.
-	releasePatience = 10 * time.Minute
-	// latePatience bounds the wait for those whose vote is not needed any more, but is to be seen.
-	latePatience = 2 * time.Minute
-	watchPause   = 200 * time.Millisecond
+	// releaseTimeout bounds one release on a slow machine.
+	releaseTimeout = 10 * time.Minute
+	// lateTimeout bounds the wait for those whose vote is not needed any more, but is to be seen.
+	lateTimeout = 2 * time.Minute
+	watchPause  = 200 * time.Millisecond
 )
 
 // releaseAll takes the releases through the signing cycle, one after the other.
@@ -115,8 +115,8 @@ func (d *demo) publisherArgs(command ...string) []string {
 // rebuilder has answered, also those that are not needed any more.
 func (d *demo) watch(ctx context.Context, r *release) (*bus.ReleaseStatus, error) {
 	defer d.screen.still()
-	ctx, cancel := context.WithTimeoutCause(ctx, releasePatience,
-		fmt.Errorf("timeout after %v; the logs in %s show what each process is waiting for", releasePatience, d.place.result(logsDir)))
+	ctx, cancel := context.WithTimeoutCause(ctx, releaseTimeout,
+		fmt.Errorf("timeout after %v; the logs in %s show what each process is waiting for", releaseTimeout, d.place.result(logsDir)))
 	defer cancel()
 	seen := map[string]string{}
 	var state string
@@ -141,7 +141,7 @@ func (d *demo) watch(ctx context.Context, r *release) (*bus.ReleaseStatus, error
 			if status.Final && settled.IsZero() {
 				settled = time.Now()
 			}
-			if status.Final && (len(waiting) == 0 || time.Since(settled) > latePatience) {
+			if status.Final && (len(waiting) == 0 || time.Since(settled) > lateTimeout) {
 				return status, nil
 			}
 			d.screen.live("%s", soFar(status, waiting))

@@ -182,7 +182,7 @@ func (d *demo) replayedVote(ctx context.Context) (string, error) {
 	if err := conn.PublishVote(ctx, misconfigured, stolen); err != nil {
 		return "", err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, readyPatience, errors.New("no rejection was received"))
+	ctx, cancel := context.WithTimeoutCause(ctx, readyTimeout, errors.New("no rejection was received"))
 	defer cancel()
 	for {
 		reply, err := conn.AskReceipts(ctx, misconfigured, bus.ReceiptsRequest{Statements: []attest.Digest{stolen.Statement()}})

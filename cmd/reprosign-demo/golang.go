@@ -97,7 +97,7 @@ func (d *demo) installGoWrapper(name string) (string, error) {
 
 // goSource copies the module to where the agents fetch it, and pins its zip file in a recipe.
 func (d *demo) goSource(ctx context.Context, r *release) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, downloadPatience)
+	ctx, cancel := context.WithTimeout(ctx, downloadTimeout)
 	defer cancel()
 	// goSums take the place of the checksum database, which would need the network.
 	download := []string{"GONOSUMDB=" + goModule, d.goCommand, "mod", "download"}

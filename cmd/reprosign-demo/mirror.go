@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	// mirrorPatience is how long a mirror may be silent. An agent waits for minutes, but here a person is watching.
-	mirrorPatience = 10 * time.Second
-	// downloadPatience bounds all downloads for the source of one release.
-	downloadPatience = 3 * time.Minute
+	// mirrorTimeout is how long a mirror may be silent. An agent waits for minutes, but here a person is watching.
+	mirrorTimeout = 10 * time.Second
+	// downloadTimeout bounds all downloads for the source of one release.
+	downloadTimeout = 3 * time.Minute
 )
 
 // impatientClient returns a client whose requests fail if the server sends nothing for so long.

@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	// stopPatience is how long a process may take to end when it is asked to.
-	stopPatience = 15 * time.Second
-	// readyPatience bounds the start of a process; initdb on a slow disk is the longest part.
-	readyPatience = 90 * time.Second
+	// stopTimeout is how long a process may take to end when it is asked to.
+	stopTimeout = 15 * time.Second
+	// readyTimeout bounds the start of a process; initdb on a slow disk is the longest part.
+	readyTimeout = 90 * time.Second
 	// tailLines is how much of a log a person sees when its process died.
 	tailLines = 12
 )
@@ -97,7 +97,7 @@ func tail(path string) string {
 
 // ready waits until the process says at address that it is of use.
 func (p *party) ready(ctx context.Context, address string) error {
-	patient, cancel := context.WithTimeout(ctx, readyPatience)
+	patient, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	err := observe.AwaitReady(patient, address, p.Exited())
 	select {
@@ -106,7 +106,7 @@ func (p *party) ready(ctx context.Context, address string) error {
 	default:
 	}
 	if err != nil && ctx.Err() == nil {
-		return fmt.Errorf("%s was not ready after %v; the end of %s:\n%s", p.name, readyPatience, p.log, tail(p.log))
+		return fmt.Errorf("%s was not ready after %v; the end of %s:\n%s", p.name, readyTimeout, p.log, tail(p.log))
 	}
 	return err
 }
@@ -116,7 +116,7 @@ func (p *party) stop() {
 	p.mu.Lock()
 	p.wanted = true
 	p.mu.Unlock()
-	p.Stop(stopPatience)
+	p.Stop(stopTimeout)
 }
 
 // stopAll ends everything: first those that use the database and the bus, then

@@ -15,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/signer/gpgagent"
 )
 
-// agentPatience leaves a person the time to type a PIN, and the agent the time to create an RSA key.
-const agentPatience = 3 * time.Minute
+// agentTimeout leaves a person the time to type a PIN, and the agent the time to create an RSA key.
+const agentTimeout = 3 * time.Minute
 
 // gpgAgent is the [setup.Device] for the keys of a gpg-agent.
 type gpgAgent struct {
@@ -65,7 +65,7 @@ func (g gpgAgent) Open(ctx context.Context, at setup.Attachment) (setup.HSM, err
 		_ = process.Run(ctx, process.Streams{}, "gpgconf", "--launch", "gpg-agent")
 	}
 	device := gpgagent.Open(gpgagent.Config{
-		Socket: at.Location, PIN: at.PIN, State: pinDirectory(at), Patience: agentPatience,
+		Socket: at.Location, PIN: at.PIN, State: pinDirectory(at), Patience: agentTimeout,
 		Waiting: func(reason string) { g.say("HSM", reason) },
 	})
 	if err := device.Ping(ctx); err != nil {

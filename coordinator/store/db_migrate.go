@@ -21,7 +21,7 @@ const versionTable = "schema_version"
 // coordinator's login. Replicas that start together take turns; a database
 // that is up to date is not changed.
 func Migrate(ctx context.Context, dsn string) error {
-	return withMigrations(ctx, dsn, ownerPatience, func(p *goose.Provider) error {
+	return withMigrations(ctx, dsn, ownerTimeouts, func(p *goose.Provider) error {
 		// A step can deadlock with a running coordinator, and PostgreSQL then cancels one of them.
 		const attempts = 5
 		for n := 1; ; n++ {
@@ -37,7 +37,7 @@ func Migrate(ctx context.Context, dsn string) error {
 // socket admits its owner alone; on a shared cluster deploy/postgresql does it.
 func AdmitReader(ctx context.Context, dsn, login string) error {
 	const what = "creating the dashboard's login"
-	pool, err := openOwner(ctx, dsn, ownerPatience)
+	pool, err := openOwner(ctx, dsn, ownerTimeouts)
 	if err != nil {
 		return err
 	}

@@ -38,12 +38,12 @@ const (
 
 // How long is waited for a server.
 var (
-	writerPatience = timeouts{connect: 5 * time.Second, statement: time.Minute, quiet: 10 * time.Second, life: time.Hour}
+	writerTimeouts = timeouts{connect: 5 * time.Second, statement: time.Minute, quiet: 10 * time.Second, life: time.Hour}
 	// Pages must not show for long what a server knows that the connection string
 	// would not choose any more, as it is a replica by now, or read-only.
-	readerPatience = timeouts{connect: 5 * time.Second, statement: 10 * time.Second, quiet: 10 * time.Second, life: time.Minute}
+	readerTimeouts = timeouts{connect: 5 * time.Second, statement: 10 * time.Second, quiet: 10 * time.Second, life: time.Minute}
 	// A migration may write a table anew.
-	ownerPatience = timeouts{connect: 5 * time.Second, statement: time.Hour, life: time.Hour}
+	ownerTimeouts = timeouts{connect: 5 * time.Second, statement: time.Hour, life: time.Hour}
 )
 
 // Writer is the coordinator's read-write store. It is safe for concurrent use.
@@ -65,7 +65,7 @@ var (
 // first used, and again whenever a connection is lost; the error is about dsn
 // alone. A logger of nil discards.
 func OpenWriter(ctx context.Context, dsn string, logger *slog.Logger) (*Writer, error) {
-	return openWriter(ctx, dsn, logger, writerPatience)
+	return openWriter(ctx, dsn, logger, writerTimeouts)
 }
 
 func openWriter(ctx context.Context, dsn string, logger *slog.Logger, p timeouts) (*Writer, error) {

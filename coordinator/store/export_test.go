@@ -10,7 +10,7 @@ import (
 // Unmigrate takes every migration after a version back; after 0, and with them all
 // that the database holds.
 func Unmigrate(ctx context.Context, dsn string, version int64) error {
-	return withMigrations(ctx, dsn, ownerPatience, func(p *goose.Provider) error {
+	return withMigrations(ctx, dsn, ownerTimeouts, func(p *goose.Provider) error {
 		_, err := p.DownTo(ctx, version)
 		return err
 	})

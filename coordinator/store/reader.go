@@ -24,7 +24,7 @@ var _ coordinator.StatusReader = (*Reader)(nil)
 // OpenReader returns a reader on a migrated database, which may be a replica.
 // It connects when it is first used; the error is about dsn alone.
 func OpenReader(ctx context.Context, dsn string) (*Reader, error) {
-	return openReader(ctx, dsn, readerPatience)
+	return openReader(ctx, dsn, readerTimeouts)
 }
 
 func openReader(ctx context.Context, dsn string, p timeouts) (*Reader, error) {

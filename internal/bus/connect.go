@@ -29,8 +29,8 @@ const (
 	reconnectWait = 500 * time.Millisecond
 	// publishTimeout bounds the wait for JetStream's acknowledgement.
 	publishTimeout = 10 * time.Second
-	// closePatience bounds the sending of what is left when something ends.
-	closePatience = 2 * time.Second
+	// closeTimeout bounds the sending of what is left when something ends.
+	closeTimeout = 2 * time.Second
 	// maxAsync bounds the unacknowledged messages of one call to publish.
 	maxAsync = 256
 )
@@ -249,5 +249,5 @@ func (c *Conn) flush() error {
 	if !c.nc.IsConnected() {
 		return nil
 	}
-	return c.nc.FlushTimeout(closePatience)
+	return c.nc.FlushTimeout(closeTimeout)
 }

@@ -282,7 +282,7 @@ func (c *Conn) drain(sub *nats.Subscription) {
 		}
 		return
 	}
-	timer := time.NewTimer(closePatience)
+	timer := time.NewTimer(closeTimeout)
 	defer timer.Stop()
 	select {
 	case <-drained:

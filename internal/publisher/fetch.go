@@ -17,9 +17,9 @@ import (
 	"github.com/reprosign/reprosign/internal/client/verify"
 )
 
-// uploadPatience is how long rebuilders may be silent before that is told as a reason to wait,
+// uploadTimeout is how long rebuilders may be silent before that is told as a reason to wait,
 // or lets the deadline count: an upload that advances is not cut off.
-const uploadPatience = 2 * time.Second
+const uploadTimeout = 2 * time.Second
 
 // saveFiles completes the results of verified releases with their files in o.OutDir.
 func (c *Client) saveFiles(ctx context.Context, results []WaitResult, o WaitOptions) {
@@ -109,7 +109,7 @@ func (c *Client) download(ctx context.Context, out *outDir, missing []attest.Art
 			advanced = time.Now()
 			uploaded = d.Uploaded
 			c.Progress.Transfer("a rebuilder uploads the files", d.Uploaded, sizeOf(missing))
-		case time.Since(advanced) > uploadPatience:
+		case time.Since(advanced) > uploadTimeout:
 			if err := c.stalled(out, d); err != nil {
 				return err
 			}

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// stopPatience is how long a program may take to end when it is asked to.
-	stopPatience = 30 * time.Second
+	// stopTimeout is how long a program may take to end when it is asked to.
+	stopTimeout = 30 * time.Second
 	// A program that ends is started again after pauses from firstPause to longestPause. They
 	// begin anew when it has run for steady.
 	firstPause   = time.Second
@@ -90,7 +90,7 @@ func (k Kept) once(ctx context.Context, log *prefixed) string {
 	select {
 	case <-p.exited:
 	case <-ctx.Done():
-		p.Stop(stopPatience)
+		p.Stop(stopTimeout)
 	}
 	return p.Ended()
 }

@@ -18,9 +18,9 @@ const (
 	// it knows that none of them is left.
 	lockName = "lock"
 
-	// lockPatience is how long a start waits for the processes of a previous
+	// lockTimeout is how long a start waits for the processes of a previous
 	// owner that was killed; they take about a second to notice.
-	lockPatience = 10 * time.Second
+	lockTimeout = 10 * time.Second
 
 	// pollInterval spaces the looks at a state that nobody announces.
 	pollInterval = 20 * time.Millisecond
@@ -77,7 +77,7 @@ func lockFile(file *os.File) error {
 
 // awaitLock takes the lock, waiting for a dying predecessor.
 func awaitLock(ctx context.Context, dir string) (*os.File, error) {
-	ctx, cancel := context.WithTimeout(ctx, lockPatience)
+	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()

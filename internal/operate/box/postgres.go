@@ -23,13 +23,13 @@ const (
 	// database and run many at once; the single box stays far below.
 	maxConnections = 200
 
-	// startPatience bounds the time from starting the server to its readiness,
+	// startTimeout bounds the time from starting the server to its readiness,
 	// recovery after a crash included.
-	startPatience = 2 * time.Minute
+	startTimeout = 2 * time.Minute
 
-	// stopPatience bounds a fast shutdown, which waits for a checkpoint; after
+	// stopTimeout bounds a fast shutdown, which waits for a checkpoint; after
 	// it the server is stopped as by a crash.
-	stopPatience = 30 * time.Second
+	stopTimeout = 30 * time.Second
 )
 
 // PostgresOptions are the settings of a private cluster.
@@ -234,7 +234,7 @@ func (p *Postgres) run(ctx context.Context) error {
 		return fmt.Errorf("starting PostgreSQL: %w", err)
 	}
 	p.server = server
-	ctx, cancel := context.WithTimeout(ctx, startPatience)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	if err := p.awaitReady(ctx); err != nil {
 		return errors.Join(err, server.end(syscall.SIGQUIT))

@@ -9,9 +9,9 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// busPatience is how long commands wait for the bus, which in a small installation starts again
+// busTimeout is how long commands wait for the bus, which in a small installation starts again
 // when the parties change.
-const busPatience = config.Duration(30 * time.Second)
+const busTimeout = config.Duration(30 * time.Second)
 
 // part is a process with its settings.
 type part struct {
@@ -124,6 +124,6 @@ func (p Place) cli(s settings.CLI, party, busURL, ca string) part {
 	s.NATS.URL = busURL
 	s.NATS.Seed = p.Private(party, seedFile)
 	s.NATS.CA = ca
-	s.NATS.Patience = busPatience
+	s.NATS.Patience = busTimeout
 	return part{name: party, program: "reprosign", file: p.Public(commandSettings), example: "cli.toml", settings: s}
 }

@@ -14,8 +14,8 @@ import (
 const (
 	publicHeaderTimeout = 5 * time.Second
 	publicMaxHeader     = 16 << 10
-	// publicPatience is how long open requests may take when the process stops.
-	publicPatience = 10 * time.Second
+	// publicTimeout is how long open requests may take when the process stops.
+	publicTimeout = 10 * time.Second
 )
 
 // Public is an HTTP server that is open to everybody. The time-outs limit how long it
@@ -47,7 +47,7 @@ func (p Public) Serve(ctx context.Context, log *slog.Logger, ready func()) error
 	}
 	log.InfoContext(ctx, "serving HTTP", slog.String("what", p.What), slog.String("address", "http://"+listener.Addr().String()))
 	ready()
-	if err := ServeHTTP(ctx, server, listener, publicPatience); err != nil {
+	if err := ServeHTTP(ctx, server, listener, publicTimeout); err != nil {
 		return fmt.Errorf("serving %s: %w", p.What, err)
 	}
 	return nil

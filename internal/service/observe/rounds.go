@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// roundPatience is how long a round of work may take before its process counts as
+// roundTimeout is how long a round of work may take before its process counts as
 // hung. All that it waits for has time limits far below.
-const roundPatience = 15 * time.Minute
+const roundTimeout = 15 * time.Minute
 
 // Rounds finds out whether a process hangs. The process does its work in rounds, each of
 // which should end soon, with or without an error. If one does not end, only a restart
@@ -47,7 +47,7 @@ func (r *Rounds) Check(context.Context) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, round := range r.running {
-		if took := time.Since(round.since); took > roundPatience {
+		if took := time.Since(round.since); took > roundTimeout {
 			return fmt.Errorf("%s has been hanging since %s", round.name, round.since.UTC().Format(time.RFC3339))
 		}
 	}

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// httpPatience is how long open requests may take when the process stops.
-	httpPatience = 10 * time.Second
+	// httpTimeout is how long open requests may take when the process stops.
+	httpTimeout = 10 * time.Second
 	// headerTimeout bounds the reading of a request's header.
 	headerTimeout = 5 * time.Second
 	// responseTimeout bounds one request as a whole.
@@ -99,7 +99,7 @@ func serve(ctx context.Context, o Options, h *checks) (stop func() error, err er
 	}
 	serving, end := context.WithCancel(context.WithoutCancel(ctx))
 	ended := make(chan error, 1)
-	go func() { ended <- ServeHTTP(serving, server, listener, httpPatience) }()
+	go func() { ended <- ServeHTTP(serving, server, listener, httpTimeout) }()
 	o.Logger.InfoContext(ctx, "serving metrics and health checks", slog.String("address", listener.Addr().String()))
 	if o.Listening != nil {
 		o.Listening(listener.Addr())
