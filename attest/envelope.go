@@ -1,6 +1,7 @@
 package attest
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/base64"
 	"errors"
@@ -199,4 +200,17 @@ func Seal(payloadType string, payload []byte, key SigningKey) (*Envelope, error)
 		return nil, fmt.Errorf("sealing: %w", err)
 	}
 	return e, nil
+}
+
+// PredicateType returns the predicate type in a statement's payload, or "" if there is
+// none. Use it only to choose a Parse function, which checks the whole payload.
+func PredicateType(payload []byte) string {
+	// Nothing but a member begins with quotes, and none of this name comes after it.
+	const member = `,"predicateType":"`
+	at := bytes.LastIndex(payload, []byte(member))
+	if at < 0 {
+		return ""
+	}
+	value, _, _ := bytes.Cut(payload[at+len(member):], []byte(`"`))
+	return string(value)
 }

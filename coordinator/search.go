@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
@@ -41,4 +42,39 @@ func (c *Coordinator) storedPolicy(ctx context.Context, digest attest.Digest) (*
 		}
 	}
 	return nil, fmt.Errorf("policy %s is not stored", digest.Short())
+}
+
+// items answers [bus.Conn.Items]. It asks the store, because the reader does not see the
+// approvals and indexes that wait for their decision.
+func (c *Coordinator) items(ctx context.Context, q bus.ItemsRequest) (*bus.Items, error) {
+	index, ok := c.store.(search.ItemIndex)
+	if !ok {
+		return nil, bus.Errorf(bus.KindInvalid, "this coordinator cannot list items")
+	}
+	if q.Keys == nil {
+		named, err := search.Parse(q.Named)
+		if err != nil {
+			return nil, bus.Errorf(bus.KindInvalid, "%v", err)
+		}
+		return named.Items(ctx, index)
+	}
+	if !slices.Contains(bus.ItemKinds(), q.Kind) || len(q.Keys.Parties) > search.MaxKeys {
+		return nil, bus.Errorf(bus.KindInvalid, "expected one of the kinds %v, and at most %d keys", bus.ItemKinds(), search.MaxKeys)
+	}
+	by := search.ByKeys{Fingerprints: q.Keys.Fingerprints, Commits: q.Keys.Commits, Newest: &c.trust.Newest().Policy}
+	for _, text := range q.Keys.Parties {
+		key, err := attest.ParseVerifierKey(text)
+		if err != nil {
+			return nil, bus.Errorf(bus.KindInvalid, "%v", err)
+		}
+		by.Parties = append(by.Parties, key)
+	}
+	read := map[attest.Digest]*policy.Policy{}
+	by.Policies = func(ctx context.Context, digest attest.Digest) (_ *policy.Policy, err error) {
+		if read[digest] == nil {
+			read[digest], err = c.storedPolicy(ctx, digest)
+		}
+		return read[digest], err
+	}
+	return by.Page(ctx, index, q.Kind, q.After)
 }

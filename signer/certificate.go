@@ -3,6 +3,7 @@ package signer
 import (
 	"fmt"
 
+	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/signer/key"
 )
@@ -63,4 +64,16 @@ func (s *Signer) unheld(fingerprint string) error {
 		return refusal(bus.KindUnavailable, "certificate %s is revoked; the admins must add the next one to the policy (docs/operate/stolen-key.md), and remove this one: reprosign policy edit --remove-certificate %[1]s --key KEY", fingerprint)
 	}
 	return refusal(bus.KindUnavailable, "certificate %s is not held by this signer; its operator must add it to the signer's settings", fingerprint)
+}
+
+// Held returns the certificates that the signer signs for, in no particular order.
+func (s *Signer) Held() []*openpgp.Certificate {
+	var held []*openpgp.Certificate
+	for key := range s.certificates.Range {
+		fingerprint, _ := key.(string)
+		if c, usable := s.certificate(fingerprint); usable {
+			held = append(held, c.Certificate)
+		}
+	}
+	return held
 }

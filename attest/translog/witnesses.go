@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 )
 
 // MaxWitnesses is the largest number of trusted witnesses. All programs that read tlog-policy
@@ -82,4 +83,13 @@ func (w Witnesses) Time(signed []byte) (at attest.Time, by []Cosignature, err er
 		return 0, by, fmt.Errorf("%w: %d of %d", ErrNotWitnessed, len(by), w.Quorum)
 	}
 	return by[w.Quorum-1].At, by[:w.Quorum], nil
+}
+
+// WitnessesOf returns the witnesses of a policy or a trust file.
+func WitnessesOf(w policy.Witnesses) Witnesses {
+	set := Witnesses{Quorum: w.Quorum}
+	for _, k := range w.Keys {
+		set.Keys = append(set.Keys, k.Key)
+	}
+	return set
 }
