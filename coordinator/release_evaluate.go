@@ -36,7 +36,10 @@ func (c *Coordinator) judge(k Case, at attest.Time) Transition {
 	}
 	t := Judge(version, k, at)
 	if newest := c.trust.Newest(); newest.Digest != version.Digest {
-		return Transition{State: Expired, Retry: true, PolicyEnded: true, Reason: superseded(version, newest), Views: t.Views}
+		return Transition{
+			State: Expired, Retry: true, PolicyEnded: true, Views: t.Views,
+			Reason: superseded(version, newest), ReasonCode: policy.ReasonCode{Kind: policy.ReasonOther},
+		}
 	}
 	t.PolicyEnded = at >= version.Expires
 	if t.Close {

@@ -56,7 +56,7 @@ func (w *Writer) PublishSeen(ctx context.Context, tree coordinator.Tree, note []
 				logged = append(logged, k.Release)
 			case errors.Is(err, policy.ErrTooLate):
 				late = append(late, move{release: k.Release, Transition: coordinator.Transition{
-					State: coordinator.Expired, Reason: err.Error(), Retry: true,
+					State: coordinator.Expired, Reason: err.Error(), ReasonCode: policy.ReasonCode{Kind: policy.ReasonOther}, Retry: true,
 				}})
 			default:
 				return fmt.Errorf("confirming the decision on %s: %w", k.Release, err)

@@ -145,7 +145,7 @@ func underPolicy(ctx context.Context, tx pgx.Tx, held heldPolicy, due []verdict)
 		}
 		refused = append(refused, v.Release)
 		ended = append(ended, move{release: v.Release, Transition: coordinator.Transition{
-			State: coordinator.Expired, Reason: reason, Retry: true, PolicyEnded: true,
+			State: coordinator.Expired, Reason: reason, ReasonCode: policy.ReasonCode{Kind: policy.ReasonOther}, Retry: true, PolicyEnded: true,
 		}})
 	}
 	return timely, refused, ended.apply(ctx, tx)
