@@ -104,13 +104,7 @@ func (c *Conn) SubmitApproved(ctx context.Context, q ApprovedSubmission) error {
 // [MaxWait], for its state or the reason to change.
 func (c *Conn) ApprovedStatus(ctx context.Context, approval attest.Digest, waitSeconds int) (ApprovedStatus, error) {
 	r, err := c.statusOnce(ctx, StatusRequest{Approved: approval, WaitSeconds: waitSeconds})
-	if err != nil {
-		return ApprovedStatus{}, err
-	}
-	if r.Approved == nil {
-		return ApprovedStatus{}, Errorf(KindInternal, "the coordinator's answer has no status of the approval")
-	}
-	return *r.Approved, nil
+	return required(r.Approved, err, KindInternal, "the coordinator's answer has no status of the approval")
 }
 
 // ApprovedEvidence returns the evidence bundle of an approval, unverified; nil unless it is signed.

@@ -81,6 +81,17 @@ func orProblem(err error, problem *Error) error {
 	return err
 }
 
+// required returns a member that a reply must have, unless the call has failed.
+func required[T any](member *T, err error, kind Kind, missing string) (zero T, _ error) {
+	if err != nil {
+		return zero, err
+	}
+	if member == nil {
+		return zero, Errorf(kind, "%s", missing)
+	}
+	return *member, nil
+}
+
 // askOnce sends a request and reads the answer.
 func askOnce[R, Q any](ctx context.Context, c *Conn, subject string, patience time.Duration, q Q) (R, error) {
 	var reply R

@@ -84,12 +84,11 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 	}
 	c := &Conn{
 		id:      cfg.Identity,
-		log:     cfg.Logger,
+		log:     cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
 		repeats: retryPolicy{patience: cfg.Patience, waiting: cfg.Waiting, lost: make(chan struct{})},
 		metrics: newMetrics(),
 		closed:  make(chan struct{}),
 	}
-	c.log = cmp.Or(c.log, slog.New(slog.DiscardHandler))
 	options := append(c.options(), nats.Nkey(seed.Public(), c.signer(seed)))
 	if cfg.CAFile != "" {
 		options = append(options, nats.RootCAs(cfg.CAFile))

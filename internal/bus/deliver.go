@@ -92,13 +92,7 @@ func checkArtifactNames(names ...string) *Error {
 // [MaxDelivery], and of [KindNotFound] if no rebuilder has one of them any more.
 func (c *Conn) RequestArtifacts(ctx context.Context, publisher string, q DeliveryRequest) (Delivery, error) {
 	r, err := c.submitToNewer(ctx, publisher, SubmitRequest{Deliver: &q})
-	if err != nil {
-		return Delivery{}, err
-	}
-	if r.Delivery == nil {
-		return Delivery{}, Errorf(KindInternal, "the coordinator's answer does not mention the artifacts")
-	}
-	return *r.Delivery, nil
+	return required(r.Delivery, err, KindInternal, "the coordinator's answer does not mention the artifacts")
 }
 
 // DownloadArtifact returns, as a publisher, a piece of an artifact; [KindNotFound] if it is not

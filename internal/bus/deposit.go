@@ -103,13 +103,7 @@ func (q receiptsQuestion) dispatch(ctx context.Context, api API, rebuilder strin
 // with [KindInvalid].
 func (c *Conn) Deposit(ctx context.Context, rebuilder string, d Deposit) (Deposited, error) {
 	r, err := ask[receiptsAnswer](ctx, c, receiptsSubject(rebuilder), requestTimeout, receiptsQuestion{Deposit: &d})
-	if err := orProblem(err, r.Error); err != nil {
-		return Deposited{}, err
-	}
-	if r.Deposited == nil {
-		return Deposited{}, Errorf(KindInvalid, "the answer says nothing about the deposit")
-	}
-	return *r.Deposited, nil
+	return required(r.Deposited, orProblem(err, r.Error), KindInvalid, "the answer says nothing about the deposit")
 }
 
 // Schedule reports that a scheduled agent runs now, and when it will run again. Older

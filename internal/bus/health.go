@@ -57,13 +57,7 @@ func (c *Conn) SignerHealth(ctx context.Context) (Health, error) {
 }
 
 func healthOf(h *Health, err error) (Health, error) {
-	switch {
-	case err != nil:
-		return Health{}, err
-	case h == nil:
-		return Health{}, Errorf(KindInvalid, "the answer says nothing about health")
-	}
-	return *h, nil
+	return required(h, err, KindInvalid, "the answer says nothing about health")
 }
 
 // WithHealth returns a signer that also answers [Conn.SignerHealth], with what report returns.

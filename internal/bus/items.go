@@ -69,11 +69,5 @@ type Items struct {
 // Items finds items of all kinds, by a name or by keys. Older coordinators refuse with [KindInvalid].
 func (c *Conn) Items(ctx context.Context, q ItemsRequest) (Items, error) {
 	r, err := c.statusOnce(ctx, StatusRequest{Items: &q})
-	if err != nil {
-		return Items{}, err
-	}
-	if r.Items == nil {
-		return Items{}, Errorf(KindInternal, "the coordinator's answer has no list of items")
-	}
-	return *r.Items, nil
+	return required(r.Items, err, KindInternal, "the coordinator's answer has no list of items")
 }

@@ -3,6 +3,7 @@ package bus
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
@@ -89,12 +90,10 @@ func message(subject string, v any, limit int) (*nats.Msg, error) {
 func (c *Conn) publish(ctx context.Context, prefix string, messages []*nats.Msg) error {
 	ctx, done := c.guard(ctx, publishing, prefix)
 	defer done()
-	for len(messages) > 0 {
-		n := min(len(messages), maxAsync)
-		if err := c.publishSome(ctx, messages[:n]); err != nil {
+	for batch := range slices.Chunk(messages, maxAsync) {
+		if err := c.publishSome(ctx, batch); err != nil {
 			return err
 		}
-		messages = messages[n:]
 	}
 	return nil
 }

@@ -67,11 +67,5 @@ func dispatchSearch(ctx context.Context, api StatusAPI, text string) (*Found, *E
 // coordinators refuse with [KindInvalid].
 func (c *Conn) Search(ctx context.Context, text string) (Found, error) {
 	r, err := c.statusOnce(ctx, StatusRequest{Search: text})
-	if err != nil {
-		return Found{}, err
-	}
-	if r.Found == nil {
-		return Found{}, Errorf(KindInternal, "the coordinator's answer has no result of the search")
-	}
-	return *r.Found, nil
+	return required(r.Found, err, KindInternal, "the coordinator's answer has no result of the search")
 }

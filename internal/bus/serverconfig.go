@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -280,11 +281,5 @@ func houseSubject(subject string) string {
 // heard are the subjects of the house that a party outside may subscribe to:
 // all but its inbox, whose messages come as answers to its requests.
 func heard(id Identity) []string {
-	var subjects []string
-	for _, s := range PermissionsOf(id).Subscribe {
-		if !strings.HasPrefix(s, id.inbox()) {
-			subjects = append(subjects, s)
-		}
-	}
-	return subjects
+	return slices.DeleteFunc(PermissionsOf(id).Subscribe, func(s string) bool { return strings.HasPrefix(s, id.inbox()) })
 }

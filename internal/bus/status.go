@@ -3,6 +3,7 @@ package bus
 import (
 	"context"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -114,13 +115,7 @@ func (c *Conn) ListReleases(ctx context.Context, q ListRequest) ([]*ReleaseStatu
 // state or the reason to change.
 func (c *Conn) IndexStatus(ctx context.Context, request attest.Digest, waitSeconds int) (IndexStatus, error) {
 	r, err := c.statusOnce(ctx, StatusRequest{Index: request, WaitSeconds: waitSeconds})
-	if err != nil {
-		return IndexStatus{}, err
-	}
-	if r.Index == nil {
-		return IndexStatus{}, Errorf(KindInternal, "the coordinator's answer has no status of the index")
-	}
-	return *r.Index, nil
+	return required(r.Index, err, KindInternal, "the coordinator's answer has no status of the index")
 }
 
 // IndexEvidence returns the evidence bundle of an index, unverified; nil unless it is signed.
@@ -175,21 +170,10 @@ func (c *Conn) statusOnce(ctx context.Context, q StatusRequest) (StatusReply, er
 }
 
 // way is the order of the states that every signed release passes.
-var way = [...]string{"building", "agreed", "logged", "signed"}
+var way = []string{"building", "agreed", "logged", "signed"}
 
 // Reached reports whether a release in state has reached, or passed, wanted.
 func Reached(state, wanted string) bool {
-	if state == wanted {
-		return true
-	}
-	passed := false
-	for _, s := range way {
-		if s == wanted {
-			passed = true
-		}
-		if s == state {
-			return passed
-		}
-	}
-	return false
+	i := slices.Index(way, wanted)
+	return state == wanted || i >= 0 && slices.Index(way, state) > i
 }

@@ -93,13 +93,7 @@ func (c *Conn) UploadPiece(ctx context.Context, publisher string, p Piece) error
 
 func (c *Conn) submitIndex(ctx context.Context, publisher string, timeout time.Duration, q IndexSubmission) (IndexSubmitted, error) {
 	r, err := c.submit(ctx, publisher, timeout, SubmitRequest{Index: &q})
-	if err != nil {
-		return IndexSubmitted{}, err
-	}
-	if r.Index == nil {
-		return IndexSubmitted{}, Errorf(KindInternal, "the coordinator's answer does not mention the index")
-	}
-	return *r.Index, nil
+	return required(r.Index, err, KindInternal, "the coordinator's answer does not mention the index")
 }
 
 func (c *Conn) submit(ctx context.Context, publisher string, timeout time.Duration, q SubmitRequest) (SubmitReply, error) {

@@ -65,7 +65,7 @@ func (b *body) Read(p []byte) (int, error) {
 	b.stall.Stop()
 	switch b.done += int64(n); {
 	case b.done > b.limit:
-		n = n - int(b.done-b.limit)
+		n -= int(b.done - b.limit)
 		b.err = fmt.Errorf("%w: more than %d bytes", ErrMismatch, b.limit)
 	case err != nil && !errors.Is(err, io.EOF):
 		b.err = &temporary{error: err}

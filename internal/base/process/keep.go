@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/reprosign/reprosign/internal/base/retry"
@@ -50,8 +51,8 @@ func Keep(ctx context.Context, out io.Writer, programs []Kept) error {
 		stops = append(stops, func() { cancel(); <-ended })
 	}
 	<-ctx.Done()
-	for i := len(stops) - 1; i >= 0; i-- {
-		stops[i]()
+	for _, stop := range slices.Backward(stops) {
+		stop()
 	}
 	if errors.Is(context.Cause(ctx), context.Canceled) {
 		return nil

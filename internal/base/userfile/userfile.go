@@ -4,15 +4,14 @@
 package userfile
 
 import (
-	"crypto/sha256"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
 // IsPiped reports whether a path is standard input or the end of a pipe that a shell made.
@@ -47,11 +46,11 @@ func Digest(path string) (attest.Digest, error) {
 		return attest.Digest{}, err
 	}
 	defer f.Close()
-	h := sha256.New()
-	if _, err := io.Copy(h, f); err != nil {
+	digest, _, err := osfile.ReadDigest(f)
+	if err != nil {
 		return attest.Digest{}, fmt.Errorf("hashing %s: %w", path, err)
 	}
-	return attest.Digest(h.Sum(nil)), nil
+	return digest, nil
 }
 
 // ParseDigest reads a digest as people paste it: also in upper case, or after "sha256:".

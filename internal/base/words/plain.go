@@ -2,6 +2,7 @@ package words
 
 import (
 	"strings"
+	"unicode/utf8"
 
 	"github.com/reprosign/reprosign/attest"
 )
@@ -12,7 +13,7 @@ func Plain(s string) string {
 	var out strings.Builder
 	for len(s) > 0 {
 		n := min(len(s), attest.MaxReason)
-		for n < len(s) && n > 0 && s[n]&0xc0 == 0x80 { // not within a character
+		for n < len(s) && n > 0 && !utf8.RuneStart(s[n]) {
 			n--
 		}
 		if n == 0 {

@@ -171,11 +171,6 @@ func (k *keys) readExported(dir string) error {
 	return nil
 }
 
-// readInstalled takes the certificates of an installation, which keeps them beside its policy.
-func (k *keys) readInstalled(dir string, warn func(string, ...any)) {
-	k.readFound(warn, filesIn(filepath.Join(dir, "certificates"), "", ".asc"))
-}
-
 // readFound reads files that the user did not name, so none is an error.
 func (k *keys) readFound(warn func(string, ...any), files []string) {
 	for _, file := range files {

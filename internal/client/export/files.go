@@ -3,6 +3,7 @@
 package export
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path"
@@ -70,8 +71,4 @@ func (c *collection) encode(name string, encode func() ([]byte, error)) {
 }
 
 // fail records an error, which may be nil.
-func (c *collection) fail(err error) {
-	if c.err == nil {
-		c.err = err
-	}
-}
+func (c *collection) fail(err error) { c.err = cmp.Or(c.err, err) }

@@ -140,7 +140,7 @@ func collect(ctx context.Context, trust evidence.Trust, o Options) (*keys, error
 	if err := k.readGiven(o.Certificates, bundle); err != nil {
 		return nil, err
 	}
-	k.readInstalled(o.Installation, o.Warn)
+	k.readFound(o.Warn, filesIn(filepath.Join(o.Installation, "certificates"), "", ".asc"))
 	if o.Dashboard != nil {
 		if err := k.download(ctx, o); err != nil {
 			return nil, err

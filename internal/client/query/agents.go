@@ -53,10 +53,7 @@ func (m *MissingAgents) Warn(ctx context.Context, conn *bus.Conn, r *bus.Release
 
 // awaits reports whether a release lacks the vote of the rebuilder of an agent, REBUILDER/AGENT.
 func awaits(r *bus.ReleaseStatus, agent string) bool {
-	for _, v := range r.Votes {
-		if policy.View(v.View) == policy.ViewPending && strings.HasPrefix(agent, v.Rebuilder+"/") {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(r.Votes, func(v bus.VoteStatus) bool {
+		return policy.View(v.View) == policy.ViewPending && strings.HasPrefix(agent, v.Rebuilder+"/")
+	})
 }

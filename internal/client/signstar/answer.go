@@ -49,7 +49,7 @@ func (s Service) Answer(ctx context.Context, r Request, now time.Time) (_ Respon
 	if err != nil {
 		return Response{}, nil, err
 	}
-	return responseOf(signature), caveats, nil
+	return Response{Version: "1.0.0", Signature: string(openpgp.Armor(signature))}, caveats, nil
 }
 
 // exchange is the work on one request.

@@ -22,7 +22,6 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
@@ -187,8 +186,4 @@ func finish(content []byte) (Request, error) {
 type Response struct {
 	Version   string `json:"version"`
 	Signature string `json:"signature"` // armored
-}
-
-func responseOf(signature []byte) Response {
-	return Response{Version: "1.0.0", Signature: string(openpgp.Armor(signature))}
 }

@@ -73,7 +73,7 @@ func (r *report) read(text string) {
 		depth := 0
 		for strings.HasPrefix(rest, "│ ") && depth < maxDepth {
 			rest = rest[len("│ "):]
-			depth = depth + 1
+			depth++
 		}
 		if s.titles == nil {
 			if name, ok := strings.CutPrefix(rest, "+++ "); ok {

@@ -141,8 +141,8 @@ func isTarHeader(h []byte) bool {
 		if from <= i && i < to {
 			c = ' '
 		}
-		signed = signed + int64(int8(c))
-		unsigned = unsigned + int64(c)
+		signed += int64(int8(c))
+		unsigned += int64(c)
 	}
 	sum, _ := octal(h[from:to])
 	return sum == signed || sum == unsigned

@@ -167,7 +167,7 @@ func (r *Repository) read() error {
 			return fmt.Errorf("%s was not created by this program; move it elsewhere, or choose another directory for the repository", link)
 		}
 	}
-	dir := filepath.Join(r.indexes, current)
+	dir := r.in(current)
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		r.changed = true // there is no index yet
 		return nil

@@ -113,7 +113,7 @@ func (y Ceremony) checkMerged(merged, before Certificate) error {
 // warnOfLapse warns if gpg extended a certificate only after it had expired.
 func (y Ceremony) warnOfLapse(merged, before Certificate) {
 	end, expired := before.expired(merged.Certificate().Renewed())
-	if _, revoked := merged.Revocation(); expired && !revoked {
+	if expired && !merged.Revoked() {
 		y.notef("warning: it was not valid from %s until its extension, so sqv will refuse signatures on files that were decided in that time", date(end))
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 )
 
-// Signature describes one of the signatures over an index. Its methods take and return the
+// Signature describes one of the signatures over an index. Its functions take and return the
 // signature as a binary OpenPGP packet.
 type Signature struct {
 	scheme
@@ -22,10 +22,13 @@ type Signature struct {
 
 // scheme is how one kind of signature is made and verified.
 type scheme struct {
-	kind   attest.SignatureKind
-	sign   func(*openpgp.Certificate, crypto.Signer, []byte, openpgp.Options) ([]byte, error)
-	parse  func(packet []byte) (*openpgp.Signature, error)
-	verify func(c *openpgp.Certificate, packet, content []byte) (*openpgp.Signature, error)
+	kind attest.SignatureKind
+	// Sign signs an index file.
+	Sign func(*openpgp.Certificate, crypto.Signer, []byte, openpgp.Options) ([]byte, error)
+	// Parse reads a signature without verifying it. It refuses one of another kind.
+	Parse func(packet []byte) (*openpgp.Signature, error)
+	// Verify verifies a signature over an index file.
+	Verify func(c *openpgp.Certificate, packet, content []byte) (*openpgp.Signature, error)
 }
 
 var (
@@ -39,19 +42,6 @@ func verifyBytes(c *openpgp.Certificate, packet, content []byte) (*openpgp.Signa
 
 // Kind returns the name of the signature in statements and evidence.
 func (s Signature) Kind() attest.SignatureKind { return s.kind }
-
-// Sign signs an index file.
-func (s Signature) Sign(c *openpgp.Certificate, key crypto.Signer, content []byte, o openpgp.Options) ([]byte, error) {
-	return s.sign(c, key, content, o)
-}
-
-// Parse reads a signature without verifying it. It refuses one of another kind.
-func (s Signature) Parse(packet []byte) (*openpgp.Signature, error) { return s.parse(packet) }
-
-// Verify verifies a signature over an index file.
-func (s Signature) Verify(c *openpgp.Certificate, packet, content []byte) (*openpgp.Signature, error) {
-	return s.verify(c, packet, content)
-}
 
 // Kinds returns the kinds of [Format.Signatures].
 func (f *Format) Kinds() []attest.SignatureKind {

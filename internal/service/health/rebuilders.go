@@ -52,7 +52,7 @@ func ofRebuilders(p *policy.Policy, s *policy.Suite, online func(string) bool, n
 	}
 	if len(away) > 0 {
 		f.Level = Note
-		f.Text = f.Text + "; offline or without a valid key: " + strings.Join(away, ", ")
+		f.Text += "; offline or without a valid key: " + strings.Join(away, ", ")
 	}
 	if fewest < s.Threshold {
 		f.Level = Problem

@@ -12,10 +12,10 @@ import (
 
 // What strangers may take of any HTTP server of ours.
 const (
-	publicHeaderTimeout = 5 * time.Second
-	publicMaxHeader     = 16 << 10
-	// publicTimeout is how long open requests may take when the process stops.
-	publicTimeout = 10 * time.Second
+	headerTimeout   = 5 * time.Second
+	publicMaxHeader = 16 << 10
+	// shutdownTimeout is how long open requests may take when the process stops.
+	shutdownTimeout = 10 * time.Second
 )
 
 // Public is an HTTP server that is open to everybody. The time-outs limit how long it
@@ -38,7 +38,7 @@ func (p Public) Serve(ctx context.Context, log *slog.Logger, ready func()) error
 	}
 	server := &http.Server{
 		Handler:           p.Handler,
-		ReadHeaderTimeout: publicHeaderTimeout,
+		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       p.ReadTimeout,
 		WriteTimeout:      p.WriteTimeout,
 		IdleTimeout:       p.IdleTimeout,
@@ -47,7 +47,7 @@ func (p Public) Serve(ctx context.Context, log *slog.Logger, ready func()) error
 	}
 	log.InfoContext(ctx, "serving HTTP", slog.String("what", p.What), slog.String("address", "http://"+listener.Addr().String()))
 	ready()
-	if err := ServeHTTP(ctx, server, listener, publicTimeout); err != nil {
+	if err := ServeHTTP(ctx, server, listener, shutdownTimeout); err != nil {
 		return fmt.Errorf("serving %s: %w", p.What, err)
 	}
 	return nil

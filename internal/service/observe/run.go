@@ -17,14 +17,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-const (
-	// httpTimeout is how long open requests may take when the process stops.
-	httpTimeout = 10 * time.Second
-	// headerTimeout bounds the reading of a request's header.
-	headerTimeout = 5 * time.Second
-	// responseTimeout bounds one request as a whole.
-	responseTimeout = 30 * time.Second
-)
+// responseTimeout bounds one request as a whole.
+const responseTimeout = 30 * time.Second
 
 // Options are the options of [Run].
 type Options struct {
@@ -67,14 +61,11 @@ func Run(ctx context.Context, o Options, work func(ctx context.Context, ready fu
 		h.enter(stopping)
 		notify(o.Logger, daemon.SdNotifyStopping)
 	})
-	var once sync.Once
 	err = work(ctx, func() {
-		once.Do(func() {
-			// Not if it is stopping already.
-			if h.phase.CompareAndSwap(int32(starting), int32(running)) {
-				notify(o.Logger, daemon.SdNotifyReady)
-			}
-		})
+		// Only once, and not if it is stopping already.
+		if h.phase.CompareAndSwap(int32(starting), int32(running)) {
+			notify(o.Logger, daemon.SdNotifyReady)
+		}
 	})
 	cancel()
 	attendants.Wait()
@@ -99,7 +90,7 @@ func serve(ctx context.Context, o Options, h *checks) (stop func() error, err er
 	}
 	serving, end := context.WithCancel(context.WithoutCancel(ctx))
 	ended := make(chan error, 1)
-	go func() { ended <- ServeHTTP(serving, server, listener, httpTimeout) }()
+	go func() { ended <- ServeHTTP(serving, server, listener, shutdownTimeout) }()
 	o.Logger.InfoContext(ctx, "serving metrics and health checks", slog.String("address", listener.Addr().String()))
 	if o.Listening != nil {
 		o.Listening(listener.Addr())

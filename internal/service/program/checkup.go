@@ -2,7 +2,6 @@ package program
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
@@ -116,14 +116,10 @@ func (c *Checkup) end() error {
 		}
 		fmt.Fprintln(c.out, string(data))
 	}
-	switch c.failed {
-	case 0:
-		return nil
-	case 1:
-		return errors.New("1 check failed")
-	default:
-		return fmt.Errorf("%d checks failed", c.failed)
+	if c.failed > 0 {
+		return fmt.Errorf("%s failed", words.Count(c.failed, "check"))
 	}
+	return nil
 }
 
 // CheckCommand returns the command check of a program. It has the same settings as the

@@ -14,13 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/internal/base/config"
-)
-
-// Exit statuses of all programs.
-const (
-	ExitFailed      = 1
-	ExitUsage       = 2   // wrong arguments or settings; nothing was done
-	ExitInterrupted = 130 // as a shell reports Ctrl-C
+	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
 // UsageError is an error in what a person typed or configured.
@@ -45,7 +39,7 @@ func (e *ExitError) Error() string { return e.Err.Error() }
 func (e *ExitError) Unwrap() error { return e.Err }
 
 // Main runs a command until it returns; SIGINT and SIGTERM end its context, and a second
-// signal ends the program at once. Main returns the exit status: 0, or one of those above or
+// signal ends the program at once. Main returns the exit status: 0, or one of package failure or
 // of an [ExitError] after it has printed the error on standard error.
 func Main(cmd *cobra.Command) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -65,13 +59,13 @@ func Main(cmd *cobra.Command) int {
 	var exit *ExitError
 	switch {
 	case ctx.Err() != nil:
-		return ExitInterrupted
+		return failure.Interrupted
 	case !begun || errors.As(err, &wrong):
-		return ExitUsage
+		return failure.Usage
 	case errors.As(err, &exit):
 		return exit.Status
 	default:
-		return ExitFailed
+		return failure.Failed
 	}
 }
 

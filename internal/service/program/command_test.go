@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/service/program"
 )
 
@@ -23,10 +24,10 @@ func TestExitStatusTellsMistakesFromFailures(t *testing.T) {
 		status int
 	}{
 		{nil, nil, 0},
-		{nil, failed, program.ExitFailed},
-		{nil, program.CheckRequired(program.Required{Setting: "name", What: "the key"}), program.ExitUsage},
-		{[]string{"--listne", "x"}, nil, program.ExitUsage},
-		{[]string{"--listen"}, nil, program.ExitUsage},
+		{nil, failed, failure.Failed},
+		{nil, program.CheckRequired(program.Required{Setting: "name", What: "the key"}), failure.Usage},
+		{[]string{"--listne", "x"}, nil, failure.Usage},
+		{[]string{"--listen"}, nil, failure.Usage},
 	} {
 		cmd := program.Command(nil, "reprosign-test", "Test", options{}, func(context.Context, options) error { return test.ends })
 		cmd.SetErr(&bytes.Buffer{})
@@ -61,7 +62,7 @@ func TestAnInterruptedCommandExitsAsAShellExpects(t *testing.T) {
 	}, SilenceErrors: true, SilenceUsage: true}
 	cmd.SetErr(&bytes.Buffer{})
 	cmd.SetArgs([]string{})
-	if status := program.Main(cmd); status != program.ExitInterrupted {
+	if status := program.Main(cmd); status != failure.Interrupted {
 		t.Errorf("status %d", status)
 	}
 }

@@ -1,6 +1,7 @@
 package program
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -57,10 +58,7 @@ func commands(page *strings.Builder, parent *cobra.Command) {
 }
 
 func section(page *strings.Builder, heading string, cmd *cobra.Command) {
-	text := cmd.Long
-	if text == "" {
-		text = cmd.Short + "."
-	}
+	text := cmp.Or(cmd.Long, cmd.Short+".")
 	page.WriteString(heading + "\n")
 	if cmd.Runnable() {
 		fmt.Fprintf(page, ".B %s\n", roff.Replace(cmd.UseLine()))

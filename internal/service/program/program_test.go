@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/internal/service/settings"
@@ -86,7 +87,7 @@ func TestSettingsThatAreNoneEndTheProgramBeforeItRuns(t *testing.T) {
 		var said bytes.Buffer
 		cmd.SetErr(&said)
 		cmd.SetArgs(args)
-		if status := program.Main(cmd); status != program.ExitUsage || !bytes.HasPrefix(said.Bytes(), []byte("error: ")) {
+		if status := program.Main(cmd); status != failure.Usage || !bytes.HasPrefix(said.Bytes(), []byte("error: ")) {
 			t.Errorf("%q: status %d, %q", args, status, said.String())
 		}
 	}
