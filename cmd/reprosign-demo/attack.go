@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
@@ -110,12 +111,8 @@ func (d *demo) changedForReprosign(ctx context.Context) (string, error) {
 		return "", err
 	}
 	_, stderr, err := d.try(ctx, "verify", file, d.signed.evidence, "--trust", d.policyPath())
-	var exit *exec.ExitError
-	if !errors.As(err, &exit) || exit.ExitCode() != exitUnverified {
+	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != failure.Unverified {
 		return "", fmt.Errorf("%w: %w: %s", errNotRefused, err, stderr)
 	}
 	return firstLine(strings.TrimPrefix(stderr, "error: ")), nil
 }
-
-// exitUnverified is the status of reprosign verify for evidence that does not fit.
-const exitUnverified = 6

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
@@ -73,7 +74,7 @@ var errBadSignature = errors.New("BAD signature")
 // It reads the status lines: the exit status alone would let revoked keys pass.
 func (d *demo) gpg(ctx context.Context, signature, file string) error {
 	home := d.place.result(gnupgDir)
-	if _, err := os.Stat(home); err != nil {
+	if !osfile.Exists(home) {
 		if err := os.Mkdir(home, privateDir); err != nil {
 			return err
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/fetch"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/source/archive"
 	"github.com/reprosign/reprosign/internal/source/archive/formats"
@@ -29,7 +29,7 @@ const (
 // debianArchives returns the archives of this machine's Debian release, on the mirrors that apt
 // uses. On Ubuntu and the like, it takes the newest release whose keys are installed.
 func debianArchives(ctx context.Context) ([]policy.Archive, error) {
-	if _, err := os.Stat(aptProgram); err != nil {
+	if !osfile.Exists(aptProgram) {
 		return nil, errors.New("this machine has no apt")
 	}
 	known, err := output(ctx, "/", aptProgram, "indextargets", "--format", "$(CODENAME) $(SITE)", "Origin: Debian")

@@ -17,6 +17,7 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -106,7 +107,7 @@ func checkHints(t *testing.T, printed string) {
 	}
 	out := command(t, "", "sh", "-ec", strings.TrimSpace(script)+` || echo "status $?"`)
 	// The evidence may lack the dissent, because the decision does not wait for it.
-	harness.Expect(t, out, "alpha, isolation ", fmt.Sprint("status ", exitUnverified))
+	harness.Expect(t, out, "alpha, isolation ", fmt.Sprint("status ", failure.Unverified))
 }
 
 func checkReleases(t *testing.T, dir, reprosign string, s summary) {

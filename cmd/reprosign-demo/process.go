@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/reprosign/reprosign/internal/base/process"
@@ -43,8 +43,7 @@ type party struct {
 	name string
 	log  string // path
 
-	mu     sync.Mutex
-	wanted bool // somebody asked it to end
+	stopping atomic.Bool // somebody asked it to end
 }
 
 // start starts a program under a name. Its standard output goes to stdout, if
@@ -68,9 +67,7 @@ func (s *supervisor) start(name, program string, stdout *os.File, args ...string
 	}
 	go func() {
 		<-p.Exited()
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		if !p.wanted {
+		if !p.stopping.Load() {
 			s.fail(p.died())
 		}
 	}()
@@ -90,16 +87,16 @@ func tail(path string) string {
 	if err != nil {
 		return "  " + err.Error()
 	}
-	lines := strings.Split(strings.TrimSpace(string(bytes.ToValidUTF8(data, []byte("?")))), "\n")
+	lines := strings.Split(strings.TrimSpace(strings.ToValidUTF8(string(data), "?")), "\n")
 	lines = lines[max(0, len(lines)-tailLines):]
 	return "  " + strings.Join(lines, "\n  ")
 }
 
 // ready waits until the process says at address that it is of use.
 func (p *party) ready(ctx context.Context, address string) error {
-	patient, cancel := context.WithTimeout(ctx, readyTimeout)
+	limited, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
-	err := observe.AwaitReady(patient, address, p.Exited())
+	err := observe.AwaitReady(limited, address, p.Exited())
 	select {
 	case <-p.Exited():
 		return p.died()
@@ -113,9 +110,7 @@ func (p *party) ready(ctx context.Context, address string) error {
 
 // stop asks a process to end, and ends it with all it started if it does not.
 func (p *party) stop() {
-	p.mu.Lock()
-	p.wanted = true
-	p.mu.Unlock()
+	p.stopping.Store(true)
 	p.Stop(stopTimeout)
 }
 

@@ -81,7 +81,8 @@ func (d *demo) expect(ok bool, format string, args ...any) {
 
 // encode returns summary.json.
 func (s summary) encode() ([]byte, error) {
-	s.Schema, s.Verified = schemaSummary, len(s.Failures) == 0
+	s.Schema = schemaSummary
+	s.Verified = len(s.Failures) == 0
 	data, err := json.Marshal(s, json.Deterministic(true), json.FormatNilSliceAsNull(false), jsontext.WithIndent("  "))
 	if err != nil {
 		return nil, fmt.Errorf("writing the summary: %w", err)

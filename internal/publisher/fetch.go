@@ -128,7 +128,7 @@ func (c *Client) stalled(out *outDir, d bus.Delivery) error {
 		reason = fmt.Sprintf("no agent of %s uploads the files; those that built them are stopped, have lost them, or are too old", strings.Join(d.Asked, ", "))
 	}
 	if time.Now().Before(c.Deadline) {
-		c.Progress.send(Waiting, out.report.Release.String(), reason+"; if no rebuilder has them any more, "+out.ownCopyAdvice())
+		c.Progress.WaitOn(out.report.Release.String(), reason+"; if no rebuilder has them any more, "+out.ownCopyAdvice())
 		return nil
 	}
 	// Not Pendingf: its advice to run the command again does not help if the files are lost.
@@ -161,7 +161,7 @@ func (c *Client) downloadArtifact(ctx context.Context, out *outDir, a attest.Art
 		return err
 	}
 	defer from.Close()
-	return out.putArtifact(a, &metered{ctx: ctx, from: from, progress: c.Progress, what: "downloading " + a.Name, size: a.Size})
+	return out.putArtifact(a, c.Progress.Reading(ctx, "downloading "+a.Name, a.Size, from))
 }
 
 // requestArtifacts adds to a refusal what the publisher can do.
@@ -205,7 +205,7 @@ func (o *outDir) copyFrom(ctx context.Context, a attest.Artifact, local []string
 		if err != nil {
 			continue // it is downloaded
 		}
-		err = o.putArtifact(a, &metered{ctx: ctx, from: io.LimitReader(f, a.Size), progress: o.progress, what: "copying " + path, size: a.Size})
+		err = o.putArtifact(a, o.progress.Reading(ctx, "copying "+path, a.Size, io.LimitReader(f, a.Size)))
 		_ = f.Close() // it was only read
 		if !errors.Is(err, errOtherContent) {
 			return err == nil, err

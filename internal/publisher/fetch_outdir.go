@@ -239,12 +239,9 @@ func (o *outDir) finish() (paths []string, err error) {
 
 // put gives a file its name when fill has succeeded and the content is on the disk.
 func (o *outDir) put(name string, mode fs.FileMode, fill func(*os.File) error) error {
-	return adviseOnSpace(durable.File{Path: filepath.Join(o.path, name), Fill: fill, Mode: mode}.Write(), o.path)
-}
-
-func adviseOnSpace(err error, dir string) error {
+	err := durable.File{Path: filepath.Join(o.path, name), Fill: fill, Mode: mode}.Write()
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		return failure.Advise(err, "make room on the disk of %s, and run the command again: it keeps the complete files", dir)
+		return failure.Advise(err, "make room on the disk of %s, and run the command again: it keeps the complete files", o.path)
 	}
 	return err
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
@@ -160,7 +160,7 @@ func (x *Index) signatureFiles(bundle *evidence.IndexBundle, paths []string) ([]
 func (f *filesDatabase) removeSignatures() error {
 	dir, name, _ := splitName(f.path, filesKind)
 	for _, path := range []string{dir + name + filesKind + ".sig", f.path + ".sig", f.path + indexformat.EvidenceEnding} {
-		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := osfile.IgnoreMissing(os.Remove(path)); err != nil {
 			return fmt.Errorf("removing an old signature: %w", err)
 		}
 	}

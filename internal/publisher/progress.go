@@ -57,7 +57,7 @@ func (p Progress) Transfer(what string, done, size int64) {
 	unit := "KiB"
 	for _, larger := range []string{"MiB", "GiB"} {
 		if total >= step {
-			total = total / step
+			total /= step
 			unit = larger
 		}
 	}

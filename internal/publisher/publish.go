@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/repository"
@@ -182,7 +183,7 @@ func (c *Client) needsSignature(path string, t IndexTarget, format *indexformat.
 		paths = append(paths, dir+name+filesKind)
 	}
 	return slices.ContainsFunc(paths, func(path string) bool {
-		if _, err := os.Stat(format.Signatures[0].Path(path)); err != nil {
+		if !osfile.Exists(format.Signatures[0].Path(path)) {
 			return true
 		}
 		bundle, request, err := readEvidence(format.EvidencePath(path))

@@ -195,7 +195,7 @@ func (c *Client) submitWithCopies(ctx context.Context, r Request, dir string) (S
 			continue
 		}
 		with.Files = append(slices.Clip(with.Files), f)
-		left = left - s.Size
+		left -= s.Size
 	}
 	s, refusal := c.Submit(ctx, with)
 	if kind := bus.KindOf(refusal); len(with.Files) == len(r.Files) || kind != bus.KindInvalid && kind != bus.KindDenied {

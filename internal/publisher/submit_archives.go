@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
@@ -17,7 +18,6 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 	"github.com/reprosign/reprosign/internal/source/archive/apt"
 	"github.com/reprosign/reprosign/internal/source/archive/formats"
-	"github.com/reprosign/reprosign/internal/source/recipe"
 )
 
 // maxLocalSources bounds the files of a .dsc that lose their file URLs, in bytes together.
@@ -46,14 +46,19 @@ func (c *Client) ArchiveConfig(r attest.Request, o ArchiveOptions) (archive.Conf
 	if o.Cache == "" {
 		return archive.Config{}, failure.Usagef("no home directory to cache package lists in; give --cache DIRECTORY")
 	}
+	return o.Config(archives, r.Architecture, c.Progress), nil
+}
+
+// Config returns the configuration that reads archives with these options, and reports to progress.
+func (o ArchiveOptions) Config(archives []policy.Archive, architecture string, progress Progress) archive.Config {
 	return archive.Config{
-		Archives: archives, Architecture: r.Architecture, Cache: o.Cache, Keyring: o.Keyring, Packaging: o.Packaging,
+		Archives: archives, Architecture: architecture, Cache: o.Cache, Keyring: o.Keyring, Packaging: o.Packaging,
 		Progress: func(url string, done, size int64) {
-			c.Progress.Activityf("downloading %s: %d of %d MB", path.Base(url), done>>20, size>>20)
+			progress.Activityf("downloading %s: %d of %d MB", path.Base(url), done>>20, size>>20)
 		},
-		Waiting: c.Progress.Wait,
-		Warn:    func(message string) { c.Progress.Warnf("%s", message) },
-	}, nil
+		Waiting: progress.Wait,
+		Warn:    func(message string) { progress.Warnf("%s", message) },
+	}
 }
 
 // submitPublished requests that a published package is rebuilt.
@@ -167,7 +172,7 @@ func (c *Client) addEnvironment(ctx context.Context, s Source, r *Request) error
 	to := &r.Statement.Recipe
 	r.Files = append(localSources(to), uploadsOf(e.Files)...)
 	to.Sources = slices.Concat(to.Sources, []attest.Source{e.Source()})
-	recipe.SortSources(to.Sources)
+	archive.SortSources(to.Sources)
 	return nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/export"
@@ -142,7 +143,7 @@ func (r WaitResult) saveSignature(o WaitOptions, preferred []string) error {
 		return nil
 	}
 	path := r.Target.File + verify.ArmoredEnding
-	if _, err := os.Lstat(path); err == nil {
+	if osfile.NameExists(path) {
 		return nil
 	}
 	bundle, err := evidence.Parse(r.bundle)

@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/client/verify"
@@ -129,11 +130,7 @@ func accompanies(path string) bool {
 		return err == nil
 	}
 	ending := filepath.Ext(path)
-	if ending != verify.ArmoredEnding && ending != verify.BinaryEnding {
-		return false
-	}
-	_, err := os.Lstat(strings.TrimSuffix(path, ending))
-	return err == nil
+	return (ending == verify.ArmoredEnding || ending == verify.BinaryEnding) && osfile.NameExists(strings.TrimSuffix(path, ending))
 }
 
 // isIndexName tells the index of a repository from a package or a program.

@@ -1,6 +1,7 @@
 package publisher
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -35,10 +36,8 @@ func (c *Client) verifyRelease(ctx context.Context, t query.Target, status *bus.
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, check := range []error{signedAll(report, bundle), describes(report, status), covers(report, t, status)} {
-		if check != nil {
-			return nil, nil, check
-		}
+	if err := cmp.Or(signedAll(report, bundle), describes(report, status), covers(report, t, status)); err != nil {
+		return nil, nil, err
 	}
 	return report, data, nil
 }

@@ -10,13 +10,15 @@ import (
 // Defaults returns the settings that apply where an operator gives none. They enable no back-end.
 func Defaults() settings.Backends {
 	var s settings.Backends
-	s.Golang.Proxy, s.Golang.SumDB = "https://proxy.golang.org", "sum.golang.org"
+	s.Golang.Proxy = "https://proxy.golang.org"
+	s.Golang.SumDB = "sum.golang.org"
 	return s
 }
 
 // check refuses settings that a back-end would notice only at its first build.
 func (a Agent) check() error {
-	executables, seen := a.executables(), map[string]bool{}
+	executables := a.executables()
+	seen := map[string]bool{}
 	for _, c := range a.Commands {
 		if seen[c.Name] || c.Name == "" {
 			return fmt.Errorf("command %q: each command requires a unique name", c.Name)

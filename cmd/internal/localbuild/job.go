@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -18,7 +17,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/cmd/internal/backends"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/gomodules"
 	"github.com/reprosign/reprosign/internal/source/project"
@@ -91,14 +90,8 @@ func (m *machine) addEnvironment(ctx context.Context, g *recipe.Git) ([]policy.A
 		return nil, err
 	}
 	m.Step(fmt.Sprintf("environment: packages of %s; their first installation can take minutes", archives[0].Name))
-	return archives, g.AddEnvironment(ctx, archive.Config{
-		Archives: archives, Architecture: g.Architecture, Cache: m.Cache, Keyring: m.Environment.Keyring,
-		Progress: func(url string, done, size int64) {
-			m.Progress.Activityf("downloading %s: %d of %d MB", path.Base(url), done>>20, size>>20)
-		},
-		Waiting: m.Progress.Wait,
-		Warn:    func(message string) { m.Progress.Warnf("%s", message) },
-	})
+	o := publisher.ArchiveOptions{Cache: m.Cache, Keyring: m.Environment.Keyring}
+	return archives, g.AddEnvironment(ctx, o.Config(archives, g.Architecture, m.Progress))
 }
 
 // BuildError is the error of a build that failed.
@@ -176,7 +169,8 @@ func (j *job) advise(err error, report backend.Report) error {
 }
 
 func (j *job) backend() backend.Backend {
-	defaults, sumDB := backends.Defaults().Golang, j.GoSumDB
+	defaults := backends.Defaults().Golang
+	sumDB := j.GoSumDB
 	if sumDB == "" || sumDB == "off" { // only the toolchain is looked up, which tells nothing about private modules
 		sumDB = defaults.SumDB
 	}

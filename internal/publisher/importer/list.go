@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// maxLine is the longest line of a list of package URLs, and of the memory, in bytes.
+// maxLine is the longest line of a list of package URLs, and of the state file, in bytes.
 const maxLine = 4096
 
 // eachURL calls visit with the package URL of each line of a list. A comment begins with a # at

@@ -27,13 +27,13 @@ type stateFile struct {
 
 const (
 	markTorn = " # incomplete" // ends a line that a crash has cut off
-	// These two are around the lines of [memory.start].
+	// These two are around the lines of [stateFile.start].
 	markStarting = "# published before the first run:"
 	markStarted  = "# requested since:"
 )
 
 // openMemory opens the file, or makes it. fresh says that no run has left anything in it, or
-// only a part of what [memory.start] writes.
+// only a part of what [stateFile.start] writes.
 func openMemory(path string) (m *stateFile, fresh bool, err error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, false, err
@@ -136,7 +136,7 @@ func (sf *stateFile) add(s source, builds ...archive.Packages) error {
 }
 
 // addPart is add while other builds of the source may follow. It leaves out a version that no index
-// lists: [memory.has] would take one of its builds for all.
+// lists: [stateFile.has] would take one of its builds for all.
 func (sf *stateFile) addPart(s source, b archive.Packages) error {
 	if len(s.builds()) == 0 {
 		return nil

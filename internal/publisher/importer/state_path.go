@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"os"
@@ -11,13 +12,10 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// statePath returns the file of the memory. It is for one architecture, since its lines name
+// statePath returns the path of the state file. It is for one architecture, since its lines name
 // none: the first that uses it. Any other one has a default file of its own.
 func (o Options) statePath(architecture string) (string, error) {
-	path := o.State
-	if path == "" {
-		path = filepath.Join(o.Archives.Cache, "import-"+o.Suite)
-	}
+	path := cmp.Or(o.State, filepath.Join(o.Archives.Cache, "import-"+o.Suite))
 	owner, err := ownerOf(path, architecture)
 	switch {
 	case err != nil || owner == architecture:
@@ -28,7 +26,7 @@ func (o Options) statePath(architecture string) (string, error) {
 	return path + "." + architecture, nil
 }
 
-// ownerOf returns the architecture of a memory. One that has none yet gets the given one.
+// ownerOf returns the architecture of a state file. One that has none yet gets the given one.
 func ownerOf(path, architecture string) (string, error) {
 	path += ".arch"
 	data, err := os.ReadFile(path)

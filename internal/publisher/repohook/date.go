@@ -2,6 +2,7 @@ package repohook
 
 import (
 	"context"
+	"io"
 	"os"
 	"regexp"
 	"time"
@@ -49,7 +50,12 @@ func (h *Hook) await(ctx context.Context, date time.Time) error {
 }
 
 func readRelease(path string) (*repoindex.Release, error) {
-	text, err := readAtMost(path, repoindex.MaxRelease+1)
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	text, err := io.ReadAll(io.LimitReader(f, repoindex.MaxRelease+1))
 	if err != nil {
 		return nil, err
 	}

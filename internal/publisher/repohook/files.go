@@ -1,7 +1,6 @@
 package repohook
 
 import (
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -29,15 +28,6 @@ const (
 	directoryMode = 0o777
 	fileMode      = 0o666
 )
-
-func readAtMost(path string, size int64) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return io.ReadAll(io.LimitReader(f, size))
-}
 
 // copyFile copies a file with its time, and makes the directory for it.
 func copyFile(from, to string) error {

@@ -47,12 +47,17 @@ func Places(a policy.Archive, architecture, file string, seen ...time.Time) []st
 			}
 		}
 	}
-	for _, u := range fetch.URLs(dirs, file) {
-		if !slices.Contains(urls, u) {
-			urls = append(urls, u)
+	return appendNew(urls, fetch.URLs(dirs, file))
+}
+
+// appendNew appends those of more that the list does not have yet.
+func appendNew(list, more []string) []string {
+	for _, s := range more {
+		if !slices.Contains(list, s) {
+			list = append(list, s)
 		}
 	}
-	return urls
+	return list
 }
 
 // pacmanFile matches NAME-VERSION-RELEASE-ARCHITECTURE.pkg.tar.zst. Only the name can have hyphens.
@@ -92,11 +97,7 @@ func WithSnapshots(sources []attest.Source, archives []policy.Archive, architect
 				if !ok || a.Snapshots == "" {
 					continue
 				}
-				for _, place := range Places(a, architecture, file, seen) {
-					if !slices.Contains(urls, place) {
-						urls = append(urls, place)
-					}
-				}
+				urls = appendNew(urls, Places(a, architecture, file, seen))
 			}
 		}
 		sources[i].URLs = urls

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
@@ -100,10 +101,12 @@ func (p *Plan) Download(ctx context.Context, dir string) ([]string, error) {
 // Discard removes from the cache what only this plan needs. Call it once the release is
 // requested, or planning a whole archive fills the cache with it.
 func (p *Plan) Discard() error {
-	if p.Scratch == "" {
-		return nil
-	}
-	return os.RemoveAll(p.Scratch)
+	return os.RemoveAll(p.Scratch) // does nothing for an empty path
+}
+
+// SortSources puts sources into the order that a recipe requires.
+func SortSources(s []attest.Source) {
+	slices.SortFunc(s, func(a, b attest.Source) int { return cmp.Compare(a.Name, b.Name) })
 }
 
 // Packages says which packages of a source are built.

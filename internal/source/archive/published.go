@@ -33,7 +33,7 @@ func (f PublishedFile) URLs(archives []policy.Archive) []string {
 			mirrors = append(mirrors, fetch.URLs(a.URLs, f.Name)...)
 			snapshots = append(snapshots, Places(a, machine, f.Name, f.Requested)...)
 		case a.Format == policy.IndexApt && strings.HasSuffix(f.Name, "deb"):
-			dirs := unique(append(slices.Clone(sources), f.poolDirectories(a)...))
+			dirs := appendNew(slices.Clone(sources), f.poolDirectories(a))
 			for _, dir := range dirs {
 				mirrors = append(mirrors, fetch.URLs(a.URLs, path.Join(dir, f.Name))...)
 			}
@@ -43,7 +43,7 @@ func (f PublishedFile) URLs(archives []policy.Archive) []string {
 			}
 		}
 	}
-	return unique(append(mirrors, snapshots...))
+	return appendNew(nil, append(mirrors, snapshots...))
 }
 
 // sourceDirectories returns where archives have the request's source. Its packages are usually
@@ -97,7 +97,7 @@ const maxUploadDelay = 2 * 365 * 24 * time.Hour
 // aptSnapshots returns the snapshots that may have the file: that of the request's time, and
 // others at growing distances after the one that had the source, or after the file was made.
 func (f PublishedFile) aptSnapshots(a policy.Archive) []string {
-	times := []time.Time{f.Requested}
+	dirs := []string{snapshotAt(a, f.Requested)}
 	since := f.Made
 	for _, u := range f.sourceURLs() {
 		rest, _ := strings.CutPrefix(u, a.Snapshots+"/")
@@ -107,21 +107,7 @@ func (f PublishedFile) aptSnapshots(a policy.Archive) []string {
 		}
 	}
 	for later := time.Duration(0); !since.IsZero() && later < maxUploadDelay && since.Add(later).Before(f.Requested); later = max(2*later, 24*time.Hour) {
-		times = append(times, since.Add(later))
-	}
-	var dirs []string
-	for _, at := range times {
-		dirs = append(dirs, snapshotAt(a, at))
+		dirs = append(dirs, snapshotAt(a, since.Add(later)))
 	}
 	return dirs
-}
-
-// unique keeps the first of equal texts.
-func unique(all []string) []string {
-	seen := map[string]bool{}
-	return slices.DeleteFunc(all, func(s string) bool {
-		was := seen[s]
-		seen[s] = true
-		return was
-	})
 }

@@ -8,14 +8,16 @@ import (
 
 // checkLinks refuses symbolic links that lead out of the tree or into a .git directory. A link
 // may lead to a file that does not exist: a build may make it.
-func checkLinks(top *node) error {
-	for n := range top.all() {
-		if n.mode != modeLink {
-			continue
-		}
+func checkLinks(n *node) error {
+	if n.mode == modeLink {
 		r := resolver{at: n.parent}
 		if err := r.follow(n); err != nil {
 			return malformed("symbolic link %q to %.300q %w", n.path(), n.blob.data, err)
+		}
+	}
+	for _, child := range n.children {
+		if err := checkLinks(child); err != nil {
+			return err
 		}
 	}
 	return nil

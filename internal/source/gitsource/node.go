@@ -2,7 +2,6 @@ package gitsource
 
 import (
 	"io/fs"
-	"iter"
 	"path"
 	"slices"
 	"strings"
@@ -42,21 +41,4 @@ func (n *node) child(name string) *node {
 		return nil
 	}
 	return n.children[i]
-}
-
-// all yields the node and everything below it, parents first.
-func (n *node) all() iter.Seq[*node] {
-	return func(yield func(*node) bool) { n.visit(yield) }
-}
-
-func (n *node) visit(yield func(*node) bool) bool {
-	if !yield(n) {
-		return false
-	}
-	for _, c := range n.children {
-		if !c.visit(yield) {
-			return false
-		}
-	}
-	return true
 }

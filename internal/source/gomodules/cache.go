@@ -1,7 +1,6 @@
 package gomodules
 
 import (
-	"errors"
 	"io"
 	"io/fs"
 	"os"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/fetch"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
 // cacheBytes bounds what is kept between builds. A toolchain takes about 70 MB.
@@ -48,11 +48,8 @@ func (c cache) put(key string, content io.Reader) error {
 // trim removes the files that were not used for the longest time, until at most limit bytes remain.
 func (c cache) trim(limit int64) error {
 	entries, err := os.ReadDir(string(c))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
 	if err != nil {
-		return err
+		return osfile.IgnoreMissing(err)
 	}
 	var files []fs.FileInfo
 	for _, e := range entries {
@@ -66,7 +63,7 @@ func (c cache) trim(limit int64) error {
 		if limit -= max(f.Size(), block); limit >= 0 {
 			continue
 		}
-		if err := os.Remove(filepath.Join(string(c), f.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := os.Remove(filepath.Join(string(c), f.Name())); osfile.IgnoreMissing(err) != nil {
 			return err
 		}
 	}

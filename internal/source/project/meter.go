@@ -26,8 +26,8 @@ type meter struct {
 }
 
 func (m *meter) spend(bytes, names int) error {
-	m.bytes = m.bytes + bytes
-	m.names = m.names + names
+	m.bytes += bytes
+	m.names += names
 	switch {
 	case m.err != nil:
 	case m.bytes > maxReadBytes:

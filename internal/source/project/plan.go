@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
@@ -16,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/fetch"
 	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/source/archive"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
@@ -118,7 +118,7 @@ func (in Input) measure(ctx context.Context, client fetch.Client) (attest.Source
 
 func (p *Plan) add(s attest.Source) {
 	p.Recipe.Sources = append(p.Recipe.Sources, s)
-	slices.SortFunc(p.Recipe.Sources, func(a, b attest.Source) int { return strings.Compare(a.Name, b.Name) })
+	archive.SortSources(p.Recipe.Sources)
 }
 
 // SetEnvironment adds a list that was made for the plan's packages to the recipe. It fails if one

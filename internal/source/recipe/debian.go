@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
 // DebianOptions are the parts of a recipe that a .dsc does not have. Each may be empty.
@@ -71,7 +72,7 @@ func fromDSC(path string, o DebianOptions) (attest.Recipe, packaging.SourcePacka
 	for i := range r.Sources {
 		r.Sources[i].URLs = []string{base + "/" + r.Sources[i].Name}
 	}
-	SortSources(r.Sources)
+	archive.SortSources(r.Sources)
 	return r, says, r.Check()
 }
 

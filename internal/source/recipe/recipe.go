@@ -5,13 +5,12 @@ package recipe
 import (
 	"bytes"
 	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/go-json-experiment/json"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
 // Checker reports why every rebuilder would refuse the recipe of a request. Only the back-ends
@@ -74,13 +73,8 @@ func Parse(data []byte) (attest.Recipe, error) {
 		}
 		r.Sources = append(r.Sources, attest.Source{Name: s.Name, SHA256: digest, Size: *s.Size, URLs: s.URLs})
 	}
-	SortSources(r.Sources)
+	archive.SortSources(r.Sources)
 	return r, r.Check()
-}
-
-// SortSources puts sources into the order that a recipe requires.
-func SortSources(s []attest.Source) {
-	slices.SortFunc(s, func(a, b attest.Source) int { return strings.Compare(a.Name, b.Name) })
 }
 
 // set sets a parameter unless it is empty.

@@ -1,6 +1,7 @@
 package recipe
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/url"
@@ -60,17 +61,16 @@ func Load(r *attest.Request, file string, o DebianOptions) error {
 func fillFromModule(r *attest.Request) {
 	p := r.Recipe.Parameters
 	if prefix, _, ok := module.SplitPathVersion(p["module"]); ok {
-		fill(&r.Source, path.Base(prefix))
+		r.Source = cmp.Or(r.Source, path.Base(prefix))
 	}
-	fill(&r.Version, p["version"])
-	fill(&r.Architecture, packaging.Architecture(p["goarch"]))
-	fill(&r.Architecture, packaging.Architecture(runtime.GOARCH))
+	r.Version = cmp.Or(r.Version, p["version"])
+	r.Architecture = cmp.Or(r.Architecture, packaging.Architecture(p["goarch"]), packaging.Architecture(runtime.GOARCH))
 }
 
 // fillFromDSC takes from a .dsc what no flag gives, and holds it against the flags.
 func fillFromDSC(r *attest.Request, name string, says packaging.SourcePackage) error {
-	fill(&r.Source, says.Name)
-	fill(&r.Version, says.Version)
+	r.Source = cmp.Or(r.Source, says.Name)
+	r.Version = cmp.Or(r.Version, says.Version)
 	if r.Architecture == "" {
 		var err error
 		if r.Architecture, err = architectureOf(name, says); err != nil {
@@ -78,8 +78,7 @@ func fillFromDSC(r *attest.Request, name string, says packaging.SourcePackage) e
 		}
 	}
 	err := says.Check(name, *r)
-	var c *packaging.Contradiction
-	if errors.As(err, &c) {
+	if c, ok := errors.AsType[*packaging.Contradiction](err); ok {
 		flag := map[string]string{"source": "--source", "version": "--version", "architecture": "--arch"}[c.What]
 		return fmt.Errorf("%s is %q, but %s says %s %q", flag, c.Requested, c.File, c.What, c.Found)
 	}
@@ -142,10 +141,4 @@ func holdsAll(r attest.Recipe, files []attest.Source) error {
 		}
 	}
 	return nil
-}
-
-func fill(value *string, from string) {
-	if *value == "" {
-		*value = from
-	}
 }

@@ -182,17 +182,8 @@ func (b *BuildInfo) restrictTo(kind archive.Packages) {
 
 // builtFor tells by the architectures of the built packages which ones were built.
 func builtFor(architectures []string) (archive.Packages, error) {
-	dependent := false
-	independent := false
-	for _, a := range architectures {
-		switch a {
-		case "source":
-		case packaging.Independent:
-			independent = true
-		default:
-			dependent = true
-		}
-	}
+	dependent := slices.ContainsFunc(architectures, func(a string) bool { return a != "source" && a != packaging.Independent })
+	independent := slices.Contains(architectures, packaging.Independent)
 	switch {
 	case dependent && independent:
 		return archive.Together, nil

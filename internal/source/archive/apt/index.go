@@ -43,17 +43,12 @@ func (x *index) keys() []string {
 // isDebians reports whether Debian's builders have built the packages.
 func (x *index) isDebians() bool { return x.described().Origin == "Debian" }
 
-// roots are the URLs of the directories that hold the archive as it was then.
-func (x *index) roots() []string {
-	if x.snapshot != "" {
-		return []string{x.archive.Snapshots + "/" + x.snapshot}
-	}
-	return x.archive.URLs
-}
-
 // urls returns where a file of the archive can be had.
 func (x *index) urls(path string) []string {
-	return fetch.URLs(x.roots(), path)
+	if x.snapshot != "" {
+		return fetch.URLs([]string{x.archive.Snapshots + "/" + x.snapshot}, path)
+	}
+	return fetch.URLs(x.archive.URLs, path)
 }
 
 // String names the index for people.

@@ -42,7 +42,7 @@ func (l *list) read(ctx context.Context, from *cache) error {
 		return nil
 	}
 	if err == nil {
-		err = l.parse(file)
+		err = l.parse(func(buildenv.File) (io.ReadCloser, error) { return os.Open(file) })
 	}
 	if err != nil {
 		return fmt.Errorf("%s: list %s: %w", l.index, l.Name, err)
@@ -51,16 +51,12 @@ func (l *list) read(ctx context.Context, from *cache) error {
 	return nil
 }
 
-func (l *list) parse(file string) error {
-	f, err := os.Open(file)
+func (l *list) parse(open func(buildenv.File) (io.ReadCloser, error)) error {
+	f, err := open(l.File)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	return l.parseFrom(f)
-}
-
-func (l *list) parseFrom(f io.Reader) error {
 	plain, err := repoindex.Unpack(l.Name, f)
 	if err != nil {
 		return err

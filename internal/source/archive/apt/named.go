@@ -147,7 +147,7 @@ func CheckEnvironment(l buildenv.List, packages []string, open func(buildenv.Fil
 		}
 		for _, named := range x.Lists {
 			pinned := &list{PackageList: named, index: &index{archive: policy.Archive{Name: x.Archive}, demotion: demotionOf(release)}}
-			if err := pinned.readFrom(open); err != nil {
+			if err := pinned.parse(open); err != nil {
 				return fmt.Errorf("archive %s: list %s: %w", x.Archive, named.Name, err)
 			}
 			lists = append(lists, pinned)
@@ -195,14 +195,4 @@ func pinnedRelease(keyring []byte, file buildenv.File, open func(buildenv.File) 
 		return nil, err
 	}
 	return repoindex.ParseRelease(text)
-}
-
-// readFrom reads a list of packages that an environment locks.
-func (l *list) readFrom(open func(buildenv.File) (io.ReadCloser, error)) error {
-	f, err := open(l.File)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	return l.parseFrom(f)
 }

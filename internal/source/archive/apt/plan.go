@@ -151,7 +151,7 @@ func (a *Catalog) planIn(e *Environment, s *source, kind archive.Packages, optio
 		return nil, err
 	}
 	files = append(files, e.Source())
-	slices.SortFunc(files, func(a, b attest.Source) int { return strings.Compare(a.Name, b.Name) })
+	archive.SortSources(files)
 	parameters := map[string]string{"build": string(kind)}
 	if options != "" {
 		parameters["build_options"] = options

@@ -1,6 +1,7 @@
 package apt
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -129,9 +130,7 @@ func (s *selection) satisfy(some alternatives, fixed bool) error {
 		if err == nil {
 			return nil
 		}
-		if reason == nil {
-			reason = err
-		}
+		reason = cmp.Or(reason, err)
 	}
 	if reason == nil {
 		reason = s.pool.holdsBack(some)

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
@@ -18,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/fetch"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
@@ -61,8 +61,7 @@ func Open(ctx context.Context, c archive.Config) (*Catalog, error) {
 }
 
 func (a *Catalog) readKeys() error {
-	exists := func(file string) bool { _, err := os.Stat(file); return err == nil }
-	file := cmp.Or(a.config.Keyring, hostKeyrings[max(0, slices.IndexFunc(hostKeyrings, exists))])
+	file := cmp.Or(a.config.Keyring, hostKeyrings[max(0, slices.IndexFunc(hostKeyrings, osfile.Exists))])
 	data, err := userfile.ReadFile(file, openpgp.MaxKeyring)
 	if err != nil {
 		return failure.Advise(err, "install archlinux-keyring, or give --archive-keyring FILE with the certificates of the packagers")

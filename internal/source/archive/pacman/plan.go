@@ -354,7 +354,7 @@ func (p *planner) recipe(ctx context.Context, plan *archive.Plan, build packagin
 	if err := p.addData(plan, buildenv.SourceName, list); err != nil {
 		return err
 	}
-	slices.SortFunc(plan.Recipe.Sources, func(a, b attest.Source) int { return strings.Compare(a.Name, b.Name) })
+	archive.SortSources(plan.Recipe.Sources)
 	return plan.Recipe.Check()
 }
 

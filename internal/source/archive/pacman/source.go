@@ -12,6 +12,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -128,13 +129,10 @@ func parseSrcInfo(text, architecture string) (srcInfo, error) {
 }
 
 // add keeps one source of a name. The packages of a PKGBUILD can share their install script.
-func (s *srcInfo) add(source source) {
-	for _, other := range s.sources {
-		if other.name == source.name {
-			return
-		}
+func (s *srcInfo) add(file source) {
+	if !slices.ContainsFunc(s.sources, func(other source) bool { return other.name == file.name }) {
+		s.sources = append(s.sources, file)
 	}
-	s.sources = append(s.sources, source)
 }
 
 // parseSource reads an entry of source=(): a file, a URL, or NAME::URL.

@@ -2,7 +2,6 @@ package pacman
 
 import (
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/format/purl"
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
@@ -17,10 +17,7 @@ import (
 const pkgbuildName = "PKGBUILD"
 
 // HasPKGBUILD reports whether a directory has a PKGBUILD.
-func HasPKGBUILD(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, pkgbuildName))
-	return err == nil
-}
+func HasPKGBUILD(dir string) bool { return osfile.Exists(filepath.Join(dir, pkgbuildName)) }
 
 // CompleteTarget leaves the machine open: the packages say how they were built.
 func CompleteTarget(t *archive.Target, arg string) error {
