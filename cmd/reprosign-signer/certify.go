@@ -71,7 +71,7 @@ func (c certification) run(ctx context.Context, environ []string, stdout, stderr
 		return err
 	}
 	defer m.Close()
-	fingerprint, err := m.Ceremony(stdout).Certify(ctx, signingkey.Certifying{
+	fingerprint, err := m.Ceremony(stdout).Certify(ctx, signingkey.CertifyOptions{
 		ID: c.key, UserID: c.userID, Lifetime: lifetime, Out: c.out,
 		Revocation: cmp.Or(c.revocation, strings.TrimSuffix(c.out, ".asc")+".rev"),
 	})

@@ -10,7 +10,7 @@ import (
 
 func certifySecureBootCommand(environ []string) *cobra.Command {
 	var file string
-	var n signingkey.CertifyingX509
+	var n signingkey.CertifyX509Options
 	cmd := &cobra.Command{
 		Use:   "certify-secure-boot --config FILE --key ID --subject NAME --out FILE",
 		Short: "Create the X.509 certificate of an RSA key in the HSM, or a request for one",

@@ -91,7 +91,7 @@ old one expires.`,
 }
 
 func (k *keyCommands) merge() *cobra.Command {
-	var m signingkey.Merging
+	var m signingkey.MergeOptions
 	cmd := &cobra.Command{
 		Use:   "merge CERTIFICATE [FILE...] [--admin FILE]... [--out FILE]",
 		Short: "Add extensions, certifications and revocations from gpg to a certificate",
@@ -135,7 +135,7 @@ policy. If a primary key is offline, it says how to make that certification with
 }
 
 func (k *keyCommands) revoke() *cobra.Command {
-	var r signingkey.Revoking
+	var r signingkey.RevokeOptions
 	var reason string
 	var list bool
 	cmd := &cobra.Command{

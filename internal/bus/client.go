@@ -27,7 +27,7 @@ func (c *Conn) Policies(ctx context.Context, q PolicyRequest) (PolicyReply, erro
 	all := PolicyReply{Policies: []*attest.Envelope{}}
 	for range maxPolicyPages {
 		r, err := ask[PolicyReply](ctx, c, subjectPolicy, requestTimeout, q)
-		if err := orProblem(err, r.Error); err != nil {
+		if err := replyError(err, r.Error); err != nil {
 			return r, err
 		}
 		if slices.Contains(r.Policies, nil) {
@@ -62,19 +62,19 @@ func serialAfter(before uint64, policies []*attest.Envelope) (uint64, error) {
 // AskReceipts asks, as a rebuilder, what became of its statements.
 func (c *Conn) AskReceipts(ctx context.Context, rebuilder string, q ReceiptsRequest) (ReceiptsReply, error) {
 	r, err := ask[ReceiptsReply](ctx, c, receiptsSubject(rebuilder), requestTimeout, q)
-	return r, orProblem(err, r.Error)
+	return r, replyError(err, r.Error)
 }
 
 // Complain delivers, as a rebuilder, a complaint with what shows that it is
 // justified.
 func (c *Conn) Complain(ctx context.Context, rebuilder string, q ComplainRequest) (ComplainReply, error) {
 	r, err := ask[ComplainReply](ctx, c, complainSubject(rebuilder), requestTimeout, q)
-	return r, orProblem(err, r.Error)
+	return r, replyError(err, r.Error)
 }
 
-// orProblem returns the error of a call: that of the transport, else the one
+// replyError returns the error of a call: that of the transport, else the one
 // in the reply.
-func orProblem(err error, problem *Error) error {
+func replyError(err error, problem *Error) error {
 	if err == nil && problem != nil {
 		return problem
 	}
@@ -93,31 +93,31 @@ func required[T any](member *T, err error, kind Kind, missing string) (zero T, _
 }
 
 // askOnce sends a request and reads the answer.
-func askOnce[R, Q any](ctx context.Context, c *Conn, subject string, patience time.Duration, q Q) (R, error) {
+func askOnce[R, Q any](ctx context.Context, c *Conn, subject string, timeout time.Duration, q Q) (R, error) {
 	var reply R
 	question, err := encode(q, MaxMessage)
 	if err != nil {
-		return reply, c.explain(ctx, err, "asking %s", subject)
+		return reply, c.classify(ctx, err, "asking %s", subject)
 	}
 	ctx, done := c.guard(ctx, publishing, subject)
 	defer done()
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	m, err := c.request(ctx, subject, question)
 	if err != nil {
-		return reply, c.explain(ctx, err, "asking %s", subject)
+		return reply, c.classify(ctx, err, "asking %s", subject)
 	}
 	c.metrics.count(sent, subject, len(question))
 	c.metrics.count(received, subject, len(m.Data))
 	if m.Header.Get(micro.ErrorCodeHeader) != "" {
 		// Whatever else the reply holds, this is the same in all of them.
-		var p problemReply
+		var p errorReply
 		if err := json.Unmarshal(m.Data, &p); err == nil && p.Error != nil {
-			return reply, c.explain(ctx, p.Error, "asking %s", subject)
+			return reply, c.classify(ctx, p.Error, "asking %s", subject)
 		}
 	}
 	if err := decode(m.Data, MaxMessage, &reply); err != nil {
-		return reply, c.explain(ctx, err, "reading the answer of %s", subject)
+		return reply, c.classify(ctx, err, "reading the answer of %s", subject)
 	}
 	return reply, nil
 }

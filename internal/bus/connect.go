@@ -58,7 +58,7 @@ type Config struct {
 type Conn struct {
 	id      Identity
 	log     *slog.Logger
-	repeats retryPolicy
+	retries retryPolicy
 	nc      *nats.Conn
 	js      jetstream.JetStream
 	denials denials
@@ -85,7 +85,7 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 	c := &Conn{
 		id:      cfg.Identity,
 		log:     cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
-		repeats: retryPolicy{patience: cfg.Patience, waiting: cfg.Waiting, lost: make(chan struct{})},
+		retries: retryPolicy{timeout: cfg.Patience, waiting: cfg.Waiting, lost: make(chan struct{})},
 		metrics: newMetrics(),
 		closed:  make(chan struct{}),
 	}
@@ -109,13 +109,13 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 // signer returns what answers the server's challenge. It logs a new reason for a failure, which
 // the library would drop when it reconnects.
 func (c *Conn) signer(seed Seed) nats.SignatureHandler {
-	told := "" // the library makes one call at a time
+	reported := "" // the library makes one call at a time
 	return func(nonce []byte) ([]byte, error) {
 		signature, err := seed.sign(nonce)
 		if err == nil {
-			told = ""
-		} else if told != err.Error() {
-			told = err.Error()
+			reported = ""
+		} else if reported != err.Error() {
+			reported = err.Error()
 			c.log.Warn("signing in to nats failed", slog.Any("error", err))
 		}
 		return signature, err
@@ -151,7 +151,7 @@ func (c *Conn) options() []nats.Option {
 		nats.ErrorHandler(c.asyncError),
 		nats.DisconnectErrHandler(func(_ *nats.Conn, err error) {
 			c.metrics.connected.Set(0)
-			c.repeats.disconnected()
+			c.retries.disconnected()
 			if err != nil {
 				c.log.Warn("nats connection lost", slog.Any("error", err))
 			}
@@ -179,27 +179,27 @@ func (c *Conn) dial(ctx context.Context, cfg Config, public string, options []na
 			return nil
 		}
 		if errors.Is(err, nats.ErrAuthorization) {
-			return failed(err, KindDenied, "NATS at %s does not know the nkey %s of %s; the policy must name it, and the server must have loaded the configuration for that policy", addresses, public, c.id)
+			return wrapf(err, KindDenied, "NATS at %s does not know the nkey %s of %s; the policy must name it, and the server must have loaded the configuration for that policy", addresses, public, c.id)
 		}
 		if cfg.Once && errors.Is(err, sshagent.ErrUnavailable) {
 			return fmt.Errorf("signing in to NATS with %s: %w", cfg.SeedFile, err) // the server is there
 		}
-		if cfg.Once || !away(err) && !errors.Is(err, sshagent.ErrUnavailable) {
-			return failed(err, KindUnavailable, "connecting to NATS at %s", addresses)
+		if cfg.Once || !isUnreachable(err) && !errors.Is(err, sshagent.ErrUnavailable) {
+			return wrapf(err, KindUnavailable, "connecting to NATS at %s", addresses)
 		}
-		c.repeats.tell(fmt.Sprintf("connecting to NATS at %s: %v", addresses, err))
+		c.retries.notify(fmt.Sprintf("connecting to NATS at %s: %v", addresses, err))
 		if !waiting {
 			c.log.WarnContext(ctx, "nats unavailable, waiting for it", slog.String("url", addresses), slog.Any("error", err))
 			waiting = true
 		}
 		if retry.Sleep(ctx, reconnectWait) != nil {
-			return failed(context.Cause(ctx), KindUnavailable, "connecting to NATS at %s: %v", addresses, err)
+			return wrapf(context.Cause(ctx), KindUnavailable, "connecting to NATS at %s: %v", addresses, err)
 		}
 	}
 }
 
-// away tells a server that is not there yet from one that will never do.
-func away(err error) bool {
+// isUnreachable tells a server that is not there yet from one that will never do.
+func isUnreachable(err error) bool {
 	var op *net.OpError
 	return errors.As(err, &op) || errors.Is(err, nats.ErrNoServers) || errors.Is(err, nats.ErrTimeout) || errors.Is(err, io.EOF)
 }

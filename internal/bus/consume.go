@@ -15,14 +15,14 @@ import (
 const (
 	// lookupTimeout bounds one question for a consumer.
 	lookupTimeout = 10 * time.Second
-	// retryLeast and retryMost bound the pause before something is tried again.
+	// minBackoff and maxBackoff bound the pause before something is tried again.
 	// It doubles in between and stays well below AckWait.
-	retryLeast = 100 * time.Millisecond
-	retryMost  = 5 * time.Second
+	minBackoff = 100 * time.Millisecond
+	maxBackoff = 5 * time.Second
 )
 
 // newPauses returns those before something is tried again.
-func newPauses() retry.Pauses { return retry.Pauses{First: retryLeast, Longest: retryMost} }
+func newPauses() retry.Pauses { return retry.Pauses{First: minBackoff, Longest: maxBackoff} }
 
 // consume runs read on a durable consumer until ctx ends, and finds the
 // consumer anew whenever read returns. It waits for a consumer that does not
@@ -42,7 +42,7 @@ func (c *Conn) consume(ctx context.Context, stream, name string, read func(conte
 			break
 		}
 		if c.nc.IsClosed() {
-			return failed(err, KindUnavailable, "reading consumer %s of stream %s: connection closed", name, stream)
+			return wrapf(err, KindUnavailable, "reading consumer %s of stream %s: connection closed", name, stream)
 		}
 		c.log.WarnContext(ctx, "reading a nats consumer failed, retrying",
 			slog.String("stream", stream), slog.String("consumer", name), slog.Any("error", err))
@@ -51,7 +51,7 @@ func (c *Conn) consume(ctx context.Context, stream, name string, read func(conte
 		}
 	}
 	if err := context.Cause(ctx); KindOf(err) == KindDenied {
-		return c.explain(ctx, err, "reading consumer %s of stream %s", name, stream)
+		return c.classify(ctx, err, "reading consumer %s of stream %s", name, stream)
 	}
 	return nil
 }
@@ -64,8 +64,8 @@ func (c *Conn) lookup(ctx context.Context, stream, name string) (jetstream.Consu
 	return c.js.Consumer(ctx, stream, name)
 }
 
-// note counts a delivered message and returns how often it was delivered.
-func (c *Conn) note(m jetstream.Msg) uint64 {
+// countDelivery counts a delivered message and returns how often it was delivered.
+func (c *Conn) countDelivery(m jetstream.Msg) uint64 {
 	c.metrics.count(received, m.Subject(), len(m.Data()))
 	meta, err := m.Metadata()
 	if err != nil {
@@ -77,9 +77,9 @@ func (c *Conn) note(m jetstream.Msg) uint64 {
 	return meta.NumDelivered
 }
 
-// settle acknowledges or defers a message. If that gets lost the message comes
+// logAckError logs an acknowledgement that was not sent. The message then comes
 // again, which every reader must bear anyway.
-func (c *Conn) settle(m jetstream.Msg, err error) {
+func (c *Conn) logAckError(m jetstream.Msg, err error) {
 	if err != nil && !errors.Is(err, nats.ErrConnectionClosed) {
 		c.log.Warn("nats acknowledgement lost", slog.String("subject", m.Subject()), slog.Any("error", err))
 	}

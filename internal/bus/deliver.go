@@ -55,8 +55,8 @@ type DeliveryAPI interface {
 	OfferArtifacts(ctx context.Context, rebuilder string, o Offer) (*ArtifactPiece, *Error)
 }
 
-// delivering calls a function of a [DeliveryAPI], if api is one.
-func delivering[R any](api any, call func(DeliveryAPI) (R, *Error)) (none R, _ *Error) {
+// callDelivery calls a function of a [DeliveryAPI], if api is one.
+func callDelivery[R any](api any, call func(DeliveryAPI) (R, *Error)) (none R, _ *Error) {
 	d, ok := api.(DeliveryAPI)
 	if !ok {
 		return none, Errorf(KindInvalid, "this coordinator does not deliver artifacts")
@@ -130,7 +130,7 @@ func (c *Conn) submitToNewer(ctx context.Context, publisher string, q SubmitRequ
 // RequestedReleases returns at most [MaxReleasesAsked] releases whose artifacts a publisher waits
 // for. If there is none, it waits some seconds for one.
 func (c *Conn) RequestedReleases(ctx context.Context) ([]attest.Digest, error) {
-	r, err := c.statusOnce(ctx, StatusRequest{Requested: true, WaitSeconds: questionWait})
+	r, err := c.statusOnce(ctx, StatusRequest{Requested: true, WaitSeconds: pollSeconds})
 	return r.Requested, err
 }
 

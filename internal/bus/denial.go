@@ -34,7 +34,7 @@ type denials struct {
 type watcher struct {
 	operation operation
 	prefix    string // of the subject
-	tell      func(error)
+	notify    func(error)
 }
 
 // report tells everybody concerned about a refusal.
@@ -47,7 +47,7 @@ func (d *denials) report(err error) {
 	defer d.mu.Unlock()
 	for w := range d.watchers {
 		if strings.EqualFold(match[1], string(w.operation)) && strings.HasPrefix(match[2], w.prefix) {
-			w.tell(err)
+			w.notify(err)
 		}
 	}
 }
@@ -75,7 +75,7 @@ func (c *Conn) guard(ctx context.Context, what operation, prefix string) (contex
 		verb = "subscribe to"
 	}
 	stop := c.denials.watch(&watcher{what, prefix, func(err error) {
-		cancel(failed(err, KindDenied, "NATS does not let %s %s %s", c.id, verb, prefix))
+		cancel(wrapf(err, KindDenied, "NATS does not let %s %s %s", c.id, verb, prefix))
 	}})
 	return ctx, func() {
 		stop()
@@ -83,9 +83,9 @@ func (c *Conn) guard(ctx context.Context, what operation, prefix string) (contex
 	}
 }
 
-// explain turns what NATS or the context say about a call into an error with a
+// classify turns what NATS or the context say about a call into an error with a
 // kind. ctx is the guarded context of the call.
-func (c *Conn) explain(ctx context.Context, err error, format string, args ...any) error {
+func (c *Conn) classify(ctx context.Context, err error, format string, args ...any) error {
 	if err == nil {
 		return nil
 	}
@@ -101,20 +101,20 @@ func (c *Conn) explain(ctx context.Context, err error, format string, args ...an
 	case errors.As(err, &known):
 		return fmt.Errorf("%s: %w", what, err)
 	case errors.Is(err, nats.ErrMaxPayload), errors.As(err, &api) && api.ErrorCode == tooLargeForStream:
-		return failed(err, KindInvalid, "%s: message is too large", what)
+		return wrapf(err, KindInvalid, "%s: message is too large", what)
 	case errors.As(err, &api) && api.ErrorCode == notStored && strings.Contains(api.Description, "per subject"):
-		return failed(err, KindUnavailable, "%s: too many votes of this rebuilder are waiting; no more are accepted until a coordinator has stored some", what)
+		return wrapf(err, KindUnavailable, "%s: too many votes of this rebuilder are waiting; no more are accepted until a coordinator has stored some", what)
 	case errors.Is(err, nats.ErrNoResponders), errors.Is(err, jetstream.ErrNoStreamResponse):
-		return failed(err, KindUnavailable, "%s: service unavailable", what)
+		return wrapf(err, KindUnavailable, "%s: service unavailable", what)
 	case errors.Is(err, context.Canceled) && ctx.Err() != nil:
-		return failed(err, KindUnavailable, "%s", what)
+		return wrapf(err, KindUnavailable, "%s", what)
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, nats.ErrTimeout), errors.Is(err, jetstream.ErrAsyncPublishTimeout):
 		if !c.nc.IsConnected() {
-			return failed(err, KindUnavailable, "%s: timeout (not connected to NATS)", what)
+			return wrapf(err, KindUnavailable, "%s: timeout (not connected to NATS)", what)
 		}
-		return Unanswered{failed(err, KindUnavailable, "%s: timeout (connected to NATS)", what)}
+		return Unanswered{wrapf(err, KindUnavailable, "%s: timeout (connected to NATS)", what)}
 	}
-	return failed(err, KindUnavailable, "%s", what)
+	return wrapf(err, KindUnavailable, "%s", what)
 }
 
 // Unanswered is the error of a request that somebody took and did not answer in time, while the

@@ -103,7 +103,7 @@ func (q receiptsQuestion) dispatch(ctx context.Context, api API, rebuilder strin
 // with [KindInvalid].
 func (c *Conn) Deposit(ctx context.Context, rebuilder string, d Deposit) (Deposited, error) {
 	r, err := ask[receiptsAnswer](ctx, c, receiptsSubject(rebuilder), requestTimeout, receiptsQuestion{Deposit: &d})
-	return required(r.Deposited, orProblem(err, r.Error), KindInvalid, "the answer says nothing about the deposit")
+	return required(r.Deposited, replyError(err, r.Error), KindInvalid, "the answer says nothing about the deposit")
 }
 
 // Schedule reports that a scheduled agent runs now, and when it will run again. Older
@@ -111,5 +111,5 @@ func (c *Conn) Deposit(ctx context.Context, rebuilder string, d Deposit) (Deposi
 func (c *Conn) Schedule(ctx context.Context, rebuilder string, next time.Duration) error {
 	q := receiptsQuestion{Schedule: &Schedule{Seconds: int64(next / time.Second)}}
 	r, err := ask[receiptsAnswer](ctx, c, receiptsSubject(rebuilder), requestTimeout, q)
-	return orProblem(err, r.Error)
+	return replyError(err, r.Error)
 }

@@ -74,7 +74,7 @@ type localError struct {
 	cause error
 }
 
-func failed(cause error, kind Kind, format string, args ...any) error {
+func wrapf(cause error, kind Kind, format string, args ...any) error {
 	return &localError{Errorf(kind, format, args...), cause}
 }
 

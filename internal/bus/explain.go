@@ -202,7 +202,7 @@ func (q ExplainRequest) Dispatch(ctx context.Context, api ExplainAPI, rebuilder 
 	case q.Working != nil:
 		r.Error = api.Heartbeat(ctx, rebuilder, *q.Working)
 	case q.Offer != nil:
-		r.Upload, r.Error = delivering(api, func(d DeliveryAPI) (*ArtifactPiece, *Error) { return d.OfferArtifacts(ctx, rebuilder, *q.Offer) })
+		r.Upload, r.Error = callDelivery(api, func(d DeliveryAPI) (*ArtifactPiece, *Error) { return d.OfferArtifacts(ctx, rebuilder, *q.Offer) })
 	default:
 		r.Wanted, r.Error = api.WantedFiles(ctx, rebuilder, q.Releases, q.AllKinds)
 	}
@@ -212,7 +212,7 @@ func (q ExplainRequest) Dispatch(ctx context.Context, api ExplainAPI, rebuilder 
 // Explain sends a message on api.v1.explain.<rebuilder>, for [ExplainClient].
 func (c *Conn) Explain(ctx context.Context, rebuilder string, q ExplainRequest) (ExplainReply, error) {
 	r, err := ask[ExplainReply](ctx, c, explainSubject(rebuilder), requestTimeout, q)
-	return r, orProblem(err, r.Error)
+	return r, replyError(err, r.Error)
 }
 
 // Explainer carries the messages of api.v1.explain.<rebuilder>. [Conn] is one.

@@ -17,7 +17,7 @@ var Inbox = Identity.inbox
 const MaxLogGuests = maxLogGuests
 
 // QuestionWait is how long one question of a client that waits does so at the coordinator.
-const QuestionWait = questionWait
+const QuestionWait = pollSeconds
 
 // Collect is how a batch is filled.
 var Collect = collect

@@ -47,7 +47,7 @@ func (q HealthRequest) dispatch(ctx context.Context, api StatusAPI) (*Health, *E
 // Health asks a coordinator once. Older ones refuse with [KindInvalid].
 func (c *Conn) Health(ctx context.Context, q HealthRequest) (Health, error) {
 	r, err := askOnce[StatusReply](ctx, c, subjectStatus, healthTimeout, StatusRequest{Health: &q})
-	return healthOf(r.Health, orProblem(err, r.Error))
+	return healthOf(r.Health, replyError(err, r.Error))
 }
 
 // SignerHealth asks a signer once. Older ones refuse with [KindInvalid].
@@ -61,16 +61,16 @@ func healthOf(h *Health, err error) (Health, error) {
 }
 
 // WithHealth returns a signer that also answers [Conn.SignerHealth], with what report returns.
-func WithHealth(s Signer, report func(context.Context) Health) Signer { return reporting{s, report} }
+func WithHealth(s Signer, report func(context.Context) Health) Signer { return healthSigner{s, report} }
 
-type reporting struct {
+type healthSigner struct {
 	Signer
 
 	report func(context.Context) Health
 }
 
 // Decide implements [Signer].
-func (r reporting) Decide(ctx context.Context, q DecideRequest) DecideReply {
+func (r healthSigner) Decide(ctx context.Context, q DecideRequest) DecideReply {
 	if !q.Health || len(q.Cases) > 0 {
 		return r.Signer.Decide(ctx, q)
 	}
@@ -97,7 +97,7 @@ func (c *Conn) CheckStreams(ctx context.Context) error {
 	defer done()
 	for _, name := range []string{StreamTasks, StreamVotes} {
 		if _, err := c.js.Stream(ctx, name); err != nil {
-			return c.explain(ctx, err, "reading stream %s", name)
+			return c.classify(ctx, err, "reading stream %s", name)
 		}
 	}
 	return nil

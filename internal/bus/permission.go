@@ -39,7 +39,7 @@ func PermissionsOf(id Identity) Permissions {
 			houseAPI+".CONSUMER.CREATE."+StreamReceipts+".>",
 			houseAPI+".CONSUMER.CREATE."+StreamVotes+"."+votesConsumer,
 			houseAPI+".STREAM.PURGE."+StreamVotes)
-		p.Publish = append(p.Publish, consuming(houseAPI, StreamVotes, votesConsumer)...)
+		p.Publish = append(p.Publish, consumerSubjects(houseAPI, StreamVotes, votesConsumer)...)
 		p.Subscribe = append(p.Subscribe, "api.v1.>", "$SRV.>", subjectLog+" "+logQueue)
 		p.Answer = MaxAPITime
 	case RoleSigner:
@@ -49,8 +49,8 @@ func PermissionsOf(id Identity) Permissions {
 		p.Answer = MaxSignerTime
 	case RoleRebuilder:
 		p.Publish = []string{voteSubject(id.Name), receiptsSubject(id.Name), complainSubject(id.Name), explainSubject(id.Name), subjectPolicy, subjectStatus, subjectWithdraw, subjectLog}
-		p.Publish = append(p.Publish, consuming(outsideAPI, StreamTasks, tasksConsumer(id.Name))...)
-		p.Publish = append(p.Publish, consuming(outsideAPI, StreamReceipts, receiptsConsumer(id.Name))...)
+		p.Publish = append(p.Publish, consumerSubjects(outsideAPI, StreamTasks, tasksConsumer(id.Name))...)
+		p.Publish = append(p.Publish, consumerSubjects(outsideAPI, StreamReceipts, receiptsConsumer(id.Name))...)
 	case RolePublisher:
 		p.Publish = []string{submitSubject(id.Name), subjectPolicy, subjectStatus, subjectWithdraw}
 		p.Subscribe = append(p.Subscribe, "event.>")
@@ -58,9 +58,9 @@ func PermissionsOf(id Identity) Permissions {
 	return p
 }
 
-// consuming are the subjects for reading one durable consumer. Acknowledgements
+// consumerSubjects are the subjects for reading one durable consumer. Acknowledgements
 // have a longer form where JetStream has a domain.
-func consuming(api, stream, consumer string) []string {
+func consumerSubjects(api, stream, consumer string) []string {
 	return []string{
 		api + ".CONSUMER.INFO." + stream + "." + consumer,
 		api + ".CONSUMER.MSG.NEXT." + stream + "." + consumer,

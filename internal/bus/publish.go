@@ -105,7 +105,7 @@ func (c *Conn) publishSome(ctx context.Context, messages []*nats.Msg) error {
 	for _, m := range messages {
 		f, err := c.js.PublishMsgAsync(m, jetstream.WithStallWait(publishTimeout))
 		if err != nil {
-			return c.explain(ctx, err, "publishing to %s", m.Subject)
+			return c.classify(ctx, err, "publishing to %s", m.Subject)
 		}
 		futures = append(futures, f)
 	}
@@ -119,7 +119,7 @@ func (c *Conn) publishSome(ctx context.Context, messages []*nats.Msg) error {
 			err = ctx.Err()
 		}
 		if err != nil {
-			return c.explain(ctx, err, "publishing to %s", messages[i].Subject)
+			return c.classify(ctx, err, "publishing to %s", messages[i].Subject)
 		}
 	}
 	return nil

@@ -105,7 +105,7 @@ func (q LogRequest) check() *Error {
 // there was none at From in the time that the question waited.
 func (c *Conn) ReadLog(ctx context.Context, q LogRequest) (LogReply, error) {
 	r, err := ask[LogReply](ctx, c, subjectLog, requestTimeout+time.Duration(q.WaitSeconds)*time.Second, q)
-	return r, orProblem(err, r.Error)
+	return r, replyError(err, r.Error)
 }
 
 // DownloadPiece returns a piece of a file that the coordinators store; [KindNotFound] if they do

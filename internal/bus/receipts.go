@@ -37,25 +37,25 @@ func (c *Conn) Receipts(ctx context.Context, rebuilder string, handle func(*atte
 }
 
 func (c *Conn) handleReceipt(ctx context.Context, m jetstream.Msg, handle func(*attest.Envelope) error) {
-	c.note(m)
+	c.countDelivery(m)
 	e := new(attest.Envelope)
 	if err := decode(m.Data(), attest.MaxEnvelope, e); err != nil {
 		c.log.ErrorContext(ctx, "nats receipt dropped", slog.String("subject", m.Subject()), slog.Any("error", err))
-		c.settle(m, m.Term())
+		c.logAckError(m, m.Term())
 		return
 	}
 	pauses := newPauses()
 	for {
 		err := handle(e)
 		if err == nil {
-			c.settle(m, m.Ack())
+			c.logAckError(m, m.Ack())
 			return
 		}
 		c.log.WarnContext(ctx, "storing a receipt failed, retrying", slog.Any("error", err))
 		if pauses.Wait(ctx) != nil {
 			return
 		}
-		c.settle(m, m.InProgress())
+		c.logAckError(m, m.InProgress())
 	}
 }
 
@@ -69,7 +69,7 @@ func (c *Conn) Events(ctx context.Context, handle func(Event)) error {
 	events := make(chan *nats.Msg, receiptsAhead)
 	sub, err := c.nc.ChanSubscribe(all, events)
 	if err != nil {
-		return c.explain(ctx, err, "listening to events")
+		return c.classify(ctx, err, "listening to events")
 	}
 	defer c.unsubscribe(sub)
 	for {
@@ -84,7 +84,7 @@ func (c *Conn) Events(ctx context.Context, handle func(Event)) error {
 			handle(e)
 		case <-ctx.Done():
 			if KindOf(context.Cause(ctx)) == KindDenied {
-				return c.explain(ctx, ctx.Err(), "listening to events")
+				return c.classify(ctx, ctx.Err(), "listening to events")
 			}
 			return nil
 		}

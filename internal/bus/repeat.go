@@ -16,8 +16,8 @@ var errLost = errors.New("the connection to NATS was lost")
 
 // retryPolicy says for how long questions are repeated. Every question of the API may be asked twice.
 type retryPolicy struct {
-	patience time.Duration       // see Config.Patience
-	waiting  func(reason string) // see Config.Waiting
+	timeout time.Duration       // see Config.Patience
+	waiting func(reason string) // see Config.Waiting
 
 	mu    sync.Mutex
 	until time.Time     // see Conn.RepeatUntil
@@ -27,26 +27,26 @@ type retryPolicy struct {
 // RepeatUntil has questions repeated up to a time while they cannot be answered: the
 // connection is lost, nobody answers, or the answer is to ask again later.
 func (c *Conn) RepeatUntil(deadline time.Time) {
-	c.repeats.mu.Lock()
-	defer c.repeats.mu.Unlock()
-	c.repeats.until = deadline
+	c.retries.mu.Lock()
+	defer c.retries.mu.Unlock()
+	c.retries.until = deadline
 }
 
 // left returns how much longer a question is repeated that was first asked at begun.
 func (r *retryPolicy) left(begun time.Time) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return max(r.patience-time.Since(begun), time.Until(r.until))
+	return max(r.timeout-time.Since(begun), time.Until(r.until))
 }
 
 // wanted reports whether the caller has set a time for which questions are repeated.
 func (r *retryPolicy) wanted() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.patience > 0 || !r.until.IsZero()
+	return r.timeout > 0 || !r.until.IsZero()
 }
 
-func (r *retryPolicy) tell(reason string) {
+func (r *retryPolicy) notify(reason string) {
 	if r.waiting != nil {
 		r.waiting(reason)
 	}
@@ -72,17 +72,17 @@ func ask[R, Q any](ctx context.Context, c *Conn, subject string, timeout time.Du
 	return repeat(ctx, c, func() (R, error) { return askOnce[R](ctx, c, subject, timeout, q) })
 }
 
-// repeat calls try, and again while it may succeed later and the connection's patience lasts.
+// repeat calls try, and again while it may succeed later and the retry policy allows it.
 func repeat[R any](ctx context.Context, c *Conn, try func() (R, error)) (R, error) {
 	pauses := newPauses()
 	for begun := time.Now(); ; {
 		reply, err := try()
 		kind := KindOf(err)
-		left := c.repeats.left(begun)
+		left := c.retries.left(begun)
 		if kind != KindUnavailable && kind != KindNotReady || left <= 0 || ctx.Err() != nil || c.nc.IsClosed() {
 			return reply, err
 		}
-		c.repeats.tell(err.Error())
+		c.retries.notify(err.Error())
 		if retry.Sleep(ctx, min(pauses.Next(), left)) != nil {
 			return reply, err
 		}
@@ -93,9 +93,9 @@ func repeat[R any](ctx context.Context, c *Conn, try func() (R, error)) (R, erro
 // again, but loses one that is under way, and would let the caller wait for its whole time-out.
 func (c *Conn) request(ctx context.Context, subject string, question []byte) (*nats.Msg, error) {
 	q := &nats.Msg{Subject: subject, Data: question, Header: nats.Header{codesHeader: {"1"}}}
-	lost := c.repeats.nextLoss()
+	lost := c.retries.nextLoss()
 	if !c.nc.IsConnected() {
-		if c.repeats.wanted() { // the caller tells the reason, and keeps to its time
+		if c.retries.wanted() { // the caller tells the reason, and keeps to its time
 			return nil, errLost
 		}
 		return c.nc.RequestMsgWithContext(ctx, q)

@@ -10,16 +10,16 @@ func (c *Conn) SignerRevocations(ctx context.Context) ([][]byte, error) {
 }
 
 // WithRevocations returns a signer that also answers [Conn.SignerRevocations], with what list returns.
-func WithRevocations(s Signer, list func() [][]byte) Signer { return revoking{s, list} }
+func WithRevocations(s Signer, list func() [][]byte) Signer { return revocationSigner{s, list} }
 
-type revoking struct {
+type revocationSigner struct {
 	Signer
 
 	list func() [][]byte
 }
 
 // Decide implements [Signer].
-func (r revoking) Decide(ctx context.Context, q DecideRequest) DecideReply {
+func (r revocationSigner) Decide(ctx context.Context, q DecideRequest) DecideReply {
 	if !q.Revocations || len(q.Cases) > 0 {
 		return r.Signer.Decide(ctx, q)
 	}

@@ -208,7 +208,7 @@ func (w *configWriter) house(members []member) {
 		for _, subject := range PermissionsOf(m.Identity).Publish {
 			grant("service", houseSubject(subject), m.account())
 		}
-		for _, subject := range heard(m.Identity) {
+		for _, subject := range importedStreams(m.Identity) {
 			grant("stream", subject, m.account())
 		}
 	}
@@ -237,7 +237,7 @@ func (w *configWriter) account(m member) {
 		}
 		w.line(`  { service: { account: %s, subject: "%s" }%s }`, houseAccount, houseSubject(subject), to)
 	}
-	for _, subject := range heard(m.Identity) {
+	for _, subject := range importedStreams(m.Identity) {
 		w.line(`  { stream: { account: %s, subject: "%s" } }`, houseAccount, subject)
 	}
 	w.line("]")
@@ -278,8 +278,8 @@ func houseSubject(subject string) string {
 	return subject
 }
 
-// heard are the subjects of the house that a party outside may subscribe to:
+// importedStreams are the subjects of the house that a party outside may subscribe to:
 // all but its inbox, whose messages come as answers to its requests.
-func heard(id Identity) []string {
+func importedStreams(id Identity) []string {
 	return slices.DeleteFunc(PermissionsOf(id).Subscribe, func(s string) bool { return strings.HasPrefix(s, id.inbox()) })
 }

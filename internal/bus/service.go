@@ -116,7 +116,7 @@ const stopping = "service is stopping; try again"
 // does not wait for its time-out first.
 func (s *service) refuse(r request, why string) {
 	problem := Errorf(KindUnavailable, "%s", why)
-	data, _ := encode(problemReply{problem}, MaxMessage) // cannot be too large
+	data, _ := encode(errorReply{problem}, MaxMessage) // cannot be too large
 	s.send(r, data, problem)
 }
 
@@ -139,7 +139,7 @@ func fromOutside(reply string) bool { return strings.HasPrefix(reply, "_R_.") }
 func (s *service) answer(e endpoint, r request, data []byte) {
 	ctx, cancel := context.WithTimeout(s.ctx, e.time)
 	defer cancel()
-	value, problem := s.protect(ctx, e, r.subject, data)
+	value, problem := s.callRecovering(ctx, e, r.subject, data)
 	var options []json.Options
 	if !r.codes {
 		options = append(options, withoutCodes)
@@ -151,7 +151,7 @@ func (s *service) answer(e endpoint, r request, data []byte) {
 			problem = Errorf(KindInternal, "answer is too large for the bus; download it from the dashboard")
 		}
 		s.conn.log.ErrorContext(ctx, "encoding an answer failed", slog.String("endpoint", e.name), slog.Any("error", err))
-		answer, _ = encode(problemReply{problem}, MaxMessage) // cannot be too large
+		answer, _ = encode(errorReply{problem}, MaxMessage) // cannot be too large
 	}
 	s.send(r, answer, problem)
 }
@@ -176,26 +176,26 @@ func (s *service) send(r request, answer []byte, problem *Error) {
 	s.conn.metrics.count(sent, r.subject, len(m.Data))
 }
 
-// protect calls the handler and turns a panic into an error: one request must
+// callRecovering calls the handler and turns a panic into an error: one request must
 // not end the service of the others.
-func (s *service) protect(ctx context.Context, e endpoint, subject string, data []byte) (value any, problem *Error) {
+func (s *service) callRecovering(ctx context.Context, e endpoint, subject string, data []byte) (value any, problem *Error) {
 	defer func() {
 		if p := recover(); p != nil {
 			s.conn.log.ErrorContext(ctx, "request handler panicked", slog.String("endpoint", e.name),
 				slog.Any("panic", p), slog.String("stack", string(debug.Stack())))
 			problem = Errorf(KindInternal, "internal error in the service; see its log")
-			value = problemReply{problem}
+			value = errorReply{problem}
 		}
 	}()
 	if len(data) > e.limit {
 		problem = Errorf(KindInvalid, "request of %d bytes, at most %d allowed", len(data), e.limit)
-		return problemReply{problem}, problem
+		return errorReply{problem}, problem
 	}
 	return e.handle(ctx, subject, data)
 }
 
-// problemReply is the form that every reply has when it holds nothing but an error.
-type problemReply struct {
+// errorReply is the form that every reply has when it holds nothing but an error.
+type errorReply struct {
 	Error *Error `json:"error"`
 }
 
@@ -209,14 +209,13 @@ func headerText(s string) string {
 	}, s)
 }
 
-// respond makes a handler from a typed function. check refuses requests whose
-// members make no sense together.
+// respond makes a handler from a typed function.
 func respond[Q, R any](limit int, call func(ctx context.Context, party string, q Q) R, problemOf func(R) *Error) handler {
 	return func(ctx context.Context, subject string, data []byte) (any, *Error) {
 		var q Q
 		if err := decode(data, limit, &q); err != nil {
 			problem := Errorf(KindInvalid, "%v", err)
-			return problemReply{problem}, problem
+			return errorReply{problem}, problem
 		}
 		reply := call(ctx, lastToken(subject), q)
 		return reply, problemOf(reply)
@@ -234,7 +233,7 @@ func (c *Conn) serveQueue(ctx context.Context, queue string, endpoints []endpoin
 		receive := s.receiver(e)
 		sub, err := c.nc.QueueSubscribe(e.subject, queue, func(m *nats.Msg) { receive(m.Subject, m.Reply, m.Header, m.Data) })
 		if err != nil {
-			return c.explain(ctx, err, "serving %s", e.subject)
+			return c.classify(ctx, err, "serving %s", e.subject)
 		}
 		defer c.drain(sub)
 	}
@@ -296,7 +295,7 @@ func (c *Conn) untilDone(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 	case <-c.closed:
-		return failed(nil, KindUnavailable, "serving on the bus: connection closed")
+		return wrapf(nil, KindUnavailable, "serving on the bus: connection closed")
 	}
 	if err := context.Cause(ctx); KindOf(err) == KindDenied {
 		return err

@@ -26,10 +26,10 @@ const maxSignerRequests = 4
 
 // ServeSigner answers coordinators until ctx ends; signers share the requests.
 func (c *Conn) ServeSigner(ctx context.Context, signer Signer) error {
-	const patience = MaxSignerTime - 10*time.Second
+	const timeout = MaxSignerTime - 10*time.Second
 	serve := func(name, subject string, handle handler) endpoint {
 		return endpoint{
-			name: name, subject: subject, handle: handle, limit: MaxMessage, atOnce: maxSignerRequests, time: patience, asker: RoleCoordinator,
+			name: name, subject: subject, handle: handle, limit: MaxMessage, atOnce: maxSignerRequests, time: timeout, asker: RoleCoordinator,
 		}
 	}
 	return c.serveQueue(ctx, signerQueue, []endpoint{
@@ -75,7 +75,7 @@ func (c *Conn) Decide(ctx context.Context, q DecideRequest) (DecideReply, error)
 // Sign asks a signer for signatures.
 func (c *Conn) Sign(ctx context.Context, q SignRequest) (SignReply, error) {
 	r, err := ask[SignReply](ctx, c, subjectSign, MaxSignerTime, q)
-	return r, orProblem(err, r.Error)
+	return r, replyError(err, r.Error)
 }
 
 // SignerConn carries the messages of the signer's two subjects. [Conn] is one.

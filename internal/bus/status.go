@@ -10,12 +10,12 @@ import (
 )
 
 const (
-	// questionWait is how long, in seconds, one question waits at the coordinator
-	// when a client waits for longer, and questionSlack bounds the way of the answer.
+	// pollSeconds is how long, in seconds, one question waits at the coordinator
+	// when a client waits for longer, and pollSlack bounds the way of the answer.
 	// A coordinator that is killed takes the question with it, and nobody says so:
 	// another one is asked when this time is over.
-	questionWait  = 10
-	questionSlack = 5 * time.Second
+	pollSeconds = 10
+	pollSlack   = 5 * time.Second
 )
 
 // StatusAPI is what a coordinator answers on api.v1.status. The methods of [Conn] with the same
@@ -37,7 +37,7 @@ func (q StatusRequest) Dispatch(ctx context.Context, api StatusAPI) (r StatusRep
 	case q.Health != nil:
 		r.Health, r.Error = q.Health.dispatch(ctx, api)
 	case q.Requested:
-		r.Requested, r.Error = delivering(api, func(d DeliveryAPI) ([]attest.Digest, *Error) { return d.RequestedReleases(ctx, q.WaitSeconds) })
+		r.Requested, r.Error = callDelivery(api, func(d DeliveryAPI) ([]attest.Digest, *Error) { return d.RequestedReleases(ctx, q.WaitSeconds) })
 	case q.Search != "":
 		r.Found, r.Error = dispatchSearch(ctx, api, q.Search)
 	case q.List != nil:
@@ -83,23 +83,23 @@ func (c *Conn) Status(ctx context.Context, q StatusRequest) (StatusReply, error)
 	}
 	pauses := newPauses()
 	for {
-		q.WaitSeconds = questionWait
+		q.WaitSeconds = pollSeconds
 		if !end.IsZero() {
-			q.WaitSeconds = min(questionWait, max(0, int(math.Ceil(time.Until(end).Seconds()))))
+			q.WaitSeconds = min(pollSeconds, max(0, int(math.Ceil(time.Until(end).Seconds()))))
 		}
 		r, err := c.statusOnce(ctx, q)
 		switch {
 		case KindOf(err) == KindUnavailable && ctx.Err() == nil:
 		case err != nil, r.Release == nil, r.Release.Final, Reached(r.Release.State, q.WaitFor):
 			return r, err
-		case q.WaitSeconds == questionWait:
+		case q.WaitSeconds == pollSeconds:
 			pauses.Reset() // the coordinator did the waiting
 		}
 		if !end.IsZero() && !time.Now().Before(end) {
 			return r, err
 		}
 		if pauses.Wait(ctx) != nil {
-			return r, c.explain(ctx, ctx.Err(), "waiting for a release to be %s", q.WaitFor)
+			return r, c.classify(ctx, ctx.Err(), "waiting for a release to be %s", q.WaitFor)
 		}
 	}
 }
@@ -137,13 +137,13 @@ func (c *Conn) AwaitIndex(ctx context.Context, request attest.Digest) (IndexStat
 func await[S any](ctx context.Context, c *Conn, what string, ask func(waitSeconds int) (S, error), waits func(S) (reason string, waiting bool)) (none S, _ error) {
 	pauses := newPauses()
 	// The reason may change between two questions, so the first one after a change is short.
-	for wait, told := 1, ""; ; {
+	for wait, reported := 1, ""; ; {
 		status, err := ask(wait)
 		reason, waiting := waits(status)
 		switch {
 		case KindOf(err) == KindUnavailable && ctx.Err() == nil:
 			if pauses.Wait(ctx) != nil {
-				return none, c.explain(ctx, ctx.Err(), "waiting for %s to be signed", what)
+				return none, c.classify(ctx, ctx.Err(), "waiting for %s to be signed", what)
 			}
 			continue
 		case err != nil:
@@ -152,28 +152,28 @@ func await[S any](ctx context.Context, c *Conn, what string, ask func(waitSecond
 			return status, nil
 		}
 		pauses.Reset()
-		if wait = min(2*wait, questionWait); reason != told {
+		if wait = min(2*wait, pollSeconds); reason != reported {
 			wait = 1
-			told = reason
+			reported = reason
 		}
-		c.repeats.tell(reason)
+		c.retries.notify(reason)
 	}
 }
 
 func (c *Conn) statusOnce(ctx context.Context, q StatusRequest) (StatusReply, error) {
-	patience := requestTimeout
+	timeout := requestTimeout
 	if q.WaitSeconds > 0 {
-		patience = time.Duration(q.WaitSeconds)*time.Second + questionSlack
+		timeout = time.Duration(q.WaitSeconds)*time.Second + pollSlack
 	}
-	r, err := ask[StatusReply](ctx, c, subjectStatus, patience, q)
-	return r, orProblem(err, r.Error)
+	r, err := ask[StatusReply](ctx, c, subjectStatus, timeout, q)
+	return r, replyError(err, r.Error)
 }
 
-// way is the order of the states that every signed release passes.
-var way = []string{"building", "agreed", "logged", "signed"}
+// stateOrder is the order of the states that every signed release passes.
+var stateOrder = []string{"building", "agreed", "logged", "signed"}
 
 // Reached reports whether a release in state has reached, or passed, wanted.
 func Reached(state, wanted string) bool {
-	i := slices.Index(way, wanted)
-	return state == wanted || i >= 0 && slices.Index(way, state) > i
+	i := slices.Index(stateOrder, wanted)
+	return state == wanted || i >= 0 && slices.Index(stateOrder, state) > i
 }

@@ -110,7 +110,7 @@ func (c *Conn) ensureStream(ctx context.Context, cfg jetstream.StreamConfig) err
 	guarded, done := c.guard(ctx, publishing, c.id.api())
 	defer done()
 	_, err := c.js.CreateOrUpdateStream(guarded, cfg)
-	return c.explain(guarded, err, "creating stream %s", cfg.Name)
+	return c.classify(guarded, err, "creating stream %s", cfg.Name)
 }
 
 // awaitJetStream repeats do until JetStream is able to do it. The servers of a
@@ -118,7 +118,7 @@ func (c *Conn) ensureStream(ctx context.Context, cfg jetstream.StreamConfig) err
 // members for all replicas.
 func (c *Conn) awaitJetStream(ctx context.Context, do func(context.Context) error) error {
 	pauses := newPauses()
-	told := ""
+	reported := ""
 	for {
 		attempt, done := context.WithTimeout(ctx, leaderTimeout)
 		err := do(attempt)
@@ -126,9 +126,9 @@ func (c *Conn) awaitJetStream(ctx context.Context, do func(context.Context) erro
 		if ctx.Err() != nil || !notReady(err) {
 			return err
 		}
-		if reason := err.Error(); reason != told {
+		if reason := err.Error(); reason != reported {
 			c.log.WarnContext(ctx, "waiting for JetStream: a cluster needs most of its servers, and one for each replica", slog.Any("reason", err))
-			told = reason
+			reported = reason
 		}
 		if pauses.Wait(ctx) != nil {
 			return err
@@ -174,5 +174,5 @@ func (c *Conn) ensureConsumer(ctx context.Context, stream string, cfg jetstream.
 	guarded, done := c.guard(ctx, publishing, c.id.api())
 	defer done()
 	_, err := c.js.CreateOrUpdateConsumer(guarded, stream, cfg)
-	return c.explain(guarded, err, "creating consumer %s of stream %s", cfg.Durable, stream)
+	return c.classify(guarded, err, "creating consumer %s of stream %s", cfg.Durable, stream)
 }

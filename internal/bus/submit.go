@@ -7,8 +7,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// checkTime bounds the wait for a verdict on an index that nobody signs.
-const checkTime = MaxAPITime - 5*time.Second
+// checkTimeout bounds the wait for a verdict on an index that nobody signs.
+const checkTimeout = MaxAPITime - 5*time.Second
 
 // SubmitAPI is what a coordinator answers on api.v1.submit.<publisher>. The methods of [Conn]
 // with the same names call it.
@@ -35,9 +35,9 @@ func (q SubmitRequest) Dispatch(ctx context.Context, api SubmitAPI, publisher st
 	case q.Piece != nil:
 		r.Error = api.UploadPiece(ctx, publisher, *q.Piece)
 	case q.Deliver != nil:
-		r.Delivery, r.Error = delivering(api, func(d DeliveryAPI) (*Delivery, *Error) { return d.RequestArtifacts(ctx, *q.Deliver) })
+		r.Delivery, r.Error = callDelivery(api, func(d DeliveryAPI) (*Delivery, *Error) { return d.RequestArtifacts(ctx, *q.Deliver) })
 	case q.Download != nil:
-		r.Data, r.Error = delivering(api, func(d DeliveryAPI) ([]byte, *Error) { return d.DownloadArtifact(ctx, *q.Download) })
+		r.Data, r.Error = callDelivery(api, func(d DeliveryAPI) ([]byte, *Error) { return d.DownloadArtifact(ctx, *q.Download) })
 	default:
 		r = api.Submit(ctx, publisher, q)
 	}
@@ -82,7 +82,7 @@ func (c *Conn) SubmitIndex(ctx context.Context, publisher string, q IndexSubmiss
 // than [Conn.SubmitIndex]: the signer reads all of it.
 func (c *Conn) CheckIndex(ctx context.Context, publisher string, q IndexSubmission) (IndexSubmitted, error) {
 	q.Check = true
-	return c.submitIndex(ctx, publisher, checkTime, q)
+	return c.submitIndex(ctx, publisher, checkTimeout, q)
 }
 
 // UploadPiece sends, as a publisher, a piece of a file that a release request or an index names.
@@ -98,5 +98,5 @@ func (c *Conn) submitIndex(ctx context.Context, publisher string, timeout time.D
 
 func (c *Conn) submit(ctx context.Context, publisher string, timeout time.Duration, q SubmitRequest) (SubmitReply, error) {
 	r, err := ask[SubmitReply](ctx, c, submitSubject(publisher), timeout, q)
-	return r, orProblem(err, r.Error)
+	return r, replyError(err, r.Error)
 }

@@ -75,12 +75,12 @@ func (c *Conn) removeStored(ctx context.Context, consumer jetstream.Consumer) er
 	defer cancel()
 	info, err := consumer.Info(ctx)
 	if err != nil {
-		return c.explain(ctx, err, "reading which messages of stream %s are stored", StreamVotes)
+		return c.classify(ctx, err, "reading which messages of stream %s are stored", StreamVotes)
 	}
 	stream, err := c.js.Stream(ctx, StreamVotes)
 	if err != nil {
-		return c.explain(ctx, err, "finding stream %s", StreamVotes)
+		return c.classify(ctx, err, "finding stream %s", StreamVotes)
 	}
 	err = stream.Purge(ctx, jetstream.WithPurgeSequence(info.AckFloor.Stream+1))
-	return c.explain(ctx, err, "removing stored messages from stream %s", StreamVotes)
+	return c.classify(ctx, err, "removing stored messages from stream %s", StreamVotes)
 }

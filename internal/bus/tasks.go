@@ -33,14 +33,14 @@ type TaskMessage struct {
 
 // Extend says that the task is being worked on. It is to be called more often
 // than AckWait, for instance every third of it.
-func (t TaskMessage) Extend() { t.conn.settle(t.msg, t.msg.InProgress()) }
+func (t TaskMessage) Extend() { t.conn.logAckError(t.msg, t.msg.InProgress()) }
 
 // Done ends the task: its outcome is safe in the agent's spool.
-func (t TaskMessage) Done() { t.conn.settle(t.msg, t.msg.Ack()) }
+func (t TaskMessage) Done() { t.conn.logAckError(t.msg, t.msg.Ack()) }
 
 // Later gives the task back, to be delivered again after d, to whichever agent of the rebuilder has a free slot then.
 // Any number of tasks may wait like this, and none keeps a slot or another task from being delivered.
-func (t TaskMessage) Later(d time.Duration) { t.conn.settle(t.msg, t.msg.NakWithDelay(d)) }
+func (t TaskMessage) Later(d time.Duration) { t.conn.logAckError(t.msg, t.msg.NakWithDelay(d)) }
 
 // Tasks hands tasks to handle, at most slots at a time, until ctx ends; then it
 // waits for the running ones. It asks for a task only when a slot is free, so
@@ -92,12 +92,12 @@ func nextTask(ctx context.Context, consumer jetstream.Consumer) (jetstream.Msg, 
 
 // readTask returns nil for a message that holds no task.
 func (c *Conn) readTask(ctx context.Context, m jetstream.Msg) *TaskMessage {
-	delivered := c.note(m)
+	delivered := c.countDelivery(m)
 	task, err := DecodeTask(m.Data())
 	if err != nil {
 		// It will never be readable: do not have it delivered again.
 		c.log.ErrorContext(ctx, "nats task dropped", slog.String("subject", m.Subject()), slog.Any("error", err))
-		c.settle(m, m.Term())
+		c.logAckError(m, m.Term())
 		return nil
 	}
 	return &TaskMessage{Task: task, Redelivered: delivered > 1, conn: c, msg: m}
@@ -141,6 +141,6 @@ func withTasks[R any](ctx context.Context, c *Conn, rebuilder string, use func(j
 		if err == nil {
 			result, err = use(consumer)
 		}
-		return result, c.explain(ctx, err, "reading the tasks of rebuilder %s", rebuilder)
+		return result, c.classify(ctx, err, "reading the tasks of rebuilder %s", rebuilder)
 	})
 }

@@ -16,8 +16,8 @@ import (
 // batch of full votes would be half a gigabyte.
 const maxBatchBytes = 8 << 20
 
-// awaitVotesTime bounds [Conn.AwaitVotes], so that its caller can answer within requestTimeout.
-const awaitVotesTime = 10 * time.Second
+// awaitVotesTimeout bounds [Conn.AwaitVotes], so that its caller can answer within requestTimeout.
+const awaitVotesTimeout = 10 * time.Second
 
 // Message is a vote as it came. The NATS server has checked that Rebuilder
 // sent it; nobody has checked anything else.
@@ -76,25 +76,25 @@ func (c *Conn) Votes(ctx context.Context, batch int, handle func(context.Context
 func (c *Conn) AwaitVotes(ctx context.Context) error {
 	ctx, done := c.guard(ctx, publishing, c.id.api())
 	defer done()
-	ctx, cancel := context.WithTimeoutCause(ctx, awaitVotesTime, Errorf(KindNotReady, "the coordinator has not stored all earlier votes yet"))
+	ctx, cancel := context.WithTimeoutCause(ctx, awaitVotesTimeout, Errorf(KindNotReady, "the coordinator has not stored all earlier votes yet"))
 	defer cancel()
 	const doing = "waiting for the votes on the bus"
 	stream, err := c.js.Stream(ctx, StreamVotes)
 	if err != nil {
-		return c.explain(ctx, err, doing)
+		return c.classify(ctx, err, doing)
 	}
 	last := stream.CachedInfo().State.LastSeq
 	for pauses := (retry.Pauses{First: 10 * time.Millisecond, Longest: time.Second}); ; {
 		consumer, err := c.lookup(ctx, StreamVotes, votesConsumer)
 		if err != nil {
-			return c.explain(ctx, err, doing)
+			return c.classify(ctx, err, doing)
 		}
 		// The floor does not move past votes that have aged out.
 		if info := consumer.CachedInfo(); info.AckFloor.Stream >= last || info.NumPending == 0 && info.NumAckPending == 0 {
 			return nil
 		}
 		if err := pauses.Wait(ctx); err != nil {
-			return c.explain(ctx, err, doing)
+			return c.classify(ctx, err, doing)
 		}
 	}
 }
@@ -142,7 +142,7 @@ func collect(first jetstream.Msg, queue <-chan jetstream.Msg, most int) []jetstr
 func (c *Conn) storeVotes(ctx context.Context, votes []jetstream.Msg, handle func(context.Context, []Message) error) {
 	messages := make([]Message, len(votes))
 	for i, m := range votes {
-		messages[i] = Message{m.Subject(), lastToken(m.Subject()), m.Data(), int(c.note(m))}
+		messages[i] = Message{m.Subject(), lastToken(m.Subject()), m.Data(), int(c.countDelivery(m))}
 	}
 	pauses := newPauses()
 	for {
@@ -158,10 +158,10 @@ func (c *Conn) storeVotes(ctx context.Context, votes []jetstream.Msg, handle fun
 			return
 		}
 		for _, m := range votes {
-			c.settle(m, m.InProgress())
+			c.logAckError(m, m.InProgress())
 		}
 	}
 	for _, m := range votes {
-		c.settle(m, m.Ack())
+		c.logAckError(m, m.Ack())
 	}
 }

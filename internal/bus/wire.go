@@ -11,7 +11,7 @@ var (
 func encode(v any, limit int, options ...json.Options) ([]byte, error) {
 	data, err := json.Marshal(v, append(options, deterministic)...)
 	if err != nil {
-		return nil, failed(err, KindInvalid, "encoding a message")
+		return nil, wrapf(err, KindInvalid, "encoding a message")
 	}
 	return data, checkSize(data, limit)
 }
@@ -30,7 +30,7 @@ func decode(data []byte, limit int, v any) error {
 		return err
 	}
 	if err := json.Unmarshal(data, v, noUnknown); err != nil {
-		return failed(err, KindInvalid, "message is malformed")
+		return wrapf(err, KindInvalid, "message is malformed")
 	}
 	return nil
 }

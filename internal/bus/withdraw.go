@@ -65,7 +65,7 @@ func (q WithdrawRequest) Dispatch(ctx context.Context, api WithdrawAPI) (r Withd
 // Withdraw delivers a withdrawal, whoever signed it.
 func (c *Conn) Withdraw(ctx context.Context, q WithdrawRequest) (WithdrawReply, error) {
 	r, err := ask[WithdrawReply](ctx, c, subjectWithdraw, requestTimeout, q)
-	return r, orProblem(err, r.Error)
+	return r, replyError(err, r.Error)
 }
 
 // SubmitApproval delivers an approval that enough admins have signed: one that lifts

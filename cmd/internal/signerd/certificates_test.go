@@ -49,12 +49,12 @@ func (in *installation) merge(t *testing.T, certificate, addition, out string) s
 	t.Helper()
 	var printed strings.Builder
 	in.machine.stderr = &printed
-	testkit.Check(t, in.machine.Ceremony(&printed).Merge(signingkey.Merging{Certificate: certificate, Additions: []string{addition}, Out: out}))
+	testkit.Check(t, in.machine.Ceremony(&printed).Merge(signingkey.MergeOptions{Certificate: certificate, Additions: []string{addition}, Out: out}))
 	return printed.String()
 }
 
 // revoke writes revoked.asc, and returns what was printed.
-func (in *installation) revoke(t *testing.T, r signingkey.Revoking) string {
+func (in *installation) revoke(t *testing.T, r signingkey.RevokeOptions) string {
 	t.Helper()
 	var printed strings.Builder
 	in.machine.stderr = &printed
@@ -141,7 +141,7 @@ func TestARevocationCountsAlsoInAnOldCopyAndCannotBeUndone(t *testing.T) {
 	t.Parallel()
 	in := install(t)
 	s := in.start(t)
-	in.revoke(t, signingkey.Revoking{Certificate: in.Stable, Reason: openpgp.Compromised})
+	in.revoke(t, signingkey.RevokeOptions{Certificate: in.Stable, Reason: openpgp.Compromised})
 	in.extend(t)
 	if s.look(t, in).Revoked {
 		t.Fatal("revoked before the signer got the file")

@@ -21,7 +21,7 @@ func TestACertificateForSecureBootIsLoadedOnceAndCounted(t *testing.T) {
 	m := testkit.Must(OpenMachine("signer.toml", nil, io.Discard))
 	defer m.Close()
 	var printed strings.Builder
-	testkit.Check(t, m.Ceremony(&printed).CertifyX509(t.Context(), signingkey.CertifyingX509{ID: "boot", Subject: "Example", Out: "boot.crt"}))
+	testkit.Check(t, m.Ceremony(&printed).CertifyX509(t.Context(), signingkey.CertifyX509Options{ID: "boot", Subject: "Example", Out: "boot.crt"}))
 	fingerprint := strings.TrimSpace(printed.String())
 	held, log := 0, slog.New(slog.DiscardHandler)
 	l := loader{device: m.device, log: log, counts: newDeviceCounts(t.Context(), m.device, ".", nil, log)}

@@ -48,7 +48,7 @@ func TestARevocationInOneFileHoldsForEveryFileWithThatKey(t *testing.T) {
 		both   bool
 	}{
 		"key revoke": {both: true, revoke: func(t *testing.T, in *installation) {
-			signertest.WantText(t, in.revoke(t, signingkey.Revoking{Certificate: in.Lapsed, Stored: k.Revocation(t)}), "also holds for key "+k.Fingerprints[1])
+			signertest.WantText(t, in.revoke(t, signingkey.RevokeOptions{Certificate: in.Lapsed, Stored: k.Revocation(t)}), "also holds for key "+k.Fingerprints[1])
 			if in.start(t).look(t, in).Revoked {
 				t.Error("revoked before the signer got the file")
 			}

@@ -155,7 +155,7 @@ func OpenKey(path string) (crypto.Signer, error) {
 
 // notAKey says what a file is that people take for a private key, and what to do.
 func notAKey(path string, data []byte, block *pem.Block) error {
-	const make = "create a key with reprosign keygen"
+	const advice = "create a key with reprosign keygen"
 	is := ""
 	switch {
 	case block == nil && bytes.HasPrefix(data, []byte("SU")):
@@ -173,9 +173,9 @@ func notAKey(path string, data []byte, block *pem.Block) error {
 		is = "holds a public key, not the private one"
 	}
 	if is == "" {
-		return fmt.Errorf("%s is not one PEM block of type %q; "+make, path, pemType)
+		return fmt.Errorf("%s is not one PEM block of type %q; "+advice, path, pemType)
 	}
-	return fmt.Errorf("%s %s; "+make, path, is)
+	return fmt.Errorf("%s %s; "+advice, path, is)
 }
 
 // WriteKey writes a private key for [LoadKey], to a new file with mode 0600.

@@ -24,20 +24,20 @@ const (
 	Interrupted = 130 // as a shell reports SIGINT
 )
 
-type marked struct {
+type statusError struct {
 	error
 	status int
 }
 
 // Unwrap implements errors.Unwrap.
-func (m *marked) Unwrap() error { return m.error }
+func (m *statusError) Unwrap() error { return m.error }
 
 // New gives an error a status. It returns nil for nil.
 func New(status int, err error) error {
 	if err == nil {
 		return nil
 	}
-	return &marked{err, status}
+	return &statusError{err, status}
 }
 
 // Newf is [New] for an error made with [fmt.Errorf].
@@ -54,7 +54,7 @@ func StatusOf(err error) int {
 	if err == nil {
 		return OK
 	}
-	if m, ok := errors.AsType[*marked](err); ok {
+	if m, ok := errors.AsType[*statusError](err); ok {
 		return m.status
 	}
 	if errors.Is(err, evidence.ErrNotVerified) {
@@ -80,16 +80,16 @@ type advisor interface {
 	Unwrap() error
 }
 
-type advised struct {
+type adviceError struct {
 	error
 	advice string
 }
 
 // Unwrap implements errors.Unwrap.
-func (a *advised) Unwrap() error { return a.error }
+func (a *adviceError) Unwrap() error { return a.error }
 
 // Advice implements advisor.
-func (a *advised) Advice() string { return a.advice }
+func (a *adviceError) Advice() string { return a.advice }
 
 // Advise adds advice on what to do next. The error keeps its text and its status. It returns nil
 // for nil.
@@ -97,7 +97,7 @@ func Advise(err error, format string, args ...any) error {
 	if err == nil {
 		return nil
 	}
-	return &advised{err, fmt.Sprintf(format, args...)}
+	return &adviceError{err, fmt.Sprintf(format, args...)}
 }
 
 // Advice returns all advice that an error holds, the outermost first.

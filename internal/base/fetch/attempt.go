@@ -19,7 +19,7 @@ import (
 var (
 	// errTimeout is not temporary, or a slow mirror could hold a download three times as long.
 	errTimeout  = fmt.Errorf("timeout: the download took more than %v", Timeout)
-	errStalled  = &temporary{error: fmt.Errorf("timeout: no data for %v", stallTimeout)}
+	errStalled  = &temporaryError{error: fmt.Errorf("timeout: no data for %v", stallTimeout)}
 	errRedirect = errors.New("redirect refused")
 )
 
@@ -68,7 +68,7 @@ func (b *body) Read(p []byte) (int, error) {
 		n -= int(b.done - b.limit)
 		b.err = fmt.Errorf("%w: more than %d bytes", ErrMismatch, b.limit)
 	case err != nil && !errors.Is(err, io.EOF):
-		b.err = &temporary{error: err}
+		b.err = &temporaryError{error: err}
 	}
 	return n, cmp.Or(b.err, err)
 }
@@ -126,7 +126,7 @@ func (c Client) request(ctx context.Context, method string, u *url.URL) (*http.R
 		return nil, httpclient.WithoutURL(err)
 	}
 	if err != nil {
-		return nil, &temporary{error: httpclient.WithoutURL(err)}
+		return nil, &temporaryError{error: httpclient.WithoutURL(err)}
 	}
 	if response.StatusCode == http.StatusOK {
 		return response, nil
@@ -158,7 +158,7 @@ func (c Client) http() *http.Client {
 func statusError(response *http.Response) error {
 	code := response.StatusCode
 	if code == http.StatusRequestTimeout || code == http.StatusTooManyRequests || code >= http.StatusInternalServerError {
-		return &temporary{httpStatus(code), retryAfter(response.Header.Get("Retry-After"))}
+		return &temporaryError{httpStatus(code), retryAfter(response.Header.Get("Retry-After"))}
 	}
 	return httpStatus(code)
 }

@@ -89,7 +89,7 @@ func (c Client) Get(ctx context.Context, urls []string, limit int64, use func(ur
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			}
-			if t, ok := errors.AsType[*temporary](err); ok && t.retryAfter > 0 {
+			if t, ok := errors.AsType[*temporaryError](err); ok && t.retryAfter > 0 {
 				pause = max(pause, t.retryAfter)
 				busy[hostOf(from)] = err
 			}
@@ -97,7 +97,7 @@ func (c Client) Get(ctx context.Context, urls []string, limit int64, use func(ur
 		}
 		next := slices.IndexFunc(errs, isTemporary)
 		if attempt == maxAttempts || next < 0 {
-			return &failed{errs}
+			return &downloadError{errs}
 		}
 		if c.Waiting != nil {
 			c.Waiting(fmt.Sprintf("a download from %s failed, retrying: %v", hostOf(urls[next]), errors.Unwrap(errs[next])))
@@ -113,20 +113,20 @@ func (c Client) Get(ctx context.Context, urls []string, limit int64, use func(ur
 func (c Client) Save(ctx context.Context, urls []string, want buildenv.File, path string) error {
 	return c.Get(ctx, urls, want.Size, func(from string, body io.Reader) error {
 		if c.Progress != nil {
-			body = io.TeeReader(body, &meter{report: func(done int64) { c.Progress(Redacted(from), done, want.Size) }})
+			body = io.TeeReader(body, &progressWriter{report: func(done int64) { c.Progress(Redacted(from), done, want.Size) }})
 		}
 		return Store(path, Verified(body, want))
 	})
 }
 
-// meter counts the bytes that are written to it, and reports them after each MiB.
-type meter struct {
+// progressWriter counts the bytes that are written to it, and reports them after each MiB.
+type progressWriter struct {
 	done   int64
 	report func(done int64)
 }
 
 // Write implements [io.Writer].
-func (m *meter) Write(p []byte) (int, error) {
+func (m *progressWriter) Write(p []byte) (int, error) {
 	before := m.done
 	if m.done += int64(len(p)); m.done>>20 != before>>20 {
 		m.report(m.done)
@@ -164,29 +164,29 @@ func hostOf(from string) string {
 	return u.Host
 }
 
-// failed holds the error of each URL of a download.
-type failed struct{ errs []error }
+// downloadError holds the error of each URL of a download.
+type downloadError struct{ errs []error }
 
-func (f *failed) Error() string   { return errors.Join(f.errs...).Error() }
-func (f *failed) Unwrap() []error { return f.errs }
+func (f *downloadError) Error() string   { return errors.Join(f.errs...).Error() }
+func (f *downloadError) Unwrap() []error { return f.errs }
 
 // All reports whether every URL of a download failed with target. [errors.Is] reports whether
 // any did: a file that one mirror lacks may still be on another that is unavailable.
 func All(err, target error) bool {
-	f, ok := errors.AsType[*failed](err)
+	f, ok := errors.AsType[*downloadError](err)
 	return ok && !slices.ContainsFunc(f.errs, func(err error) bool { return !errors.Is(err, target) })
 }
 
-// temporary is a fault of the network or of a server, after which a retry may succeed.
-type temporary struct {
+// temporaryError is a fault of the network or of a server, after which a retry may succeed.
+type temporaryError struct {
 	error
 
 	retryAfter time.Duration // the pause that the server asks for; at most maxRetryAfter
 }
 
-func (t *temporary) Unwrap() error { return t.error }
+func (t *temporaryError) Unwrap() error { return t.error }
 
 func isTemporary(err error) bool {
-	_, ok := errors.AsType[*temporary](err)
+	_, ok := errors.AsType[*temporaryError](err)
 	return ok
 }

@@ -38,10 +38,10 @@ func StoreChecked(path string, r io.Reader, check func(*os.File) error) error {
 // the expected size and digest. It reads at most one byte more than that size. Nothing that it
 // returns may be trusted before the end.
 func Verified(r io.Reader, want buildenv.File) io.Reader {
-	return &verified{r: io.LimitReader(r, want.Size+1), want: want, hash: sha256.New()}
+	return &verifyingReader{r: io.LimitReader(r, want.Size+1), want: want, hash: sha256.New()}
 }
 
-type verified struct {
+type verifyingReader struct {
 	r    io.Reader
 	want buildenv.File
 	hash hash.Hash
@@ -49,7 +49,7 @@ type verified struct {
 }
 
 // Read implements [io.Reader].
-func (v *verified) Read(p []byte) (int, error) {
+func (v *verifyingReader) Read(p []byte) (int, error) {
 	n, err := v.r.Read(p)
 	v.hash.Write(p[:n])
 	v.size += int64(n)

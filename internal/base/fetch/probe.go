@@ -37,7 +37,7 @@ func (p *Prober) Probe(ctx context.Context, urls []string, size int64) error {
 		}
 		errs[i] = fmt.Errorf("%s: %w", Redacted(from), err)
 	}
-	return &failed{errs}
+	return &downloadError{errs}
 }
 
 func (p *Prober) probe(ctx context.Context, from string, size int64) error {

@@ -16,16 +16,16 @@ func Named(name string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return &named{err, name}
+	return &namedError{err, name}
 }
 
-type named struct {
+type namedError struct {
 	error
 
 	name string
 }
 
-func (n *named) Unwrap() error { return n.error }
+func (n *namedError) Unwrap() error { return n.error }
 
 // Summary describes a failed download in words that may be published. They contain no URL, no
 // address, no digest and no text of a server.
@@ -40,7 +40,7 @@ type Summary struct {
 // Summarize describes an error that wraps one of [Client.Get] or [Prober.Probe]. It returns false
 // for any other.
 func Summarize(err error) (Summary, bool) {
-	f, ok := errors.AsType[*failed](err)
+	f, ok := errors.AsType[*downloadError](err)
 	if !ok {
 		return Summary{}, false
 	}
@@ -53,7 +53,7 @@ func Summarize(err error) (Summary, bool) {
 		}
 	}
 	s.Text = strings.Join(all, ", ")
-	if n, ok := errors.AsType[*named](err); ok {
+	if n, ok := errors.AsType[*namedError](err); ok {
 		s.Text = n.name + ": " + s.Text
 	}
 	return s, true

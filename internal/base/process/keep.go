@@ -15,10 +15,10 @@ const (
 	// stopTimeout is how long a program may take to end when it is asked to.
 	stopTimeout = 30 * time.Second
 	// A program that ends is started again after pauses from firstPause to longestPause. They
-	// begin anew when it has run for steady.
+	// begin anew when it has run for resetAfter.
 	firstPause   = time.Second
 	longestPause = time.Minute
-	steady       = time.Minute
+	resetAfter   = time.Minute
 )
 
 // Kept is a program that [Keep] keeps running.
@@ -34,7 +34,7 @@ type Kept struct {
 // again that end by themselves. All that they print goes to out, each line with the program's
 // name before it.
 func Keep(ctx context.Context, out io.Writer, programs []Kept) error {
-	lines := &lines{out: out}
+	lines := &lineWriter{out: out}
 	width := 0
 	for _, k := range programs {
 		width = max(width, len(k.Name))
@@ -61,7 +61,7 @@ func Keep(ctx context.Context, out io.Writer, programs []Kept) error {
 }
 
 // keep runs one program until ctx ends.
-func (k Kept) keep(ctx context.Context, log *prefixed) {
+func (k Kept) keep(ctx context.Context, log *prefixWriter) {
 	defer log.flush()
 	pauses := retry.Pauses{First: firstPause, Longest: longestPause}
 	for {
@@ -70,7 +70,7 @@ func (k Kept) keep(ctx context.Context, log *prefixed) {
 		if ctx.Err() != nil {
 			return
 		}
-		if time.Since(began) >= steady {
+		if time.Since(began) >= resetAfter {
 			pauses.Reset()
 		}
 		pause := pauses.Next()
@@ -83,7 +83,7 @@ func (k Kept) keep(ctx context.Context, log *prefixed) {
 }
 
 // once runs the program until it ends or ctx does, and says how it ended.
-func (k Kept) once(ctx context.Context, log *prefixed) string {
+func (k Kept) once(ctx context.Context, log *prefixWriter) string {
 	p, err := Start(Command{Program: k.Program, Args: k.Args, Stdout: log, Stderr: log})
 	if err != nil {
 		return err.Error()

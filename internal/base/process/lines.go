@@ -9,17 +9,17 @@ import (
 // maxLine is the length in bytes from which a line without an end is written in pieces.
 const maxLine = 64 << 10
 
-// lines writes the output of several programs, whole lines at a time.
-type lines struct {
+// lineWriter writes the output of several programs, whole lines at a time.
+type lineWriter struct {
 	mu  sync.Mutex
 	out io.Writer
 }
 
-func (l *lines) of(prefix string) *prefixed { return &prefixed{to: l, prefix: prefix} }
+func (l *lineWriter) of(prefix string) *prefixWriter { return &prefixWriter{to: l, prefix: prefix} }
 
-// prefixed writes lines with a prefix. What has no end yet waits for it.
-type prefixed struct {
-	to     *lines
+// prefixWriter writes lines with a prefix. What has no end yet waits for it.
+type prefixWriter struct {
+	to     *lineWriter
 	prefix string
 
 	mu   sync.Mutex
@@ -27,7 +27,7 @@ type prefixed struct {
 }
 
 // Write implements io.Writer. A terminal that is gone must not stop the program: there are no errors.
-func (p *prefixed) Write(data []byte) (int, error) {
+func (p *prefixWriter) Write(data []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.rest = append(p.rest, data...)
@@ -45,7 +45,7 @@ func (p *prefixed) Write(data []byte) (int, error) {
 }
 
 // flush writes what has no end.
-func (p *prefixed) flush() {
+func (p *prefixWriter) flush() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.rest) > 0 {
@@ -54,7 +54,7 @@ func (p *prefixed) flush() {
 	}
 }
 
-func (l *lines) write(prefix string, line []byte) {
+func (l *lineWriter) write(prefix string, line []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	_, _ = l.out.Write(append(append([]byte(prefix), line...), '\n'))

@@ -1,7 +1,7 @@
 // Package process starts programs of reprosign and ends them in order. Call [Keep] to keep
-// several of them running, or [Run] to run another program once.
+// several of them running, or use a [Tool] to run another program once.
 //
-// A process ends with the one that started it, even if that is killed. Linux only.
+// A [Process] ends with the one that started it, even if that is killed. Linux only.
 package process
 
 import (
@@ -84,11 +84,11 @@ func (p *Process) Ended() string {
 	return "exit status 0"
 }
 
-// Stop asks the process to end. If it does not within patience, it is killed with all that
+// Stop asks the process to end. If it does not within timeout, it is killed with all that
 // it started.
-func (p *Process) Stop(patience time.Duration) {
+func (p *Process) Stop(timeout time.Duration) {
 	_ = p.command.Process.Signal(syscall.SIGTERM) // it may be gone already
-	timer := time.NewTimer(patience)
+	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	select {
 	case <-p.exited:

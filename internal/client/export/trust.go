@@ -130,7 +130,7 @@ func collect(ctx context.Context, trust evidence.Trust, o Options) (*keys, error
 		o.Warn("%v; there may be a newer policy than the exported one", err)
 		o.Dashboard = nil
 	}
-	k, err := settle(p, o)
+	k, err := newKeys(p, o)
 	if err != nil {
 		return nil, err
 	}
@@ -155,8 +155,8 @@ func collect(ctx context.Context, trust evidence.Trust, o Options) (*keys, error
 	return k, nil
 }
 
-// settle adds the policies that are on disk, and returns keys without certificates.
-func settle(p *policies, o Options) (*keys, error) {
+// newKeys adds the policies that are on disk, and returns keys without certificates.
+func newKeys(p *policies, o Options) (*keys, error) {
 	saved := p.readSaved(o.Installation, ".")
 	foreign := p.followExport(o.Dir)
 	if foreign != nil && !o.Force {

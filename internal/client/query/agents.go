@@ -16,8 +16,8 @@ import (
 const (
 	// agentsPause is the time between two questions about agents, however many releases wait.
 	agentsPause = 15 * time.Second
-	// agentsTime bounds the question, which only adds to what a command says.
-	agentsTime = 3 * time.Second
+	// agentsTimeout bounds the question, which only adds to what a command says.
+	agentsTimeout = 3 * time.Second
 )
 
 // MissingAgents warns of agents that releases wait for, and that are missing or stopped. The zero
@@ -26,7 +26,7 @@ type MissingAgents struct {
 	mu       sync.Mutex
 	asked    time.Time
 	findings []health.Finding
-	told     []string
+	reported []string
 }
 
 // Warn calls warn for the missing agents that a release waits for, once for each agent.
@@ -37,15 +37,15 @@ func (m *MissingAgents) Warn(ctx context.Context, conn *bus.Conn, r *bus.Release
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if time.Since(m.asked) >= agentsPause {
-		ctx, cancel := context.WithTimeout(ctx, agentsTime)
+		ctx, cancel := context.WithTimeout(ctx, agentsTimeout)
 		defer cancel()
 		h, _ := conn.Health(ctx, bus.HealthRequest{}) // older coordinators refuse the question
 		m.asked = time.Now()
 		m.findings = h.Findings
 	}
 	for _, f := range m.findings {
-		if f.Topic == health.Agent && f.Level.AtLeast(health.Warning) && awaits(r, f.Name) && !slices.Contains(m.told, f.Name) {
-			m.told = append(m.told, f.Name)
+		if f.Topic == health.Agent && f.Level.AtLeast(health.Warning) && awaits(r, f.Name) && !slices.Contains(m.reported, f.Name) {
+			m.reported = append(m.reported, f.Name)
 			warn("%s", words.Plain(f.Text+"; "+f.Advice))
 		}
 	}

@@ -1,5 +1,5 @@
-// Package query lists and explains releases, by asking a coordinator over the bus or a dashboard
-// over HTTP. It does the work of reprosign list and reprosign explain.
+// Package query finds, lists and explains releases, by asking a coordinator over the bus or a
+// [Dashboard] over HTTP. A [Target] is what a person names: an id, a file, NAME=VERSION or a package URL.
 //
 // It verifies nothing: the results are what the server says, without control characters.
 package query

@@ -15,18 +15,18 @@ import (
 const healthPause = 5 * time.Second
 
 // WatchHealth asks a coordinator what stops signing or ends soon, first before it returns and then
-// until stop is called. It calls tell once for each finding, never concurrently. Errors are
+// until stop is called. It calls notify once for each finding, never concurrently. Errors are
 // ignored: older coordinators refuse the question, and the command reports an unavailable one.
-func WatchHealth(ctx context.Context, conn *bus.Conn, tell func(health.Finding)) (stop func()) {
-	told := map[string]bool{}
+func WatchHealth(ctx context.Context, conn *bus.Conn, notify func(health.Finding)) (stop func()) {
+	reported := map[string]bool{}
 	ask := func(ctx context.Context) (answered bool) {
 		h, err := conn.Health(ctx, bus.HealthRequest{})
 		answered = err == nil || bus.KindOf(err) == bus.KindInvalid
 		for _, f := range h.Findings {
 			answered = answered && f != health.Checking
-			if f.ForEverybody() && !told[f.Text] {
-				told[f.Text] = true
-				tell(f)
+			if f.ForEverybody() && !reported[f.Text] {
+				reported[f.Text] = true
+				notify(f)
 			}
 		}
 		return answered

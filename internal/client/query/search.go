@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/monitor"
 )
 
-// Search implements lookup.Searcher.
+// Search implements [Searcher].
 func (d Dashboard) Search(ctx context.Context, text string) (bus.Found, error) {
 	var found bus.Found
 	err := d.get(ctx, "api/v1/search?"+url.Values{"q": {text}}.Encode(), maxPage, &found)

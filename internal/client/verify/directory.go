@@ -53,11 +53,11 @@ func (d *directory) check(trust evidence.Trust, want Expected, approvals Approva
 	// is read first, and then decides what each file is.
 	for _, f := range d.gate.Files {
 		if f.Kind == "" && strings.HasSuffix(f.Path, indexformat.EvidenceEnding) {
-			d.ReadEvidence(f, trust, want)
+			d.readEvidence(f, trust, want)
 		}
 	}
 	for _, f := range d.gate.Files {
-		if f.Kind != KindOther && len(d.naming(f)) > 0 {
+		if f.Kind != KindOther && len(d.releasesNaming(f)) > 0 {
 			f.Kind = KindArtifact
 		}
 	}
@@ -79,7 +79,7 @@ func (d *directory) check(trust evidence.Trust, want Expected, approvals Approva
 		}
 	}
 	for _, r := range d.gate.Releases {
-		d.takeStock(r)
+		d.findMissing(r)
 	}
 	d.gate.end(d.path)
 	return d.gate
@@ -138,8 +138,8 @@ func (d *directory) add(at string, entry fs.DirEntry, unreadable error) error {
 	return nil
 }
 
-// ReadEvidence adds the release or approval of a file of evidence, or the reason why it does not verify.
-func (d *directory) ReadEvidence(f *GateFile, trust evidence.Trust, want Expected) {
+// readEvidence adds the release or approval of a file of evidence, or the reason why it does not verify.
+func (d *directory) readEvidence(f *GateFile, trust evidence.Trust, want Expected) {
 	f.Kind = KindEvidence
 	data, err := ReadEvidence(d.pathOf(f))
 	if err != nil {
@@ -169,8 +169,8 @@ func (d *directory) ReadEvidence(f *GateFile, trust evidence.Trust, want Expecte
 	d.gate.Releases = append(d.gate.Releases, r)
 }
 
-// naming returns the releases that have an artifact with the name of a file, the expected ones first.
-func (d *directory) naming(f *GateFile) []*GateRelease {
+// releasesNaming returns the releases that have an artifact with the name of a file, the expected ones first.
+func (d *directory) releasesNaming(f *GateFile) []*GateRelease {
 	var expected, others []*GateRelease
 	for _, r := range d.gate.Releases {
 		switch {
@@ -187,11 +187,11 @@ func (d *directory) naming(f *GateFile) []*GateRelease {
 // checkArtifact verifies a file that a release names, and gives a verdict on the signatures beside it.
 func (d *directory) checkArtifact(f *GateFile) error {
 	name := path.Base(f.name)
-	releases := d.naming(f)
+	releases := d.releasesNaming(f)
 	// Several releases may have this name, with different bytes or signatures.
 	r, armored := d.checkSignature(f, ArmoredEnding, releases)
 	if r == nil {
-		r = d.fitting(f, releases)
+		r = d.matchingRelease(f, releases)
 	}
 	_, binary := d.checkSignature(f, BinaryEnding, []*GateRelease{r})
 	f.Release = r.Release
@@ -216,8 +216,8 @@ func (d *directory) checkArtifact(f *GateFile) error {
 	return requireArmored(f, armored, fmt.Sprintf("reprosign fetch %v --out %s writes it", r.Release, filepath.Dir(d.pathOf(f))))
 }
 
-// fitting chooses among the releases that name a file, if no detached signature says which it is of.
-func (d *directory) fitting(f *GateFile, releases []*GateRelease) *GateRelease {
+// matchingRelease chooses among the releases that name a file, if no detached signature says which it is of.
+func (d *directory) matchingRelease(f *GateFile, releases []*GateRelease) *GateRelease {
 	if len(releases) > 1 {
 		for _, r := range releases {
 			if File(r.report, d.pathOf(f)) == nil {
@@ -330,8 +330,8 @@ func (d *directory) whyUnknown(f *GateFile) error {
 		"remove the files that are not to be published; if one is signed, reprosign fetch FILE --out %s gets its signature and evidence", d.path)
 }
 
-// takeStock finds the artifacts of a release that the directory lacks. Evidence fails without any.
-func (d *directory) takeStock(r *GateRelease) {
+// findMissing finds the artifacts of a release that the directory lacks. Evidence fails without any.
+func (d *directory) findMissing(r *GateRelease) {
 	present := map[string]bool{}
 	for _, f := range d.gate.Files {
 		// A file that is wrong has its own error.

@@ -1,5 +1,6 @@
 // Package derive computes the values that rebuilders vote on beside a built file
-// (docs/spec/derived-values.md), and says which of them a request should ask for.
+// (docs/spec/derived-values.md), and says which of them a request should ask for. A
+// [SignedFile] puts the signatures over these values into a file, and checks them there.
 package derive
 
 import (

@@ -85,7 +85,7 @@ func (f *SignedFile) Room() int {
 	return efi.MaxSignatures
 }
 
-// Signed returns an unsigned file with 1 to [File.Room] signatures in it.
+// Signed returns an unsigned file with 1 to [SignedFile.Room] signatures in it.
 func (f *SignedFile) Signed(signatures []evidence.EmbeddedSignature) (io.Reader, error) {
 	if f.rpm != nil {
 		return f.rpm.Signed(signatures[0].Data)

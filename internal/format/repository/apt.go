@@ -54,7 +54,7 @@ var ownFields = []string{"filename", "size", "md5sum", "sha1", "sha256", "sha512
 // namingFields identify a package. dpkg reads their names in any case, but not every client does.
 var namingFields = []string{"Package", "Version", "Architecture", "Source"}
 
-func (a apt) list(file string, size int64, sha256 attest.Digest, d packaging.Description, fields deb822.Paragraph) listed {
+func (a apt) list(file string, size int64, sha256 attest.Digest, d packaging.Description, fields deb822.Paragraph) indexEntry {
 	entry := slices.DeleteFunc(slices.Clone(fields), func(f deb822.Field) bool { return slices.Contains(ownFields, strings.ToLower(f.Name)) })
 	for i, f := range entry {
 		if j := slices.IndexFunc(namingFields, func(name string) bool { return strings.EqualFold(name, f.Name) }); j >= 0 {
@@ -63,10 +63,10 @@ func (a apt) list(file string, size int64, sha256 attest.Digest, d packaging.Des
 	}
 	entry = append(entry, deb822.Field{Name: "Filename", Value: file},
 		deb822.Field{Name: "Size", Value: strconv.FormatInt(size, 10)}, deb822.Field{Name: "SHA256", Value: sha256.String()})
-	return listed{name: d.Name, architecture: d.Architecture, version: d.Version, file: file, text: paragraph(entry)}
+	return indexEntry{name: d.Name, architecture: d.Architecture, version: d.Version, file: file, text: paragraph(entry)}
 }
 
-func (a apt) check(p listed) error {
+func (a apt) check(p indexEntry) error {
 	entry := repoindex.File{Name: "Packages", Size: int64(len(p.text)), SHA256: attest.SHA256([]byte(p.text))}
 	return repoindex.ReadList(entry, strings.NewReader(p.text), func(repoindex.Entry) error { return nil })
 }
@@ -84,7 +84,7 @@ func paragraph(fields deb822.Paragraph) string {
 	return b.String() + "\n"
 }
 
-func (a apt) read(dir string) (packages []listed, date, until time.Time, err error) {
+func (a apt) read(dir string) (packages []indexEntry, date, until time.Time, err error) {
 	release, err := readRelease(dir)
 	if err != nil {
 		return nil, date, until, err
@@ -102,12 +102,12 @@ func (a apt) read(dir string) (packages []listed, date, until time.Time, err err
 			if err != nil {
 				return nil, date, until, fmt.Errorf("%s: %w", l.Name, err)
 			}
-			packages = append(packages, listed{
+			packages = append(packages, indexEntry{
 				name: p.Get("Package"), architecture: p.Get("Architecture"), version: p.Get("Version"), file: p.Get("Filename"), text: paragraph(p),
 			})
 		}
 	}
-	slices.SortFunc(packages, compareListed)
+	slices.SortFunc(packages, compareEntries)
 	return packages, release.Date, release.ValidUntil, nil
 }
 
@@ -119,7 +119,7 @@ func readRelease(dir string) (*repoindex.Release, error) {
 	return repoindex.ParseRelease(text)
 }
 
-func (a apt) write(dir string, packages []listed, date, until time.Time, _ func(string) string) error {
+func (a apt) write(dir string, packages []indexEntry, date, until time.Time, _ func(string) string) error {
 	lists := map[string][]byte{packaging.Independent: nil} // by architecture
 	for _, p := range packages {
 		lists[p.architecture] = append(lists[p.architecture], p.text...)
@@ -155,7 +155,7 @@ func (a apt) write(dir string, packages []listed, date, until time.Time, _ func(
 
 // prepare stores the lists by their digests.
 func (a apt) prepare(dir string) error {
-	if err := a.forget(dir); err != nil {
+	if err := a.pruneLists(dir); err != nil {
 		return err
 	}
 	release, err := readRelease(dir)
@@ -176,9 +176,9 @@ func (a apt) prepare(dir string) error {
 
 const releaseTime = "Mon, 02 Jan 2006 15:04:05 UTC"
 
-// forget removes lists that were replaced long ago. The time of each tells when an
+// pruneLists removes lists that were replaced long ago. The time of each tells when an
 // index last named it.
-func (a apt) forget(next string) error {
+func (a apt) pruneLists(next string) error {
 	if err := os.MkdirAll(a.lists, directoryMode); err != nil {
 		return err
 	}

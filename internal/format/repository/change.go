@@ -168,7 +168,7 @@ func (r *Repository) publish() error {
 	}
 	// An interrupted command is run again, and must be able to remove the same files.
 	for _, p := range before {
-		if i, found := slices.BinarySearchFunc(r.packages, p, compareListed); !found || r.packages[i].file != p.file {
+		if i, found := slices.BinarySearchFunc(r.packages, p, compareEntries); !found || r.packages[i].file != p.file {
 			gone = append(gone, p.file)
 		}
 	}

@@ -42,19 +42,19 @@ type Downgrade struct{ Lower, Higher string }
 func (r *Repository) Downgrades() []Downgrade { return r.downgrades }
 
 // describe returns the entry for a package file.
-func (r *Repository) describe(from string) (listed, error) {
+func (r *Repository) describe(from string) (indexEntry, error) {
 	f, err := os.Open(from)
 	if err != nil {
-		return listed{}, err
+		return indexEntry{}, err
 	}
 	defer f.Close()
 	digest, size, err := osfile.ReadDigest(f)
 	if err != nil {
-		return listed{}, err
+		return indexEntry{}, err
 	}
 	d, fields, err := packaging.ReadFields(f, size, r.format.PackageKind)
 	if err != nil {
-		return listed{}, err
+		return indexEntry{}, err
 	}
 	name := filepath.Base(from)
 	stem, ending := r.writer.fileName(d)
@@ -62,22 +62,22 @@ func (r *Repository) describe(from string) (listed, error) {
 		name = stem + ending
 	}
 	if !plainName.MatchString(name) {
-		return listed{}, fmt.Errorf("%.300q cannot be the name of a file in a repository; build the package with a shorter name and version, of ASCII letters, digits and +-.~", name)
+		return indexEntry{}, fmt.Errorf("%.300q cannot be the name of a file in a repository; build the package with a shorter name and version, of ASCII letters, digits and +-.~", name)
 	}
 	return r.writer.list(path.Join(r.writer.pool(), name), size, digest, d, fields), nil
 }
 
 // replaces reports whether clients would take two packages for versions of the same one.
-func (p listed) replaces(other listed) bool {
+func (p indexEntry) replaces(other indexEntry) bool {
 	return p.name == other.name &&
 		(p.architecture == other.architecture || p.architecture == packaging.Independent || other.architecture == packaging.Independent)
 }
 
-func (r *Repository) add(from string, p listed) error {
+func (r *Repository) add(from string, p indexEntry) error {
 	if err := r.writer.check(p); err != nil {
 		return fmt.Errorf("no index can list it; fix its metadata, and build it again: %w", err)
 	}
-	old := slices.DeleteFunc(slices.Clone(r.packages), func(l listed) bool { return !p.replaces(l) })
+	old := slices.DeleteFunc(slices.Clone(r.packages), func(l indexEntry) bool { return !p.replaces(l) })
 	for _, l := range old {
 		if l.file != p.file && slices.Contains(r.given, l.file) {
 			return fmt.Errorf("%s is added too, and only one version of %s can be listed; name only the one that clients are to get", path.Base(l.file), p.name)
@@ -102,7 +102,7 @@ func (r *Repository) add(from string, p listed) error {
 		}
 	}
 	r.packages = slices.DeleteFunc(r.packages, p.replaces)
-	i, _ := slices.BinarySearchFunc(r.packages, p, compareListed)
+	i, _ := slices.BinarySearchFunc(r.packages, p, compareEntries)
 	r.packages = slices.Insert(r.packages, i, p)
 	r.changed = true
 	return nil
@@ -188,7 +188,7 @@ func (r *Repository) Remove(file string) error {
 func (r *Repository) remove(name string) bool {
 	called := func(file string) bool { return path.Base(file) == name }
 	var file string
-	if i := slices.IndexFunc(r.packages, func(p listed) bool { return called(p.file) }); i >= 0 {
+	if i := slices.IndexFunc(r.packages, func(p indexEntry) bool { return called(p.file) }); i >= 0 {
 		file = r.packages[i].file
 		r.packages = slices.Delete(r.packages, i, i+1)
 		r.replaced = append(r.replaced, file)

@@ -79,7 +79,7 @@ var blanks = regexp.MustCompile(`[[:space:]]+`)
 // likeField reports whether a line looks like the name of a field. The signer refuses it as a value.
 func likeField(line string) bool { return strings.HasPrefix(line, "%") && strings.HasSuffix(line, "%") }
 
-func (p pacman) list(file string, size int64, sha256 attest.Digest, d packaging.Description, fields deb822.Paragraph) listed {
+func (p pacman) list(file string, size int64, sha256 attest.Digest, d packaging.Description, fields deb822.Paragraph) indexEntry {
 	values := map[string][]string{"FILENAME": {file}, "CSIZE": {strconv.FormatInt(size, 10)}, "SHA256SUM": {sha256.String()}}
 	var text strings.Builder
 	for _, f := range databaseFields {
@@ -101,11 +101,11 @@ func (p pacman) list(file string, size int64, sha256 attest.Digest, d packaging.
 			fmt.Fprintf(&text, "%%%s%%\n%s\n\n", f.field, strings.Join(values[f.field], "\n"))
 		}
 	}
-	return listed{name: d.Name, version: d.Version, file: file, text: text.String()}
+	return indexEntry{name: d.Name, version: d.Version, file: file, text: text.String()}
 }
 
-func (p pacman) check(l listed) error {
-	database, err := archive([]listed{l}, time.Time{}, false)
+func (p pacman) check(l indexEntry) error {
+	database, err := archive([]indexEntry{l}, time.Time{}, false)
 	if err != nil {
 		return err
 	}
@@ -120,9 +120,9 @@ func field(text, name string) string {
 }
 
 // directory returns the name of a package's directory in a database.
-func (p listed) directory() string { return p.name + "-" + p.version + "/" }
+func (p indexEntry) directory() string { return p.name + "-" + p.version + "/" }
 
-func (p pacman) read(dir string) (packages []listed, date, until time.Time, err error) {
+func (p pacman) read(dir string) (packages []indexEntry, date, until time.Time, err error) {
 	contents, err := readContents(filepath.Join(dir, p.name+".files"))
 	if err != nil {
 		return nil, date, until, fmt.Errorf("%s.files: %w", p.name, err)
@@ -136,7 +136,7 @@ func (p pacman) read(dir string) (packages []listed, date, until time.Time, err 
 		date = h.ModTime.UTC()
 		data, err := io.ReadAll(member)
 		if text := string(data); h.Typeflag == tar.TypeReg {
-			l := listed{name: field(text, "NAME"), version: field(text, "VERSION"), file: field(text, "FILENAME"), text: text}
+			l := indexEntry{name: field(text, "NAME"), version: field(text, "VERSION"), file: field(text, "FILENAME"), text: text}
 			l.contents = contents[l.directory()+"files"]
 			packages = append(packages, l)
 		}
@@ -164,7 +164,7 @@ func eachMember(archive io.Reader, each func(*tar.Header, io.Reader) error) erro
 }
 
 // write writes the database as a plain archive, and the much larger files database packed.
-func (p pacman) write(dir string, packages []listed, date, _ time.Time, find func(string) string) error {
+func (p pacman) write(dir string, packages []indexEntry, date, _ time.Time, find func(string) string) error {
 	for i, l := range packages {
 		if l.contents != "" {
 			continue
@@ -191,7 +191,7 @@ func (p pacman) write(dir string, packages []listed, date, _ time.Time, find fun
 
 // archive returns a database. Its members have the date, because the same bytes are not
 // signed twice, and a repository may return to the packages that it had before.
-func archive(packages []listed, date time.Time, withFiles bool) ([]byte, error) {
+func archive(packages []indexEntry, date time.Time, withFiles bool) ([]byte, error) {
 	var database bytes.Buffer
 	members := tar.NewWriter(&database)
 	var err error

@@ -53,7 +53,7 @@ type Repository struct {
 	writer  writer
 	lock    *durable.Locked
 
-	packages   []listed
+	packages   []indexEntry
 	date       time.Time // of the current index; zero if there is none
 	until      time.Time // end of its validity, zero if it has none
 	changed    bool
@@ -64,8 +64,8 @@ type Repository struct {
 	kept       bool // the change is pending
 }
 
-// listed is a package as the index lists it.
-type listed struct {
+// indexEntry is a package as the index lists it.
+type indexEntry struct {
 	name, architecture string // pacman lists one package of a name, whatever its architecture
 	version            string
 
@@ -74,7 +74,7 @@ type listed struct {
 	contents string // the entry in pacman's files database; empty if it is not known yet
 }
 
-func compareListed(a, b listed) int {
+func compareEntries(a, b indexEntry) int {
 	return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.architecture, b.architecture))
 }
 
@@ -86,16 +86,16 @@ type writer interface {
 	// the ending, which begins with a dot.
 	fileName(d packaging.Description) (stem, ending string)
 	// list returns the entry for a file of the repository.
-	list(file string, size int64, sha256 attest.Digest, d packaging.Description, fields deb822.Paragraph) listed
+	list(file string, size int64, sha256 attest.Digest, d packaging.Description, fields deb822.Paragraph) indexEntry
 	// check reads an entry as the signer does.
-	check(p listed) error
+	check(p indexEntry) error
 	// index is the name of the file that is signed.
 	index() string
 	// read returns what the index in a directory lists, and its times.
-	read(dir string) (packages []listed, date, until time.Time, err error)
+	read(dir string) (packages []indexEntry, date, until time.Time, err error)
 	// write writes the index with packages, which are sorted, into a directory. find returns
 	// where the file of a package is now.
-	write(dir string, packages []listed, date, until time.Time, find func(file string) string) error
+	write(dir string, packages []indexEntry, date, until time.Time, find func(file string) string) error
 	// prepare stores what clients need outside the directory, before its index is published.
 	prepare(dir string) error
 	// links are what clients ask for, each with the file in the directory of the index.

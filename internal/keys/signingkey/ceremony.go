@@ -136,16 +136,16 @@ func (y Ceremony) use(k deviceKey, purpose string) crypto.Signer {
 }
 
 // Recording returns a key that calls record before each signature, and makes none if that fails.
-func Recording(k crypto.Signer, record func() error) crypto.Signer { return recording{k, record} }
+func Recording(k crypto.Signer, record func() error) crypto.Signer { return recordingSigner{k, record} }
 
-type recording struct {
+type recordingSigner struct {
 	crypto.Signer
 
 	record func() error
 }
 
 // Sign implements [crypto.Signer].
-func (r recording) Sign(random io.Reader, digest []byte, opts crypto.SignerOpts) ([]byte, error) {
+func (r recordingSigner) Sign(random io.Reader, digest []byte, opts crypto.SignerOpts) ([]byte, error) {
 	if err := r.record(); err != nil {
 		return nil, err
 	}

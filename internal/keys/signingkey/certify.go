@@ -11,8 +11,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 )
 
-// Certifying describes the first certificate of a key in the device.
-type Certifying struct {
+// CertifyOptions describes the first certificate of a key in the device.
+type CertifyOptions struct {
 	ID, UserID string
 	Lifetime   time.Duration // zero means that it never expires
 	// Out and Revocation are new files, for the certificate and its revocation certificate.
@@ -20,7 +20,7 @@ type Certifying struct {
 }
 
 // Certify has a key sign its certificate and a revocation certificate, and returns its fingerprint.
-func (y Ceremony) Certify(ctx context.Context, n Certifying) (string, error) {
+func (y Ceremony) Certify(ctx context.Context, n CertifyOptions) (string, error) {
 	if filepath.Clean(n.Out) == filepath.Clean(n.Revocation) {
 		return "", fmt.Errorf("%s cannot hold both the certificate and its revocation; name two files", n.Out)
 	}

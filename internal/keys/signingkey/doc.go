@@ -1,4 +1,5 @@
-// Package signingkey extends, merges, revokes and rotates the OpenPGP certificates of a signer.
+// Package signingkey creates, extends, merges, revokes and rotates the OpenPGP certificates of a
+// signer. It also handles [X509] certificates for Secure Boot, and reads an [Existing] key for import.
 //
 // A [Ceremony] does this for a person. It checks all input before the device signs, writes files,
 // and prints the next steps.

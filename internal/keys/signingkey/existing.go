@@ -123,7 +123,7 @@ func parseSecret[T any](path string, parse func([]byte) (T, error)) (T, error) {
 
 // choose returns the one key that can sign, or the one that is named.
 func choose(keys []openpgp.SecretKey, fingerprint string) (openpgp.SecretKey, error) {
-	wanted := plain(fingerprint)
+	wanted := normalizeFingerprint(fingerprint)
 	var fit []openpgp.SecretKey
 	var good, reasons []string
 	for _, k := range keys {
@@ -149,8 +149,8 @@ func choose(keys []openpgp.SecretKey, fingerprint string) (openpgp.SecretKey, er
 	}
 }
 
-// plain returns a fingerprint without the spaces with which gpg shows it, in upper case.
-func plain(fingerprint string) string {
+// normalizeFingerprint returns a fingerprint without the spaces with which gpg shows it, in upper case.
+func normalizeFingerprint(fingerprint string) string {
 	return strings.ToUpper(strings.ReplaceAll(fingerprint, " ", ""))
 }
 

@@ -13,14 +13,14 @@ func ExistingOnDevice(c *openpgp.Certificate) *Existing {
 	return &Existing{chosen: openpgp.SecretKey{Certificate: c}}
 }
 
-// ReadExistingCertificate is [Held] for what gpg --export wrote. fingerprint names the key that signs, and may
+// ReadExistingCertificate is [ExistingOnDevice] for what gpg --export wrote. fingerprint names the key that signs, and may
 // be empty unless several subkeys can. It refuses a certificate that is revoked or has expired.
 func ReadExistingCertificate(file, fingerprint string) (*Existing, error) {
 	data, err := userfile.ReadFile(file, openpgp.MaxPublishedFile)
 	if err != nil {
 		return nil, fmt.Errorf("reading certificate: %w", err)
 	}
-	wanted := plain(fingerprint)
+	wanted := normalizeFingerprint(fingerprint)
 	if wanted == "" {
 		if subkeys := signingSubkeys(data); len(subkeys) > 1 {
 			return nil, fmt.Errorf("%s: %w", file, errSeveral(subkeys))

@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// Merging names the files of a merge.
-type Merging struct {
+// MergeOptions names the files of a merge.
+type MergeOptions struct {
 	Certificate string
 	// Additions are other versions of the certificate, or revocation certificates. Without any,
 	// the certificate is only checked.
@@ -22,7 +22,7 @@ type Merging struct {
 
 // Merge adds extensions, certifications and revocations that were made elsewhere to a certificate,
 // and says which administrators have attested it. It does not need the device.
-func (y Ceremony) Merge(m Merging) error {
+func (y Ceremony) Merge(m MergeOptions) error {
 	c, err := Read(m.Certificate)
 	if err != nil {
 		return err

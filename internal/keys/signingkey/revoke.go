@@ -9,8 +9,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// Revoking says how a certificate is revoked.
-type Revoking struct {
+// RevokeOptions says how a certificate is revoked.
+type RevokeOptions struct {
 	Certificate string
 	// Stored is a file with a revocation. If it is empty, the device makes one with Reason.
 	Stored string
@@ -20,7 +20,7 @@ type Revoking struct {
 
 // Revoke writes a certificate with its revocation to a private file, and lists what the key signed.
 // The revocation has no effect until that file is given to the signer and to users.
-func (y Ceremony) Revoke(ctx context.Context, r Revoking) error {
+func (y Ceremony) Revoke(ctx context.Context, r RevokeOptions) error {
 	c, err := y.current(r.Certificate)
 	if err != nil {
 		return err
@@ -82,7 +82,7 @@ func (y Ceremony) reportOthers(c Certificate, additions ...[]byte) {
 }
 
 // revocation reads the stored one, or has the device make one.
-func (y Ceremony) revocation(ctx context.Context, c Certificate, r Revoking) ([]byte, error) {
+func (y Ceremony) revocation(ctx context.Context, c Certificate, r RevokeOptions) ([]byte, error) {
 	if r.Stored != "" {
 		return readAddition(r.Stored)
 	}

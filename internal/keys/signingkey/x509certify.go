@@ -59,15 +59,15 @@ func SelfSign(signer crypto.Signer, subject string, now time.Time) (X509, error)
 	return X509{Certificate: c}, err
 }
 
-// CertifyingX509 describes a certificate for Secure Boot, of a key in the device.
-type CertifyingX509 struct {
+// CertifyX509Options describes a certificate for Secure Boot, of a key in the device.
+type CertifyX509Options struct {
 	ID, Subject string
 	Out         string // a new file
 	Request     bool   // write a request to a certificate authority instead
 }
 
 // CertifyX509 has a key sign its certificate, whose fingerprint it prints, or a request for one.
-func (y Ceremony) CertifyX509(ctx context.Context, n CertifyingX509) error {
+func (y Ceremony) CertifyX509(ctx context.Context, n CertifyX509Options) error {
 	if err := cmp.Or(CheckSubject(n.Subject), checkNew(n.Out)); err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func (y Ceremony) CertifyX509(ctx context.Context, n CertifyingX509) error {
 	return err
 }
 
-func (y Ceremony) requestX509(k deviceKey, n CertifyingX509) error {
+func (y Ceremony) requestX509(k deviceKey, n CertifyX509Options) error {
 	template := &x509.CertificateRequest{Subject: pkix.Name{CommonName: n.Subject}, SignatureAlgorithm: x509.SHA256WithRSA}
 	der, err := x509.CreateCertificateRequest(rand.Reader, template, y.use(k, "certificate request"))
 	if err != nil {

@@ -7,12 +7,12 @@ import (
 )
 
 const (
-	// fresh is how long a result is used again, so that many questions cause little work.
-	fresh = 500 * time.Millisecond
-	// answerTime is how long a question waits for a new result. Probes give up after two seconds.
-	answerTime = 1500 * time.Millisecond
-	// checkTime bounds the checks themselves.
-	checkTime = 10 * time.Second
+	// cacheTTL is how long a result is used again, so that many questions cause little work.
+	cacheTTL = 500 * time.Millisecond
+	// answerTimeout is how long a question waits for a new result. Probes give up after two seconds.
+	answerTimeout = 1500 * time.Millisecond
+	// checkTimeout bounds the checks themselves.
+	checkTimeout = 10 * time.Second
 )
 
 // Checking is what [Recent] reports before it has a result.
@@ -39,7 +39,7 @@ func NewRecent(check func(context.Context) []Finding) *Recent {
 // and they go on for the next question. The caller must not change the result.
 func (r *Recent) Findings(ctx context.Context) []Finding {
 	if done := r.start(ctx); done != nil {
-		ctx, cancel := context.WithTimeout(ctx, answerTime)
+		ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 		defer cancel()
 		select {
 		case <-done:
@@ -55,12 +55,12 @@ func (r *Recent) Findings(ctx context.Context) []Finding {
 func (r *Recent) start(ctx context.Context) <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.running != nil || time.Since(r.made) < fresh {
+	if r.running != nil || time.Since(r.made) < cacheTTL {
 		return r.running
 	}
 	r.running = make(chan struct{})
 	go func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), checkTime)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), checkTimeout)
 		defer cancel()
 		findings := r.check(ctx)
 		r.mu.Lock()

@@ -59,7 +59,7 @@ func (h *checks) handler(registry *prometheus.Registry) http.Handler {
 		mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{EnableOpenMetrics: true}))
 	}
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, r *http.Request) {
-		reply(w, r, examine(r.Context(), h.live), nil)
+		reply(w, r, runChecks(r.Context(), h.live), nil)
 	})
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
 		results, findings := h.readiness(r.Context())
@@ -77,8 +77,8 @@ type result struct {
 	err  error
 }
 
-// examine runs checks side by side, so that all end within the time of one.
-func examine(ctx context.Context, checks []Check) []result {
+// runChecks runs checks side by side, so that all end within the time of one.
+func runChecks(ctx context.Context, checks []Check) []result {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	results := make([]result, len(checks))
@@ -93,7 +93,7 @@ func examine(ctx context.Context, checks []Check) []result {
 // readiness runs the readiness checks and collects the findings, side by side.
 func (h *checks) readiness(ctx context.Context) (results []result, findings []health.Finding) {
 	var all sync.WaitGroup
-	all.Go(func() { results = examine(ctx, h.ready) })
+	all.Go(func() { results = runChecks(ctx, h.ready) })
 	if h.findings != nil {
 		findings = h.findings(ctx)
 	}

@@ -53,9 +53,9 @@ func (p Public) Serve(ctx context.Context, log *slog.Logger, ready func()) error
 	return nil
 }
 
-// ServeHTTP answers requests until ctx ends. Then it waits at most patience for requests
+// ServeHTTP answers requests until ctx ends. Then it waits at most timeout for requests
 // that have begun, and returns nil if all were answered. It always closes the listener.
-func ServeHTTP(ctx context.Context, server *http.Server, listener net.Listener, patience time.Duration) error {
+func ServeHTTP(ctx context.Context, server *http.Server, listener net.Listener, timeout time.Duration) error {
 	ended := make(chan error, 1)
 	go func() { ended <- server.Serve(listener) }()
 	select {
@@ -64,7 +64,7 @@ func ServeHTTP(ctx context.Context, server *http.Server, listener net.Listener, 
 	case <-ctx.Done():
 	}
 	// A context of its own: that of the process has ended.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
 	err := server.Shutdown(ctx)
 	if err != nil {

@@ -54,9 +54,9 @@ func Run(ctx context.Context, o Options, work func(ctx context.Context, ready fu
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var attendants sync.WaitGroup
-	attendants.Go(func() { feed(ctx, o, h) })
-	attendants.Go(func() {
+	var background sync.WaitGroup
+	background.Go(func() { pingWatchdog(ctx, o, h) })
+	background.Go(func() {
 		<-ctx.Done()
 		h.enter(stopping)
 		notify(o.Logger, daemon.SdNotifyStopping)
@@ -68,7 +68,7 @@ func Run(ctx context.Context, o Options, work func(ctx context.Context, ready fu
 		}
 	})
 	cancel()
-	attendants.Wait()
+	background.Wait()
 	return errors.Join(err, stopHTTP())
 }
 
@@ -104,9 +104,9 @@ func serve(ctx context.Context, o Options, h *checks) (stop func() error, err er
 	}, nil
 }
 
-// feed keeps systemd's watchdog quiet while the process is alive. Once it is
+// pingWatchdog keeps systemd's watchdog quiet while the process is alive. Once it is
 // stopping, systemd counts TimeoutStopSec instead.
-func feed(ctx context.Context, o Options, h *checks) {
+func pingWatchdog(ctx context.Context, o Options, h *checks) {
 	interval, err := daemon.SdWatchdogEnabled(false)
 	if err != nil {
 		o.Logger.WarnContext(ctx, "invalid systemd watchdog interval", slog.Any("error", err))
@@ -118,7 +118,7 @@ func feed(ctx context.Context, o Options, h *checks) {
 	defer ticker.Stop()
 	for {
 		alive := true
-		for _, r := range examine(ctx, h.live) {
+		for _, r := range runChecks(ctx, h.live) {
 			if ctx.Err() != nil {
 				return // stopping, which also fails checks
 			}

@@ -27,11 +27,11 @@ type Checkup struct {
 	out    io.Writer
 	asJSON bool
 	failed int
-	found  []checked
+	found  []checkResult
 }
 
-// checked is one thing that was checked, for programs.
-type checked struct {
+// checkResult is one thing that was checked, for programs.
+type checkResult struct {
 	What  string `json:"what"`
 	OK    bool   `json:"ok"`
 	Found string `json:"found,omitzero"`
@@ -40,7 +40,7 @@ type checked struct {
 
 // Report prints what was found, or what is wrong. It returns whether all is well.
 func (c *Checkup) Report(what, found string, err error) bool {
-	one := checked{What: what, OK: err == nil, Found: found}
+	one := checkResult{What: what, OK: err == nil, Found: found}
 	if err != nil {
 		c.failed++
 		one.Found = ""
@@ -107,9 +107,9 @@ func (c *Checkup) Bus(ctx context.Context, role bus.Role, name string, s setting
 func (c *Checkup) end() error {
 	if c.asJSON {
 		data, err := json.Marshal(struct {
-			Schema string    `json:"schema"`
-			OK     bool      `json:"ok"`
-			Checks []checked `json:"checks"`
+			Schema string        `json:"schema"`
+			OK     bool          `json:"ok"`
+			Checks []checkResult `json:"checks"`
 		}{"reprosign/check/v1", c.failed == 0, c.found}, jsontext.WithIndent("  "))
 		if err != nil {
 			return fmt.Errorf("writing the result: %w", err)

@@ -47,7 +47,7 @@ func Main(cmd *cobra.Command) int {
 	Prepare(cmd, os.Args[1:])
 	context.AfterFunc(ctx, stop)
 	begun := false
-	whenBegun(cmd, func() { begun = true })
+	beforeRun(cmd, func() { begun = true })
 	err := cmd.ExecuteContext(ctx)
 	if err == nil {
 		return 0
@@ -83,9 +83,9 @@ func escaped(text string) string {
 	return out.String()
 }
 
-// whenBegun has each command call begin before it runs. Errors before that are about
+// beforeRun has each command call begin before it runs. Errors before that are about
 // arguments and flags.
-func whenBegun(cmd *cobra.Command, begin func()) {
+func beforeRun(cmd *cobra.Command, begin func()) {
 	if run := cmd.RunE; run != nil {
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
 			begin()
@@ -93,7 +93,7 @@ func whenBegun(cmd *cobra.Command, begin func()) {
 		}
 	}
 	for _, c := range cmd.Commands() {
-		whenBegun(c, begin)
+		beforeRun(c, begin)
 	}
 }
 

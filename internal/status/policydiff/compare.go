@@ -1,4 +1,5 @@
-// Package policydiff says how two policies differ, for the admins who sign the later one.
+// Package policydiff says how two policies differ, for the admins who sign the later one. It
+// also has an operator's [JoinRequest], whose checksum they see among the differences.
 //
 // The members of a policy are found by reflection, so none can be left out. A change counts
 // as loosening unless a rule in this package says that it is not.

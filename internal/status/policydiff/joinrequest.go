@@ -10,7 +10,7 @@ import (
 )
 
 // JoinRequest is what an operator sends to the admins to be added to the policy. It holds public
-// keys only. [Request.Checksum] shows whether it was changed on the way.
+// keys only. [JoinRequest.Checksum] shows whether it was changed on the way.
 type JoinRequest struct {
 	// Admin is the operator's key for signing policies, if there is one.
 	Admin         *attest.VerifierKey `json:"admin,omitzero"`
@@ -28,7 +28,7 @@ func (r JoinRequest) Witness() bool { return r.Key.Algorithm().Cosigns() }
 
 const (
 	requestSchema = "reprosign/join/v1"
-	// MaxRequest is the largest size of a request, in bytes.
+	// MaxJoinRequest is the largest size of a request, in bytes.
 	MaxJoinRequest = 16 << 10
 )
 
@@ -65,7 +65,7 @@ func (r JoinRequest) Checksum() (string, error) {
 	return checksum(data), nil
 }
 
-// KeyChecksum is like [Request.Checksum], for one public key as it stands in a policy.
+// KeyChecksum is like [JoinRequest.Checksum], for one public key as it stands in a policy.
 func KeyChecksum(key string) string { return checksum([]byte(key)) }
 
 func checksum(data []byte) string {

@@ -1,5 +1,5 @@
 // Package standing decides what became of a package: which of its versions is the newest, which
-// of that version's releases count, and their result. Every share, chart and badge of the
+// of that version's releases count, and their result. Every rate, chart and badge of the
 // dashboard shows this result (docs/reference/http.md). It has no part in any decision.
 package standing
 

@@ -22,8 +22,8 @@ type History struct{ *translog.Follower }
 func (h History) Stopped(suite, name string) (err error) {
 	releases, signed := h.Deciding(suite, name)
 	for _, r := range releases {
-		if err = impossible(h.InForce(), r); err == nil && !signed {
-			err = cmp.Or(doubt(h.InForce(), r), reserved(h.InForce(), r, name), Tag(h.Follower, r.Decision.Release, nil))
+		if err = checkSurelyStolen(h.InForce(), r); err == nil && !signed {
+			err = cmp.Or(checkMaybeStolen(h.InForce(), r), checkReserved(h.InForce(), r, name), Tag(h.Follower, r.Decision.Release, nil))
 		}
 		if err == nil {
 			return nil
@@ -32,8 +32,8 @@ func (h History) Stopped(suite, name string) (err error) {
 	return err
 }
 
-// doubt returns an error if any key was declared stolen after a release's decision, for the time of it.
-func doubt(newest *policy.Version, r translog.Release) error {
+// checkMaybeStolen returns an error if any key was declared stolen after a release's decision, for the time of it.
+func checkMaybeStolen(newest *policy.Version, r translog.Release) error {
 	for _, s := range newest.Stolen {
 		if _, known := r.Policy.StolenAt(s.Key, math.MaxInt64); !known && s.Since <= r.Decision.Index {
 			return fmt.Errorf("its decision at log entry %d is not signed, and may rest on the stolen key of %s", r.Decision.Index, s.Key.Name())
@@ -42,8 +42,8 @@ func doubt(newest *policy.Version, r translog.Release) error {
 	return nil
 }
 
-// impossible returns an error if a release could not have been decided without a stolen key, whoever took part.
-func impossible(newest *policy.Version, r translog.Release) error {
+// checkSurelyStolen returns an error if a release could not have been decided without a stolen key, whoever took part.
+func checkSurelyStolen(newest *policy.Version, r translog.Release) error {
 	suite, err := r.Policy.Suite(r.Suite)
 	if err != nil || newest.Stolen == nil || newest.Digest == r.Policy.Digest {
 		return err

@@ -11,8 +11,8 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// reserved refuses a file name that a tag rule has reserved for other keys since a release was opened.
-func reserved(newest *policy.Version, r translog.Release, file string) error {
+// checkReserved refuses a file name that a tag rule has reserved for other keys since a release was opened.
+func checkReserved(newest *policy.Version, r translog.Release, file string) error {
 	if newest.Digest == r.Policy.Digest || attest.IsDerived(file) {
 		return nil
 	}
@@ -41,17 +41,17 @@ func Tag(log *translog.Follower, id attest.Digest, revoked func(certificate stri
 	}
 	now, err := newest.Suite(r.Suite)
 	if err == nil {
-		err = sameRule(r.Source, then, now)
+		err = checkSameRule(r.Source, then, now)
 	}
 	if err != nil {
 		return fmt.Errorf("policy %d: %w", newest.Serial, err)
 	}
-	return approvedTag(log, r, then.TagKeys(r.Source), revoked)
+	return checkApprovedTag(log, r, then.TagKeys(r.Source), revoked)
 }
 
-// sameRule refuses a source whose tag the agents may have accepted for a reason that has ended. Their
+// checkSameRule refuses a source whose tag the agents may have accepted for a reason that has ended. Their
 // votes do not say which key signed it, so all keys must still count.
-func sameRule(source string, then, now *policy.Suite) error {
+func checkSameRule(source string, then, now *policy.Suite) error {
 	before := then.TagKeys(source)
 	after := now.TagKeys(source)
 	if len(before) == 0 && (len(after) > 0 || now.SignedTagsOnly) {
@@ -93,10 +93,10 @@ func renews(key, earlier policy.TagKey) bool {
 	return cmp.Or(err, errThen) == nil && now.Includes(then)
 }
 
-// approvedTag refuses a release of a tag that was approved, unless one of these approvals stands. A tag
+// checkApprovedTag refuses a release of a tag that was approved, unless one of these approvals stands. A tag
 // is known by name and commit, because a publisher can submit it as any source. Approvals in other
 // suites count only if their certificate is one of the tag keys.
-func approvedTag(log *translog.Follower, r translog.Release, keys []policy.TagKey, revoked func(string) bool) error {
+func checkApprovedTag(log *translog.Follower, r translog.Release, keys []policy.TagKey, revoked func(string) bool) error {
 	var stopped error
 	for _, s := range log.DecisionsOnCommit(r.Tag, r.Commit) {
 		certificate := s.Decision.Certificate
