@@ -57,14 +57,14 @@ func (d *demo) attack(ctx context.Context) error {
 	return nil
 }
 
-// loot is what an attacker takes from the rebuilders of a release.
-type loot struct {
+// stolenVotes is what an attacker takes from the rebuilders of a release.
+type stolenVotes struct {
 	task  bus.Task
 	votes map[string]bus.Vote // by rebuilder
 }
 
-func (d *demo) steal(r *release) (loot, error) {
-	l := loot{votes: map[string]bus.Vote{}}
+func (d *demo) steal(r *release) (stolenVotes, error) {
+	l := stolenVotes{votes: map[string]bus.Vote{}}
 	for _, name := range rebuilderNames {
 		vote, err := d.voteOf(name, r)
 		if err != nil {
@@ -85,13 +85,13 @@ func (d *demo) steal(r *release) (loot, error) {
 // changed writes a copy of a signed file with one byte changed, under its own name.
 func (d *demo) changed() (file, signature string, err error) {
 	r := d.signed
-	data, err := os.ReadFile(d.place.result(artifactsDir, r.artifact))
+	data, err := os.ReadFile(d.workspace.result(artifactsDir, r.artifact))
 	if err != nil {
 		return "", "", fmt.Errorf("reading the signed file: %w", err)
 	}
 	data[len(data)/2] ^= 1
-	file = d.place.result(changedDir, r.artifact)
-	return file, d.place.result(signaturesDir, r.artifact+".sig"), writePublic(file, data)
+	file = d.workspace.result(changedDir, r.artifact)
+	return file, d.workspace.result(signaturesDir, r.artifact+".sig"), writePublic(file, data)
 }
 
 func (d *demo) changedForGPG(ctx context.Context) (string, error) {

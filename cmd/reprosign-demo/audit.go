@@ -13,17 +13,17 @@ import (
 // auditTimeout bounds the wait until the last statement is in the log.
 const auditTimeout = 30 * time.Second
 
-// count compares how many signatures the HSM says it made with what the log explains.
-func (d *demo) count(ctx context.Context) error {
+// auditSignatures compares how many signatures the HSM says it made with what the log explains.
+func (d *demo) auditSignatures(ctx context.Context) error {
 	d.screen.section("Count of signatures")
 	d.screen.live("reading the log")
 	d.screen.explain("The HSM counts its signatures. Each of them must be in the public log, except for those on the certificates\nof the HSM's own keys, one for each key.")
-	a := accounts{Ceremony: d.hsm.ceremony}
+	a := signatureCounts{Ceremony: d.hsm.ceremony}
 	var err error
 	if a.HSM, err = d.hsmCount(ctx); err != nil {
 		return err
 	}
-	if a.Log, err = d.explained(ctx, a.HSM-a.Ceremony); err != nil {
+	if a.Log, err = d.loggedSignatures(ctx, a.HSM-a.Ceremony); err != nil {
 		return fmt.Errorf("checking the log: %w", err)
 	}
 	d.summary.Signatures = a
@@ -55,12 +55,12 @@ func (d *demo) hsmCount(ctx context.Context) (uint64, error) {
 	return sum, nil
 }
 
-// explained verifies the public log until it explains as many signatures as are wanted:
+// loggedSignatures verifies the public log until it explains as many signatures as are wanted:
 // a statement about signatures is logged a moment after they were stored.
-func (d *demo) explained(ctx context.Context, want uint64) (uint64, error) {
-	pauses := retry.Pauses{First: watchPause, Longest: time.Second}
+func (d *demo) loggedSignatures(ctx context.Context, want uint64) (uint64, error) {
+	pauses := retry.Pauses{First: pollInterval, Longest: time.Second}
 	for end := time.Now().Add(auditTimeout); ; {
-		out, err := d.reprosign(ctx, "log", "verify", d.in.PagesURL(), "--trust", d.policyPath(), "-o", "json")
+		out, err := d.reprosign(ctx, "log", "verify", d.installation.PagesURL(), "--trust", d.policyPath(), "-o", "json")
 		if err != nil {
 			return 0, err
 		}

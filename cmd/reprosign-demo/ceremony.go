@@ -39,26 +39,26 @@ func (d *demo) startHSM(ctx context.Context) error {
 	line, err := bufio.NewReader(r).ReadString('\n')
 	if err != nil {
 		<-p.Exited()
-		return p.died()
+		return p.exitError()
 	}
 	words := strings.Fields(line)
 	if len(words) != 3 || words[0] != "listening" {
 		return fmt.Errorf("%s printed %q instead of its address", hsmName, strings.TrimSpace(line))
 	}
-	d.in.HSM = words[1]
-	d.in.HSMTrust = words[2]
+	d.installation.HSM = words[1]
+	d.installation.HSMTrust = words[2]
 	return ctx.Err()
 }
 
 // holdCeremony makes the device operational, has it generate its keys and
 // certify them, and leaves the signer an operator that can use just these keys.
 func (d *demo) holdCeremony(ctx context.Context) error {
-	trust, err := nethsm.ParseTrust(d.in.HSMTrust)
+	trust, err := nethsm.ParseTrust(d.installation.HSMTrust)
 	if err != nil {
 		return err
 	}
-	passphrase := nethsm.PassphraseFile(d.in.HSMOperator())
-	if err := config.WriteSecretFile(d.in.HSMOperator(), []byte(rand.Text())); err != nil {
+	passphrase := nethsm.PassphraseFile(d.installation.HSMOperator())
+	if err := config.WriteSecretFile(d.installation.HSMOperator(), []byte(rand.Text())); err != nil {
 		return err
 	}
 	random := func() ceremony.Passphrase {
@@ -66,7 +66,7 @@ func (d *demo) holdCeremony(ctx context.Context) error {
 		return func() (string, error) { return text, nil }
 	}
 	device := ceremony.Device{
-		URL: d.in.HSM, Trust: trust, Namespace: d.in.HSMNamespace(),
+		URL: d.installation.HSM, Trust: trust, Namespace: d.installation.HSMNamespace(),
 		Unlock: random(), Administrator: random(), NamespaceAdmin: random(), Operator: passphrase,
 	}
 	held, err := ceremony.Hold(ctx, device)
@@ -74,7 +74,7 @@ func (d *demo) holdCeremony(ctx context.Context) error {
 		return fmt.Errorf("setting up the HSM: %w", err)
 	}
 	defer held.Close()
-	d.hsm.operator, err = nethsm.Open(nethsm.Config{URL: d.in.HSM, Trust: trust, User: d.in.HSMUser(), Passphrase: passphrase})
+	d.hsm.operator, err = nethsm.Open(nethsm.Config{URL: d.installation.HSM, Trust: trust, User: d.installation.HSMUser(), Passphrase: passphrase})
 	if err != nil {
 		return err
 	}
@@ -105,7 +105,7 @@ func (d *demo) hsmKeys() []string {
 	return ids
 }
 
-func (d *demo) certificatePath(id string) string { return d.in.Public(id + ".asc") }
+func (d *demo) certificatePath(id string) string { return d.installation.Public(id + ".asc") }
 
 // publishCertificates writes all certificates into one key ring.
 func (d *demo) publishCertificates() error {
@@ -113,7 +113,7 @@ func (d *demo) publishCertificates() error {
 	for _, id := range d.hsmKeys() {
 		ring = append(ring, d.certificates[id].Binary()...)
 	}
-	if err := writePublic(d.place.result(certificateFile), ring); err != nil {
+	if err := writePublic(d.workspace.result(certificateFile), ring); err != nil {
 		return fmt.Errorf("publishing the certificates: %w", err)
 	}
 	d.screen.event("HSM", "generated %d OpenPGP keys, which never leave it, and signed a certificate for each", d.hsm.ceremony)

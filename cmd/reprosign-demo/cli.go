@@ -33,18 +33,18 @@ func (d *demo) try(ctx context.Context, args ...string) (stdout, stderr string, 
 			env = append(env, variable)
 		}
 	}
-	stdout, stderr, err = process.Tool{Program: filepath.Join(d.supervisor.bin, cliName), Args: args, Dir: d.place.work, Env: env}.Output(ctx)
+	stdout, stderr, err = process.Tool{Program: filepath.Join(d.supervisor.bin, cliName), Args: args, Dir: d.workspace.work, Env: env}.Output(ctx)
 	return strings.TrimSuffix(stdout, "\n"), stderr, err
 }
 
 // adminsSign has each admin sign the policy in turn, on his own machine as it were.
 func (d *demo) adminsSign(ctx context.Context, draft string) error {
 	for i, name := range adminNames {
-		signed := d.place.party(name, "policy.json")
+		signed := d.workspace.party(name, "policy.json")
 		if i == len(adminNames)-1 {
 			signed = d.policyPath()
 		}
-		if _, err := d.reprosign(ctx, "policy", "sign", draft, "--key", d.place.party(name, keyFile), "--out", signed); err != nil {
+		if _, err := d.reprosign(ctx, "policy", "sign", draft, "--key", d.workspace.party(name, keyFile), "--out", signed); err != nil {
 			return err
 		}
 		draft = signed

@@ -16,17 +16,17 @@ import (
 // collect gathers what a verifier needs, verifies it, and notes it.
 func (d *demo) collect(ctx context.Context, r *release, status *bus.ReleaseStatus, entry *releaseSummary) error {
 	d.screen.live("fetching and verifying the signed files")
-	dist := d.place.result(distDir)
+	dist := d.workspace.result(distDir)
 	_, err := d.reprosign(ctx, append(d.publisherArgs("fetch"), r.id.String(), "--trust", d.policyPath(), "--timeout", "5m", "--out", dist)...)
 	if err != nil {
 		return err
 	}
 	entry.Evidence = filepath.Join(evidenceDir, r.label()+".evidence.json")
-	r.evidence = d.place.result(entry.Evidence)
+	r.evidence = d.workspace.result(entry.Evidence)
 	if err := copyFile(filepath.Join(dist, r.id.String()+".evidence.json"), r.evidence); err != nil {
 		return err
 	}
-	parts := d.place.party(publisherName, r.label())
+	parts := d.workspace.party(publisherName, r.label())
 	if _, err := d.reprosign(ctx, "evidence", "extract", r.evidence, "--dir", parts, "--trust", d.policyPath()); err != nil {
 		return err
 	}
@@ -38,7 +38,7 @@ func (d *demo) collect(ctx context.Context, r *release, status *bus.ReleaseStatu
 			cmp.Or(r.claim, filepath.Join(dist, a.Name)): kept.File,
 			filepath.Join(parts, a.Name+".sig"):          kept.Signature,
 		} {
-			if err := copyFile(from, d.place.result(to)); err != nil {
+			if err := copyFile(from, d.workspace.result(to)); err != nil {
 				return fmt.Errorf("saving %s: %w", to, err)
 			}
 		}
@@ -53,7 +53,7 @@ func (d *demo) collect(ctx context.Context, r *release, status *bus.ReleaseStatu
 
 // verify checks a signed file with stock gpg and with reprosign verify.
 func (d *demo) verify(ctx context.Context, r *release, a artifactSummary) {
-	file, signature := d.place.result(a.File), d.place.result(a.Signature)
+	file, signature := d.workspace.result(a.File), d.workspace.result(a.Signature)
 	err := d.gpg(ctx, signature, file)
 	d.expect(err == nil, "gpg --verify of %s: %v", a.File, err)
 	_, stderr, verr := d.try(ctx, "verify", file, r.evidence, "--trust", d.policyPath())
@@ -73,7 +73,7 @@ var errBadSignature = errors.New("BAD signature")
 // gpg verifies a detached signature with nothing but the published certificates.
 // It reads the status lines: the exit status alone would let revoked keys pass.
 func (d *demo) gpg(ctx context.Context, signature, file string) error {
-	home := d.place.result(gnupgDir)
+	home := d.workspace.result(gnupgDir)
 	if !osfile.Exists(home) {
 		if err := os.Mkdir(home, privateDir); err != nil {
 			return err
@@ -82,11 +82,11 @@ func (d *demo) gpg(ctx context.Context, signature, file string) error {
 		if err := writePublic(filepath.Join(home, "gpg.conf"), []byte("disable-dirmngr\nno-autostart\n")); err != nil {
 			return err
 		}
-		if _, err := output(ctx, "/", "gpg", "--homedir", home, "--batch", "--quiet", "--import", d.place.result(certificateFile)); err != nil {
+		if _, err := output(ctx, "/", "gpg", "--homedir", home, "--batch", "--quiet", "--import", d.workspace.result(certificateFile)); err != nil {
 			return err
 		}
 	}
-	status := d.place.party("gpg-status")
+	status := d.workspace.party("gpg-status")
 	_, err := output(ctx, "/", "gpg", "--homedir", home, "--batch", "--yes", "--status-file", status, "--verify", signature, file)
 	said, readErr := os.ReadFile(status)
 	switch {

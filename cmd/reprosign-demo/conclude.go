@@ -13,13 +13,13 @@ import (
 
 // conclude writes the summary, and says what a person can do by hand.
 func (d *demo) conclude(context.Context) error {
-	d.screen.still()
+	d.screen.clearLive()
 	d.summary.complete = true
 	data, err := d.summary.encode()
 	if err != nil {
 		return err
 	}
-	if err := writePublic(d.place.result(summaryFile), data); err != nil {
+	if err := writePublic(d.workspace.result(summaryFile), data); err != nil {
 		return fmt.Errorf("writing the summary: %w", err)
 	}
 	d.screen.section("Summary")
@@ -65,7 +65,7 @@ func (d *demo) hints() {
 	evidence := filepath.Join(evidenceDir, filepath.Base(r.evidence))
 	trust := filepath.Join(trustDir, policyFile)
 	d.screen.section(hintsTitle)
-	d.hint("go to the results", "cd", d.place.results)
+	d.hint("go to the results", "cd", d.workspace.results)
 	d.hint("check the signature with plain gpg, which also warns that you have not certified the demo's key",
 		"gpg", "--homedir", gnupgDir, "--verify", filepath.Join(signaturesDir, r.artifact+".sig"), file)
 	d.hint("check the votes, the log and the witnesses too, offline", reprosign, "verify", file, evidence, "--trust", trust)
@@ -82,7 +82,7 @@ func (d *demo) hint(comment string, command ...string) {
 
 // stayOpen keeps the dashboard up until somebody interrupts the demo.
 func (d *demo) stayOpen(ctx context.Context) {
-	d.screen.section("The dashboard stays open at " + d.in.PagesURL())
+	d.screen.section("The dashboard stays open at " + d.installation.PagesURL())
 	d.screen.line("  Ctrl-C stops all processes, and deletes the keys and the database. The five commands also work after that.")
 	<-ctx.Done()
 }

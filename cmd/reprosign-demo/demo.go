@@ -20,19 +20,19 @@ import (
 // demo is one run.
 type demo struct {
 	screen     *screen
-	place      *place
+	workspace  *workspace
 	supervisor *supervisor
 
 	all          bool // --all
 	architecture string
 	goCommand    string
-	shared       string // sources and programs that all agents may read
+	shared       string // sources and programs that all rebuilders may read
 	releases     []*release
 	signed       *release         // the first that was signed, which the attacks use
 	archives     []policy.Archive // Debian's
 	mirrorErr    error            // why downloading from them failed
 
-	in           setup.Installation // of coordinator, signer and dashboard
+	installation setup.Installation // of coordinator, signer and dashboard
 	hsm          hsm
 	certificates map[string]*openpgp.Certificate // by suite
 	keys         keyMaker
@@ -50,8 +50,8 @@ var errNotVerified = errors.New("some checks failed; see above")
 // run is the whole demo. Its results are in dir; it returns when it is done,
 // or if it is to stay open, when ctx ends.
 func run(ctx context.Context, s *screen, dir string, o options) error {
-	defer s.keepTalking(ctx)()
-	p, err := makePlace(dir, o.cache)
+	defer s.startRefresh(ctx)()
+	p, err := newWorkspace(dir, o.cache)
 	if err != nil {
 		return err
 	}
@@ -62,12 +62,12 @@ func run(ctx context.Context, s *screen, dir string, o options) error {
 	interrupted := ctx
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	d := &demo{screen: s, place: p, all: o.all, supervisor: &supervisor{bin: filepath.Dir(self), logs: p.result(logsDir), fail: fail}}
+	d := &demo{screen: s, workspace: p, all: o.all, supervisor: &supervisor{bin: filepath.Dir(self), logs: p.result(logsDir), fail: fail}}
 
 	if err := d.plan(ctx); err != nil {
 		return errors.Join(err, p.remove(ctx))
 	}
-	err = d.play(ctx)
+	err = d.runSteps(ctx)
 	if err == nil && !o.once {
 		d.stayOpen(ctx)
 	}
@@ -75,7 +75,7 @@ func run(ctx context.Context, s *screen, dir string, o options) error {
 	switch cause := context.Cause(ctx); {
 	case interrupted.Err() != nil:
 		if !o.once && d.summary.complete {
-			return d.judge()
+			return d.result()
 		}
 		return errors.New("interrupted; nothing is left running")
 	case cause != nil: // a process died, which explains every other error
@@ -83,18 +83,18 @@ func run(ctx context.Context, s *screen, dir string, o options) error {
 	case err != nil:
 		return fmt.Errorf("%w\nThe logs of all processes are in %s", err, p.result(logsDir))
 	}
-	return d.judge()
+	return d.result()
 }
 
-// play is the story, from an empty machine to the summary.
-func (d *demo) play(ctx context.Context) error {
-	if err := d.place.makeResults(); err != nil {
+// runSteps runs the demo, from an empty machine to the summary.
+func (d *demo) runSteps(ctx context.Context) error {
+	if err := d.workspace.makeResults(); err != nil {
 		return err
 	}
-	for _, act := range []func(context.Context) error{
-		d.setUp, d.releaseAll, d.publish, d.attack, d.count, d.conclude,
+	for _, step := range []func(context.Context) error{
+		d.setUp, d.releaseAll, d.publish, d.attack, d.auditSignatures, d.conclude,
 	} {
-		if err := act(ctx); err != nil {
+		if err := step(ctx); err != nil {
 			return err
 		}
 	}
@@ -132,8 +132,8 @@ func (d *demo) startRest(ctx context.Context) error {
 
 // connect connects as the publisher, to watch.
 func (d *demo) connect(ctx context.Context) error {
-	s := settings.CLI{Name: publisherName, Key: d.place.party(publisherName, keyFile), Trust: d.policyPath()}
-	s.NATS.URL = d.in.BusURL()
+	s := settings.CLI{Name: publisherName, Key: d.workspace.party(publisherName, keyFile), Trust: d.policyPath()}
+	s.NATS.URL = d.installation.BusURL()
 	s.NATS.Seed = d.keys.seeds[publisherName]
 	if err := d.configure(publisherName, s); err != nil {
 		return err
@@ -146,7 +146,7 @@ func (d *demo) connect(ctx context.Context) error {
 // dial connects to the bus with a party's own credentials.
 func (d *demo) dial(ctx context.Context, role bus.Role, name string) (*bus.Conn, error) {
 	return bus.Connect(ctx, bus.Config{
-		URL: d.in.BusURL(), SeedFile: d.keys.seeds[name], Identity: bus.Identity{Role: role, Name: name},
+		URL: d.installation.BusURL(), SeedFile: d.keys.seeds[name], Identity: bus.Identity{Role: role, Name: name},
 		Logger: slog.New(slog.DiscardHandler),
 	})
 }
@@ -158,8 +158,8 @@ func (d *demo) close(ctx context.Context) {
 		d.publisher.Close()
 	}
 	d.supervisor.stopAll()
-	d.screen.still()
-	if err := d.place.remove(ctx); err != nil {
-		d.screen.notable("demo", "could not remove %s: %v", d.place.work, err)
+	d.screen.clearLive()
+	if err := d.workspace.remove(ctx); err != nil {
+		d.screen.notable("demo", "could not remove %s: %v", d.workspace.work, err)
 	}
 }

@@ -25,8 +25,8 @@ const (
 	// releaseTimeout bounds one release on a slow machine.
 	releaseTimeout = 10 * time.Minute
 	// lateTimeout bounds the wait for those whose vote is not needed any more, but is to be seen.
-	lateTimeout = 2 * time.Minute
-	watchPause  = 200 * time.Millisecond
+	lateTimeout  = 2 * time.Minute
+	pollInterval = 200 * time.Millisecond
 )
 
 // releaseAll takes the releases through the signing cycle, one after the other.
@@ -108,15 +108,15 @@ func (d *demo) submit(ctx context.Context, r *release) error {
 }
 
 func (d *demo) publisherArgs(command ...string) []string {
-	return append(command, "--config", d.place.settings(publisherName))
+	return append(command, "--config", d.workspace.settings(publisherName))
 }
 
 // watch tells what can be seen of a release until it is settled and every
 // rebuilder has answered, also those that are not needed any more.
 func (d *demo) watch(ctx context.Context, r *release) (*bus.ReleaseStatus, error) {
-	defer d.screen.still()
+	defer d.screen.clearLive()
 	ctx, cancel := context.WithTimeoutCause(ctx, releaseTimeout,
-		fmt.Errorf("timeout after %v; the logs in %s show what each process is waiting for", releaseTimeout, d.place.result(logsDir)))
+		fmt.Errorf("timeout after %v; the logs in %s show what each process is waiting for", releaseTimeout, d.workspace.result(logsDir)))
 	defer cancel()
 	seen := map[string]string{}
 	var state string
@@ -130,12 +130,12 @@ func (d *demo) watch(ctx context.Context, r *release) (*bus.ReleaseStatus, error
 			return nil, err
 		}
 		if status := reply.Release; status != nil {
-			waiting := d.tellVotes(r, status, seen)
+			waiting := d.printVotes(r, status, seen)
 			if name := stuckAt(status); name != "" {
 				return nil, unavailableError(name + " could not build it (" + d.whyNotBuilt(name, r) + ")")
 			}
 			if status.State != state {
-				d.tellStates(r, state, status)
+				d.printStates(r, state, status)
 				state = status.State
 			}
 			if status.Final && settled.IsZero() {
@@ -144,16 +144,16 @@ func (d *demo) watch(ctx context.Context, r *release) (*bus.ReleaseStatus, error
 			if status.Final && (len(waiting) == 0 || time.Since(settled) > lateTimeout) {
 				return status, nil
 			}
-			d.screen.live("%s", soFar(status, waiting))
+			d.screen.live("%s", progressLine(status, waiting))
 		}
-		if retry.Sleep(ctx, watchPause) != nil {
+		if retry.Sleep(ctx, pollInterval) != nil {
 			return nil, context.Cause(ctx)
 		}
 	}
 }
 
 // stuckAt returns a rebuilder with a fault of its machine, if too few others are left for a quorum.
-// The agents would retry until the release's deadline.
+// The rebuilders would retry until the release's deadline.
 func stuckAt(status *bus.ReleaseStatus) string {
 	var faulty []string
 	for _, v := range status.Votes {
@@ -167,8 +167,8 @@ func stuckAt(status *bus.ReleaseStatus) string {
 	return faulty[0]
 }
 
-// soFar is the live line: what the release waits for.
-func soFar(status *bus.ReleaseStatus, waiting []string) string {
+// progressLine is the live line: what the release waits for.
+func progressLine(status *bus.ReleaseStatus, waiting []string) string {
 	switch {
 	case len(waiting) > 0:
 		return status.State + ", waiting for " + strings.Join(waiting, ", ")
@@ -178,8 +178,8 @@ func soFar(status *bus.ReleaseStatus, waiting []string) string {
 	return status.State
 }
 
-// tellVotes tells each rebuilder's view when it changes, and returns who has not answered.
-func (d *demo) tellVotes(r *release, status *bus.ReleaseStatus, seen map[string]string) (waiting []string) {
+// printVotes prints each rebuilder's view when it changes, and returns who has not answered.
+func (d *demo) printVotes(r *release, status *bus.ReleaseStatus, seen map[string]string) (waiting []string) {
 	for _, v := range status.Votes {
 		// What comes after the end is compared with the others a moment later.
 		compared := v.View != viewReported || !status.Final
@@ -205,17 +205,17 @@ func (d *demo) tellVotes(r *release, status *bus.ReleaseStatus, seen map[string]
 	return waiting
 }
 
-// way is what every signed release passes; a look at it may miss a step.
-var way = []string{"building", "agreed", "logged", "signed"}
+// signingStates are those that every signed release passes. Polling may miss one.
+var signingStates = []string{"building", "agreed", "logged", "signed"}
 
-// tellStates tells what happened since the release was seen in state before.
-func (d *demo) tellStates(r *release, before string, status *bus.ReleaseStatus) {
-	passed := slices.Index(way, status.State)
+// printStates prints what happened since the release was seen in state before.
+func (d *demo) printStates(r *release, before string, status *bus.ReleaseStatus) {
+	passed := slices.Index(signingStates, status.State)
 	if passed < 0 {
 		d.screen.notable("verdict", "%s: %s", status.State, status.Reason)
 		return
 	}
-	for _, state := range way[slices.Index(way, before)+1 : passed+1] {
+	for _, state := range signingStates[slices.Index(signingStates, before)+1 : passed+1] {
 		switch state {
 		case "building":
 			d.screen.event("rebuilders", "check the request against their own copy of the policy, and build")

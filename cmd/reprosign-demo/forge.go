@@ -118,7 +118,7 @@ func (d *demo) foreignDecision(ctx context.Context) (string, error) {
 	return "", err
 }
 
-func (d *demo) forgeDecision(r *release, l loot) (*attest.Envelope, error) {
+func (d *demo) forgeDecision(r *release, l stolenVotes) (*attest.Envelope, error) {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
@@ -195,7 +195,7 @@ func (d *demo) replayedVote(ctx context.Context) (string, error) {
 			}
 			return "", errNotRefused
 		}
-		if retry.Sleep(ctx, watchPause) != nil {
+		if retry.Sleep(ctx, pollInterval) != nil {
 			return "", context.Cause(ctx)
 		}
 	}

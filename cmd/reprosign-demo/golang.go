@@ -30,7 +30,7 @@ var goSums = map[string]string{
 	goOtherVersion: "h1:DC2CZ1Ep5Y4k3ZQ899DldepgrayRUGE6BBZ/cd9Cj44=",
 }
 
-// Directories below the one that all agents may read.
+// Directories below the one that all rebuilders may read.
 const (
 	goProxyDir   = "modules"
 	goLibraryDir = "go-library"
@@ -64,11 +64,11 @@ func findGo(ctx context.Context) (string, error) {
 }
 
 // compileGoLibrary compiles the part of the standard library that the program imports, with the
-// flags of the agents. That is nearly all the work of a build.
+// flags of the rebuilders. That is nearly all the work of a build.
 func (d *demo) compileGoLibrary(ctx context.Context) error {
-	cache := filepath.Join(d.place.cache, goLibraryDir)
-	// Without the user's settings, which the agents do not have either.
-	_, err := output(ctx, "/", "env", "-i", "GOENV=off", "CGO_ENABLED=0", "GOGC=400", "GOCACHE="+cache, "GOTMPDIR="+d.place.work,
+	cache := filepath.Join(d.workspace.cache, goLibraryDir)
+	// Without the user's settings, which the rebuilders do not have either.
+	_, err := output(ctx, "/", "env", "-i", "GOENV=off", "CGO_ENABLED=0", "GOGC=400", "GOCACHE="+cache, "GOTMPDIR="+d.workspace.work,
 		d.goCommand, "build", "-trimpath", "encoding/binary", "fmt")
 	if err != nil {
 		return err
@@ -76,7 +76,7 @@ func (d *demo) compileGoLibrary(ctx context.Context) error {
 	return os.CopyFS(filepath.Join(d.shared, goLibraryDir), os.DirFS(cache))
 }
 
-// goWrapper is an agent's go command. Its arguments are the compiled standard library, GOFLAGS,
+// goWrapper is a rebuilder's go command. Its arguments are the compiled standard library, GOFLAGS,
 // and the real command. With -n, go only downloads.
 const goWrapper = `#!/bin/sh
 set -e
@@ -84,7 +84,7 @@ if [ "$1" = install ] && [ "$2" != -n ]; then cp -R %s/. "$GOCACHE"; fi
 GOFLAGS=%s exec %s "$@"
 `
 
-// installGoWrapper returns the go command of an agent. Builds can read the directory that it is in.
+// installGoWrapper returns the go command of a rebuilder. Builds can read the directory that it is in.
 func (d *demo) installGoWrapper(name string) (string, error) {
 	flags := ""
 	if name == misconfigured {
@@ -95,7 +95,7 @@ func (d *demo) installGoWrapper(name string) (string, error) {
 	return path, os.WriteFile(path, script, publicDir)
 }
 
-// goSource copies the module to where the agents fetch it, and pins its zip file in a recipe.
+// goSource copies the module to where the rebuilders fetch it, and pins its zip file in a recipe.
 func (d *demo) goSource(ctx context.Context, r *release) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, downloadTimeout)
 	defer cancel()
@@ -131,7 +131,7 @@ func (d *demo) goSource(ctx context.Context, r *release) ([]string, error) {
 	})
 }
 
-// serveModule adds the files of a version to the directory that is the agents' GOPROXY.
+// serveModule adds the files of a version to the directory that is the rebuilders' GOPROXY.
 func (d *demo) serveModule(version string, files ...string) error {
 	dir := filepath.Join(d.shared, goProxyDir, goModule, "@v")
 	if err := os.MkdirAll(dir, publicDir); err != nil {

@@ -10,15 +10,15 @@ import (
 )
 
 const (
-	// mirrorTimeout is how long a mirror may be silent. An agent waits for minutes, but here a person is watching.
+	// mirrorTimeout is how long a mirror may be silent. A rebuilder waits for minutes, but here a person is watching.
 	mirrorTimeout = 10 * time.Second
 	// downloadTimeout bounds all downloads for the source of one release.
 	downloadTimeout = 3 * time.Minute
 )
 
-// impatientClient returns a client whose requests fail if the server sends nothing for so long.
-func impatientClient(patience time.Duration) *http.Client {
-	dialer := net.Dialer{Timeout: patience}
+// deadlineClient returns a client whose requests fail if the server sends nothing for so long.
+func deadlineClient(timeout time.Duration) *http.Client {
+	dialer := net.Dialer{Timeout: timeout}
 	return &http.Client{Transport: &http.Transport{
 		Proxy:              http.ProxyFromEnvironment,
 		DisableCompression: true, // files are compared with their digests
@@ -28,26 +28,26 @@ func impatientClient(patience time.Duration) *http.Client {
 			if err != nil {
 				return nil, err
 			}
-			return impatientConn{conn, patience}, nil
+			return deadlineConn{conn, timeout}, nil
 		},
 	}}
 }
 
-type impatientConn struct {
+type deadlineConn struct {
 	net.Conn
 
-	patience time.Duration
+	timeout time.Duration
 }
 
-func (c impatientConn) Read(p []byte) (int, error) {
-	if err := c.SetReadDeadline(time.Now().Add(c.patience)); err != nil {
+func (c deadlineConn) Read(p []byte) (int, error) {
+	if err := c.SetReadDeadline(time.Now().Add(c.timeout)); err != nil {
 		return 0, err
 	}
 	return c.Conn.Read(p)
 }
 
 // mirrorsOf returns the web servers of a release among lines with a release and a URL. apt
-// knows other kinds of mirrors too, which agents cannot use.
+// knows other kinds of mirrors too, which rebuilders cannot use.
 func mirrorsOf(release, lines string) []string {
 	var urls []string
 	for line := range strings.Lines(lines) {

@@ -44,7 +44,7 @@ func TestADownloadEndsWhenTheMirrorHangs(t *testing.T) {
 	defer cancel()
 	for _, before := range []string{"/header", "/body"} {
 		request := testkit.Must(http.NewRequestWithContext(ctx, http.MethodGet, mirror.URL+before, nil))
-		response, err := impatientClient(100 * time.Millisecond).Do(request)
+		response, err := deadlineClient(100 * time.Millisecond).Do(request)
 		if err == nil {
 			_, err = io.ReadAll(response.Body)
 			response.Body.Close()

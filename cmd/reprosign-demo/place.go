@@ -15,9 +15,9 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// place is where the demo leaves things. Results are for everybody and stay;
+// workspace is where the demo leaves things. Results are for everybody and stay;
 // the work directory holds each party's keys and state, and goes at the end.
-type place struct {
+type workspace struct {
 	results string
 	work    string
 	cache   string // holds compiled Go packages
@@ -51,7 +51,7 @@ const (
 // commonUmask makes modes mean what they say: secrets have modes of their own.
 const commonUmask = 0o022
 
-func makePlace(results, cache string) (*place, error) {
+func newWorkspace(results, cache string) (*workspace, error) {
 	syscall.Umask(commonUmask)
 	if cache != "" {
 		var err error
@@ -64,17 +64,17 @@ func makePlace(results, cache string) (*place, error) {
 	if err != nil {
 		return nil, fmt.Errorf("creating a work directory: %w", err)
 	}
-	p := &place{results: results, work: work, cache: cmp.Or(cache, work)}
+	w := &workspace{results: results, work: work, cache: cmp.Or(cache, work)}
 	if err := os.Chmod(work, passableDir); err != nil {
 		return nil, fmt.Errorf("creating a work directory: %w", err)
 	}
-	return p, nil
+	return w, nil
 }
 
-// makeResults is apart from makePlace, so that --dir can be used again if the demo cannot start.
-func (p *place) makeResults() error {
+// makeResults is apart from newWorkspace, so that --dir can be used again if the demo cannot start.
+func (w *workspace) makeResults() error {
 	for _, dir := range []string{artifactsDir, signaturesDir, evidenceDir, trustDir, changedDir, logsDir} {
-		if err := os.MkdirAll(p.result(dir), publicDir); err != nil {
+		if err := os.MkdirAll(w.result(dir), publicDir); err != nil {
 			return fmt.Errorf("creating a directory for the results: %w", err)
 		}
 	}
@@ -102,20 +102,20 @@ func ownDirectory(dir string) (string, error) {
 }
 
 // result returns a path below the results.
-func (p *place) result(name ...string) string {
-	return filepath.Join(append([]string{p.results}, name...)...)
+func (w *workspace) result(name ...string) string {
+	return filepath.Join(append([]string{w.results}, name...)...)
 }
 
 // party returns the path of a party's own file; directory makes its directory.
-func (p *place) party(name string, file ...string) string {
-	return filepath.Join(append([]string{p.work, name}, file...)...)
+func (w *workspace) party(name string, file ...string) string {
+	return filepath.Join(append([]string{w.work, name}, file...)...)
 }
 
 // settings returns the path of a party's settings.
-func (p *place) settings(name string) string { return p.party(name + ".toml") }
+func (w *workspace) settings(name string) string { return w.party(name + ".toml") }
 
-func (p *place) directory(mode os.FileMode, name string) (string, error) {
-	dir := p.party(name)
+func (w *workspace) directory(mode os.FileMode, name string) (string, error) {
+	dir := w.party(name)
 	if err := os.Mkdir(dir, mode); err != nil {
 		return "", fmt.Errorf("creating a directory for %s: %w", name, err)
 	}
@@ -123,16 +123,16 @@ func (p *place) directory(mode os.FileMode, name string) (string, error) {
 }
 
 // remove takes the work directory away, keys and all.
-func (p *place) remove(ctx context.Context) error {
+func (w *workspace) remove(ctx context.Context) error {
 	var large errgroup.Group
 	for _, name := range rebuilderNames {
-		large.Go(func() error { return os.RemoveAll(p.party(name)) })
+		large.Go(func() error { return os.RemoveAll(w.party(name)) })
 	}
-	if errors.Join(large.Wait(), os.RemoveAll(p.work)) == nil {
+	if errors.Join(large.Wait(), os.RemoveAll(w.work)) == nil {
 		return nil
 	}
 	// The build environments of an ordinary user belong to subordinate user ids.
-	return sandbox.RemoveRoot(context.WithoutCancel(ctx), p.work)
+	return sandbox.RemoveRoot(context.WithoutCancel(ctx), w.work)
 }
 
 func copyFile(from, to string) error {

@@ -68,7 +68,7 @@ func (s *supervisor) start(name, program string, stdout *os.File, args ...string
 	go func() {
 		<-p.Exited()
 		if !p.stopping.Load() {
-			s.fail(p.died())
+			s.fail(p.exitError())
 		}
 	}()
 	s.mu.Lock()
@@ -77,8 +77,8 @@ func (s *supervisor) start(name, program string, stdout *os.File, args ...string
 	return p, nil
 }
 
-// died says what is known about the end of a process.
-func (p *party) died() error {
+// exitError says what is known about the end of a process.
+func (p *party) exitError() error {
 	return fmt.Errorf("%s exited unexpectedly (%s); the end of %s:\n%s", p.name, p.Ended(), p.log, tail(p.log))
 }
 
@@ -99,7 +99,7 @@ func (p *party) ready(ctx context.Context, address string) error {
 	err := observe.AwaitReady(limited, address, p.Exited())
 	select {
 	case <-p.Exited():
-		return p.died()
+		return p.exitError()
 	default:
 	}
 	if err != nil && ctx.Err() == nil {

@@ -26,7 +26,7 @@ type release struct {
 	programs   []attest.Digest // that a command recipe of the suite may name
 	tagKeys    []policy.TagKey // that may sign its tag
 
-	environment bool // each agent installs one from Debian's archive
+	environment bool // each rebuilder installs one from Debian's archive
 	compared    bool // with the file that Debian published
 
 	// source gets the source ready, and returns the arguments that name it to reprosign submit.
@@ -77,7 +77,7 @@ func (d *demo) recipeArgs(r *release, recipe attest.Recipe) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	file := d.place.party(publisherName, r.label()+".recipe.json")
+	file := d.workspace.party(publisherName, r.label()+".recipe.json")
 	return []string{"--source", r.name, "--version", r.version, "--recipe", file}, writePublic(file, data)
 }
 

@@ -38,10 +38,10 @@ func (d *demo) publish(ctx context.Context) error {
 	d.screen.live("publishing and installing the package")
 	d.screen.explain("apt installs the packages that a signed index lists. The HSM signs this index because the log contains a\n" +
 		"decision about every package in it.")
-	if err := writePublic(d.place.result(repositoryCertificate), d.certificates[indexKey].Binary()); err != nil {
+	if err := writePublic(d.workspace.result(repositoryCertificate), d.certificates[indexKey].Binary()); err != nil {
 		return fmt.Errorf("writing the index's certificate: %w", err)
 	}
-	if _, err := d.reprosign(ctx, d.publishArgs(d.place.result(artifactsDir, r.artifact))...); err != nil {
+	if _, err := d.reprosign(ctx, d.publishArgs(d.workspace.result(artifactsDir, r.artifact))...); err != nil {
 		return err
 	}
 	d.screen.good(signerName, "found every package of the index in the log, and had the HSM sign the index")
@@ -65,7 +65,7 @@ func (d *demo) publish(ctx context.Context) error {
 }
 
 func (d *demo) publishArgs(file string) []string {
-	return append(d.publisherArgs("publish"), d.place.result(repositoryDir), file, "--suite", repositorySuite, "--trust", d.policyPath())
+	return append(d.publisherArgs("publish"), d.workspace.result(repositoryDir), file, "--suite", repositorySuite, "--trust", d.policyPath())
 }
 
 // installConfig is read after the machine's own configuration. Its hooks are about the
@@ -90,7 +90,7 @@ DPkg::Options { "--root=%[1]s"; "--force-not-root"; "--force-script-chrootless";
 // install has apt install the package into a root directory of its own, with no other
 // source and no other key than the repository's.
 func (d *demo) install(ctx context.Context, r *release) error {
-	root, err := d.place.directory(publicDir, "apt")
+	root, err := d.workspace.directory(publicDir, "apt")
 	if err != nil {
 		return err
 	}
@@ -104,7 +104,7 @@ func (d *demo) install(ctx context.Context, r *release) error {
 	}
 	// The path of the results may have spaces, which an option in sources.list cannot hold.
 	results := filepath.Join(root, "results")
-	if err := os.Symlink(d.place.results, results); err != nil {
+	if err := os.Symlink(d.workspace.results, results); err != nil {
 		return err
 	}
 	settings := fmt.Sprintf(installConfig, root)
@@ -133,7 +133,7 @@ func (d *demo) install(ctx context.Context, r *release) error {
 
 // packUncovered builds a package without asking any rebuilder.
 func (d *demo) packUncovered(ctx context.Context) (string, error) {
-	dir, err := d.place.directory(publicDir, "uncovered")
+	dir, err := d.workspace.directory(publicDir, "uncovered")
 	if err != nil {
 		return "", err
 	}
@@ -145,7 +145,7 @@ func (d *demo) packUncovered(ctx context.Context) (string, error) {
 	if err := writePublic(filepath.Join(control, "control"), []byte(text)); err != nil {
 		return "", err
 	}
-	file := filepath.Join(d.place.work, "uncovered_1.0_all.deb")
-	_, err = output(ctx, d.place.work, "dpkg-deb", "--root-owner-group", "--build", dir, file)
+	file := filepath.Join(d.workspace.work, "uncovered_1.0_all.deb")
+	_, err = output(ctx, d.workspace.work, "dpkg-deb", "--root-owner-group", "--build", dir, file)
 	return file, err
 }

@@ -34,18 +34,18 @@ const (
 // last line with what is going on right now. It may be used concurrently.
 type screen struct {
 	out   io.Writer
-	began time.Time
+	start time.Time
 	color bool
 	width int // of the terminal; 0 if there is none
 
-	mu      sync.Mutex
-	doing   string        // what is going on right now, if anything
-	last    string        // the live line as it stands
-	printed time.Duration // when the last line was written, since the start
+	mu       sync.Mutex
+	activity string        // what is going on right now, if anything
+	last     string        // the live line as it stands
+	printed  time.Duration // when the last line was written, since the start
 }
 
 func newScreen(out *os.File) *screen {
-	s := &screen{out: out, began: time.Now()}
+	s := &screen{out: out, start: time.Now()}
 	if fd := int(out.Fd()); term.IsTerminal(fd) {
 		s.width = defaultWidth
 		if w, _, err := term.GetSize(fd); err == nil && w > 0 {
@@ -56,7 +56,7 @@ func newScreen(out *os.File) *screen {
 	return s
 }
 
-func (s *screen) elapsed() time.Duration { return time.Since(s.began) }
+func (s *screen) elapsed() time.Duration { return time.Since(s.start) }
 
 func (s *screen) paint(color, text string) string {
 	if !s.color {
@@ -77,19 +77,19 @@ func (s *screen) explain(format string, args ...any) {
 
 // event tells who did what.
 func (s *screen) event(who, format string, args ...any) {
-	s.line(s.happened(who) + fmt.Sprintf(format, args...))
+	s.line(s.eventPrefix(who) + fmt.Sprintf(format, args...))
 }
 
 // good and notable are events that a reader should not miss.
 func (s *screen) good(who, format string, args ...any) {
-	s.line(s.happened(who) + s.paint(green, fmt.Sprintf(format, args...)))
+	s.line(s.eventPrefix(who) + s.paint(green, fmt.Sprintf(format, args...)))
 }
 
 func (s *screen) notable(who, format string, args ...any) {
-	s.line(s.happened(who) + s.paint(yellow, fmt.Sprintf(format, args...)))
+	s.line(s.eventPrefix(who) + s.paint(yellow, fmt.Sprintf(format, args...)))
 }
 
-func (s *screen) happened(who string) string {
+func (s *screen) eventPrefix(who string) string {
 	return fmt.Sprintf("%s %-*s ", s.paint(faint, fmt.Sprintf("%6.1fs", s.elapsed().Seconds())), whoWidth, who)
 }
 
@@ -110,13 +110,13 @@ func (s *screen) line(text string) {
 // live says what is going on right now.
 func (s *screen) live(format string, args ...any) {
 	s.mu.Lock()
-	s.doing = fmt.Sprintf(format, args...)
+	s.activity = fmt.Sprintf(format, args...)
 	s.mu.Unlock()
 	s.refresh()
 }
 
-// keepTalking refreshes the screen every second, until stop is called.
-func (s *screen) keepTalking(ctx context.Context) (stop func()) {
+// startRefresh refreshes the screen every second, until stop is called.
+func (s *screen) startRefresh(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
 		for ticks := time.Tick(time.Second); ; {
@@ -130,7 +130,7 @@ func (s *screen) keepTalking(ctx context.Context) (stop func()) {
 	}()
 	return func() {
 		cancel()
-		s.still()
+		s.clearLive()
 	}
 }
 
@@ -138,17 +138,17 @@ func (s *screen) keepTalking(ctx context.Context) (stop func()) {
 func (s *screen) refresh() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.doing == "" {
+	if s.activity == "" {
 		return
 	}
 	if s.width == 0 {
 		if s.elapsed()-s.printed >= longestSilence {
-			fmt.Fprintln(s.out, s.happened("...")+s.doing)
+			fmt.Fprintln(s.out, s.eventPrefix("...")+s.activity)
 			s.printed = s.elapsed()
 		}
 		return
 	}
-	text := []rune(fmt.Sprintf("%6.0fs %s", s.elapsed().Seconds(), s.doing))
+	text := []rune(fmt.Sprintf("%6.0fs %s", s.elapsed().Seconds(), s.activity))
 	if len(text) >= s.width {
 		text = append(text[:max(0, s.width-2)], '…')
 	}
@@ -158,11 +158,11 @@ func (s *screen) refresh() {
 	}
 }
 
-// still removes the live line.
-func (s *screen) still() {
+// clearLive removes the live line.
+func (s *screen) clearLive() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.doing = ""
+	s.activity = ""
 	if s.last != "" {
 		fmt.Fprint(s.out, eraseLine)
 		s.last = ""

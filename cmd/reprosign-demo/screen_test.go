@@ -11,10 +11,10 @@ import (
 func TestWithoutATerminalEveryEventIsAPlainLine(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
-	s := &screen{out: &out, began: time.Now()}
+	s := &screen{out: &out, start: time.Now()}
 	s.live("building")
 	s.good("alpha", "agrees")
-	s.still()
+	s.clearLive()
 	if text := out.String(); strings.ContainsAny(text, "\x1b\r") || !strings.HasSuffix(text, "alpha        agrees\n") {
 		t.Errorf("got %q", text)
 	}
@@ -24,10 +24,10 @@ func TestEventsStandAboveTheLiveLine(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
-		s := &screen{out: &out, began: time.Now(), width: 20}
+		s := &screen{out: &out, start: time.Now(), width: 20}
 		s.live("waiting for gamma")
 		s.line("event")
-		s.still()
+		s.clearLive()
 		want := eraseLine + "     0s waiting fo…" + eraseLine + "event\n" + "     0s waiting fo…" + eraseLine
 		if got := out.String(); got != want {
 			t.Errorf("got %q, want %q", got, want)
@@ -39,8 +39,8 @@ func TestWithoutATerminalALongWaitSaysWhatItIsFor(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
-		s := &screen{out: &out, began: time.Now()}
-		stop := s.keepTalking(t.Context())
+		s := &screen{out: &out, start: time.Now()}
+		stop := s.startRefresh(t.Context())
 		s.live("building")
 		<-time.After(longestSilence * 5 / 2)
 		stop()

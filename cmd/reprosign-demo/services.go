@@ -21,8 +21,8 @@ import (
 // layOut chooses the ports and creates the directories of an installation. Its settings are those
 // of reprosign init and join; its policy and signing keys are the demo's own.
 func (d *demo) layOut(ctx context.Context) error {
-	d.in = setup.Installation{Place: setup.Place{Dir: d.place.work}, Answers: setup.Answers{Name: logOrigin, Address: "127.0.0.1"}}
-	p := &d.in.Ports
+	d.installation = setup.Installation{Place: setup.Place{Dir: d.workspace.work}, Answers: setup.Answers{Name: logOrigin, Address: "127.0.0.1"}}
+	p := &d.installation.Ports
 	for _, port := range []*int{&p.Bus, &p.Dashboard, &p.Coordinator, &p.Signer, &p.Pages} {
 		address, err := box.ReserveAddress(ctx)
 		if err != nil {
@@ -30,9 +30,9 @@ func (d *demo) layOut(ctx context.Context) error {
 		}
 		*port = int(netip.MustParseAddrPort(address).Port())
 	}
-	plan := d.in.Plan()
+	plan := d.installation.Plan()
 	for _, name := range rebuilderNames {
-		plan.Directories = append(plan.Directories, setup.Directory{Path: d.place.party(name), Mode: passableDir})
+		plan.Directories = append(plan.Directories, setup.Directory{Path: d.workspace.party(name), Mode: passableDir})
 	}
 	return plan.MakeDirectories()
 }
@@ -41,7 +41,7 @@ func (d *demo) layOut(ctx context.Context) error {
 func (d *demo) configure(name string, s any) error {
 	data, err := settings.Encode(s)
 	if err == nil {
-		err = os.WriteFile(d.place.settings(name), data, 0o600)
+		err = os.WriteFile(d.workspace.settings(name), data, 0o600)
 	}
 	if err != nil {
 		return fmt.Errorf("writing the configuration of %s: %w", name, err)
@@ -56,7 +56,7 @@ func (d *demo) serve(ctx context.Context, name, program, health string, s any) e
 		return err
 	}
 	words := strings.Fields(program)
-	p, err := d.supervisor.start(name, words[0], nil, append(words[1:], "--config", d.place.settings(name))...)
+	p, err := d.supervisor.start(name, words[0], nil, append(words[1:], "--config", d.workspace.settings(name))...)
 	if err != nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func (d *demo) serve(ctx context.Context, name, program, health string, s any) e
 }
 
 func (d *demo) startCoordinator(ctx context.Context) error {
-	s := d.in.CoordinatorSettings()
+	s := d.installation.CoordinatorSettings()
 	s.Policy = d.policyPath()
 	s.Witnesses = d.witnesses
 	if err := d.serve(ctx, coordinatorName, "reprosign-coordinator", s.Listen, s); err != nil {
@@ -75,7 +75,7 @@ func (d *demo) startCoordinator(ctx context.Context) error {
 }
 
 func (d *demo) startSigner(ctx context.Context) error {
-	s := d.in.SignerSettings()
+	s := d.installation.SignerSettings()
 	s.Policy = d.policyPath()
 	s.Certificates = nil
 	for _, id := range d.hsmKeys() {
@@ -89,15 +89,15 @@ func (d *demo) startSigner(ctx context.Context) error {
 }
 
 func (d *demo) startDashboard(ctx context.Context) error {
-	s := d.in.DashboardSettings()
+	s := d.installation.DashboardSettings()
 	if err := d.serve(ctx, dashboardName, "reprosign-dashboard", s.Metrics, s); err != nil {
 		return err
 	}
-	d.screen.event(dashboardName, "is at %s", d.in.PagesURL())
+	d.screen.event(dashboardName, "is at %s", d.installation.PagesURL())
 	return nil
 }
 
-// startRebuilders starts the four agents side by side.
+// startRebuilders starts the four rebuilders side by side.
 func (d *demo) startRebuilders(ctx context.Context) error {
 	if err := os.WriteFile(filepath.Join(d.shared, stampedCommand), []byte(stampedBuild), publicDir); err != nil {
 		return err
@@ -136,5 +136,5 @@ func (d *demo) startRebuilder(ctx context.Context, name string) (err error) {
 }
 
 func (d *demo) rebuilderSettings(name string) settings.Rebuilder {
-	return setup.Place{Dir: d.place.party(name)}.RebuilderSettings(name, d.in.BusURL(), "", setup.Tools{})
+	return setup.Place{Dir: d.workspace.party(name)}.RebuilderSettings(name, d.installation.BusURL(), "", setup.Tools{})
 }

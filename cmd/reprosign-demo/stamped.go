@@ -35,7 +35,7 @@ func (d *demo) stampedRelease() *release {
 	}
 }
 
-// stampedSource writes the source to where the agents fetch it.
+// stampedSource writes the source to where the rebuilders fetch it.
 func (d *demo) stampedSource(_ context.Context, r *release) ([]string, error) {
 	source := filepath.Join(d.shared, stampedName+".c")
 	if err := writePublic(source, []byte(stampedText)); err != nil {

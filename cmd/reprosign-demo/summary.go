@@ -13,7 +13,7 @@ type summary struct {
 	Verified   bool             `json:"verified"` // everything was as it must be
 	Releases   []releaseSummary `json:"releases"`
 	Refusals   []refusal        `json:"refusals"`
-	Signatures accounts         `json:"signatures"`
+	Signatures signatureCounts  `json:"signatures"`
 	// Repository is absent if there is no package to put into one.
 	Repository *repositorySummary `json:"repository,omitzero"`
 	Skipped    []string           `json:"skipped,omitzero"`
@@ -59,15 +59,15 @@ type refusal struct {
 	Reason string `json:"reason"`
 }
 
-// accounts compares the HSM's count with what is on record.
-type accounts struct {
+// signatureCounts compares the HSM's count with what is on record.
+type signatureCounts struct {
 	HSM      uint64 `json:"hsm"`      // signatures, by the device's own counters
 	Log      uint64 `json:"log"`      // signatures that entries of the log explain
 	Ceremony uint64 `json:"ceremony"` // signatures of the key ceremony: certificates sign themselves
 }
 
 // balanced reports whether every signature of the device is explained.
-func (a accounts) balanced() bool { return a.HSM == a.Log+a.Ceremony }
+func (c signatureCounts) balanced() bool { return c.HSM == c.Log+c.Ceremony }
 
 // expect notes a failure unless ok. The demo goes on, so that all of them are seen.
 func (d *demo) expect(ok bool, format string, args ...any) {
@@ -90,8 +90,8 @@ func (s summary) encode() ([]byte, error) {
 	return append(data, '\n'), nil
 }
 
-// judge is the demo's exit status.
-func (d *demo) judge() error {
+// result is the demo's exit status.
+func (d *demo) result() error {
 	if !d.summary.complete || len(d.summary.Failures) > 0 {
 		return errNotVerified
 	}

@@ -21,7 +21,7 @@ func TestSummaryNamesEverythingAVerifierNeeds(t *testing.T) {
 			Artifacts: []artifactSummary{{File: "artifacts/hello", SHA256: "cd", Signature: "signatures/hello.sig"}},
 		}},
 		Refusals:   []refusal{{Tried: "cheat", By: "signer", Reason: "signature does not verify"}},
-		Signatures: accounts{HSM: 3, Log: 1, Ceremony: 2},
+		Signatures: signatureCounts{HSM: 3, Log: 1, Ceremony: 2},
 	}.encode()
 	testkit.Check(t, err)
 	const want = `{"schema":"reprosign/demo/v1","verified":true,"releases":[{"name":"hello","suite":"stable","version":"1","release":"ab",` +
@@ -38,13 +38,13 @@ func TestSummaryNamesEverythingAVerifierNeeds(t *testing.T) {
 
 func TestOneFailureSpoilsTheVerdict(t *testing.T) {
 	t.Parallel()
-	d := &demo{screen: &screen{out: &bytes.Buffer{}, began: time.Now()}, summary: summary{complete: true}}
+	d := &demo{screen: &screen{out: &bytes.Buffer{}, start: time.Now()}, summary: summary{complete: true}}
 	d.expect(true, "fine")
-	if err := d.judge(); err != nil {
+	if err := d.result(); err != nil {
 		t.Errorf("without failures: %v", err)
 	}
 	d.expect(false, "file %s", "x")
-	if err := d.judge(); err == nil {
+	if err := d.result(); err == nil {
 		t.Error("a failure was overlooked")
 	}
 	data, err := d.summary.encode()
@@ -55,7 +55,7 @@ func TestOneFailureSpoilsTheVerdict(t *testing.T) {
 
 func TestUnfinishedDemoIsNoSuccess(t *testing.T) {
 	t.Parallel()
-	if err := new(demo).judge(); err == nil {
+	if err := new(demo).result(); err == nil {
 		t.Error("a demo that never ran verified everything")
 	}
 }
@@ -63,11 +63,11 @@ func TestUnfinishedDemoIsNoSuccess(t *testing.T) {
 func TestAccountsBalanceOnlyIfEverySignatureIsExplained(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
-		accounts
+		signatureCounts
 		want bool
-	}{{accounts{5, 2, 3}, true}, {accounts{6, 2, 3}, false}, {accounts{4, 2, 3}, false}} {
+	}{{signatureCounts{5, 2, 3}, true}, {signatureCounts{6, 2, 3}, false}, {signatureCounts{4, 2, 3}, false}} {
 		if got := test.balanced(); got != test.want {
-			t.Errorf("%+v: got %v", test.accounts, got)
+			t.Errorf("%+v: got %v", test.signatureCounts, got)
 		}
 	}
 }

@@ -24,7 +24,7 @@ func (d *demo) startWitnesses(ctx context.Context) error {
 			return err
 		}
 		s := settings.Witness{
-			Name: witnessKey(name), Key: d.place.party(name, keyFile), State: d.place.party(name, "memory"),
+			Name: witnessKey(name), Key: d.workspace.party(name, keyFile), State: d.workspace.party(name, "memory"),
 			Logs: []string{d.policy.Log.Key.String()}, Listen: address,
 		}
 		if s.Metrics, err = box.ReserveAddress(ctx); err != nil {

@@ -53,7 +53,7 @@ type Client struct {
 	Progress Progress
 	// WatchWork adds to [Waiting] events what the rebuilders are doing, if the coordinator tells.
 	WatchWork bool
-	// Agents, if not nil, warns of missing agents that a release waits for.
+	// Agents, if not nil, warns of missing rebuilders that a release waits for.
 	Agents *query.MissingAgents
 }
 
@@ -63,9 +63,9 @@ func (c *Client) SetTimeout(d time.Duration) {
 	c.Conn.RepeatUntil(c.Deadline)
 }
 
-// until calls try until it returns an error, or no reason to wait. It reports the reason, and
+// poll calls try until it returns an error, or no reason to wait. It reports the reason, and
 // ends with [ErrPending] at the deadline.
-func (c *Client) until(ctx context.Context, try func() (reason string, err error)) error {
+func (c *Client) poll(ctx context.Context, try func() (reason string, err error)) error {
 	const pause = 100 * time.Millisecond
 	for {
 		reason, err := try()

@@ -221,8 +221,8 @@ func sizeOf(artifacts []attest.Artifact) (total int64) {
 	return total
 }
 
-// metered reports how much of a file was read, and ends with its context.
-type metered struct {
+// progressReader reports how much of a file was read, and ends with its context.
+type progressReader struct {
 	ctx        context.Context //nolint:containedctx // an io.Reader knows no contexts
 	from       io.Reader
 	progress   Progress
@@ -231,15 +231,15 @@ type metered struct {
 }
 
 // Read implements [io.Reader].
-func (m *metered) Read(b []byte) (int, error) {
-	if err := m.ctx.Err(); err != nil {
+func (r *progressReader) Read(b []byte) (int, error) {
+	if err := r.ctx.Err(); err != nil {
 		return 0, err
 	}
 	const step = 4 << 20
-	n, err := m.from.Read(b)
-	before := m.done
-	if m.done += int64(n); n > 0 && (before == 0 || before/step != m.done/step) {
-		m.progress.Transfer(m.what, m.done, m.size)
+	n, err := r.from.Read(b)
+	before := r.done
+	if r.done += int64(n); n > 0 && (before == 0 || before/step != r.done/step) {
+		r.progress.Transfer(r.what, r.done, r.size)
 	}
 	return n, err
 }

@@ -129,7 +129,7 @@ func (o *outDir) keepAttached(a attest.Artifact, f *os.File) error {
 		_, err = file.Check(o.report, a.Name)
 	}
 	if err != nil {
-		return inTheWay(f.Name())
+		return fileExistsError(f.Name())
 	}
 	o.attached[a.Name] = true
 	o.beside = slices.DeleteFunc(o.beside, func(f export.File) bool { return f.Name == a.Name+".asc" })
@@ -155,12 +155,12 @@ func isFile(path string) (bool, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return false, nil
 	case err == nil && !info.Mode().IsRegular():
-		return false, inTheWay(path)
+		return false, fileExistsError(path)
 	}
 	return err == nil, err
 }
 
-func inTheWay(path string) error {
+func fileExistsError(path string) error {
 	return failure.Advise(fmt.Errorf("%s exists, is not the file of this release, and is not replaced", path), "remove it, or choose another directory with --out")
 }
 
@@ -180,7 +180,7 @@ func (o *outDir) compare(f export.File) (there, outdated bool, err error) {
 	case namesDecisions(old) || isEvidenceOf(old, o.report.Release):
 		return true, true, nil
 	}
-	return false, false, inTheWay(path)
+	return false, false, fileExistsError(path)
 }
 
 // namesDecisions reports whether a file has only signatures that were made on decisions.

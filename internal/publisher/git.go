@@ -32,7 +32,7 @@ func (s Source) gitTarget() (*gitsource.Target, error) {
 }
 
 // submitGit requests the release of a tag, unless there is one already. First it makes the checks
-// that the agents will make, so that nothing is uploaded for a request that they would refuse.
+// that the rebuilders will make, so that nothing is uploaded for a request that they would refuse.
 func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (Submitted, error) {
 	suite, err := c.gitSuite(s.Statement.Suite)
 	if err != nil {

@@ -110,7 +110,7 @@ func (c *Client) earlierReleases(ctx context.Context, q attest.Request) ([]earli
 			if s.Version != q.Version {
 				continue
 			}
-			o, err := askOpened(ctx, c.Conn, s.Release)
+			o, err := fetchOpened(ctx, c.Conn, s.Release)
 			if err != nil {
 				return nil, err
 			}

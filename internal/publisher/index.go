@@ -84,7 +84,7 @@ func (x *Index) find(f repoindex.File) (string, error) {
 	other := ""
 	for _, ending := range []string{".new", ""} {
 		path := filepath.Join(filepath.Dir(x.path), filepath.FromSlash(f.Name)) + ending
-		same, err := holds(path, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size})
+		same, err := fileMatches(path, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size})
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 		case err != nil:
@@ -101,8 +101,8 @@ func (x *Index) find(f repoindex.File) (string, error) {
 	return "", nil
 }
 
-// holds reports whether the file at a path has this size and digest.
-func holds(path string, want bus.RepositoryFile) (bool, error) {
+// fileMatches reports whether the file at a path has this size and digest.
+func fileMatches(path string, want bus.RepositoryFile) (bool, error) {
 	info, err := os.Stat(path)
 	if err != nil || !info.Mode().IsRegular() || info.Size() != want.Size {
 		return false, err

@@ -16,8 +16,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// ownIndex is the advice for a distribution or a database that the policy does not have.
-const ownIndex = "each %s needs an index of its own, which the admins add with reprosign index add; " +
+// ownIndexAdvice is the advice for a distribution or a database that the policy does not have.
+const ownIndexAdvice = "each %s needs an index of its own, which the admins add with reprosign index add; " +
 	"that makes a new key, unless --import-key FILE --shared names the one that users trust"
 
 // IndexName names an index of the policy. When an index is chosen, either part may be empty.
@@ -37,24 +37,24 @@ type IndexTarget struct {
 // Name returns the complete name of the index.
 func (t IndexTarget) Name() IndexName { return IndexName{t.Suite.Name, t.Index.Name} }
 
-// targets are the indexes that a file may be.
-type targets []IndexTarget
+// indexTargets are the indexes that a file may be.
+type indexTargets []IndexTarget
 
-// only returns those that fit.
-func (ts targets) only(fits func(IndexTarget) bool) targets {
+// filter returns those that fit.
+func (ts indexTargets) filter(fits func(IndexTarget) bool) indexTargets {
 	return slices.DeleteFunc(slices.Clone(ts), func(t IndexTarget) bool { return !fits(t) })
 }
 
 // prefer returns those that fit, or all if none does.
-func (ts targets) prefer(fits func(IndexTarget) bool) targets {
-	if some := ts.only(fits); len(some) > 0 {
+func (ts indexTargets) prefer(fits func(IndexTarget) bool) indexTargets {
+	if some := ts.filter(fits); len(some) > 0 {
 		return some
 	}
 	return ts
 }
 
 // flags says how a person names one of them.
-func (ts targets) flags() string {
+func (ts indexTargets) flags() string {
 	var all []string
 	for _, t := range ts {
 		all = append(all, "--suite "+t.Suite.Name+" --index "+t.Index.Name)
@@ -63,7 +63,7 @@ func (ts targets) flags() string {
 }
 
 // expected says which file the policy expects for each of them.
-func (ts targets) expected() string {
+func (ts indexTargets) expected() string {
 	var all []string
 	for _, t := range ts {
 		text := t.Name().String() + " is"
@@ -79,7 +79,7 @@ func (ts targets) expected() string {
 }
 
 // one returns the only index, of at least one, that a file or directory may be.
-func (ts targets) one(what string) (IndexTarget, error) {
+func (ts indexTargets) one(what string) (IndexTarget, error) {
 	if len(ts) > 1 {
 		return IndexTarget{}, failure.Advise(failure.Usagef("%s could be any of %d indexes", what, len(ts)), "choose one: %s", ts.flags())
 	}
@@ -88,18 +88,18 @@ func (ts targets) one(what string) (IndexTarget, error) {
 
 // allowed returns the indexes that the publisher may request and that a name allows: at least
 // one. An empty format allows any.
-func (c *Client) allowed(format policy.IndexFormat, n IndexName) (targets, error) {
+func (c *Client) allowed(format policy.IndexFormat, n IndexName) (indexTargets, error) {
 	if key, err := c.Policy.PublisherKey(c.Name); err != nil || key.Fingerprint() != c.Key.Fingerprint() {
 		return nil, failure.Advise(failure.Newf(failure.Denied, "policy %d has no publisher %s with this key", c.Policy.Serial, c.Name), "check the settings name and key")
 	}
-	var all targets
+	var all indexTargets
 	for i := range c.Policy.Suites {
 		s := &c.Policy.Suites[i]
 		for j := range s.Indexes {
 			all = append(all, IndexTarget{s, &s.Indexes[j]})
 		}
 	}
-	all = all.only(func(t IndexTarget) bool {
+	all = all.filter(func(t IndexTarget) bool {
 		return cmp.Or(format, t.Index.Format) == t.Index.Format && slices.Contains(t.Index.Publishers, c.Name)
 	})
 	advice := "the admins name indexes and their publishers in the policy; reprosign policy check shows them"
@@ -114,9 +114,9 @@ func (c *Client) allowed(format policy.IndexFormat, n IndexName) (targets, error
 		if format != "" && x.Format != format {
 			return nil, failure.Usagef("%v is for %s, not for %s", n, x.Format, format)
 		}
-		return targets{{s, x}}, nil
+		return indexTargets{{s, x}}, nil
 	}
-	all = all.only(func(t IndexTarget) bool {
+	all = all.filter(func(t IndexTarget) bool {
 		return IndexName{cmp.Or(n.Suite, t.Suite.Name), cmp.Or(n.Index, t.Index.Name)} == t.Name()
 	})
 	if len(all) > 0 {
@@ -145,52 +145,52 @@ func (c *Client) ChooseIndex(x *Index, n IndexName) (IndexTarget, error) {
 	return chooseForRelease(x, all)
 }
 
-func chooseForRelease(x *Index, all targets) (IndexTarget, error) {
+func chooseForRelease(x *Index, all indexTargets) (IndexTarget, error) {
 	codename := x.parsed.Codename
 	suite := x.parsed.Suite
 	calls := x.parsed.IsCalled
-	found := all.only(func(t IndexTarget) bool { return calls(t.Index.PublishedAs) }).
+	found := all.filter(func(t IndexTarget) bool { return calls(t.Index.PublishedAs) }).
 		prefer(func(t IndexTarget) bool { return t.Index.PublishedAs == codename })
 	if len(found) == 0 {
 		// One whose names do not fit may be tried: the signer refuses a Release file that has
 		// another name than the one before it.
-		found = all.only(func(t IndexTarget) bool { return t.Index.PublishedAs == "" }).
+		found = all.filter(func(t IndexTarget) bool { return t.Index.PublishedAs == "" }).
 			prefer(func(t IndexTarget) bool { return calls(t.Suite.Name) }).
 			prefer(func(t IndexTarget) bool { return calls(t.Index.Name) }).
 			prefer(func(t IndexTarget) bool { return t.Suite.Name == codename || t.Index.Name == codename })
 	}
 	if len(found) == 0 {
 		return IndexTarget{}, failure.Advise(failure.Newf(failure.Denied, "the Release file is for %q, but %s", cmp.Or(codename, suite), all.expected()),
-			ownIndex, "distribution")
+			ownIndexAdvice, "distribution")
 	}
 	return found.prefer(x.wasSignedAs()).one(fmt.Sprintf("the Release file of %q", cmp.Or(codename, suite)))
 }
 
 // chooseForDatabase does not guess, because the signer cannot see the name of a database. named
 // says that a person gave the name of the index.
-func chooseForDatabase(x *Index, all targets, named bool) (IndexTarget, error) {
+func chooseForDatabase(x *Index, all indexTargets, named bool) (IndexTarget, error) {
 	listing, err := x.database()
 	if err != nil {
 		return IndexTarget{}, err
 	}
 	_, name, _ := splitName(x.path, packagesKind)
 	architectures := listing.Architectures()
-	possible := all.only(func(t IndexTarget) bool {
+	possible := all.filter(func(t IndexTarget) bool {
 		want := t.Index.Architecture
 		return cmp.Or(t.Index.PublishedAs, name) == name && !slices.ContainsFunc(architectures, func(a string) bool { return a != cmp.Or(want, a) })
 	})
 	what := strings.Join(append([]string{"database " + name}, architectures...), " for ")
 	if len(possible) == 0 {
-		return IndexTarget{}, failure.Advise(failure.Newf(failure.Denied, "this is %s, but %s", what, all.expected()), ownIndex, "database")
+		return IndexTarget{}, failure.Advise(failure.Newf(failure.Denied, "this is %s, but %s", what, all.expected()), ownIndexAdvice, "database")
 	}
 	before := x.wasSignedAs()
-	found := possible.only(func(t IndexTarget) bool { return named || cmp.Or(t.Index.PublishedAs, t.Index.Name) == name })
+	found := possible.filter(func(t IndexTarget) bool { return named || cmp.Or(t.Index.PublishedAs, t.Index.Name) == name })
 	if len(found) == 0 {
-		found = possible.only(before)
+		found = possible.filter(before)
 	}
 	if len(found) == 0 {
 		return IndexTarget{}, failure.Advise(failure.Usagef("this is %s, and no index of the policy has this name", what),
-			"if it is one of these, choose it: %s; otherwise "+ownIndex, possible.flags(), "database")
+			"if it is one of these, choose it: %s; otherwise "+ownIndexAdvice, possible.flags(), "database")
 	}
 	return found.prefer(func(t IndexTarget) bool { return slices.Contains(architectures, t.Index.Architecture) }).
 		prefer(before).prefer(func(t IndexTarget) bool { return t.Index.PublishedAs != "" }).one(what)

@@ -96,7 +96,7 @@ func (x *Index) paths(kind string) []string {
 	}
 	paths := []string{x.path}
 	for _, other := range others {
-		if same, err := holds(other, x.stored); err == nil && same && !slices.Contains(paths, other) {
+		if same, err := fileMatches(other, x.stored); err == nil && same && !slices.Contains(paths, other) {
 			paths = append(paths, other)
 		}
 	}

@@ -13,15 +13,15 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// mostExplained bounds the packages that are read for one list of a verdict.
-const mostExplained = 10
+// maxExplained bounds the packages that are read for one list of a verdict.
+const maxExplained = 10
 
 // explainRelations adds the fields that differ to the lines of a verdict that are about relations. The
 // signer knows only a digest. A line stays as it is if its package is not on this machine.
 func (x *Index) explainRelations(lines []string) {
 	wanted := map[string]*string{} // by the path in the repository
 	for i, line := range lines {
-		if file, _, found := strings.Cut(line, ": "+coverage.OtherRelations); found && len(wanted) < mostExplained {
+		if file, _, found := strings.Cut(line, ": "+coverage.OtherRelations); found && len(wanted) < maxExplained {
 			wanted[file] = &lines[i]
 		}
 	}
@@ -53,7 +53,7 @@ func (x *Index) relationsOf(e repoindex.Entry) ([]byte, error) {
 			return nil, os.ErrNotExist
 		}
 		dir = filepath.Dir(dir)
-		found, _ = holds(filepath.Join(dir, e.File), bus.RepositoryFile{SHA256: e.SHA256, Size: e.Size})
+		found, _ = fileMatches(filepath.Join(dir, e.File), bus.RepositoryFile{SHA256: e.SHA256, Size: e.Size})
 	}
 	f, err := os.Open(filepath.Join(dir, e.File))
 	if err != nil {

@@ -89,9 +89,9 @@ func (c *Client) warnIfLost(ctx context.Context, path string) {
 	}
 }
 
-// evidenceSoFar returns the evidence of an earlier signature on the file, nil if there is none. The
+// earlierEvidence returns the evidence of an earlier signature on the file, nil if there is none. The
 // coordinators may not know it after a restore, or know it by the request of another publisher.
-func (q *indexRequest) evidenceSoFar(ctx context.Context, status *bus.IndexStatus) (*evidence.IndexBundle, error) {
+func (q *indexRequest) earlierEvidence(ctx context.Context, status *bus.IndexStatus) (*evidence.IndexBundle, error) {
 	if status != nil && status.State == bus.IndexSigned {
 		data, err := q.Conn.IndexEvidence(ctx, q.digest)
 		if err != nil {
@@ -122,7 +122,7 @@ func (q *indexRequest) needsRenewal(ctx context.Context) (string, error) {
 	if status != nil && status.State == bus.IndexRefused && status.LogIndex != nil && reason.OfError(refusalOf(status)) == bus.CodeLaterDate {
 		return neverSigned, nil
 	}
-	bundle, err := q.evidenceSoFar(ctx, status)
+	bundle, err := q.earlierEvidence(ctx, status)
 	if err != nil || bundle == nil {
 		return "", err
 	}

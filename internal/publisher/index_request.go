@@ -12,8 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// askAgain bounds the pause before an index is requested again whose packages are not decided.
-const askAgain = 4 * time.Second
+// resubmitInterval bounds the pause before an index is requested again whose packages are not decided.
+const resubmitInterval = 4 * time.Second
 
 // indexRequest is a file that is to be signed as an index.
 type indexRequest struct {
@@ -95,7 +95,7 @@ func (q *indexRequest) decide(ctx context.Context, awaitPackages bool) (*bus.Ind
 			return status, Pendingf("%w", err)
 		}
 		q.Progress.Wait(status.Reason)
-		if retry.Sleep(ctx, min(retry.Jitter(askAgain), left)) != nil {
+		if retry.Sleep(ctx, min(retry.Jitter(resubmitInterval), left)) != nil {
 			return status, err
 		}
 	}

@@ -51,7 +51,7 @@ func (q *indexRequest) write(ctx context.Context, kind string) ([]string, error)
 	if err != nil {
 		return nil, err
 	}
-	if same, err := holds(x.path, x.stored); err != nil || !same {
+	if same, err := fileMatches(x.path, x.stored); err != nil || !same {
 		return nil, errors.Join(err, failure.Advise(fmt.Errorf("%s changed while it was being signed; nothing was written", x.path), "run the command again"))
 	}
 	files = append(files, durable.File{Path: x.format.EvidencePath(x.path), Data: data, Mode: userfile.Mode})
@@ -67,7 +67,7 @@ func (q *indexRequest) write(ctx context.Context, kind string) ([]string, error)
 	slices.Reverse(files) // what clients read first is replaced last
 	// A file that is right may be a link, which the repository's tool needs to stay one.
 	files = slices.DeleteFunc(files, func(f durable.File) bool {
-		same, err := holds(f.Path, repositoryFile(f.Data))
+		same, err := fileMatches(f.Path, repositoryFile(f.Data))
 		return err == nil && same
 	})
 	if err := durable.ReplaceAll(files...); err != nil {

@@ -66,7 +66,7 @@ func (p Progress) Transfer(what string, done, size int64) {
 
 // Reading returns a reader that sends a [Transfer] from time to time, and ends with the context.
 func (p Progress) Reading(ctx context.Context, what string, size int64, from io.Reader) io.Reader {
-	return &metered{ctx: ctx, from: from, progress: p, what: what, size: size}
+	return &progressReader{ctx: ctx, from: from, progress: p, what: what, size: size}
 }
 
 // Idle ends the last [Activity].

@@ -26,8 +26,8 @@ import (
 // ten seconds for right.
 const maxAhead = 5 * time.Second
 
-// checkTime bounds the check of an index that is published already. The signer takes at most 50 seconds.
-const checkTime = time.Minute
+// checkTimeout bounds the check of an index that is published already. The signer takes at most 50 seconds.
+const checkTimeout = time.Minute
 
 // Publication is a change to a repository that [repository] manages.
 type Publication struct {
@@ -80,7 +80,7 @@ func (c *Client) Publish(ctx context.Context, p Publication) (result *IndexResul
 			refused, err := c.checkPublished(ctx, r.Current(), t)
 			return cmp.Or(refused, result), err
 		}
-		q, err := c.keep(r, path, t)
+		q, err := c.storePending(r, path, t)
 		if err != nil {
 			return nil, err
 		}
@@ -100,7 +100,7 @@ func (c *Client) checkPublished(ctx context.Context, path string, t IndexTarget)
 	if err != nil {
 		return nil, err
 	}
-	within, cancel := context.WithTimeout(ctx, checkTime)
+	within, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	result, err := c.CheckIndex(within, x, t)
 	switch {
@@ -200,7 +200,7 @@ func (c *Client) nextDate(ctx context.Context, r *repository.Repository, format 
 	case format.Undated: // a clock was wrong, and clients compare no dates
 		return time.Now().Truncate(time.Second), nil
 	}
-	return date, c.until(ctx, func() (string, error) {
+	return date, c.poll(ctx, func() (string, error) {
 		if time.Until(date) <= maxAhead {
 			return "", nil
 		}
@@ -208,9 +208,9 @@ func (c *Client) nextDate(ctx context.Context, r *repository.Repository, format 
 	})
 }
 
-// keep makes the request for a written index, unless the signer could not read it, and stores
+// storePending makes the request for a written index, unless the signer could not read it, and stores
 // both in the repository.
-func (c *Client) keep(r *repository.Repository, path string, t IndexTarget) (*indexRequest, error) {
+func (c *Client) storePending(r *repository.Repository, path string, t IndexTarget) (*indexRequest, error) {
 	x, err := ReadIndex(path)
 	if err != nil {
 		return nil, err

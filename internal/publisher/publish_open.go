@@ -84,7 +84,7 @@ func (c *Client) isPublishedAs(n IndexName, name string) bool {
 
 // openNamed waits until no other process has the repository, and finishes what is pending.
 func (c *Client) openNamed(ctx context.Context, dir string, format policy.IndexFormat, name string) (r *repository.Repository, result *IndexResult, err error) {
-	err = c.until(ctx, func() (reason string, err error) {
+	err = c.poll(ctx, func() (reason string, err error) {
 		if r, err = repository.Open(dir, format, name); errors.Is(err, repository.ErrInUse) {
 			return fmt.Sprintf("another process is publishing %s in %s", name, dir), nil
 		}

@@ -24,7 +24,7 @@ const maxUploads = 1 << 30
 // sourcesBeside returns the files for the sources of a recipe that have no URL. They are in the
 // recipe's directory. One that is not there is returned too, since the coordinators may have it.
 func sourcesBeside(recipe string, r attest.Recipe, cache string) ([]File, error) {
-	if r.Backend == "golang" { // agents download the module from their proxy
+	if r.Backend == "golang" { // rebuilders download the module from their proxy
 		return nil, nil
 	}
 	sources := slices.DeleteFunc(slices.Clone(r.Sources), func(s attest.Source) bool { return len(s.URLs) > 0 })
@@ -111,7 +111,7 @@ func hasFile(dir, name string, want bus.RepositoryFile) (bool, error) {
 	return digest == want.SHA256, err
 }
 
-// indexesOf returns the signed indexes that a build environment names. Agents need them too. They
+// indexesOf returns the signed indexes that a build environment names. Rebuilders need them too. They
 // are in the cache if this machine made the list.
 func indexesOf(list File, cache string) ([]File, error) {
 	if list.absent != nil {
@@ -160,8 +160,8 @@ func localPath(s attest.Source) string {
 }
 
 // submitWithCopies is [Client.Submit] that also uploads the sources that have only file URLs and are
-// below dir, for the agents that cannot read those. They keep their URLs, which are all that older
-// agents and coordinators know.
+// below dir, for the rebuilders that cannot read those. They keep their URLs, which are all that older
+// rebuilders and coordinators know.
 func (c *Client) submitWithCopies(ctx context.Context, r Request, dir string) (Submitted, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {

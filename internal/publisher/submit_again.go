@@ -52,7 +52,7 @@ func (c *Client) againGit(ctx context.Context, r *Request, withPackages bool, al
 	if newest.status.State != "signed" || !alike(newest) || !maps.Equal(newest.request.Recipe.Parameters, r.Statement.Recipe.Parameters) {
 		return nil, nil
 	}
-	statement, err := opened{newest.status, newest.sealed}.again(c.Key)
+	statement, err := openedRelease{newest.status, newest.sealed}.again(c.Key)
 	if err != nil {
 		return nil, nil //nolint:nilerr // the publisher had another key then
 	}

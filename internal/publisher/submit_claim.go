@@ -90,7 +90,7 @@ func claimedPaths(patterns []string) ([]string, error) {
 	var paths []string
 	for _, path := range named {
 		if info, err := os.Stat(path); err != nil || !info.IsDir() {
-			if slices.Contains(patterns, path) || !accompanies(path) {
+			if slices.Contains(patterns, path) || !isSidecar(path) {
 				paths = append(paths, path)
 			}
 			continue
@@ -101,7 +101,7 @@ func claimedPaths(patterns []string) ([]string, error) {
 		}
 		before := len(paths)
 		for _, e := range entries {
-			if file := filepath.Join(path, e.Name()); !e.IsDir() && !strings.HasPrefix(e.Name(), ".") && !accompanies(file) {
+			if file := filepath.Join(path, e.Name()); !e.IsDir() && !strings.HasPrefix(e.Name(), ".") && !isSidecar(file) {
 				paths = append(paths, file)
 			}
 		}

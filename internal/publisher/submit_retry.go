@@ -16,11 +16,11 @@ import (
 // on the newest attempt of the old one, so a second call opens no further release. If the release
 // is open, signed or withdrawn, Retry requests nothing and returns its newest attempt.
 func (c *Client) Retry(ctx context.Context, release attest.Digest) (Submitted, error) {
-	old, err := askOpened(ctx, c.Conn, release)
+	old, err := fetchOpened(ctx, c.Conn, release)
 	if err == nil && old.status.Newest != release {
 		// Whichever attempt is named, the new request is the same.
 		named := old
-		if old, err = askOpened(ctx, c.Conn, old.status.Newest); err == nil && old.request.Digest() != named.request.Digest() {
+		if old, err = fetchOpened(ctx, c.Conn, old.status.Newest); err == nil && old.request.Digest() != named.request.Digest() {
 			err = errors.New("the coordinator returned a release of another request as the newest attempt")
 		}
 	}
@@ -53,39 +53,39 @@ func adviceOnUploads(r attest.Recipe) string {
 	return "use reprosign submit --again, which makes a new request"
 }
 
-// opened is a release with the request that it was opened for.
-type opened struct {
+// openedRelease is a release with the request that it was opened for.
+type openedRelease struct {
 	status  *bus.ReleaseStatus
 	request *attest.Envelope
 }
 
-// askOpened asks for a release and its request. What will be signed follows from
+// fetchOpened asks for a release and its request. What will be signed follows from
 // the answer, so the coordinator is not believed: the release's id is the digest
 // of the opening, which names the request.
-func askOpened(ctx context.Context, conn *bus.Conn, release attest.Digest) (opened, error) {
+func fetchOpened(ctx context.Context, conn *bus.Conn, release attest.Digest) (openedRelease, error) {
 	reply, err := conn.Status(ctx, bus.StatusRequest{Release: release, Task: true})
 	if bus.KindOf(err) == bus.KindInvalid {
-		return opened{}, failure.Advise(err, "the coordinator is older than this command and does not return requests; until it is upgraded, submit the source with --again, which makes a new request")
+		return openedRelease{}, failure.Advise(err, "the coordinator is older than this command and does not return requests; until it is upgraded, submit the source with --again, which makes a new request")
 	}
 	if err != nil {
-		return opened{}, err
+		return openedRelease{}, err
 	}
 	if reply.Release == nil || reply.Task == nil || reply.Task.Opening == nil || reply.Task.Request == nil {
-		return opened{}, errors.New("the coordinator answered without the release's request")
+		return openedRelease{}, errors.New("the coordinator answered without the release's request")
 	}
 	o, err := attest.ParseOpening(reply.Task.Opening.Payload)
 	if err != nil {
-		return opened{}, err
+		return openedRelease{}, err
 	}
 	if reply.Release.Release != release || reply.Task.Opening.Digest() != release || reply.Task.Request.Digest() != o.Request {
-		return opened{}, fmt.Errorf("the coordinator returned a request that is not that of release %v", release)
+		return openedRelease{}, fmt.Errorf("the coordinator returned a request that is not that of release %v", release)
 	}
-	return opened{reply.Release, reply.Task.Request}, nil
+	return openedRelease{reply.Release, reply.Task.Request}, nil
 }
 
 // again returns a request that differs from the old one in its inputs alone, as
 // docs/spec/envelope-and-statements.md describes. The old one must be the publisher's own.
-func (o opened) again(key attest.SigningKey) (attest.Request, error) {
+func (o openedRelease) again(key attest.SigningKey) (attest.Request, error) {
 	r, err := attest.OpenRequest(o.request, func(name string) (attest.VerifierKey, error) {
 		if name != key.Name() {
 			return attest.VerifierKey{}, fmt.Errorf("publisher %s requested it, not %s", name, key.Name())

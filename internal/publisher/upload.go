@@ -44,7 +44,7 @@ func filesOf(files []File) (named []bus.RepositoryFile) {
 	return named
 }
 
-// distinct leaves out repeated files, and empty ones, which agents create themselves.
+// distinct leaves out repeated files, and empty ones, which rebuilders create themselves.
 func distinct(files []File) []File {
 	var kept []File
 	for _, f := range files {

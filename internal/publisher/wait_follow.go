@@ -37,7 +37,7 @@ func (c *Client) Follow(ctx context.Context, t query.Target, until string, deadl
 	for err == nil && !f.settled() {
 		err = f.await(ctx)
 	}
-	f.tell(Followed, "")
+	f.notify(Followed, "")
 	return f.last, err
 }
 
@@ -71,7 +71,7 @@ func (f *follower) find(ctx context.Context) error {
 		if left <= 0 {
 			return Pendingf("%w", err)
 		}
-		f.tell(Waiting, "not known yet, or not decided")
+		f.notify(Waiting, "not known yet, or not decided")
 		if err := retry.Sleep(ctx, min(retry.Jitter(pollUnknown), left)); err != nil {
 			return err
 		}
@@ -88,7 +88,7 @@ func (f *follower) await(ctx context.Context) error {
 	if f.known != f.last.Release {
 		f.announce(ctx)
 	}
-	f.tell(Waiting, strings.TrimSuffix(fmt.Sprintf("%s, attempt %d: %s", f.last.State, f.last.Attempt, f.last.Reason), ": "))
+	f.notify(Waiting, strings.TrimSuffix(fmt.Sprintf("%s, attempt %d: %s", f.last.State, f.last.Attempt, f.last.Reason), ": "))
 	if c := f.client; c.Agents != nil {
 		c.Agents.Warn(ctx, c.Conn, f.last, c.Progress.Warnf)
 	}
@@ -128,8 +128,8 @@ func (f *follower) ask(ctx context.Context, q bus.StatusRequest) error {
 	return nil
 }
 
-// tell sends an event with the release as it was last seen.
-func (f *follower) tell(kind EventKind, text string) {
+// notify sends an event with the release as it was last seen.
+func (f *follower) notify(kind EventKind, text string) {
 	if f.client.Progress == nil {
 		return
 	}

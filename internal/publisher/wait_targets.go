@@ -85,7 +85,7 @@ func (t *Targets) below(dir string, all bool) ([]query.Target, error) {
 	t.Directories = append(t.Directories, dir)
 	var targets []query.Target
 	err := filepath.WalkDir(dir+string(filepath.Separator), func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() || accompanies(path) {
+		if err != nil || entry.IsDir() || isSidecar(path) {
 			return err
 		}
 		wanted := all
@@ -122,9 +122,9 @@ func isPackageOrProgram(path string) (bool, error) {
 	return err == nil && packaging.KindOf(f, info.Size()) != packaging.File, err
 }
 
-// accompanies reports whether a file is named as evidence that a command has written, or as the
+// isSidecar reports whether a file is named as evidence that a command has written, or as the
 // signature of a file beside it.
-func accompanies(path string) bool {
+func isSidecar(path string) bool {
 	if release, ok := strings.CutSuffix(filepath.Base(path), indexformat.EvidenceEnding); ok {
 		_, err := attest.ParseDigest(release)
 		return err == nil

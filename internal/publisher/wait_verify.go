@@ -36,7 +36,7 @@ func (c *Client) verifyRelease(ctx context.Context, t query.Target, status *bus.
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := cmp.Or(signedAll(report, bundle), describes(report, status), covers(report, t, status)); err != nil {
+	if err := cmp.Or(checkAllSigned(report, bundle), checkStatus(report, status), checkTarget(report, t, status)); err != nil {
 		return nil, nil, err
 	}
 	return report, data, nil
@@ -46,8 +46,8 @@ func unverified(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", evidence.ErrNotVerified, fmt.Errorf(format, args...))
 }
 
-// signedAll reports which artifact has no signature in the evidence.
-func signedAll(r *evidence.Report, b *evidence.Bundle) error {
+// checkAllSigned reports which artifact has no signature in the evidence.
+func checkAllSigned(r *evidence.Report, b *evidence.Bundle) error {
 	for _, a := range r.Decision.Artifacts {
 		_, d := attest.SplitDerived(a.Name)
 		if d != attest.DeriveRelations && !slices.ContainsFunc(b.Signatures, func(s evidence.Signature) bool { return s.Artifact == a.Name }) {
@@ -57,9 +57,9 @@ func signedAll(r *evidence.Report, b *evidence.Bundle) error {
 	return nil
 }
 
-// describes reports where the coordinator says otherwise than the evidence:
+// checkStatus reports where the coordinator says otherwise than the evidence:
 // what is printed about a verified release is true.
-func describes(r *evidence.Report, s *bus.ReleaseStatus) error {
+func checkStatus(r *evidence.Report, s *bus.ReleaseStatus) error {
 	q := r.Request
 	if r.Release != s.Release || r.Decision.Request != s.Request || q.Suite != s.Suite || q.Source != s.Source ||
 		q.Version != s.Version || q.Architecture != s.Architecture || r.Policy.Digest != s.Policy {
@@ -77,8 +77,8 @@ func describes(r *evidence.Report, s *bus.ReleaseStatus) error {
 	return nil
 }
 
-// covers reports why verified evidence is not about the target.
-func covers(r *evidence.Report, t query.Target, s *bus.ReleaseStatus) error {
+// checkTarget reports why verified evidence is not about the target.
+func checkTarget(r *evidence.Report, t query.Target, s *bus.ReleaseStatus) error {
 	switch {
 	case t.File != "":
 		return verify.File(r, t.File)

@@ -34,7 +34,7 @@ func TestEvidenceCoversWhatWasAskedFor(t *testing.T) {
 		"an earlier attempt":         {query.Target{Digest: first.ID}, 2, true},
 		"another as a first attempt": {query.Target{Digest: other}, 1, false},
 	} {
-		err := covers(report, test.target, &bus.ReleaseStatus{Release: second.ID, Attempt: test.attempt})
+		err := checkTarget(report, test.target, &bus.ReleaseStatus{Release: second.ID, Attempt: test.attempt})
 		if test.covered && err != nil || !test.covered && !errors.Is(err, evidence.ErrNotVerified) {
 			t.Errorf("%s: got %v, want covered %v", name, err, test.covered)
 		}
@@ -51,7 +51,7 @@ func TestWaitTakesNoEvidenceWithoutSignatures(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", what, err)
 		}
-		if err := signedAll(report, b); (err == nil) != (what == "signed") || err != nil && !errors.Is(err, evidence.ErrNotVerified) {
+		if err := checkAllSigned(report, b); (err == nil) != (what == "signed") || err != nil && !errors.Is(err, evidence.ErrNotVerified) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
@@ -71,7 +71,7 @@ func TestWaitTakesNoFileThatSaysItIsSomethingElse(t *testing.T) {
 	report, err := evidence.Verify(r.Bundle(t), evidence.Trust{Policy: r.World.Envelope})
 	testkit.Check(t, err)
 	for i, covered := range []bool{true, false} {
-		err := covers(report, query.Target{File: filepath.Join(dir, r.Artifacts[i].Name)}, &bus.ReleaseStatus{Release: r.ID})
+		err := checkTarget(report, query.Target{File: filepath.Join(dir, r.Artifacts[i].Name)}, &bus.ReleaseStatus{Release: r.ID})
 		if covered && err != nil || !covered && !errors.Is(err, evidence.ErrNotVerified) {
 			t.Errorf("%s: got %v, want covered %v", r.Artifacts[i].Name, err, covered)
 		}

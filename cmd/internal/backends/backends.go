@@ -1,4 +1,4 @@
-// Package backends holds the one list of build back-ends. The agent makes its back-ends from
+// Package backends holds the one list of build back-ends. The rebuilder makes its back-ends from
 // it, and reprosign checks policies and recipes against it.
 //
 // It is below cmd because only programs may connect the rebuilder with other parts.
@@ -15,10 +15,10 @@ import (
 
 // entry describes one back-end.
 type entry struct {
-	// build returns the back-end and whether the agent has it. It returns one for the zero
+	// build returns the back-end and whether the rebuilder has it. It returns one for the zero
 	// Agent too: a back-end's name and its check of recipes do not depend on settings.
 	build func(Agent) (b backend.Backend, enabled bool)
-	// uncheckedByPublisher is set if only agents check its recipes.
+	// uncheckedByPublisher is set if only rebuilders check its recipes.
 	uncheckedByPublisher bool
 }
 
@@ -64,19 +64,19 @@ func Check(r attest.Request) error {
 	return nil
 }
 
-// Agent is what an agent gives its back-ends.
+// Agent is what a rebuilder gives its back-ends.
 type Agent struct {
 	settings.Backends
 
 	// Fetcher downloads sources.
 	Fetcher backend.Fetcher
-	// Environments says that the agent installs build environments.
+	// Environments says that the rebuilder installs build environments.
 	Environments bool
 	// GoDir stores Go toolchains and modules between builds from Git. Empty stores none.
 	GoDir string
 }
 
-// Enabled returns the back-ends that the agent builds with. It fails if there is none, or if
+// Enabled returns the back-ends that the rebuilder builds with. It fails if there is none, or if
 // a setting is invalid.
 func (a Agent) Enabled() ([]backend.Backend, error) {
 	if err := a.check(); err != nil {

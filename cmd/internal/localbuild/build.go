@@ -1,4 +1,4 @@
-// Package localbuild builds a source from Git twice on this machine, as the agents would build
+// Package localbuild builds a source from Git twice on this machine, as the rebuilders would build
 // it, and compares the results. It needs no server, policy or key.
 //
 // It is below cmd because only programs may connect the rebuilder with other parts.
@@ -27,7 +27,7 @@ type Options struct {
 	// Source and Version may be empty, as for submit.
 	Source, Version string
 	Environment     Environment
-	// GoProxy and GoSumDB are GOPROXY and GOSUMDB. Empty values mean the agents' defaults.
+	// GoProxy and GoSumDB are GOPROXY and GOSUMDB. Empty values mean the rebuilders' defaults.
 	GoProxy, GoSumDB string
 	// Cache is the directory for all that is kept between runs. It is required.
 	Cache string

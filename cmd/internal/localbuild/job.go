@@ -32,7 +32,7 @@ func (l localFiles) open(_ context.Context, f buildenv.File) (io.ReadCloser, err
 	return os.Open(l[f])
 }
 
-// job is what an agent would be asked to build.
+// job is what a rebuilder would be asked to build.
 type job struct {
 	*machine
 
@@ -150,7 +150,7 @@ const (
 	maxLog   = 1 << 30 // bytes of a log are kept
 )
 
-// advise says what a developer can do. A report's remedy is for the operator of an agent.
+// advise says what a developer can do. A report's remedy is for the operator of a rebuilder.
 func (j *job) advise(err error, report backend.Report) error {
 	remedy := report.Environment[attest.EnvironmentRemedy]
 	switch cause := attest.Cause(report.Environment[attest.EnvironmentCause]); {

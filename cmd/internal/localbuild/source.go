@@ -20,7 +20,7 @@ import (
 // noVersion is that of an untagged commit of a project that states none.
 const noVersion = "0.0.0"
 
-// source is a tag to build. Agents build only tags, so what has none is committed and tagged in
+// source is a tag to build. Rebuilders build only tags, so what has none is committed and tagged in
 // a copy. The user's repository is never changed.
 type source struct {
 	target gitsource.Target

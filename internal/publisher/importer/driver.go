@@ -91,12 +91,12 @@ func (d *driver) next(ctx context.Context, r *query.Release, last archive.Try, d
 // awaitCause adds its differences to a release. It waits for their comparison, which is usually
 // faster than a useless build, but leaves most of the time until the deadline to that build.
 func (d *driver) awaitCause(ctx context.Context, r *query.Release, deadline time.Time) error {
-	const share = 10
-	patience := max(0, min(query.ComparisonWait, time.Until(deadline)/share))
+	const divisor = 10
+	timeout := max(0, min(query.ComparisonWait, time.Until(deadline)/divisor))
 	waiting := func(*query.Release) {
-		d.client.Progress.WaitOn(r.Title(), "its files differ; waiting at most "+patience.Round(time.Second).String()+" for their comparison")
+		d.client.Progress.WaitOn(r.Title(), "its files differ; waiting at most "+timeout.Round(time.Second).String()+" for their comparison")
 	}
-	return query.Inquiry{Conn: d.client.Conn, Until: time.Now().Add(patience), Waiting: waiting}.Complete(ctx, r)
+	return query.Inquiry{Conn: d.client.Conn, Until: time.Now().Add(timeout), Waiting: waiting}.Complete(ctx, r)
 }
 
 // submit requests a release. replaces is zero unless it is a further try.

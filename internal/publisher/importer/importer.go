@@ -135,24 +135,24 @@ func Run(ctx context.Context, c *publisher.Client, o Options) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, fresh, err := openMemory(state)
+	sf, fresh, err := openStateFile(state)
 	if err != nil {
 		return nil, err
 	}
-	defer m.Close()
+	defer sf.Close()
 	if fresh && (o.Changed || len(sources) == 0) {
-		if err := m.start(sources); err != nil {
+		if err := sf.start(sources); err != nil {
 			return nil, err
 		}
 		if o.Changed {
 			return &Result{FirstRun: true, Remembered: len(sources), State: state}, nil
 		}
 	}
-	sources = slices.DeleteFunc(sources, m.has)
+	sources = slices.DeleteFunc(sources, sf.has)
 	slices.SortStableFunc(sources, func(x, y source) int { return o.rank(x) - o.rank(y) })
 	s := &scheduler{
 		driver: driver{client: c, catalogs: catalogs, template: template, until: "signed", report: o.Report},
-		memory: m, maxOpen: o.MaxOpen, buildOptions: o.BuildOptions,
+		state:  sf, maxOpen: o.MaxOpen, buildOptions: o.BuildOptions,
 	}
 	return s.run(ctx, sources)
 }

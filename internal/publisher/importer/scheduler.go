@@ -25,7 +25,7 @@ const pollInterval = 5 * time.Second
 type scheduler struct {
 	driver
 
-	memory       *stateFile
+	state        *stateFile
 	maxOpen      int
 	buildOptions string
 
@@ -37,11 +37,11 @@ type scheduler struct {
 // run returns what was requested also if it ends early.
 func (r *scheduler) run(ctx context.Context, sources []source) (*Result, error) {
 	var err error
-	if r.open, err = r.memory.openReleases(); err != nil {
+	if r.open, err = r.state.openReleases(); err != nil {
 		return nil, err
 	}
 	result := &Result{}
-	if err = r.look(ctx); err == nil {
+	if err = r.poll(ctx); err == nil {
 		err = r.requestAll(ctx, sources, result)
 	}
 	result.Releases = r.requested
@@ -57,7 +57,7 @@ func (r *scheduler) run(ctx context.Context, sources []source) (*Result, error) 
 
 func (r *scheduler) requestAll(ctx context.Context, sources []source, result *Result) error {
 	for i, s := range sources {
-		if r.memory.has(s) { // through another argument or package URL of this run
+		if r.state.has(s) { // through another argument or package URL of this run
 			continue
 		}
 		r.done = i
@@ -87,7 +87,7 @@ func (e stateError) Unwrap() error { return e.error }
 // once, since the next one may wait long for room.
 func (r *scheduler) request(ctx context.Context, s source) error {
 	build := archive.Build{Packages: s.only, Options: r.buildOptions}
-	if missing := r.memory.missing(s); len(missing) == 1 {
+	if missing := r.state.missing(s); len(missing) == 1 {
 		build.Packages = missing[0]
 	}
 	plans, err := s.from.Plan(ctx, archive.Target{Name: s.Name, Version: s.Version, Build: build})
@@ -115,7 +115,7 @@ func (r *scheduler) request(ctx context.Context, s source) error {
 		}
 		requested = append(requested, cmp.Or(request.Try.Packages, archive.Together))
 		if err = r.saveOpen(); err == nil {
-			err = r.memory.addPart(s, requested[i])
+			err = r.state.addPart(s, requested[i])
 		}
 		if err != nil {
 			return stateError{err}
@@ -124,7 +124,7 @@ func (r *scheduler) request(ctx context.Context, s source) error {
 			return err
 		}
 	}
-	return r.memory.add(s, append(r.memory.missing(s), requested...)...)
+	return r.state.add(s, append(r.state.missing(s), requested...)...)
 }
 
 // mayRequest checks the request of a publisher that is limited to some sources. A coordinator's
@@ -145,7 +145,7 @@ func (r *scheduler) mayRequest(p archive.Plan) error {
 func (r *scheduler) awaitRoom(ctx context.Context, next string) error {
 	for len(r.open) >= r.maxOpen {
 		r.client.Progress.Activityf("%d of %d done; %d releases are open; next is %s", r.done, r.all, len(r.open), next)
-		if err := r.look(ctx); err != nil {
+		if err := r.poll(ctx); err != nil {
 			return err
 		}
 		if len(r.open) >= r.maxOpen {
@@ -159,14 +159,14 @@ func (r *scheduler) awaitRoom(ctx context.Context, next string) error {
 	return nil
 }
 
-// look forgets the releases that have ended. A further try takes the place of its release, also
+// poll forgets the releases that have ended. A further try takes the place of its release, also
 // if the run is interrupted afterwards.
-func (r *scheduler) look(ctx context.Context) (err error) {
+func (r *scheduler) poll(ctx context.Context) (err error) {
 	var open []publisher.Submitted
 	for _, s := range r.open {
 		stays := true
 		if err == nil {
-			stays, err = r.lookAt(ctx, &s)
+			stays, err = r.pollRelease(ctx, &s)
 		}
 		if stays {
 			open = append(open, s)
@@ -176,8 +176,8 @@ func (r *scheduler) look(ctx context.Context) (err error) {
 	return errors.Join(err, r.saveOpen())
 }
 
-// lookAt reports whether a release, or the try that replaces it, may still be open.
-func (r *scheduler) lookAt(ctx context.Context, s *publisher.Submitted) (open bool, err error) {
+// pollRelease reports whether a release, or the try that replaces it, may still be open.
+func (r *scheduler) pollRelease(ctx context.Context, s *publisher.Submitted) (open bool, err error) {
 	switch err := r.drive(ctx, s, time.Time{}); {
 	case err == nil:
 		return false, nil
@@ -203,5 +203,5 @@ func (r *scheduler) lookAt(ctx context.Context, s *publisher.Submitted) (open bo
 }
 
 func (r *scheduler) saveOpen() error {
-	return r.memory.setOpenReleases(slices.Concat(r.open, r.postponed))
+	return r.state.setOpenReleases(slices.Concat(r.open, r.postponed))
 }

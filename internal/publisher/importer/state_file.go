@@ -32,9 +32,9 @@ const (
 	markStarted  = "# requested since:"
 )
 
-// openMemory opens the file, or makes it. fresh says that no run has left anything in it, or
+// openStateFile opens the file, or makes it. fresh says that no run has left anything in it, or
 // only a part of what [stateFile.start] writes.
-func openMemory(path string) (m *stateFile, fresh bool, err error) {
+func openStateFile(path string) (sf *stateFile, fresh bool, err error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, false, err
 	}
@@ -45,7 +45,7 @@ func openMemory(path string) (m *stateFile, fresh bool, err error) {
 	if err != nil {
 		return nil, false, err
 	}
-	m = &stateFile{file: file, seen: map[string]bool{}}
+	sf = &stateFile{file: file, seen: map[string]bool{}}
 	lines := bufio.NewReader(file)
 	for {
 		line, err := durable.ReadLine(lines, maxLine)
@@ -56,13 +56,13 @@ func openMemory(path string) (m *stateFile, fresh bool, err error) {
 			}
 		}
 		if errors.Is(err, io.EOF) {
-			return m, len(m.seen) == 0 || m.seen[markStarting] && !m.seen[markStarted], nil
+			return sf, len(sf.seen) == 0 || sf.seen[markStarting] && !sf.seen[markStarted], nil
 		}
 		if err != nil {
 			return nil, false, errors.Join(fmt.Errorf("%s: %w", path, err), file.Close())
 		}
 		if text := strings.TrimRight(string(line), "\r\n"); !strings.HasSuffix(text, markTorn) {
-			m.seen[text] = true
+			sf.seen[text] = true
 		}
 	}
 }
@@ -94,7 +94,7 @@ func (sf *stateFile) write(line string) error {
 	return err
 }
 
-func remembered(s source) string { return s.Name + " " + s.Version + s.Rebuild }
+func stateKey(s source) string { return s.Name + " " + s.Version + s.Rebuild }
 
 // hasBuild reports whether a build was requested. A binary-only rebuild leaves the packages for
 // all architectures as they are.
@@ -104,7 +104,7 @@ func (sf *stateFile) hasBuild(s source, b archive.Packages) bool {
 			return true
 		}
 	}
-	return sf.seen[remembered(s)] || sf.seen[remembered(s)+" "+string(b)]
+	return sf.seen[stateKey(s)] || sf.seen[stateKey(s)+" "+string(b)]
 }
 
 // missing returns the builds of a source that are still to be requested.
@@ -128,7 +128,7 @@ func (sf *stateFile) add(s source, builds ...archive.Packages) error {
 		if b == archive.Independent {
 			of.Rebuild = ""
 		}
-		if err := sf.write(remembered(of) + " " + string(b)); err != nil {
+		if err := sf.write(stateKey(of) + " " + string(b)); err != nil {
 			return err
 		}
 	}

@@ -24,7 +24,7 @@ func TestTheFilesOfEarlierVersionsAreRead(t *testing.T) {
 	); err != nil {
 		t.Fatal(err)
 	}
-	m, fresh, err := openMemory(path)
+	m, fresh, err := openStateFile(path)
 	if err != nil || fresh {
 		t.Fatalf("fresh %v, %v", fresh, err)
 	}
@@ -63,7 +63,7 @@ func TestAFirstRunCountsOnlyOnceItIsComplete(t *testing.T) {
 			t.Fatal(err)
 		}
 		for range 2 { // the first opening ends a torn line
-			m, fresh, err := openMemory(path)
+			m, fresh, err := openStateFile(path)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -77,7 +77,7 @@ func TestAFirstRunCountsOnlyOnceItIsComplete(t *testing.T) {
 
 func TestOneBuildOfAReplacedVersionDoesNotCountForBoth(t *testing.T) {
 	t.Parallel()
-	m, _, err := openMemory(filepath.Join(t.TempDir(), "state"))
+	m, _, err := openStateFile(filepath.Join(t.TempDir(), "state"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -214,13 +214,13 @@ func (r *pacman) publish(dir string) error {
 // its content throughout.
 func (r *pacman) adopt() error {
 	target := func(name string) string { return filepath.Join("."+r.name, current, name) }
-	var strange []string
+	var unlinked []string
 	for name := range r.names() {
 		if to, _ := os.Readlink(filepath.Join(r.dir, name)); to != target(name) {
-			strange = append(strange, name)
+			unlinked = append(unlinked, name)
 		}
 	}
-	if len(strange) == 0 {
+	if len(unlinked) == 0 {
 		return nil
 	}
 	dir, err := r.versions.create()
@@ -235,7 +235,7 @@ func (r *pacman) adopt() error {
 	if err := durable.ReplaceLink(r.versions.path(current), filepath.Base(dir)); err != nil {
 		return err
 	}
-	for _, name := range strange {
+	for _, name := range unlinked {
 		if err := durable.ReplaceLink(filepath.Join(r.dir, name), target(name)); err != nil {
 			return err
 		}

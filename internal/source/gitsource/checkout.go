@@ -64,7 +64,7 @@ func (w *writer) directory(ctx context.Context, root *os.Root, dir *node) error 
 			return err
 		}
 	}
-	return settle(root, ".", modeDir, w.tree.Time)
+	return setModeAndTime(root, ".", modeDir, w.tree.Time)
 }
 
 func (w *writer) entry(ctx context.Context, root *os.Root, n *node) error {
@@ -100,7 +100,7 @@ func (w *writer) file(root *os.Root, name string, mode fs.FileMode, content io.R
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err
 	}
-	return settle(root, name, mode, w.tree.Time)
+	return setModeAndTime(root, name, mode, w.tree.Time)
 }
 
 func (w *writer) link(root *os.Root, n *node) error {
@@ -120,8 +120,8 @@ func (w *writer) link(root *os.Root, n *node) error {
 	return os.NewSyscallError("utimensat", unix.UtimesNanoAt(int(dir.Fd()), n.name, []unix.Timespec{at, at}, unix.AT_SYMLINK_NOFOLLOW))
 }
 
-// settle gives a finished file or directory its mode and its time.
-func settle(root *os.Root, name string, mode fs.FileMode, at time.Time) error {
+// setModeAndTime gives a finished file or directory its mode and its time.
+func setModeAndTime(root *os.Root, name string, mode fs.FileMode, at time.Time) error {
 	if err := root.Chmod(name, mode.Perm()); err != nil {
 		return err
 	}

@@ -3,7 +3,7 @@
 // A publisher calls [ParseTarget] and [Fetch]. They run git, so that the user's credentials and
 // proxies work, and write one pack for the repository and one for each submodule.
 //
-// An agent calls [Open], [CheckVersion] and [Tree.VerifyTag], and then [Tree.Checkout]. They
+// A rebuilder calls [Open], [CheckVersion] and [Tree.VerifyTag], and then [Tree.Checkout]. They
 // trust nothing in the packs, and run no program. docs/spec/git-source.md has the rules.
 //
 // [OpenLocal] reads and creates tags in the user's repository, for signatures by approval.

@@ -16,11 +16,11 @@ func (f *fetcher) downloadTag(ctx context.Context, url, tag string) (*repository
 	ref := "refs/tags/" + tag
 	r, err := f.download(ctx, url, formatSHA1, nil, ref+":"+ref)
 	// Asking first would cost every user a second connection, and a second password.
-	if gitSaid(err, "mismatched algorithms", "object format") {
+	if gitFailedWith(err, "mismatched algorithms", "object format") {
 		r, err = f.download(ctx, url, formatSHA256, nil, ref+":"+ref)
 	}
-	if gitSaid(err, "find remote ref") {
-		return nil, failure.Advise(failure.Usagef("%s has no tag %q", shown(url), tag), "Push the tag, or look for its name with git ls-remote --tags. A branch cannot be released.")
+	if gitFailedWith(err, "find remote ref") {
+		return nil, failure.Advise(failure.Usagef("%s has no tag %q", redactedURL(url), tag), "Push the tag, or look for its name with git ls-remote --tags. A branch cannot be released.")
 	}
 	return r, downloadError(url, err)
 }
@@ -32,14 +32,14 @@ func (f *fetcher) downloadCommit(ctx context.Context, url, commit string) (*repo
 	// that it allows for submodules.
 	env := []string{"GIT_PROTOCOL_FROM_USER=0"}
 	r, err := f.download(ctx, url, formatOf(commit), env, commit)
-	if gitSaid(err, "unadvertised object", "not our ref") {
+	if gitFailedWith(err, "unadvertised object", "not our ref") {
 		// This server hands out only branches and tags.
 		if err = r.fetch(ctx, env, "--", url, "refs/heads/*:refs/heads/*", "refs/tags/*:refs/tags/*"); err == nil && !r.has(ctx, commit) {
-			return nil, failure.Advise(failure.Usagef("%s has no commit %s", shown(url), commit), "Push the commit of the submodule.")
+			return nil, failure.Advise(failure.Usagef("%s has no commit %s", redactedURL(url), commit), "Push the commit of the submodule.")
 		}
 	}
-	if gitSaid(err, "' not allowed") {
-		return nil, failure.Advise(failure.Usagef("downloading from %s: %w", shown(url), err),
+	if gitFailedWith(err, "' not allowed") {
+		return nil, failure.Advise(failure.Usagef("downloading from %s: %w", redactedURL(url), err),
 			"Git restricts the protocols of submodules (protocol.allow). Run git submodule update --init --recursive in a checkout, and release from there.")
 	}
 	return r, downloadError(url, err)
@@ -57,7 +57,7 @@ func (f *fetcher) download(ctx context.Context, url string, hash format, env []s
 		return nil, err
 	}
 	err = r.fetch(ctx, env, "--depth=1", "--", url, refspec)
-	if gitSaid(err, "does not support shallow") {
+	if gitFailedWith(err, "does not support shallow") {
 		err = r.fetch(ctx, env, "--", url, refspec)
 	}
 	return r, err
@@ -76,25 +76,25 @@ func (r *repository) has(ctx context.Context, commit string) bool {
 
 func (f *fetcher) announce(what, url string) {
 	if f.Progress != nil {
-		fmt.Fprintf(f.Progress, "Downloading %s from %s\n", what, shown(url))
+		fmt.Fprintf(f.Progress, "Downloading %s from %s\n", what, redactedURL(url))
 	}
 }
 
-// shown prepares an address for a message.
-func shown(url string) string { return words.Plain(withoutCredentials(url)) }
+// redactedURL prepares an address for a message.
+func redactedURL(url string) string { return words.Plain(withoutCredentials(url)) }
 
 // downloadError gives a failure of git fetch its status and advice.
 func downloadError(url string, err error) error {
-	if !gitSaid(err, "") {
+	if !gitFailedWith(err, "") {
 		return err
 	}
-	err = fmt.Errorf("downloading from %s: %w", shown(url), err)
-	if gitSaid(err, "Authentication failed", "could not read Username", "could not read Password", "Permission denied", "Host key verification failed", "error: 403") {
+	err = fmt.Errorf("downloading from %s: %w", redactedURL(url), err)
+	if gitFailedWith(err, "Authentication failed", "could not read Username", "could not read Password", "Permission denied", "Host key verification failed", "error: 403") {
 		return failure.Advise(failure.New(failure.Denied, err),
 			"Check the URL, and give git its credentials with a credential helper or an SSH agent. Without a terminal, git and ssh cannot ask for them.")
 	}
 	status := failure.Unavailable
-	if gitSaid(err, "not found", "does not appear to be a git repository") {
+	if gitFailedWith(err, "not found", "does not appear to be a git repository") {
 		status = failure.Usage
 	}
 	return failure.Advise(failure.New(status, err), "Check that git ls-remote works with this URL, and retry.")

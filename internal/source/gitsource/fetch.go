@@ -83,18 +83,18 @@ func (f *fetcher) fetch(ctx context.Context, t Target) (*Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	pin, err := top.resolve(ctx, t.Tag, f.Untagged)
+	resolved, err := top.resolve(ctx, t.Tag, f.Untagged)
 	if err != nil {
 		return nil, err
 	}
-	if f.Commit != "" && f.Commit != pin.commit {
-		return nil, failure.Advise(contradiction("tag %q names commit %s, not the expected %s: the tag was moved, or the expected commit is wrong", pin.tag, pin.commit, f.Commit),
+	if f.Commit != "" && f.Commit != resolved.commit {
+		return nil, failure.Advise(contradiction("tag %q names commit %s, not the expected %s: the tag was moved, or the expected commit is wrong", resolved.tag, resolved.commit, f.Commit),
 			"Find out who moved the tag. Release another commit under a new tag.")
 	}
-	s := &Source{Repository: name, Name: projectName(name), Dirty: top.dirty(ctx, pin.commit)}
-	s.Tree, err = load(ctx, pin.commit, pin.tag, func(ctx context.Context, want wanted) (string, error) {
+	s := &Source{Repository: name, Name: projectName(name), Dirty: top.dirty(ctx, resolved.commit)}
+	s.Tree, err = load(ctx, resolved.commit, resolved.tag, func(ctx context.Context, want packRequest) (string, error) {
 		r := top
-		tagObject := pin.tagObject
+		tagObject := resolved.tagObject
 		if want.parent != "" {
 			var err error
 			if r, err = f.submodule(ctx, want); err != nil {

@@ -20,8 +20,8 @@ import (
 
 // Limits of what is kept of git's output, in bytes. The longest output lists all objects.
 const (
-	maxOutput    = 65 * maxObjects
-	maxComplaint = 2 << 10
+	maxOutput = 65 * maxObjects
+	maxStderr = 2 << 10
 )
 
 // repositoryVariables tell git which repository to use. They are set if reprosign runs in a hook.
@@ -50,23 +50,23 @@ func requireGit() error {
 
 // gitError is a failure of git, with what it printed.
 type gitError struct {
-	command, complaint string
-	cause              error
+	command, stderr string
+	cause           error
 }
 
 func (e *gitError) Error() string {
-	if e.complaint == "" {
+	if e.stderr == "" {
 		return fmt.Sprintf("git %s: %v", e.command, e.cause)
 	}
-	return fmt.Sprintf("git %s: %s", e.command, e.complaint)
+	return fmt.Sprintf("git %s: %s", e.command, e.stderr)
 }
 
 func (e *gitError) Unwrap() error { return e.cause }
 
-// gitSaid reports whether git failed with a message that has one of the texts.
-func gitSaid(err error, texts ...string) bool {
+// gitFailedWith reports whether git failed with a message that has one of the texts.
+func gitFailedWith(err error, texts ...string) bool {
 	e, ok := errors.AsType[*gitError](err)
-	return ok && slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(e.complaint, text) })
+	return ok && slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(e.stderr, text) })
 }
 
 // run runs git with the user's settings for the network, but without hooks, replaced objects and
@@ -76,7 +76,7 @@ func (r *repository) run(ctx context.Context, stdin io.Reader, stdout io.Writer,
 	if r.temporary || r.byGitDir {
 		where = []string{"--git-dir", r.dir}
 	}
-	complaint := &cappedBuffer{limit: maxComplaint}
+	stderr := &cappedBuffer{limit: maxStderr}
 	tool := process.Tool{
 		Program: "git",
 		Args: slices.Concat(where, []string{
@@ -87,10 +87,10 @@ func (r *repository) run(ctx context.Context, stdin io.Reader, stdout io.Writer,
 			name, _, _ := strings.Cut(setting, "=")
 			return slices.Contains(repositoryVariables, name)
 		}),
-		Streams:  process.Streams{Stdin: stdin, Stdout: stdout, Stderr: complaint},
+		Streams:  process.Streams{Stdin: stdin, Stdout: stdout, Stderr: stderr},
 		Detached: !term.IsTerminal(int(os.Stdin.Fd())),
 	}
-	// gitSaid needs English. If .git is damaged, git must not use a repository further up.
+	// gitFailedWith needs English. If .git is damaged, git must not use a repository further up.
 	tool.Env = append(tool.Env, "LC_ALL=C", "GIT_CEILING_DIRECTORIES="+filepath.Dir(r.dir))
 	tool.Env = append(tool.Env, env...)
 	if tool.Detached {
@@ -100,8 +100,8 @@ func (r *repository) run(ctx context.Context, stdin io.Reader, stdout io.Writer,
 		if ctx.Err() != nil {
 			return err
 		}
-		text := complaint.kept.String()
-		if complaint.overflow {
+		text := stderr.kept.String()
+		if stderr.overflow {
 			// A URL that is cut off could keep its password.
 			text = text[:strings.LastIndexAny(text, " \n")+1]
 		}

@@ -68,14 +68,14 @@ func (w *writer) gitDirectory(root *os.Root, top *node) error {
 		}
 	}
 	// Git trusts the index only for files that are older than it.
-	if err := settle(root, ".git/index", modeFile, t.Time.Add(time.Second)); err != nil {
+	if err := setModeAndTime(root, ".git/index", modeFile, t.Time.Add(time.Second)); err != nil {
 		return err
 	}
 	return fs.WalkDir(root.FS(), ".git", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || !d.IsDir() {
 			return err
 		}
-		return settle(root, name, modeDir, t.Time)
+		return setModeAndTime(root, name, modeDir, t.Time)
 	})
 }
 

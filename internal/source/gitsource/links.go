@@ -67,7 +67,7 @@ func (r *resolver) step(name string, followLink bool) error {
 		return errLeaves
 	case name == "..":
 		r.at = r.at.parent
-	case spells(name, ".git", "git~1"):
+	case isAliasOf(name, ".git", "git~1"):
 		return errors.New("leads to a .git path")
 	default:
 		next := r.at.child(name)

@@ -13,15 +13,15 @@ import (
 	"time"
 )
 
-// wanted is a commit whose pack is needed.
-type wanted struct {
+// packRequest is a commit whose pack is needed.
+type packRequest struct {
 	commit string
 	// A submodule is at path in the tree of the commit parent. Both are empty for the top.
 	parent, path string
 }
 
 // finder returns the path of a pack. It is called once for each commit, parents first.
-type finder func(context.Context, wanted) (string, error)
+type finder func(context.Context, packRequest) (string, error)
 
 // loader expands the trees of packs to the nodes of a checkout.
 type loader struct {
@@ -31,8 +31,8 @@ type loader struct {
 	inflater inflater
 }
 
-// place is where in the checkout the loader is.
-type place struct {
+// position is where in the checkout the loader is.
+type position struct {
 	pack           *pack
 	root           string // path of the repository, empty or with a slash at the end
 	dir            string // the same for the directory
@@ -59,7 +59,7 @@ func load(ctx context.Context, commit, tag string, find finder) (*Tree, error) {
 
 func (l *loader) load(ctx context.Context) error {
 	t := l.tree
-	p, err := l.pack(ctx, wanted{commit: t.Commit})
+	p, err := l.pack(ctx, packRequest{commit: t.Commit})
 	if err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func (l *loader) load(ctx context.Context) error {
 			return err
 		}
 	}
-	if t.Time, err = l.repository(ctx, t.top, place{pack: p}); err != nil {
+	if t.Time, err = l.repository(ctx, t.top, position{pack: p}); err != nil {
 		return err
 	}
 	if err := checkLinks(t.top); err != nil {
@@ -81,7 +81,7 @@ func (l *loader) load(ctx context.Context) error {
 }
 
 // pack reads the pack of a commit, unless another submodule has the same commit.
-func (l *loader) pack(ctx context.Context, want wanted) (*pack, error) {
+func (l *loader) pack(ctx context.Context, want packRequest) (*pack, error) {
 	p := l.tree.packs[want.commit]
 	if p == nil {
 		path, err := l.find(ctx, want)
@@ -97,7 +97,7 @@ func (l *loader) pack(ctx context.Context, want wanted) (*pack, error) {
 }
 
 // repository fills dir with the tree of a pack's commit, and returns the time of that commit.
-func (l *loader) repository(ctx context.Context, dir *node, at place) (time.Time, error) {
+func (l *loader) repository(ctx context.Context, dir *node, at position) (time.Time, error) {
 	p := at.pack
 	dir.repository = p
 	commit, err := p.use(p.commit, kindCommit)
@@ -119,7 +119,7 @@ func (l *loader) repository(ctx context.Context, dir *node, at place) (time.Time
 }
 
 // directory fills dir with the entries of a tree.
-func (l *loader) directory(ctx context.Context, dir *node, id string, at place) error {
+func (l *loader) directory(ctx context.Context, dir *node, id string, at position) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -163,7 +163,7 @@ func (l *loader) directory(ctx context.Context, dir *node, id string, at place) 
 }
 
 // entry checks an entry of the directory at a place, and fills its node.
-func (l *loader) entry(ctx context.Context, n *node, e entry, at place) error {
+func (l *loader) entry(ctx context.Context, n *node, e entry, at position) error {
 	path := at.dir + e.name
 	if err := checkName(e.name, path, e.mode == modeLink); err != nil {
 		return err
@@ -192,14 +192,14 @@ func (l *loader) entry(ctx context.Context, n *node, e entry, at place) error {
 	return l.read(n.blob)
 }
 
-func (l *loader) submodule(ctx context.Context, dir *node, commit, path string, at place) error {
+func (l *loader) submodule(ctx context.Context, dir *node, commit, path string, at position) error {
 	if at.nesting++; at.nesting > maxNesting {
 		return malformed("submodule %q is within more than %d repositories", path, maxNesting)
 	}
 	if err := l.submodules.spend(1); err != nil {
 		return err
 	}
-	p, err := l.pack(ctx, wanted{commit: commit, parent: at.pack.commit, path: strings.TrimPrefix(path, at.root)})
+	p, err := l.pack(ctx, packRequest{commit: commit, parent: at.pack.commit, path: strings.TrimPrefix(path, at.root)})
 	if err != nil {
 		return err
 	}

@@ -37,23 +37,23 @@ func (r *repository) origin(ctx context.Context) (string, error) {
 	return r.output(ctx, "config", "--default=", "--get", "remote."+origin+".url")
 }
 
-// pin is a commit with its tag. tagObject is empty for a lightweight tag.
-type pin struct{ commit, tag, tagObject string }
+// resolvedTag is a commit with its tag. tagObject is empty for a lightweight tag.
+type resolvedTag struct{ commit, tag, tagObject string }
 
 // resolve looks up a tag. For an empty one it takes the only tag of HEAD, or with untagged none.
-func (r *repository) resolve(ctx context.Context, tag string, untagged bool) (pin, error) {
+func (r *repository) resolve(ctx context.Context, tag string, untagged bool) (resolvedTag, error) {
 	args := []string{"for-each-ref", "--format=%(refname:strip=2) %(objecttype) %(objectname)", "refs/tags/" + tag}
 	var head string
 	if tag == "" {
 		var err error
 		if head, err = r.commitOf(ctx, "HEAD"); err != nil {
-			return pin{}, failure.Advise(failure.Usagef("the checkout %q has no commit: %w", r.dir, err), "Commit the files first.")
+			return resolvedTag{}, failure.Advise(failure.Usagef("the checkout %q has no commit: %w", r.dir, err), "Commit the files first.")
 		}
 		args = append(args, "--points-at="+head)
 	}
 	list, err := r.output(ctx, args...)
 	if err != nil {
-		return pin{}, err
+		return resolvedTag{}, err
 	}
 	var names []string
 	var objectKind, id string
@@ -67,23 +67,23 @@ func (r *repository) resolve(ctx context.Context, tag string, untagged bool) (pi
 	}
 	switch {
 	case len(names) > 1:
-		return pin{}, failure.Advise(failure.Usagef("HEAD of %q has several tags: %q", r.dir, names), "Name one of them, as in DIRECTORY@TAG.")
+		return resolvedTag{}, failure.Advise(failure.Usagef("HEAD of %q has several tags: %q", r.dir, names), "Name one of them, as in DIRECTORY@TAG.")
 	case len(names) == 0 && tag != "":
-		return pin{}, failure.Advise(failure.Usagef("the checkout %q has no tag %q", r.dir, tag), "git tag lists the tags, and git fetch --tags downloads them.")
+		return resolvedTag{}, failure.Advise(failure.Usagef("the checkout %q has no tag %q", r.dir, tag), "git tag lists the tags, and git fetch --tags downloads them.")
 	case len(names) == 0 && untagged:
-		return pin{commit: head}, nil
+		return resolvedTag{commit: head}, nil
 	case len(names) == 0:
-		return pin{}, failure.Advise(failure.Usagef("HEAD of %q has no tag", r.dir),
+		return resolvedTag{}, failure.Advise(failure.Usagef("HEAD of %q has no tag", r.dir),
 			"Tag it with git tag -s, or name a tag as in DIRECTORY@TAG. In a CI job, run git fetch --force --tags first.")
 	}
-	p := pin{tag: names[0]}
+	p := resolvedTag{tag: names[0]}
 	if objectKind == kindTag.String() {
 		p.tagObject = id
 	}
-	if p.commit, err = r.commitOf(ctx, id); gitSaid(err, "dereferences to") {
-		return pin{}, contradiction("tag %q does not name a commit", p.tag)
+	if p.commit, err = r.commitOf(ctx, id); gitFailedWith(err, "dereferences to") {
+		return resolvedTag{}, contradiction("tag %q does not name a commit", p.tag)
 	} else if err != nil {
-		return pin{}, fmt.Errorf("reading tag %q: %w", p.tag, err)
+		return resolvedTag{}, fmt.Errorf("reading tag %q: %w", p.tag, err)
 	}
 	return p, nil
 }

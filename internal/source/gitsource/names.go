@@ -13,17 +13,17 @@ func checkName(name, path string, link bool) error {
 		return malformed("path %.300q has an entry with the forbidden name %.100q", path, name)
 	case len(name) > maxName || len(path) > maxPath:
 		return malformed("path %.300q is too long: at most %d bytes are allowed, and %d for one name", path, maxPath, maxName)
-	case spells(name, ".git", "git~1"):
+	case isAliasOf(name, ".git", "git~1"):
 		return malformed("path %q is a .git path, which could replace the settings and hooks of git", path)
-	case link && spells(name, ".gitmodules", "gitmod~1"):
+	case link && isAliasOf(name, ".gitmodules", "gitmod~1"):
 		return malformed("%q is a symbolic link, which git forbids for .gitmodules", path)
 	}
 	return nil
 }
 
-// spells reports whether Linux, macOS or Windows takes a name for the long one, or for its
+// isAliasOf reports whether Linux, macOS or Windows takes a name for the long one, or for its
 // short form on NTFS. Released tarballs are unpacked on all of them.
-func spells(name, long, short string) bool {
+func isAliasOf(name, long, short string) bool {
 	// HFS+ ignores certain invisible characters.
 	visible := strings.Map(func(r rune) rune {
 		if unicode.Is(unicode.Cf, r) {

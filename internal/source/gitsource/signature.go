@@ -67,7 +67,7 @@ func verifyOpenPGP(signed, armored []byte, keys []policy.TagKey) (policy.TagKey,
 	if err != nil {
 		return policy.TagKey{}, fmt.Errorf("has an invalid signature: %w", err)
 	}
-	refusal := stranger("OpenPGP", signature.Issuer())
+	refusal := unknownSigner("OpenPGP", signature.Issuer())
 	var signer policy.TagKey
 	for _, k := range keys {
 		if k.SSH != "" {
@@ -123,9 +123,9 @@ func verifySSH(signed, armored []byte, keys []policy.TagKey) (policy.TagKey, err
 		}
 		return k, nil
 	}
-	return policy.TagKey{}, stranger("SSH", fingerprint)
+	return policy.TagKey{}, unknownSigner("SSH", fingerprint)
 }
 
-func stranger(scheme, fingerprint string) error {
+func unknownSigner(scheme, fingerprint string) error {
 	return fmt.Errorf("is signed by %s key %s, which the policy does not name for this source", scheme, fingerprint)
 }

@@ -10,7 +10,7 @@ import (
 
 // submodule returns a repository with the commit of a submodule: the initialized one in the
 // parent's checkout, or else a download.
-func (f *fetcher) submodule(ctx context.Context, want wanted) (*repository, error) {
+func (f *fetcher) submodule(ctx context.Context, want packRequest) (*repository, error) {
 	parent := f.repositories[want.parent]
 	if dir := filepath.Join(parent.dir, want.path); !parent.temporary && isCheckout(dir) {
 		r, err := openCheckout(ctx, dir)
@@ -26,9 +26,9 @@ func (f *fetcher) submodule(ctx context.Context, want wanted) (*repository, erro
 }
 
 // submoduleURL reads the URL of a submodule from the .gitmodules in the parent commit.
-func (r *repository) submoduleURL(ctx context.Context, want wanted) (string, error) {
+func (r *repository) submoduleURL(ctx context.Context, want packRequest) (string, error) {
 	list, err := r.output(ctx, "config", "--no-includes", "--null", "--list", "--blob", want.parent+":.gitmodules")
-	if err != nil && !gitSaid(err, "unable to resolve config blob") {
+	if err != nil && !gitFailedWith(err, "unable to resolve config blob") {
 		return "", err
 	}
 	var section string

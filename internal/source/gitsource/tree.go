@@ -37,7 +37,7 @@ func Open(ctx context.Context, commit, tag string, packs []string) (*Tree, error
 	for _, path := range packs {
 		unread[filepath.Base(path)] = path
 	}
-	t, err := load(ctx, commit, tag, func(_ context.Context, want wanted) (string, error) {
+	t, err := load(ctx, commit, tag, func(_ context.Context, want packRequest) (string, error) {
 		name := PackName(want.commit)
 		path, ok := unread[name]
 		switch {

@@ -5,6 +5,6 @@
 // [Downloader] gets the toolchain, which the checksum database verifies, and the dependencies,
 // which go.sum verifies. Proxies are not trusted.
 //
-// Publishers and agents of all versions must find the same in the same tree. So the rules of
+// Publishers and rebuilders of all versions must find the same in the same tree. So the rules of
 // [Read] are part of the built-in rules of the back-end git, and change only with their version.
 package gomodules

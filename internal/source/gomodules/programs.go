@@ -49,7 +49,7 @@ func findPrograms(tree fs.FS, dirs []string) ([]Program, error) {
 		}
 	}
 	if len(dirs) > maxPrograms {
-		return nil, fmt.Errorf("the module has more than %d programs: %s", maxPrograms, listThem)
+		return nil, fmt.Errorf("the module has more than %d programs: %s", maxPrograms, packagesAdvice)
 	}
 	var programs []Program
 	for _, dir := range dirs {
@@ -61,9 +61,9 @@ func findPrograms(tree fs.FS, dirs []string) ([]Program, error) {
 		case err != nil:
 			return nil, err
 		case !plainPath.MatchString(p.Dir) || !plainPath.MatchString(p.Name) || strings.Trim(p.Name, "./") == "":
-			return nil, fmt.Errorf("program %q in %q has a name that go does not allow: %s", p.Name, p.Dir, listThem)
+			return nil, fmt.Errorf("program %q in %q has a name that go does not allow: %s", p.Name, p.Dir, packagesAdvice)
 		case twin >= 0:
-			return nil, fmt.Errorf("the programs in %s and %s are both called %s: %s", programs[twin].Dir, dir, p.Name, listThem)
+			return nil, fmt.Errorf("the programs in %s and %s are both called %s: %s", programs[twin].Dir, dir, p.Name, packagesAdvice)
 		case kind == pureProgram:
 			programs = append(programs, p)
 		case kind == cgoProgram:
@@ -77,7 +77,7 @@ func findPrograms(tree fs.FS, dirs []string) ([]Program, error) {
 	return programs, nil
 }
 
-const listThem = "list those to release as go.packages in .reprosign.yaml"
+const packagesAdvice = "list those to release as go.packages in .reprosign.yaml"
 
 // ProgramName is what go calls the program of a package: without the /v2 of a later major version.
 func ProgramName(importPath string) string {

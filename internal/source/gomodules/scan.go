@@ -60,7 +60,7 @@ func (s *scanner) kindOf(dir string) (kind, error) {
 		}
 		header, err := s.budget.readStart(s.tree, name, maxHeader)
 		if err != nil {
-			return noProgram, fmt.Errorf("%w; %s", err, listThem)
+			return noProgram, fmt.Errorf("%w; %s", err, packagesAdvice)
 		}
 		pure := matches(e.Name(), header, false)
 		if !pure && !matches(e.Name(), header, true) {

@@ -10,7 +10,7 @@ import (
 
 const (
 	// defaultToolchain is what a publisher pins for a source that names no toolchain. It may be
-	// raised at any time, since agents accept later ones.
+	// raised at any time, since rebuilders accept later ones.
 	defaultToolchain = "go1.27.5"
 	// oldestDefault is the oldest that a publisher may pin for such a source, so that it cannot
 	// choose one with old vulnerabilities. Raising it would refuse requests of older publishers.

@@ -103,7 +103,7 @@ func (r *repository) resolve(ctx context.Context, d attest.Digest, architecture 
 }
 
 // parseManifest tells an index from a manifest by its content. The digest does not cover the
-// Content-Type, so a registry could use that to show two agents different images.
+// Content-Type, so a registry could use that to show two rebuilders different images.
 func parseManifest(data []byte) (manifest, error) {
 	var m manifest
 	if err := json.Unmarshal(data, &m); err != nil {
@@ -119,7 +119,7 @@ func parseManifest(data []byte) (manifest, error) {
 var baseline = map[string]string{"amd64": "v1", "arm": "v7", "arm64": "v8"}
 
 // choose returns an index's first manifest for the baseline of an architecture, else its first
-// for another variant, else its first without a platform. The processor has no say, or agents
+// for another variant, else its first without a platform. The processor has no say, or rebuilders
 // would build with different programs.
 func (m manifest) choose(architecture string) (attest.Digest, error) {
 	for _, fits := range []func(*platform) bool{

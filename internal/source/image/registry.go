@@ -41,7 +41,7 @@ func (c Client) connect(ref Reference) (*repository, error) {
 		base.Scheme = "http"
 	}
 	r := &repository{url: base.String(), auth: &auth.Client{
-		Client:     &http.Client{Transport: encrypted{cmp.Or(c.Transport, http.DefaultTransport), local}},
+		Client:     &http.Client{Transport: httpsOnly{cmp.Or(c.Transport, http.DefaultTransport), local}},
 		Header:     http.Header{"User-Agent": {"reprosign"}, "Accept": {strings.Join(manifestTypes, ", ") + ", */*"}},
 		Credential: auth.StaticCredential(base.Host, credential),
 		Cache:      auth.NewCache(),
@@ -65,22 +65,22 @@ func (r *repository) RoundTrip(request *http.Request) (*http.Response, error) {
 	return response, httpclient.WithoutURL(err)
 }
 
-// encrypted refuses plain HTTP, also after a redirect and for tokens, unless both the registry
+// httpsOnly refuses plain HTTP, also after a redirect and for tokens, unless both the registry
 // and the request's host are this machine.
-type encrypted struct {
+type httpsOnly struct {
 	next          http.RoundTripper
 	localRegistry bool
 }
 
 // RoundTrip implements [http.RoundTripper].
-func (e encrypted) RoundTrip(request *http.Request) (*http.Response, error) {
-	if request.URL.Scheme != "https" && (!e.localRegistry || !httpclient.IsLoopback(request.URL)) {
+func (h httpsOnly) RoundTrip(request *http.Request) (*http.Response, error) {
+	if request.URL.Scheme != "https" && (!h.localRegistry || !httpclient.IsLoopback(request.URL)) {
 		if request.Body != nil {
 			_ = request.Body.Close()
 		}
 		return nil, fmt.Errorf("the registry refers to %q without https", request.URL.Host)
 	}
-	return e.next.RoundTrip(request)
+	return h.next.RoundTrip(request)
 }
 
 // read downloads a small document from "manifests" or "blobs".

@@ -62,7 +62,7 @@ func (t *tree) apply(ctx context.Context, layer *io.SectionReader) error {
 	if err != nil {
 		return unreadable(err)
 	}
-	entries := newFilter(t, reader(func(p []byte) (int, error) {
+	entries := newFilter(t, readerFunc(func(p []byte) (int, error) {
 		if ctx.Err() != nil {
 			return 0, context.Cause(ctx)
 		}
@@ -116,7 +116,7 @@ func openLayer(layer io.Reader) (io.Reader, error) {
 	return r, nil
 }
 
-// reader is an [io.Reader] as a function.
-type reader func([]byte) (int, error)
+// readerFunc is an [io.Reader] as a function.
+type readerFunc func([]byte) (int, error)
 
-func (r reader) Read(p []byte) (int, error) { return r(p) }
+func (r readerFunc) Read(p []byte) (int, error) { return r(p) }

@@ -52,7 +52,7 @@ type Plan struct {
 	project *Project
 }
 
-// NewPlan makes the request for a source, and refuses what the agents would refuse in its tree. It
+// NewPlan makes the request for a source, and refuses what the rebuilders would refuse in its tree. It
 // downloads each input to check its digest and learn its size. Errors have a [failure] status.
 func NewPlan(ctx context.Context, src *gitsource.Source, o Options) (*Plan, error) {
 	p, err := Read(ctx, src)

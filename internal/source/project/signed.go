@@ -19,7 +19,7 @@ type Choices struct {
 }
 
 // CheckSignedRelease refuses the choices by which a publisher could release something that the
-// tag's signer did not mean. Publishers and agents call it for a source that has tag keys.
+// tag's signer did not mean. Publishers and rebuilders call it for a source that has tag keys.
 // archives are those of the suite. It does not check the signature.
 func CheckSignedRelease(c Choices, archives []policy.Archive) error {
 	version := gitsource.TagVersion(c.Tag)

@@ -7,7 +7,7 @@ import (
 )
 
 // Rules is the version of the built-in rules, which every recipe names. It must change whenever
-// the same tree and environment would give other files: an agent with other rules then says so,
+// the same tree and environment would give other files: a rebuilder with other rules then says so,
 // and does not vote for a different result.
 const Rules = "1"
 

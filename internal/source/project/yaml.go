@@ -39,17 +39,17 @@ func parseYAML(data []byte) (ast.Node, error) {
 	return nil, errorAt(documents[1], "a second YAML document begins; remove the line ---")
 }
 
-// placedError is an error that names its line.
-type placedError struct {
+// lineError is an error that names its line.
+type lineError struct {
 	line int
 	err  error
 }
 
-func (e *placedError) Error() string { return fmt.Sprintf("line %d: %v", e.line, e.err) }
-func (e *placedError) Unwrap() error { return e.err }
+func (e *lineError) Error() string { return fmt.Sprintf("line %d: %v", e.line, e.err) }
+func (e *lineError) Unwrap() error { return e.err }
 
 func errorAt(n ast.Node, format string, args ...any) error {
-	return &placedError{n.GetToken().Position.Line, fmt.Errorf(format, args...)}
+	return &lineError{n.GetToken().Position.Line, fmt.Errorf(format, args...)}
 }
 
 // reader checks and stores one value. The readers accept only what a value shows: no anchors,
@@ -59,7 +59,7 @@ type reader func(ast.Node) error
 // read calls r, and gives its error the place and name of the value unless it has a closer one.
 func (r reader) read(name string, n ast.Node) error {
 	err := r(n)
-	if _, placed := errors.AsType[*placedError](err); placed || err == nil {
+	if _, placed := errors.AsType[*lineError](err); placed || err == nil {
 		return err
 	}
 	return errorAt(n, "%s: %w", name, err)

@@ -50,7 +50,7 @@ func fromDSC(path string, o DebianOptions) (attest.Recipe, packaging.SourcePacka
 	if err != nil {
 		return attest.Recipe{}, packaging.SourcePackage{}, err
 	}
-	says, err := packaging.ReadDSC(data)
+	dsc, err := packaging.ReadDSC(data)
 	if err != nil {
 		return fail(err)
 	}
@@ -59,9 +59,9 @@ func fromDSC(path string, o DebianOptions) (attest.Recipe, packaging.SourcePacka
 	set(r.Parameters, "build_options", o.Options)
 	base := o.URLBase
 	if base == "" {
-		base, err = directoryURL(filepath.Dir(path), says.Files)
+		base, err = directoryURL(filepath.Dir(path), dsc.Files)
 	}
-	r.Sources = append(r.Sources, says.Files...)
+	r.Sources = append(r.Sources, dsc.Files...)
 	r.Sources = append(r.Sources, attest.Source{Name: filepath.Base(path), SHA256: attest.SHA256(data), Size: int64(len(data))})
 	if err == nil {
 		base, err = withoutFile(base, r.Sources)
@@ -73,7 +73,7 @@ func fromDSC(path string, o DebianOptions) (attest.Recipe, packaging.SourcePacka
 		r.Sources[i].URLs = []string{base + "/" + r.Sources[i].Name}
 	}
 	archive.SortSources(r.Sources)
-	return r, says, r.Check()
+	return r, dsc, r.Check()
 }
 
 // directoryURL returns the URL of a directory on this machine that holds the

@@ -23,12 +23,12 @@ import (
 // contradicts the .dsc is an error.
 func Load(r *attest.Request, file string, o DebianOptions) error {
 	if IsDSC(file) {
-		recipe, says, err := fromDSC(file, o)
+		recipe, dsc, err := fromDSC(file, o)
 		if err != nil {
 			return err
 		}
 		r.Recipe = recipe
-		return fillFromDSC(r, filepath.Base(file), says)
+		return fillFromDSC(r, filepath.Base(file), dsc)
 	}
 	if o != (DebianOptions{}) {
 		return fmt.Errorf("--url-base, --build and --build-options are for a .dsc; set them in recipe %s", file)
@@ -39,12 +39,12 @@ func Load(r *attest.Request, file string, o DebianOptions) error {
 	}
 	switch r.Recipe.Backend {
 	case "debian":
-		name, says, err := dscAtHand(file, r.Recipe)
+		name, dsc, err := localDSC(file, r.Recipe)
 		if err != nil {
 			return err
 		}
 		if name != "" {
-			return fillFromDSC(r, name, says)
+			return fillFromDSC(r, name, dsc)
 		}
 	case "golang":
 		fillFromModule(r)
@@ -68,21 +68,21 @@ func fillFromModule(r *attest.Request) {
 }
 
 // fillFromDSC takes from a .dsc what no flag gives, and holds it against the flags.
-func fillFromDSC(r *attest.Request, name string, says packaging.SourcePackage) error {
-	r.Source = cmp.Or(r.Source, says.Name)
-	r.Version = cmp.Or(r.Version, says.Version)
+func fillFromDSC(r *attest.Request, name string, dsc packaging.SourcePackage) error {
+	r.Source = cmp.Or(r.Source, dsc.Name)
+	r.Version = cmp.Or(r.Version, dsc.Version)
 	if r.Architecture == "" {
 		var err error
-		if r.Architecture, err = architectureOf(name, says); err != nil {
+		if r.Architecture, err = architectureOf(name, dsc); err != nil {
 			return err
 		}
 	}
-	err := says.Check(name, *r)
+	err := dsc.Check(name, *r)
 	if c, ok := errors.AsType[*packaging.Contradiction](err); ok {
 		flag := map[string]string{"source": "--source", "version": "--version", "architecture": "--arch"}[c.What]
 		return fmt.Errorf("%s is %q, but %s says %s %q", flag, c.Requested, c.File, c.What, c.Found)
 	}
-	if r.Recipe.Parameters["build"] == "any" && slices.Equal(says.Architectures, []string{packaging.Independent}) {
+	if r.Recipe.Parameters["build"] == "any" && slices.Equal(dsc.Architectures, []string{packaging.Independent}) {
 		return fmt.Errorf("nothing would be built: the packages of %s are for all architectures, and the recipe's build is any; change it to all", name)
 	}
 	return err
@@ -90,20 +90,20 @@ func fillFromDSC(r *attest.Request, name string, says packaging.SourcePackage) e
 
 // architectureOf returns this machine's architecture if the source builds for
 // it, else the one that it does build for.
-func architectureOf(name string, says packaging.SourcePackage) (string, error) {
-	here := attest.Request{Source: says.Name, Version: says.Version, Architecture: packaging.Architecture(runtime.GOARCH)}
-	if says.Check(name, here) == nil {
+func architectureOf(name string, dsc packaging.SourcePackage) (string, error) {
+	here := attest.Request{Source: dsc.Name, Version: dsc.Version, Architecture: packaging.Architecture(runtime.GOARCH)}
+	if dsc.Check(name, here) == nil {
 		return here.Architecture, nil
 	}
-	if len(says.Architectures) == 1 && !strings.Contains(says.Architectures[0], "any") {
-		return says.Architectures[0], nil
+	if len(dsc.Architectures) == 1 && !strings.Contains(dsc.Architectures[0], "any") {
+		return dsc.Architectures[0], nil
 	}
-	return "", fmt.Errorf("%s builds for %s, not for this machine (%s); choose with --arch", name, strings.Join(says.Architectures, " "), here.Architecture)
+	return "", fmt.Errorf("%s builds for %s, not for this machine (%s); choose with --arch", name, strings.Join(dsc.Architectures, " "), here.Architecture)
 }
 
-// dscAtHand reads the .dsc of a recipe if it is on this machine: beside the
+// localDSC reads the .dsc of a recipe if it is on this machine: beside the
 // recipe, or where a file URL says. The name is empty if it is not.
-func dscAtHand(recipe string, r attest.Recipe) (string, packaging.SourcePackage, error) {
+func localDSC(recipe string, r attest.Recipe) (string, packaging.SourcePackage, error) {
 	for _, s := range r.Sources {
 		if !IsDSC(s.Name) {
 			continue
@@ -119,21 +119,21 @@ func dscAtHand(recipe string, r attest.Recipe) (string, packaging.SourcePackage,
 			if err != nil || attest.SHA256(data) != s.SHA256 {
 				continue
 			}
-			says, err := packaging.ReadDSC(data)
+			dsc, err := packaging.ReadDSC(data)
 			if err == nil {
-				err = holdsAll(r, says.Files)
+				err = checkHasFiles(r, dsc.Files)
 			}
 			if err != nil {
-				return "", says, fmt.Errorf("%s: %w", place, err)
+				return "", dsc, fmt.Errorf("%s: %w", place, err)
 			}
-			return s.Name, says, nil
+			return s.Name, dsc, nil
 		}
 	}
 	return "", packaging.SourcePackage{}, nil
 }
 
-// holdsAll reports which file of a source package the recipe lacks.
-func holdsAll(r attest.Recipe, files []attest.Source) error {
+// checkHasFiles reports which file of a source package the recipe lacks.
+func checkHasFiles(r attest.Recipe, files []attest.Source) error {
 	for _, f := range files {
 		same := func(s attest.Source) bool { return s.Name == f.Name && s.SHA256 == f.SHA256 && s.Size == f.Size }
 		if !slices.ContainsFunc(r.Sources, same) {

@@ -14,7 +14,7 @@ func (a *Catalog) Available() []archive.Available {
 	var all []archive.Available
 	for _, versions := range a.sources {
 		s := newestOf(versions)
-		if of := a.available(s); !s.kept && of.Size > 0 {
+		if of := a.available(s); !s.extraSourceOnly && of.Size > 0 {
 			all = append(all, of)
 		}
 	}

@@ -15,8 +15,8 @@ import (
 
 // history looks for what a build has used and made, in archives as they were at several times.
 type history struct {
-	apt  *Catalog
-	info *BuildInfo
+	catalog *Catalog
+	info    *BuildInfo
 
 	recorded  map[string][]relation // installed packages by name
 	wanted    map[string]relation   // those that are still to be found, by their text
@@ -36,8 +36,8 @@ type history struct {
 
 // What is looked for besides installed packages. No relation has such a text.
 const (
-	theSource    = "(source)"
-	thePublished = "(published)"
+	sourceKey    = "(source)"
+	publishedKey = "(published)"
 )
 
 // findings are what an index has of a build.
@@ -52,7 +52,7 @@ type findings struct {
 }
 
 func newHistory(a *Catalog, info *BuildInfo, s *source) *history {
-	h := &history{apt: a, info: info, source: s, recorded: map[string][]relation{}, wanted: map[string]relation{}, outdated: map[string]bool{}}
+	h := &history{catalog: a, info: info, source: s, recorded: map[string][]relation{}, wanted: map[string]relation{}, outdated: map[string]bool{}}
 	for _, r := range info.installed {
 		h.recorded[r.name] = append(h.recorded[r.name], r)
 		h.wanted[r.String()] = r
@@ -62,7 +62,7 @@ func newHistory(a *Catalog, info *BuildInfo, s *source) *history {
 
 // search reads the archives as they are, and then their snapshots.
 func (h *history) search(ctx context.Context) error {
-	for _, x := range h.apt.current {
+	for _, x := range h.catalog.current {
 		if _, err := h.takeFrom(x); err != nil {
 			return err
 		}
@@ -74,10 +74,10 @@ func (h *history) search(ctx context.Context) error {
 func (h *history) missing() []string {
 	all := slices.Sorted(maps.Keys(h.wanted))
 	if h.unpublished() != "" {
-		all = append(all, thePublished)
+		all = append(all, publishedKey)
 	}
 	if h.source == nil {
-		all = append(all, theSource)
+		all = append(all, sourceKey)
 	}
 	return all
 }
@@ -122,7 +122,7 @@ func (h *history) takeFrom(x *index) (*findings, error) {
 			if h.source != nil || s.name != h.info.Source {
 				continue
 			}
-			if f.note(theSource, packaging.CompareVersions(s.version, h.info.Version)); s.version == h.info.Version {
+			if f.note(sourceKey, packaging.CompareVersions(s.version, h.info.Version)); s.version == h.info.Version {
 				h.source = s
 			}
 		}
@@ -142,7 +142,7 @@ func (h *history) takeFrom(x *index) (*findings, error) {
 		if cmp.Or(h.source, &source{version: h.info.Version}).replacedBy(listed, h.info.built, h.info.Packages) == nil {
 			h.whole = true
 		} else {
-			f.note(thePublished, 1)
+			f.note(publishedKey, 1)
 		}
 	}
 	return f, nil
@@ -187,7 +187,7 @@ func (h *history) takePublished(b *binary, f *findings) error {
 	case !ok:
 		order := h.comparePublished(b)
 		if order != 0 {
-			f.note(thePublished, order)
+			f.note(publishedKey, order)
 		}
 		if order > 0 {
 			h.outdated[b.name] = true
@@ -219,21 +219,21 @@ func (h *history) wantedNames() string {
 	return fmt.Sprintf("%s and %d other packages", strings.Join(names[:shown], ", "), len(names)-shown)
 }
 
-// lacks says that something was not found, and why the snapshots did not help.
-func (h *history) lacks(what string) error {
+// notFound says that something was not found, and why the snapshots did not help.
+func (h *history) notFound(what string) error {
 	have := "has"
-	if len(h.apt.current) > 1 {
+	if len(h.catalog.current) > 1 {
 		have = "have"
 	}
-	lacks := fmt.Sprintf("%s %s no %s, and", h.apt, have, what)
+	notFound := fmt.Sprintf("%s %s no %s, and", h.catalog, have, what)
 	switch {
-	case !h.apt.hasSnapshots():
-		return fmt.Errorf("%s the policy names no snapshots: %s", lacks, addServices)
+	case !h.catalog.hasSnapshots():
+		return fmt.Errorf("%s the policy names no snapshots: %s", notFound, addServices)
 	case h.skipped != nil:
-		return fmt.Errorf("%s %w", lacks, h.skipped)
+		return fmt.Errorf("%s %w", notFound, h.skipped)
 	case h.exhausted():
-		return fmt.Errorf("%s neither has any of the %d snapshots that were read", lacks, h.looks)
+		return fmt.Errorf("%s neither has any of the %d snapshots that were read", notFound, h.looks)
 	default:
-		return fmt.Errorf("%s neither has any snapshot", lacks)
+		return fmt.Errorf("%s neither has any snapshot", notFound)
 	}
 }

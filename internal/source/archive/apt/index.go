@@ -101,7 +101,7 @@ func (a *Catalog) accept(x *index, message, text []byte) error {
 		if until := release.ValidUntil; !until.IsZero() && time.Now().After(until) {
 			return fmt.Errorf("the index expired at %s: the mirror is out of date, or an attacker is withholding updates", until.Format(time.RFC3339))
 		}
-		if err := a.remember(x.archive, release.Date); err != nil {
+		if err := a.checkRollback(x.archive, release.Date); err != nil {
 			return err
 		}
 	}
@@ -115,9 +115,9 @@ func (a *Catalog) accept(x *index, message, text []byte) error {
 	return err
 }
 
-// remember refuses an index that is older than one that was read before: whoever can change
+// checkRollback refuses an index that is older than one that was read before: whoever can change
 // what the mirror sends could else offer packages with known faults.
-func (a *Catalog) remember(repo policy.Archive, date time.Time) error {
+func (a *Catalog) checkRollback(repo policy.Archive, date time.Time) error {
 	file := filepath.Join(a.cache.dir, "seen", attest.SHA256([]byte(repo.URLs[0]+" "+repo.Release)).String())
 	text, err := os.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -64,8 +64,8 @@ func choose(architecture string, lists []*list, packages []string) ([]*binary, e
 	if err != nil {
 		return nil, err
 	}
-	wanted := askingFor(packages)
-	if err := cmp.Or(p.lacks(wanted), p.install(p.withEssential())); err != nil {
+	wanted := metapackage(packages)
+	if err := cmp.Or(p.checkKnown(wanted), p.install(p.withEssential())); err != nil {
 		return nil, err
 	}
 	return p.forSource(wanted)
@@ -96,8 +96,8 @@ func asRelation(entry string) string {
 	return entry
 }
 
-// askingFor returns a package that depends on a checked list of packages.
-func askingFor(packages []string) *binary {
+// metapackage returns a package that depends on a checked list of packages.
+func metapackage(packages []string) *binary {
 	relations := make([]string, len(packages))
 	for i, entry := range packages {
 		relations[i] = asRelation(entry)
@@ -105,8 +105,8 @@ func askingFor(packages []string) *binary {
 	return &binary{name: "the build", version: "environment", depends: strings.Join(relations, ", ")}
 }
 
-// lacks names all unknown packages that b depends on, so that one try shows every misspelt name.
-func (p *pool) lacks(b *binary) error {
+// checkKnown names all unknown packages that b depends on, so that one try shows every misspelt name.
+func (p *pool) checkKnown(b *binary) error {
 	relations, err := p.relationsOf(b)
 	if err != nil {
 		return err

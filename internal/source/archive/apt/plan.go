@@ -186,7 +186,7 @@ func (a *Catalog) find(name, version string) (*source, error) {
 // preferredOf is [newestOf] the sources in the least demoted releases.
 func preferredOf(some []*source) *source {
 	least := slices.MinFunc(some, func(x, y *source) int {
-		return cmp.Or(archive.TrueFirst(!x.kept, !y.kept), cmp.Compare(x.list.index.demotion, y.list.index.demotion))
+		return cmp.Or(archive.TrueFirst(!x.extraSourceOnly, !y.extraSourceOnly), cmp.Compare(x.list.index.demotion, y.list.index.demotion))
 	})
 	return newestOf(slices.DeleteFunc(slices.Clone(some), func(s *source) bool { return s.list.index.demotion != least.list.index.demotion }))
 }
@@ -195,7 +195,7 @@ func newestOf(some []*source) *source {
 	return slices.MinFunc(some, func(x, y *source) int {
 		// What two archives have came to the one through the other, which is built with the one.
 		through := slices.Contains(x.list.index.archive.With, y.list.index.archive.Name)
-		return cmp.Or(archive.TrueFirst(!x.kept, !y.kept), packaging.CompareVersions(y.version, x.version), archive.TrueFirst(through, !through))
+		return cmp.Or(archive.TrueFirst(!x.extraSourceOnly, !y.extraSourceOnly), packaging.CompareVersions(y.version, x.version), archive.TrueFirst(through, !through))
 	})
 }
 

@@ -33,8 +33,8 @@ type provider struct {
 
 // relations are the parsed fields of a package.
 type relations struct {
-	needs, opposes []alternatives
-	provides       []string
+	needs, conflicts []alternatives
+	provides         []string
 }
 
 // newPool takes the packages of several lists. Of equal versions the first one counts.
@@ -103,7 +103,7 @@ func (p *pool) withEssential(names ...string) []string {
 func (p *pool) install(names []string) error {
 	p.always = names
 	every := &binary{name: "every build", depends: strings.Join(names, ", ")}
-	base, err := (&selection{pool: p, chosen: map[string]*binary{}, fixed: map[*binary]bool{}, opposing: map[string][]opposition{}}).with(every)
+	base, err := (&selection{pool: p, chosen: map[string]*binary{}, fixed: map[*binary]bool{}, conflicts: map[string][]conflict{}}).with(every)
 	if err != nil {
 		return err
 	}
@@ -194,7 +194,7 @@ func (p *pool) relationsOf(b *binary) (*relations, error) {
 	if err != nil {
 		return nil, fmt.Errorf("package %s: %w", b, err)
 	}
-	opposes, err := parseRelations(b.conflicts+","+b.breaks, p.architecture)
+	conflicts, err := parseRelations(b.conflicts+","+b.breaks, p.architecture)
 	if err != nil {
 		return nil, fmt.Errorf("package %s: %w", b, err)
 	}
@@ -202,7 +202,7 @@ func (p *pool) relationsOf(b *binary) (*relations, error) {
 	if err != nil {
 		return nil, fmt.Errorf("package %s: %w", b, err)
 	}
-	known = &relations{needs: needs, opposes: opposes}
+	known = &relations{needs: needs, conflicts: conflicts}
 	for _, one := range provides {
 		known.provides = append(known.provides, one[0].name)
 	}

@@ -39,14 +39,14 @@ func (b *binary) isBefore(other *binary) bool {
 	return packaging.CompareVersions(b.version, other.version) > 0
 }
 
-// heldBack says that only a version in a demoted release satisfies a dependency.
-type heldBack struct{ version *binary }
+// heldBackError says that only a version in a demoted release satisfies a dependency.
+type heldBackError struct{ version *binary }
 
-func (h heldBack) Error() string {
+func (h heldBackError) Error() string {
 	return fmt.Sprintf("only %s has it, whose packages are not installed automatically", h.version.list.index)
 }
 
-// holdsBack returns a [heldBack] if the pool has a newer version that would satisfy a dependency.
+// holdsBack returns a [heldBackError] if the pool has a newer version that would satisfy a dependency.
 func (p *pool) holdsBack(some alternatives) error {
 	var best *binary
 	for _, b := range p.held {
@@ -62,14 +62,14 @@ func (p *pool) holdsBack(some alternatives) error {
 	if best == nil {
 		return nil
 	}
-	return heldBack{best}
+	return heldBackError{best}
 }
 
 // upgraded returns a pool with the version whose absence caused an error, as the builders of
 // backports take from there only what they must. It returns other errors as they are.
 func (p *pool) upgraded(cause error) (*pool, error) {
 	for {
-		held, ok := errors.AsType[heldBack](cause)
+		held, ok := errors.AsType[heldBackError](cause)
 		if !ok {
 			return nil, cause
 		}

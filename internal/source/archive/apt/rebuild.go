@@ -72,19 +72,19 @@ func (h *history) claimIn(p *archive.Plan) {
 func (h *history) checkComplete() error {
 	switch {
 	case h.source == nil:
-		return h.lacks("source " + h.info.Source + " " + h.info.Version)
+		return h.notFound("source " + h.info.Source + " " + h.info.Version)
 	case len(h.wanted) > 0:
-		return h.lacks(h.wantedNames())
+		return h.notFound(h.wantedNames())
 	case h.unpublished() != "" && (h.published != nil || h.replaced()):
-		return fmt.Errorf("%w: %w", archive.ErrReplaced, h.lacks(h.unpublished()))
+		return fmt.Errorf("%w: %w", archive.ErrReplaced, h.notFound(h.unpublished()))
 	}
 	return nil
 }
 
 // replaced reports whether the archives may once have had the build's files.
 func (h *history) replaced() bool {
-	return h.source.kept || h.source.list.index.snapshot != "" || len(h.outdated) > 0 ||
-		slices.ContainsFunc(h.apt.sources[h.info.Source], func(s *source) bool { return packaging.CompareVersions(s.version, h.info.Version) > 0 })
+	return h.source.extraSourceOnly || h.source.list.index.snapshot != "" || len(h.outdated) > 0 ||
+		slices.ContainsFunc(h.catalog.sources[h.info.Source], func(s *source) bool { return packaging.CompareVersions(s.version, h.info.Version) > 0 })
 }
 
 // fakerootPackages are installed on Debian's builders, but are no build dependencies, so that a
@@ -108,7 +108,7 @@ func (h *history) fakeroot() []*binary {
 			return slices.DeleteFunc(more, func(b *binary) bool { return p.packages[b.name] != b })
 		}
 	}
-	h.apt.config.Warnf("no archive has a fakeroot for the recorded packages of %s %s; the build fails if it requires root", h.info.Source, h.info.Version)
+	h.catalog.config.Warnf("no archive has a fakeroot for the recorded packages of %s %s; the build fails if it requires root", h.info.Source, h.info.Version)
 	return nil
 }
 

@@ -122,9 +122,9 @@ func (a *Catalog) findRecord(ctx context.Context, service string, r record) (*Bu
 	for _, file := range files {
 		// Further uploads of one name get a number, such as the build that replaced a maintainer's.
 		for _, number := range []string{"", ".0", ".1", ".2"} {
-			data, err := a.ask(ctx, service, file+number, MaxBuildInfo)
+			data, err := a.download(ctx, service, file+number, MaxBuildInfo)
 			// Nothing proves an earlier answer right, so it must not hide a corrected one.
-			if earlier := a.kept(service, file+number); earlier != nil && errors.Is(err, ErrUnavailable) {
+			if earlier := a.cached(service, file+number); earlier != nil && errors.Is(err, ErrUnavailable) {
 				data = earlier
 				err = nil
 			}
@@ -136,7 +136,7 @@ func (a *Catalog) findRecord(ctx context.Context, service string, r record) (*Bu
 			}
 			info, err := r.read(data)
 			if err == nil {
-				return info, a.keep(service, file+number, data)
+				return info, a.store(service, file+number, data)
 			}
 			reason = fmt.Errorf("%s cannot be used: %w", path.Base(file+number), err)
 		}

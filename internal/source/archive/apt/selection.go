@@ -18,19 +18,19 @@ type selection struct {
 	// with them.
 	fixed  map[*binary]bool
 	active map[*binary]bool // those whose needs are being installed
-	// opposing are relations of chosen packages, by the names that they exclude.
-	opposing  map[string][]opposition
+	// conflicts are relations of chosen packages, by the names that they exclude.
+	conflicts map[string][]conflict
 	failed    map[*binary]error
 	unsettled bool // something was taken out, or could not be installed
 }
 
-// opposition is a relation by which a package excludes others.
-type opposition struct {
+// conflict is a relation by which a package excludes others.
+type conflict struct {
 	by *binary
 	to relation
 }
 
-var errNowhere = errors.New("no archive has it")
+var errNoPackage = errors.New("no archive has it")
 
 // maxRounds bounds how often packages are replaced by others.
 const maxRounds = 20
@@ -38,7 +38,7 @@ const maxRounds = 20
 // with returns a copy of the selection with a package and all that it needs.
 func (s *selection) with(b *binary) (*selection, error) {
 	more := &selection{
-		pool: s.pool, chosen: maps.Clone(s.chosen), fixed: maps.Clone(s.fixed), opposing: maps.Clone(s.opposing),
+		pool: s.pool, chosen: maps.Clone(s.chosen), fixed: maps.Clone(s.fixed), conflicts: maps.Clone(s.conflicts),
 		active: map[*binary]bool{}, failed: map[*binary]error{},
 	}
 	err := more.install(b, true)
@@ -61,13 +61,13 @@ func (s *selection) install(b *binary, only bool) error {
 	}
 	err := s.tryInstall(b, only)
 	if err != nil {
-		s.takeOut(b)
+		s.remove(b)
 		s.failed[b] = err // apt does not try it again either
 	}
 	return err
 }
 
-func (s *selection) takeOut(b *binary) {
+func (s *selection) remove(b *binary) {
 	delete(s.chosen, b.name)
 	delete(s.fixed, b)
 	s.unsettled = true
@@ -78,20 +78,20 @@ func (s *selection) tryInstall(b *binary, only bool) error {
 	if err != nil {
 		return err
 	}
-	opponents := s.opponents(b)
-	for _, other := range opponents {
+	conflicting := s.conflicting(b)
+	for _, other := range conflicting {
 		if s.fixed[other] || s.active[other] {
 			return fmt.Errorf("%s conflicts with %s, which is also required", b, other)
 		}
 	}
-	for _, other := range opponents {
-		s.takeOut(other)
+	for _, other := range conflicting {
+		s.remove(other)
 	}
 	// Before what it needs, which may need it in turn.
 	s.chosen[b.name] = b
-	for _, some := range relations.opposes {
+	for _, some := range relations.conflicts {
 		name := some[0].name
-		s.opposing[name] = append(slices.Clip(s.opposing[name]), opposition{b, some[0]})
+		s.conflicts[name] = append(slices.Clip(s.conflicts[name]), conflict{b, some[0]})
 	}
 	if only {
 		s.fixed[b] = true
@@ -113,9 +113,9 @@ func (s *selection) satisfy(some alternatives, fixed bool) error {
 	var reason error
 	satisfied := false
 	for _, b := range s.pool.satisfyingAny(some) {
-		opponents := s.opponents(b)
-		if at := slices.IndexFunc(opponents, func(other *binary) bool { return s.fixed[other] }); at >= 0 {
-			reason = fmt.Errorf("%s conflicts with %s, which is also required", b, opponents[at])
+		conflicting := s.conflicting(b)
+		if at := slices.IndexFunc(conflicting, func(other *binary) bool { return s.fixed[other] }); at >= 0 {
+			reason = fmt.Errorf("%s conflicts with %s, which is also required", b, conflicting[at])
 			continue
 		}
 		possible = append(possible, b)
@@ -136,7 +136,7 @@ func (s *selection) satisfy(some alternatives, fixed bool) error {
 		reason = s.pool.holdsBack(some)
 	}
 	if reason == nil {
-		reason = errNowhere
+		reason = errNoPackage
 		if b := s.pool.packages[some[0].name]; b != nil {
 			reason = fmt.Errorf("the newest version is %s", b.version)
 		}
@@ -144,8 +144,8 @@ func (s *selection) satisfy(some alternatives, fixed bool) error {
 	return reason
 }
 
-// opponents returns chosen packages that must not be installed with this one.
-func (s *selection) opponents(b *binary) []*binary {
+// conflicting returns chosen packages that must not be installed with this one.
+func (s *selection) conflicting(b *binary) []*binary {
 	relations, err := s.pool.relationsOf(b)
 	if err != nil {
 		return nil // it is told when the package is installed
@@ -156,13 +156,13 @@ func (s *selection) opponents(b *binary) []*binary {
 			found = append(found, other)
 		}
 	}
-	for _, some := range relations.opposes { // there are no alternatives in such fields
+	for _, some := range relations.conflicts { // there are no alternatives in such fields
 		for _, other := range s.pool.satisfying(some[0]) {
 			add(other)
 		}
 	}
 	for _, name := range slices.Concat(relations.provides, []string{b.name}) {
-		for _, other := range s.opposing[name] {
+		for _, other := range s.conflicts[name] {
 			if slices.Contains(s.pool.satisfying(other.to), b) {
 				add(other.by)
 			}

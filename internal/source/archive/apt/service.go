@@ -34,8 +34,8 @@ type outage struct {
 	since time.Time
 }
 
-// failed notes that a service has failed, unless the caller has given up.
-func (a *Catalog) failed(ctx context.Context, service string, cause error) error {
+// recordOutage notes that a service has failed, unless the caller has given up.
+func (a *Catalog) recordOutage(ctx context.Context, service string, cause error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -43,8 +43,8 @@ func (a *Catalog) failed(ctx context.Context, service string, cause error) error
 	return a.outages[service].err
 }
 
-// ask returns a small file of a service. The error is [fetch.ErrNotFound], [ErrUnavailable] or that of ctx.
-func (a *Catalog) ask(ctx context.Context, service, path string, limit int64) (data []byte, err error) {
+// download returns a small file of a service. The error is [fetch.ErrNotFound], [ErrUnavailable] or that of ctx.
+func (a *Catalog) download(ctx context.Context, service, path string, limit int64) (data []byte, err error) {
 	if o := a.outages[service]; o.err != nil && time.Since(o.since) < servicePause {
 		return nil, o.err
 	}
@@ -57,13 +57,13 @@ func (a *Catalog) ask(ctx context.Context, service, path string, limit int64) (d
 		return err
 	})
 	if err != nil && !errors.Is(err, fetch.ErrNotFound) {
-		return nil, a.failed(ctx, service, err)
+		return nil, a.recordOutage(ctx, service, err)
 	}
 	return data, err
 }
 
-// kept returns an answer from the cache, or nil.
-func (a *Catalog) kept(service, path string) []byte {
+// cached returns an answer from the cache, or nil.
+func (a *Catalog) cached(service, path string) []byte {
 	data, err := os.ReadFile(a.answerFile(service, path))
 	if err != nil {
 		return nil
@@ -71,8 +71,8 @@ func (a *Catalog) kept(service, path string) []byte {
 	return data
 }
 
-// keep caches an answer.
-func (a *Catalog) keep(service, path string, data []byte) error {
+// store caches an answer.
+func (a *Catalog) store(service, path string, data []byte) error {
 	return archive.Store(a.answerFile(service, path), bytes.NewReader(data))
 }
 

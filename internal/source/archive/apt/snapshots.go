@@ -46,10 +46,10 @@ type look struct {
 // searchSnapshots reads the archives as they were when the package was built. What is still
 // missing then is looked for before or after that time, as the versions that were found suggest.
 func (h *history) searchSnapshots(ctx context.Context) error {
-	if h.missing() == nil || !h.apt.hasSnapshots() {
+	if h.missing() == nil || !h.catalog.hasSnapshots() {
 		return nil
 	}
-	if waiting := h.apt.config.Waiting; waiting != nil {
+	if waiting := h.catalog.config.Waiting; waiting != nil {
 		waiting(fmt.Sprintf("searching the snapshots for the packages of the build of %s %s", h.info.Source, h.info.built))
 	}
 	lines := h.timelines(ctx)
@@ -90,12 +90,12 @@ func (h *history) exhausted() bool { return h.looks >= maxLooks || h.bytes >= ma
 // they were still being prepared then. Nothing is built in testing.
 func (h *history) timelines(ctx context.Context) []*timeline {
 	var own, others, testing []*timeline
-	for _, repo := range h.apt.config.Archives {
+	for _, repo := range h.catalog.config.Archives {
 		if repo.Snapshots == "" {
 			continue
 		}
 		line := &timeline{archive: repo, release: repo.Release}
-		if repo.BuiltIn != nil && h.apt.wasTesting(ctx, line, h.info.date) {
+		if repo.BuiltIn != nil && h.catalog.wasTesting(ctx, line, h.info.date) {
 			testing = append(testing, line)
 		} else {
 			own = append(own, line)
@@ -128,7 +128,7 @@ func (t *timeline) next(missing []string, built time.Time, horizon time.Duration
 			}
 		case newer < 0 && further(newest) <= horizon && newest.at.Before(now):
 			return built.Add(min(further(newest), now.Sub(built))), true
-		case what == thePublished: // not before it was built
+		case what == publishedKey: // not before it was built
 		case (newer == 0 || !older) && further(oldest) <= horizon: // without any version, it may have been removed
 			return built.Add(-further(oldest)), true
 		}
@@ -140,7 +140,7 @@ func (t *timeline) next(missing []string, built time.Time, horizon time.Duration
 func (h *history) look(ctx context.Context, line *timeline, at time.Time) error {
 	h.looks++
 	found := &findings{}
-	x, err := h.apt.readSnapshot(ctx, line, at)
+	x, err := h.catalog.readSnapshot(ctx, line, at)
 	known := -1
 	if err == nil {
 		known = slices.IndexFunc(h.read, func(f *findings) bool { return f.release == x.release.SHA256 })
@@ -178,12 +178,12 @@ func (h *history) readLists(ctx context.Context, x *index) error {
 			continue
 		}
 		h.bytes += l.Size
-		switch err := l.read(ctx, h.apt.cache); {
+		switch err := l.read(ctx, h.catalog.cache); {
 		case err == nil:
 		case fetch.All(err, fetch.ErrNotFound) || errors.Is(err, repoindex.ErrMalformed):
 			return err
 		default:
-			return h.apt.failed(ctx, x.archive.Snapshots, err)
+			return h.catalog.recordOutage(ctx, x.archive.Snapshots, err)
 		}
 	}
 	return nil
@@ -196,9 +196,9 @@ func (a *Catalog) readSnapshot(ctx context.Context, line *timeline, at time.Time
 	x := &index{archive: line.archive, directory: line.release, snapshot: at.UTC().Format(buildenv.SnapshotForm)}
 	file := x.snapshot + "/dists/" + x.directory + "/InRelease"
 	var err error
-	message := a.kept(x.archive.Snapshots, file)
+	message := a.cached(x.archive.Snapshots, file)
 	if message == nil {
-		message, err = a.ask(ctx, x.archive.Snapshots, file, 2*repoindex.MaxRelease)
+		message, err = a.download(ctx, x.archive.Snapshots, file, 2*repoindex.MaxRelease)
 	}
 	if errors.Is(err, fetch.ErrNotFound) {
 		return nil, errNoSnapshot
@@ -223,5 +223,5 @@ func (a *Catalog) readSnapshot(ctx context.Context, line *timeline, at time.Time
 	if time.Since(at) < 2*day { // the service may still take a snapshot that is nearer to this time
 		return x, nil
 	}
-	return x, a.keep(x.archive.Snapshots, file, message)
+	return x, a.store(x.archive.Snapshots, file, message)
 }

@@ -22,8 +22,8 @@ type source struct {
 	directory     string // below the archive's URL
 	checksums     string // lines of digest, size and name
 	binaries      string // names of its packages for any architecture, with commas; empty if unknown
-	// kept says that it is in the archive only because packages contain parts of it.
-	kept bool
+	// extraSourceOnly says that it is in the archive only because packages contain parts of it.
+	extraSourceOnly bool
 	// installer says that some of its packages are for Debian's installer.
 	installer bool
 }
@@ -81,7 +81,7 @@ func readSources(r io.Reader, of *list) ([]*source, error) {
 		}
 		all = append(all, &source{
 			list: of, name: p.Get("Package"), version: p.Get("Version"), directory: path.Clean(p.Get("Directory")), checksums: p.Get("Checksums-Sha256"),
-			kept: p.Get("Extra-Source-Only") == "yes", installer: strings.Contains(p.Get("Package-List"), " udeb "),
+			extraSourceOnly: p.Get("Extra-Source-Only") == "yes", installer: strings.Contains(p.Get("Package-List"), " udeb "),
 			binaries: p.Get("Binary"), needs: needsOf(p.Get),
 		})
 		return nil
