@@ -1,6 +1,10 @@
 package bus
 
-import "github.com/go-json-experiment/json"
+import (
+	"github.com/go-json-experiment/json"
+
+	"github.com/reprosign/reprosign/attest"
+)
 
 var (
 	deterministic = json.Deterministic(true)
@@ -33,4 +37,69 @@ func decode(data []byte, limit int, v any) error {
 		return wrapf(err, KindInvalid, "message is malformed")
 	}
 	return nil
+}
+
+// EncodedVote is a vote as it travels and as agents keep it. [EncodeVote] alone
+// makes one.
+type EncodedVote struct {
+	statement attest.Digest
+	data      []byte
+}
+
+// EncodeVote encodes a vote, which must hold an envelope and fit [MaxVote].
+func EncodeVote(v Vote) (EncodedVote, error) {
+	if v.Envelope == nil {
+		return EncodedVote{}, Errorf(KindInvalid, "vote holds no envelope")
+	}
+	data, err := encode(v, MaxVote)
+	if err != nil {
+		return EncodedVote{}, err
+	}
+	return EncodedVote{v.Envelope.Digest(), data}, nil
+}
+
+// Data returns the message, for [DecodeVote]. It must not be changed.
+func (v EncodedVote) Data() []byte { return v.data }
+
+// Statement returns the digest of the statement that the vote carries.
+func (v EncodedVote) Statement() attest.Digest { return v.statement }
+
+// DecodeVote reads the data of a vote message. It verifies nothing beyond the form.
+func DecodeVote(data []byte) (Vote, error) {
+	var v Vote
+	if err := decode(data, MaxVote, &v); err != nil {
+		return Vote{}, err
+	}
+	if v.Envelope == nil {
+		return Vote{}, Errorf(KindInvalid, "vote holds no envelope")
+	}
+	return v, nil
+}
+
+// EncodeTask writes a task as agents keep it.
+func EncodeTask(t Task) ([]byte, error) { return encode(t, MaxMessage) }
+
+// DecodeTask reads a task. It verifies nothing beyond the form.
+func DecodeTask(data []byte) (Task, error) {
+	var t Task
+	if err := decode(data, MaxMessage, &t); err != nil {
+		return Task{}, err
+	}
+	if t.Opening == nil || t.Request == nil {
+		return Task{}, Errorf(KindInvalid, "task holds no opening or no request")
+	}
+	return t, nil
+}
+
+// DecodeComplaint reads a complaint with its proof, as an agent keeps it. It
+// verifies nothing beyond the form.
+func DecodeComplaint(data []byte) (ComplainRequest, error) {
+	var q ComplainRequest
+	if err := decode(data, MaxRequest, &q); err != nil {
+		return ComplainRequest{}, err
+	}
+	if q.Complaint == nil || q.Receipt == nil || q.Statement == nil {
+		return ComplainRequest{}, Errorf(KindInvalid, "complaint, receipt or statement is missing")
+	}
+	return q, nil
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/sshagent"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 // pemType is the PEM block of an unencrypted PKCS#8 key (RFC 5958).
@@ -188,4 +189,33 @@ func WriteKey(path string, key crypto.Signer) error {
 	text := pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: der})
 	defer clear(text)
 	return WriteSecretFile(path, text)
+}
+
+const (
+	// publicPEMType is the PEM block of a SubjectPublicKeyInfo (RFC 7468).
+	publicPEMType = "PUBLIC KEY"
+	// maxPublicKey bounds a file with a public key, in bytes.
+	maxPublicKey = 16 << 10
+)
+
+// LoadPublicKey reads a public key and gives it a name. The file contains one PEM block,
+// with an Ed25519 or ECDSA P-256 key.
+func LoadPublicKey(path, name string) (attest.VerifierKey, error) {
+	data, err := userfile.ReadText(path, maxPublicKey)
+	if err != nil {
+		return attest.VerifierKey{}, fmt.Errorf("loading the public key of %q: %w", name, err)
+	}
+	block, rest := pem.Decode(data)
+	if block == nil || block.Type != publicPEMType || len(bytes.TrimSpace(rest)) != 0 {
+		return attest.VerifierKey{}, fmt.Errorf("loading the public key of %q: %s is not one PEM block of type %q", name, path, publicPEMType)
+	}
+	public, err := x509.ParsePKIXPublicKey(block.Bytes)
+	if err != nil {
+		return attest.VerifierKey{}, fmt.Errorf("loading the public key of %q from %s: %w", name, path, err)
+	}
+	key, err := attest.NewVerifierKey(name, public)
+	if err != nil {
+		return attest.VerifierKey{}, fmt.Errorf("loading the public key of %q from %s: %w", name, path, err)
+	}
+	return key, nil
 }

@@ -3,7 +3,10 @@ package process
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 )
@@ -57,4 +60,28 @@ func (t Tool) Output(ctx context.Context) (stdout, stderr string, err error) {
 	t.Stderr = &errs
 	err = t.Run(ctx)
 	return out.String(), strings.TrimSpace(errs.String()), err
+}
+
+// Streams are what a program reads and writes.
+type Streams struct {
+	Stdin          io.Reader
+	Stdout, Stderr io.Writer
+}
+
+// Run runs a [Tool] in the caller's directory and environment. Its error names the program.
+func Run(ctx context.Context, s Streams, program string, args ...string) error {
+	tool := Tool{Program: program, Args: args, Streams: s}
+	if err := tool.Run(ctx); err != nil {
+		return fmt.Errorf("running %s: %w", filepath.Base(program), err)
+	}
+	return nil
+}
+
+// Find returns the path of a program in PATH, or an empty string.
+func Find(program string) string {
+	path, err := exec.LookPath(program)
+	if err != nil {
+		return ""
+	}
+	return path
 }

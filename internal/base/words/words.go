@@ -4,6 +4,7 @@ package words
 import (
 	"fmt"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/reprosign/reprosign/attest"
 )
@@ -41,4 +42,22 @@ func Names(keys []attest.VerifierKey) string {
 		names[i] = k.Name()
 	}
 	return strings.Join(names, ", ")
+}
+
+// Plain removes what could rewrite the terminal that a text is shown on: control characters, and
+// marks that change the direction of writing.
+func Plain(s string) string {
+	var out strings.Builder
+	for len(s) > 0 {
+		n := min(len(s), attest.MaxReason)
+		for n < len(s) && n > 0 && !utf8.RuneStart(s[n]) {
+			n--
+		}
+		if n == 0 {
+			n = min(len(s), attest.MaxReason)
+		}
+		out.WriteString(attest.CleanReason(s[:n]))
+		s = s[n:]
+	}
+	return out.String()
 }

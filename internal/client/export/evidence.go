@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
@@ -118,4 +119,74 @@ func (c *collection) addAuthenticode(signatures []evidence.Signature) error {
 
 func (c *collection) addTrustedRoot(p *policy.Version) {
 	c.encode("trusted_root.json", func() ([]byte, error) { return evidence.TrustedRoot(p.Log.Key, p.Issued) })
+}
+
+// approvedParts begins the names of the parts of an approval's evidence. So a script that checks the
+// parts of a release with gpg finds no signature and no certificate.
+const approvedParts = "approved/"
+
+// Approved is [Evidence] for the evidence of an approval.
+func Approved(b *evidence.ApprovedBundle) ([]File, error) {
+	var c collection
+	if err := c.addApprovedBundle(b); err != nil {
+		return nil, failure.Newf(failure.Unverified, "evidence bundle: %w", err)
+	}
+	return c.files, nil
+}
+
+func (c *collection) addApprovedBundle(b *evidence.ApprovedBundle) error {
+	// It checks the name, which becomes that of a file.
+	d, err := attest.ParseApprovedDecision(b.Decision.Envelope.Payload)
+	if err != nil {
+		return err
+	}
+	if a := d.Approved(); a.Kind == attest.ApprovedTag {
+		c.add(approvedParts+"tag", append([]byte(a.Text), openpgp.Armor(b.Signature)...))
+	} else {
+		c.add(approvedParts+a.Name+".sig", b.Signature)
+		c.add(approvedParts+a.Name+".asc", openpgp.Armor(b.Signature))
+	}
+	c.add(approvedParts+"certificate.pgp", b.Certificate)
+	c.encode(approvedParts+"approval.json", d.Approval.Encode)
+	c.addDecision(approvedParts, b.Decision, b.SigstoreBundle)
+	if _, err := c.addPolicies(b.Policies); err != nil {
+		return err
+	}
+	return c.err
+}
+
+// Preferred returns the certificates for the files of a suite, those that most clients have first: in
+// the order of the first policy, and then of the next. A policy may be nil, or lack the suite.
+func Preferred(suite string, policies ...*policy.Version) []string {
+	var fingerprints []string
+	for _, p := range policies {
+		if p == nil {
+			continue
+		}
+		s, err := p.Suite(suite)
+		if err != nil {
+			continue
+		}
+		for _, c := range s.Certificates {
+			if c.Use == policy.UseArtifacts {
+				fingerprints = append(fingerprints, c.Fingerprint)
+			}
+		}
+	}
+	return fingerprints
+}
+
+// Signatures returns one binary signature for each signed artifact, by its name: that of the first
+// preferred certificate that has made one. gpg, gpgv and pacman refuse a file with several signatures
+// unless they have all the keys.
+func Signatures(b *evidence.Bundle, preferred []string) map[string][]byte {
+	chosen := map[string][]byte{}
+	for _, fingerprint := range slices.Backward(preferred) {
+		for _, s := range b.Signatures {
+			if s.Certificate == fingerprint {
+				chosen[s.Artifact] = s.Signature
+			}
+		}
+	}
+	return chosen
 }

@@ -3,11 +3,15 @@
 package export
 
 import (
+	"bytes"
 	"cmp"
+	"embed"
 	"fmt"
 	"os"
 	"path"
+	"text/template"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
@@ -72,3 +76,17 @@ func (c *collection) encode(name string, encode func() ([]byte, error)) {
 
 // fail records an error, which may be nil.
 func (c *collection) fail(err error) { c.err = cmp.Or(c.err, err) }
+
+//go:embed templates
+var templateFiles embed.FS
+
+var templates = template.Must(template.New("").Funcs(template.FuncMap{"sha256": attest.SHA256}).ParseFS(templateFiles, "templates/*.tmpl"))
+
+// render adds a file that is made from a template.
+func (c *collection) render(name, template string, data any) {
+	c.encode(name, func() ([]byte, error) {
+		var out bytes.Buffer
+		err := templates.ExecuteTemplate(&out, template+".tmpl", data)
+		return out.Bytes(), err
+	})
+}

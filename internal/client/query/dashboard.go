@@ -9,12 +9,19 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/go-json-experiment/json"
+	"golang.org/x/mod/sumdb/tlog"
 
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/authenticode"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -81,4 +88,97 @@ func clean(texts ...*string) {
 	for _, t := range texts {
 		*t = words.Plain(*t)
 	}
+}
+
+// Search implements [Searcher].
+func (d Dashboard) Search(ctx context.Context, text string) (bus.Found, error) {
+	var found bus.Found
+	err := d.get(ctx, "api/v1/search?"+url.Values{"q": {text}}.Encode(), maxPage, &found)
+	if errors.Is(err, monitor.ErrMissing) {
+		err = failure.Advise(err, "a dashboard that is older than this program knows only ids of 64 digits; give the whole id, which reprosign list prints")
+	}
+	return found, err
+}
+
+// ReleasesWith returns the decided releases that have a file, newest first: those of a suite, or
+// of all suites for "". It sets only id, suite, source, version, architecture, state and reason.
+func (d Dashboard) ReleasesWith(ctx context.Context, file attest.Digest512, suite string) ([]Listed, error) {
+	var found struct {
+		Releases []Listed `json:"releases"`
+	}
+	err := d.get(ctx, fmt.Sprintf("api/v1/sha512/%v?suite=%s", file, url.QueryEscape(suite)), maxPage, &found)
+	if errors.Is(err, monitor.ErrMissing) {
+		return nil, failure.Advise(err, "a dashboard that is older than this program cannot find files by SHA-512; upgrade it")
+	}
+	for i := range found.Releases {
+		found.Releases[i].clean()
+	}
+	return found.Releases, err
+}
+
+// ReleaseFiles returns one release, and the names of its files if it is decided.
+func (d Dashboard) ReleaseFiles(ctx context.Context, id attest.Digest) (_ Listed, names []string, err error) {
+	var r struct {
+		Listed
+
+		Artifacts []struct {
+			Name string `json:"name"`
+		} `json:"artifacts"`
+	}
+	err = d.get(ctx, fmt.Sprintf("api/v1/releases/%v", id), maxDifferences, &r)
+	r.clean()
+	for _, a := range r.Artifacts {
+		names = append(names, a.Name)
+	}
+	return r.Listed, names, err
+}
+
+// Evidence downloads the evidence of a release, with the proof for later policies if there are
+// any. The error wraps [monitor.ErrMissing] if there is no evidence yet.
+func (d Dashboard) Evidence(ctx context.Context, release attest.Digest) ([]byte, error) {
+	return d.source.Get(ctx, fmt.Sprintf("api/v1/releases/%v/evidence?proof=true", release), evidence.MaxBundle)
+}
+
+// Policies downloads all signed policies, oldest first.
+func (d Dashboard) Policies(ctx context.Context) ([]*attest.Envelope, error) {
+	var all struct {
+		Policies []*attest.Envelope `json:"policies"`
+	}
+	err := d.get(ctx, "api/v1/policies", evidence.MaxBundle, &all)
+	switch {
+	case errors.Is(err, monitor.ErrMissing):
+		return nil, failure.Advise(err, "is %s the URL of a dashboard? Those of earlier versions do not list their policies", d)
+	case err != nil:
+		return nil, err
+	case slices.Contains(all.Policies, nil):
+		return nil, fmt.Errorf("unexpected response from %s: an empty policy", d)
+	}
+	return all.Policies, nil
+}
+
+// Certificate downloads the OpenPGP certificate of a signing key. The error wraps
+// [monitor.ErrMissing] if the key has signed nothing yet.
+func (d Dashboard) Certificate(ctx context.Context, fingerprint string) ([]byte, error) {
+	return d.source.Get(ctx, "certificates/"+fingerprint+".asc", openpgp.MaxPublishedFile)
+}
+
+// X509Certificate is [Dashboard.Certificate] for a certificate for Secure Boot, in DER.
+func (d Dashboard) X509Certificate(ctx context.Context, fingerprint string) ([]byte, error) {
+	return d.source.Get(ctx, "certificates/"+fingerprint+".der", authenticode.MaxCertificate)
+}
+
+// LeafHash asks for the hash of an entry of the log. The error wraps [monitor.ErrMissing] if the log
+// is shorter. It reads no tile, because a cache may still have those of a log that has ended.
+func (d Dashboard) LeafHash(ctx context.Context, index int64) (tlog.Hash, error) {
+	var entry struct {
+		Hash tlog.Hash `json:"hash"`
+	}
+	err := d.get(ctx, fmt.Sprintf("api/v1/log/%d", index), maxPage, &entry)
+	return entry.Hash, err
+}
+
+// Proof downloads the proof that an entry was logged before the next policy. The error wraps
+// [monitor.ErrMissing] if there is no later policy.
+func (d Dashboard) Proof(ctx context.Context, index int64) ([]byte, error) {
+	return d.source.Get(ctx, fmt.Sprintf("api/v1/log/%d/proof", index), evidence.MaxBundle)
 }

@@ -21,6 +21,7 @@ import (
 	"filippo.io/age"
 	"filippo.io/age/armor"
 	"github.com/cloudflare/circl/group"
+	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
@@ -186,4 +187,13 @@ func decrypt(armored []byte, with ...age.Identity) ([]byte, error) {
 		return nil, err
 	}
 	return plain.Bytes(), nil
+}
+
+// forbidCoreDumps keeps the memory of this process out of core dumps, and away from the user's other
+// processes. A limit on the size would not do: Linux ignores it if dumps go to a program.
+func forbidCoreDumps() error {
+	if err := unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0); err != nil {
+		return fmt.Errorf("turning off core dumps: %w", err)
+	}
+	return nil
 }

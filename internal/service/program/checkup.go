@@ -2,14 +2,19 @@ package program
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
@@ -142,4 +147,27 @@ func CheckCommand[S any](environ []string, short string, defaults S, check func(
 		return run(cmd, args)
 	}
 	return cmd
+}
+
+// Directory checks that this user can write to a directory, or make it.
+func (c *Checkup) Directory(what, dir string) {
+	found := dir
+	at, err := filepath.Abs(dir)
+	for err == nil {
+		var info fs.FileInfo
+		info, err = os.Stat(at)
+		if !errors.Is(err, fs.ErrNotExist) {
+			if err == nil && !info.IsDir() {
+				err = fmt.Errorf("%s is not a directory", at)
+			}
+			break
+		}
+		found = dir + ", which will be created"
+		err = nil
+		at = filepath.Dir(at)
+	}
+	if err == nil && unix.Access(at, unix.W_OK|unix.X_OK) != nil {
+		err = fmt.Errorf("user %d cannot write to %s; run the check as the program's user, or change the owner of the directory", os.Geteuid(), at)
+	}
+	c.Report(what, found, err)
 }
