@@ -6,8 +6,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/spf13/cobra"
-
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/bus"
@@ -29,10 +27,6 @@ func checkRequired(s settings.Coordinator) error {
 		required = append(required, program.Required{Setting: "state", Value: s.State, What: "the directory for a private database and bus; without it, set database.dsn and nats.url"})
 	}
 	return program.CheckRequired(required...)
-}
-
-func checkCommand(environ []string) *cobra.Command {
-	return program.CheckCommand(environ, "Check whether a coordinator could start with these settings", defaults(), check)
 }
 
 func check(ctx context.Context, c *program.Checkup, s settings.Coordinator) {

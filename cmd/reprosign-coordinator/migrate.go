@@ -41,9 +41,7 @@ FILE holds the owner's connection string and is a secret: mode 0600, or credenti
 		SilenceErrors: true,
 	}
 	cmd.Flags().StringVar(&file, "owner", "", "file with the connection string of the schema's owner")
-	if err := cmd.MarkFlagRequired("owner"); err != nil {
-		panic(err) // there is no such flag
-	}
+	program.Require(cmd, "owner")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		owner, err := config.ReadSecretFile(file)
 		if err != nil {
@@ -73,15 +71,15 @@ func awaitSchema(ctx context.Context, w *store.Writer, log *slog.Logger) error {
 	return await(ctx, log, func() error { return w.CheckSchema(ctx) }, coordinator.ErrUnavailable, store.ErrSchemaOld)
 }
 
-// await tries again while the error is one of those that pass. It logs each once.
-func await(ctx context.Context, log *slog.Logger, try func() error, passing ...error) error {
-	for said := ""; ; {
+// await tries again while the error is one of the temporary ones. It logs each once.
+func await(ctx context.Context, log *slog.Logger, try func() error, temporary ...error) error {
+	for lastLogged := ""; ; {
 		err := try()
-		if !slices.ContainsFunc(passing, func(p error) bool { return errors.Is(err, p) }) {
+		if !slices.ContainsFunc(temporary, func(p error) bool { return errors.Is(err, p) }) {
 			return err
 		}
-		if err.Error() != said {
-			said = err.Error()
+		if err.Error() != lastLogged {
+			lastLogged = err.Error()
 			log.WarnContext(ctx, "waiting for the database", slog.Any("reason", err))
 		}
 		if err := retry.Sleep(ctx, databasePause); err != nil {

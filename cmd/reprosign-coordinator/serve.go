@@ -32,7 +32,8 @@ func defaults() settings.Coordinator {
 
 func newCommand(environ []string) *cobra.Command {
 	cmd := program.Command(environ, "reprosign-coordinator", "Open releases, count votes and maintain the evidence log", defaults(), serve)
-	cmd.AddCommand(checkCommand(environ), migrateCommand())
+	cmd.AddCommand(program.CheckCommand(environ, "Check whether a coordinator could start with these settings", defaults(), check))
+	cmd.AddCommand(migrateCommand())
 	return cmd
 }
 
@@ -124,7 +125,7 @@ func work(ctx context.Context, p *program.Program, s settings.Coordinator, trust
 	if err != nil {
 		return err
 	}
-	telling, err := openWebhooks(s, w, p)
+	notifying, err := openWebhooks(s, w, p)
 	if err != nil {
 		return err
 	}
@@ -135,7 +136,7 @@ func work(ctx context.Context, p *program.Program, s settings.Coordinator, trust
 	group.Go(func() error { return examiner.Run(ctx) })
 	group.Go(func() error { return publishRevocations(ctx, conn, w, p.Log) })
 	group.Go(func() error { return anchoring(ctx) })
-	group.Go(func() error { return telling(ctx) })
+	group.Go(func() error { return notifying(ctx) })
 	group.Go(func() error { return conn.ServeAPI(ctx, examiner.Answering(domain.API())) })
 	group.Go(func() error { return conn.ServeLog(ctx, domain.API()) })
 	p.Log.InfoContext(ctx, "coordinator ready", slog.Any("coordinator", s.Name), slog.Any("policy", trust.Newest().Serial))

@@ -98,13 +98,13 @@ func run(ctx context.Context, s settings.Dashboard) error {
 // openReader waits for a database that answers: at boot it may be later than
 // we are, or its schema not brought up to date yet.
 func openReader(ctx context.Context, s settings.Dashboard, log *slog.Logger) (*store.Reader, error) {
-	for said := ""; ; {
+	for lastLogged := ""; ; {
 		reader, err := tryReader(ctx, s)
 		if err == nil {
 			return reader, nil
 		}
-		if err.Error() != said {
-			said = err.Error()
+		if err.Error() != lastLogged {
+			lastLogged = err.Error()
 			log.WarnContext(ctx, "waiting for the database", slog.Any("reason", err))
 		}
 		if err := retry.Sleep(ctx, retryPause); err != nil {

@@ -6,18 +6,17 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
-	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/httpclient"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 	"github.com/reprosign/reprosign/internal/service/program"
@@ -28,10 +27,6 @@ import (
 
 // enoughDisk is what a large package with its environment takes.
 const enoughDisk = 20 << 30
-
-func checkCommand(environ []string) *cobra.Command {
-	return program.CheckCommand(environ, "Check whether this machine can build, and say what to change", defaults(), check)
-}
 
 // check looks at everything that an agent with these settings needs before its first task. It may run beside the agent.
 func check(ctx context.Context, c *program.Checkup, s settings.Rebuilder) {
@@ -120,10 +115,8 @@ func environments(ctx context.Context, c *program.Checkup, s settings.Rebuilder,
 
 // room says how much space a directory's disk has.
 func room(dir string) (string, error) {
-	for ; ; dir = filepath.Dir(dir) { // it may be made only later
-		if _, err := os.Stat(dir); err == nil || dir == "/" {
-			break
-		}
+	for !osfile.Exists(dir) && dir != "/" { // it may be made only later
+		dir = filepath.Dir(dir)
 	}
 	var fs unix.Statfs_t
 	if err := unix.Statfs(dir, &fs); err != nil {

@@ -1,4 +1,4 @@
-// Command reprosign-rebuilder is the agent of an independent rebuilder. It builds
+// Command reprosign-rebuilder is what an independent operator runs. It builds
 // the releases that the coordinator opens, and signs the hashes of the results.
 //
 //	$ reprosign-rebuilder --config /etc/reprosign/rebuilder.toml

@@ -84,17 +84,17 @@ func once(ctx context.Context, out io.Writer, s settings.Rebuilder) error {
 }
 
 // connectPatiently connects to the bus. It and the questions on the connection fail when the
-// other side has been unavailable for the agent's patience.
+// other side has been unavailable for the setting once.patience.
 func (o *operator) connectPatiently(ctx context.Context, s settings.Bus) (*bus.Conn, error) {
 	c := o.config
 	ctx, cancel := context.WithTimeoutCause(ctx, c.Patience, fmt.Errorf("gave up after %v", c.Patience))
 	defer cancel()
-	var told sync.Map
+	var logged sync.Map
 	return bus.Connect(ctx, bus.Config{
 		URL: s.URL, CAFile: s.CA, SeedFile: s.Seed, Logger: c.Log, Identity: bus.Identity{Role: bus.RoleRebuilder, Name: c.Name},
 		Patience: c.Patience,
 		Waiting: func(reason string) {
-			if _, before := told.LoadOrStore(reason, true); !before {
+			if _, before := logged.LoadOrStore(reason, true); !before {
 				c.Log.WarnContext(ctx, "waiting for the bus or the coordinator", slog.String("reason", reason), slog.Duration("limit", c.Patience))
 			}
 		},

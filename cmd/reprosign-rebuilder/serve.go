@@ -33,7 +33,8 @@ func defaults() settings.Rebuilder {
 
 func newCommand(environ []string) *cobra.Command {
 	cmd := program.Command(environ, "reprosign-rebuilder", "Build releases and sign the hashes of the results", defaults(), serve)
-	cmd.AddCommand(checkCommand(environ), onceCommand(environ))
+	cmd.AddCommand(program.CheckCommand(environ, "Check whether this machine can build, and say what to change", defaults(), check))
+	cmd.AddCommand(onceCommand(environ))
 	return cmd
 }
 

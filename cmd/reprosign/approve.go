@@ -128,7 +128,7 @@ func checkApproveFlags(cmd *cobra.Command, args []string) (first bool, err error
 
 // knownPolicy returns the newest policy if the coordinator answers at once, and else the trusted one.
 func (a *app) knownPolicy(ctx context.Context) (p *policy.Version, newest bool, err error) {
-	const patience = 3 * time.Second
+	const timeout = 3 * time.Second
 	trust, err := a.trust()
 	if err != nil {
 		return nil, false, err
@@ -140,7 +140,7 @@ func (a *app) knownPolicy(ctx context.Context) (p *policy.Version, newest bool, 
 	if a.settings.NATS.URL == "" {
 		return chain.Newest(), false, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	a.settings.NATS.Patience = 0
 	conn, err := a.connect(ctx)

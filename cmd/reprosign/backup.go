@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/operate/backup"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
@@ -62,10 +62,7 @@ type backupDocument struct {
 // settingsInstallation returns the directory of the settings file if it is an installation, or "".
 func (a *app) settingsInstallation() string {
 	file, err := a.configFile()
-	if err != nil || file == "" {
-		return ""
-	}
-	if _, err := os.Stat(filepath.Join(filepath.Dir(file), setup.AnswersFile)); err != nil {
+	if err != nil || file == "" || !osfile.Exists(filepath.Join(filepath.Dir(file), setup.AnswersFile)) {
 		return ""
 	}
 	return filepath.Dir(file)

@@ -119,7 +119,5 @@ func (a *app) printBundle(d *verify.Contents, report *evidence.Report) {
 	} else {
 		a.print("%s; reprosign verify checks a file against it", verdict(report.Unwitnessed))
 	}
-	for _, c := range d.Caveats {
-		a.printStep("note", c)
-	}
+	a.printNotes(d.Caveats)
 }

@@ -19,7 +19,7 @@ func exitCode(err error) int {
 	if status := failure.StatusOf(err); status != failure.Failed {
 		return status
 	}
-	// These packages must not depend on the bus, so they cannot import package failure.
+	// These errors carry no status.
 	var wrong *program.UsageError
 	switch {
 	case errors.As(err, &wrong):

@@ -20,13 +20,13 @@ func (a *app) inquiry(conn *bus.Conn) query.Inquiry {
 // explainResults adds cause and page to the results of releases that will not be signed. It waits
 // for their comparisons for at most [query.ComparisonWait], and not beyond the client's deadline.
 func (a *app) explainResults(ctx context.Context, c *publisher.Client, results []publisher.WaitResult) []publisher.WaitResult {
-	patience := max(0, min(query.ComparisonWait, time.Until(c.Deadline)))
-	ctx, cancel := context.WithTimeout(ctx, patience+inquiryTime)
+	timeout := max(0, min(query.ComparisonWait, time.Until(c.Deadline)))
+	ctx, cancel := context.WithTimeout(ctx, timeout+inquiryTime)
 	defer cancel()
 	q := a.inquiry(c.Conn)
-	q.Until = time.Now().Add(patience)
+	q.Until = time.Now().Add(timeout)
 	q.Waiting = func(d *query.Release) {
-		a.waitingOn(d.Title(), "it will not be signed; waiting at most "+patience.Round(time.Second).String()+" for the comparison of its files")
+		a.waitingOn(d.Title(), "it will not be signed; waiting at most "+timeout.Round(time.Second).String()+" for the comparison of its files")
 	}
 	for i := range results {
 		r := &results[i]

@@ -30,9 +30,7 @@ With --rehearse, the command only tests the backup and the shares on a spare dev
 		Example: `  reprosign hsm restore --url https://192.0.2.3 --share first.share --share second.share`,
 		Args:    cobra.MaximumNArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
-			if len(args) > 0 {
-				o.File = args[0]
-			}
+			o.File = argument(args, 0)
 			return a.withHSM(f, func(d *hsm.Device) (err error) {
 				if strings.HasPrefix(o.URL, "https:") { // a new device has a certificate of its own
 					if o.Trust, err = (netHSM{app: a}).Trust(ctx, o.URL, o.Trust); err != nil {

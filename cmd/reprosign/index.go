@@ -11,7 +11,8 @@ import (
 )
 
 func (a *app) indexCommand() *cobra.Command {
-	return group("index", "Check and sign the index of an apt or pacman repository", a.indexCheckCommand(), a.indexSignCommand(), a.indexExemptCommand())
+	return group("index", "Check and sign the index of an apt or pacman repository",
+		a.indexCheckCommand(), a.indexSignCommand(), a.indexExemptCommand(), a.indexAddCommand(), a.indexRuleCommand())
 }
 
 // indexSigning is what the flags say of a command that has an index signed.

@@ -18,12 +18,6 @@ const (
 	publishedAsHelp = "name that clients know: the Codename or Suite for apt, the database's name for pacman"
 )
 
-// withIndexChanges adds the commands that change the indexes of the policy.
-func (a *app) withIndexChanges(index *cobra.Command) *cobra.Command {
-	index.AddCommand(a.indexAddCommand(), a.indexRuleCommand())
-	return index
-}
-
 func (a *app) indexAddCommand() *cobra.Command {
 	var f additionFlags
 	var suite string

@@ -57,7 +57,7 @@ func (a *app) nextLogPolicyCommand(change nextLogPolicy, cmd cobra.Command) *cob
 	cmd.RunE = a.do(func(ctx context.Context, args []string) error {
 		key, err := attest.ParseVerifierKey(verifierKey)
 		if err != nil {
-			return failure.New(failure.Usage, fmt.Errorf("--key: %w", err))
+			return failure.Usagef("--key: %w", err)
 		}
 		newest, err := policyedit.ReadSigned(file, "--policy")
 		if err != nil {

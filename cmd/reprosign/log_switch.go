@@ -94,11 +94,9 @@ type switchDocument struct {
 
 // tellSwitch prints what happens while the key changes.
 func (a *app) tellSwitch(kind logkey.Kind, what, output string) {
-	if kind == logkey.Waiting {
-		a.display.Activity(what)
-		return
-	}
 	switch {
+	case kind == logkey.Waiting:
+		a.display.Activity(what)
 	case kind == logkey.Done && output == "text":
 		a.printStep("ok", what)
 	case kind == logkey.Lost:

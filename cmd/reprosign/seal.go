@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"path/filepath"
@@ -45,10 +46,7 @@ An existing file is never replaced, and FILE is not deleted.`,
 				return err
 			}
 			defer clear(content)
-			if label == "" {
-				label = filepath.Base(out)
-			}
-			o, err := sealed.Seal(label, content, g)
+			o, err := sealed.Seal(cmp.Or(label, filepath.Base(out)), content, g)
 			if err != nil {
 				return err
 			}

@@ -136,7 +136,7 @@ func (a *app) printRelease(d *query.Release) {
 }
 
 // printGit prints where a release from Git comes from, and nothing for nil. It may not be
-// decided, so the lines say what agents require and not what they found.
+// decided, so the lines say what rebuilders require and not what they found.
 func (a *app) printGit(g *evidence.Git) {
 	if g == nil {
 		return

@@ -56,16 +56,14 @@ func waitResultOf(r publisher.WaitResult) waitResultDocument {
 // printResults prints what became of all targets and returns the worst error.
 func (a *app) printResults(w waitFlags, results []publisher.WaitResult) error {
 	var failures []error
+	doc := waitDocument{Schema: "reprosign/wait/v1", For: w.Until, Results: []waitResultDocument{}}
 	for _, r := range results {
+		doc.Results = append(doc.Results, waitResultOf(r))
 		if r.Err != nil {
 			failures = append(failures, r.Err)
 		}
 	}
-	worst := worstOf(failures)
-	doc := waitDocument{Schema: "reprosign/wait/v1", For: w.Until, Exit: exitCode(worst), Results: []waitResultDocument{}}
-	for _, r := range results {
-		doc.Results = append(doc.Results, waitResultOf(r))
-	}
+	doc.Exit = exitCode(worstOf(failures))
 	if w.output == "json" {
 		if err := a.printJSON(doc); err != nil {
 			return err
@@ -156,11 +154,11 @@ func cell(s string) string {
 
 func appendTo(path, text string) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, userfile.Mode)
-	if err != nil {
-		return fmt.Errorf("writing the GitHub Actions output: %w", err)
+	if err == nil {
+		_, err = f.WriteString(text)
+		err = errors.Join(err, f.Close())
 	}
-	_, err = f.WriteString(text)
-	if err := errors.Join(err, f.Close()); err != nil {
+	if err != nil {
 		return fmt.Errorf("writing the GitHub Actions output: %w", err)
 	}
 	return nil

@@ -42,16 +42,7 @@ func (d *Device) Backup(ctx context.Context, o BackupOptions) (hsmbackup.Stored,
 	if err != nil {
 		return stored, err
 	}
-	return stored, d.backedUp()
-}
-
-// backUp makes the backup that ends a change.
-func (d *Device) backUp(ctx context.Context) error {
-	stored, err := d.storeBackup(ctx, BackupOptions{Keep: hsmbackup.DefaultKeep}, true)
-	if err == nil {
-		d.access.Step("backed up to %s", stored.File)
-	}
-	return err
+	return stored, remove(d.place.HSMBackupDue())
 }
 
 func (d *Device) storeBackup(ctx context.Context, o BackupOptions, afterChange bool) (hsmbackup.Stored, error) {

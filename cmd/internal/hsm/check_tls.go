@@ -23,7 +23,7 @@ func (c *check) tlsKey(ctx context.Context) (trusted bool, err error) {
 		}
 		return true, nil
 	}
-	if !strings.HasPrefix(trust, "sha256:") {
+	if !isPinned(trust) {
 		c.unchecked("whether the TLS key has changed, because nethsm.trust accepts any that an authority has certified")
 		return true, nil
 	}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/keys/sealed"
 	"github.com/reprosign/reprosign/internal/operate/setup"
@@ -178,12 +179,8 @@ func writePrivate(file, text string) error {
 
 // remove removes a file for good, if it exists.
 func remove(file string) error {
-	err := os.Remove(file)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
+	if err := os.Remove(file); err != nil {
+		return osfile.IgnoreMissing(err)
 	}
 	return durable.SyncDirectory(filepath.Dir(file))
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/keys/hsmbackup"
 )
 
 // Lock keeps other commands from changing the device or its passphrases until [Device.Close].
@@ -67,11 +68,10 @@ func (d *Device) Finish(ctx context.Context) error {
 		d.access.Warn("the HSM was changed and has no backup of that; run reprosign hsm setup, which sets up backups")
 		return nil
 	}
-	if err := d.backUp(ctx); err != nil {
+	stored, err := d.storeBackup(ctx, BackupOptions{Keep: hsmbackup.DefaultKeep}, true)
+	if err != nil {
 		return failure.Advise(fmt.Errorf("the HSM was changed, but has no backup of that: %w", err), "run reprosign hsm setup when this is fixed")
 	}
-	return d.backedUp()
+	d.access.Step("backed up to %s", stored.File)
+	return remove(d.place.HSMBackupDue())
 }
-
-// backedUp is called after a backup that was made under the lock.
-func (d *Device) backedUp() error { return remove(d.place.HSMBackupDue()) }

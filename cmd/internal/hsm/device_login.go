@@ -34,9 +34,6 @@ func (d *Device) client(user, passphrase string) (*nethsm.Admin, error) {
 	return c, err
 }
 
-// Public returns a client that does not log in.
-func (d *Device) Public() *nethsm.Admin { return d.public }
-
 // BackupUser returns a client for the user who makes backups, or [ErrNoBackupUser].
 func (d *Device) BackupUser() (*nethsm.Admin, error) {
 	file := d.place.HSMBackupUser()

@@ -23,10 +23,7 @@ var _ setup.HSM = (*Device)(nil)
 // the signer has never run, and a monitor's first look at the count explains them.
 func Recorder(state signingkey.State) func(id, purpose string) error {
 	return func(id, purpose string) error {
-		if err := state.Record(id, purpose, time.Now()); !errors.Is(err, signingkey.ErrNoState) {
-			return err
-		}
-		return nil
+		return unlessNoState(state.Record(id, purpose, time.Now()))
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/internal/base/secrettext"
-	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
 // Kind is one of the passphrases that the signer does not need. Its value is its name in the sealed file.
@@ -27,8 +26,7 @@ type source struct {
 }
 
 func (d *Device) sourceOf(kind Kind) source {
-	in := setup.Installation{Place: d.place}
-	s, stored := source{}, in.HSMAdmin() // only the software HSM has this file; it is its unlock passphrase too
+	s, stored := source{}, d.place.HSMAdmin() // only the software HSM has this file; it is its unlock passphrase too
 	switch kind {
 	case Unlock:
 		s.flag, s.question = "--hsm-unlock-passphrase", "Unlock passphrase of the NetHSM"
@@ -37,11 +35,11 @@ func (d *Device) sourceOf(kind Kind) source {
 	case Backup:
 		s.flag = "--hsm-backup-passphrase"
 		s.question = "Backup passphrase of the NetHSM"
-		stored = in.HSMBackupPassphrase()
+		stored = d.place.HSMBackupPassphrase()
 	case NamespaceAdmin:
 		s.flag = "--namespace-passphrase"
 		s.question = "Passphrase of the HSM's user " + d.Wanted.NamespaceAdmin
-		stored = in.HSMNamespaceAdmin()
+		stored = d.place.HSMNamespaceAdmin()
 	}
 	if !exists(stored) {
 		stored = ""

@@ -139,7 +139,7 @@ func (s *survey) compareKeys(ctx context.Context, operatorTags []string) (uncert
 		tagged[k.Key] = true
 		s.addKeyTag(k.Key, s.Wanted.Tag, info.Tags)
 		s.removeKeyTags(k.Key, s.Wanted.Tag, info.Tags)
-		if len(info.Tags) > 0 && !slices.ContainsFunc(info.Tags, func(tag string) bool { return slices.Contains(operatorTags, tag) }) {
+		if !(heldKey{*info, k.Key}).usableWith(operatorTags) {
 			s.found = append(s.found, Difference{
 				Problem: "the signer cannot use key " + k.Key + ", because it has none of its tags", Change: "let the signer use key " + k.Key, Stops: true,
 			})

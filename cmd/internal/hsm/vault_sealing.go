@@ -4,12 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/keys/sealed"
-	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
 
@@ -98,9 +97,8 @@ func (s *survey) generation(ctx context.Context) error {
 	if outdated {
 		s.change("the HSM does not have the newest sealed passphrases", "give the HSM the sealed passphrases", s.applyNewest)
 	}
-	in := setup.Installation{Place: s.place}
-	for _, file := range []string{in.HSMAdmin(), in.HSMNamespaceAdmin(), in.HSMBackupPassphrase()} {
-		if _, err := os.Stat(file); err == nil {
+	for _, file := range s.place.HSMAdminFiles() {
+		if osfile.Exists(file) {
 			s.change("a passphrase lies in "+file, "remove "+file, func(context.Context) error { return remove(file) })
 		}
 	}

@@ -92,7 +92,7 @@ func (p *pieces) Write(data []byte) (int, error) {
 func (p *pieces) flush() error {
 	err := p.file(pieceName(p.written), private, p.now, int64(len(p.held)), bytes.NewReader(p.held))
 	p.held = p.held[:0]
-	p.written = p.written + 1
+	p.written++
 	return err
 }
 

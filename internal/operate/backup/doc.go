@@ -23,7 +23,7 @@
 //	settings/…    settings, keys, sealed passphrases, certificates and policies
 //	softhsm/…     keys of the software HSM
 //	signer/…      the signer's promises; for a move also its copy of the log
-//	spool/…       the agent's tasks and statements, without outputs
+//	spool/…       the rebuilder's tasks and statements, without outputs
 //	hsm-backup/…  the newest intact backup of a NetHSM
 //	backup.json   what the backup is
 //

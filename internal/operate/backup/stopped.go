@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// checkStopped fails if coordinator, signer or agent runs. Each holds a lock on its data.
+// checkStopped fails if coordinator, signer or rebuilder runs. Each holds a lock on its data.
 func checkStopped(in setup.Existing, db database) error {
 	if (db.cluster == nil || !db.cluster.Shared) && !locked(filepath.Join(in.Data.Signer, promisesName)) && !locked(filepath.Join(in.Data.Spool, "lock")) {
 		return nil

@@ -86,7 +86,7 @@ func (e entry) extract(dir string) error {
 		return err
 	}
 	_, err = io.Copy(file, e.content)
-	// The agent deletes old statements by this time.
+	// The rebuilder deletes old statements by this time.
 	return errors.Join(err, file.Chmod(mode), file.Close(), root.Chtimes(e.path, e.changed, e.changed))
 }
 

@@ -79,15 +79,12 @@ func (a account) canReach(dir string) error {
 }
 
 func (a account) mayEnter(dir os.FileInfo) bool {
-	stat, ok := dir.Sys().(*syscall.Stat_t)
-	if !ok {
-		return true
-	}
+	uid, gid := idsOf(dir)
 	const ownerExec, groupExec, otherExec = 0o100, 0o010, 0o001
 	switch perm := dir.Mode().Perm(); {
-	case stat.Uid == a.uid:
+	case uid == a.uid:
 		return perm&ownerExec != 0
-	case stat.Gid == a.gid:
+	case gid == a.gid:
 		return perm&groupExec != 0
 	default:
 		return perm&otherExec != 0

@@ -13,7 +13,7 @@ import (
 // that can be known before: PostgreSQL is not installed, the path is too long, or the user that
 // runs PostgreSQL cannot reach it. It changes nothing.
 func CheckPostgres(ctx context.Context, dir string) error {
-	if _, _, err := findPrograms(ctx, 0); err != nil {
+	if err := CheckPrograms(ctx); err != nil {
 		return err
 	}
 	if err := checkLength(dir); err != nil {

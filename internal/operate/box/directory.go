@@ -123,7 +123,7 @@ func sweepStale(as account) error {
 		if err != nil || !info.IsDir() {
 			continue
 		}
-		if stat, ok := info.Sys().(*syscall.Stat_t); !ok || stat.Uid != as.uid {
+		if uid, _ := idsOf(info); uid != as.uid {
 			continue
 		}
 		// A directory without a lock file is being made, or not ours.

@@ -53,12 +53,10 @@ func (p *Postgres) halt() error {
 	if err := p.server.process.Signal(os.Interrupt); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return err
 	}
-	timer := time.NewTimer(stopTimeout)
-	defer timer.Stop()
 	select {
 	case <-p.server.exited:
 		return nil
-	case <-timer.C:
+	case <-time.After(stopTimeout):
 		return p.server.end(syscall.SIGQUIT)
 	}
 }

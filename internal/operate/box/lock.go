@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
 const (
@@ -79,17 +81,13 @@ func lockFile(file *os.File) error {
 func awaitLock(ctx context.Context, dir string) (*os.File, error) {
 	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
-	ticker := time.NewTicker(pollInterval)
-	defer ticker.Stop()
 	for {
 		file, err := lockDir(dir)
 		if !errors.Is(err, errLocked) {
 			return file, err
 		}
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, pollInterval) != nil {
 			return nil, fmt.Errorf("locking %s: %w; stop that process or choose another directory", dir, err)
-		case <-ticker.C:
 		}
 	}
 }

@@ -249,8 +249,6 @@ func (p *Postgres) run(ctx context.Context) error {
 func (p *Postgres) awaitReady(ctx context.Context) error {
 	const statusLine = 7
 	pid := strconv.Itoa(p.server.process.Pid)
-	ticker := time.NewTicker(pollInterval)
-	defer ticker.Stop()
 	for {
 		text, err := readSmall(filepath.Join(p.data(), "postmaster.pid"))
 		if err == nil {
@@ -261,14 +259,10 @@ func (p *Postgres) awaitReady(ctx context.Context) error {
 		}
 		select {
 		case <-p.server.exited:
-			return p.exitError()
+			return fmt.Errorf("PostgreSQL in %s exited unexpectedly (%w); its last lines:\n%s", p.dir, p.server.err, p.output.Last())
 		case <-ctx.Done():
 			return fmt.Errorf("waiting for PostgreSQL to be ready: %w; its last lines:\n%s", ctx.Err(), p.output.Last())
-		case <-ticker.C:
+		case <-time.After(pollInterval):
 		}
 	}
-}
-
-func (p *Postgres) exitError() error {
-	return fmt.Errorf("PostgreSQL in %s exited unexpectedly (%w); its last lines:\n%s", p.dir, p.server.err, p.output.Last())
 }

@@ -85,8 +85,7 @@ func findPrograms(ctx context.Context, dataMajor int) (own, best programs, err e
 // programDirs lists where server programs may be, best first, each once.
 // Debian keeps them off $PATH, one directory per major version.
 func programDirs(ctx context.Context) []string {
-	var dirs []string
-	dirs = append(dirs, filepath.SplitList(os.Getenv("PG_BINDIR"))...)
+	dirs := filepath.SplitList(os.Getenv("PG_BINDIR"))
 	pgConfig := process.Tool{Program: "pg_config", Args: []string{"--bindir"}}
 	if out, _, err := pgConfig.Output(ctx); err == nil {
 		dirs = append(dirs, strings.TrimSpace(out))
@@ -142,10 +141,7 @@ func programsIn(ctx context.Context, dir string) (programs, error) {
 		return programs{}, fmt.Errorf("reading the version: %w", err)
 	}
 	p.major, err = parseMajor(out)
-	if err != nil {
-		return programs{}, err
-	}
-	return p, nil
+	return p, err
 }
 
 // parseMajor reads "postgres (PostgreSQL) 15.18 (Debian 15.18-0+deb12u1)",

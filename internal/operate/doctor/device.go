@@ -121,16 +121,10 @@ func examineHSMBackupSize(s *setup.Signer) []health.Finding {
 	}}
 }
 
-// adminFiles returns the files that may hold passphrases of the HSM's administrators.
-func (in installation) adminFiles() []string {
-	files := setup.Installation{Place: in.Place}
-	return []string{files.HSMAdmin(), files.HSMNamespaceAdmin(), in.HSMBackupPassphrase()}
-}
-
 // examineSealing reports passphrases that one person can use alone.
 func (in installation) examineSealing(s *setup.Signer) []health.Finding {
 	var files []string
-	for _, file := range in.adminFiles() {
+	for _, file := range in.HSMAdminFiles() {
 		if osfile.NameExists(file) {
 			files = append(files, file)
 		}
@@ -154,7 +148,7 @@ func (in installation) examineSealing(s *setup.Signer) []health.Finding {
 func (in installation) examineModes(s *setup.Signer) []health.Finding {
 	const others = 0o077
 	var findings []health.Finding
-	for _, file := range append(in.adminFiles(), in.HSMBackupUser(), s.OperatorPassphrase()) {
+	for _, file := range append(in.HSMAdminFiles(), in.HSMBackupUser(), s.OperatorPassphrase()) {
 		if info, err := os.Stat(file); err == nil && info.Mode().Perm()&others != 0 {
 			findings = append(findings, health.Finding{
 				Level: health.Warning, Topic: health.Security, Name: file, Text: "other users have access to a file with a passphrase or PIN", Detail: file,

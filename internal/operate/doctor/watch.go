@@ -21,9 +21,9 @@ const (
 )
 
 // Watch follows the health checks of programs until stop is called. It calls ready when all have
-// become ready, and again after each repair. It calls tell for what stops signing or ends soon,
+// become ready, and again after each repair. It calls report for what stops signing or ends soon,
 // once each time that it begins. Neither is called concurrently.
-func Watch(ctx context.Context, programs []process.Kept, ready func(), tell func(health.Finding)) (stop func()) {
+func Watch(ctx context.Context, programs []process.Kept, ready func(), report func(health.Finding)) (stop func()) {
 	var services []service
 	for _, p := range programs {
 		if p.Health != "" {
@@ -33,7 +33,7 @@ func Watch(ctx context.Context, programs []process.Kept, ready func(), tell func
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
-		w := watcher{ready: ready, tell: tell}
+		w := watcher{ready: ready, report: report}
 		pauses := retry.Pauses{First: firstPause, Longest: longestPause}
 		for {
 			answers := askAll(ctx, services)
@@ -56,8 +56,8 @@ func Watch(ctx context.Context, programs []process.Kept, ready func(), tell func
 
 // watcher decides what [Watch] says.
 type watcher struct {
-	ready func()
-	tell  func(health.Finding)
+	ready  func()
+	report func(health.Finding)
 
 	standing               map[subject]standing
 	saidReady, saidStopped bool // what was said last
@@ -71,8 +71,8 @@ type subject struct {
 }
 
 type standing struct {
-	since time.Time
-	told  bool
+	since    time.Time
+	reported bool
 }
 
 func (w *watcher) take(answers []answer, now time.Time) {
@@ -97,9 +97,9 @@ func (w *watcher) take(answers []answer, now time.Time) {
 		if !known {
 			s.since = now
 		}
-		if !s.told && (ready || now.Sub(s.since) >= grace) {
-			s.told = true
-			w.tell(f)
+		if !s.reported && (ready || now.Sub(s.since) >= grace) {
+			s.reported = true
+			w.report(f)
 			if f.Level == health.Stopped || f.Topic == health.Process {
 				w.saidReady = false
 				w.saidStopped = true

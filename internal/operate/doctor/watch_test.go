@@ -15,7 +15,7 @@ import (
 func TestWatchSaysWhatLastsOnceAndReadyAfterEachRepair(t *testing.T) {
 	t.Parallel()
 	var said []string
-	w := watcher{ready: func() { said = append(said, "ready") }, tell: func(f health.Finding) { said = append(said, f.Text) }}
+	w := watcher{ready: func() { said = append(said, "ready") }, report: func(f health.Finding) { said = append(said, f.Text) }}
 	with := func(findings ...health.Finding) answer {
 		return answer{service: service{name: coordinator}, state: observe.State{Started: true, Findings: findings}}
 	}

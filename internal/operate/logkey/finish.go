@@ -41,7 +41,7 @@ func (s *change) finish(ctx, deadline context.Context) error {
 // awaitFirst returns the first checkpoint that is signed with the new key. Until
 // then the log may show newer ones under the old key.
 func (s *change) awaitFirst(ctx, deadline context.Context) ([]byte, error) {
-	for told := false; ; told = true {
+	for reported := false; ; reported = true {
 		signed, err := s.Checkpoint(ctx)
 		var old translog.Checkpoint
 		if err == nil {
@@ -59,7 +59,7 @@ func (s *change) awaitFirst(ctx, deadline context.Context) ([]byte, error) {
 				return nil, err
 			}
 		}
-		if !told {
+		if !reported {
 			s.tell(Todo, "waiting for a checkpoint with the new key at %s; coordinators need the key as next_log_key, and witnesses in logs", s.source)
 		}
 		s.tell(Waiting, "waiting for the new key's checkpoint: %v", err)

@@ -119,7 +119,7 @@ func (s *change) awaitSigned(ctx, deadline context.Context) error {
 	if err != nil {
 		return err
 	}
-	for told := false; ; told = true {
+	for reported := false; ; reported = true {
 		left, err := s.unsigned(ctx, chain)
 		if err != nil {
 			return err
@@ -128,7 +128,7 @@ func (s *change) awaitSigned(ctx, deadline context.Context) error {
 			s.tell(Done, "no release is waiting for its signature")
 			return nil
 		}
-		if !told {
+		if !reported {
 			for _, r := range left {
 				s.tell(Lost, "%v", r)
 			}

@@ -41,7 +41,7 @@ type Change struct {
 	DryRun bool
 	// Timeout bounds the waiting. With 0, Switch looks once.
 	Timeout time.Duration
-	// Tell is told what happens meanwhile. It may be nil.
+	// Tell receives what happens meanwhile. It may be nil.
 	Tell func(Kind, string)
 }
 
@@ -63,7 +63,7 @@ func ReadPolicies(inForce, next string) (*policy.Chain, error) {
 	return chain, failure.Advise(err, "reprosign policy check %s --previous %s shows why", next, inForce)
 }
 
-// Kind is the kind of a message to [Change].Tell.
+// Kind is the kind of a message to [Change].Report.
 type Kind int
 
 // Kinds of messages.

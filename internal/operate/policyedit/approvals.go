@@ -1,6 +1,7 @@
 package policyedit
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 	"strconv"
@@ -36,10 +37,7 @@ func NewApprovalRule(kind attest.ApprovedKind, names []string, threshold int) po
 	if len(names) == 0 {
 		return policy.ApprovalRule{Kind: kind, Threshold: threshold}
 	}
-	if threshold == 0 {
-		threshold = majority(len(names))
-	}
-	return policy.ApprovalRule{Approvers: slices.Clone(names), Kind: kind, Threshold: threshold}
+	return policy.ApprovalRule{Approvers: slices.Clone(names), Kind: kind, Threshold: cmp.Or(threshold, majority(len(names)))}
 }
 
 // SetApprovalRule adds a rule to a suite, or replaces the one of its kind.

@@ -10,11 +10,11 @@ import (
 // AddCertificate gives a certificate all uses of an old one. Both are fingerprints of signing keys.
 // The new one is listed after the old one, because the first is the one that all clients have.
 func AddCertificate(p *policy.Policy, added, old string) error {
-	n := uses(p, old)
+	n := Uses(p, old)
 	if n == 0 {
 		return unknownCertificate(p, "--beside", old)
 	}
-	if uses(p, added) > 0 {
+	if Uses(p, added) > 0 {
 		return failure.Advise(failure.Usagef("--add-certificate: the policy has certificate %s already", added),
 			"a certificate that was extended keeps its fingerprint, and needs no new policy")
 	}
@@ -33,8 +33,8 @@ func AddCertificate(p *policy.Policy, added, old string) error {
 	return nil
 }
 
-// uses returns how many entries of a policy have a fingerprint.
-func uses(p *policy.Policy, fingerprint string) int {
+// Uses returns how many entries of a policy have a fingerprint.
+func Uses(p *policy.Policy, fingerprint string) int {
 	suites, indexes := p.Uses(fingerprint)
 	return suites + indexes + p.ApprovedUses(fingerprint)
 }
@@ -43,7 +43,7 @@ func uses(p *policy.Policy, fingerprint string) int {
 // another certificate must remain, for which canSign returns nil. A suite without rules for
 // approvals needs none for what is approved.
 func RemoveCertificate(p *policy.Policy, old string, canSign func(fingerprint string) error) error {
-	if uses(p, old) == 0 {
+	if Uses(p, old) == 0 {
 		return unknownCertificate(p, "--remove-certificate", old)
 	}
 	isOld := func(c policy.Certificate) bool { return c.Fingerprint == old }

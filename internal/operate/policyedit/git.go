@@ -1,6 +1,7 @@
 package policyedit
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"slices"
@@ -214,7 +215,7 @@ func tagKeyNames(s *policy.Suite) string {
 			all = append(all, rule.Source+"="+key.Fingerprint())
 		}
 	}
-	return listOrNone(all)
+	return cmp.Or(strings.Join(all, ", "), "none")
 }
 
 func addImage(s *policy.Suite, image string) error {
@@ -227,7 +228,7 @@ func addImage(s *policy.Suite, image string) error {
 
 func removeImage(s *policy.Suite, image string) error {
 	if !slices.Contains(s.Images, image) {
-		return failure.Advise(failure.Usagef("--remove-image: suite %s has no image %s", s.Name, image), "it has %s", listOrNone(s.Images))
+		return failure.Advise(failure.Usagef("--remove-image: suite %s has no image %s", s.Name, image), "it has %s", cmp.Or(strings.Join(s.Images, ", "), "none"))
 	}
 	s.Images = without(s.Images, func(other string) bool { return other == image })
 	return nil
@@ -239,11 +240,4 @@ func without[T any](list []T, remove func(T) bool) []T {
 		return nil
 	}
 	return list
-}
-
-func listOrNone(names []string) string {
-	if len(names) == 0 {
-		return "none"
-	}
-	return strings.Join(names, ", ")
 }

@@ -21,7 +21,7 @@ type Signing struct {
 
 // entry returns the certificate's entry for one more use. If it has others, all are marked as shared.
 func (s Signing) entry(p *policy.Policy, use policy.Use, index string) (policy.Certificate, error) {
-	c := policy.Certificate{Fingerprint: s.Fingerprint, Use: use, Index: index, Shared: uses(p, s.Fingerprint) > 0}
+	c := policy.Certificate{Fingerprint: s.Fingerprint, Use: use, Index: index, Shared: Uses(p, s.Fingerprint) > 0}
 	if approved := p.ApprovedUses(s.Fingerprint) > 0; c.Shared && approved != (use == policy.UseApproved) {
 		return c, failure.Advise(failure.Usagef("certificate %s: one key cannot sign both what is approved and anything else, even with --shared", s.Fingerprint),
 			"use another key; users then choose by their keyring whether they accept what was not rebuilt")

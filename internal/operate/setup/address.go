@@ -310,7 +310,7 @@ func (m *move) invite() error {
 
 // record changes the answers. They come last: until then they have the former address.
 func (m *move) record() error {
-	f, err := readSettings(m.Public(answersFile))
+	f, err := readSettings(m.Public(AnswersFile))
 	if err != nil {
 		return err
 	}

@@ -108,7 +108,7 @@ func TestAMoveLeavesWhatIsElsewhere(t *testing.T) {
 	var warnings []string
 	m, err := quiet(&warnings).ChangeAddress(t.Context(), AddressOptions{Dir: in.Dir, Address: "127.24.0.2"})
 	testkit.Check(t, err)
-	if want := []string{in.Public("dashboard.toml"), in.Public(answersFile)}; !cmp.Equal(m.Changed, want) || len(warnings) != 2 {
+	if want := []string{in.Public("dashboard.toml"), in.Public(AnswersFile)}; !cmp.Equal(m.Changed, want) || len(warnings) != 2 {
 		t.Errorf("changed %q with the warnings %q", m.Changed, warnings)
 	}
 	if got := contents(t, in.Dir)["signer.toml"]; got != before["signer.toml"] {

@@ -79,7 +79,7 @@ func (k *KeyImport) readCertificate() (err error) {
 	return err
 }
 
-// readKey reads the key that is to be imported, or returns nil. Call [signingkey.Key.Forget] after use.
+// readKey reads the key that is to be imported, or returns nil. Call [signingkey.Existing.Forget] after use.
 func (i Installer) readKey(k KeyImport) (*signingkey.Existing, error) {
 	if k.Certificate != "" {
 		err := k.readCertificate()

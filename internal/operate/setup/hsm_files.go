@@ -18,3 +18,17 @@ func (p Place) HSMRotating() string { return p.Private("hsm", "rotating") }
 
 // HSMDeviceID returns the file with the id of the NetHSM that was set up or restored.
 func (p Place) HSMDeviceID() string { return p.Public("hsm-device-id") }
+
+// HSMAdmin returns the file with the passphrase of the software HSM's administrator.
+func (p Place) HSMAdmin() string { return p.Private("hsm", "admin") }
+
+// HSMNamespaceAdmin returns the file with the passphrase of the one who manages the signing keys.
+func (p Place) HSMNamespaceAdmin() string { return p.Private("hsm", "namespace-admin") }
+
+// HSMOperator returns the file with the passphrase that the signer uses.
+func (p Place) HSMOperator() string { return p.Private(signerName, "passphrase") }
+
+// HSMAdminFiles returns the files that may hold passphrases of the NetHSM's administrators.
+func (p Place) HSMAdminFiles() []string {
+	return []string{p.HSMAdmin(), p.HSMNamespaceAdmin(), p.HSMBackupPassphrase()}
+}

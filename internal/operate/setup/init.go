@@ -82,7 +82,7 @@ func (i Installer) install(ctx context.Context, in Installation, key KeyImport) 
 	if err := checkInstalled(in.Place, in.Plan()); err != nil {
 		return err
 	}
-	if err := box.CheckPostgres(ctx, in.databaseDir()); err != nil {
+	if err := box.CheckPostgres(ctx, in.DefaultData().Database()); err != nil {
 		return err
 	}
 	old, err := i.readKey(key)

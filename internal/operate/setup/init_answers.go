@@ -116,8 +116,8 @@ func (a Answers) HSMURL() string {
 	return a.HSM
 }
 
-// answersFile is the name of the file with the [Answers].
-const answersFile = "init.toml"
+// AnswersFile is the name of the file with the [Answers]. An [Installation] is recognized by it.
+const AnswersFile = "init.toml"
 
 const answersHeader = `# The answers given to "reprosign init". It reads this file when it runs again. To change the
 # installation, edit the settings of its processes instead, or use "reprosign address".
@@ -140,7 +140,7 @@ func parseAnswers(data []byte) (Answers, error) {
 
 // readAnswers reads the answers of an installation. If it has none, the error is [fs.ErrNotExist].
 func readAnswers(place Place) (Answers, error) {
-	file := place.Public(answersFile)
+	file := place.Public(AnswersFile)
 	data, err := os.ReadFile(file)
 	if err != nil {
 		return Answers{}, fmt.Errorf("reading the earlier answers: %w", err)

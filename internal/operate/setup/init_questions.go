@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
@@ -66,8 +67,8 @@ func (i Installer) answers(ctx context.Context, place Place, o *InitOptions, deb
 	}
 	switch {
 	case a.HSM == SoftwareHSM:
-		a.HSMTrust = "insecure-plain-http"
-		err = nil // within this machine
+		a.HSMTrust = "insecure-plain-http" // within this machine
+		err = nil
 	case a.Kind() == NetHSM:
 		a.HSMTrust, err = i.Driver.Trust(ctx, a.HSM, a.HSMTrust)
 	default:
@@ -228,7 +229,7 @@ func RepositoryChoices() string {
 	for _, f := range indexformat.All() {
 		names = append(names, string(f.Name))
 	}
-	return strings.Join(names, ", ") + " or " + answerNone
+	return words.Or(append(names, answerNone))
 }
 
 // hostName returns this machine's name if it can be the log's.

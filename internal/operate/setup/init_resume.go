@@ -42,7 +42,7 @@ func (i Installer) resume(ctx context.Context, place Place, earlier, given Answe
 	if err != nil {
 		return a, err
 	}
-	return a, Rewrite(content{Path: place.Public(answersFile), Data: data, Mode: public})
+	return a, Rewrite(content{Path: place.Public(AnswersFile), Data: data, Mode: public})
 }
 
 // hasKey reports whether a file of the installation belongs to a key in the device.

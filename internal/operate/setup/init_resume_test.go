@@ -45,7 +45,7 @@ func TestFlagsCorrectTheDeviceUntilThereIsAKey(t *testing.T) {
 		in.Name, in.UserID, in.Suite, in.Address = "test", "Test", "stable", loopback
 		data, err := in.Encode()
 		if err == nil {
-			err = os.WriteFile(in.Public(answersFile), data, private)
+			err = os.WriteFile(in.Public(AnswersFile), data, private)
 		}
 		if file := in.certificateOf(in.Keys()[0].ID); test.hasKey && err == nil {
 			if err = os.Mkdir(filepath.Dir(file), privateDir); err == nil {

@@ -55,20 +55,8 @@ func (in Installation) PublisherSettings() string { return in.Public(commandSett
 // InvitationFile returns the file that other operators join with.
 func (in Installation) InvitationFile() string { return in.Public("invitation.json") }
 
-// HSMAdmin returns the file with the passphrase of the software HSM's administrator.
-func (in Installation) HSMAdmin() string { return in.Private("hsm", "admin") }
-
-// HSMNamespaceAdmin returns the file with the passphrase of the one who manages the signing keys.
-func (in Installation) HSMNamespaceAdmin() string { return in.Private("hsm", "namespace-admin") }
-
-// HSMOperator returns the file with the passphrase that the signer uses.
-func (in Installation) HSMOperator() string { return in.Private(signerName, "passphrase") }
-
 // HSMState returns the file in which the software HSM keeps its keys.
 func (in Installation) HSMState() string { return in.state(hsmName, "keys.json") }
-
-// databaseDir returns the directory of the coordinator's own PostgreSQL.
-func (in Installation) databaseDir() string { return in.state(coordinatorName, "postgresql") }
 
 func (in Installation) busKey() string { return in.Private(coordinatorName, "bus.pem") }
 
@@ -83,11 +71,11 @@ func (in Installation) busCertificate() string {
 // Plan returns what belongs to the installation.
 func (in Installation) Plan() Plan {
 	var files []File
-	add := func(path, what string, mode fs.FileMode, make func(context.Context) ([]byte, error)) {
-		files = append(files, File{path, what, mode, make})
+	add := func(path, what string, mode fs.FileMode, generate func(context.Context) ([]byte, error)) {
+		files = append(files, File{path, what, mode, generate})
 	}
 	// The answers come first, so that an interrupted installation goes on with them.
-	add(in.Public(answersFile), "your answers", public, func(context.Context) ([]byte, error) { return in.Encode() })
+	add(in.Public(AnswersFile), "your answers", public, func(context.Context) ([]byte, error) { return in.Encode() })
 
 	add(in.AdminKey(), "your admin key, which signs policies", private, newKey(attest.Ed25519))
 	add(in.Private(publisherName, "publisher.pem"), "your publisher key, which signs requests", private, newKey(attest.Ed25519))

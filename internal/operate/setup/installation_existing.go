@@ -12,9 +12,6 @@ import (
 	"github.com/reprosign/reprosign/internal/keys/hsmbackup"
 )
 
-// AnswersFile is the name of the file by which an [Installation] is recognized.
-const AnswersFile = answersFile
-
 // Locate returns the place that [InitOptions].Dir names. A directory must be missing, be empty, or
 // contain an installation.
 func Locate(dir string) (Place, error) {

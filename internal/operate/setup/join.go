@@ -102,7 +102,7 @@ func (i Installer) joinRebuilder(ctx context.Context, place Place, o JoinOptions
 func planRebuilder(ctx context.Context, place Place, o JoinOptions) (op Operator, j Joined, err error) {
 	op = Operator{Place: place, Admin: o.Admin}
 	j = Joined{Place: place}
-	if _, err := os.Lstat(place.Public(answersFile)); err == nil {
+	if _, err := os.Lstat(place.Public(AnswersFile)); err == nil {
 		return op, j, failure.Advise(failure.Usagef("%s contains a full installation, which has a rebuilder", place.Public("")), "choose another directory with --dir")
 	}
 	if !place.System() && place.hasOnlyWitness() {

@@ -48,8 +48,8 @@ func (o Operator) health() string { return net.JoinHostPort(loopback, strconv.It
 // Plan returns what belongs to the installation.
 func (o Operator) Plan() Plan {
 	var files []File
-	add := func(path, what string, mode fs.FileMode, make func(context.Context) ([]byte, error)) {
-		files = append(files, File{path, what, mode, make})
+	add := func(path, what string, mode fs.FileMode, generate func(context.Context) ([]byte, error)) {
+		files = append(files, File{path, what, mode, generate})
 	}
 	files = append(files, keyFile(o.Private(rebuilderName, "attestation.pem"), "key of the rebuilder", o.heldKey))
 	add(o.Private(rebuilderName, seedFile), "key of the rebuilder for the bus", private, newSeed)
@@ -98,7 +98,7 @@ func (o Operator) follow(invited *policy.Version, own attest.VerifierKey) ([]str
 	if err := o.checkSameInstallation(invited, own); err != nil {
 		return nil, err
 	}
-	// The agent's own settings come last: until then they tell the former address.
+	// The rebuilder's own settings come last: until then they tell the former address.
 	others := slices.DeleteFunc(o.busClients(), func(name string) bool { return o.Public(name) == agent.path })
 	clients, err := o.readExisting(others)
 	if err != nil {

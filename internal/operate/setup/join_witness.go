@@ -150,7 +150,7 @@ func planWitness(ctx context.Context, place Place, o JoinOptions, bus string) (w
 
 func checkWitnessPlace(p Place) error {
 	switch {
-	case !p.System() && (osfile.NameExists(p.Public(answersFile)) || osfile.NameExists(p.Private(rebuilderName, ""))):
+	case !p.System() && (osfile.NameExists(p.Public(AnswersFile)) || osfile.NameExists(p.Private(rebuilderName, ""))):
 		return failure.Advise(failure.Usagef("%s contains another installation", p.Dir), "choose a new directory for the witness with --dir")
 	case osfile.NameExists(p.witnessKey()) && !osfile.NameExists(p.witnessFile(policyFile)):
 		return failure.Advise(failure.Usagef("%s has a witness that reprosign join did not create", p.Public("")),

@@ -73,7 +73,7 @@ func placeOf(dir string) (Place, error) {
 		return Place{}, fmt.Errorf("directory of the installation: %w", err)
 	}
 	ours := func(e fs.DirEntry) bool {
-		return slices.Contains([]string{answersFile, ProcessesFile, "private"}, e.Name())
+		return slices.Contains([]string{AnswersFile, ProcessesFile, "private"}, e.Name())
 	}
 	if len(entries) > 0 && !slices.ContainsFunc(entries, ours) {
 		return Place{}, failure.Advise(failure.Usagef("directory %s contains other files", dir), "choose a new one with --dir")
@@ -105,7 +105,7 @@ func KeyOfSettings(settings string) string {
 // reprosign, as [InitOptions] takes it. It is empty unless init created them in a directory.
 func DirOfSettings(settings string) string {
 	dir := filepath.Dir(settings)
-	if settings == "" || dir == SystemSettings || !osfile.NameExists(filepath.Join(dir, answersFile)) {
+	if settings == "" || dir == SystemSettings || !osfile.NameExists(filepath.Join(dir, AnswersFile)) {
 		return ""
 	}
 	return dir

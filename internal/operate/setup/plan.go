@@ -36,6 +36,17 @@ type File struct {
 // Secret reports whether only the owner can read the file.
 func (f File) Secret() bool { return f.Mode == private }
 
+func (f File) create(ctx context.Context) error {
+	data, err := f.Make(ctx)
+	if err == nil {
+		err = durable.Install(f.Path, data, f.Mode)
+	}
+	if err != nil {
+		return fmt.Errorf("creating %s (%s): %w", f.Path, f.What, err)
+	}
+	return nil
+}
+
 // Directory is one directory of an installation.
 type Directory struct {
 	Path string
@@ -93,12 +104,8 @@ func (p Plan) Make(ctx context.Context) ([]File, error) {
 		return nil, err
 	}
 	for i, f := range missing {
-		data, err := f.Make(ctx)
-		if err == nil {
-			err = durable.Install(f.Path, data, f.Mode)
-		}
-		if err != nil {
-			return missing[:i], fmt.Errorf("creating %s (%s): %w", f.Path, f.What, err)
+		if err := f.create(ctx); err != nil {
+			return missing[:i], err
 		}
 	}
 	return missing, nil

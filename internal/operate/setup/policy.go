@@ -37,7 +37,7 @@ func (in Installation) policy(context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return policyedit.Draft{Policy: p, Envelope: e}.Content()
+	return encodePolicy(e)
 }
 
 // rules is the policy of an installation with one operator. It is always insecure.

@@ -120,7 +120,7 @@ func (i Installer) AddIndex(ctx context.Context, a Addition, suite string, x pol
 	}
 	c := added.Certificate
 	added.Repository, err = newRepository(s.Name, x, c, a.hasKey(), slices.Contains(fileKeys(s), c.Fingerprint()))
-	added.Repository.SharesKey = a.Shared && inUse(current, c)
+	added.Repository.SharesKey = a.Shared && policyedit.Uses(&current.Policy, c.Fingerprint()) > 0
 	return added, err
 }
 
@@ -151,12 +151,6 @@ func fileKeys(s *policy.Suite) []string {
 		}
 	}
 	return all
-}
-
-// inUse reports whether a policy has a use for the key of a certificate.
-func inUse(p *policy.Version, c Certificate) bool {
-	suites, indexes := p.Uses(c.Fingerprint())
-	return suites+indexes+p.ApprovedUses(c.Fingerprint()) > 0
 }
 
 // item is what is added.
@@ -260,7 +254,7 @@ func addedBefore(a Addition, it item, c Certificate) (Added, error) {
 	if a.hasKey() && !slices.Contains(it.present, c.Fingerprint()) {
 		err := failure.Usagef("policy %d has %s already, with another key than %s", current.Serial, it.what, c.Fingerprint())
 		edit := fmt.Sprintf("run reprosign policy edit, and in the certificates of suite %s replace %s by %s", it.suite, it.present[0], c.Fingerprint())
-		if inUse(current, c) {
+		if policyedit.Uses(&current.Policy, c.Fingerprint()) > 0 {
 			return Added{}, failure.Advise(err, "to change the key, %s; give every entry with that fingerprint the line shared: true", edit)
 		}
 		return Added{}, failure.Advise(err, "to change the key, give it to the signer with reprosign signer add-key; then %s", edit)

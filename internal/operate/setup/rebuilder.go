@@ -6,7 +6,7 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// agentState returns a directory of the agent.
+// agentState returns a directory of the rebuilder.
 func (p Place) agentState(name string) string {
 	if p.System() { // the unit's instance is 1
 		return p.state(rebuilderName, "1", name)

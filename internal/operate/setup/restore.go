@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"os/user"
 	"path/filepath"
@@ -16,6 +15,7 @@ import (
 	"syscall"
 
 	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/process"
 	"github.com/reprosign/reprosign/internal/operate/box"
 )
@@ -25,23 +25,21 @@ import (
 func Restorable(ctx context.Context, p Place, answers []byte) (Installation, error) {
 	a, err := parseAnswers(answers)
 	if err != nil {
-		return Installation{}, fmt.Errorf("%s: %w", answersFile, err)
+		return Installation{}, fmt.Errorf("%s: %w", AnswersFile, err)
 	}
 	in := Installation{Place: p, Answers: a, Tools: Tools{Go: process.Find("go")}}
 	if err := checkInstalled(p, in.Plan()); err != nil {
 		return in, err
 	}
-	return in, box.CheckPostgres(ctx, in.databaseDir())
+	return in, box.CheckPostgres(ctx, in.DefaultData().Database())
 }
 
 // MakeDirectories creates the directories of the installation, for files from a backup.
 func (in Installation) MakeDirectories() error {
 	data := in.DefaultData()
 	list := append(in.directories(), Directory{data.Coordinator, passableDir}, Directory{data.Signer, privateDir}, Directory{data.Spool, privateDir})
-	for _, d := range list {
-		if err := makeDirectory(d); err != nil {
-			return err
-		}
+	if err := (Plan{Directories: list}).MakeDirectories(); err != nil {
+		return err
 	}
 	// systemd closes the directory. PostgreSQL runs as another user until HandOver.
 	return os.Chmod(data.Coordinator, passableDir)
@@ -66,12 +64,8 @@ func (in Installation) Adopt(ctx context.Context, from Place) error {
 		files = append(files, in.units()...)
 	}
 	for _, f := range files {
-		data, err := f.Make(ctx)
-		if err == nil {
-			err = durable.Install(f.Path, data, f.Mode)
-		}
-		if err != nil {
-			return fmt.Errorf("creating %s (%s): %w", f.Path, f.What, err)
+		if err := f.create(ctx); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -79,10 +73,8 @@ func (in Installation) Adopt(ctx context.Context, from Place) error {
 
 // adoptSettings gets a part as init writes it at the old place, and as it would here.
 func (in Installation) adoptSettings(ctx context.Context, from Place, was, now part) error {
-	if err := os.Rename(in.Public(filepath.Base(was.file)), now.file); errors.Is(err, fs.ErrNotExist) {
-		return nil
-	} else if err != nil {
-		return err
+	if err := os.Rename(in.Public(filepath.Base(was.file)), now.file); err != nil {
+		return osfile.IgnoreMissing(err)
 	}
 	there, err := was.initial(ctx)
 	if err != nil {
@@ -180,16 +172,13 @@ func (p part) edit(ctx context.Context, change func(f, initial *settingsFile)) e
 		return err
 	}
 	f, err := readSettings(p.file)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	} else if err != nil {
-		return err
+	if err != nil {
+		return osfile.IgnoreMissing(err)
 	}
 	if change(f, initial); f.err != nil {
 		return f.err
 	}
-	_, err = rewrite(f.content())
-	return err
+	return Rewrite(f.content())
 }
 
 // Pin replaces the pinned policy of the installation, and has all its processes read it there.
@@ -254,11 +243,7 @@ func chownAll(dir, name string) error {
 
 // HasAddress reports whether the address of the installation is one of this machine.
 func (in Installation) HasAddress(ctx context.Context) bool {
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp", in.at(0))
-	if err == nil {
-		_ = l.Close() // nobody has connected
-	}
-	return !errors.Is(err, syscall.EADDRNOTAVAIL)
+	return !errors.Is(tryListen(ctx, in.at(0)), syscall.EADDRNOTAVAIL)
 }
 
 // Start enables and starts the services of an installation under systemd, and further units.

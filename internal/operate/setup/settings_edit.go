@@ -144,7 +144,7 @@ func (f *settingsFile) insert(name, value string) {
 	separator := ", "
 	if !before.inline {
 		rest, _, _ := bytes.Cut(f.text[at:], []byte("\n"))
-		at = at + len(bytes.TrimSuffix(rest, []byte("\r")))
+		at += len(bytes.TrimSuffix(rest, []byte("\r")))
 		separator = "\n"
 	}
 	f.splice(at, at, separator+before.prefix+strings.TrimPrefix(name, section)+" = ", value)

@@ -58,7 +58,7 @@ func (s *Signer) Place() Place { return Place{Dir: filepath.Dir(s.file)} }
 func (s *Signer) OperatorPassphrase() string {
 	file := map[Kind]string{NetHSM: s.NetHSM.Passphrase, GPGAgent: s.GPGAgent.PIN, PKCS11: s.PKCS11.PIN}[s.Kind()]
 	if strings.HasPrefix(file, "credential:") {
-		return Installation{Place: s.Place()}.HSMOperator()
+		return s.Place().HSMOperator()
 	}
 	return file
 }

@@ -32,8 +32,5 @@ func (s *Signer) SaveDevice() error {
 	if f.set("nethsm.trust", s.NetHSM.Trust); f.err != nil {
 		return f.err
 	}
-	if _, err := rewrite(f.content()); err != nil {
-		return err
-	}
-	return nil
+	return Rewrite(f.content())
 }

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
@@ -24,15 +24,8 @@ func checkUnits(plan Plan) error {
 	}
 	for _, s := range plan.Services {
 		unit := s.Template()
-		if planned[unit] {
-			continue
-		}
-		found := false
-		for _, dir := range unitPaths {
-			_, err := os.Stat(filepath.Join(dir, unit))
-			found = found || err == nil
-		}
-		if !found {
+		installed := slices.ContainsFunc(unitPaths, func(dir string) bool { return osfile.Exists(filepath.Join(dir, unit)) })
+		if !planned[unit] && !installed {
 			return failure.Advise(fmt.Errorf("the systemd unit %s is not installed", unit),
 				"install the reprosign package, or the files in deploy/systemd; or give --dir for an installation without services")
 		}
