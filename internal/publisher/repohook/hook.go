@@ -9,10 +9,14 @@ package repohook
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"os"
 	"time"
 
+	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/publisher"
 )
 
 var (
@@ -48,4 +52,19 @@ type Hook struct {
 	Stdout, Stderr io.Writer
 	// Warn tells the operator of something that does not stop the hook.
 	Warn func(format string, args ...any)
+}
+
+// lock waits until no other hook holds the file. The kernel frees the lock of a hook that is
+// killed. unlock deletes the file, so that a refusal leaves nothing behind.
+func (h *Hook) lock(ctx context.Context, path string) (unlock func() error, err error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, h.Timeout, publisher.Pendingf("%w and holds %s", ErrBusy, path))
+	defer cancel()
+	f, err := durable.Lock(ctx, path, fileMode, func() { h.Warn("waiting for another hook, which holds %s", path) })
+	if errors.Is(err, durable.ErrInUse) {
+		return nil, context.Cause(ctx)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("locking the repository: %w", err)
+	}
+	return func() error { return errors.Join(os.Remove(path), f.Close()) }, nil
 }

@@ -1,10 +1,13 @@
 package project
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"strings"
 )
 
 // readFile reads a file of at most limit bytes. It is no error if there is none.
@@ -32,4 +35,82 @@ func readFile(tree fs.FS, name string, limit int64) (data []byte, found bool, er
 func exists(tree fs.FS, name string) bool {
 	_, err := fs.Stat(tree, name)
 	return err == nil
+}
+
+// Limits of the work to read a project, and again of that to find its outputs. The size of a tree
+// does not bound that work: many links can lead to one large file, or to their own directory.
+const (
+	maxReadBytes = 1 << 30
+	// maxReadNames counts the entries of each listed directory, and the elements of each path that is looked up.
+	maxReadNames = 1 << 22
+)
+
+// meter is a file system that fails for good once a limit is passed or its context has ended.
+// Readers may take that for a missing file, so whoever made the meter must check err afterwards.
+type meter struct {
+	ctx          context.Context // the methods of fs.FS take none
+	tree         fs.FS
+	bytes, names int
+	err          error
+}
+
+func (m *meter) spend(bytes, names int) error {
+	m.bytes += bytes
+	m.names += names
+	switch {
+	case m.err != nil:
+	case m.bytes > maxReadBytes:
+		m.err = fmt.Errorf("more than %d bytes would have to be read", maxReadBytes)
+	case m.names > maxReadNames:
+		m.err = fmt.Errorf("more than %d file names would have to be read", maxReadNames)
+	default:
+		m.err = context.Cause(m.ctx)
+	}
+	return m.err
+}
+
+func (m *meter) lookUp(name string) error { return m.spend(0, 1+strings.Count(name, "/")) }
+
+// Open implements [fs.FS]. Only [meter.ReadDir] lists a directory.
+func (m *meter) Open(name string) (fs.File, error) {
+	if err := m.lookUp(name); err != nil {
+		return nil, err
+	}
+	f, err := m.tree.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	return meteredFile{f, m}, nil
+}
+
+// Stat implements [fs.StatFS], so that a named pipe is not opened.
+func (m *meter) Stat(name string) (fs.FileInfo, error) {
+	if err := m.lookUp(name); err != nil {
+		return nil, err
+	}
+	return fs.Stat(m.tree, name)
+}
+
+// ReadDir implements [fs.ReadDirFS].
+func (m *meter) ReadDir(name string) ([]fs.DirEntry, error) {
+	if err := m.lookUp(name); err != nil {
+		return nil, err
+	}
+	entries, err := fs.ReadDir(m.tree, name)
+	if err := m.spend(0, len(entries)); err != nil {
+		return nil, err
+	}
+	return entries, err
+}
+
+type meteredFile struct {
+	fs.File
+
+	meter *meter
+}
+
+// Read implements [io.Reader].
+func (f meteredFile) Read(p []byte) (int, error) {
+	n, err := f.File.Read(p)
+	return n, cmp.Or(f.meter.spend(n, 0), err)
 }

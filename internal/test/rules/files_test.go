@@ -23,7 +23,7 @@ var forms = []struct {
 		"internal/operate/box/lock.go", // PostgreSQL inherits this lock, and must keep it
 	}},
 	{regexp.MustCompile(`\.Umask\(`), "durable.Install", []string{
-		"cmd/reprosign-demo/place.go", // once, for the programs that it starts
+		"cmd/reprosign-demo/workspace.go", // once, for the programs that it starts
 	}},
 	{regexp.MustCompile(`\.WriteFile\(|\b(os|root)\.Create(Temp)?\(|\.O_(CREATE?|TRUNC)\b`), "durable.Replace or userfile.Write", []string{
 		// These fill new directories, which are not used after a failure.
@@ -41,7 +41,7 @@ var forms = []struct {
 	}},
 	{regexp.MustCompile(`http\.(Client|Transport)\{`), "httpclient.New", []string{
 		"internal/base/httpclient",
-		"cmd/reprosign-demo/mirror.go",      // sets a deadline for each read
+		"cmd/reprosign-demo/debian.go",      // sets a deadline for each read
 		"internal/source/image/registry.go", // wraps the transport of its caller
 	}},
 	{regexp.MustCompile(`\.IsLoopback\(\)`), "httpclient.IsLoopback", []string{

@@ -7,7 +7,9 @@ import (
 	"io"
 	"os"
 	"path"
+	"strings"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/fetch"
@@ -68,4 +70,66 @@ func (l *list) parse(open func(buildenv.File) (io.ReadCloser, error)) error {
 		l.binaries, err = readBinaries(plain, l)
 	}
 	return err
+}
+
+// binary is a package in a list of an archive.
+type binary struct {
+	list  *list // that names it
+	place int   // in the list
+
+	name, version, architecture string
+	source, sourceVersion       string
+
+	path   string // below the archive's URL
+	size   int64
+	sha256 attest.Digest
+
+	essential bool
+	protected bool
+	multiArch string
+	priority  string
+
+	// Relations as they stand in the list. Few packages are ever looked at, so these are
+	// parsed when they are needed.
+	preDepends, depends, conflicts, breaks, provides string
+}
+
+// String returns name and version.
+func (b *binary) String() string { return b.name + " " + b.version }
+
+// rebuild returns what a binary-only rebuild has added to the version of its source, such as
+// +b1. It is empty for other packages.
+func (b *binary) rebuild() string {
+	at := strings.LastIndex(b.version, "+b")
+	if at < 0 || strings.HasSuffix(b.sourceVersion, b.version[at:]) {
+		return ""
+	}
+	if number := b.version[at+len("+b"):]; number == "" || strings.Trim(number, "0123456789") != "" {
+		return ""
+	}
+	return b.version[at:]
+}
+
+// build returns the version of the source with that of a binary-only rebuild.
+func (b *binary) build() string { return b.sourceVersion + b.rebuild() }
+
+// readBinaries reads a list of packages. It leaves out irregular ones, whose names must not
+// become paths or arguments, and for which no rebuilder would vouch.
+func readBinaries(r io.Reader, of *list) ([]*binary, error) {
+	var all []*binary
+	err := repoindex.ReadParagraphs(r, func(p *repoindex.Paragraph) error {
+		e, err := p.Entry()
+		if err != nil || e.Irregular != "" {
+			return err
+		}
+		all = append(all, &binary{
+			list: of, place: len(all),
+			name: e.Name, version: e.Version, architecture: e.Architecture, source: e.Source, sourceVersion: e.SourceVersion,
+			path: e.File, size: e.Size, sha256: e.SHA256,
+			essential: p.Get("Essential") == "yes", protected: p.Get("Protected") == "yes", multiArch: p.Get("Multi-Arch"), priority: p.Get("Priority"),
+			preDepends: p.Get("Pre-Depends"), depends: p.Get("Depends"), conflicts: p.Get("Conflicts"), breaks: p.Get("Breaks"), provides: p.Get("Provides"),
+		})
+		return nil
+	})
+	return all, err
 }

@@ -1,11 +1,14 @@
 package apt
 
 import (
+	"bytes"
 	"cmp"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 
+	"github.com/reprosign/reprosign/attest/deb822"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
@@ -51,4 +54,76 @@ func completeFromBuildInfo(t *archive.Target, path string) error {
 	t.BuildInfo = data
 	t.Machine = cmp.Or(t.Machine, info.Architecture)
 	return nil
+}
+
+// Resolve implements [archive.Catalog]. The URL chooses among the archives, and between a source and a
+// package of the same name. A version that no index lists is left to Plan.
+func (a *Catalog) Resolve(t archive.Target) (archive.Target, error) {
+	u := t.URL
+	if u.Type == "" {
+		return t, nil
+	}
+	fits := map[*index]archive.Fit{}
+	var all []archive.Fit
+	for _, x := range a.current {
+		fits[x] = archive.FitOf(u, x.described())
+		all = append(all, fits[x])
+	}
+	usual, unlisted := a.find(t.Name, t.Version)
+	if unlisted != nil {
+		return t, a.config.Accept(u, all)
+	}
+	meant := a.sourcesMeant(u)
+	if len(meant) == 0 {
+		right := u
+		right.Name = usual.name
+		right.Version = usual.version
+		right.Arch = purl.ArchSource
+		right.Source = ""
+		return t, failure.Usagef("%v: the source of this package is %v", u, right)
+	}
+	best := fits[slices.MinFunc(meant, func(x, y *source) int { return fits[x.list.index].Compare(fits[y.list.index]) }).list.index]
+	s := newestOf(slices.DeleteFunc(meant, func(s *source) bool { return fits[s.list.index].Compare(best) > 0 }))
+	if err := a.config.Accept(u, []archive.Fit{fits[s.list.index]}); err != nil || s == usual {
+		return t, err
+	}
+	// Plan takes only a name and a version, and another archive may have the same ones.
+	t.Name = s.name
+	t.Version = s.version
+	planned, err := a.find(t.Name, t.Version)
+	if err == nil && !slices.EqualFunc(a.publishedFrom(planned), a.publishedFrom(s), func(x, y *binary) bool { return x.sha256 == y.sha256 }) {
+		err = failure.Usagef("%v means source %s of %s, but the suite takes it from %s, with other packages", u, s, s.list.index, planned.list.index)
+	}
+	return t, err
+}
+
+// sourcesMeant returns the sources that have the name, the version and the source of a URL.
+func (a *Catalog) sourcesMeant(u purl.URL) []*source {
+	finds := []func(string) []*source{a.sourcesOf, a.sourcesNamed}
+	switch u.Arch {
+	case purl.ArchSource:
+		finds = finds[1:]
+	case "":
+		slices.Reverse(finds)
+	}
+	ofPackage := func(b *binary) bool { return b.version == u.Version && u.Arch != purl.ArchSource }
+	for _, find := range finds {
+		meant := slices.DeleteFunc(slices.Clone(find(u.Name)), func(s *source) bool {
+			return u.Source != "" && s.name != u.Source ||
+				u.Version != "" && s.version != u.Version && !slices.ContainsFunc(a.publishedFrom(s), ofPackage)
+		})
+		if len(meant) > 0 {
+			return meant
+		}
+	}
+	return nil
+}
+
+// described returns what the policy and the signed index say of the archive.
+func (x *index) described() purl.Archive {
+	fields, _ := deb822.NewReader(bytes.NewReader(x.text)).Next() // accept has parsed it
+	return purl.Archive{
+		Archive: x.archive,
+		Origin:  fields.Get("Origin"), Suite: fields.Get("Suite"), Codename: fields.Get("Codename"), Version: fields.Get("Version"),
+	}
 }
