@@ -16,7 +16,7 @@ import (
 )
 
 // newSingle starts the bus of a single box, and connects to it as the coordinator.
-func newSingle(t *testing.T, change func(*settings.Coordinator)) (*single, *bus.Conn) {
+func newSingle(t *testing.T, change func(*settings.Coordinator)) (*localServices, *bus.Conn) {
 	t.Helper()
 	seed, public, err := bus.GenerateNKey()
 	if err != nil {
@@ -34,7 +34,7 @@ func newSingle(t *testing.T, change func(*settings.Coordinator)) (*single, *bus.
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &single{}
+	b := &localServices{}
 	if err := b.openBus(t.Context(), s, w.Version, p.Log); err != nil {
 		t.Fatal(err)
 	}

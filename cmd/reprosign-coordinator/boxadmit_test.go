@@ -25,7 +25,7 @@ func TestTheBusIsRestartedOnlyForOtherParties(t *testing.T) {
 	first.Coordinators[0].NATS, first.Signers[0].NATS, first.Publishers[0].NATS, first.Rebuilders = nkey(), nkey(), nkey(), nil
 	s := settings.Coordinator{State: t.TempDir()}
 	s.NATS.Listen = boxtest.Address(t)
-	b, log := &single{}, slog.New(slog.DiscardHandler)
+	b, log := &localServices{}, slog.New(slog.DiscardHandler)
 	if err := b.openBus(t.Context(), s, &policy.Version{Policy: first}, log); err != nil {
 		t.Fatal(err)
 	}

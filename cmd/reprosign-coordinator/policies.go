@@ -29,9 +29,9 @@ func recallPolicies(ctx context.Context, trust *policy.Chain, w *store.Writer) e
 	return coordinator.RecallPolicies(trust, stored)
 }
 
-// notePolicies leaves the policies in the state directory, if there is one, as a trust file: for
+// savePolicies leaves the policies in the state directory, if there is one, as a trust file: for
 // reprosign doctor and the command check, when a private database does not run. A failure stops nothing.
-func notePolicies(ctx context.Context, state string, trust *policy.Chain, log *slog.Logger) {
+func savePolicies(ctx context.Context, state string, trust *policy.Chain, log *slog.Logger) {
 	if state == "" {
 		return
 	}

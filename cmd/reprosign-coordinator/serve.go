@@ -82,7 +82,7 @@ func serve(ctx context.Context, s settings.Coordinator) error {
 }
 
 // work wires the domain to its adapters and runs it.
-func work(ctx context.Context, p *program.Program, s settings.Coordinator, trust *policy.Chain, box *single, w *store.Writer, conn *bus.Conn, ready func()) error {
+func work(ctx context.Context, p *program.Program, s settings.Coordinator, trust *policy.Chain, box *localServices, w *store.Writer, conn *bus.Conn, ready func()) error {
 	openingKey, err := config.LoadKey(s.OpeningKey, s.Name)
 	if err != nil {
 		return err
@@ -100,10 +100,10 @@ func work(ctx context.Context, p *program.Program, s settings.Coordinator, trust
 	if err != nil {
 		return err
 	}
-	notePolicies(ctx, s.State, trust, p.Log)
-	defer notePolicies(ctx, s.State, trust, p.Log) // onPolicy is called a moment after a change
+	savePolicies(ctx, s.State, trust, p.Log)
+	defer savePolicies(ctx, s.State, trust, p.Log) // onPolicy is called a moment after a change
 	onPolicy := func(ctx context.Context, v *policy.Version) error {
-		notePolicies(ctx, s.State, trust, p.Log)
+		savePolicies(ctx, s.State, trust, p.Log)
 		return box.admit(ctx, v)
 	}
 	domain, err := coordinator.New(coordinator.Config{
@@ -130,7 +130,7 @@ func work(ctx context.Context, p *program.Program, s settings.Coordinator, trust
 		return err
 	}
 	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return box.keepPostgres(ctx, p.Log) })
+	group.Go(func() error { return box.supervisePostgres(ctx, p.Log) })
 	group.Go(func() error { return seq.Run(ctx) })
 	group.Go(func() error { return domain.Run(ctx) })
 	group.Go(func() error { return examiner.Run(ctx) })

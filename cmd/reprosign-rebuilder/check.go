@@ -28,32 +28,32 @@ import (
 // enoughDisk is what a large package with its environment takes.
 const enoughDisk = 20 << 30
 
-// check looks at everything that an agent with these settings needs before its first task. It may run beside the agent.
+// check looks at everything that a rebuilder with these settings needs before its first task. It may run beside the rebuilder.
 func check(ctx context.Context, c *program.Checkup, s settings.Rebuilder) {
 	if !c.Report("settings", "complete", checkSettings(s)) {
 		return
 	}
 	trust := c.Policy(s.Policy, func(trust *policy.Chain) error { return rebuilder.RecallPolicies(s.Spool, trust) })
 	if trust != nil {
-		party(ctx, c, s, trust.Newest())
+		checkKey(ctx, c, s, trust.Newest())
 	}
 	_, err := enabledBackends(s, nil)
 	c.Report("back-ends", "configured", err)
 	box, err := openSandbox(ctx, s, slog.New(slog.DiscardHandler))
 	if c.Report("isolation", levelOf(box), err) {
-		environments(ctx, c, s, box)
+		checkEnvironments(ctx, c, s, box)
 	}
 	if box != nil {
 		checkDiffoscope(c, s, box)
 	}
 	for _, dir := range []string{s.Sandbox.WorkDir, s.Packages.Dir} {
 		if dir != "" {
-			found, err := room(dir)
+			found, err := checkFreeSpace(dir)
 			c.Report("disk of "+dir, found, err)
 		}
 	}
 	if trust != nil {
-		archives(ctx, c, trust.Newest())
+		checkArchives(ctx, c, trust.Newest())
 	}
 	c.Bus(ctx, bus.RoleRebuilder, s.Name, s.NATS)
 }
@@ -68,21 +68,21 @@ func levelOf(box *sandbox.Sandbox) string {
 	return string(box.Level())
 }
 
-// party checks that the votes of this agent would count.
-func party(ctx context.Context, c *program.Checkup, s settings.Rebuilder, version *policy.Version) {
+// checkKey checks that the votes of this rebuilder would count.
+func checkKey(ctx context.Context, c *program.Checkup, s settings.Rebuilder, version *policy.Version) {
 	key, available, err := loadKey(s)
 	if err == nil {
 		err = available(ctx)
 	}
 	var found string
 	if err == nil {
-		found, err = voter(version, key.VerifierKey, attest.At(time.Now()))
+		found, err = checkVoter(version, key.VerifierKey, attest.At(time.Now()))
 	}
 	c.Report("attestation key", found, err)
 }
 
-// voter says where a rebuilder's votes count.
-func voter(version *policy.Version, key attest.VerifierKey, now attest.Time) (string, error) {
+// checkVoter says where a rebuilder's votes count.
+func checkVoter(version *policy.Version, key attest.VerifierKey, now attest.Time) (string, error) {
 	r, err := version.Rebuilder(key.Name())
 	switch {
 	case err != nil:
@@ -104,8 +104,8 @@ func voter(version *policy.Version, key attest.VerifierKey, now attest.Time) (st
 	return fmt.Sprintf("votes on %v in %v until %v", r.Architectures, suites, r.ValidUntil), nil
 }
 
-// environments checks what build environments need.
-func environments(ctx context.Context, c *program.Checkup, s settings.Rebuilder, box *sandbox.Sandbox) {
+// checkEnvironments checks what build environments need.
+func checkEnvironments(ctx context.Context, c *program.Checkup, s settings.Rebuilder, box *sandbox.Sandbox) {
 	err := failure.InlineAdvice(box.CheckRoots(ctx))
 	if s.Packages.Dir == "" {
 		err = errors.New("setting packages.dir is empty, so recipes with a build environment fail here")
@@ -113,8 +113,8 @@ func environments(ctx context.Context, c *program.Checkup, s settings.Rebuilder,
 	c.Report("build environments", "can be installed", err)
 }
 
-// room says how much space a directory's disk has.
-func room(dir string) (string, error) {
+// checkFreeSpace says how much space a directory's disk has.
+func checkFreeSpace(dir string) (string, error) {
 	for !osfile.Exists(dir) && dir != "/" { // it may be made only later
 		dir = filepath.Dir(dir)
 	}
@@ -129,8 +129,8 @@ func room(dir string) (string, error) {
 	return fmt.Sprintf("%d GB free", free>>30), nil
 }
 
-// archives asks each archive that build environments are made from.
-func archives(ctx context.Context, c *program.Checkup, version *policy.Version) {
+// checkArchives asks each archive that build environments are made from.
+func checkArchives(ctx context.Context, c *program.Checkup, version *policy.Version) {
 	for _, a := range version.Archives {
 		found, err := workingMirror(ctx, a)
 		c.Report("archive "+a.Name, found, err)
@@ -145,7 +145,7 @@ func workingMirror(ctx context.Context, a policy.Archive) (string, error) {
 	}
 	var errs []error
 	for _, mirror := range a.URLs {
-		err := reach(ctx, mirror+"/"+format.ClientPath(a.Release))
+		err := checkURL(ctx, mirror+"/"+format.ClientPath(a.Release))
 		if err == nil {
 			return mirror, nil
 		}
@@ -154,7 +154,7 @@ func workingMirror(ctx context.Context, a policy.Archive) (string, error) {
 	return "", errors.Join(errs...)
 }
 
-func reach(ctx context.Context, url string) error {
+func checkURL(ctx context.Context, url string) error {
 	client := httpclient.New(httpclient.Options{Proxy: true, Redirects: true, Timeout: program.CheckTime})
 	request, err := http.NewRequestWithContext(ctx, http.MethodHead, url, http.NoBody)
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// autoDiffoscope is the value of diffoscope.program with which an agent compares if it can.
+	// autoDiffoscope is the value of diffoscope.program with which a rebuilder compares if it can.
 	autoDiffoscope = "auto"
 	// comparePause is short, because a publisher may be waiting for the comparison.
 	comparePause = 2 * time.Second
@@ -77,7 +77,7 @@ func newComparer(s settings.Rebuilder, box *sandbox.Sandbox, conn *bus.Conn, p *
 	}, nil
 }
 
-// checkDiffoscope says whether this agent can compare files. With the default setting it need not.
+// checkDiffoscope says whether this rebuilder can compare files. With the default setting it need not.
 func checkDiffoscope(c *program.Checkup, s settings.Rebuilder, box *sandbox.Sandbox) {
 	found := diffoscopeProgram(s)
 	if found == "" {

@@ -66,7 +66,7 @@ func once(ctx context.Context, out io.Writer, s settings.Rebuilder) error {
 		return err
 	}
 	o.config.Patience = time.Duration(s.Once.Patience)
-	return o.withAgent(ctx, o.connectPatiently, func(agent *rebuilder.Agent) error {
+	return o.withAgent(ctx, o.connectWithTimeout, func(agent *rebuilder.Agent) error {
 		summary, err := agent.Once(ctx, rebuilder.OnceOptions{
 			Every:  cmp.Or(time.Duration(s.Once.Every), defaultEvery),
 			Report: func(line string) { fmt.Fprintln(out, words.Plain(line)) },
@@ -83,9 +83,9 @@ func once(ctx context.Context, out io.Writer, s settings.Rebuilder) error {
 	})
 }
 
-// connectPatiently connects to the bus. It and the questions on the connection fail when the
+// connectWithTimeout connects to the bus. It and the questions on the connection fail when the
 // other side has been unavailable for the setting once.patience.
-func (o *operator) connectPatiently(ctx context.Context, s settings.Bus) (*bus.Conn, error) {
+func (o *operator) connectWithTimeout(ctx context.Context, s settings.Bus) (*bus.Conn, error) {
 	c := o.config
 	ctx, cancel := context.WithTimeoutCause(ctx, c.Patience, fmt.Errorf("gave up after %v", c.Patience))
 	defer cancel()

@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/rebuilder"
 )
 
-// operator makes the agent that the settings describe, to run permanently or once.
+// operator makes the rebuilder that the settings describe, to run permanently or once.
 type operator struct {
 	settings settings.Rebuilder
 	program  *program.Program
@@ -60,7 +60,7 @@ func (o *operator) withAgent(ctx context.Context, connect func(context.Context, 
 	if c.Sandbox, err = openSandbox(ctx, s, c.Log); err != nil {
 		return err
 	}
-	// The connection outlives ctx: a draining agent still publishes.
+	// The connection outlives ctx: a draining rebuilder still publishes.
 	if o.conn, err = connect(ctx, s.NATS); err != nil {
 		return err
 	}

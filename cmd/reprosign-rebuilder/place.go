@@ -88,14 +88,14 @@ func makePassable(dir string) error {
 	if err := makePassable(filepath.Dir(dir)); err != nil {
 		return err
 	}
-	// Another agent may create the same parent at this moment.
+	// Another rebuilder may create the same parent at this moment.
 	if err := os.MkdirAll(dir, passable); err != nil {
 		return err
 	}
 	return os.Chmod(dir, passable)
 }
 
-// openSandbox probes with all that the agent has to hide.
+// openSandbox probes with all that the rebuilder has to hide.
 func openSandbox(ctx context.Context, s settings.Rebuilder, log *slog.Logger) (*sandbox.Sandbox, error) {
 	level := sandbox.Auto
 	if s.Sandbox.Level != "auto" {
@@ -143,7 +143,7 @@ func secretPaths(s settings.Rebuilder) (secrets, sockets []string, err error) {
 	return secrets, sockets, nil
 }
 
-// enabledBackends returns what the agent builds with. open opens sources that the coordinators store.
+// enabledBackends returns what the rebuilder builds with. open opens sources that the coordinators store.
 func enabledBackends(s settings.Rebuilder, open func(context.Context, attest.Source) (io.ReadCloser, error)) ([]backend.Backend, error) {
 	fetcher := backend.Fetcher{FileRoots: s.Sources.FileRoots, Open: open}
 	agent := backends.Agent{Backends: s.Backends, Fetcher: fetcher, Environments: s.Packages.Dir != ""}

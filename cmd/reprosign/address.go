@@ -65,7 +65,7 @@ func (a *app) explainMoved(m setup.Moved) {
 		a.print("  systemctl daemon-reload && systemctl try-restart %s", strings.Join(m.Units, " "))
 	} else {
 		a.print("Stop the processes if they run, and start them again:")
-		a.print("  reprosign run %s", shellWord(m.Dir))
+		a.print("  reprosign run %s", shellPath(m.Dir))
 	}
 	switch {
 	case m.Bus == "": // it has not moved
@@ -73,7 +73,7 @@ func (a *app) explainMoved(m setup.Moved) {
 		a.hint("other machines cannot reach this address, so their rebuilders cannot vote")
 	default:
 		a.print("")
-		a.print("Send %s to new operators, and to those who have joined. These run the following, with the", shellWord(m.InvitationFile()))
+		a.print("Send %s to new operators, and to those who have joined. These run the following, with the", shellPath(m.InvitationFile()))
 		a.print("--dir that they joined with, and restart their rebuilder:")
 		a.print("  reprosign join invitation.json")
 		a.hint("a signer or publisher on another machine needs nats.url = %q, and nats.ca as here, with a copy of its file; witnesses need nothing", m.Bus)

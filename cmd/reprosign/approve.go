@@ -80,7 +80,7 @@ that answers at once, the newest policy says who may approve; otherwise the trus
 	f.BoolVar(&p.Force, "force", false, "replace the file of --out if it exists")
 	f.BoolVar(&yes, "yes", false, "sign without asking; without a terminal, the command never asks")
 	outputFlag(cmd, &output, "text", "json")
-	a.takes(cmd, append(connection, "trust")...)
+	a.addSettingFlags(cmd, append(busSettings, "trust")...)
 	program.Require(cmd, "key")
 	return cmd
 }
@@ -193,8 +193,8 @@ func (a *app) reportApproved(r *approve.Result) approveDocument {
 		Schema: "reprosign/approve/v1", Approval: r.Envelope.Digest(), File: r.File,
 		Kind: r.Kind, Suite: r.Suite, Name: r.Name, SHA256: r.SHA256, Until: r.Until,
 	}
-	file := shellWord(r.File)
-	arguments, where := file+" "+shellWord(r.Name), ""
+	file := shellPath(r.File)
+	arguments, where := file+" "+shellPath(r.Name), ""
 	if r.Kind == attest.ApprovedTag {
 		arguments, where = file, ", in a clone of "+r.Source
 	}

@@ -62,7 +62,7 @@ first in the policy.`,
 	cmd.Flags().BoolVar(&q.Force, "force", false, "replace the file of --out if it exists")
 	cmd.Flags().StringVar(&q.Certificate, "certificate", "", "fingerprint of the one certificate whose signature is attached")
 	outputFlag(cmd, &output, "text", "json")
-	a.takes(cmd, "trust")
+	a.addSettingFlags(cmd, "trust")
 	return cmd
 }
 

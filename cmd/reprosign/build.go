@@ -36,7 +36,7 @@ If both builds agree, the files are printed with their SHA-256. If they differ, 
 		Args: cobra.MaximumNArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) (err error) {
 			o.Cache, o.Environment.Policy = cmp.Or(o.Cache, a.defaultCache()), a.settings.Trust
-			o.GoProxy, o.GoSumDB = a.variable("GOPROXY"), a.variable("GOSUMDB")
+			o.GoProxy, o.GoSumDB = a.getenv("GOPROXY"), a.getenv("GOSUMDB")
 			o.Progress = a.showProgress()
 			if clearCache {
 				return localbuild.ClearCache(ctx, o)
@@ -74,7 +74,7 @@ If both builds agree, the files are printed with their SHA-256. If they differ, 
 	f.StringVar(&o.Cache, "cache", "", "directory for environments, downloads and logs (default reprosign in the user's cache directory)")
 	f.BoolVar(&clearCache, "clear-cache", false, "remove what builds keep in the cache, and build nothing")
 	f.BoolVar(&verbose, "verbose", false, "show all that the builds print")
-	a.takes(cmd, "trust")
+	a.addSettingFlags(cmd, "trust")
 	cmd.MarkFlagsMutuallyExclusive("no-environment", "debian", "suite")
 	return cmd
 }

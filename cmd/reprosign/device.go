@@ -22,8 +22,8 @@ import (
 // the signature.
 const heldKeyTest = "This is a test signature by a key that reprosign is going to use. It stands for nothing.\n"
 
-// attached is a device other than the NetHSM as a [setup.HSM].
-type attached struct {
+// attachedDevice is a device other than the NetHSM as a [setup.HSM].
+type attachedDevice struct {
 	*app
 	setup.Attachment
 
@@ -48,10 +48,10 @@ func pinDirectory(at setup.Attachment) string {
 
 // copyOf returns the file that keeps the first certificate of a key. A NetHSM stores that itself.
 // With it, a command that was interrupted continues with the same key and fingerprint.
-func (d *attached) copyOf(name string) string { return d.Place.Private("hsm", name+".asc") }
+func (d *attachedDevice) copyOf(name string) string { return d.Place.Private("hsm", name+".asc") }
 
 // Certify implements [setup.HSM].
-func (d *attached) Certify(ctx context.Context, wanted setup.SigningKey, lifetime time.Duration) (*openpgp.Certificate, error) {
+func (d *attachedDevice) Certify(ctx context.Context, wanted setup.SigningKey, lifetime time.Duration) (*openpgp.Certificate, error) {
 	name := wanted.ID
 	made, err := signingkey.Read(d.copyOf(name))
 	if err == nil {
@@ -80,7 +80,7 @@ func (d *attached) Certify(ctx context.Context, wanted setup.SigningKey, lifetim
 }
 
 // CertifyX509 implements [setup.HSM].
-func (d *attached) CertifyX509(ctx context.Context, name string, selfSign setup.SelfSign) (id string, c signingkey.X509, err error) {
+func (d *attachedDevice) CertifyX509(ctx context.Context, name string, selfSign setup.SelfSign) (id string, c signingkey.X509, err error) {
 	if id, err = d.generate(ctx, name, setup.RSA2048); err != nil {
 		return "", c, err
 	}
@@ -89,19 +89,19 @@ func (d *attached) CertifyX509(ctx context.Context, name string, selfSign setup.
 }
 
 // ImportX509 implements [setup.HSM].
-func (d *attached) ImportX509(ctx context.Context, name string, c signingkey.X509, private crypto.Signer) (string, error) {
+func (d *attachedDevice) ImportX509(ctx context.Context, name string, c signingkey.X509, private crypto.Signer) (string, error) {
 	id := d.keyID(name, c.PublicKey())
 	return id, hsm.ImportX509(ctx, d.device, d.State, id, c, func() error { return d.store(ctx, id, private) })
 }
 
 // FindX509 implements [setup.HSM].
-func (d *attached) FindX509(ctx context.Context, name string, c signingkey.X509) (string, error) {
+func (d *attachedDevice) FindX509(ctx context.Context, name string, c signingkey.X509) (string, error) {
 	id := d.keyID(name, c.PublicKey())
 	return id, hsm.CheckX509(ctx, d.device, id, c)
 }
 
 // Import implements [setup.HSM].
-func (d *attached) Import(ctx context.Context, name string, old *signingkey.Existing) error {
+func (d *attachedDevice) Import(ctx context.Context, name string, old *signingkey.Existing) error {
 	c := old.Certificate()
 	id := d.keyID(name, c.SigningKey())
 	if _, err := d.device.Open(ctx, id); errors.Is(err, key.ErrMisconfigured) && old.HasSecret() {
@@ -128,7 +128,7 @@ func (d *attached) Import(ctx context.Context, name string, old *signingkey.Exis
 }
 
 // checkPIN checks a PIN that is about to be stored, or warns that it cannot.
-func (d *attached) checkPIN(ctx context.Context, id string) error {
+func (d *attachedDevice) checkPIN(ctx context.Context, id string) error {
 	if d.Stored || d.confirmPIN == nil {
 		return nil
 	}
@@ -143,7 +143,7 @@ func (d *attached) checkPIN(ctx context.Context, id string) error {
 }
 
 // checkHolds fails unless the key with an id is the one that signs in a certificate.
-func (d *attached) checkHolds(ctx context.Context, id string, c *openpgp.Certificate) error {
+func (d *attachedDevice) checkHolds(ctx context.Context, id string, c *openpgp.Certificate) error {
 	k, err := d.device.Open(ctx, id)
 	if err != nil {
 		return fmt.Errorf("looking for key %s in the device: %w", c.Fingerprint(), err)
@@ -155,7 +155,7 @@ func (d *attached) checkHolds(ctx context.Context, id string, c *openpgp.Certifi
 }
 
 // Signer implements [setup.HSM], for a key that Certify has made.
-func (d *attached) Signer(ctx context.Context, name, purpose string) (crypto.Signer, error) {
+func (d *attachedDevice) Signer(ctx context.Context, name, purpose string) (crypto.Signer, error) {
 	made, err := signingkey.Read(d.copyOf(name))
 	if err != nil {
 		return nil, err
@@ -163,7 +163,7 @@ func (d *attached) Signer(ctx context.Context, name, purpose string) (crypto.Sig
 	return d.signer(ctx, d.keyID(name, made.Certificate().SigningKey()), purpose)
 }
 
-func (d *attached) signer(ctx context.Context, id, purpose string) (crypto.Signer, error) {
+func (d *attachedDevice) signer(ctx context.Context, id, purpose string) (crypto.Signer, error) {
 	// Now, because a request would time out while a person types.
 	if _, err := d.PIN(); err != nil {
 		return nil, err
@@ -176,7 +176,7 @@ func (d *attached) signer(ctx context.Context, id, purpose string) (crypto.Signe
 }
 
 // Finish implements [setup.HSM]. Only the device's own tools can back it up.
-func (*attached) Finish(context.Context) error { return nil }
+func (*attachedDevice) Finish(context.Context) error { return nil }
 
 // Close implements [setup.HSM].
-func (d *attached) Close() { _ = d.device.Close() } // it only gives up connections
+func (d *attachedDevice) Close() { _ = d.device.Close() } // it only gives up connections

@@ -81,5 +81,5 @@ func (g gpgAgent) Open(ctx context.Context, at setup.Attachment) (setup.HSM, err
 	store := func(context.Context, string, crypto.Signer) error {
 		return errors.New("gpg-agent does not have this key; add it with gpg --import (for Secure Boot: gpgsm --import), and use --certificate instead of --import-key")
 	}
-	return &attached{app: g.app, Attachment: at, device: device, keyID: g.KeyID, generate: generate, store: store, confirmPIN: device.ConfirmPIN}, nil
+	return &attachedDevice{app: g.app, Attachment: at, device: device, keyID: g.KeyID, generate: generate, store: store, confirmPIN: device.ConfirmPIN}, nil
 }

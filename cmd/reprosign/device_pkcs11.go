@@ -88,7 +88,7 @@ func (t pkcs11Token) Open(_ context.Context, at setup.Attachment) (setup.HSM, er
 	generate := func(ctx context.Context, name string, kind setup.KeyType) (string, error) {
 		return name, t.generate(ctx, device, name, kind)
 	}
-	return &attached{app: t.app, Attachment: at, device: device, keyID: t.KeyID, generate: generate, store: device.Import}, nil
+	return &attachedDevice{app: t.app, Attachment: at, device: device, keyID: t.KeyID, generate: generate, store: device.Import}, nil
 }
 
 // generate has the token create a key, unless it has one of this label and type.

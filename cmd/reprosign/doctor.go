@@ -37,7 +37,7 @@ Notes, such as the one about a software HSM, do not count.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
 			o := a.doctorOptions(args)
-			o.Run = "reprosign run " + shellWord(o.Dir)
+			o.Run = "reprosign run " + shellPath(o.Dir)
 			findings, err := doctor.Examine(ctx, o)
 			if err != nil {
 				return err
@@ -46,7 +46,7 @@ Notes, such as the one about a software HSM, do not count.`,
 		}),
 	}
 	outputFlag(cmd, &output, "text", "json")
-	a.takes(cmd, append(connection, "trust")...)
+	a.addSettingFlags(cmd, append(busSettings, "trust")...)
 	return cmd
 }
 

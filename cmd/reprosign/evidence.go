@@ -56,7 +56,7 @@ the files. Without --trust nothing is checked.`,
 		}),
 	}
 	outputFlag(cmd, &output, "text", "json")
-	a.takes(cmd, "trust")
+	a.addSettingFlags(cmd, "trust")
 	return cmd
 }
 

@@ -45,7 +45,7 @@ except for the files.`,
 	cmd.Flags().StringVar(&key, "key", "", "file with the other log's public key (PEM)")
 	cmd.Flags().StringVar(&origin, "origin", "", "origin of the other log")
 	outputFlag(cmd, &output, "text", "json")
-	a.takes(cmd, "trust")
+	a.addSettingFlags(cmd, "trust")
 	program.Require(cmd, "key", "origin")
 	return cmd
 }

@@ -40,7 +40,7 @@ fault that was, or that the decision would have been different.`,
 		}),
 	}
 	outputFlag(cmd, &output, "text", "json")
-	a.takes(cmd, "trust")
+	a.addSettingFlags(cmd, "trust")
 	return cmd
 }
 

@@ -66,6 +66,6 @@ not. Existing files are replaced only with --force.`,
 		}),
 	}
 	to.define(cmd)
-	a.takes(cmd, "trust")
+	a.addSettingFlags(cmd, "trust")
 	return cmd
 }

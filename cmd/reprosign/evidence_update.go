@@ -54,7 +54,7 @@ policy that follows from it. A file that verifies already stays as it is.`,
 		}),
 	}
 	outputFlag(cmd, &output, "text", "json")
-	a.takes(cmd, "trust", "dashboard")
+	a.addSettingFlags(cmd, "trust", "dashboard")
 	return cmd
 }
 

@@ -51,6 +51,6 @@ This does not prove that the file contains all statements. Evidence bundles prov
 		}),
 	}
 	outputFlag(cmd, &output, "text", "json")
-	a.takes(cmd, "trust")
+	a.addSettingFlags(cmd, "trust")
 	return cmd
 }

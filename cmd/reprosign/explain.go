@@ -54,7 +54,7 @@ For all packages of an index, use reprosign index check.` + releaseHelp,
 		}),
 	}
 	outputFlag(cmd, &output, "text", "json")
-	a.takes(cmd, append(connection, "dashboard")...)
+	a.addSettingFlags(cmd, append(busSettings, "dashboard")...)
 	return cmd
 }
 

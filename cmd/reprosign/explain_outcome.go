@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
-// inquiryTime bounds the questions beside the wait for a comparison: the result of the command is known already.
-const inquiryTime = 20 * time.Second
+// inquiryTimeout bounds the questions beside the wait for a comparison: the result of the command is known already.
+const inquiryTimeout = 20 * time.Second
 
 func (a *app) inquiry(conn *bus.Conn) query.Inquiry {
 	return query.Inquiry{Conn: conn, Dashboard: a.settings.Dashboard}
@@ -21,7 +21,7 @@ func (a *app) inquiry(conn *bus.Conn) query.Inquiry {
 // for their comparisons for at most [query.ComparisonWait], and not beyond the client's deadline.
 func (a *app) explainResults(ctx context.Context, c *publisher.Client, results []publisher.WaitResult) []publisher.WaitResult {
 	timeout := max(0, min(query.ComparisonWait, time.Until(c.Deadline)))
-	ctx, cancel := context.WithTimeout(ctx, timeout+inquiryTime)
+	ctx, cancel := context.WithTimeout(ctx, timeout+inquiryTimeout)
 	defer cancel()
 	q := a.inquiry(c.Conn)
 	q.Until = time.Now().Add(timeout)

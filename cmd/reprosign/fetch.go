@@ -60,7 +60,7 @@ together. Rebuilders keep them until 7 days after the release's deadline, unless
 	}
 	cmd.Flags().StringVar(&w.OutDir, "out", ".", "directory for the files; created if it does not exist")
 	w.timeoutAndOutputFlags(cmd)
-	a.takes(cmd, append(connection, "trust")...)
+	a.addSettingFlags(cmd, append(busSettings, "trust")...)
 	return cmd
 }
 

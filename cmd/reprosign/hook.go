@@ -18,7 +18,7 @@ func (a *app) hookCommand() *cobra.Command {
 }
 
 func (a *app) hookRepreproCommand() *cobra.Command {
-	return a.runsHook(&cobra.Command{
+	return a.withHook(&cobra.Command{
 		Use:   "reprepro RELEASE [INRELEASE [RELEASE.GPG]]",
 		Short: "Sign for reprepro; the script reprepro-sign runs this",
 		Long: `Sign the Release file that reprepro is about to publish. It gets a new Date first. reprepro runs this
@@ -30,12 +30,12 @@ If the index is not signed, reprepro keeps the old one. Run reprepro export to p
 		Example: "  reprosign hook reprepro dists/stable/Release.new dists/stable/InRelease.new dists/stable/Release.gpg.new",
 		Args:    cobra.RangeArgs(1, 3),
 	}, func(ctx context.Context, h *repohook.Hook, args []string) error {
-		return h.Reprepro(ctx, args[0], args[1:], a.variable)
+		return h.Reprepro(ctx, args[0], args[1:], a.getenv)
 	})
 }
 
 func (a *app) hookAptlyCommand() *cobra.Command {
-	return a.runsHook(&cobra.Command{
+	return a.withHook(&cobra.Command{
 		Use:   "aptly STAGING PUBLISHED DISTRIBUTION",
 		Short: "Sign and publish what aptly wrote; the script aptly-sign runs this",
 		Long: `Sign the distribution that aptly published in STAGING, a directory that clients do not read. Then copy
@@ -68,7 +68,7 @@ If the database is refused, every file stays as it is. If the command is interru
 		Args: cobra.MinimumNArgs(2),
 	}
 	cmd.Flags().SetInterspersed(false)
-	return a.runsHook(cmd, func(ctx context.Context, h *repohook.Hook, args []string) error {
+	return a.withHook(cmd, func(ctx context.Context, h *repohook.Hook, args []string) error {
 		for _, word := range args[1:] {
 			flag, _, _ := strings.Cut(word, "=")
 			// The tools have an option --key of their own.
@@ -80,8 +80,8 @@ If the database is refused, every file stays as it is. If the command is interru
 	})
 }
 
-// runsHook gives a command the flags of index sign, and lets it call a hook.
-func (a *app) runsHook(cmd *cobra.Command, call func(context.Context, *repohook.Hook, []string) error) *cobra.Command {
+// withHook gives a command the flags of index sign, and lets it call a hook.
+func (a *app) withHook(cmd *cobra.Command, call func(context.Context, *repohook.Hook, []string) error) *cobra.Command {
 	var s indexSigning
 	cmd.RunE = a.do(func(ctx context.Context, args []string) error {
 		stopWatching := func() {}
@@ -103,7 +103,7 @@ func (a *app) runsHook(cmd *cobra.Command, call func(context.Context, *repohook.
 		return call(ctx, &repohook.Hook{Signer: signer, Timeout: s.timeout, Stdout: a.stdout, Stderr: a.stderr, Warn: a.warn}, args)
 	})
 	s.flags(cmd)
-	a.takes(cmd, append(connection, "key", "trust")...)
+	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)
 	return cmd
 }
 

@@ -63,7 +63,7 @@ submit --wait does.`,
 	archiveFlags(cmd, &o.Archives)
 	outputFlag(cmd, &output, "text", "json")
 	a.sourceCheckFlag(cmd)
-	a.takes(cmd, append(connection, "key", "trust")...)
+	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)
 	program.Require(cmd, "suite")
 	return cmd
 }

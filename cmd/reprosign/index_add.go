@@ -63,7 +63,7 @@ func (a *app) explainClients(r setup.Repository) {
 		a.print("Existing clients that trust this key change nothing.")
 		who = "New clients"
 	}
-	a.print("%s need the certificate %s, and this entry with your URL:", who, shellWord(r.Certificate))
+	a.print("%s need the certificate %s, and this entry with your URL:", who, shellPath(r.Certificate))
 	for _, line := range r.ClientConfig {
 		a.print("  %s", line)
 	}

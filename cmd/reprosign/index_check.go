@@ -53,7 +53,7 @@ The exit status is that of reprosign index sign: 0 if the index would be signed,
 	s.nameFlags(cmd)
 	durationFlag(cmd, &s.timeout, "timeout", time.Minute, "how long to retry while a server is unavailable")
 	outputFlag(cmd, &output, "text", "json")
-	a.takes(cmd, append(connection, "key", "trust")...)
+	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)
 	return cmd
 }
 

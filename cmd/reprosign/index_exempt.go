@@ -37,7 +37,7 @@ the last required signature, the command sends it to the coordinator, and it goe
 	}
 	f.flags(cmd)
 	cmd.Flags().StringVar(&until, "until", "", "first day without the exemption, such as 2027-03-01, or a time in RFC 3339 (UTC)")
-	a.takes(cmd, append(connection, "trust")...)
+	a.addSettingFlags(cmd, append(busSettings, "trust")...)
 	return cmd
 }
 

@@ -41,6 +41,6 @@ If packages are not decided yet, the command fails with exit status 3. With --wa
 	}
 	s.flags(cmd)
 	outputFlag(cmd, &output, "text", "json")
-	a.takes(cmd, append(connection, "key", "trust")...)
+	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)
 	return cmd
 }

@@ -92,17 +92,17 @@ func (a *app) explainInstallation(in setup.Installation, o setup.Outcome) error 
 		a.print("Installed %s in %s, with the suite %s.", in.Name, in.Public(""), in.Suite)
 	}
 	if in.HSM == setup.SoftwareHSM {
-		a.warn("the signing key is in a file, %s: whoever reads it can sign anything. For real packages use a NetHSM", shellWord(in.HSMState()))
+		a.warn("the signing key is in a file, %s: whoever reads it can sign anything. For real packages use a NetHSM", shellPath(in.HSMState()))
 	}
 	a.warn("you are the only operator, so nobody checks your builds, and every result says insecure; see docs/start/add-operators.md")
-	a.warn("your admin key is on the same machine as the signer: move %s to a separate machine", shellWord(in.AdminKey()))
+	a.warn("your admin key is on the same machine as the signer: move %s to a separate machine", shellPath(in.AdminKey()))
 	a.warn("the log has no witnesses, so nobody would notice if it were rewritten")
 	if !in.Debian && len(in.Archives) == 0 && in.Go == "" {
 		a.warn("this machine has neither the tools for Debian packages nor Go; install build-essential or Go to build packages")
 	}
 	command := "reprosign"
 	if !in.System() {
-		command += " --config " + shellWord(in.PublisherSettings())
+		command += " --config " + shellPath(in.PublisherSettings())
 	}
 	if in.Repository != "" {
 		a.print("")
@@ -115,10 +115,10 @@ func (a *app) explainInstallation(in setup.Installation, o setup.Outcome) error 
 		a.print("Next, sign the sample package, and see it at %s:", in.PagesURL())
 	} else {
 		a.print("Next, start the processes:")
-		a.print("  reprosign run %s", shellWord(in.Dir))
+		a.print("  reprosign run %s", shellPath(in.Dir))
 		a.print("In a second terminal, sign the sample package, and see it at %s:", in.PagesURL())
 	}
-	a.print("  %s submit %s --suite %s --wait --out dist", command, shellWord(in.SampleFile()), in.Suite)
+	a.print("  %s submit %s --suite %s --wait --out dist", command, shellPath(in.SampleFile()), in.Suite)
 	return nil
 }
 

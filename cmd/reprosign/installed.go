@@ -95,7 +95,7 @@ dashboard. To verify a package file and its evidence, use reprosign verify.`,
 	flags.StringSliceVar(&statuses, "status", nil, "list only packages with one of these statuses, such as differs,not-rebuilt")
 	complete(cmd, "status", installed.StatusWords()...)
 	outputFlag(cmd, &output, "text", "json")
-	a.takes(cmd, "dashboard")
+	a.addSettingFlags(cmd, "dashboard")
 	return cmd
 }
 

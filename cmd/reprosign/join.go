@@ -72,7 +72,7 @@ func (a *app) explainJoined(j setup.Joined) {
 	a.print("")
 	a.print("You trust policy %d of the admins %s, with digest %v.", j.Trusted.Serial, words.Names(j.Trusted.Admins.Keys), j.Trusted.Digest)
 	a.print("")
-	a.print("Send %s to an admin. It is this line:", shellWord(j.RequestFile))
+	a.print("Send %s to an admin. It is this line:", shellPath(j.RequestFile))
 	a.print("%s", j.Line)
 	a.print("Its checksum is %s.", j.Checksum)
 	if j.Request.Witness() {
@@ -85,10 +85,10 @@ func (a *app) explainJoined(j setup.Joined) {
 		} else {
 			a.print("Start the rebuilder. It works as soon as the admins have added you:")
 		}
-		a.print("  reprosign run %s", shellWord(j.Dir))
+		a.print("  reprosign run %s", shellPath(j.Dir))
 	}
 	if j.AdminKey != "" {
-		edit, key := "reprosign --config "+shellWord(j.Settings)+" policy edit", shellWord(j.AdminKey)
+		edit, key := "reprosign --config "+shellPath(j.Settings)+" policy edit", shellPath(j.AdminKey)
 		a.print("")
 		a.print("When an admin sends you a policy to sign, such as the one that adds you:")
 		a.print("  %s policy-%d.json --key %s", edit, j.Trusted.Serial+1, key)
@@ -109,6 +109,6 @@ func (a *app) explainUpdated(j setup.Joined) {
 		a.print("  systemctl restart %s", service.Unit)
 	} else {
 		a.print("Stop the %s if it runs, and start it again:", service.Name)
-		a.print("  reprosign run %s", shellWord(j.Dir))
+		a.print("  reprosign run %s", shellPath(j.Dir))
 	}
 }

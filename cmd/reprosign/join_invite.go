@@ -36,6 +36,6 @@ reprosign init and reprosign address write one too. Write a new one when the bus
 			return err
 		}),
 	}
-	a.takes(cmd, append(connection, "trust")...)
+	a.addSettingFlags(cmd, append(busSettings, "trust")...)
 	return cmd
 }

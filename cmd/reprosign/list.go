@@ -72,7 +72,7 @@ This command prints what the server answers. To verify the evidence, use reprosi
 	cmd.MarkFlagsMutuallyExclusive("rests-on", "limit")
 	complete(cmd, "state", releaseStates...)
 	outputFlag(cmd, &output, "text", "json", "ids")
-	a.takes(cmd, append(connection, "dashboard")...)
+	a.addSettingFlags(cmd, append(busSettings, "dashboard")...)
 	return cmd
 }
 

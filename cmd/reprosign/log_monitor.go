@@ -25,7 +25,7 @@ func (a *app) logMonitorCommand() *cobra.Command {
 	defaults := logwatch.DefaultMonitor()
 	cmd := program.Command(environOf(a, defaults), "monitor [URL|DIR ...]", "Watch evidence logs and raise alarms", defaults,
 		func(ctx context.Context, s settings.Monitor) error {
-			a.begun = true
+			a.argsParsed = true
 			if err := oneOf("output", output, "text", "json"); err != nil {
 				return err
 			}

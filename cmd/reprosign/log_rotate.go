@@ -81,7 +81,7 @@ func (a *app) nextLogPolicyCommand(change nextLogPolicy, cmd cobra.Command) *cob
 		if err := a.writeOut(out, text, force); err != nil {
 			return err
 		}
-		a.tellSteps(args[0], file, out, next)
+		a.hintLogSteps(args[0], file, out, next)
 		return nil
 	})
 	cmd.Flags().StringVar(&file, "policy", "", "the newest signed policy")
@@ -93,8 +93,8 @@ func (a *app) nextLogPolicyCommand(change nextLogPolicy, cmd cobra.Command) *cob
 	return &cmd
 }
 
-// tellSteps says what is left to do before the log has its new key, in order.
-func (a *app) tellSteps(url, newest, out string, next policy.Policy) {
+// hintLogSteps says what is left to do before the log has its new key, in order.
+func (a *app) hintLogSteps(url, newest, out string, next policy.Policy) {
 	typed, signed := out, fmt.Sprintf("policy-%d.json", next.Serial)
 	if typed == "" {
 		typed = fmt.Sprintf("policy-%d.yaml", next.Serial)

@@ -49,7 +49,7 @@ to name several. The last checkpoint is the largest one that enough of them have
 				return failure.New(failure.Usage, err)
 			}
 			defer a.display.Activity("")
-			c.Connect, c.Tell = a.connect, func(kind logkey.Kind, what string) { a.tellSwitch(kind, what, output) }
+			c.Connect, c.Report = a.connect, func(kind logkey.Kind, what string) { a.printSwitchProgress(kind, what, output) }
 			err = logkey.Switch(ctx, log, c)
 			if errors.Is(err, logkey.ErrSameKey) {
 				return failure.Advise(err, "use reprosign submit --policy %s", next)
@@ -62,7 +62,7 @@ to name several. The last checkpoint is the largest one that enough of them have
 					return a.reportDryRun(c.Policies.Oldest(), c.Policies.Newest()), nil
 				})
 			}
-			a.tellSwitched(c, next)
+			a.hintAfterSwitch(c, next)
 			if newest := c.Policies.Newest(); output == "json" {
 				return a.printJSON(switchDocument{"reprosign/log-switch/v1", newest.Digest, newest.Log.Key.String(), c.Dir})
 			}
@@ -79,7 +79,7 @@ to name several. The last checkpoint is the largest one that enough of them have
 	durationFlag(cmd, &c.Timeout, "timeout", time.Hour, "how long to wait in total; 0 checks once")
 	cmd.MarkFlagsMutuallyExclusive("wait", "at-once")
 	outputFlag(cmd, &output, "text", "json")
-	a.takes(cmd, connection...)
+	a.addSettingFlags(cmd, busSettings...)
 	program.Require(cmd, "policy", "next", "dir")
 	return cmd
 }
@@ -92,8 +92,8 @@ type switchDocument struct {
 	Dir    string        `json:"dir"`    // with the record
 }
 
-// tellSwitch prints what happens while the key changes.
-func (a *app) tellSwitch(kind logkey.Kind, what, output string) {
+// printSwitchProgress prints what happens while the key changes.
+func (a *app) printSwitchProgress(kind logkey.Kind, what, output string) {
 	switch {
 	case kind == logkey.Waiting:
 		a.display.Activity(what)
@@ -106,8 +106,8 @@ func (a *app) tellSwitch(kind logkey.Kind, what, output string) {
 	}
 }
 
-// tellSwitched says what is left to do when the log has its new key.
-func (a *app) tellSwitched(c logkey.Change, file string) {
+// hintAfterSwitch says what is left to do when the log has its new key.
+func (a *app) hintAfterSwitch(c logkey.Change, file string) {
 	a.hint("publish %s, and distribute new trust files: reprosign trust export --trust %s --dir DIR", c.Dir, file)
 	a.hint("coordinators: set log_key to the file of the new key, remove next_log_key, restart, and then destroy the old key")
 	if next := c.Policies.Newest(); !next.Witnesses.IsZero() {

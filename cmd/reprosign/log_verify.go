@@ -72,7 +72,7 @@ each statement. To watch a large log, use reprosign log monitor, which reads onl
 	}
 	cmd.Flags().BoolVar(&options.WithoutEvidence, "without-evidence", false, "do not check the votes behind decisions: for copies without evidence")
 	outputFlag(cmd, &output, "text", "json")
-	a.takes(cmd, "trust")
+	a.addSettingFlags(cmd, "trust")
 	return cmd
 }
 

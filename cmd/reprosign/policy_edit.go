@@ -207,7 +207,7 @@ func (a *app) changeOf(ctx context.Context, e editFlags, next policyedit.Proposa
 // editor returns the person's text editor.
 func (a *app) editor(ctx context.Context) policyedit.Editor {
 	e := policyedit.Editor{
-		Command: cmp.Or(a.variable("VISUAL"), a.variable("EDITOR")),
+		Command: cmp.Or(a.getenv("VISUAL"), a.getenv("EDITOR")),
 		Streams: process.Streams{Stdin: a.stdin, Stdout: a.stderr, Stderr: a.stderr},
 	}
 	if a.interactive() {

@@ -41,7 +41,7 @@ func (a *app) proposalFlags(cmd *cobra.Command, p *proposalFlags) {
 	f.BoolVar(&p.yes, "yes", false, "sign without asking; without a terminal, the command never asks")
 	dryRunFlag(cmd, &p.dryRun)
 	outputFlag(cmd, &p.output, "text", "json")
-	a.takes(cmd, append(connection, "trust")...)
+	a.addSettingFlags(cmd, append(busSettings, "trust")...)
 }
 
 // dryRunFlag is for each command that signs or submits a policy.
@@ -159,7 +159,7 @@ func (a *app) askCoordinator(ctx context.Context, f proposalFlags, p *policyedit
 // reportProposed says what to do next with the policy after the current one, and returns the
 // result for programs.
 func (a *app) reportProposed(f proposalFlags, p policyedit.Proposal, r policyedit.Result) editDocument {
-	file := shellWord(r.File)
+	file := shellPath(r.File)
 	switch {
 	case r.Present != "":
 		a.print("Nothing to do: policy %d has %s.", r.Serial, r.Present)
@@ -173,19 +173,19 @@ func (a *app) reportProposed(f proposalFlags, p policyedit.Proposal, r policyedi
 		if r.Unchanged {
 			state = "has this change and is not signed"
 		}
-		a.hint("%s %s; an admin continues with %s --out %s --key %s", file, state, a.continueCommand(f, r.File), shellWord(r.Out), a.adminKey(f))
+		a.hint("%s %s; an admin continues with %s --out %s --key %s", file, state, a.continueCommand(f, r.File), shellPath(r.Out), a.adminKey(f))
 	case r.State == policyedit.PartlySigned:
 		for _, line := range missingSignatures(r.Draft, &policyedit.Draft{Policy: p.Current.Policy}) {
 			a.print("Policy %d needs %s.", r.Serial, line)
 		}
-		a.print("Send them %s. Each runs: reprosign policy edit %s --key KEY", file, shellWord(filepath.Base(r.File)))
+		a.print("Send them %s. Each runs: reprosign policy edit %s --key KEY", file, shellPath(filepath.Base(r.File)))
 		a.print("KEY is the file with that admin's key: private/admin/NAME.pem in the directory of reprosign init or join.")
 		if p.Submit != nil {
 			a.print("When you have the file back with their signatures, submit it:")
 			a.print("  %s", a.continueCommand(f, r.File))
 		}
 	case r.State == policyedit.Signed:
-		a.hint("%s has enough signatures; only a publisher can submit it, so send it to one, who runs reprosign submit --policy %s", file, shellWord(filepath.Base(r.File)))
+		a.hint("%s has enough signatures; only a publisher can submit it, so send it to one, who runs reprosign submit --policy %s", file, shellPath(filepath.Base(r.File)))
 	case r.Unchanged:
 		a.print("Policy %d is in force.", r.Serial)
 	default:
@@ -210,7 +210,7 @@ func (a *app) hintConsequences(f proposalFlags, before policy.Policy, r policyed
 	since := int64(math.MaxInt64)
 	for _, s := range r.Stolen {
 		if _, known := before.StolenAt(s.Key, s.Since); !known {
-			keys.WriteString(" --rests-on " + shellWord(s.Key.String()))
+			keys.WriteString(" --rests-on " + shellPath(s.Key.String()))
 			since = min(since, s.Since)
 		}
 	}
@@ -230,14 +230,14 @@ func (a *app) self() string {
 	if a.config == "" {
 		return "reprosign"
 	}
-	return "reprosign --config " + shellWord(a.config)
+	return "reprosign --config " + shellPath(a.config)
 }
 
 // continueCommand returns the command that continues with the policy in a file, on this machine.
 func (a *app) continueCommand(f proposalFlags, file string) string {
-	command := a.self() + " policy edit " + shellWord(file)
+	command := a.self() + " policy edit " + shellPath(file)
 	if f.current != "" {
-		command += " --policy " + shellWord(f.current)
+		command += " --policy " + shellPath(f.current)
 	}
 	a.settingFlags.VisitAll(func(flag *pflag.Flag) {
 		if flag.Changed {
@@ -250,10 +250,10 @@ func (a *app) continueCommand(f proposalFlags, file string) string {
 // adminKey returns the file with the person's admin key for a command line, or KEY if it is not known.
 func (a *app) adminKey(f proposalFlags) string {
 	if len(f.keys) > 0 {
-		return shellWord(f.keys[0])
+		return shellPath(f.keys[0])
 	}
 	if settings, _ := a.configFile(); settings != "" {
-		return shellWord(cmp.Or(setup.KeyOfSettings(settings), "KEY"))
+		return shellPath(cmp.Or(setup.KeyOfSettings(settings), "KEY"))
 	}
 	return "KEY"
 }

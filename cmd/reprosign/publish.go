@@ -56,6 +56,6 @@ If the policy gives the index the member published_as, that replaces SUITE or IN
 	cmd.Flags().StringArrayVar(&remove, "remove", nil, "package file to remove; may be given several times")
 	s.flags(cmd)
 	outputFlag(cmd, &output, "text", "json")
-	a.takes(cmd, append(connection, "key", "trust")...)
+	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)
 	return cmd
 }

@@ -87,8 +87,8 @@ func archiveFlags(cmd *cobra.Command, o *publisher.ArchiveOptions) {
 
 // defaultCache returns the default of --cache. It is empty if the user has no cache directory.
 func (a *app) defaultCache() string {
-	base := a.variable("XDG_CACHE_HOME")
-	if home := a.variable("HOME"); base == "" && home != "" {
+	base := a.getenv("XDG_CACHE_HOME")
+	if home := a.getenv("HOME"); base == "" && home != "" {
 		base = filepath.Join(home, ".cache")
 	}
 	if !filepath.IsAbs(base) {

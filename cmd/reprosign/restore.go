@@ -41,7 +41,7 @@ lists what was signed since, and the signer refuses another content for these na
 			if (len(args) == 1) == (inPlace || prepare) {
 				return failure.Usagef("give either the file of a backup, or --in-place, or --prepare")
 			}
-			a.begun = true
+			a.argsParsed = true
 			if err := checkOutput(cmd); err != nil {
 				return err
 			}

@@ -51,15 +51,15 @@ func (a *app) explainRestore(r backup.Restored, dryRun bool) error {
 		err := failure.Newf(failure.Denied, "the installation does not start yet: policy %d, which begins the next log, needs %s", next.Serial, next.Missing)
 		err = failure.Advise(err, "then, here: reprosign restore --in-place%s (add --key ADMIN.pem to sign on this machine)", dirFlag(r.Place))
 		err = failure.Advise(err, "each admin in turn, with the file of the one before: reprosign policy sign %s --previous %s --key ADMIN.pem --out %s --force",
-			shellWord(next.File), shellWord(next.Previous), shellWord(next.Signed))
+			shellPath(next.File), shellPath(next.Previous), shellPath(next.Signed))
 		return failure.Advise(err, "an admin on another machine needs two files, %s and %s; store the file that comes back as %s",
-			shellWord(next.File), shellWord(next.Previous), shellWord(next.Signed))
+			shellPath(next.File), shellPath(next.Previous), shellPath(next.Signed))
 	}
 	a.printStep("ok", fmt.Sprintf("policy %d, in %s, ends that log and continues its entries in %s", r.Next.Serial, r.Next.File, r.Next.Log.Origin))
 	a.hint("never start the old installation again")
 	if witnesses := r.Next.Witnesses; !witnesses.IsZero() {
 		a.warn("nothing is signed until %d of the witnesses (%s) know the next log: send them %s; each runs reprosign join policy.json --dir DIR and restarts, or replaces the old key in logs by %s",
-			witnesses.Quorum, strings.Join(witnesses.Names(), ", "), shellWord(r.PolicyFile()), r.Next.Log.Key)
+			witnesses.Quorum, strings.Join(witnesses.Names(), ", "), shellPath(r.PolicyFile()), r.Next.Log.Key)
 	}
 	a.hint("when it runs, export and publish new trust files (reprosign trust export), and make a backup")
 	return nil
@@ -85,7 +85,7 @@ func (a *app) explainLoss(r backup.Restored) {
 	a.print("Repeat what was done after entry %d, in this order:", r.Entries)
 	a.print("  1. changes of the policy after policy %d, above all the removal of stolen keys", r.Before.Serial)
 	a.print("  2. withdrawals and exemptions")
-	a.print("  3. new, extended and revoked signing keys: copy the newest certificates to %s", shellWord(r.Public("certificates")))
+	a.print("  3. new, extended and revoked signing keys: copy the newest certificates to %s", shellPath(r.Public("certificates")))
 	a.print("  4. releases: publish each repository once, and submit the packages that it names")
 }
 
@@ -99,7 +99,7 @@ func (a *app) startRestored(ctx context.Context, in setup.Installation) error {
 	if in.System() {
 		return a.installer(hsmFlags{}).Start(ctx, in, backup.Timers(in)...)
 	}
-	a.hint("start it: reprosign run %s", shellWord(in.Dir))
+	a.hint("start it: reprosign run %s", shellPath(in.Dir))
 	return nil
 }
 
@@ -108,5 +108,5 @@ func dirFlag(p setup.Place) string {
 	if p.System() {
 		return ""
 	}
-	return " --dir " + shellWord(p.Dir)
+	return " --dir " + shellPath(p.Dir)
 }

@@ -49,6 +49,6 @@ Only the publisher who made the old request can do this, with the same key. A wi
 	}
 	w.flags(cmd)
 	a.sourceCheckFlag(cmd)
-	a.takes(cmd, append(connection, "key", "trust")...)
+	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)
 	return cmd
 }

@@ -25,7 +25,7 @@ type app struct {
 	config       string // --config
 	settings     settings.CLI
 	settingFlags *pflag.FlagSet
-	begun        bool // the arguments were understood
+	argsParsed   bool // the arguments were understood
 
 	deadline time.Time // of --timeout; zero if the command does not wait
 	progress progress
@@ -41,7 +41,7 @@ type app struct {
 // exit status.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer, environ []string) int {
 	a := &app{stdin: stdin, stdout: stdout, stderr: stderr, environ: environ, settings: defaults()}
-	if a.variable("TERM") != "dumb" {
+	if a.getenv("TERM") != "dumb" {
 		a.display = live.On(stderr)
 	}
 	root, err := a.root()
@@ -56,7 +56,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	if err == nil {
 		return failure.OK
 	}
-	if !a.begun {
+	if !a.argsParsed {
 		err = failure.New(failure.Usage, err)
 	}
 	a.report(err)
@@ -112,7 +112,7 @@ func (a *app) do(action func(ctx context.Context, args []string) error) func(*co
 		if err := checkSecretFiles(cmd); err != nil {
 			return err
 		}
-		a.begun = true
+		a.argsParsed = true
 		if err := checkOutput(cmd); err != nil {
 			return err
 		}
@@ -132,8 +132,8 @@ func group(use, short string, commands ...*cobra.Command) *cobra.Command {
 	return g
 }
 
-// takes gives a command the flags of these settings.
-func (a *app) takes(cmd *cobra.Command, settings ...string) {
+// addSettingFlags gives a command the flags of these settings.
+func (a *app) addSettingFlags(cmd *cobra.Command, settings ...string) {
 	for _, name := range settings {
 		f := a.settingFlags.Lookup(name)
 		if f == nil {

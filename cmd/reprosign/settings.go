@@ -27,14 +27,14 @@ func defaults() settings.CLI {
 	return settings.CLI{Role: string(bus.RolePublisher), Color: "auto"}
 }
 
-// connection names the settings of commands that talk to the coordinator.
-var connection = []string{"role", "name", "nats-url", "nats-seed", "nats-ca", "nats-patience"}
+// busSettings names the settings of commands that talk to the coordinator.
+var busSettings = []string{"role", "name", "nats-url", "nats-seed", "nats-ca", "nats-patience"}
 
 // defineSettings makes the flags of all settings; each command takes those it heeds.
 func (a *app) defineSettings() error {
 	a.settingFlags = pflag.NewFlagSet("settings", pflag.ContinueOnError)
 	err := config.Flags(a.settingFlags, defaults())
-	for _, name := range connection {
+	for _, name := range busSettings {
 		err = cmp.Or(err, a.settingFlags.SetAnnotation(name, busAnnotation, nil))
 	}
 	return err
@@ -60,7 +60,7 @@ func (a *app) loadSettings() error {
 		return err
 	}
 	a.settings, err = config.Load(config.Source{File: file, Environ: a.environ, Flags: a.settingFlags}, defaults())
-	if a.config == "" && a.variable(config.FileVariable) != "" && errors.Is(err, fs.ErrNotExist) {
+	if a.config == "" && a.getenv(config.FileVariable) != "" && errors.Is(err, fs.ErrNotExist) {
 		return failure.Advise(err, "the variable %s names this file; correct it, or run: unset %[1]s", config.FileVariable)
 	}
 	if err != nil {
@@ -72,13 +72,13 @@ func (a *app) loadSettings() error {
 // configFile returns the file that was named, or the first of the usual ones
 // that is there.
 func (a *app) configFile() (string, error) {
-	if named := cmp.Or(a.config, a.variable(config.FileVariable)); named != "" {
+	if named := cmp.Or(a.config, a.getenv(config.FileVariable)); named != "" {
 		return named, nil
 	}
 	var places []string
-	if dir := a.variable("XDG_CONFIG_HOME"); filepath.IsAbs(dir) {
+	if dir := a.getenv("XDG_CONFIG_HOME"); filepath.IsAbs(dir) {
 		places = append(places, filepath.Join(dir, "reprosign", "config.toml"))
-	} else if home := a.variable("HOME"); home != "" {
+	} else if home := a.getenv("HOME"); home != "" {
 		places = append(places, filepath.Join(home, ".config", "reprosign", "config.toml"))
 	}
 	for _, place := range append(places, systemConfig) {
@@ -93,8 +93,8 @@ func (a *app) configFile() (string, error) {
 	return "", nil
 }
 
-// variable returns the last value of an environment variable.
-func (a *app) variable(name string) string {
+// getenv returns the last value of an environment variable.
+func (a *app) getenv(name string) string {
 	value := ""
 	for _, v := range a.environ {
 		if rest, ok := strings.CutPrefix(v, name+"="); ok {

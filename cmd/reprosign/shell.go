@@ -7,8 +7,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// shellWord quotes a path for a shell where that is needed. A path below the working directory is shortened.
-func shellWord(path string) string {
+// shellPath quotes a path for a shell where that is needed. A path below the working directory is shortened.
+func shellPath(path string) string {
 	if dir, err := os.Getwd(); err == nil {
 		if rest, ok := strings.CutPrefix(path, dir+"/"); ok {
 			path = rest

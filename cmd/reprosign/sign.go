@@ -42,7 +42,7 @@ has ended, but not after a withdrawal.`,
 	cmd.Flags().BoolVar(&s.Force, "force", false, "replace a signature or evidence that was not made by approval")
 	durationFlag(cmd, &s.Timeout, "timeout", 30*time.Minute, "how long to wait for the signature, and for a server that is unavailable")
 	outputFlag(cmd, &output, "text", "json")
-	a.takes(cmd, append(connection, "trust")...)
+	a.addSettingFlags(cmd, append(busSettings, "trust")...)
 	return cmd
 }
 

@@ -40,7 +40,7 @@ func (a *app) signerFile(f signerFlags) string {
 	if own, err := a.configFile(); err == nil && own != "" {
 		beside := filepath.Join(filepath.Dir(own), setup.SignerFile)
 		// Settings that were named belong to another installation than the system's.
-		if _, err := os.Stat(beside); err == nil || a.config+a.variable(config.FileVariable) != "" {
+		if _, err := os.Stat(beside); err == nil || a.config+a.getenv(config.FileVariable) != "" {
 			return beside
 		}
 	}
@@ -132,7 +132,7 @@ again after an interruption: it continues.`,
 			}
 			a.print("%s", c.Fingerprint())
 			a.hint("the certificate is in %s; give this file to %s with --certificate", c.File, next)
-			a.hint("if it is to replace a key: reprosign-signer key rotate OLD.asc %s", shellWord(c.File))
+			a.hint("if it is to replace a key: reprosign-signer key rotate OLD.asc %s", shellPath(c.File))
 			return nil
 		}),
 	}

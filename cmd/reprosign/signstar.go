@@ -52,7 +52,7 @@ A dashboard could withhold a revocation. So replace the file of --certificate wh
 	f.StringVar(&s.Suite, "suite", "", "suite in which the file must be signed")
 	f.StringVar(&s.Certificate, "certificate", "", "file with the OpenPGP certificate whose signature is returned")
 	f.DurationVar(&s.Timeout, "timeout", signstar.DefaultTimeout, "how long to wait for the dashboard; Signstar's client gives up after 5s")
-	a.takes(cmd, "dashboard", "trust")
+	a.addSettingFlags(cmd, "dashboard", "trust")
 	return cmd
 }
 

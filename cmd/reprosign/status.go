@@ -69,7 +69,7 @@ This command prints what the coordinator answers. To verify the evidence, use re
 		}),
 	}
 	outputFlag(cmd, &output, "text", "json")
-	a.takes(cmd, connection...)
+	a.addSettingFlags(cmd, busSettings...)
 	return cmd
 }
 

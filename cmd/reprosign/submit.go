@@ -100,7 +100,7 @@ While the new release is open, the same command continues with it.
 	dryRunFlag(cmd, &dryRun)
 	after.flags(cmd)
 	a.sourceCheckFlag(cmd)
-	a.takes(cmd, append(connection, "key", "trust")...)
+	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)
 	cmd.MarkFlagsMutuallyExclusive("recipe", "policy")
 	cmd.MarkFlagsMutuallyExclusive("claim", "claim-set")
 	cmd.MarkFlagsMutuallyExclusive("wait", "policy")

@@ -73,7 +73,7 @@ Distribute these files over a channel that people already trust, and never toget
 	cmd.Flags().StringVar(&options.Keyring, "keyring", "", "start of the names of the keyring packages and their files (default as before, or the log's first name)")
 	cmd.Flags().StringVar(&options.LogURL, "log-url", "", "URL of the log, for the tlog-policy (default none)")
 	to.define(cmd)
-	a.takes(cmd, append(connection, "trust", "dashboard")...)
+	a.addSettingFlags(cmd, append(busSettings, "trust", "dashboard")...)
 	return cmd
 }
 

@@ -16,7 +16,7 @@ The package runs this command when it is upgraded. Run it as root if you install
 		Example: "  reprosign upgrade",
 		Args:    program.NoArguments,
 		RunE: func(*cobra.Command, []string) error {
-			a.begun = true
+			a.argsParsed = true
 			changed, err := setup.SeparateDashboard()
 			if err != nil || len(changed) == 0 {
 				return err

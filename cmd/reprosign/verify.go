@@ -97,7 +97,7 @@ rules have changed since, the evidence needs a proof, which reprosign evidence u
 		}),
 	}
 	f.define(cmd)
-	a.takes(cmd, "trust")
+	a.addSettingFlags(cmd, "trust")
 	return cmd
 }
 

@@ -82,7 +82,7 @@ $GITHUB_STEP_SUMMARY. For the exit status see reprosign help exit-codes.` + rele
 	}
 	w.flags(cmd)
 	cmd.Flags().BoolVar(&all, "all", false, "wait for every file in a directory, not only for packages and programs")
-	a.takes(cmd, append(connection, "trust")...)
+	a.addSettingFlags(cmd, append(busSettings, "trust")...)
 	return cmd
 }
 
@@ -105,7 +105,7 @@ func (a *app) prepareWait(w *waitFlags) (evidence.Trust, error) {
 	if err := oneOf("for", w.Until, "agreed", "logged", "signed"); err != nil {
 		return evidence.Trust{}, err
 	}
-	if w.output == "github" && a.variable("GITHUB_OUTPUT") == "" {
+	if w.output == "github" && a.getenv("GITHUB_OUTPUT") == "" {
 		return evidence.Trust{}, failure.Usagef("-o github requires the variable GITHUB_OUTPUT, which the runner sets")
 	}
 	if err := a.checkOut(w); err != nil {

@@ -72,7 +72,7 @@ func (a *app) printResults(w waitFlags, results []publisher.WaitResult) error {
 		a.printWait(doc)
 	}
 	if w.output == "github" {
-		if err := a.tellGitHub(doc); err != nil {
+		if err := a.writeGitHubOutput(doc); err != nil {
 			return err
 		}
 	}
@@ -119,9 +119,9 @@ func (a *app) printWait(doc waitDocument) {
 	}
 }
 
-// tellGitHub writes the outputs of a workflow step and its summary. Nothing
+// writeGitHubOutput writes the outputs of a workflow step and its summary. Nothing
 // from others can begin a line of its own there: documents are plain.
-func (a *app) tellGitHub(doc waitDocument) error {
+func (a *app) writeGitHubOutput(doc waitDocument) error {
 	met, verified := true, true
 	var ids []string
 	summary := &strings.Builder{}
@@ -138,10 +138,10 @@ func (a *app) tellGitHub(doc waitDocument) error {
 		fmt.Fprintf(summary, "| %s | %s | %v | %s |\n", cell(title), cell(state), r.Verified, cell(strings.TrimSpace(strings.Join(notes, " "))))
 	}
 	outputs := fmt.Sprintf("met=%v\nverified=%v\nreleases=%s\nexit=%d\n", met, verified, strings.Join(ids, " "), doc.Exit)
-	if err := appendTo(a.variable("GITHUB_OUTPUT"), outputs); err != nil {
+	if err := appendTo(a.getenv("GITHUB_OUTPUT"), outputs); err != nil {
 		return err
 	}
-	if file := a.variable("GITHUB_STEP_SUMMARY"); file != "" {
+	if file := a.getenv("GITHUB_STEP_SUMMARY"); file != "" {
 		return appendTo(file, summary.String())
 	}
 	return nil

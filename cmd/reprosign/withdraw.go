@@ -67,7 +67,7 @@ Without --by, the name is found by the key, in the policy of --trust and those a
 	cmd.Flags().BoolVar(&q.OnlyRelease, "only-release", false, "allow the files in other releases")
 	cmd.Flags().BoolVar(&q.OnlyFile, "only-file", false, "withdraw exactly this file, and no release")
 	outputFlag(cmd, &output, "text", "json")
-	a.takes(cmd, append(connection, "key", "trust")...)
+	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)
 	program.Require(cmd, "reason", "as")
 	complete(cmd, "as", string(attest.RoleAdmin), string(attest.RolePublisher))
 	cmd.AddCommand(a.liftCommand())

@@ -33,6 +33,6 @@ The command shows each admin which withdrawals are lifted. A withdrawal that is 
 		}),
 	}
 	f.flags(cmd)
-	a.takes(cmd, append(connection, "trust")...)
+	a.addSettingFlags(cmd, append(busSettings, "trust")...)
 	return cmd
 }

@@ -14,7 +14,7 @@ func (a *app) witnessCommand() *cobra.Command {
 	defaults := logwatch.DefaultWitness()
 	cmd := program.Command(environOf(a, defaults), "witness", "Cosign the checkpoints of logs", defaults,
 		func(ctx context.Context, s settings.Witness) error {
-			a.begun = true
+			a.argsParsed = true
 			return logwatch.RunWitness(ctx, s)
 		})
 	cmd.Long = `Cosign the checkpoints of logs (C2SP tlog-witness), for each log in the settings that asks for it.
@@ -27,7 +27,7 @@ who run the log. Create the state directory once, with reprosign witness init, a
   reprosign witness --config witness.toml`
 	begin := program.Command(environOf(a, defaults), "init", "Create the state directory of a witness with a new key", defaults,
 		func(_ context.Context, s settings.Witness) error {
-			a.begun = true
+			a.argsParsed = true
 			key, err := logwatch.InitWitness(s)
 			if err != nil {
 				return err

@@ -56,7 +56,7 @@ func (d *Device) storeBackup(ctx context.Context, o BackupOptions, afterChange b
 		return hsmbackup.Stored{}, err
 	}
 	var data []byte
-	err = patiently(ctx, func() (err error) {
+	err = retryThrottled(ctx, func() (err error) {
 		data, err = user.Backup(ctx)
 		return err
 	})

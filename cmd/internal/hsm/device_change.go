@@ -43,9 +43,9 @@ func (d *Device) awaitLock(ctx context.Context, file string) error {
 	return nil
 }
 
-// changing is called before the device is changed. If the command is then interrupted, the next
+// markBackupDue is called before the device is changed. If the command is then interrupted, the next
 // one knows that a backup is due.
-func (d *Device) changing() error {
+func (d *Device) markBackupDue() error {
 	if err := writePrivate(d.place.HSMBackupDue(), "A change of the HSM was begun and has no backup yet. Run reprosign hsm setup.\n"); err != nil {
 		return fmt.Errorf("noting that the HSM needs a backup: %w", err)
 	}

@@ -90,16 +90,16 @@ func (d *Device) logIn(ctx context.Context, user string, kind Kind) (*nethsm.Adm
 // tryEach returns the first passphrase for which try does not fail with the error wrong.
 func tryEach(ctx context.Context, list []string, wrong error, try func(passphrase string) error) (passphrase string, err error) {
 	for _, passphrase = range list {
-		if err = patiently(ctx, func() error { return try(passphrase) }); !errors.Is(err, wrong) {
+		if err = retryThrottled(ctx, func() error { return try(passphrase) }); !errors.Is(err, wrong) {
 			break
 		}
 	}
 	return passphrase, err
 }
 
-// patiently calls try again while the device refuses it because of a failed login. That lasts a
+// retryThrottled calls try again while the device refuses it because of a failed login. That lasts a
 // second, unless another client keeps failing.
-func patiently(ctx context.Context, try func() error) error {
+func retryThrottled(ctx context.Context, try func() error) error {
 	const tries = 3
 	for n := 1; ; n++ {
 		if err := try(); n == tries || !errors.Is(err, key.ErrThrottled) {

@@ -81,7 +81,7 @@ func (d *Device) Certify(ctx context.Context, k setup.SigningKey, lifetime time.
 	if err := d.checkCreatable(ctx, k); err != nil {
 		return nil, err
 	}
-	if err := d.changing(); err != nil {
+	if err := d.markBackupDue(); err != nil {
 		return nil, err
 	}
 	spec := nethsm.KeySpec{ID: k.ID, Type: nethsm.Curve25519}
@@ -132,7 +132,7 @@ func (d *Device) Import(ctx context.Context, id string, old *signingkey.Existing
 	if err != nil {
 		return err
 	}
-	if err := d.changing(); err != nil {
+	if err := d.markBackupDue(); err != nil {
 		return err
 	}
 	return held.Import(ctx, id, old, false)

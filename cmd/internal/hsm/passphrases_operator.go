@@ -81,7 +81,7 @@ func (d *Device) readOperatorFile(ctx context.Context, file string) (current, ne
 func (d *Device) acceptedOperator(ctx context.Context) (string, error) {
 	current, err := d.operatorPassphrase(ctx)
 	if err == nil {
-		err = patiently(ctx, func() error { return d.tryOperator(ctx, current) })
+		err = retryThrottled(ctx, func() error { return d.tryOperator(ctx, current) })
 	}
 	if errors.Is(err, key.ErrUnauthorized) {
 		err = failure.Advise(fmt.Errorf("logging in with %s: %w", d.Settings.OperatorPassphrase(), err), "first run reprosign hsm setup --new-signer-passphrase")
@@ -102,7 +102,7 @@ func (d *Device) prepareRenewal(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	switch err := patiently(ctx, func() error { return d.tryOperator(ctx, string(text)) }); {
+	switch err := retryThrottled(ctx, func() error { return d.tryOperator(ctx, string(text)) }); {
 	case err == nil:
 		return failure.Usagef("user %s has this passphrase already; choose a new one", d.Wanted.Operator)
 	case !errors.Is(err, key.ErrUnauthorized):
@@ -174,7 +174,7 @@ func (d *Device) setOperator(ctx context.Context, passphrase string) error {
 	if err != nil {
 		return err
 	}
-	if err := d.changing(); err != nil {
+	if err := d.markBackupDue(); err != nil {
 		return err
 	}
 	return inside.SetUserPassphrase(ctx, d.Wanted.Operator, passphrase)

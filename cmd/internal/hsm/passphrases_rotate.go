@@ -94,7 +94,7 @@ func (d *Device) rotate(ctx context.Context, holders sealed.Group) error {
 	if err := v.save(path); err != nil {
 		return err
 	}
-	if err := errors.Join(writePrivate(d.place.HSMRotating(), "A rotation is unfinished. Run reprosign hsm rotate.\n"), d.changing()); err != nil {
+	if err := errors.Join(writePrivate(d.place.HSMRotating(), "A rotation is unfinished. Run reprosign hsm rotate.\n"), d.markBackupDue()); err != nil {
 		return err
 	}
 	if err := d.applyNewest(ctx); err != nil {

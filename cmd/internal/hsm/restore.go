@@ -119,7 +119,7 @@ func (d *Device) planRestore(ctx context.Context, o RestoreOptions) (p restoring
 	p.URL = cmp.Or(o.URL, begun.URL, old.URL)
 	p.Trust = joinPins(cmp.Or(o.Trust, begun.Trust, old.Trust), begun.Trust, old.Trust)
 	p.Moved = begun.Moved || p.URL != old.URL || p.Trust != old.Trust
-	if err := d.turnTo(p.URL, p.Trust); err != nil {
+	if err := d.useDevice(p.URL, p.Trust); err != nil {
 		return p, nil, err
 	}
 	state, err := d.state(ctx)
@@ -169,8 +169,8 @@ func joinPins(first string, others ...string) string {
 
 func isPinned(trust string) bool { return strings.HasPrefix(trust, "sha256:") }
 
-// turnTo makes all further requests go to another device. The file of the settings stays.
-func (d *Device) turnTo(address, trust string) (err error) {
+// useDevice makes all further requests go to another device. The file of the settings stays.
+func (d *Device) useDevice(address, trust string) (err error) {
 	if d.trust, err = nethsm.ParseTrust(trust); err != nil {
 		return failure.Usagef("--hsm-trust: %w", err)
 	}
@@ -288,7 +288,7 @@ func (d *Device) adopt(ctx context.Context) (keys []string, found []Difference, 
 		return nil, nil, err
 	}
 	// The settings first: by them a running signer knows that the recorded counts are not its device's.
-	if err := errors.Join(d.Settings.SaveDevice(), d.changing()); err != nil {
+	if err := errors.Join(d.Settings.SaveDevice(), d.markBackupDue()); err != nil {
 		return nil, nil, err
 	}
 	if err := unlessNoState(d.Settings.KeyState().FinishRestore(counts, asked)); err != nil {

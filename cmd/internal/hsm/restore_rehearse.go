@@ -17,7 +17,7 @@ func (d *Device) Rehearse(ctx context.Context, o RestoreOptions) (Restored, erro
 	if o.URL == "" {
 		return Restored{}, failure.Usagef("a rehearsal requires --url with the address of a spare device")
 	}
-	if err := d.turnTo(o.URL, cmp.Or(o.Trust, d.Settings.NetHSM.Trust)); err != nil {
+	if err := d.useDevice(o.URL, cmp.Or(o.Trust, d.Settings.NetHSM.Trust)); err != nil {
 		return Restored{}, err
 	}
 	state, err := d.state(ctx)

@@ -22,7 +22,7 @@ func (d *Device) CertifyX509(ctx context.Context, id string, selfSign setup.Self
 	if err := d.checkCreatable(ctx, setup.SigningKey{ID: id}); err != nil {
 		return "", c, err
 	}
-	if err := d.changing(); err != nil {
+	if err := d.markBackupDue(); err != nil {
 		return "", c, err
 	}
 	stored, err := held.EnsureKey(ctx, nethsm.KeySpec{ID: id, Type: nethsm.RSA, Bits: setup.RSA2048.RSABits()})

@@ -27,7 +27,7 @@ func (d *Device) ImportX509(ctx context.Context, id string, c signingkey.X509, p
 	}
 	defer device.Close()
 	err = ImportX509(ctx, device, d.Settings.KeyState(), id, c, func() error {
-		if err := d.changing(); err != nil {
+		if err := d.markBackupDue(); err != nil {
 			return err
 		}
 		return held.ImportKey(ctx, id, private)

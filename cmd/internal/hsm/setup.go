@@ -65,7 +65,7 @@ func (d *Device) apply(ctx context.Context, o SetupOptions) (found []Difference,
 	if err := d.Lock(ctx); err != nil {
 		return nil, err
 	}
-	err = patiently(ctx, func() (err error) {
+	err = retryThrottled(ctx, func() (err error) {
 		if found, err = d.Plan(ctx, o); err != nil {
 			return err
 		}
@@ -79,7 +79,7 @@ func (d *Device) apply(ctx context.Context, o SetupOptions) (found []Difference,
 
 func (d *Device) fix(ctx context.Context, list []Difference) error {
 	for _, difference := range slices.DeleteFunc(slices.Clone(list), func(d Difference) bool { return d.fix == nil }) {
-		err := d.changing()
+		err := d.markBackupDue()
 		if err == nil {
 			err = difference.fix(ctx)
 		}

@@ -153,7 +153,7 @@ func (s *survey) operatorLogin(ctx context.Context) error {
 			return s.finishOperator(ctx, next)
 		})
 	} else {
-		err = patiently(ctx, func() error { return s.tryOperator(ctx, current) })
+		err = retryThrottled(ctx, func() error { return s.tryOperator(ctx, current) })
 	}
 	const refused = "the HSM refuses the signer's passphrase"
 	switch {
@@ -188,7 +188,7 @@ func (s *survey) backupUser(ctx context.Context) error {
 	c, err := s.BackupUser()
 	if err == nil {
 		// The role may ask for nothing but a backup. A refusal because of it shows that the login worked.
-		err = patiently(ctx, func() error { _, err := c.ListUsers(ctx); return err })
+		err = retryThrottled(ctx, func() error { _, err := c.ListUsers(ctx); return err })
 		if errors.Is(err, key.ErrMisconfigured) {
 			return nil
 		}

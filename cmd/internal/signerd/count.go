@@ -16,8 +16,8 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// countTime bounds the device's answer to one look at the metrics.
-const countTime = 5 * time.Second
+// countTimeout bounds the device's answer to one look at the metrics.
+const countTimeout = 5 * time.Second
 
 // The metrics of [deviceCounts]. Monitors of all versions read them by these names.
 var (
@@ -112,7 +112,7 @@ func (d *deviceCounts) Describe(descs chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (d *deviceCounts) Collect(metrics chan<- prometheus.Metric) {
-	ctx, cancel := context.WithTimeout(d.ctx, countTime)
+	ctx, cancel := context.WithTimeout(d.ctx, countTimeout)
 	defer cancel()
 	before, errBefore := d.state.Restore()
 	all := d.ask(ctx)

@@ -141,7 +141,7 @@ func (p *Postgres) open(ctx context.Context) error {
 	if err := p.run(ctx); err != nil {
 		return err
 	}
-	if err := p.forget(ctx); err != nil && ctx.Err() == nil {
+	if err := p.cleanUpUpgrade(ctx); err != nil && ctx.Err() == nil {
 		p.logger.WarnContext(ctx, "removing the leftovers of a PostgreSQL upgrade failed, retrying at the next start", slog.Any("reason", err))
 	}
 	return ctx.Err()
@@ -200,13 +200,13 @@ func (p *Postgres) initdb(ctx context.Context, of programs, more ...string) erro
 	return nil
 }
 
-// roomy are the settings that PostgreSQL's defaults are too small for: a mass
+// tuning are the settings that PostgreSQL's defaults are too small for: a mass
 // rebuild touches its tables and indexes at random, since their keys are digests.
 // What does not fit into the buffers goes to the kernel and back for every batch,
 // and the first change of a page after a checkpoint writes the page whole to the
 // write-ahead log. Memory and disk are taken as they are needed. The same is
 // recommended in deploy/postgresql/postgresql.conf.
-var roomy = []string{
+var tuning = []string{
 	"-c", "shared_buffers=512MB",
 	"-c", "max_wal_size=4GB",
 	"-c", "checkpoint_timeout=30min",
@@ -223,7 +223,7 @@ func (p *Postgres) run(ctx context.Context) error {
 	}
 	args = append(args, "-D", p.data(), "-c", "listen_addresses=", "-c", "max_connections="+strconv.Itoa(maxConnections))
 	if p.durable {
-		args = append(args, roomy...)
+		args = append(args, tuning...)
 	} else {
 		args = append(args, "-c", "fsync=off", "-c", "synchronous_commit=off", "-c", "full_page_writes=off")
 	}

@@ -18,7 +18,7 @@ const noChecksumsMajor = 18
 
 // upgrade moves the data to a newer major version, as an operating system's new
 // release brings it. The data of before stays beside it, under the name of an
-// unfinished cluster, until the new one runs (see forget). If anything fails, all
+// unfinished cluster, until the new one runs (see cleanUpUpgrade). If anything fails, all
 // is as it was. No server runs before or after. The caller holds p.mu.
 func (p *Postgres) upgrade(ctx context.Context, newer programs) error {
 	old := p.programs
@@ -101,9 +101,9 @@ func (p *Postgres) exchange() error {
 	return nil
 }
 
-// forget removes what an upgrade or an interrupted start left beside the data,
+// cleanUpUpgrade removes what an upgrade or an interrupted start left beside the data,
 // once the server runs. An upgrade leaves the planner without statistics.
-func (p *Postgres) forget(ctx context.Context) error {
+func (p *Postgres) cleanUpUpgrade(ctx context.Context) error {
 	if _, err := os.Stat(p.unfinished()); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

@@ -18,8 +18,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// pinTime is how long a try of a PIN may take. During one, its mark says nothing.
-const pinTime = 2 * time.Second
+// pinTimeout is how long a try of a PIN may take. During one, its mark says nothing.
+const pinTimeout = 2 * time.Second
 
 // examineDevice reports what the files of this machine's signer say about its device. The device
 // is not asked: the signer does that.
@@ -175,7 +175,7 @@ func examinePIN(ctx context.Context, state string) []health.Finding {
 	if !osfile.NameExists(filepath.Join(state, pin.MarkFile)) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, pinTime)
+	ctx, cancel := context.WithTimeout(ctx, pinTimeout)
 	defer cancel()
 	if err := pin.NewGuard(state).Check(ctx, nil); errors.Is(err, pin.ErrWithheld) {
 		return []health.Finding{{

@@ -40,6 +40,6 @@ func Example() {
 	fmt.Println(logkey.Switch(ctx, log, logkey.Change{
 		Policies: trust, Dir: "log-2027", Wait: true, Timeout: time.Hour,
 		Connect: func(ctx context.Context) (*bus.Conn, error) { return bus.Connect(ctx, publisher) },
-		Tell:    func(_ logkey.Kind, what string) { fmt.Println(what) },
+		Report:  func(_ logkey.Kind, what string) { fmt.Println(what) },
 	}))
 }

@@ -23,14 +23,14 @@ func (s *change) finish(ctx, deadline context.Context) error {
 	if r.FirstBy != "" {
 		by = ", and cosigned by " + r.FirstBy
 	}
-	s.tell(Done, "the checkpoint of %d entries is signed with the key of %s%s", r.First.Size, s.next.Log.Key, by)
+	s.report(Done, "the checkpoint of %d entries is signed with the key of %s%s", r.First.Size, s.next.Log.Key, by)
 	if r.Continues {
-		s.tell(Done, "it continues the last checkpoint under the old key, of %d entries", r.Last.Size)
+		s.report(Done, "it continues the last checkpoint under the old key, of %d entries", r.Last.Size)
 	}
 	if err := s.writeRecord(r); err != nil {
 		return err
 	}
-	s.tellLost(ctx)
+	s.reportLost(ctx)
 	if !r.Continues {
 		return failure.Advise(failure.Newf(failure.Unverified, "the log of %d entries does not continue the last checkpoint under the old key, of %d entries", r.First.Size, r.Last.Size),
 			"if the database was lost, publish %s, which records that; otherwise stop and find out what was changed", s.Dir)
@@ -60,9 +60,9 @@ func (s *change) awaitFirst(ctx, deadline context.Context) ([]byte, error) {
 			}
 		}
 		if !reported {
-			s.tell(Todo, "waiting for a checkpoint with the new key at %s; coordinators need the key as next_log_key, and witnesses in logs", s.source)
+			s.report(Todo, "waiting for a checkpoint with the new key at %s; coordinators need the key as next_log_key, and witnesses in logs", s.source)
 		}
-		s.tell(Waiting, "waiting for the new key's checkpoint: %v", err)
+		s.report(Waiting, "waiting for the new key's checkpoint: %v", err)
 		if err := s.pause(deadline, fmt.Errorf("waiting for the first checkpoint under policy %d: %w", s.next.Serial, err)); err != nil {
 			return nil, err
 		}
@@ -96,19 +96,19 @@ func (s *change) takeNewer(ctx context.Context, signed []byte) error {
 		"stop, and publish %s and %s: together they prove it", filepath.Join(s.Dir, fileLast), filepath.Join(s.Dir, fileRival))
 }
 
-// tellLost names the releases that the change of the key has left unsigned, and that have no next attempt yet.
-func (s *change) tellLost(ctx context.Context) {
+// reportLost names the releases that the change of the key has left unsigned, and that have no next attempt yet.
+func (s *change) reportLost(ctx context.Context) {
 	chain, err := s.Chain(ctx, s.before.Envelope)
 	var left []release
 	if err == nil {
 		left, err = s.unsigned(ctx, chain)
 	}
 	if err != nil {
-		s.tell(Lost, "listing unsigned releases failed: %v", err)
+		s.report(Lost, "listing unsigned releases failed: %v", err)
 	}
 	for _, r := range left {
 		if r.Policy.Serial <= s.before.Serial && r.State == logged {
-			s.tell(Lost, "%v, and must be built again: the coordinator opens its next attempt", r)
+			s.report(Lost, "%v, and must be built again: the coordinator opens its next attempt", r)
 		}
 	}
 }

@@ -67,7 +67,7 @@ func (s *change) compare(ctx context.Context, first []byte) (*record, error) {
 			return nil, failure.Advise(failure.Newf(failure.Unverified, "%s: the newer checkpoint does not continue this tree of %d entries, root %v", c.where, c.Size, c.Root),
 				twoHistories)
 		}
-		s.tell(Lost, "%s has a later checkpoint of %d entries, which the log does not continue; too few of the named witnesses show it", c.where, c.Size)
+		s.report(Lost, "%s has a later checkpoint of %d entries, which the log does not continue; too few of the named witnesses show it", c.where, c.Size)
 		r.Unconfirmed = append(r.Unconfirmed, c.Checkpoint)
 	}
 	r.proof, err = tree.Consistency(ctx, r.Last.Size)
@@ -117,7 +117,7 @@ func (s *change) writeRecord(r *record) error {
 	for i, f := range files {
 		names[i] = filepath.Join(s.Dir, f.name)
 	}
-	s.tell(Done, "recorded in %s", strings.Join(names, ", "))
+	s.report(Done, "recorded in %s", strings.Join(names, ", "))
 	return nil
 }
 

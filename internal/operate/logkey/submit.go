@@ -30,10 +30,10 @@ func (s *change) submit(ctx, deadline context.Context) error {
 	done := fmt.Sprintf("policy %d is submitted", s.next.Serial)
 	if submitted {
 		s.soFar = done
-		s.tell(Done, "policy %d is in force already", s.next.Serial)
+		s.report(Done, "policy %d is in force already", s.next.Serial)
 		return s.recall(ctx)
 	}
-	s.tell(Done, "%s", policyedit.DescribeSubmission(s.next, conn.Identity().Name))
+	s.report(Done, "%s", policyedit.DescribeSubmission(s.next, conn.Identity().Name))
 	if s.last, err = s.lastCheckpoint(ctx); err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func (s *change) submit(ctx, deadline context.Context) error {
 		return failure.Advise(err, "run the command again to find out whether policy %d was accepted", s.next.Serial)
 	}
 	s.soFar = done
-	s.tell(Done, "policy %d is accepted", s.next.Serial)
+	s.report(Done, "policy %d is accepted", s.next.Serial)
 	return nil
 }
 
@@ -112,7 +112,7 @@ func (s *change) recall(ctx context.Context) error {
 // awaitSigned returns when no release would be lost by a change of the key.
 func (s *change) awaitSigned(ctx, deadline context.Context) error {
 	if s.AtOnce {
-		s.tell(Lost, "releases that are agreed or logged must be built again")
+		s.report(Lost, "releases that are agreed or logged must be built again")
 		return nil
 	}
 	chain, err := s.Chain(ctx, s.before.Envelope)
@@ -125,12 +125,12 @@ func (s *change) awaitSigned(ctx, deadline context.Context) error {
 			return err
 		}
 		if len(left) == 0 {
-			s.tell(Done, "no release is waiting for its signature")
+			s.report(Done, "no release is waiting for its signature")
 			return nil
 		}
 		if !reported {
 			for _, r := range left {
-				s.tell(Lost, "%v", r)
+				s.report(Lost, "%v", r)
 			}
 		}
 		releases := "1 release is"
@@ -141,7 +141,7 @@ func (s *change) awaitSigned(ctx, deadline context.Context) error {
 		if !s.Wait {
 			return failure.Advise(lost, "ask publishers to submit nothing, and use --wait; if the log's key was stolen, use --at-once")
 		}
-		s.tell(Waiting, "waiting for signatures: %v", left[0])
+		s.report(Waiting, "waiting for signatures: %v", left[0])
 		if err := s.pause(deadline, lost); err != nil {
 			return err
 		}

@@ -41,8 +41,8 @@ type Change struct {
 	DryRun bool
 	// Timeout bounds the waiting. With 0, Switch looks once.
 	Timeout time.Duration
-	// Tell receives what happens meanwhile. It may be nil.
-	Tell func(Kind, string)
+	// Report receives what happens meanwhile. It may be nil.
+	Report func(Kind, string)
 }
 
 // ReadPolicies reads the files of two signed policies for [Change].Policies. The second must
@@ -91,7 +91,7 @@ func Switch(ctx context.Context, log monitor.Source, c Change) error {
 	if err != nil {
 		return err
 	}
-	s.tell(Done, "policy %d follows policy %d, and %s", s.next.Serial, s.before.Serial, s.what())
+	s.report(Done, "policy %d follows policy %d, and %s", s.next.Serial, s.before.Serial, s.what())
 	deadline, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	if err := s.submit(ctx, deadline); err != nil || c.DryRun {
@@ -136,9 +136,9 @@ func (s *change) what() string {
 	return fmt.Sprintf("gives %s the key %s", s.before.Log.Origin, s.next.Log.Key)
 }
 
-func (s *change) tell(kind Kind, format string, args ...any) {
-	if s.Tell != nil {
-		s.Tell(kind, fmt.Sprintf(format, args...))
+func (s *change) report(kind Kind, format string, args ...any) {
+	if s.Report != nil {
+		s.Report(kind, fmt.Sprintf(format, args...))
 	}
 }
 

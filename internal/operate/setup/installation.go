@@ -153,7 +153,7 @@ func (in Installation) directories() []Directory {
 	if in.HSM == SoftwareHSM {
 		list = append(list, Directory{in.state(hsmName), privateDir})
 	}
-	return append(list, in.agentDirectories()...)
+	return append(list, in.rebuilderDirectories()...)
 }
 
 // services lists the processes in the order of their start.

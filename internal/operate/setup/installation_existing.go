@@ -36,7 +36,7 @@ func (d Data) Database() string { return filepath.Join(d.Coordinator, "postgresq
 // DefaultData returns the directories that init chooses.
 func (p Place) DefaultData() Data {
 	return Data{
-		Coordinator: p.state(coordinatorName), Signer: p.state(signerName), Spool: p.agentState("spool"),
+		Coordinator: p.state(coordinatorName), Signer: p.state(signerName), Spool: p.rebuilderState("spool"),
 		HSM: p.state(hsmName), Backup: p.state("backup"), HSMBackups: hsmbackup.Dir(p.state("hsm-backup")),
 	}
 }

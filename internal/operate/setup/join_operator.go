@@ -73,7 +73,7 @@ func (o Operator) Plan() Plan {
 	}
 	add(o.RequestFile(), "your request to the admins", public, o.request)
 	return Plan{
-		Directories: append(directories, o.agentDirectories()...), Files: files,
+		Directories: append(directories, o.rebuilderDirectories()...), Files: files,
 		Services: []Service{{rebuilderName, "reprosign-rebuilder@1.service", []string{p.health}}},
 	}
 }
@@ -87,7 +87,7 @@ func (o Operator) adminSettings() File {
 // follow takes over the bus of the invitation in all settings that have the rebuilder's bus. It
 // returns the files that have changed. The pinned policy stays: newer ones come over the bus.
 func (o Operator) follow(invited *policy.Version, own attest.VerifierKey) ([]string, error) {
-	agent, err := readSettings(o.agentSettings())
+	agent, err := readSettings(o.rebuilderFile())
 	if err != nil {
 		return nil, err
 	}
@@ -146,7 +146,7 @@ func (o Operator) checkSameInstallation(invited *policy.Version, own attest.Veri
 }
 
 func (o Operator) request(context.Context) ([]byte, error) {
-	keys := publicHalves{place: o.Place}
+	keys := publicKeyReader{place: o.Place}
 	r := policydiff.JoinRequest{
 		Architectures: []string{o.Architecture}, Key: keys.key(rebuilderName, "attestation.pem", o.Name), NATS: keys.seed(rebuilderName), Operator: o.Name,
 	}

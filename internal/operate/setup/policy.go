@@ -46,7 +46,7 @@ func (in Installation) rules(now attest.Time) (policy.Policy, error) {
 	if err != nil {
 		return policy.Policy{}, err
 	}
-	parties := publicHalves{place: in.Place}
+	parties := publicKeyReader{place: in.Place}
 	end := now.Add(policyedit.Validity)
 	p := policy.Policy{
 		Serial: 1, Issued: now, Expires: end, Insecure: true,
@@ -86,13 +86,13 @@ func (in Installation) rules(now attest.Time) (policy.Policy, error) {
 	return p, err
 }
 
-// publicHalves reads the public halves of private keys and keeps the first error.
-type publicHalves struct {
+// publicKeyReader reads the public halves of private keys and keeps the first error.
+type publicKeyReader struct {
 	place Place
 	err   error
 }
 
-func (r *publicHalves) key(of, file, name string) attest.VerifierKey {
+func (r *publicKeyReader) key(of, file, name string) attest.VerifierKey {
 	private, err := config.OpenKey(r.place.Private(of, file))
 	if err != nil {
 		r.keep(err)
@@ -103,13 +103,13 @@ func (r *publicHalves) key(of, file, name string) attest.VerifierKey {
 	return key
 }
 
-func (r *publicHalves) seed(of string) string {
+func (r *publicKeyReader) seed(of string) string {
 	public, err := publicSeed(r.place.Private(of, seedFile))
 	r.keep(err)
 	return public
 }
 
-func (r *publicHalves) keep(err error) {
+func (r *publicKeyReader) keep(err error) {
 	if err != nil && r.err == nil {
 		r.err = fmt.Errorf("reading the keys of the parties: %w", err)
 	}

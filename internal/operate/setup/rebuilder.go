@@ -6,23 +6,23 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// agentState returns a directory of the rebuilder.
-func (p Place) agentState(name string) string {
+// rebuilderState returns a directory of the rebuilder.
+func (p Place) rebuilderState(name string) string {
 	if p.System() { // the unit's instance is 1
 		return p.state(rebuilderName, "1", name)
 	}
 	return p.state(rebuilderName, name)
 }
 
-// agentDirectories are those that nobody else makes; systemd makes them for a unit.
-func (p Place) agentDirectories() []Directory {
+// rebuilderDirectories are those that nobody else makes; systemd makes them for a unit.
+func (p Place) rebuilderDirectories() []Directory {
 	if p.System() {
 		return nil
 	}
-	return []Directory{{p.state(rebuilderName), passableDir}, {p.agentState("work"), passableDir}, {p.agentState("cache"), passableDir}}
+	return []Directory{{p.state(rebuilderName), passableDir}, {p.rebuilderState("work"), passableDir}, {p.rebuilderState("cache"), passableDir}}
 }
 
-func (p Place) agentSettings() string {
+func (p Place) rebuilderFile() string {
 	if p.System() {
 		return p.Public("rebuilder-1.toml")
 	}
@@ -32,13 +32,13 @@ func (p Place) agentSettings() string {
 // RebuilderSettings returns what init and join write to rebuilder.toml, but for the address of the health checks.
 func (p Place) RebuilderSettings(name, busURL, ca string, tools Tools) settings.Rebuilder {
 	s := settings.Rebuilder{
-		Name: name, Policy: p.Public(policyFile), Spool: p.agentState("spool"),
+		Name: name, Policy: p.Public(policyFile), Spool: p.rebuilderState("spool"),
 		Key:  p.secret(rebuilderName, "attestation.pem", "attestation"),
 		NATS: settings.Bus{URL: busURL, Seed: p.secret(rebuilderName, seedFile, "nats"), CA: ca},
 	}
-	s.Sandbox.WorkDir = p.agentState("work")
+	s.Sandbox.WorkDir = p.rebuilderState("work")
 	s.Sandbox.Secrets = []string{p.Public("private")}
-	s.Packages.Dir = filepath.Join(p.agentState("cache"), "packages")
+	s.Packages.Dir = filepath.Join(p.rebuilderState("cache"), "packages")
 	s.Debian.Enabled = true
 	s.Golang.Go = tools.Go
 	return s
@@ -47,6 +47,6 @@ func (p Place) RebuilderSettings(name, busURL, ca string, tools Tools) settings.
 func (p Place) rebuilder(s settings.Rebuilder, health string) part {
 	s.Listen = health
 	r := p.part(rebuilderName, health, s)
-	r.file = p.agentSettings()
+	r.file = p.rebuilderFile()
 	return r
 }

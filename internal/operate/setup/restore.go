@@ -117,7 +117,7 @@ func (in Installation) adoptDatabase(f *settingsFile, s setting) {
 // moved returns what a value in the settings of another place is here.
 func (in Installation) moved(from Place, value string) string {
 	for _, dirs := range [][2]string{
-		{from.agentState(""), in.agentState("")},
+		{from.rebuilderState(""), in.rebuilderState("")},
 		{from.state(coordinatorName), in.state(coordinatorName)},
 		{from.state(hsmName), in.state(hsmName)},
 		{Installation{Place: from}.sampleDir(), in.sampleDir()},
