@@ -3,15 +3,21 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"os"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/sshagent"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/rebuilder"
+	"github.com/reprosign/reprosign/rebuilder/roots"
+	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
 // operator makes the rebuilder that the settings describe, to run permanently or once.
@@ -91,4 +97,57 @@ func openSpool(s settings.Rebuilder) (*rebuilder.Spool, error) {
 		return nil, errors.Join(err, spool.Close())
 	}
 	return spool, nil
+}
+
+// loadKey returns the attestation key, and a check whether it can sign now. A key in ssh-agent
+// need not be there yet.
+func loadKey(s settings.Rebuilder) (key attest.SigningKey, available func(context.Context) error, err error) {
+	private, err := config.OpenKey(s.Key)
+	if err == nil {
+		key, err = attest.NewSigningKey(s.Name, private)
+	}
+	if err != nil {
+		return key, nil, fmt.Errorf("loading the key of %q: %w", s.Name, err)
+	}
+	held, inAgent := private.(*sshagent.Key)
+	switch {
+	case !inAgent:
+		return key, func(context.Context) error { return nil }, nil
+	case config.AgentKey(s.Key) == nil: // the sandbox would not learn of the socket
+		return key, nil, &program.UsageError{Err: errors.New("setting key: an OpenSSH public key must be in a regular file")}
+	case held.Socket() == "": // no wait helps
+		return key, nil, &program.UsageError{Err: fmt.Errorf("setting key selects a key in ssh-agent, but %s is not set; "+
+			"under systemd, set it with Environment= (docs/operate/keys-and-policy.md)", sshagent.SocketVariable)}
+	}
+	return key, held.Check, nil
+}
+
+// openRoots opens the store that makes build environments; nil if the settings name none.
+func openRoots(ctx context.Context, s settings.Rebuilder, box *sandbox.Sandbox, conn *bus.Conn, p *program.Program) (*roots.Store, error) {
+	if s.Packages.Dir == "" {
+		return nil, nil //nolint:nilnil // an agent without a store builds with what its host has
+	}
+	if err := os.MkdirAll(s.Packages.Dir, 0o700); err != nil {
+		return nil, fmt.Errorf("setting packages.dir: %w", err)
+	}
+	var credentials func() ([]byte, error)
+	if file := s.Packages.RegistryCredentials; file != "" {
+		// Read for each download, since many registries' credentials expire within hours.
+		credentials = func() ([]byte, error) { return config.ReadSecretFile(file) }
+		if _, err := credentials(); err != nil {
+			return nil, fmt.Errorf("setting packages.registry_credentials: %w", err)
+		}
+	}
+	store, err := roots.Open(ctx, roots.Config{
+		Dir: s.Packages.Dir, Limit: int64(s.Packages.Limit) << 30, Roots: s.Packages.Environments, Peers: s.Packages.Peers, Sandbox: box, Log: p.Log,
+		RegistryCredentials: credentials,
+		Open: func(ctx context.Context, f buildenv.File) (io.ReadCloser, error) {
+			return conn.OpenFile(ctx, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size})
+		},
+	})
+	if err != nil {
+		return nil, fmt.Errorf("setting packages.dir: %w", err)
+	}
+	p.Measure(store)
+	return store, nil
 }

@@ -1,7 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"fmt"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -37,4 +41,80 @@ changes the device ends with a backup too; --keep does not delete those.`,
 	cmd.Flags().IntVar(&o.Keep, "keep", hsmbackup.DefaultKeep, "delete all but this many backups of this command; 0 keeps all")
 	secretFileFlag(cmd, &o.Passphrase, "passphrase", "`file` or credential:NAME with the passphrase of the user who makes backups (default private/hsm-backup/passphrase beside the settings)")
 	return cmd
+}
+
+func (a *app) hsmRestoreCommand() *cobra.Command {
+	var f signerFlags
+	var o hsm.RestoreOptions
+	var rehearse bool
+	cmd := &cobra.Command{
+		Use:   "restore [FILE]",
+		Short: "Restore a backup to a new NetHSM, and let the signer use that one",
+		Long: `Restore FILE, or the newest backup, to a NetHSM that is new or was reset. A device that is in use is refused, so no key
+is ever deleted. The command unlocks the device, checks each key against its certificate, records the restore for monitors,
+and writes --url and --hsm-trust to the signer's settings. However old the backup is, the device ends with today's
+passphrases, and with a new backup.
+
+Run the command again after an interruption: it continues.
+
+With --rehearse, the command only tests the backup and the shares on a spare device. The signer stays with its own.`,
+		Example: `  reprosign hsm restore --url https://192.0.2.3 --share first.share --share second.share`,
+		Args:    cobra.MaximumNArgs(1),
+		RunE: a.do(func(ctx context.Context, args []string) error {
+			o.File = argument(args, 0)
+			return a.withHSM(f, func(d *hsm.Device) (err error) {
+				if strings.HasPrefix(o.URL, "https:") { // a new device has a certificate of its own
+					if o.Trust, err = (netHSM{app: a}).Trust(ctx, o.URL, o.Trust); err != nil {
+						return err
+					}
+				}
+				if rehearse {
+					return a.rehearseHSMRestore(ctx, d, o)
+				}
+				r, err := d.Restore(ctx, o)
+				if r.File != "" {
+					a.explainHSMRestore(r, d, o.DryRun)
+				}
+				return err
+			})
+		}),
+	}
+	f.flags(cmd)
+	f.hsm.deviceFlags(cmd)
+	flags := cmd.Flags()
+	flags.StringVar(&o.URL, "url", "", "address of the new NetHSM (default nethsm.url of the settings)")
+	flags.StringVar(&o.Trust, "hsm-trust", "", "sha256: and the digest of the new NetHSM's TLS certificate (default nethsm.trust of the settings; with --url, ask)")
+	flags.BoolVar(&o.DryRun, "dry-run", false, "check the device, the shares and that the backup is complete, and change nothing")
+	flags.BoolVar(&rehearse, "rehearse", false, "restore to the spare device at --url, check its keys and lock it; the settings stay")
+	cmd.MarkFlagsMutuallyExclusive("dry-run", "rehearse")
+	return cmd
+}
+
+func (a *app) rehearseHSMRestore(ctx context.Context, d *hsm.Device, o hsm.RestoreOptions) error {
+	r, err := d.Rehearse(ctx, o)
+	if err == nil {
+		a.printStep("ok", fmt.Sprintf("%s can be restored; these keys in it match their certificates: %s", r.File, cmp.Or(strings.Join(r.Keys, ", "), "none")))
+	}
+	return err
+}
+
+func (a *app) explainHSMRestore(r hsm.Restored, d *hsm.Device, dryRun bool) {
+	b, device := r.Backup, d.Settings.NetHSM
+	what := r.File
+	if !b.Time.IsZero() {
+		what = fmt.Sprintf("the backup of %s (%s)", b.Time.Format(time.RFC3339), r.File)
+	}
+	if dryRun {
+		a.printStep("ok", fmt.Sprintf("%s is complete, and the NetHSM at %s is ready for the restore; nothing was changed", what, device.URL))
+		a.hint("not tested: whether the passphrases open this backup; only a device can tell, so use --rehearse for that")
+		return
+	}
+	a.printStep("ok", fmt.Sprintf("the NetHSM at %s has %s", device.URL, what))
+	if len(r.Keys) > 0 {
+		a.printStep("ok", "these keys match their certificates: "+strings.Join(r.Keys, ", "))
+	}
+	if r.Moved {
+		a.hint("the settings name the new device now; restart the signer")
+	}
+	a.hint("if the old device still exists, reset it to its factory state; if it was stolen, run reprosign hsm rotate")
 }

@@ -3,10 +3,14 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
@@ -72,4 +76,193 @@ func (a *app) withIndex(ctx context.Context, file string, s indexSigning, output
 	}
 	result, err := do(c, ctx, x, target)
 	return errors.Join(a.printIndex(result, output), err)
+}
+
+// indexResult is the verdict on an index, for programs.
+type indexResult struct {
+	Schema          string           `json:"schema"`
+	Suite           string           `json:"suite"`
+	Index           string           `json:"index"`
+	SHA256          attest.Digest    `json:"sha256"`
+	Request         attest.Digest    `json:"request"`
+	Rule            attest.IndexRule `json:"rule,omitzero"`
+	Packages        int              `json:"packages"`
+	Covered         int              `json:"covered"`
+	Uncompared      int              `json:"uncompared,omitzero"` // of the covered ones
+	Exempt          int              `json:"exempt"`
+	Kept            int              `json:"kept"`
+	Refused         int              `json:"refused"`
+	Problems        []string         `json:"problems"`
+	Uncovered       []string         `json:"uncovered"`
+	UncomparedFiles []string         `json:"uncompared_files,omitzero"`
+	Written         []string         `json:"written,omitzero"` // files, if it was signed
+}
+
+func (a *app) indexCheckCommand() *cobra.Command {
+	var s indexSigning
+	var output string
+	cmd := &cobra.Command{
+		Use:   "check FILE",
+		Short: "Check which packages of an index are covered by decisions",
+		Long: `Check whether a repository index would be signed: which of its packages are covered by decisions, which are
+not, and why. FILE is a Release file or a pacman database. The lists that a Release file names must be there too.
+Nothing is decided or signed.
+
+The exit status is that of reprosign index sign: 0 if the index would be signed, and 3 if it would be refused.`,
+		Example: `  reprosign index check dists/bookworm/Release
+  reprosign index check core.db.tar.gz --suite core --index core -o json`,
+		Args: cobra.ExactArgs(1),
+		RunE: a.do(func(ctx context.Context, args []string) error {
+			return a.withIndex(ctx, args[0], s, output, (*publisher.Client).CheckIndex)
+		}),
+	}
+	s.nameFlags(cmd)
+	durationFlag(cmd, &s.timeout, "timeout", time.Minute, "how long to retry while a server is unavailable")
+	outputFlag(cmd, &output, "text", "json")
+	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)
+	return cmd
+}
+
+func indexResultOf(r *publisher.IndexResult) indexResult {
+	d := indexResult{
+		Schema: "reprosign/index/v1", Suite: r.Suite, Index: r.Index, SHA256: r.SHA256, Request: r.Request,
+		Problems: []string{}, Uncovered: []string{}, Written: r.Written,
+	}
+	v := r.Verdict
+	if v == nil {
+		return d
+	}
+	d.Rule = v.Rule
+	d.Packages = v.Packages
+	d.Covered = v.Covered
+	d.Exempt = v.Exempt
+	d.Kept = v.Kept
+	d.Refused = v.Refused
+	d.Uncompared = v.Uncompared
+	for _, s := range v.UncomparedFiles {
+		d.UncomparedFiles = append(d.UncomparedFiles, words.Plain(s))
+	}
+	for _, s := range v.Problems {
+		d.Problems = append(d.Problems, words.Plain(s))
+	}
+	for _, s := range v.Uncovered {
+		d.Uncovered = append(d.Uncovered, words.Plain(s))
+	}
+	return d
+}
+
+// printIndex prints the verdict: the counts, then a line for each package that nothing
+// covers, those that must not be listed first. Without a result it prints nothing.
+func (a *app) printIndex(r *publisher.IndexResult, output string) error {
+	if r == nil {
+		return nil
+	}
+	d := indexResultOf(r)
+	if output == "json" {
+		return a.printJSON(d)
+	}
+	if r.Verdict == nil {
+		return nil
+	}
+	uncompared := ""
+	if d.Uncompared > 0 {
+		uncompared = fmt.Sprintf(" (relations of %d not compared)", d.Uncompared)
+	}
+	a.print("%s of suite %s: %d of %s covered%s, %d exempt, %d listed before; rule: %s",
+		d.Index, d.Suite, d.Covered, words.Count(d.Packages, "package"), uncompared, d.Exempt, d.Kept, d.Rule)
+	a.printPackages("refused", d.Problems, d.Refused)
+	a.printPackages("uncovered", d.Uncovered, d.Packages-d.Covered-d.Exempt-d.Refused)
+	for _, file := range d.Written {
+		a.printStep("ok", file)
+	}
+	return nil
+}
+
+func (a *app) printPackages(word string, lines []string, all int) {
+	for _, line := range lines {
+		a.printStep(word, line)
+	}
+	if more := all - len(lines); more > 0 {
+		a.printStep(word, fmt.Sprintf("%d more", more))
+	}
+}
+
+func (a *app) indexSignCommand() *cobra.Command {
+	var s indexSigning
+	var output string
+	cmd := &cobra.Command{
+		Use:   "sign FILE",
+		Short: "Request signatures for an index, and write them",
+		Long: `Have a repository index signed. FILE is a Release file or a pacman database. The lists that a Release file
+names must be there too. The signer signs the index only if its packages meet the rule of the index.
+
+For a Release file, the command writes InRelease, Release.gpg and InRelease.evidence.json into the same
+directory. For a database it writes files with the same name and the endings .sig and .evidence.json. It first
+verifies signatures and evidence against the pinned policy of --trust. Old signatures stay until all new files
+are complete.
+
+A files database beside the database (NAME.files) is signed too. It must list the same packages. If NAME.db or
+NAME.files is a link to the signed file, its signature is also written under the name that pacman asks for.
+
+If the file was signed before, and the policy has other certificates for it now or its evidence would not verify
+with the newest trust file, the command replaces the file by one with the same packages and other bytes, and has
+that signed.
+
+If the command is interrupted or times out, the index may still be signed. Run it again on the same file.
+
+If packages are not decided yet, the command fails with exit status 3. With --wait it waits for them.`,
+		Example: `  reprosign index sign dists/bookworm/Release
+  reprosign index sign core.db.tar.gz --wait --timeout=2h`,
+		Args: cobra.ExactArgs(1),
+		RunE: a.do(func(ctx context.Context, args []string) error {
+			return a.withIndex(ctx, args[0], s, output, (*publisher.Client).CheckAndSignIndex)
+		}),
+	}
+	s.flags(cmd)
+	outputFlag(cmd, &output, "text", "json")
+	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)
+	return cmd
+}
+
+func (a *app) indexExemptCommand() *cobra.Command {
+	var f approvalFlags
+	var until string
+	cmd := &cobra.Command{
+		Use:   "exempt (FILE|SHA256… --until DATE --reason TEXT | APPROVAL) --key KEY…",
+		Short: "Allow packages without a decision in indexes for some time; requires several admins",
+		Long: `Allow repository indexes to list package files that do not meet their rule, until a date within the next 90 days.
+The exemption is for exactly these bytes, for example of a package that cannot be reproduced, or that is older
+than one that was listed before. Withdrawn files stay refused. The newest approval about a file sets the end,
+even if that is earlier than before.
+
+This requires as many admins as a new policy. The first admin names the files and gives the reason, which is
+public. The result is a file, the approval, with one signature for each key. The next admin signs that file. With
+the last required signature, the command sends it to the coordinator, and it goes into the log.`,
+		Example: `  reprosign index exempt nvidia_1_amd64.deb --until 2027-03-01 --reason "cannot be rebuilt" --key alice.pem --out e.json
+  reprosign index exempt e.json --key bob.pem`,
+		Args: cobra.MinimumNArgs(1),
+		RunE: a.do(func(ctx context.Context, args []string) error {
+			approval, listable, err := a.admin().Exempt(ctx, args, until, f.reason, f.keys)
+			if err != nil {
+				return err
+			}
+			return a.printApproval(f, approval, func() { a.explainExemption(approval.Until, listable) })
+		}),
+	}
+	f.flags(cmd)
+	cmd.Flags().StringVar(&until, "until", "", "first day without the exemption, such as 2027-03-01, or a time in RFC 3339 (UTC)")
+	a.addSettingFlags(cmd, append(busSettings, "trust")...)
+	return cmd
+}
+
+// explainExemption says what an accepted exemption changes for the files that are not withdrawn.
+func (a *app) explainExemption(until attest.Time, listable []string) {
+	switch {
+	case until <= attest.At(time.Now()):
+		a.warn("the approval is accepted, but it ended at %v: none of its files is exempt", until)
+	case len(listable) == 0:
+		a.hint("the approval is accepted; it has an effect if the withdrawals are lifted before %v", until)
+	default:
+		a.hint("exempt until %v: indexes may list %s", until, strings.Join(listable, ", "))
+	}
 }

@@ -2,11 +2,16 @@ package main
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/internal/base/prompt"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/keys/sealed"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
@@ -105,4 +110,189 @@ a signing key, flags can correct its address and TLS fingerprint, and the user i
 func serviceFlags(cmd *cobra.Command, s *setup.DebianServices, usual string) {
 	cmd.Flags().StringVar(&s.Snapshots, "snapshots", "", "snapshots of Debian's archives: debian, none, or a URL with the directories debian and debian-security"+usual)
 	cmd.Flags().StringVar(&s.Buildinfo, "buildinfo", "", "pool of Debian's .buildinfo files: debian, none or a URL (default as --snapshots, unless that is a URL)")
+}
+
+// installer returns an installer that talks to the person, and has a driver for each kind of device.
+func (a *app) installer(f hsmFlags) setup.Installer {
+	i := setup.Installer{
+		Driver: netHSM{a, f},
+		Devices: map[setup.Kind]setup.Device{
+			setup.GPGAgent: gpgAgent{a, f.pin},
+			setup.PKCS11:   pkcs11Token{a, f.pin},
+		},
+		KeyPassphrase: func(ctx context.Context, file, question string) ([]byte, error) {
+			return readPassphrase(ctx, file, "--import-passphrase", question, false)
+		},
+		Hint: a.hint, Warn: a.warn, Output: a.stderr,
+		Created: func(files []setup.File) {
+			if len(files) > 0 {
+				a.print("Created %s:", words.Count(len(files), "file"))
+				a.printFiles(files)
+			}
+		},
+		KeyRead: func(k *signingkey.Existing) { k.Describe(a.stderr) },
+		KeyImported: func(k *signingkey.Existing) {
+			if !k.HasSecret() {
+				a.hint("the device signs with key %s; whoever else can use this key can sign anything, and the log does not show it", k.Certificate().Fingerprint())
+				return
+			}
+			fmt.Fprintln(a.stderr, "The HSM signs with the imported key now. What you have to do:")
+			k.Advise(a.stderr)
+		},
+	}
+	if a.interactive() {
+		i.Ask = prompt.Line
+	}
+	return i
+}
+
+// importFlags defines the flags for a key that users trust already. Secrets are only in files.
+func importFlags(cmd *cobra.Command, k *setup.KeyImport) {
+	f := cmd.Flags()
+	f.StringVar(&k.File, "import-key", "", "use the key that users trust already: a file of mode 0600 from gpg --export-secret-keys, or /dev/stdin")
+	f.StringVar(&k.Fingerprint, "fingerprint", "", "key to import, if several keys in that file can sign")
+	f.StringVar(&k.PassphraseFile, "import-passphrase", "", "file with the passphrase of that key (default: ask at the terminal)")
+}
+
+// heldKeyFlag defines the flag for a key that the device holds already. Call it after [importFlags].
+func heldKeyFlag(cmd *cobra.Command, k *setup.KeyImport) {
+	cmd.Flags().StringVar(&k.Certificate, "certificate", "", "use a key that the device holds already: a file from gpg --export, or /dev/stdin")
+	cmd.MarkFlagsMutuallyExclusive("certificate", "import-key")
+	cmd.MarkFlagsMutuallyExclusive("certificate", "import-passphrase")
+}
+
+// planDocument is an installation for programs.
+type planDocument struct {
+	Schema   string              `json:"schema"`
+	Files    []plannedFile       `json:"files"`
+	Services map[string][]string `json:"services"` // addresses that they listen on, by name
+}
+
+type plannedFile struct {
+	Path   string `json:"path"`
+	What   string `json:"what"`
+	Secret bool   `json:"secret"`
+	New    bool   `json:"new"` // this run made it, or would make it
+}
+
+func planDocumentOf(o setup.Outcome) *planDocument {
+	d := &planDocument{Schema: "reprosign/installation/v1", Services: map[string][]string{}}
+	for _, f := range o.Files {
+		made := slices.ContainsFunc(o.Missing, func(m setup.File) bool { return m.Path == f.Path })
+		d.Files = append(d.Files, plannedFile{f.Path, f.What, f.Secret(), made})
+	}
+	for _, s := range o.Services {
+		d.Services[s.Name] = s.Addresses
+	}
+	return d
+}
+
+// printPlan says what init would do.
+func (a *app) printPlan(place setup.Place, o setup.Outcome) {
+	if len(o.Missing) == 0 {
+		a.print("Nothing to do: all %s exist.", words.Count(len(o.Files), "file"))
+		return
+	}
+	a.print("These files would be created:")
+	a.printFiles(o.Missing)
+	a.print("These processes would run:")
+	for _, s := range o.Services {
+		name := s.Name
+		if place.System() {
+			name = s.Unit
+		}
+		a.print("  %-32s listens on %s", name, strings.Join(s.Addresses, ", "))
+	}
+	if place.System() {
+		a.print("Each service has its own system user, which the package created.")
+	} else {
+		a.print("All of them would run as the user who starts reprosign run.")
+	}
+}
+
+// printKeyFiles names what the plan lacks, because it depends on what the device holds already.
+func (a *app) printKeyFiles(in setup.Installation, o setup.Outcome) {
+	if len(o.Missing) == 0 {
+		return
+	}
+	a.print("Setting up the HSM would add files here:")
+	a.print("  %s: its passphrases, and a revocation certificate for each new key (secret)", in.Private("", ""))
+	a.print("  %s: the record of its signatures", in.SignerState())
+	if in.Kind() == setup.NetHSM {
+		a.print("  %s: its id", in.HSMDeviceID())
+		a.print("  %s: its encrypted backups", in.DefaultData().HSMBackups)
+	}
+	if in.HSM == setup.SoftwareHSM {
+		a.print("  %s: its keys (secret)", in.HSMState())
+	}
+}
+
+func (a *app) printFiles(files []setup.File) {
+	for _, f := range files {
+		secret := ""
+		if f.Secret() {
+			secret = " (secret)"
+		}
+		a.print("  %s: %s%s", f.Path, f.What, secret)
+	}
+}
+
+// explainInstallation prints the result, what is weak, and what to type next.
+func (a *app) explainInstallation(in setup.Installation, o setup.Outcome) error {
+	if len(o.Missing) == 0 {
+		a.print("Nothing to do: everything is installed in %s.", in.Public(""))
+	} else {
+		a.print("Installed %s in %s, with the suite %s.", in.Name, in.Public(""), in.Suite)
+	}
+	if in.HSM == setup.SoftwareHSM {
+		a.warn("the signing key is in a file, %s: whoever reads it can sign anything. For real packages use a NetHSM", shellPath(in.HSMState()))
+	}
+	a.warn("you are the only operator, so nobody checks your builds, and every result says insecure; see docs/start/add-operators.md")
+	a.warn("your admin key is on the same machine as the signer: move %s to a separate machine", shellPath(in.AdminKey()))
+	a.warn("the log has no witnesses, so nobody would notice if it were rewritten")
+	if !in.Debian && len(in.Archives) == 0 && in.Go == "" {
+		a.warn("this machine has neither the tools for Debian packages nor Go; install build-essential or Go to build packages")
+	}
+	command := "reprosign"
+	if !in.System() {
+		command += " --config " + shellPath(in.PublisherSettings())
+	}
+	if in.Repository != "" {
+		a.print("")
+		if err := a.explainRepository(in, command); err != nil {
+			return err
+		}
+	}
+	a.print("")
+	if in.System() {
+		a.print("Next, sign the sample package, and see it at %s:", in.PagesURL())
+	} else {
+		a.print("Next, start the processes:")
+		a.print("  reprosign run %s", shellPath(in.Dir))
+		a.print("In a second terminal, sign the sample package, and see it at %s:", in.PagesURL())
+	}
+	a.print("  %s submit %s --suite %s --wait --out dist", command, shellPath(in.SampleFile()), in.Suite)
+	return nil
+}
+
+// explainRepository says how the index is signed, and what its clients need.
+func (a *app) explainRepository(in setup.Installation, command string) error {
+	r, err := in.FirstRepository()
+	if err != nil {
+		return err
+	}
+	a.print("To publish signed packages in a new repository:")
+	a.print("  %s publish DIRECTORY PACKAGE…", command)
+	a.print("To have the index of an existing one signed (docs/guides/move-a-repository.md):")
+	if !in.System() {
+		a.print("  export REPROSIGN_CONFIG=%s", words.Shell(in.PublisherSettings()))
+	}
+	for _, line := range r.HookUsage {
+		a.print("  %s", line)
+	}
+	a.explainClients(r)
+	if in.OneKey() {
+		a.warn("one key signs both packages and index, so clients cannot tell from the key what a signature is for; every verdict says so")
+	}
+	return nil
 }

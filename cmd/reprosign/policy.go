@@ -1,13 +1,22 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/cmd/internal/backends"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
+	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
 func (a *app) policyCommand() *cobra.Command {
@@ -52,4 +61,218 @@ func (a *app) newestPolicy(ctx context.Context, conn *bus.Conn) (*policy.Version
 		return nil, err
 	}
 	return policyedit.Newest(ctx, conn, trust.Policy)
+}
+
+func (a *app) policyNewCommand() *cobra.Command {
+	var t policyedit.Template
+	cmd := &cobra.Command{
+		Use:   "new",
+		Short: "Print a policy with comments to start from",
+		Long: `Print a policy in YAML with comments, to be edited and then signed. The keys that you give are filled in. Give
+them as reprosign keygen prints them: a verifier key, then a comma and the nkey. For everything else there is a
+placeholder in capital letters. reprosign policy check refuses a policy that still has placeholders.`,
+		Example: `  reprosign policy new --admin "$ALICE" --admin "$BOB" --log "$LOG" \
+    --coordinator "$COORDINATOR,$COORDINATOR_NATS" --signer "$SIGNER,$SIGNER_NATS" \
+    --publisher "$PUBLISHER,$PUBLISHER_NATS" --rebuilder "$GAMMA,$GAMMA_NATS" --rebuilder "$DELTA,$DELTA_NATS" \
+    --suite stable --kind deb --backend debian --certificate "$FINGERPRINT" >policy.yaml`,
+		Args: cobra.NoArgs,
+		RunE: a.do(func(context.Context, []string) error {
+			text, err := t.YAML(attest.At(time.Now()))
+			if err != nil {
+				return err
+			}
+			_, err = a.stdout.Write(text)
+			return err
+		}),
+	}
+	flags := cmd.Flags()
+	flags.StringArrayVar(&t.Admins, "admin", nil, "verifier key of an admin; may be given several times")
+	flags.StringVar(&t.Log, "log", "", "verifier key of the log, named by its origin")
+	flags.StringVar(&t.LogOperator, "log-operator", "", "operator of the log; required with --witness")
+	flags.StringArrayVar(&t.Witnesses, "witness", nil, "verifier key and operator of a witness; may be given several times")
+	flags.IntVar(&t.WitnessQuorum, "witness-quorum", 0, "witnesses that must cosign (default more than half)")
+	flags.StringArrayVar(&t.Coordinators, "coordinator", nil, "verifier key and nkey of a coordinator; may be given several times")
+	flags.StringArrayVar(&t.Signers, "signer", nil, "verifier key and nkey of a signer; may be given several times")
+	flags.StringArrayVar(&t.Publishers, "publisher", nil, "verifier key and nkey of a publisher; may be given several times")
+	flags.StringArrayVar(&t.Rebuilders, "rebuilder", nil, "verifier key and nkey of a rebuilder; may be given several times")
+	flags.StringVar(&t.Suite, "suite", "stable", "name of the suite")
+	flags.StringVar(&t.Architecture, "arch", "amd64", "architecture that the rebuilders build")
+	flags.IntVar(&t.Threshold, "threshold", 0, "operators that must agree (default more than half)")
+	flags.StringSliceVar(&t.Backends, "backend", []string{"debian"}, "back-ends allowed")
+	flags.StringSliceVar(&t.Kinds, "kind", []string{"deb"}, "artifact kinds to sign")
+	flags.StringVar(&t.Certificate, "certificate", "", "fingerprint of the OpenPGP signing key")
+	flags.BoolVar(&t.Insecure, "insecure", false, "relax the rules, for a trial; all results are marked as insecure")
+	return cmd
+}
+
+func (a *app) policyCheckCommand() *cobra.Command {
+	var previous, output string
+	cmd := &cobra.Command{
+		Use:   "check FILE",
+		Short: "Check a policy and explain what it means",
+		Long: `Check a policy, in YAML or signed, and explain in sentences what it means. For a signed policy, the command also
+verifies the signatures of the policy's own admins, and with --previous those of the previous policy's admins.
+
+With --previous the command also shows every member that changes. Changes that permit more come first, marked LOOSER.
+
+A policy in YAML is refused if it has an architecture, a back-end or a kind of artifact that nothing can match. Settings
+that are valid but unwise are shown as warnings. They do not change the exit status.`,
+		Example: `  reprosign policy check policy.yaml
+  reprosign policy check policy-2.json --previous policy-1.json`,
+		Args: cobra.ExactArgs(1),
+		RunE: a.do(func(_ context.Context, args []string) error {
+			c, err := policyedit.Check(args[0], previous, backends.Names(), attest.At(time.Now()))
+			if err != nil {
+				return err
+			}
+			if c.Unusable != nil {
+				a.warn("%v", c.Unusable)
+			}
+			if output == "json" {
+				return errors.Join(a.printJSON(checkDocumentOf(c)), c.Err())
+			}
+			return a.printCheck(c)
+		}),
+	}
+	cmd.Flags().StringVar(&previous, "previous", "", "file with the previous signed policy")
+	outputFlag(cmd, &output, "text", "json")
+	return cmd
+}
+
+// policyCheckDocument says what a policy lacks, for programs. What it means is in the policy
+// itself: reprosign policy show -o json.
+type policyCheckDocument struct {
+	Schema   string              `json:"schema"`
+	Serial   uint64              `json:"serial"`
+	Digest   attest.Digest       `json:"digest,omitzero"` // of a signed policy
+	Format   uint64              `json:"format"`
+	Issued   attest.Time         `json:"issued"`
+	Expires  attest.Time         `json:"expires"`
+	Signed   []string            `json:"signed"`  // admins that have signed
+	Missing  int                 `json:"missing"` // signatures of its own admins
+	Warnings []string            `json:"warnings"`
+	Changes  []policydiff.Change `json:"changes,omitzero"` // with --previous
+	Error    string              `json:"error,omitzero"`
+}
+
+func checkDocumentOf(c policyedit.Checked) policyCheckDocument {
+	doc := policyCheckDocument{
+		Schema: "reprosign/policy-check/v1", Serial: c.Serial, Format: c.Format(), Issued: c.Issued, Expires: c.Expires,
+		Signed: append([]string{}, c.Tally.Signed...), Missing: c.Tally.Missing, Warnings: append([]string{}, c.Warnings...),
+	}
+	if c.Before != nil {
+		doc.Changes = policydiff.Compare(&c.Before.Policy, &c.Policy)
+	}
+	if c.Envelope != nil {
+		doc.Digest = c.Envelope.Digest()
+	}
+	if err := c.Err(); err != nil {
+		doc.Error = words.Plain(err.Error())
+	}
+	return doc
+}
+
+// printCheck explains a policy and its signatures, and returns the error that the check found.
+func (a *app) printCheck(c policyedit.Checked) error {
+	if c.BadPrevious != nil {
+		return c.BadPrevious
+	}
+	explainPolicy(a.stdout, c.Policy)
+	if c.Before != nil {
+		a.explainChanges(a.stdout, c.Before.Policy, c.Policy)
+	} else {
+		a.hintPrevious(c.Policy)
+	}
+	for _, w := range c.Warnings {
+		a.warn("%s", w)
+	}
+	if c.Envelope == nil {
+		a.hint("the policy is not signed; use reprosign policy sign")
+		return nil
+	}
+	a.print("Signed by %s.", cmp.Or(strings.Join(c.Tally.Signed, ", "), "none of its admins"))
+	if c.Unverified != nil || c.Before == nil {
+		return c.Unverified
+	}
+	a.print("Follows policy %d, whose admins have signed it too.", c.Before.Serial)
+	if first, last := c.Before.Serial+1, c.Serial-1; first == last {
+		a.print("Policy %d is between them and is not shown.", first)
+	} else if first < last {
+		a.print("Policies %d to %d are between them and are not shown.", first, last)
+	}
+	return nil
+}
+
+func (a *app) policySignCommand() *cobra.Command {
+	var keys []string
+	var previous, out string
+	var force, dryRun bool
+	cmd := &cobra.Command{
+		Use:   "sign FILE --key KEY…",
+		Short: "Sign a policy as an admin",
+		Long: `Sign a policy as an admin. FILE is a policy in YAML, or one that other admins have signed already. The result has
+one more signature for each key. The command prints how many signatures are still missing.
+
+A policy needs signatures from enough of its own admins, and from enough admins of the previous policy. Name that
+policy with --previous. The command then shows every member that changes, on standard error. Without --previous it
+explains the whole policy there.`,
+		Example: `  reprosign policy sign policy.yaml --key alice.pem --out policy.json
+  reprosign policy sign policy.json --key bob.pem --previous policy-1.json --out policy-2.json`,
+		Args: cobra.ExactArgs(1),
+		RunE: a.do(func(_ context.Context, args []string) error {
+			c, err := policyedit.Check(args[0], previous, backends.Names(), attest.At(time.Now()))
+			if err = cmp.Or(err, c.BadPrevious); err != nil {
+				return err
+			}
+			// Standard output may be the signed policy.
+			if c.Before != nil {
+				a.explainChanges(a.stderr, c.Before.Policy, c.Policy)
+			} else {
+				explainPolicy(a.stderr, c.Policy)
+				a.hintPrevious(c.Policy)
+			}
+			loaded, err := c.LoadKeys(keys, c.Before, a.hint)
+			if err != nil {
+				return err
+			}
+			if dryRun {
+				a.hintDryRun()
+				return nil
+			}
+			if err := c.Sign(loaded, a.signedAlready); err != nil {
+				return err
+			}
+			content, err := c.Content()
+			if err != nil {
+				return err
+			}
+			if err := a.writeOut(out, content, force); err != nil {
+				return err
+			}
+			a.hintSignatures(c.Draft, c.Before)
+			return nil
+		}),
+	}
+	cmd.Flags().StringArrayVar(&keys, "key", nil, "file with an admin's key; may be given several times")
+	cmd.Flags().StringVar(&previous, "previous", "", "file with the previous signed policy")
+	cmd.Flags().StringVar(&out, "out", "", "file for the signed policy (default standard output)")
+	cmd.Flags().BoolVar(&force, "force", false, "replace the file if it exists")
+	dryRunFlag(cmd, &dryRun)
+	program.Require(cmd, "key")
+	return cmd
+}
+
+// hintSignatures says which signatures a policy still needs. The policy before may be nil.
+func (a *app) hintSignatures(d policyedit.Draft, before *policyedit.Draft) {
+	missing := missingSignatures(d, before)
+	for _, line := range missing {
+		a.hint("policy %d needs %s", d.Serial, line)
+	}
+	switch {
+	case missing != nil:
+	case d.Serial > 1 && before == nil:
+		a.hint("policy %d is signed by its own admins; give --previous to check the admins of the previous policy too", d.Serial)
+	default:
+		a.hint("policy %d has the signatures that it needs; its digest is %v", d.Serial, d.Envelope.Digest())
+	}
 }

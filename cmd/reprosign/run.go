@@ -2,143 +2,41 @@ package main
 
 import (
 	"context"
-	"fmt"
-	"io"
-	"sync"
-	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
-	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/publisher/live"
-	"github.com/reprosign/reprosign/internal/service/program"
-	"github.com/reprosign/reprosign/internal/service/settings"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// app is one run of the command.
-type app struct {
-	stdin          io.Reader
-	stdout, stderr io.Writer
-	environ        []string
+func (a *app) runCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "run DIRECTORY [PROCESS...]",
+		Short: "Run the processes of an installation in a directory",
+		Long: `Run the processes of an installation that reprosign init or reprosign join created in a directory. The command
+restarts them if they exit, and writes their logs to standard output. Ctrl-C stops all of them in order.
 
-	config       string // --config
-	settings     settings.CLI
-	settingFlags *pflag.FlagSet
-	argsParsed   bool // the arguments were understood
+To restart one process, such as the signer after a change of its settings, end it with kill PID. Its log line
+"program started" has the PID.
 
-	deadline time.Time // of --timeout; zero if the command does not wait
-	progress progress
+It says when all are ready, or else why nothing can be signed. It keeps running then, so that you can repair that.
 
-	writing  sync.Mutex    // held for each message: several goroutines report
-	display  *live.Display // nil unless standard error is a terminal that can move its cursor
-	shortIDs bool          // messages at a terminal shorten the ids of releases
-
-	noSourceCheck bool // --no-source-check
-}
-
-// run runs the command with what a process would be given, and returns its
-// exit status.
-func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer, environ []string) int {
-	a := &app{stdin: stdin, stdout: stdout, stderr: stderr, environ: environ, settings: defaults()}
-	if a.getenv("TERM") != "dumb" {
-		a.display = live.On(stderr)
-	}
-	root, err := a.root()
-	if err == nil {
-		program.Prepare(root, args)
-		root.SetArgs(args)
-		root.SetIn(stdin)
-		root.SetOut(stdout)
-		root.SetErr(stderr)
-		err = root.ExecuteContext(ctx)
-	}
-	if err == nil {
-		return failure.OK
-	}
-	if !a.argsParsed {
-		err = failure.New(failure.Usage, err)
-	}
-	a.report(err)
-	return exitCode(err)
-}
-
-func (a *app) root() (*cobra.Command, error) {
-	if err := a.defineSettings(); err != nil {
-		return nil, err
-	}
-	root := &cobra.Command{
-		Use:   "reprosign",
-		Short: "Submit, follow and verify releases that are signed by quorum",
-		Long: `Submit, follow and verify releases that are signed by quorum.
-
-Settings are read from a file, then from REPROSIGN_ variables, then from flags; later ones override earlier ones. The file is
---config, or $REPROSIGN_CONFIG, or $XDG_CONFIG_HOME/reprosign/config.toml, or /etc/reprosign/config.toml. The
-setting url in the table [nats], for example, is the variable REPROSIGN_NATS_URL and the flag --nats-url.`,
-		SilenceErrors: true,
-		SilenceUsage:  true,
-		Args:          program.NoArguments,
-		RunE:          func(*cobra.Command, []string) error { return failure.Usagef("no command; reprosign --help lists them") },
-	}
-	root.PersistentFlags().StringVar(&a.config, "config", "", "configuration file (TOML)")
-	root.PersistentFlags().AddFlag(a.settingFlags.Lookup("color"))
-	section(root, "First steps:", a.initCommand(), a.submitCommand(), a.verifyCommand())
-	section(root, "For publishers of releases:",
-		a.buildCommand(), a.waitCommand(), a.statusCommand(), a.listCommand(), a.explainCommand(), a.fetchCommand(), a.attachCommand(),
-		a.retryCommand(), a.withdrawCommand(), a.recipeCommand())
-	section(root, "For maintainers of repositories:",
-		a.publishCommand(), a.indexCommand(), a.hookCommand(), a.importCommand(), a.signstarCommand())
-	section(root, "For users and auditors:", a.installedCommand(), a.evidenceCommand(), a.trustCommand(), a.logCommand())
-	section(root, "For admins and approvers:",
-		a.policyCommand(), a.suiteCommand(), a.inviteCommand(), a.keygenCommand(), a.secureBootCommand(), a.approvalsCommand(),
-		a.approveCommand(), a.signCommand())
-	section(root, "For operators of machines:",
-		a.runCommand(), a.joinCommand(), a.doctorCommand(), a.backupCommand(), a.restoreCommand(), a.upgradeCommand(),
-		a.addressCommand(), a.natsConfigCommand(), a.witnessCommand())
-	section(root, "For those who hold the HSM and its secrets:",
-		a.hsmCommand(), a.signerCommand(), a.sealCommand(), a.unsealCommand(), a.shareCommand())
-	root.AddCommand(a.versionCommand(), exitCodesTopic())
-	separateBusFlags(root)
-	return root, nil
-}
-
-// do makes a command's action of a function that has the settings. What fails
-// before it is a matter of usage.
-func (a *app) do(action func(ctx context.Context, args []string) error) func(*cobra.Command, []string) error {
-	return func(cmd *cobra.Command, args []string) error {
-		if err := a.loadSettings(); err != nil {
-			return err
-		}
-		if err := checkSecretFiles(cmd); err != nil {
-			return err
-		}
-		a.argsParsed = true
-		if err := checkOutput(cmd); err != nil {
-			return err
-		}
-		return action(cmd.Context(), args)
-	}
-}
-
-// group is a command that only holds others.
-func group(use, short string, commands ...*cobra.Command) *cobra.Command {
-	g := &cobra.Command{
-		Use: use, Short: short, Args: program.NoArguments,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return failure.Usagef("no command; %s --help lists them", cmd.CommandPath())
-		},
-	}
-	g.AddCommand(commands...)
-	return g
-}
-
-// addSettingFlags gives a command the flags of these settings.
-func (a *app) addSettingFlags(cmd *cobra.Command, settings ...string) {
-	for _, name := range settings {
-		f := a.settingFlags.Lookup(name)
-		if f == nil {
-			panic(fmt.Sprintf("reprosign %s takes a setting %q that does not exist", cmd.Name(), name))
-		}
-		cmd.Flags().AddFlag(f)
+The file processes.toml in the directory lists the processes. Name some of them if the others run on another machine.`,
+		Example: `  reprosign run ./reprosign
+  reprosign run ./reprosign coordinator dashboard`,
+		Args: cobra.MinimumNArgs(1),
+		RunE: a.do(func(ctx context.Context, args []string) error {
+			release, err := setup.LockRun(args[0], args[1:])
+			if err != nil {
+				return err
+			}
+			defer release()
+			programs, err := setup.Programs(ctx, args[0], args[1:])
+			if err != nil {
+				return err
+			}
+			a.hint("starting %s; Ctrl-C stops all of them", words.Count(len(programs), "process"))
+			return a.supervise(ctx, programs)
+		}),
 	}
 }

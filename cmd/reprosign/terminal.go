@@ -1,18 +1,33 @@
 package main
 
 import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 	"golang.org/x/term"
 
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/process"
+	"github.com/reprosign/reprosign/internal/base/prompt"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/operate/doctor"
+	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/service/health"
 )
 
 // colors of the words that begin a line; without color the words stay.
@@ -95,4 +110,158 @@ func (a *app) withResult(output string, work func() (any, error)) error {
 		return err
 	}
 	return a.printJSON(result)
+}
+
+// interactive reports whether a person types the input.
+func (a *app) interactive() bool {
+	f, ok := a.stdin.(*os.File)
+	return ok && isTerminal(f)
+}
+
+// confirm asks a question at the terminal. Usual is "yes" or "no": the answer of Enter alone.
+func confirm(ctx context.Context, question, usual string) (bool, error) {
+	answer, err := prompt.Line(ctx, fmt.Sprintf("%s [%s]", question, usual))
+	answer = cmp.Or(answer, usual)
+	return err == nil && (answer == "yes" || answer == "y"), err
+}
+
+// readPassphrase reads a passphrase from a file, or asks for it if no file is named. Flag is the
+// one that names the file. A new passphrase is typed twice. The result is for package secrettext.
+func readPassphrase(ctx context.Context, file, flag, question string, isNew bool) ([]byte, error) {
+	if file != "" {
+		if err := config.CheckSecretFlag(strings.TrimPrefix(flag, "--"), file); err != nil {
+			return nil, failure.New(failure.Usage, err)
+		}
+		return config.ReadPassphraseFile(file)
+	}
+	text, err := prompt.Secret(ctx, question)
+	if errors.Is(err, prompt.ErrNoTerminal) {
+		return nil, failure.Usagef("%s is required, and there is no terminal to ask at; name a file of mode 0600 with %s", question, flag)
+	}
+	if err != nil || !isNew {
+		return text, err
+	}
+	again, err := prompt.Secret(ctx, "The same again")
+	if err == nil && !bytes.Equal(text, again) {
+		err = errors.New("the two passphrases differ")
+	}
+	return text, err
+}
+
+// watchHealth warns of what stops signing or ends soon, now and until stop is called.
+func (a *app) watchHealth(ctx context.Context, conn *bus.Conn) (stop func()) {
+	return query.WatchHealth(ctx, conn, a.printWarning)
+}
+
+// printWarning prints a finding to standard error.
+func (a *app) printWarning(f health.Finding) { a.printFinding("warning", f) }
+
+func (a *app) printFinding(word string, f health.Finding) {
+	text := f.Summary()
+	if f.Level == health.Stopped && f.Topic != health.Process {
+		text += "; nothing can be signed"
+	}
+	a.say(word, text)
+	if f.Advice != "" {
+		a.say("hint", f.Advice)
+	}
+}
+
+// supervise runs programs until ctx ends. It says when all are ready, and what is wrong if they are not.
+func (a *app) supervise(ctx context.Context, programs []process.Kept) error {
+	ready := func() { a.printStep("ok", "all processes are ready") }
+	stop := doctor.Watch(ctx, programs, ready, func(f health.Finding) {
+		if f.Level == health.Stopped || f.Topic == health.Process {
+			a.printFinding("error", f)
+		} else {
+			a.printWarning(f)
+		}
+	})
+	defer stop()
+	return process.Keep(ctx, a.stdout, programs)
+}
+
+// progress remembers what a person was told of the work, so that it is not repeated.
+type progress struct {
+	mu       sync.Mutex
+	reasons  map[string]string // the last one, by what is waited for
+	transfer string            // the last one that was written to a log
+	logged   time.Time         // when
+}
+
+// showProgress returns the callback that shows the events of a client on standard error.
+func (a *app) showProgress() publisher.Progress {
+	return func(e publisher.Event) {
+		switch e.Kind {
+		case publisher.Activity:
+			a.display.Activity(e.Text)
+		case publisher.Transfer:
+			a.display.Activity(e.Text)
+			if a.display == nil && a.progress.dueInLog(e.Subject) {
+				a.say("progress", e.Text)
+			}
+		case publisher.Waiting:
+			if a.display != nil && e.Release != nil {
+				a.display.Follow(e.Release)
+			} else {
+				a.waitingOn(e.Subject, e.Text)
+			}
+		case publisher.Followed:
+			if e.Release != nil {
+				a.display.Remove(e.Release)
+			}
+		case publisher.Hint:
+			a.hint("%s", e.Text)
+		case publisher.Warning:
+			a.warn("%s", e.Text)
+		}
+	}
+}
+
+// dueInLog reports whether a transfer needs a line of its own. Without a terminal it gets one when
+// it begins, and then one every ten seconds.
+func (p *progress) dueInLog(transfer string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if transfer == p.transfer && time.Since(p.logged) < 10*time.Second {
+		return false
+	}
+	p.transfer = transfer
+	p.logged = time.Now()
+	return true
+}
+
+// waitingFor tells why the command as a whole waits.
+func (a *app) waitingFor(reason string) { a.waitingOn("", reason) }
+
+// waitingOn tells why the command waits for one thing, unless it has just said so.
+func (a *app) waitingOn(what, reason string) {
+	reason = strings.TrimPrefix(reason, "waiting ") // the line begins with that word already
+	p := &a.progress
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.reasons[what] == reason {
+		return
+	}
+	if p.reasons == nil {
+		p.reasons = map[string]string{}
+	}
+	p.reasons[what] = reason
+	if what != "" {
+		reason = what + ": " + reason
+	}
+	a.say("waiting", reason)
+}
+
+// shellPath quotes a path for a shell where that is needed. A path below the working directory is shortened.
+func shellPath(path string) string {
+	if dir, err := os.Getwd(); err == nil {
+		if rest, ok := strings.CutPrefix(path, dir+"/"); ok {
+			path = rest
+		}
+	}
+	if strings.HasPrefix(path, "-") { // it would be a flag
+		path = "./" + path
+	}
+	return words.Shell(path)
 }

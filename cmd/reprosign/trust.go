@@ -2,11 +2,17 @@ package main
 
 import (
 	"context"
+	"path/filepath"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/client/export"
+	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 	"github.com/reprosign/reprosign/internal/service/program"
@@ -66,4 +72,98 @@ func (a *app) trust() (evidence.Trust, error) {
 			"give --trust FILE: the trust.json or the signed policy that you got from the admins, not one that came with the evidence")
 	}
 	return verify.ReadTrust(a.settings.Trust)
+}
+
+func (a *app) trustExportCommand() *cobra.Command {
+	var options export.Options
+	var to exportFlags
+	cmd := &cobra.Command{
+		Use:   "export --trust FILE --dir DIR",
+		Short: "Write the newest trust file, the keys, and keyring packages",
+		Long: `Write what users must trust to files, and print their names:
+
+  trust.json             the newest policy with all earlier ones, for reprosign verify
+  SUITE.pgp              the OpenPGP certificates that sign the files of a suite, for gpg, sqv and pacman
+  SUITE.INDEX.pgp        those that sign an index, for apt and pacman
+  retired/               the same for keys that are no longer in use
+  keys/FINGERPRINT.txt   each key with its dates of use
+  approved/SUITE.pgp     those that sign what was approved and not rebuilt; no other keyring or package has them
+  secure-boot/SUITE.*    the X.509 certificate for Secure Boot: .der for mokutil and firmware menus, .pem, .esl
+  openpgpkey/            a Web Key Directory
+  debian/, pacman/       the sources of keyring packages, with which clients get new and extended keys
+  trusted_root.json      the log's key, for cosign
+  statement-SIGNER.pub   a signer's key, for cosign
+  tlog-policy            the log and its witnesses (C2SP tlog-policy), for tools that check tlog-proofs
+  README                 what a check with each tool proves, and what it does not
+
+The newest policy that follows from the trust file is exported. The command asks the dashboard or the coordinator
+for it, if the settings name one. Earlier policies also come from files policy*.json in the current directory and
+beside the trust file.
+
+A policy contains only the fingerprints of certificates. The command finds them in certificates/ beside the trust
+file and on the dashboard. Give others as files (--certificate), or as evidence of a release or an index (--bundle).
+
+Export into the same directory after each change of a policy or certificate. The command keeps the policies and
+certificates that are there, and replaces its own files without --force.
+
+Distribute these files over a channel that people already trust, and never together with the evidence.`,
+		Example: `  reprosign trust export --dir trust
+  reprosign trust export --trust policy.json --dashboard https://releases.example.org --dir trust
+  reprosign trust export --trust policy.json --certificate stable.pgp --dir trust`,
+		Args: cobra.NoArgs,
+	}
+	cmd.RunE = a.do(func(ctx context.Context, _ []string) error {
+		options.Dir = to.dir
+		options.Force = to.force
+		options.RequireServer = cmd.Flags().Changed("dashboard")
+		r, err := a.exportTrust(ctx, options)
+		if err != nil {
+			return a.explainEvidence(err, options.Bundle)
+		}
+		if err := a.printExported(to, filesDocument{Policy: r.Policy.Serial, Version: r.Version}, r.Files); err != nil {
+			return err
+		}
+		a.hint("exported policy %d, which expires at %v", r.Policy.Serial, r.Policy.Expires)
+		if r.Version != "" {
+			a.hint("the keyring packages have version %s; if that is new, build and publish them", r.Version)
+		}
+		return nil
+	})
+	cmd.Flags().StringArrayVar(&options.Certificates, "certificate", nil, "file with an OpenPGP or X.509 certificate; may be given several times")
+	cmd.Flags().StringVar(&options.Bundle, "bundle", "", "evidence to take the certificates from")
+	cmd.Flags().StringVar(&options.Keyring, "keyring", "", "start of the names of the keyring packages and their files (default as before, or the log's first name)")
+	cmd.Flags().StringVar(&options.LogURL, "log-url", "", "URL of the log, for the tlog-policy (default none)")
+	to.define(cmd)
+	a.addSettingFlags(cmd, append(busSettings, "trust", "dashboard")...)
+	return cmd
+}
+
+// exportTrust exports with the trust file and the servers of the settings.
+func (a *app) exportTrust(ctx context.Context, o export.Options) (*export.Exported, error) {
+	trust, err := a.trust()
+	if err != nil {
+		return nil, err
+	}
+	o.Installation = filepath.Dir(a.settings.Trust)
+	o.Now = time.Now()
+	o.Warn = a.warn
+	if a.settings.Dashboard != "" {
+		dashboard, err := query.OpenDashboard(a.settings.Dashboard)
+		if err != nil {
+			return nil, err
+		}
+		o.Dashboard = &dashboard
+	}
+	if a.settings.NATS.URL != "" {
+		o.Coordinator = func(ctx context.Context) ([]*attest.Envelope, error) {
+			conn, err := a.connect(ctx)
+			if err != nil {
+				return nil, err
+			}
+			defer conn.Close()
+			reply, err := conn.Policies(ctx, bus.PolicyRequest{})
+			return reply.Policies, err
+		}
+	}
+	return export.Trust(ctx, trust, o)
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 
@@ -211,3 +212,66 @@ func approvedVerdict(a *verify.Approval, unwitnessed bool) string {
 func (a *app) printReason(of *verify.Approval) {
 	a.printStep("note", fmt.Sprintf("the approvers' reason: %q", of.Reason))
 }
+
+// verifyFlags say what to verify, and what to expect of it.
+type verifyFlags struct {
+	options                    verify.Options
+	want                       verify.Expected
+	dir, tag, evidence, output string
+
+	beside string // the evidence that check has found for a single file
+}
+
+func (f *verifyFlags) define(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.options.Name, "name", "", "name under which the file is published (default its file name)")
+	cmd.Flags().StringVar(&f.options.Signature, "signature", "", "detached signature to compare with the one in the evidence")
+	cmd.Flags().BoolVar(&f.options.Approvals.Accept, "accept-approved", false, "accept a file or a tag that was approved, not rebuilt")
+	cmd.Flags().StringVar(&f.dir, "dir", "", "directory in which every file must have a valid signature and evidence")
+	cmd.Flags().StringVar(&f.tag, "tag", "", "approved tag of the current Git repository")
+	cmd.Flags().StringVar(&f.evidence, "evidence", "", "with --tag: its evidence (default NAME.evidence.json)")
+	cmd.Flags().StringVar(&f.want.Suite, "suite", "", "with --dir or --tag: the suite that every file, or the tag, must belong to")
+	cmd.Flags().StringVar(&f.want.Source, "source", "", "with --dir or --tag: the source that every file must be built from, or that the tag is of")
+	cmd.Flags().StringVar(&f.want.Version, "version", "", "with --dir: the version, or the Git tag, that every file must belong to")
+	outputFlag(cmd, &f.output, "text", "json")
+}
+
+// check refuses flags and arguments that do not go together.
+func (f *verifyFlags) check(cmd *cobra.Command, args []string) error {
+	if err := refuseEmpty(cmd, "dir", "tag", "evidence", "suite", "source", "version"); err != nil {
+		return err
+	}
+	aboutFiles := len(args) > 0 || f.forOneFile()
+	switch {
+	case f.tag != "" && (aboutFiles || f.dir != "" || f.want.Version != ""):
+		return errors.New("--tag verifies one tag; give no file, --dir, --name, --signature or --version with it, and name its evidence with --evidence")
+	case f.tag != "":
+		return nil
+	case f.evidence != "":
+		return errors.New("--evidence is for --tag; name the evidence of a file after the file")
+	case f.dir != "" && aboutFiles:
+		return errors.New("--dir verifies all files in the directory; give no file, --name or --signature with it")
+	case f.dir != "":
+		return nil
+	case f.want != verify.Expected{}:
+		return errors.New("--suite, --source and --version are for --dir; --suite and --source also for --tag")
+	case len(args) == 0:
+		return verify.ErrNoEvidence
+	case len(args) == 1:
+		var err error
+		f.beside, err = verify.EvidenceBeside(args[0], f.options.Name)
+		return err
+	}
+	return nil
+}
+
+// refuseEmpty refuses flags that are given without a value, as by a variable that is not set.
+func refuseEmpty(cmd *cobra.Command, names ...string) error {
+	for _, name := range names {
+		if flag := cmd.Flags().Lookup(name); flag.Changed && flag.Value.String() == "" {
+			return fmt.Errorf("--%s is empty", name)
+		}
+	}
+	return nil
+}
+
+func (f *verifyFlags) forOneFile() bool { return f.options.Name != "" || f.options.Signature != "" }

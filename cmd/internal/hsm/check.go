@@ -4,11 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/httpclient"
+	"github.com/reprosign/reprosign/internal/keys/hsmbackup"
+	"github.com/reprosign/reprosign/internal/operate/doctor"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/signer/key"
+	"github.com/reprosign/reprosign/signer/nethsm"
 )
 
 // Report is the result of [Device.Check].
@@ -118,4 +125,120 @@ func (c *check) takeDifferences() {
 		c.add(level, health.Device, difference.Problem, advice)
 	}
 	c.found = nil
+}
+
+// tlsKey compares the certificate that the device presents with the pins. It sends no passphrase.
+func (c *check) tlsKey(ctx context.Context) (trusted bool, err error) {
+	address, trust := c.Settings.NetHSM.URL, c.trust.String()
+	if u, err := url.Parse(address); err == nil && u.Scheme == "http" {
+		if !httpclient.IsLoopback(u) {
+			c.add(health.Warning, health.Security, "the connection to the HSM is not encrypted, so passphrases can be read on the way",
+				"use https in nethsm.url, and set nethsm.trust to what reprosign hsm pin shows")
+		}
+		return true, nil
+	}
+	if !isPinned(trust) {
+		c.unchecked("whether the TLS key has changed, because nethsm.trust accepts any that an authority has certified")
+		return true, nil
+	}
+	shown, err := nethsm.Identify(ctx, address)
+	if err != nil {
+		return false, failure.Advise(err, "check that the HSM is switched on and not busy generating a key; "+lostAdvice)
+	}
+	pins := strings.Split(trust, ",")
+	if !slices.Contains(pins, shown.String()) {
+		c.add(health.Stopped, health.Device, fmt.Sprintf("the TLS key or certificate at %s has changed: it is %v, and nethsm.trust has %s", address, shown, trust),
+			"find out why before you change nethsm.trust, because somebody else may answer there; if the HSM was reset or replaced, see reprosign hsm restore")
+		return false, nil
+	}
+	if others := slices.DeleteFunc(pins, func(pin string) bool { return pin == shown.String() }); len(others) > 0 {
+		c.add(health.Note, health.Security, "nethsm.trust also accepts "+strings.Join(others, " and ")+", which the HSM does not present",
+			"a restored HSM changes its certificate when it restarts; after that restart, keep only the TLS fingerprint that it presents")
+	}
+	return true, nil
+}
+
+// release is the major and the minor number of a firmware version.
+type release [2]int
+
+func (r release) before(other release) bool { return slices.Compare(r[:], other[:]) < 0 }
+
+func (r release) String() string { return fmt.Sprintf("%d.%d", r[0], r[1]) }
+
+// newestKnown is the last version that [knownFaults] was compared with.
+var newestKnown = release{5, 0}
+
+// knownFaults are those in the maker's CHANGES.md that concern a signer.
+var knownFaults = []struct {
+	since, fixed release
+	text         string
+}{
+	{release{0, 0}, release{2, 0}, "it has no namespaces, and loses memory with each backup"},
+	// https://github.com/Nitrokey/nethsm/issues/13
+	{release{2, 0}, release{3, 0}, "removing a tag from a key copies that key out of its namespace"},
+	// https://github.com/Nitrokey/nethsm-pkcs11/issues/288
+	{release{3, 0}, release{3, 1}, "its RSA signatures are invalid, so the signer refuses them"},
+	{release{2, 1}, release{4, 0}, "on NetHSM 2 hardware, restarts can lock the TPM that holds the device's key"},
+}
+
+// firmwareFaults reports the known faults of the device's version, which only an administrator can read.
+func (c *check) firmwareFaults(ctx context.Context) error {
+	if !c.asAdmin || c.isNew {
+		return nil
+	}
+	admin, err := c.Admin(ctx)
+	if err != nil {
+		return err
+	}
+	info, err := admin.SystemInfo(ctx)
+	if err != nil {
+		return err
+	}
+	c.about = fmt.Sprintf(" (device %.40s, firmware %.40s)", info.DeviceID, info.SoftwareVersion)
+	if info.HardwareVersion == "N/A" {
+		c.add(health.Note, health.Security, "the HSM is software, so whoever controls its machine can copy the keys", "")
+	}
+	var version release
+	if _, err := fmt.Sscanf(info.SoftwareVersion, "%d.%d", &version[0], &version[1]); err != nil || newestKnown.before(version) {
+		c.unchecked(fmt.Sprintf("faults of firmware %.40q, because reprosign knows only those up to %v", info.SoftwareVersion, newestKnown))
+		return nil //nolint:nilerr // an unknown version is no fault
+	}
+	for _, fault := range knownFaults {
+		if !version.before(fault.since) && version.before(fault.fixed) {
+			c.add(health.Warning, health.Device, fmt.Sprintf("firmware %v has a known fault: %s", version, fault.text),
+				fmt.Sprintf("run reprosign hsm backup, then update the firmware to %v or later", fault.fixed))
+		}
+	}
+	return nil
+}
+
+// backups judges the age of the newest backup as doctor does, and then reads it as a restore would.
+func (c *check) backups() {
+	findings := []health.Finding{doctor.ExamineHSMBackup(c.Settings, time.Now())}
+	if newest, err := c.Settings.HSMBackups().Newest(); err == nil {
+		for _, fault := range c.backupFaults(newest.File) {
+			findings = append(findings, health.Finding{Level: health.Warning, Topic: health.Backup, Text: fault, Advice: "run reprosign hsm backup"})
+		}
+	}
+	if len(findings) > 1 && findings[0].Level == health.OK {
+		findings = findings[1:]
+	}
+	c.report.Findings = append(c.report.Findings, findings...)
+}
+
+func (c *check) backupFaults(file string) []string {
+	backup, err := hsmbackup.Read(file)
+	if err != nil {
+		return []string{"the last backup of the HSM cannot be used: " + err.Error()}
+	}
+	if backup.Time.IsZero() { // it has no description
+		return nil
+	}
+	var faults []string
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(c.certified()))) {
+		if !slices.Contains(backup.Keys, id) {
+			faults = append(faults, fmt.Sprintf("key %s was added to the settings after the last backup of the HSM", id))
+		}
+	}
+	return faults
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/keys/hsmbackup"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
@@ -216,4 +217,33 @@ func (s *Signer) appendTable(name string, entry settings.KeyFile) error {
 		return err
 	}
 	return Rewrite(content{Path: s.file, Data: text, Mode: public})
+}
+
+// HSMBackups returns the directory with the backups of the signer's NetHSM.
+func (s *Signer) HSMBackups() hsmbackup.Dir {
+	p := s.Place()
+	if p.Dir == SystemSettings {
+		p = Place{}
+	}
+	return p.DefaultData().HSMBackups
+}
+
+// DeviceReplaced reports whether the file of the settings has another nethsm.url or nethsm.trust by now.
+func (s *Signer) DeviceReplaced() bool {
+	now, err := ReadSigner(s.file)
+	return err == nil && (now.NetHSM.URL != s.NetHSM.URL || now.NetHSM.Trust != s.NetHSM.Trust)
+}
+
+// SaveDevice writes nethsm.url and nethsm.trust to the file of the settings. Everything else stays
+// as its operator wrote it.
+func (s *Signer) SaveDevice() error {
+	f, err := readSettings(s.file)
+	if err != nil {
+		return fmt.Errorf("reading the signer's settings: %w", err)
+	}
+	f.set("nethsm.url", s.NetHSM.URL)
+	if f.set("nethsm.trust", s.NetHSM.Trust); f.err != nil {
+		return f.err
+	}
+	return Rewrite(f.content())
 }

@@ -1,14 +1,20 @@
 package setup
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"io"
+	"net/http"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/httpclient"
+	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
@@ -102,4 +108,41 @@ func (s *Signer) CreateKey(ctx context.Context, hsm HSM, held settings.Certifica
 	return s.addKey(ctx, held.Key, "", func(ctx context.Context) ([]byte, error) {
 		return certify(ctx, revocable{hsm, s.Place(), hint}, SigningKey{ID: held.Key, UserID: held.UserID, Type: KeyType(held.Type)})
 	})
+}
+
+// maxMetrics bounds the signer's metrics, in bytes.
+const maxMetrics = 4 << 20
+
+// awaitCertificate returns when the running signer has loaded a certificate: its metrics then
+// count the key's signatures. Without an address for them it returns at once.
+func (s *Signer) awaitCertificate(ctx context.Context, fingerprint string) error {
+	if s.Listen == "" {
+		return nil
+	}
+	pauses := retry.Pauses{First: 100 * time.Millisecond, Longest: time.Second}
+	for {
+		metrics, err := s.metrics(ctx)
+		if err != nil {
+			return fmt.Errorf("asking the signer: %w", err)
+		}
+		if bytes.Contains(metrics, []byte(`certificate="`+fingerprint+`"`)) {
+			return nil
+		}
+		if err := pauses.Wait(ctx); err != nil {
+			return fmt.Errorf("waiting for the signer: %w", err)
+		}
+	}
+}
+
+func (s *Signer) metrics(ctx context.Context) ([]byte, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+s.Listen+"/metrics", nil)
+	if err != nil {
+		return nil, err
+	}
+	answer, err := httpclient.New(httpclient.Options{Redirects: true}).Do(request)
+	if err != nil {
+		return nil, err
+	}
+	defer answer.Body.Close()
+	return io.ReadAll(io.LimitReader(answer.Body, maxMetrics))
 }
