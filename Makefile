@@ -50,7 +50,8 @@ dist: ## Build packages, a tarball and a container image into dist/, for amd64 a
 check: ## Check formatting, lint, and look for dead code and changed exported names
 	@.ci/setup check
 	@out=$$($(TOOL) gofumpt -l .); test -z "$$out" || { echo "gofumpt would change:"; echo "$$out"; exit 1; }
-	@out=$$($(GO) fix -diff ./... 2>&1; CGO_ENABLED=1 $(GO) fix -diff $(PKCS11) 2>&1) || true; test -z "$$out" || { echo "go fix would change:"; echo "$$out"; exit 1; }
+	@# omitzero knows only encoding/json. With our JSON library, omitempty does apply to structs.
+	@out=$$($(GO) fix -omitzero=false -diff ./... 2>&1; CGO_ENABLED=1 $(GO) fix -diff $(PKCS11) 2>&1) || true; test -z "$$out" || { echo "go fix would change:"; echo "$$out"; exit 1; }
 	$(TOOL) golangci-lint run --allow-parallel-runners ./...
 	@# -n names the tool without running it: with cgo, go would compile it again.
 	lint=$$($(TOOL) -n golangci-lint); CGO_ENABLED=1 $$lint run --allow-parallel-runners $(PKCS11)

@@ -79,7 +79,7 @@ func (l *localServices) supervisePostgres(ctx context.Context, log *slog.Logger)
 		case <-l.postgres.Exited():
 		}
 		if ctx.Err() != nil {
-			return nil
+			return nil //nolint:nilerr // stopping is no failure
 		}
 		log.ErrorContext(ctx, "private database exited, restarting it")
 		if err := l.postgres.Restart(ctx); err != nil {

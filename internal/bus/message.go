@@ -250,9 +250,9 @@ type ReleaseStatus struct {
 	Version      string            `json:"version"`
 	Architecture string            `json:"architecture"`
 	State        string            `json:"state"`
-	Final        bool              `json:"final"`  // no later state and no further attempt will come
-	Reason       string            `json:"reason"` // one sentence: why it is in this state
-	Code         policy.ReasonCode `json:"code,omitzero,omitempty"`
+	Final        bool              `json:"final"`                   // no later state and no further attempt will come
+	Reason       string            `json:"reason"`                  // one sentence: why it is in this state
+	Code         policy.ReasonCode `json:"code,omitzero,omitempty"` // see withoutCodes
 	PolicySerial uint64            `json:"policySerial"`
 	Policy       attest.Digest     `json:"policy"`
 	Threshold    int               `json:"threshold"`
