@@ -9,84 +9,9 @@
 package main
 
 import (
-	"cmp"
-	"context"
-	"log/slog"
 	"os"
-	"time"
 
-	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
-
-	"github.com/reprosign/reprosign/cmd/internal/backends"
-	"github.com/reprosign/reprosign/internal/base/config"
-	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/service/observe"
 	"github.com/reprosign/reprosign/internal/service/program"
-	"github.com/reprosign/reprosign/internal/service/settings"
-	"github.com/reprosign/reprosign/rebuilder"
-	"github.com/reprosign/reprosign/rebuilder/compare"
-	"github.com/reprosign/reprosign/rebuilder/roots"
 )
 
 func main() { os.Exit(program.Main(newCommand(os.Environ()))) }
-
-func defaults() settings.Rebuilder {
-	s := settings.Rebuilder{Slots: 1, Drain: config.Duration(time.Minute), Keep: rebuilder.DefaultKeep >> 30, Explain: true}
-	s.Log, s.Backends = settings.DefaultLog, backends.Defaults()
-	s.Once.Patience = config.Duration(time.Minute)
-	s.Sandbox.Level = "auto"
-	s.Packages.Limit, s.Packages.Environments = roots.DefaultLimit>>30, roots.DefaultRoots
-	s.Diffoscope.Program = autoDiffoscope
-	s.Diffoscope.Timeout, s.Diffoscope.Memory = config.Duration(compare.DefaultTimeout), compare.DefaultMemory>>30
-	return s
-}
-
-func newCommand(environ []string) *cobra.Command {
-	cmd := program.Command(environ, "reprosign-rebuilder", "Build releases and sign the hashes of the results", defaults(), serve)
-	cmd.AddCommand(program.CheckCommand(environ, "Check whether this machine can build, and say what to change", defaults(), check))
-	cmd.AddCommand(onceCommand(environ))
-	return cmd
-}
-
-func serve(ctx context.Context, s settings.Rebuilder) error {
-	if err := checkSettings(s); err != nil {
-		return &program.UsageError{Err: err}
-	}
-	p, err := program.New(s.Log, s.Listen)
-	if err != nil {
-		return err
-	}
-	o, err := loadOperator(s, p)
-	if err != nil {
-		return err
-	}
-	connect, policies := p.Bus(bus.RoleRebuilder, s.Name), p.Expect("policy")
-	keys := p.Expect("key")
-	keys(o.keyAvailable)
-	if err := o.keyAvailable(ctx); err != nil {
-		p.Log.WarnContext(ctx, "votes will wait for ssh-agent", slog.Any("reason", err))
-	}
-	return p.Run(ctx, func(ctx context.Context, ready func()) error {
-		return o.withAgent(ctx, connect, func(agent *rebuilder.Agent) error {
-			comparer, err := newComparer(s, agent.Sandbox, o.conn, p)
-			if err != nil {
-				return err
-			}
-			policies(agent.Ready)
-			keys(func(ctx context.Context) error { return cmp.Or(agent.CheckKey(ctx), o.keyAvailable(ctx)) })
-			p.Measure(agent)
-			p.Log.InfoContext(ctx, "agent ready", slog.String("rebuilder", s.Name), slog.Any("isolation", agent.Sandbox.Level()),
-				slog.Int("slots", s.Slots), slog.Uint64("policy", agent.Trust.Newest().Serial))
-			ready()
-			group, ctx := errgroup.WithContext(ctx)
-			group.Go(func() error { return agent.Run(ctx) })
-			group.Go(func() error { return comparer(ctx) })
-			if agent.Roots != nil && s.Packages.Listen != "" {
-				packages := observe.Public{What: "packages", Address: s.Packages.Listen, Handler: agent.Roots, ReadTimeout: time.Minute, WriteTimeout: time.Hour}
-				group.Go(func() error { return packages.Serve(ctx, p.Log, func() {}) })
-			}
-			return group.Wait()
-		})
-	})
-}

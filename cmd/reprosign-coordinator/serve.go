@@ -1,0 +1,179 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/sequencer"
+	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/retry"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/service/health"
+	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/settings"
+)
+
+func defaults() settings.Coordinator {
+	var s settings.Coordinator
+	s.Log = settings.DefaultLog
+	s.NATS.Replicas = 1
+	s.NATS.MaxAge = config.Duration(bus.DefaultMaxAge)
+	s.NATS.MaxUnread = bus.DefaultMaxUnread
+	s.NATS.Listen = "127.0.0.1:4222"
+	s.WitnessTimeout = config.Duration(sequencer.DefaultTimeout)
+	return s
+}
+
+func newCommand(environ []string) *cobra.Command {
+	cmd := program.Command(environ, "reprosign-coordinator", "Open releases, count votes and maintain the evidence log", defaults(), serve)
+	cmd.AddCommand(program.CheckCommand(environ, "Check whether a coordinator could start with these settings", defaults(), check))
+	cmd.AddCommand(migrateCommand())
+	return cmd
+}
+
+func serve(ctx context.Context, s settings.Coordinator) error {
+	if err := checkRequired(s); err != nil {
+		return err
+	}
+	p, err := program.New(s.Log, s.Listen)
+	if err != nil {
+		return err
+	}
+	trust, err := config.LoadPolicy(s.Policy)
+	if err != nil {
+		return err
+	}
+	database, connect := p.Expect("database"), p.Bus(bus.RoleCoordinator, s.Name)
+	return p.Run(ctx, func(ctx context.Context, ready func()) error {
+		box, err := openDatabase(ctx, s, p.Log)
+		if err != nil {
+			return err
+		}
+		defer box.close(p.Log)
+		w, err := store.OpenWriter(ctx, box.dsn, p.Log)
+		if err != nil {
+			return fmt.Errorf("reading database.dsn: %w", err)
+		}
+		defer w.Close()
+		database(w.CheckSchema)
+		if err := awaitSchema(ctx, w, p.Log); err != nil {
+			return err
+		}
+		if err := recallPolicies(ctx, trust, w); err != nil {
+			return err
+		}
+		if err := box.openBus(ctx, s, trust.Newest(), p.Log); err != nil {
+			return err
+		}
+		s.NATS.URL = box.natsURL
+		conn, err := connect(ctx, s.NATS.Bus)
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		return work(ctx, p, s, trust, box, w, conn, ready)
+	})
+}
+
+// work wires the domain to its adapters and runs it.
+func work(ctx context.Context, p *program.Program, s settings.Coordinator, trust *policy.Chain, box *localServices, w *store.Writer, conn *bus.Conn, ready func()) error {
+	openingKey, err := config.LoadKey(s.OpeningKey, s.Name)
+	if err != nil {
+		return err
+	}
+	seq, err := openLog(ctx, s, trust, w, p.Log)
+	if err != nil {
+		return err
+	}
+	r, err := store.OpenReader(ctx, box.dsn)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	err = conn.EnsureStreams(ctx, bus.StreamOptions{Replicas: s.NATS.Replicas, MaxAge: time.Duration(s.NATS.MaxAge), MaxUnread: s.NATS.MaxUnread})
+	if err != nil {
+		return err
+	}
+	savePolicies(ctx, s.State, trust, p.Log)
+	defer savePolicies(ctx, s.State, trust, p.Log) // onPolicy is called a moment after a change
+	onPolicy := func(ctx context.Context, v *policy.Version) error {
+		savePolicies(ctx, s.State, trust, p.Log)
+		return box.admit(ctx, v)
+	}
+	domain, err := coordinator.New(coordinator.Config{
+		Store: w, Reader: r, Bus: conn, Prover: seq, Trust: trust, Key: openingKey, Log: p.Log, OnPolicy: onPolicy, Dashboard: s.PublicURL,
+	})
+	if err != nil {
+		return err
+	}
+	if err := domain.Prepare(ctx); err != nil {
+		return err
+	}
+	examiner := coordinator.NewExaminer(coordinator.ExaminerConfig{
+		Trust: trust, Key: openingKey.VerifierKey, Sequencer: seq, Bus: conn, Reader: r, Store: w, Directories: dataDirectories(s), Log: p.Log,
+	})
+	p.Diagnose(examiner.Findings)
+	p.Measure(domain, seq)
+	p.Live("log", seq.Alive)
+	anchoring, err := openAnchor(s.Anchor, w, p)
+	if err != nil {
+		return err
+	}
+	notifying, err := openWebhooks(s, w, p)
+	if err != nil {
+		return err
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { return box.supervisePostgres(ctx, p.Log) })
+	group.Go(func() error { return seq.Run(ctx) })
+	group.Go(func() error { return domain.Run(ctx) })
+	group.Go(func() error { return examiner.Run(ctx) })
+	group.Go(func() error { return publishRevocations(ctx, conn, w, p.Log) })
+	group.Go(func() error { return anchoring(ctx) })
+	group.Go(func() error { return notifying(ctx) })
+	group.Go(func() error { return conn.ServeAPI(ctx, examiner.Answering(domain.API())) })
+	group.Go(func() error { return conn.ServeLog(ctx, domain.API()) })
+	p.Log.InfoContext(ctx, "coordinator ready", slog.Any("coordinator", s.Name), slog.Any("policy", trust.Newest().Serial))
+	ready()
+	return group.Wait()
+}
+
+// dataDirectories returns where the private database and bus keep their data, by what they are.
+func dataDirectories(s settings.Coordinator) map[string]string {
+	all := map[string]string{}
+	if s.Database.DSN == "" {
+		all[health.DatabaseDisk] = filepath.Join(s.State, "postgresql")
+	}
+	if s.NATS.URL == "" {
+		all[health.BusDisk] = filepath.Join(s.State, "nats")
+	}
+	return all
+}
+
+// revocationsPause is the time between two questions for the signer's revocations.
+const revocationsPause = 5 * time.Second
+
+// publishRevocations stores the signer's revocations for the dashboard, until ctx ends. It has to
+// ask: certificates come with signatures, and a revoked key makes none.
+func publishRevocations(ctx context.Context, conn *bus.Conn, w *store.Writer, log *slog.Logger) error {
+	for {
+		// The examiner reports a signer that does not answer.
+		if revocations, _ := conn.SignerRevocations(ctx); len(revocations) > 0 {
+			if err := w.AddRevocations(ctx, revocations); err != nil && ctx.Err() == nil {
+				log.WarnContext(ctx, "storing revocations for the dashboard failed", slog.Any("reason", err))
+			}
+		}
+		if err := retry.Sleep(ctx, revocationsPause); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,134 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/retry"
+	"github.com/reprosign/reprosign/internal/service/observe"
+	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/settings"
+)
+
+// Bounds of the public HTTP server.
+const (
+	readTimeout  = 10 * time.Second
+	writeTimeout = time.Minute // an evidence bundle of some megabytes over a slow line
+	idleTimeout  = 2 * time.Minute
+	// retryPause is the time between two attempts to reach the database.
+	retryPause = time.Second
+)
+
+func defaults() settings.Dashboard {
+	var s settings.Dashboard
+	s.Listen = "127.0.0.1:8080"
+	s.Log = settings.DefaultLog
+	return s
+}
+
+func newCommand(environ []string) *cobra.Command {
+	cmd := program.Command(environ, "reprosign-dashboard", "Show releases, votes and evidence, and serve the log", defaults(), run)
+	cmd.AddCommand(program.CheckCommand(environ, "Check whether a dashboard could start with these settings", defaults(), check))
+	return cmd
+}
+
+// checkRequired reports settings with which the dashboard cannot start.
+func checkRequired(s settings.Dashboard) error {
+	if (s.Database.DSN == "") == (s.Database.DSNFile == "") {
+		return &program.UsageError{Err: errors.New("settings name no database, or two; set either database.dsn or database.dsn_file")}
+	}
+	return nil
+}
+
+func check(ctx context.Context, c *program.Checkup, s settings.Dashboard) {
+	if !c.Report("settings", "complete", checkRequired(s)) {
+		return
+	}
+	within, cancel := context.WithTimeout(ctx, program.CheckTime)
+	defer cancel()
+	reader, err := tryReader(within, s)
+	if err == nil {
+		reader.Close()
+	}
+	c.Report("database", "its schema is up to date", err)
+}
+
+func run(ctx context.Context, s settings.Dashboard) error {
+	p, err := program.New(s.Log, s.Metrics)
+	if err != nil {
+		return err
+	}
+	if err := checkRequired(s); err != nil {
+		return err
+	}
+	database := p.Expect("database")
+	return p.Run(ctx, func(ctx context.Context, ready func()) error {
+		reader, err := openReader(ctx, s, p.Log)
+		if err != nil {
+			return err
+		}
+		defer reader.Close()
+		database(reader.Check)
+		group, ctx := errgroup.WithContext(ctx)
+		board, err := dashboard.New(dashboard.Config{Reader: reader, Logger: p.Log, Changes: reader.Changes(ctx)})
+		if err != nil {
+			return err
+		}
+		p.Measure(board)
+		group.Go(func() error { board.Run(ctx); return nil })
+		group.Go(func() error {
+			return observe.Public{
+				What: "the pages", Address: s.Listen, Handler: board.Handler(),
+				ReadTimeout: readTimeout, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
+			}.Serve(ctx, p.Log, ready)
+		})
+		return group.Wait()
+	})
+}
+
+// openReader waits for a database that answers: at boot it may be later than
+// we are, or its schema not brought up to date yet.
+func openReader(ctx context.Context, s settings.Dashboard, log *slog.Logger) (*store.Reader, error) {
+	for lastLogged := ""; ; {
+		reader, err := tryReader(ctx, s)
+		if err == nil {
+			return reader, nil
+		}
+		if err.Error() != lastLogged {
+			lastLogged = err.Error()
+			log.WarnContext(ctx, "waiting for the database", slog.Any("reason", err))
+		}
+		if err := retry.Sleep(ctx, retryPause); err != nil {
+			return nil, err
+		}
+	}
+}
+
+func tryReader(ctx context.Context, s settings.Dashboard) (*store.Reader, error) {
+	dsn, from := s.Database.DSN, "database.dsn"
+	if s.Database.DSNFile != "" {
+		data, err := config.ReadSecretFile(s.Database.DSNFile)
+		if err != nil {
+			return nil, err
+		}
+		dsn, from = string(data), s.Database.DSNFile
+	}
+	reader, err := store.OpenReader(ctx, dsn)
+	if err != nil {
+		return nil, fmt.Errorf("reading %s: %w", from, err)
+	}
+	if err := reader.Check(ctx); err != nil {
+		reader.Close()
+		return nil, err
+	}
+	return reader, nil
+}

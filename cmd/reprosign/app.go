@@ -1,0 +1,198 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/publisher/live"
+	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/settings"
+)
+
+// app is one run of the command.
+type app struct {
+	stdin          io.Reader
+	stdout, stderr io.Writer
+	environ        []string
+
+	config       string // --config
+	settings     settings.CLI
+	settingFlags *pflag.FlagSet
+	argsParsed   bool // the arguments were understood
+
+	deadline time.Time // of --timeout; zero if the command does not wait
+	progress progress
+
+	writing  sync.Mutex    // held for each message: several goroutines report
+	display  *live.Display // nil unless standard error is a terminal that can move its cursor
+	shortIDs bool          // messages at a terminal shorten the ids of releases
+
+	noSourceCheck bool // --no-source-check
+}
+
+// run runs the command with what a process would be given, and returns its
+// exit status.
+func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer, environ []string) int {
+	a := &app{stdin: stdin, stdout: stdout, stderr: stderr, environ: environ, settings: defaults()}
+	if a.getenv("TERM") != "dumb" {
+		a.display = live.On(stderr)
+	}
+	root, err := a.root()
+	if err == nil {
+		program.Prepare(root, args)
+		root.SetArgs(args)
+		root.SetIn(stdin)
+		root.SetOut(stdout)
+		root.SetErr(stderr)
+		err = root.ExecuteContext(ctx)
+	}
+	if err == nil {
+		return failure.OK
+	}
+	if !a.argsParsed {
+		err = failure.New(failure.Usage, err)
+	}
+	a.report(err)
+	return exitCode(err)
+}
+
+func (a *app) root() (*cobra.Command, error) {
+	if err := a.defineSettings(); err != nil {
+		return nil, err
+	}
+	root := &cobra.Command{
+		Use:   "reprosign",
+		Short: "Submit, follow and verify releases that are signed by quorum",
+		Long: `Submit, follow and verify releases that are signed by quorum.
+
+Settings are read from a file, then from REPROSIGN_ variables, then from flags; later ones override earlier ones. The file is
+--config, or $REPROSIGN_CONFIG, or $XDG_CONFIG_HOME/reprosign/config.toml, or /etc/reprosign/config.toml. The
+setting url in the table [nats], for example, is the variable REPROSIGN_NATS_URL and the flag --nats-url.`,
+		SilenceErrors: true,
+		SilenceUsage:  true,
+		Args:          program.NoArguments,
+		RunE:          func(*cobra.Command, []string) error { return failure.Usagef("no command; reprosign --help lists them") },
+	}
+	root.PersistentFlags().StringVar(&a.config, "config", "", "configuration file (TOML)")
+	root.PersistentFlags().AddFlag(a.settingFlags.Lookup("color"))
+	section(root, "First steps:", a.initCommand(), a.submitCommand(), a.verifyCommand())
+	section(root, "For publishers of releases:",
+		a.buildCommand(), a.waitCommand(), a.statusCommand(), a.listCommand(), a.explainCommand(), a.fetchCommand(), a.attachCommand(),
+		a.retryCommand(), a.withdrawCommand(), a.recipeCommand())
+	section(root, "For maintainers of repositories:",
+		a.publishCommand(), a.indexCommand(), a.hookCommand(), a.importCommand(), a.signstarCommand())
+	section(root, "For users and auditors:", a.installedCommand(), a.evidenceCommand(), a.trustCommand(), a.logCommand())
+	section(root, "For admins and approvers:",
+		a.policyCommand(), a.suiteCommand(), a.inviteCommand(), a.keygenCommand(), a.secureBootCommand(), a.approvalsCommand(),
+		a.approveCommand(), a.signCommand())
+	section(root, "For operators of machines:",
+		a.runCommand(), a.joinCommand(), a.doctorCommand(), a.backupCommand(), a.restoreCommand(), a.upgradeCommand(),
+		a.addressCommand(), a.natsConfigCommand(), a.witnessCommand())
+	section(root, "For those who hold the HSM and its secrets:",
+		a.hsmCommand(), a.signerCommand(), a.sealCommand(), a.unsealCommand(), a.shareCommand())
+	root.AddCommand(a.versionCommand(), exitCodesTopic())
+	separateBusFlags(root)
+	return root, nil
+}
+
+// do makes a command's action of a function that has the settings. What fails
+// before it is a matter of usage.
+func (a *app) do(action func(ctx context.Context, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		if err := a.loadSettings(); err != nil {
+			return err
+		}
+		if err := checkSecretFiles(cmd); err != nil {
+			return err
+		}
+		a.argsParsed = true
+		if err := checkOutput(cmd); err != nil {
+			return err
+		}
+		return action(cmd.Context(), args)
+	}
+}
+
+// group is a command that only holds others.
+func group(use, short string, commands ...*cobra.Command) *cobra.Command {
+	g := &cobra.Command{
+		Use: use, Short: short, Args: program.NoArguments,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return failure.Usagef("no command; %s --help lists them", cmd.CommandPath())
+		},
+	}
+	g.AddCommand(commands...)
+	return g
+}
+
+// addSettingFlags gives a command the flags of these settings.
+func (a *app) addSettingFlags(cmd *cobra.Command, settings ...string) {
+	for _, name := range settings {
+		f := a.settingFlags.Lookup(name)
+		if f == nil {
+			panic(fmt.Sprintf("reprosign %s takes a setting %q that does not exist", cmd.Name(), name))
+		}
+		cmd.Flags().AddFlag(f)
+	}
+}
+
+// busAnnotation marks the flags for the connection to the bus. Their names do not tell: some
+// commands have a --name or a --role of their own.
+const busAnnotation = "bus"
+
+// cobra has these settings only for the whole process.
+func init() {
+	cobra.EnableCommandSorting = false // the most used commands come first
+	cobra.AddTemplateFunc("ownFlags", func(all *pflag.FlagSet) string { return flagUsages(all, false) })
+	cobra.AddTemplateFunc("busFlags", func(all *pflag.FlagSet) string { return flagUsages(all, true) })
+}
+
+// section adds commands that the help lists under a title, in this order.
+func section(root *cobra.Command, title string, commands ...*cobra.Command) {
+	root.AddGroup(&cobra.Group{ID: title, Title: title})
+	for _, cmd := range commands {
+		cmd.GroupID = title
+	}
+	root.AddCommand(commands...)
+}
+
+// separateBusFlags gives the flags of the bus a section of their own, in the help of all commands.
+func separateBusFlags(root *cobra.Command) {
+	const (
+		together = `{{.LocalFlags.FlagUsages | trimTrailingWhitespaces}}`
+		apart    = `{{ownFlags .LocalFlags}}{{with busFlags .LocalFlags}}
+
+Bus Flags (usually set in the configuration file):
+{{.}}{{end}}`
+	)
+	root.SetUsageTemplate(strings.Replace(root.UsageTemplate(), together, apart, 1))
+}
+
+// flagUsages describes the flags of the bus, or all others.
+func flagUsages(all *pflag.FlagSet, ofBus bool) string {
+	chosen := pflag.NewFlagSet("", pflag.ContinueOnError)
+	all.VisitAll(func(f *pflag.Flag) {
+		if _, marked := f.Annotations[busAnnotation]; marked == ofBus {
+			chosen.AddFlag(f)
+		}
+	})
+	return strings.TrimRight(chosen.FlagUsages(), "\n")
+}
+
+// checkOf returns the command check of a long-running command.
+func checkOf[S any](a *app, example, short string, defaults S, check func(context.Context, *program.Checkup, S)) *cobra.Command {
+	cmd := program.CheckCommand(environOf(a, defaults), short, defaults, func(ctx context.Context, c *program.Checkup, s S) {
+		a.argsParsed = true
+		check(ctx, c, s)
+	})
+	cmd.Example = example
+	return cmd
+}
