@@ -77,7 +77,7 @@ func FindStuck(ctx context.Context, r StuckReader, p *policy.Policy, work map[st
 		}
 		why := ""
 		if len(absent) > 0 {
-			why = "no agent of " + Absence(absent, work, now) + "; "
+			why = "no process of " + Absence(absent, work, now) + "; "
 		}
 		stuck.Releases = append(stuck.Releases, StuckRelease{Listed: release, Why: why})
 	}

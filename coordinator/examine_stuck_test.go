@@ -47,7 +47,7 @@ var twoMustAgree = &policy.Policy{Suites: []policy.Suite{{Name: "stable", Thresh
 
 func TestAReleaseIsStuckIfTooFewOperatorsCanBeExpectedToBuildIt(t *testing.T) {
 	t.Parallel()
-	const now, absent = attest.Time(1700000000), "no agent of b is running; its reason"
+	const now, absent = attest.Time(1700000000), "no process of b is running; its reason"
 	id := attest.SHA256([]byte("release"))
 	agent := func(a coordinator.AgentView, building ...attest.Digest) map[string]coordinator.WorkView {
 		return map[string]coordinator.WorkView{"b": {Agents: []coordinator.AgentView{a}, Building: building}}

@@ -80,9 +80,9 @@ func ofAgent(rebuilder string, a AgentView, online bool, now attest.Time) health
 		f.Advice = "its operator must correct the setting `key` and restart it; it then builds the waiting releases"
 	case AgentMissing:
 		f.Level, said = health.Warning, "is missing: it "+said
-		f.Advice = "ask its operator to run `reprosign doctor`; if other agents of the rebuilder run, this one is forgotten after a day"
+		f.Advice = "ask its operator to run `reprosign doctor`; if other processes of the rebuilder run, this one is forgotten after a day"
 	}
-	f.Text = fmt.Sprintf("agent %s of %s %s", words.Plain(a.Name), rebuilder, said)
+	f.Text = fmt.Sprintf("process %s of %s %s", words.Plain(a.Name), rebuilder, said)
 	if a.Slots > 0 {
 		const gib = 1 << 30
 		f.Text += fmt.Sprintf(" (version %s, %s, %.1f GiB free)", cmp.Or(a.Version, "unknown"), words.Count(a.Slots, "slot"), float64(a.FreeBytes)/gib)

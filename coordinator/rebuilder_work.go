@@ -40,7 +40,7 @@ func (w WorkView) Online(now attest.Time) bool {
 	return slices.ContainsFunc(w.Agents, func(a AgentView) bool { return a.Status(now).Online() })
 }
 
-// Absence says that no agent of some rebuilders works, in words that follow "no agent of".
+// Absence says that no process of some rebuilders works, in words that follow "no agent of".
 func Absence(rebuilders []string, work map[string]WorkView, now attest.Time) string {
 	said := strings.Join(rebuilders, ", ") + " is running"
 	for _, name := range rebuilders {

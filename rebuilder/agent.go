@@ -158,7 +158,7 @@ type Agent struct {
 func New(c Config) (*Agent, error) {
 	switch {
 	case c.Key.Name() != c.Name:
-		return nil, fmt.Errorf("the attestation key belongs to %q, but the agent's name is %q", c.Key.Name(), c.Name)
+		return nil, fmt.Errorf("the attestation key belongs to %q, but the rebuilder's name is %q", c.Key.Name(), c.Name)
 	case c.Slots < 1 || c.Slots > MaxSlots:
 		return nil, fmt.Errorf("%d slots, expected 1 to %d", c.Slots, MaxSlots)
 	case c.Timeout < 0 || c.Drain < 0 || c.Patience < 0 || c.Retry < 0 || c.ExplainPause < 0:

@@ -39,7 +39,7 @@ func (a *Agent) run(ctx context.Context, j *job) backend.Report {
 	name := j.request.Recipe.Backend
 	b, ok := a.backends[name]
 	if !ok {
-		return a.fault(backend.Fault(attest.CauseConfiguration, "configure the back-end "+name, fmt.Errorf("back-end %q is not configured on this agent", name)))
+		return a.fault(backend.Fault(attest.CauseConfiguration, "configure the back-end "+name, fmt.Errorf("back-end %q is not configured on this rebuilder", name)))
 	}
 	ctx, cancel := context.WithDeadlineCause(ctx, cutOff(j.opening), errTooLate)
 	defer cancel()

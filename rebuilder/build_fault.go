@@ -104,10 +104,10 @@ func (a *Agent) report(ctx context.Context, j *job, report backend.Report, next 
 
 // Why builds end that did nothing wrong.
 var (
-	errDrained = backend.Fault(attest.CauseRestart, "nothing, or give builds more time when the agent stops (drain)",
-		errors.New("the agent is stopping and its drain time is over"))
-	errRestarted = backend.Fault(attest.CauseRestart, "nothing, unless the agent's log shows frequent crashes",
-		errors.New("the agent stopped during the build"))
+	errDrained = backend.Fault(attest.CauseRestart, "nothing, or give builds more time when the rebuilder stops (drain)",
+		errors.New("the rebuilder is stopping and its drain time is over"))
+	errRestarted = backend.Fault(attest.CauseRestart, "nothing, unless the rebuilder's log shows frequent crashes",
+		errors.New("the rebuilder stopped during the build"))
 )
 
 // settleInterrupted reports every build that a crash cut off. The bus delivers

@@ -63,7 +63,7 @@ func (a *Agent) uploadPublished(ctx context.Context, f bus.BuildFile) error {
 		return err
 	}
 	if !a.downloads.allow(f, time.Now()) {
-		return &missingFileError{reason: fmt.Sprintf("it was requested more than %d times within an hour; the agent's log says what failed", maxDownloads)}
+		return &missingFileError{reason: fmt.Sprintf("it was requested more than %d times within an hour; the rebuilder's log says what failed", maxDownloads)}
 	}
 	file, err := os.CreateTemp(a.Spool.path(f.Release), ".download-")
 	if err != nil {
@@ -80,7 +80,7 @@ func (a *Agent) uploadPublished(ctx context.Context, f bus.BuildFile) error {
 		return err
 	})
 	if summary, ok := fetch.Summarize(err); ok {
-		remedy := "agents try again after some hours"
+		remedy := "rebuilders try again after some hours"
 		switch {
 		case errors.Is(err, fetch.ErrMismatch):
 			remedy = "an archive has another file of this name, so check the claim"
@@ -124,7 +124,7 @@ func (a *Agent) publishedURLs(f bus.BuildFile) ([]string, error) {
 		Request: j.request, Name: f.Name, Requested: j.opening.Opened.Time(), Made: debDate(filepath.Join(a.Spool.Outputs(f.Release), f.Name)),
 	}.URLs(p.SuiteArchives(suite))
 	if len(urls) == 0 {
-		return nil, &missingFileError{reason: "agents download only from the suite's archives, and none of them has files of this kind; " +
+		return nil, &missingFileError{reason: "rebuilders download only from the suite's archives, and none of them has files of this kind; " +
 			"download the rebuilt file and run diffoscope yourself"}
 	}
 	return urls, nil

@@ -38,7 +38,7 @@ func newMetrics() *metrics {
 		unheard:        set.Gauge("complaints_unpublished", "Complaints in the spool that the log does not show. Alarm when it does not fall: publish them yourself."),
 		alarms:         set.Counter("log_alarms_total", "Inconsistencies and invalid entries found in the log. Alarm on any."),
 		read:           set.Gauge("log_entries_read", "How far the log was read and compared with a checkpoint. Alarm when it stays behind the log's size."),
-		halted:         set.Gauge("halted", "1 while the agent builds and signs nothing, since the admins signed a policy that this program cannot read. Alarm on 1."),
+		halted:         set.Gauge("halted", "1 while the rebuilder builds and signs nothing, since the admins signed a policy that this program cannot read. Alarm on 1."),
 		duration: set.Histogram("build_seconds", "Duration of builds.",
 			prometheus.ExponentialBuckets(1, 3, 10)),
 	}

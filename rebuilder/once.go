@@ -95,7 +95,7 @@ func (a *Agent) Once(ctx context.Context, o OnceOptions) (Summary, error) {
 		logErr = r.checkDecisions(ctx, log)
 	}
 	if logErr != nil {
-		err = errors.Join(err, fmt.Errorf("comparing the log with this agent's statements: %w", logErr))
+		err = errors.Join(err, fmt.Errorf("comparing the log with this rebuilder's statements: %w", logErr))
 	}
 	if err := errors.Join(a.Spool.Clean(time.Now()), a.Spool.Shrink(a.Keep)); err != nil {
 		a.Log.WarnContext(ctx, "cleaning the spool failed", slog.Any("reason", err))
@@ -111,7 +111,7 @@ func (r *run) prepare(ctx context.Context, every time.Duration) error {
 	}
 	err := r.bus.Schedule(ctx, r.Name, every)
 	if bus.KindOf(err) == bus.KindInvalid {
-		return fmt.Errorf("the coordinator is too old for `once`; ask the admins to upgrade it, or run the permanent agent: %w", err)
+		return fmt.Errorf("the coordinator is too old for `once`; ask the admins to upgrade it, or run the permanent rebuilder: %w", err)
 	}
 	if err != nil {
 		return fmt.Errorf("reaching the coordinator: %w", err)

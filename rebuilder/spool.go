@@ -77,7 +77,7 @@ func OpenSpool(dir string) (*Spool, error) {
 	}
 	lock, err := durable.OpenAppend(filepath.Join(dir, "lock"), fileMode)
 	if errors.Is(err, durable.ErrInUse) {
-		return nil, fmt.Errorf("opening spool %s: %w; each agent requires its own spool", dir, err)
+		return nil, fmt.Errorf("opening spool %s: %w; each rebuilder requires its own spool", dir, err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("opening spool: %w", err)

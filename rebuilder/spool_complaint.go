@@ -201,7 +201,7 @@ func (s *Spool) place() (place, error) {
 		err = attest.UnmarshalStrict(data, maxPlace, &p)
 	}
 	if err != nil {
-		return place{}, fmt.Errorf("%s is damaged: %w; restore it, or remove it: the agent then starts at the newest log entry and skips the decisions in between", path, err)
+		return place{}, fmt.Errorf("%s is damaged: %w; restore it, or remove it: the rebuilder then starts at the newest log entry and skips the decisions in between", path, err)
 	}
 	return p, nil
 }

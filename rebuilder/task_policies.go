@@ -54,11 +54,11 @@ func RecallPolicies(dir string, trust *policy.Chain) error {
 		path := s.policyPath(serial)
 		data, err := os.ReadFile(path)
 		if err != nil {
-			return fmt.Errorf("reading policy %d, which the agent learned earlier: %w", serial, err)
+			return fmt.Errorf("reading policy %d, which the rebuilder learned earlier: %w", serial, err)
 		}
 		e, err := attest.ParseEnvelope(data)
 		if err != nil {
-			return fmt.Errorf("%s, which the agent wrote, is damaged: %w; ask an admin for policy %d or a newer one, pin that and remove the file", path, err, serial)
+			return fmt.Errorf("%s, which the rebuilder wrote, is damaged: %w; ask an admin for policy %d or a newer one, pin that and remove the file", path, err, serial)
 		}
 		if serial >= pinned {
 			err = trust.Add(e)
@@ -67,7 +67,7 @@ func RecallPolicies(dir string, trust *policy.Chain) error {
 			_, err = trust.Adopt(e)
 		}
 		if err != nil {
-			return fmt.Errorf("policy %d, which the agent learned earlier, does not fit the pinned policy %d: %w; pin the newest trust.json of this installation, and remove %s only if the admins do not recognize it",
+			return fmt.Errorf("policy %d, which the rebuilder learned earlier, does not fit the pinned policy %d: %w; pin the newest trust.json of this installation, and remove %s only if the admins do not recognize it",
 				serial, pinned, err, path)
 		}
 	}
@@ -124,11 +124,11 @@ func (s *Spool) recallUnreadable(trust *policy.Chain, pinned uint64) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("reading the policy that the agent could not read earlier: %w", err)
+		return fmt.Errorf("reading the policy that the rebuilder could not read earlier: %w", err)
 	}
 	e, err := attest.ParseEnvelope(data)
 	if err != nil {
-		return fmt.Errorf("%s, which the agent wrote, is damaged: %w; pin the newest policy and remove the file", path, err)
+		return fmt.Errorf("%s, which the rebuilder wrote, is damaged: %w; pin the newest policy and remove the file", path, err)
 	}
 	if head, err := policy.ReadHead(e.Payload); err != nil || head.Serial >= pinned {
 		err := trust.Add(e)
@@ -196,7 +196,7 @@ func (s *Spool) policyPath(serial uint64) string {
 func (s *Spool) policies() ([]uint64, error) {
 	entries, err := os.ReadDir(filepath.Join(s.dir, policiesDir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("reading the policies that the agent learned: %w", err)
+		return nil, fmt.Errorf("reading the policies that the rebuilder learned: %w", err)
 	}
 	var serials []uint64
 	for _, e := range entries {

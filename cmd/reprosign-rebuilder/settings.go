@@ -32,7 +32,7 @@ func checkSettings(s settings.Rebuilder) error {
 		program.Required{Setting: "name", Value: s.Name, What: "the rebuilder's name in the policy"},
 		program.Required{Setting: "policy", Value: s.Policy, What: "the file with the pinned, signed policy"},
 		program.Required{Setting: "key", Value: s.Key, What: "the file with the attestation key"},
-		program.Required{Setting: "spool", Value: s.Spool, What: "a directory that only this agent uses"},
+		program.Required{Setting: "spool", Value: s.Spool, What: "a directory that only this rebuilder uses"},
 		program.Required{Setting: "nats.url", Value: s.NATS.URL, What: "the address of the message bus"},
 		program.Required{Setting: "nats.seed", Value: s.NATS.Seed, What: "the file with the nkey seed"},
 		program.Required{Setting: "sandbox.work_dir", Value: s.Sandbox.WorkDir, What: "a directory for builds and nothing else"},

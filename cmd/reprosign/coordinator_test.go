@@ -142,7 +142,7 @@ func (c *coordinator) now() (scene, <-chan struct{}) {
 func (c *coordinator) Health(context.Context, bus.HealthRequest) (h bus.Health) {
 	if s, _ := c.now(); s.missing {
 		for _, name := range []string{"rebuilder-1", "rebuilder-2"} {
-			h.Findings = append(h.Findings, health.Finding{Level: health.Warning, Topic: health.Agent, Name: name + "/a", Text: "agent a of " + name + " is missing", Advice: "ask"})
+			h.Findings = append(h.Findings, health.Finding{Level: health.Warning, Topic: health.Agent, Name: name + "/a", Text: "process a of " + name + " is missing", Advice: "ask"})
 		}
 	}
 	return h

@@ -145,7 +145,7 @@ func (a *app) printGit(g *evidence.Git) {
 	a.print("  tag       %s", g.Tag)
 	for i, key := range g.TagKeys {
 		if i == 0 {
-			a.print("            agents vote only if it is signed by %s", key)
+			a.print("            rebuilders vote only if it is signed by %s", key)
 		} else {
 			a.print("            or by %s", key)
 		}

@@ -14,7 +14,7 @@ import (
 // Agents of earlier versions take a new name at each start. So one that is missing is left out if
 // another agent of its rebuilder was seen after it.
 func (r *Reader) Work(ctx context.Context) (map[string]coordinator.WorkView, error) {
-	const doing = "reading what agents build"
+	const doing = "reading what rebuilders build"
 	rows, err := r.pool.Query(ctx, `
 		SELECT rebuilder, agent, seen_at, next_at, stopped, COALESCE(slots = 0, false), COALESCE(version, ''), COALESCE(slots, 0), COALESCE(free_bytes, 0),
 		       CASE WHEN recent THEN releases ELSE '{}' END

@@ -316,7 +316,7 @@ func storeCause(ctx context.Context, tx pgx.Tx, id int64, f bus.BuildFile) error
 // ClaimComparison leases the comparison that has waited longest. A comparison is handed out
 // three times at most.
 func (w *Writer) ClaimComparison(ctx context.Context, rebuilder string, lease time.Duration) (*bus.Comparison, error) {
-	err := w.mark(ctx, "storing that an agent makes comparisons", func(tx pgx.Tx) error {
+	err := w.mark(ctx, "storing that a rebuilder makes comparisons", func(tx pgx.Tx) error {
 		_, err := tx.Exec(ctx, `UPDATE comparers SET asked_at = now() WHERE asked_at < now() - interval '30 seconds'`)
 		return err
 	})

@@ -79,7 +79,7 @@ func (q receiptsQuestion) dispatch(ctx context.Context, api API, rebuilder strin
 	case q.Deposit == nil && q.Schedule == nil:
 		r.ReceiptsReply = api.Receipts(ctx, rebuilder, ReceiptsRequest{Statements: q.Statements})
 	case !ok:
-		r.Error = Errorf(KindInvalid, "this coordinator does not serve scheduled agents")
+		r.Error = Errorf(KindInvalid, "this coordinator does not serve scheduled rebuilders")
 	case q.Schedule != nil:
 		if most := int64(MaxScheduleInterval / time.Second); q.Schedule.Seconds < 1 || q.Schedule.Seconds > most {
 			r.Error = Errorf(KindInvalid, "next run in %d seconds, 1 to %d allowed", q.Schedule.Seconds, most)

@@ -39,20 +39,20 @@ const (
 
 func (w *Working) check() *Error {
 	if n := len(w.Releases); n > MaxWorking {
-		return Errorf(KindInvalid, "agent builds %d releases, at most %d allowed", n, MaxWorking)
+		return Errorf(KindInvalid, "rebuilder builds %d releases, at most %d allowed", n, MaxWorking)
 	}
 	const longest = 64
 	if n := len(w.Agent); n < 1 || n > longest {
-		return Errorf(KindInvalid, "agent has a name of %d bytes, 1 to %d allowed", n, longest)
+		return Errorf(KindInvalid, "rebuilder has a name of %d bytes, 1 to %d allowed", n, longest)
 	}
 	switch s := w.State; {
 	case w.Agent != attest.CleanReason(w.Agent): // pages and commands show it
-		return Errorf(KindInvalid, "agent has a name with control characters")
+		return Errorf(KindInvalid, "rebuilder has a name with control characters")
 	case s == nil:
 	case len(s.Version) > longest || strings.ContainsFunc(s.Version, func(c rune) bool { return c < ' ' || c > '~' }):
-		return Errorf(KindInvalid, "agent has a version that is longer than %d bytes or not printable ASCII", longest)
+		return Errorf(KindInvalid, "rebuilder has a version that is longer than %d bytes or not printable ASCII", longest)
 	case s.Slots < 1 || s.Slots > MaxWorking || s.FreeBytes < 0:
-		return Errorf(KindInvalid, "agent has %d slots and %d free bytes, expected 1 to %d slots and no negative size", s.Slots, s.FreeBytes, MaxWorking)
+		return Errorf(KindInvalid, "rebuilder has %d slots and %d free bytes, expected 1 to %d slots and no negative size", s.Slots, s.FreeBytes, MaxWorking)
 	}
 	return nil
 }

@@ -262,7 +262,7 @@ func TestASubmissionHoldsExactlyOneThing(t *testing.T) {
 func TestAHeartbeatHoldsOnlyPlainText(t *testing.T) {
 	t.Parallel()
 	for _, w := range []bus.Working{{Agent: "a\x1b[2J"}, {Agent: "a\u202e"}, {Agent: "a", State: &bus.AgentState{Version: "1\n", Slots: 1}}} {
-		if r := (bus.ExplainRequest{Working: &w}).Dispatch(t.Context(), naming{}, "alpha"); r.Error == nil || !strings.HasPrefix(r.Error.Message, "agent has") {
+		if r := (bus.ExplainRequest{Working: &w}).Dispatch(t.Context(), naming{}, "alpha"); r.Error == nil || !strings.HasPrefix(r.Error.Message, "rebuilder has") {
 			t.Errorf("%+v: got %v, want it refused", w, r.Error)
 		}
 	}

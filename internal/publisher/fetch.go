@@ -125,7 +125,7 @@ func (c *Client) download(ctx context.Context, out *outDir, missing []attest.Art
 func (c *Client) stalled(out *outDir, d bus.Delivery) error {
 	reason := "the upload of the files does not advance"
 	if len(d.Asked) > 0 {
-		reason = fmt.Sprintf("no agent of %s uploads the files; those that built them are stopped, have lost them, or are too old", strings.Join(d.Asked, ", "))
+		reason = fmt.Sprintf("no process of %s uploads the files; those that built them are stopped, have lost them, or are too old", strings.Join(d.Asked, ", "))
 	}
 	if time.Now().Before(c.Deadline) {
 		c.Progress.WaitOn(out.report.Release.String(), reason+"; if no rebuilder has them any more, "+out.ownCopyAdvice())

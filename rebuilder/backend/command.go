@@ -115,7 +115,7 @@ func (c command) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error)
 	name := job.Recipe.Parameters["command"]
 	exe, ok := c.executables[name]
 	if !ok {
-		return nil, Fault(attest.CauseConfiguration, "install the command "+name+" and pin it in the settings", fmt.Errorf("command %q is not installed on this agent", name))
+		return nil, Fault(attest.CauseConfiguration, "install the command "+name+" and pin it in the settings", fmt.Errorf("command %q is not installed on this rebuilder", name))
 	}
 	if want := job.Recipe.Parameters["sha256"]; exe.SHA256.String() != want {
 		return nil, Fault(attest.CauseConfiguration, "pin the version of the command "+name+" that the recipe requires", fmt.Errorf("command %q is pinned here with SHA-256 %v, the recipe requires %s", name, exe.SHA256, want))
@@ -249,7 +249,7 @@ func (c command) Build(ctx context.Context, job Job, site *Site, log io.Writer) 
 	if err == nil && network && failed(result) && lacksNetwork.Match(said.kept) {
 		err = &Failure{Outcome: attest.FetchFailed, Err: &explained{
 			fmt.Errorf("command ended with status %d after it could not reach the network", result.ExitCode),
-			because(attest.CauseDownload, "let this agent reach the hosts that the end of the build log names"),
+			because(attest.CauseDownload, "let this rebuilder reach the hosts that the end of the build log names"),
 		}}
 	}
 	return result, err

@@ -63,11 +63,11 @@ var shortages = []struct {
 	cause  attest.Cause
 	remedy string
 }{
-	{unix.ENOSPC, attest.CauseDisk, "free space or inodes on the disks of the agent's spool and work_dir"},
-	{unix.EDQUOT, attest.CauseDisk, "raise the disk quota of the agent's user"},
-	{unix.ENOMEM, attest.CauseMemory, "give the agent more memory"},
-	{unix.EAGAIN, attest.CauseOther, "let the agent start more processes (TasksMax)"},
-	{unix.EMFILE, attest.CauseOther, "let the agent open more files (LimitNOFILE)"},
+	{unix.ENOSPC, attest.CauseDisk, "free space or inodes on the disks of the rebuilder's spool and work_dir"},
+	{unix.EDQUOT, attest.CauseDisk, "raise the disk quota of the rebuilder's user"},
+	{unix.ENOMEM, attest.CauseMemory, "give the rebuilder more memory"},
+	{unix.EAGAIN, attest.CauseOther, "let the rebuilder start more processes (TasksMax)"},
+	{unix.EMFILE, attest.CauseOther, "let the rebuilder open more files (LimitNOFILE)"},
 	{unix.ENFILE, attest.CauseOther, "let the machine open more files (fs.file-max)"},
 	{unix.EIO, attest.CauseOther, "check the machine's disks: the kernel reports errors"},
 	{unix.EROFS, attest.CauseOther, "check the machine's disks: one became read-only"},
@@ -91,7 +91,7 @@ func classify(err error) (attest.Outcome, map[string]string) {
 	}
 	var f *Failure
 	if !errors.As(err, &f) {
-		return attest.InfraError, because(attest.CauseOther, "see the agent's log for this release")
+		return attest.InfraError, because(attest.CauseOther, "see the rebuilder's log for this release")
 	}
 	var e *explained
 	if errors.As(f.Err, &e) {
@@ -105,7 +105,7 @@ func classify(err error) (attest.Outcome, map[string]string) {
 	case attest.TimedOut:
 		return f.Outcome, because(attest.CauseTime, "give builds more time or a faster machine")
 	default:
-		return f.Outcome, because(attest.CauseOther, "see the agent's log for this release")
+		return f.Outcome, because(attest.CauseOther, "see the rebuilder's log for this release")
 	}
 }
 
@@ -113,7 +113,7 @@ func classify(err error) (attest.Outcome, map[string]string) {
 // tells. ifMissing is the remedy if they all answer that they do not have it.
 func failedDownload(err error, ifMissing string) map[string]string {
 	summary, ok := fetch.Summarize(err)
-	remedy := "let this agent reach the mirrors, whose responses are in its log"
+	remedy := "let this rebuilder reach the mirrors, whose responses are in its log"
 	switch {
 	case fetch.All(err, fetch.ErrNotFound):
 		remedy = ifMissing

@@ -74,7 +74,7 @@ func (f Fetcher) fromCoordinators(ctx context.Context, s attest.Source, path str
 	if err != nil {
 		return &Failure{Outcome: attest.FetchFailed, Err: &explained{
 			fmt.Errorf("source %q from the coordinators: %w", s.Name, err),
-			because(attest.CauseDownload, "see in the agent's log why the download from the coordinators failed"),
+			because(attest.CauseDownload, "see in the rebuilder's log why the download from the coordinators failed"),
 		}}
 	}
 	return nil
@@ -103,7 +103,7 @@ func isLocal(s attest.Source) bool {
 }
 
 // errNotAllowed is why a file URL is not followed.
-var errNotAllowed = errors.New("not below a directory in this agent's sources.file_roots")
+var errNotAllowed = errors.New("not below a directory in this rebuilder's sources.file_roots")
 
 func (f Fetcher) openFile(name string) (*os.File, error) {
 	for _, root := range f.FileRoots {

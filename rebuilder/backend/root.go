@@ -42,7 +42,7 @@ func hasRoot(recipe attest.Recipe) bool {
 func (s *Site) enter(ctx context.Context, job Job, store *roots.Store, log io.Writer) (tools map[string]string, leave func(), err error) {
 	if store == nil {
 		return nil, nil, Fault(attest.CauseConfiguration, "set packages.dir to a directory for the packages of build environments",
-			errors.New("the recipe requires a build environment, and this agent does not install them"))
+			errors.New("the recipe requires a build environment, and this rebuilder does not install them"))
 	}
 	if reference := imageOf(job.Recipe); reference != "" {
 		root, err := store.Image(ctx, reference, log)
@@ -87,13 +87,13 @@ func classifyRoot(err error) error {
 	case errors.As(err, &machine):
 		return Fault(machine.Cause, machine.Remedy, err)
 	case errors.Is(err, sandbox.ErrNoRoots):
-		return Fault(attest.CauseConfiguration, "run the agent where it can use namespaces; reprosign-rebuilder check says what is missing", err)
+		return Fault(attest.CauseConfiguration, "run the rebuilder where it can use namespaces; reprosign-rebuilder check says what is missing", err)
 	case errors.Is(err, attest.ErrMalformed), errors.Is(err, buildenv.ErrUnvouched), errors.Is(err, roots.ErrInstall):
 		return &Failure{Outcome: attest.BuildFailed, Err: fmt.Errorf("recipe: %w", err)}
 	case errors.Is(err, sandbox.ErrNoShell):
 		return refuse("%w; name an image that has a shell", err)
 	case errors.As(err, &registry):
-		remedy := registry.Reason + ": check the image's name and digest, and that this agent can download it"
+		remedy := registry.Reason + ": check the image's name and digest, and that this rebuilder can download it"
 		return &Failure{Outcome: attest.FetchFailed, Err: &explained{err, because(attest.CauseDownload, remedy)}}
 	case errors.Is(err, roots.ErrFetch):
 		return &Failure{Outcome: attest.FetchFailed, Err: err}

@@ -45,7 +45,7 @@ func (s *Store) open(ctx context.Context, f buildenv.File, l buildenv.List, arch
 		}
 	}
 	if s.cfg.Open == nil {
-		return nil, fmt.Errorf("the signed index %v cannot be downloaded: this agent has no access to the coordinators' files", f.SHA256)
+		return nil, fmt.Errorf("the signed index %v cannot be downloaded: this rebuilder has no access to the coordinators' files", f.SHA256)
 	}
 	r, err := s.cfg.Open(ctx, f)
 	if err != nil {

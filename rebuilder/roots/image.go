@@ -92,7 +92,7 @@ func (s *Store) unpackImage(ctx context.Context, ref image.Reference, dir string
 		client.Transport = s.cfg.Client.Transport
 	}
 	limited, cancel := context.WithTimeoutCause(ctx, installTime, &MachineError{
-		sandbox.Fault{Cause: attest.CauseOther, Remedy: "give the agent a faster connection to the registry, or put packages.dir on a faster disk"},
+		sandbox.Fault{Cause: attest.CauseOther, Remedy: "give the rebuilder a faster connection to the registry, or put packages.dir on a faster disk"},
 		fmt.Errorf("downloading and unpacking took more than %v", installTime),
 	})
 	defer cancel()

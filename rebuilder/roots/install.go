@@ -64,7 +64,7 @@ var installers = map[policy.IndexFormat]installer{
 func installerOf(format policy.IndexFormat) (installer, error) {
 	found, known := installers[format]
 	if !known {
-		return installer{}, fmt.Errorf("%w: this agent cannot install packages of format %q", ErrInstall, format)
+		return installer{}, fmt.Errorf("%w: this rebuilder cannot install packages of format %q", ErrInstall, format)
 	}
 	return found, nil
 }

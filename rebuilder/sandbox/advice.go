@@ -60,7 +60,7 @@ func (h host) subordinateAdvice() string {
 	example := idRange{1_000_000, 65_536}
 	switch {
 	case strings.Contains(h.read("/proc/self/status"), "NoNewPrivs:\t1"):
-		return "newuidmap may not gain privileges here: run this as root; for an agent under systemd, install root-agent.conf"
+		return "newuidmap may not gain privileges here: run this as root; for a rebuilder under systemd, install root-agent.conf"
 	case !h.maps(example):
 		return "this container has too few user ids to give some to a user: run this as root"
 	case !h.has("newuidmap") || !h.has("newgidmap"):

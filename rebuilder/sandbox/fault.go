@@ -94,7 +94,7 @@ func (w *witness) explain(r Result, heard attest.Cause) Fault {
 	}
 	return Fault{heard, map[attest.Cause]string{
 		attest.CauseDisk:   "free space on " + w.slot.box.cfg.WorkDir + ", or on the disk that the build log names",
-		attest.CauseMemory: "give builds more memory, or a higher limit of the agent's control group (MemoryMax)",
+		attest.CauseMemory: "give builds more memory, or a higher limit of the rebuilder's control group (MemoryMax)",
 		attest.CauseKilled: "find out what kills build processes, such as an out-of-memory daemon",
 		attest.CauseOther:  "let builds start more processes (TasksMax), or run fewer at one time",
 	}[heard]}

@@ -44,7 +44,7 @@ func Probe(ctx context.Context, cfg Config) (Report, error) {
 	report := Report{Level: attest.IsolationNone}
 	root := os.Geteuid() == 0
 	if cfg.Level.AtLeast(attest.IsolationUID) && len(candidates(cfg.Level, root)) == 0 {
-		report.Refused = append(report.Refused, Refusal{cfg.Level, fmt.Errorf("unavailable to an agent with uid %d: bwrap and uid require root, userns requires an ordinary user", os.Geteuid())})
+		report.Refused = append(report.Refused, Refusal{cfg.Level, fmt.Errorf("unavailable to a rebuilder with uid %d: bwrap and uid require root, userns requires an ordinary user", os.Geteuid())})
 	}
 	for _, level := range candidates(cfg.Level, root) {
 		err := probeLevel(ctx, newSandbox(cfg, level))
@@ -178,7 +178,7 @@ func judge(level attest.Isolation, said string, slot *Slot) error {
 			name, id, _ := strings.Cut(rest, " ")
 			own, err := os.Readlink("/proc/self/ns/" + name)
 			if err != nil {
-				errs = append(errs, fmt.Errorf("reading the agent's namespaces: %w", err))
+				errs = append(errs, fmt.Errorf("reading the rebuilder's namespaces: %w", err))
 			}
 			shared[name] = own == id || id == ""
 		case "uid":
@@ -196,13 +196,13 @@ func judge(level attest.Isolation, said string, slot *Slot) error {
 		// A new network namespace leads nowhere. Its devices say nothing: Linux adds an idle one for each tunnel driver.
 		for _, name := range []string{"mnt", "pid", "net", "ipc", "uts"} {
 			if shared[name] {
-				errs = append(errs, fmt.Errorf("the build shares the agent's %s namespace", name))
+				errs = append(errs, fmt.Errorf("the build shares the rebuilder's %s namespace", name))
 			}
 		}
 	}
 	// In another pid namespace the agent's number is nobody's, or one of the build's own.
 	if shared["pid"] && shared["signal"] {
-		errs = append(errs, errors.New("the build can signal the agent"))
+		errs = append(errs, errors.New("the build can signal the rebuilder"))
 	}
 	return errors.Join(errs...)
 }

@@ -82,7 +82,7 @@ func Open(ctx context.Context, cfg Config) (*Sandbox, error) {
 		return nil, fmt.Errorf("%w at level none; choose another level, or set `insecure`, with which votes never count", ErrInsecure)
 	}
 	if err := removeAbandoned(ctx, cfg); err != nil {
-		return nil, fmt.Errorf("removing builds that an agent abandoned: %w", err)
+		return nil, fmt.Errorf("removing builds that a rebuilder abandoned: %w", err)
 	}
 	report, err := Probe(ctx, cfg)
 	if err != nil {

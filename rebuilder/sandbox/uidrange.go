@@ -92,7 +92,7 @@ func (h host) checkUIDs(r idRange) error {
 			}
 			if r.overlap(given) > 0 {
 				err := fmt.Errorf("%s gives one of the build uids %v to %q", file, r, row[0])
-				return &advisedError{err, fmt.Sprintf("change that entry, or set an agent's uid_base to unused ids within %v", spareUIDs)}
+				return &advisedError{err, fmt.Sprintf("change that entry, or set a rebuilder's uid_base to unused ids within %v", spareUIDs)}
 			}
 		}
 	}

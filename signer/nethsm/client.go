@@ -277,9 +277,9 @@ func (c *client) roundTrip(sent *http.Request, r request) (*answer, error) {
 		var certificate *tls.CertificateVerificationError
 		switch {
 		case errors.Is(err, errPin):
-			return nil, fmt.Errorf("%w: %w: ask the device's administrator for the pin, and correct it only then", key.ErrMisconfigured, err)
+			return nil, fmt.Errorf("%w: %w: ask the device's administrator for its TLS fingerprint, and correct it only then", key.ErrMisconfigured, err)
 		case errors.As(err, &certificate):
-			return nil, fmt.Errorf("%w: %w: install a certificate of an authority the system knows, or pin the device's", key.ErrMisconfigured, err)
+			return nil, fmt.Errorf("%w: %w: install a certificate of an authority the system knows, or trust the device's TLS fingerprint", key.ErrMisconfigured, err)
 		}
 		return nil, &networkError{err}
 	}

@@ -77,7 +77,7 @@ func (c Config) check() (*url.URL, error) {
 		return nil, fmt.Errorf("%w: the URL is not scheme, host and port only, like https://192.168.1.1", key.ErrMisconfigured)
 	}
 	if c.Trust.kind == trustNothing {
-		return nil, fmt.Errorf("%w: no trust named: pin the device's certificate (%s…)", key.ErrMisconfigured, pinPrefix)
+		return nil, fmt.Errorf("%w: no trust named: give the device's TLS fingerprint (%s…)", key.ErrMisconfigured, pinPrefix)
 	}
 	if want := c.Trust.scheme(); base.Scheme != want {
 		return nil, fmt.Errorf("%w: URL scheme %q does not match trust %q, expected %q", key.ErrMisconfigured, base.Scheme, c.Trust, want)

@@ -58,7 +58,7 @@ func TestAnotherCertificateThanThePinnedOneIsRefusedBeforeAnythingIsSent(t *test
 	s := softHSM(t)
 	requests, _ := watch(s, nil)
 	url, pin := nethsmtest.Start(t, s)
-	for trust, says := range map[string]string{somePin: pin, "system": "pin the device's"} {
+	for trust, says := range map[string]string{somePin: pin, "system": "TLS fingerprint"} {
 		device, err := nethsm.Open(config(t, url, trust))
 		testkit.Check(t, err)
 		if _, err := device.Open(t.Context(), "ed"); !errors.Is(err, key.ErrMisconfigured) || !strings.Contains(err.Error(), says) {

@@ -58,7 +58,7 @@ func ofRebuilders(p *policy.Policy, s *policy.Suite, online func(string) bool, n
 		f.Level = Problem
 		f.Advice = "ask their operators to run `reprosign doctor`; releases wait until their deadline"
 		if format := p.Format(); format > 1 {
-			f.Advice += fmt.Sprintf("; an agent that is too old for policy format %d halts, and needs an upgrade", format)
+			f.Advice += fmt.Sprintf("; a rebuilder that is too old for policy format %d halts, and needs an upgrade", format)
 		}
 	}
 	return f

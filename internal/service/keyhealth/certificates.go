@@ -155,7 +155,7 @@ func (h Held) asTagKey(p *policy.Policy, now time.Time) []health.Finding {
 		case h.Revoked && !revoked:
 			findings = append(findings, health.Finding{
 				Level: health.Problem, Topic: health.Certificate, Name: name, Advice: advice, Detail: h.File,
-				Text: what + " lacks its revocation, so agents still accept its tags",
+				Text: what + " lacks its revocation, so rebuilders still accept its tags",
 			})
 		case !h.Revoked && copyExpires && (!expires || copyEnds.Before(ends)):
 			findings = append(findings, health.Expiry{

@@ -66,7 +66,7 @@ func TestE2EReleasesShareADirectoryAndNoOtherFileIsReplaced(t *testing.T) {
 	}})
 	empty, shared, own := output{"empty", 0}, output{"hello.tar", 3*bus.MaxPiece + 1}, output{"own", 10}
 	one, two := d.release(t, "1.0", empty, shared), d.release(t, "2.0", shared, own)
-	harness.Expect(t, d.get(t, failure.Timeout, one, "dist", "--timeout=0"), "no agent of ", "have lost them", "put them into dist")
+	harness.Expect(t, d.get(t, failure.Timeout, one, "dist", "--timeout=0"), "no process of ", "have lost them", "put them into dist")
 
 	// The publisher's own copy needs no agent, whatever its name.
 	shared.writeTo(t, filepath.Join(d.work, "mine", shared.name))

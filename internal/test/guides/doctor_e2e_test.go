@@ -83,9 +83,9 @@ func (p examined) loseASource(t *testing.T) {
 	p.Run(t, submit+" --no-source-check >release")
 	p.says(t, submit+" --wait --timeout 1s", found, "!cannot be downloaded") // the release is known
 	for _, script := range []string{"reprosign status $(cat release)", "reprosign explain $(cat release)", askPage + "releases/$(cat release)"} {
-		p.says(t, script, found, "!let this agent reach", "!network error")
+		p.says(t, script, found, "!let this rebuilder reach", "!network error")
 	}
-	p.says(t, "reprosign doctor", "warning: 1 release cannot be signed unless somebody acts", found, "ok: agent ", " GiB free)", "status 7")
+	p.says(t, "reprosign doctor", "warning: 1 release cannot be signed unless somebody acts", found, "ok: process ", " GiB free)", "status 7")
 	p.Run(t, "reprosign withdraw $(cat release) --reason 'wrong URL' --as admin --key $admin")
 	p.says(t, "reprosign doctor", "status 0")
 }
