@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
+	"github.com/reprosign/reprosign/internal/source/project"
 )
 
 func (a *app) buildCommand() *cobra.Command {
@@ -67,6 +68,7 @@ If both builds agree, the files are printed with their SHA-256. If they differ, 
 	f.StringVar(&o.Out, "out", "", "directory for the files, if both builds agree")
 	f.StringVar(&o.Source, "source", "", "name of the release (default the project's)")
 	f.StringVar(&o.Version, "version", "", "version of the release (default the tag's, or else the project's)")
+	f.IntVar((*int)(&o.Rules), "rules", int(project.NewestRules), "version of the built-in rules; to build a release again, give that of its recipe")
 	f.BoolVar(&o.Environment.None, "no-environment", false, "build with the tools of this machine, unless the build file names an image")
 	f.StringVar(&o.Environment.Debian, "debian", "", "take packages from this Debian release, such as trixie (default this machine's)")
 	f.StringVar(&o.Environment.Suite, "suite", "", "take packages from the archives of this suite; --trust must name a policy that has it")

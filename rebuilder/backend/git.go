@@ -64,9 +64,8 @@ func (git) Name() string { return attest.GitBackend }
 func (git) Check(job Job) error {
 	p := job.Recipe.Parameters
 	// First, since later rules may come with further parameters.
-	if rules := p[project.ParamRules]; rules != project.Rules && gitParameters[project.ParamRules].pattern.MatchString(rules) {
-		return Fault(attest.CauseConfiguration, "upgrade reprosign-rebuilder to the publisher's version",
-			fmt.Errorf("the recipe requires version %s of the built-in rules, and this program has version %s", rules, project.Rules))
+	if rules := project.RulesOf(job.Recipe); rules > project.NewestRules {
+		return Fault(attest.CauseConfiguration, "upgrade reprosign-rebuilder to the publisher's version", rules.Check())
 	}
 	if err := checkParameters(p, gitParameters); err != nil {
 		return err
@@ -217,7 +216,7 @@ func refuseSource(err error) error {
 
 // readProject reads how the tree is built, and refuses a job that says otherwise.
 func readProject(ctx context.Context, job Job, tree fs.FS, inputs []attest.Source) (*project.Project, error) {
-	p, err := project.Read(ctx, tree)
+	p, err := project.Read(ctx, tree, project.RulesOf(job.Recipe))
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}

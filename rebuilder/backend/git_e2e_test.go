@@ -112,7 +112,7 @@ func TestE2EABuildThatCannotSucceedEndsWithItsCause(t *testing.T) {
 func TestE2EWhatTheOperatorCanFixIsAFaultOfTheMachine(t *testing.T) {
 	t.Parallel()
 	g := hello(t, map[string]string{project.FileName: "command: no-such-program\noutputs: a"})
-	for rules, remedy := range map[string]string{project.Rules: "install the program no-such-program", "999": "upgrade reprosign-rebuilder"} {
+	for rules, remedy := range map[string]string{project.NewestRules.String(): "install the program no-such-program", "999": "upgrade reprosign-rebuilder"} {
 		job := g.job()
 		job.Recipe.Parameters[project.ParamRules] = rules
 		report := newSite(t).run(g.backend(), job)

@@ -5,6 +5,7 @@
 package localbuild
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -17,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
+	"github.com/reprosign/reprosign/internal/source/project"
 )
 
 // Options say what to build, and how.
@@ -26,7 +28,9 @@ type Options struct {
 	Target gitsource.Target
 	// Source and Version may be empty, as for submit.
 	Source, Version string
-	Environment     Environment
+	// Rules are the newest if zero. Earlier ones give the files of an earlier release.
+	Rules       project.Rules
+	Environment Environment
 	// GoProxy and GoSumDB are GOPROXY and GOSUMDB. Empty values mean the rebuilders' defaults.
 	GoProxy, GoSumDB string
 	// Cache is the directory for all that is kept between runs. It is required.
@@ -59,6 +63,9 @@ const stampResolution = 2 * time.Second
 // failed is a [*BuildError]. Runs that share a cache wait for one another.
 func Run(ctx context.Context, o Options) (_ *Result, err error) {
 	defer o.Progress.Idle()
+	if err := cmp.Or(o.Rules, project.NewestRules).Check(); err != nil {
+		return nil, failure.New(failure.Usage, err)
+	}
 	if err := checkOut(o.Out); err != nil {
 		return nil, err
 	}

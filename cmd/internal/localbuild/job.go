@@ -47,7 +47,7 @@ func (m *machine) prepare(ctx context.Context, src *source) (*job, error) {
 	}
 	g, err := recipe.FromGit(ctx, src.target, packs, recipe.GitOptions{
 		Fetch: gitsource.Options{Progress: &lineWriter{line: m.Step}},
-		Plan:  project.Options{Source: m.Source, Version: m.Version, Architecture: packaging.Architecture(runtime.GOARCH)},
+		Plan:  project.Options{Source: m.Source, Version: m.Version, Rules: m.Rules, Architecture: packaging.Architecture(runtime.GOARCH)},
 	})
 	if err != nil {
 		return nil, err

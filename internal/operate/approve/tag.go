@@ -51,7 +51,7 @@ func (a *Approval) setTag(ctx context.Context, repository *gitsource.Local, t Ta
 func sourceOf(ctx context.Context, repository *gitsource.Local) (string, error) {
 	if !repository.Bare {
 		// A tree that cannot be built may still be tagged.
-		if p, err := project.Read(ctx, os.DirFS(repository.Dir)); err == nil && p.Name() != "" {
+		if p, err := project.Read(ctx, os.DirFS(repository.Dir), project.NewestRules); err == nil && p.Name() != "" {
 			return p.Name(), nil
 		}
 	}

@@ -49,7 +49,7 @@ type Input struct {
 	SHA256 attest.Digest
 }
 
-func readBuildFile(tree fs.FS) (buildFile, error) {
+func readBuildFile(tree fs.FS, rules Rules) (buildFile, error) {
 	data, found, err := readFile(tree, FileName, MaxFile)
 	if err != nil {
 		return buildFile{}, err
@@ -60,30 +60,20 @@ func readBuildFile(tree fs.FS) (buildFile, error) {
 			return buildFile{}, fmt.Errorf("the build file is named %s; rename it to %s", other, FileName)
 		}
 	}
-	f, err := parseBuildFile(data)
+	f, err := parseBuildFile(data, rules)
 	if err != nil {
 		return buildFile{}, fmt.Errorf("%s: %w", FileName, err)
 	}
 	return f, nil
 }
 
-func parseBuildFile(data []byte) (buildFile, error) {
+func parseBuildFile(data []byte, rules Rules) (buildFile, error) {
 	var f buildFile
 	body, err := parseYAML(data)
 	if err != nil || body == nil {
 		return f, err
 	}
-	err = members(map[string]reader{
-		"name":     text(&f.name, checkName),
-		"packages": texts("packages", &f.packages, checkPackage),
-		"image":    text(&f.image, policy.CheckImage),
-		"command":  text(&f.command, checkCommand),
-		"outputs":  texts("outputs", &f.outputs, checkPattern),
-		"inputs":   list("inputs", MaxEntries, f.readInput),
-		"tarball":  boolean(&f.tarball),
-		"python":   boolean(&f.python),
-		"go":       f.readGo,
-	}).read("the file", body)
+	err = members(f.settings(rules)).read("the file", body)
 	switch {
 	case err != nil:
 	case f.image != "" && f.packages != nil:
@@ -94,6 +84,25 @@ func parseBuildFile(data []byte) (buildFile, error) {
 		err = errors.New("it has outputs but no command that makes them")
 	}
 	return f, err
+}
+
+// settings returns the readers of the settings that a version of the rules has.
+func (f *buildFile) settings(rules Rules) map[string]reader {
+	known := map[string]reader{
+		"name":     text(&f.name, checkName),
+		"packages": texts("packages", &f.packages, checkPackage),
+		"image":    text(&f.image, policy.CheckImage),
+		"command":  text(&f.command, checkCommand),
+		"outputs":  texts("outputs", &f.outputs, checkPattern),
+		"inputs":   list("inputs", MaxEntries, f.readInput),
+		"tarball":  boolean(&f.tarball),
+		"python":   boolean(&f.python),
+		"go":       f.readGo,
+	}
+	if rules == Rules1 {
+		return known
+	}
+	return known
 }
 
 func (f *buildFile) readInput(n ast.Node) error {

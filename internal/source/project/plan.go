@@ -21,7 +21,7 @@ import (
 
 // Parameters of a recipe, beside those that [attest.Recipe.Git] reads.
 const (
-	ParamRules = "rules" // has the value [Rules]
+	ParamRules = "rules" // see [Rules]
 	ParamGo    = "go"    // the Go toolchain, such as go1.26.1, if [Project.Go] is set
 )
 
@@ -34,6 +34,8 @@ type Options struct {
 	Source, Version string
 	// Architecture is that of the machines that build; see [Architecture].
 	Architecture string
+	// Rules are the newest if zero.
+	Rules Rules
 	// Fetch downloads the inputs.
 	Fetch fetch.Client
 }
@@ -55,7 +57,7 @@ type Plan struct {
 // NewPlan makes the request for a source, and refuses what the rebuilders would refuse in its tree. It
 // downloads each input to check its digest and learn its size. Errors have a [failure] status.
 func NewPlan(ctx context.Context, src *gitsource.Source, o Options) (*Plan, error) {
-	p, err := Read(ctx, src)
+	p, err := Read(ctx, src, cmp.Or(o.Rules, NewestRules))
 	if err != nil {
 		return nil, cmp.Or(context.Cause(ctx), failure.New(failure.Usage, err))
 	}
@@ -66,7 +68,7 @@ func NewPlan(ctx context.Context, src *gitsource.Source, o Options) (*Plan, erro
 		Image:        p.Image, Packages: p.Packages(), Builds: p.builds(), project: p,
 		Recipe: attest.Recipe{
 			Backend:    attest.GitBackend,
-			Parameters: map[string]string{"repository": src.Repository, "tag": src.Tag, "commit": src.Commit, ParamRules: Rules},
+			Parameters: map[string]string{"repository": src.Repository, "tag": src.Tag, "commit": src.Commit, ParamRules: p.Rules.String()},
 			Sources:    slices.Clone(src.Packs),
 		},
 	}

@@ -22,6 +22,7 @@ import (
 
 // Project is how a tree is built.
 type Project struct {
+	Rules Rules
 	// Image is the container image to build in, as NAME@sha256:DIGEST, or empty.
 	Image  string
 	Inputs []Input
@@ -44,22 +45,22 @@ type Project struct {
 
 // Read reads the build file and the project's own metadata. Apart from errors of ctx and tree,
 // every error is the fault of the source, and names the file and the cause.
-func Read(ctx context.Context, tree fs.FS) (*Project, error) {
+func Read(ctx context.Context, tree fs.FS, rules Rules) (*Project, error) {
 	metered := &meter{ctx: ctx, tree: tree}
-	p, err := read(metered)
+	p, err := read(metered, rules)
 	if metered.err != nil {
 		return nil, fmt.Errorf("finding out how the tree is built: %w", metered.err)
 	}
 	return p, err
 }
 
-func read(tree fs.FS) (*Project, error) {
-	f, err := readBuildFile(tree)
+func read(tree fs.FS, rules Rules) (*Project, error) {
+	f, err := readBuildFile(tree, rules)
 	if err != nil {
 		return nil, err
 	}
 	p := &Project{
-		Image: f.image, Inputs: f.inputs, name: f.name, namedIn: FileName,
+		Rules: rules, Image: f.image, Inputs: f.inputs, name: f.name, namedIn: FileName,
 		tarball: f.wants(f.tarball), command: f.command, outputs: f.outputs,
 	}
 	if err := p.addPython(tree, f); err != nil {

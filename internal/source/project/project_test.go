@@ -21,7 +21,7 @@ func read(content files) (*project.Project, error) {
 	for name, text := range content {
 		tree[name] = &fstest.MapFile{Data: []byte(text)}
 	}
-	return project.Read(context.Background(), tree)
+	return project.Read(context.Background(), tree, project.NewestRules)
 }
 
 func mustRead(t *testing.T, content files) *project.Project {

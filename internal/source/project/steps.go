@@ -6,11 +6,6 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// Rules is the version of the built-in rules, which every recipe names. It must change whenever
-// the same tree and environment would give other files: a rebuilder with other rules then says so,
-// and does not vote for a different result.
-const Rules = "1"
-
 var (
 	//go:embed rules/tarball.sh
 	tarballScript string

@@ -38,7 +38,7 @@ func (c crowded) ReadDir(name string) ([]fs.DirEntry, error) {
 func TestTheWorkOnATreeIsBounded(t *testing.T) {
 	t.Parallel()
 	tree := newCrowded(t)
-	_, reading := Read(t.Context(), tree)
+	_, reading := Read(t.Context(), tree, NewestRules)
 	_, finding := (&Project{outputs: []string{"*/none"}}).FindOutputs(t.Context(), tree, "hello", "1")
 	_, nearLimit := fs.ReadFile(&meter{ctx: t.Context(), tree: tree, bytes: maxReadBytes - 1}, "go.mod")
 	for i, err := range []error{reading, finding, nearLimit} {
@@ -53,7 +53,7 @@ func TestTheWorkOnATreeEndsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	tree := fstest.MapFS{"file": {Mode: 0o644}}
-	_, reading := Read(ctx, tree)
+	_, reading := Read(ctx, tree, NewestRules)
 	_, finding := (&Project{outputs: []string{"file"}}).FindOutputs(ctx, tree, "hello", "1")
 	if !errors.Is(reading, context.Canceled) || !errors.Is(finding, context.Canceled) {
 		t.Errorf("got %v and %v", reading, finding)

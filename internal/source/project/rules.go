@@ -1,0 +1,41 @@
+package project
+
+import (
+	"fmt"
+	"strconv"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// Rules is a version of the built-in rules, which every recipe names. Whatever makes the same tree
+// and environment give other files requires a new one: a rebuilder that lacks it then says so, and
+// does not vote for a different result. Earlier versions never change, so that their releases can
+// be built again. docs/spec/git-backend.md lists the differences.
+type Rules int
+
+// The versions of the built-in rules.
+const (
+	Rules1 Rules = 1 + iota
+	Rules2
+	NewestRules = Rules2
+)
+
+// String returns the value of [ParamRules].
+func (r Rules) String() string { return strconv.Itoa(int(r)) }
+
+// Check returns an error unless this program has these rules.
+func (r Rules) Check() error {
+	if r < Rules1 || r > NewestRules {
+		return fmt.Errorf("version %v of the built-in rules is required, and this program has versions %v to %v", r, Rules1, NewestRules)
+	}
+	return nil
+}
+
+// RulesOf returns the version that a recipe names, or zero if it names none.
+func RulesOf(r attest.Recipe) Rules {
+	n, err := strconv.Atoi(r.Parameters[ParamRules])
+	if err != nil {
+		return 0
+	}
+	return Rules(n)
+}
