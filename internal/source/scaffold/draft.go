@@ -1,0 +1,92 @@
+package scaffold
+
+import (
+	"bytes"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// draft is a build file that a template fills in. Empty settings are left out.
+type draft struct {
+	kind string // see [File.Kind]
+
+	name      string
+	packages  []string // in any order, with repetitions
+	locks     []string
+	command   []string // lines
+	outputs   []string
+	normalize []string
+	checksums string
+	// more has further lines of YAML, such as "tarball: true".
+	more []string
+
+	notes []string // see [File.Notes]
+}
+
+// run adds lines to the command. Text from the tree must be quoted with [words.Shell].
+func (d *draft) run(lines ...string) { d.command = append(d.command, lines...) }
+
+func (d *draft) install(packages ...string) { d.packages = append(d.packages, packages...) }
+
+func (d *draft) notef(format string, args ...any) {
+	d.notes = append(d.notes, fmt.Sprintf(format, args...))
+}
+
+func (d *draft) encode() []byte {
+	var b bytes.Buffer
+	fmt.Fprintf(&b, "# How reprosign builds a release (%s). Try it with: reprosign build\n", d.kind)
+	writeText(&b, "name", d.name)
+	writeList(&b, "packages", slices.Compact(slices.Sorted(slices.Values(d.packages))))
+	writeList(&b, "locks", d.locks)
+	if len(d.command) > 0 {
+		b.WriteString("command: |\n")
+		for line := range strings.SplitSeq(strings.Join(d.command, "\n"), "\n") {
+			b.WriteString("  " + words.Plain(line) + "\n") // YAML has more line breaks than the shell
+		}
+	}
+	writeList(&b, "outputs", d.outputs)
+	writeList(&b, "normalize", d.normalize)
+	writeText(&b, "checksums", d.checksums)
+	for _, line := range d.more {
+		b.WriteString(line + "\n")
+	}
+	return b.Bytes()
+}
+
+func writeText(b *bytes.Buffer, key, value string) {
+	if value != "" {
+		fmt.Fprintf(b, "%s: %s\n", key, scalar(value))
+	}
+}
+
+func writeList(b *bytes.Buffer, key string, values []string) {
+	const width = 100
+	items := make([]string, len(values))
+	for i, v := range values {
+		items[i] = scalar(v)
+	}
+	switch line := strings.Join(items, ", "); {
+	case len(line) > width:
+		fmt.Fprintf(b, "%s:\n  - %s\n", key, strings.Join(items, "\n  - "))
+	case line != "":
+		fmt.Fprintf(b, "%s: [%s]\n", key, line)
+	}
+}
+
+var (
+	plainScalar = regexp.MustCompile(`\A[A-Za-z_$][\w$./*+-]*\z`)
+	yamlKeyword = regexp.MustCompile(`(?i)\A(true|false|null)\z`)
+)
+
+// scalar returns text as a string of YAML.
+func scalar(text string) string {
+	if plainScalar.MatchString(text) && !yamlKeyword.MatchString(text) {
+		return text
+	}
+	return strconv.Quote(text) // YAML has all of Go's escapes
+}
