@@ -1,6 +1,7 @@
 package publisher
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +28,9 @@ func (s Source) gitTarget() (*gitsource.Target, error) {
 	if s.Debian != (recipe.DebianOptions{}) {
 		return nil, failure.Usagef("--url-base, --build and --build-options are for a .dsc; a repository says in %s how it is built", project.FileName)
 	}
+	if err := cmp.Or(s.Rules, project.NewestRules).Check(); err != nil {
+		return nil, failure.New(failure.Usage, err)
+	}
 	t, err := gitsource.ParseTarget(s.Name)
 	return &t, failure.New(failure.Usage, err)
 }
@@ -43,7 +47,7 @@ func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (S
 		return Submitted{}, fmt.Errorf("creating a directory for the packs: %w", err)
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	g, err := recipe.FromGit(ctx, t, dir, c.gitOptions(s, suite))
+	g, err := c.planGit(ctx, s, suite, t, dir)
 	if err != nil {
 		return Submitted{}, err
 	}
@@ -118,7 +122,7 @@ func (c *Client) gitOptions(s Source, suite *policy.Suite) recipe.GitOptions {
 	}
 	return recipe.GitOptions{
 		Fetch: gitsource.Options{Commit: s.Commit, Progress: waitingLines(c.Progress)},
-		Plan:  project.Options{Source: q.Source, Version: q.Version, Architecture: q.Architecture, Fetch: fetch.Client{Waiting: c.Progress.Wait}},
+		Plan:  project.Options{Source: q.Source, Version: q.Version, Architecture: q.Architecture, Rules: s.Rules, Fetch: fetch.Client{Waiting: c.Progress.Wait}},
 	}
 }
 

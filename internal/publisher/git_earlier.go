@@ -33,8 +33,11 @@ func (e earlierRelease) hasPackages() bool {
 func (c *Client) continueGit(ctx context.Context, r *Request, withPackages bool) (*Submitted, error) {
 	all, err := c.earlierReleases(ctx, r.Statement)
 	if err != nil {
-		return nil, fmt.Errorf("looking for an earlier release of this commit: %w", err)
+		return nil, err
 	}
+	all = slices.DeleteFunc(all, func(e earlierRelease) bool {
+		return packaging.Architecture(e.request.Architecture) != packaging.Architecture(r.Statement.Architecture)
+	})
 	if r.again {
 		return c.againGit(ctx, r, withPackages, all)
 	}
@@ -102,7 +105,7 @@ func (c *Client) earlierReleases(ctx context.Context, q attest.Request) ([]earli
 	for page := (bus.ListRequest{Suite: q.Suite, Source: q.Source}); ; {
 		listed, err := c.Conn.ListReleases(ctx, page)
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("looking for an earlier release of this commit: %w", err)
 		}
 		for _, s := range listed {
 			page.Opened = s.Opened
@@ -129,12 +132,11 @@ func (c *Client) earlierReleases(ctx context.Context, q attest.Request) ([]earli
 	}
 }
 
-// sameCommit reports whether two requests are for the same release of the same commit.
+// sameCommit reports whether two requests are for the same release of the same commit, on any architecture.
 func sameCommit(a, b attest.Request) bool {
 	x, ok := a.Recipe.Git()
 	y, _ := b.Recipe.Git()
-	return ok && x.Commit == y.Commit && a.Suite == b.Suite && a.Source == b.Source && a.Version == b.Version &&
-		packaging.Architecture(a.Architecture) == packaging.Architecture(b.Architecture)
+	return ok && x.Commit == y.Commit && a.Suite == b.Suite && a.Source == b.Source && a.Version == b.Version
 }
 
 // confirm compares a claim with the verified evidence of a release that was signed without it.

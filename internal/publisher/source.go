@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 	"github.com/reprosign/reprosign/internal/source/archive/formats"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
+	"github.com/reprosign/reprosign/internal/source/project"
 	"github.com/reprosign/reprosign/internal/source/recipe"
 )
 
@@ -23,6 +24,8 @@ type Source struct {
 	Name string
 	// Commit, if set, is the id of the commit that the tag must name.
 	Commit string
+	// Rules, if set, is the version of the built-in rules for a tag.
+	Rules project.Rules
 	// Statement has the suite. Its source, version and architecture may be empty if Name says them.
 	Statement attest.Request
 	Debian    recipe.DebianOptions
@@ -84,6 +87,8 @@ func (c *Client) Prepare(s Source) (*Prepared, error) {
 		p.tag, err = s.gitTarget()
 	case s.Commit != "":
 		err = failure.Usagef("--commit is for a Git tag; %s is not git+URL@TAG or a checkout", s.Name)
+	case s.Rules != 0:
+		err = failure.Usagef("--rules is for a Git tag; %s is not git+URL@TAG or a checkout", s.Name)
 	case published:
 		if s.Inputs != "" { // no error: released versions accept the flag
 			c.Progress.Warnf("--inputs is ignored for %s; it is for a .dsc or a recipe", s.Name)

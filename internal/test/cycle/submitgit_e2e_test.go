@@ -24,6 +24,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive/apt/apttest"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/gitsource/gitsourcetest"
+	"github.com/reprosign/reprosign/internal/source/project"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -212,6 +213,29 @@ func TestE2ESubmitOfATag(t *testing.T) {
 		const want = "pair/pair-1.0.tar.gz: pair-1.0.tar.gz.asc is another file, not its signature"
 		if out := u.shop.Run(t, failure.Unverified, "reprosign", "verify", "--dir", "pair"); !strings.Contains(out, want) {
 			t.Errorf("want %q in:\n%s", want, out)
+		}
+	})
+
+	t.Run("keeps the rules under which the commit was signed", func(t *testing.T) {
+		rulesOf := func(release attest.Digest) project.Rules {
+			return project.RulesOf(testkit.Must(attest.ParseRequest(testkit.Must(u.Writer.Release(t.Context(), release)).Body.Payload)).Recipe)
+		}
+		r := tagged(t, "name: old")
+		u.submit(t, failure.Usage, "version 9 of the built-in rules", r.Dir, "--rules", "9")
+		u.fail(t, u.submit(t, failure.OK, "is open", r.Dir, "--rules", "1"))
+		release := u.submit(t, failure.OK, "requesting a new one", r.Dir)
+		if got := rulesOf(release); got != project.NewestRules {
+			t.Errorf("after a failed release, the rules are %v", got)
+		}
+		u.fail(t, release)
+
+		release = u.submit(t, failure.OK, "is open", r.Dir, "--rules", "1")
+		b := harness.Build(t, "1.0", "", "old-1.0.tar.gz")
+		b.Artifacts[0].Kind = "file"
+		u.VoteAll(t, release, b)
+		u.AwaitState(t, release, coordinator.Signed)
+		if again := u.submit(t, failure.OK, "version 1 of the built-in rules", r.Dir, "--again"); again == release || rulesOf(again) != project.Rules1 {
+			t.Errorf("%v is built again as %v, with rules %v", release, again, rulesOf(again))
 		}
 	})
 

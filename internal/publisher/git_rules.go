@@ -1,0 +1,55 @@
+package publisher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
+	"github.com/reprosign/reprosign/internal/source/project"
+	"github.com/reprosign/reprosign/internal/source/recipe"
+)
+
+// planGit packs a tag below dir and makes its recipe. Unless the source names the rules, they are
+// those under which the commit was released before, or else the newest: other rules could give
+// other bytes for names that are taken.
+func (c *Client) planGit(ctx context.Context, s Source, suite *policy.Suite, t gitsource.Target, dir string) (*recipe.Git, error) {
+	packs, err := os.MkdirTemp(dir, "")
+	if err != nil {
+		return nil, fmt.Errorf("creating a directory for the packs: %w", err)
+	}
+	g, err := recipe.FromGit(ctx, t, packs, c.gitOptions(s, suite))
+	if err != nil || s.Rules != 0 {
+		return g, err
+	}
+	s.Rules, err = c.earlierRules(ctx, attest.Request{Suite: suite.Name, Source: g.Source, Version: g.Version, Recipe: g.Recipe})
+	if err == nil && s.Rules == project.NewestRules {
+		return g, nil
+	}
+	if err := errors.Join(err, g.Close()); err != nil {
+		return nil, err
+	}
+	c.Progress.Hintf("this commit has a release with version %v of the built-in rules, so these are used", s.Rules)
+	s.Commit = g.Checked.Commit
+	return c.planGit(ctx, s, suite, t, dir)
+}
+
+// earlierRules returns the rules of the last release of a commit that has taken its names or may
+// still do so, or else the newest. Architectures share files such as the sdist, so any counts.
+func (c *Client) earlierRules(ctx context.Context, q attest.Request) (project.Rules, error) {
+	all, err := c.earlierReleases(ctx, q)
+	if err != nil {
+		return 0, err
+	}
+	for _, e := range all {
+		rules := project.RulesOf(e.request.Recipe)
+		if rules.Check() == nil && (e.status.LogIndex != nil || !query.Describe(e.status).EndedUnsigned()) {
+			return rules, nil
+		}
+	}
+	return project.NewestRules, nil
+}
