@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 
 	"github.com/spf13/cobra"
 
@@ -15,11 +16,16 @@ type attachDocument struct {
 	export.AttachResult
 }
 
+type attachDirDocument struct {
+	Schema string                `json:"schema"`
+	Files  []export.AttachResult `json:"files"`
+}
+
 func (a *app) attachCommand() *cobra.Command {
 	var q export.AttachOptions
-	var output string
+	var output, dir string
 	cmd := &cobra.Command{
-		Use:   "attach FILE [EVIDENCE]",
+		Use:   "attach {FILE [EVIDENCE] | --dir DIRECTORY}",
 		Short: "Put the signature into an EFI program or an rpm package",
 		Long: `Take the signature of an EFI program or an rpm package from the evidence of its release, and put it into the file,
 where firmware and rpm look for it. This requires no key and no server. The file must be exactly as it was built.
@@ -32,15 +38,24 @@ followed. Other hard links keep the unsigned file. After an error, FILE is uncha
 only for the unsigned file, so they are removed if the evidence has them too.
 
 If the suite has several certificates, an EFI program gets the signatures of all, and an rpm package that of the
-first in the policy.`,
+first in the policy.
+
+With --dir, which requires --trust, each verified file in and below the directory gets its signature if it lacks one.
+Other files are left alone, so run verify --dir afterwards.`,
 		Example: `  reprosign attach dist/loader.efi --trust trust.json
   reprosign attach loader.efi loader.evidence.json --out esp/EFI/BOOT/BOOTX64.EFI --trust trust.json
-  for package in dist/*.rpm; do reprosign attach "$package" --trust trust.json; done`,
-		Args: cobra.RangeArgs(1, 2),
+  reprosign attach --dir dist --trust trust.json`,
+		Args: cobra.MaximumNArgs(2),
 	}
 	cmd.RunE = a.do(func(ctx context.Context, args []string) (err error) {
-		if err := refuseEmpty(cmd, "out", "certificate", "trust"); err != nil {
+		if err := refuseEmpty(cmd, "dir", "out", "certificate", "trust"); err != nil {
 			return failure.New(failure.Usage, err)
+		}
+		if (dir == "") == (len(args) == 0) {
+			return failure.Usagef("give either a file or --dir DIRECTORY")
+		}
+		if dir != "" {
+			return a.attachAll(ctx, dir, output)
 		}
 		if q.File = args[0]; len(args) > 1 {
 			q.Evidence = args[1]
@@ -61,9 +76,31 @@ first in the policy.`,
 	cmd.Flags().StringVar(&q.Out, "out", "", "write the signed file here, and leave FILE as it is")
 	cmd.Flags().BoolVar(&q.Force, "force", false, "replace the file of --out if it exists")
 	cmd.Flags().StringVar(&q.Certificate, "certificate", "", "fingerprint of the one certificate whose signature is attached")
+	cmd.Flags().StringVar(&dir, "dir", "", "directory that submit --out or fetch has written")
+	for _, flag := range []string{"out", "force", "certificate"} {
+		cmd.MarkFlagsMutuallyExclusive("dir", flag)
+	}
 	outputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, "trust")
 	return cmd
+}
+
+func (a *app) attachAll(ctx context.Context, dir, output string) error {
+	trust, err := a.trust()
+	if err != nil {
+		return err
+	}
+	results, err := export.AttachAll(ctx, dir, trust)
+	if output == "json" {
+		return errors.Join(err, a.printJSON(attachDirDocument{"reprosign/attach-dir/v1", results}))
+	}
+	for _, r := range results {
+		err = errors.Join(err, a.printAttached(&r, output))
+	}
+	if err == nil && len(results) == 0 {
+		a.print("nothing to attach: no verified file in %s lacks a signature inside", dir)
+	}
+	return err
 }
 
 func (a *app) printAttached(r *export.AttachResult, output string) error {

@@ -1,0 +1,35 @@
+package export_test
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/client/export"
+	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/format/derive/derivetest"
+	"github.com/reprosign/reprosign/internal/format/efi/efitest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+func TestEachFileOfADirectoryThatLacksItsSignatureGetsItOnce(t *testing.T) {
+	t.Parallel()
+	q := request(t, derivetest.New(t), program)
+	dir := filepath.Dir(q.File)
+	built := testkit.Must(os.ReadFile(q.File))
+	writeAt(t, q.File, efitest.Program("nobody built this"))
+	for _, want := range [][]string{{rpm}, {program}, nil} {
+		var got []string
+		for _, r := range testkit.Must(export.AttachAll(t.Context(), dir, q.Trust)) {
+			got = append(got, filepath.Base(r.Path))
+		}
+		if !slices.Equal(got, want) {
+			t.Fatalf("signed %q, want %q", got, want)
+		}
+		if slices.Contains(got, rpm) {
+			writeAt(t, q.File, built)
+		}
+	}
+	testkit.Check(t, testkit.Must(verify.Directory(dir, q.Trust, verify.Expected{}, verify.Approvals{})).Err())
+}
