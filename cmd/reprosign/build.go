@@ -72,7 +72,7 @@ If both builds agree, the files are printed with their SHA-256. If they differ, 
 	f.BoolVar(&o.Environment.None, "no-environment", false, "build with the tools of this machine, unless the build file names an image")
 	f.StringVar(&o.Environment.Debian, "debian", "", "take packages from this Debian release, such as trixie (default this machine's)")
 	f.StringVar(&o.Environment.Suite, "suite", "", "take packages from the archives of this suite; --trust must name a policy that has it")
-	f.StringVar(&o.Environment.Keyring, "archive-keyring", "", "file with the certificates of the package archives (default those that apt uses here)")
+	f.StringVar(&o.Environment.Keyring, "archive-keyring", "", "file with the certificates of the package archives (default apt's, and archives.keyring beside the trust file)")
 	f.StringVar(&o.Cache, "cache", "", "directory for environments, downloads and logs (default reprosign in the user's cache directory)")
 	f.BoolVar(&clearCache, "clear-cache", false, "remove what builds keep in the cache, and build nothing")
 	f.BoolVar(&verbose, "verbose", false, "show all that the builds print")

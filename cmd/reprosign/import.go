@@ -73,6 +73,7 @@ func (a *app) importArchives(ctx context.Context, o importer.Options, args []str
 		return err
 	}
 	o.Archives.Cache = cmp.Or(o.Archives.Cache, a.defaultCache())
+	o.Archives.Trust = a.settings.Trust
 	switch {
 	case slices.Equal(args, []string{"-"}):
 		o.URLs = a.stdin

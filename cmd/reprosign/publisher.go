@@ -80,7 +80,7 @@ func (a *app) sourceCheckFlag(cmd *cobra.Command) {
 
 // archiveFlags defines the flags of commands that read package archives.
 func archiveFlags(cmd *cobra.Command, o *publisher.ArchiveOptions) {
-	cmd.Flags().StringVar(&o.Keyring, "archive-keyring", "", "file with the certificates of the package archives (default those that apt uses here)")
+	cmd.Flags().StringVar(&o.Keyring, "archive-keyring", "", "file with the certificates of the package archives (default apt's, and archives.keyring beside the trust file)")
 	cmd.Flags().StringVar(&o.Cache, "cache", "", "directory for downloaded lists of packages (default reprosign in the user's cache directory)")
 	cmd.Flags().StringVar(&o.Packaging, "packaging", "", "for pkg:alpm/…: directory with the package's PKGBUILD, or URL of a .tar.gz with it, in which {base} and {tag} stand for name and version")
 }

@@ -93,6 +93,7 @@ While the new release is open, the same command continues with it.
 	f.StringVar(&s.Statement.Architecture, "arch", "", "architecture, named as in the policy")
 	f.StringVar(&s.Name, "recipe", "", "file with the recipe, JSON or YAML; - is standard input")
 	f.StringVar(&s.Commit, "commit", "", "full id of the commit that the Git tag must name")
+	f.IntVar((*int)(&s.Rules), "rules", 0, "version of the built-in rules for a Git tag (default that of the commit's earlier release, or the newest)")
 	debianFlags(cmd, &s.Debian, "default the directory of the .dsc")
 	archiveFlags(cmd, &s.Archives)
 	f.BoolVar(&s.NoEnvironment, "no-environment", false, "build a tag or a .dsc with what the rebuilders have installed")
@@ -119,6 +120,7 @@ func (a *app) submit(ctx context.Context, s publisher.Source, after afterSubmit)
 		return err
 	}
 	s.Archives.Cache = cmp.Or(s.Archives.Cache, a.defaultCache())
+	s.Archives.Trust = a.settings.Trust
 	prepared, err := c.Prepare(s)
 	if err != nil {
 		return err

@@ -85,6 +85,7 @@ func (a *app) trustExportCommand() *cobra.Command {
   trust.json             the newest policy with all earlier ones, for reprosign verify
   SUITE.pgp              the OpenPGP certificates that sign the files of a suite, for gpg, sqv and pacman
   SUITE.INDEX.pgp        those that sign an index, for apt and pacman
+  archives.keyring       the certificates of the package archives, for submit and build; keep it beside trust.json
   retired/               the same for keys that are no longer in use
   keys/FINGERPRINT.txt   each key with its dates of use
   approved/SUITE.pgp     those that sign what was approved and not rebuilt; no other keyring or package has them

@@ -22,7 +22,7 @@ env:
   INSTALL_SHA256: the archive's digest from SHA256SUMS
   NATS_URL: tls://nats.example.org:4222
   NATS_CA: .ci/reprosign/nats-ca.pem # empty for the system's certificate authorities
-  POLICY: .ci/reprosign/policy.json
+  POLICY: .ci/reprosign/trust.json # with archives.keyring beside it
   PUBLISHER: publisher # "name" in config.toml
   SUITE: releases
   # To have your own build confirmed, name its artifact here, and its job in "needs".
@@ -39,6 +39,7 @@ jobs:
       # Versions before 6.0.2 replace a signed tag with one that has no signature.
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
+          fetch-depth: 0 # builds see the history and the earlier tags
           persist-credentials: false
           submodules: recursive
 
@@ -78,6 +79,9 @@ jobs:
       - name: Remove the keys
         if: always()
         run: rm -rf "$RUNNER_TEMP/keys"
+
+      - name: Attach the signatures of rpm packages and EFI programs
+        run: reprosign attach --dir "$RUNNER_TEMP/dist" --trust "$POLICY"
 
       - name: Verify
         run: reprosign verify --dir "$RUNNER_TEMP/dist" --trust "$POLICY" --suite "$SUITE" --version "$GITHUB_REF_NAME"

@@ -17,11 +17,12 @@ release:
     INSTALL_SHA256: the archive's digest from SHA256SUMS
     NATS_URL: tls://nats.example.org:4222
     NATS_CA: .ci/reprosign/nats-ca.pem # empty for the system's certificate authorities
-    POLICY: .ci/reprosign/policy.json
+    POLICY: .ci/reprosign/trust.json # with archives.keyring beside it
     PUBLISHER: publisher # "name" in config.toml
     SUITE: releases
     # To have your own build confirmed, name the directory that an earlier job keeps as artifacts.
     CLAIM: ""
+    GIT_DEPTH: "0" # builds see the history and the earlier tags
     GIT_SUBMODULE_STRATEGY: recursive
   script:
     # Install reprosign.
@@ -43,7 +44,8 @@ release:
         --wait --timeout 170m --out "$work/dist" \
         --name "$PUBLISHER" --trust "$POLICY" --key "$work/publisher.pem" \
         --nats-url "$NATS_URL" --nats-ca "$NATS_CA" --nats-seed "$work/nats.seed" --nats-patience 5m
-    # Verify.
+    # Attach the signatures of rpm packages and EFI programs, and verify.
+    - reprosign attach --dir "$work/dist" --trust "$POLICY"
     - reprosign verify --dir "$work/dist" --trust "$POLICY" --suite "$SUITE" --version "$CI_COMMIT_TAG"
     # Upload. The token goes through standard input, so that no list of processes shows it.
     - |

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
@@ -30,6 +31,7 @@ var ErrNoArchives = errors.New("has no package archives in the policy")
 type ArchiveOptions struct {
 	Cache              string // required as soon as an archive is read
 	Keyring, Packaging string
+	Trust              string // the path of the trust file, if there is one
 }
 
 // ArchiveConfig returns the configuration for the archives that Client.Policy names for the suite
@@ -52,7 +54,8 @@ func (c *Client) ArchiveConfig(r attest.Request, o ArchiveOptions) (archive.Conf
 // Config returns the configuration that reads archives with these options, and reports to progress.
 func (o ArchiveOptions) Config(archives []policy.Archive, architecture string, progress Progress) archive.Config {
 	return archive.Config{
-		Archives: archives, Architecture: architecture, Cache: o.Cache, Keyring: o.Keyring, Packaging: o.Packaging,
+		Archives: archives, Architecture: architecture, Cache: o.Cache, Packaging: o.Packaging,
+		Keyring: o.Keyring, TrustDir: filepath.Dir(o.Trust),
 		Progress: func(url string, done, size int64) {
 			progress.Activityf("downloading %s: %d of %d MB", path.Base(url), done>>20, size>>20)
 		},

@@ -90,7 +90,7 @@ func (m *machine) addEnvironment(ctx context.Context, g *recipe.Git) ([]policy.A
 		return nil, err
 	}
 	m.Step(fmt.Sprintf("environment: packages of %s; their first installation can take minutes", archives[0].Name))
-	o := publisher.ArchiveOptions{Cache: m.Cache, Keyring: m.Environment.Keyring}
+	o := publisher.ArchiveOptions{Cache: m.Cache, Keyring: m.Environment.Keyring, Trust: m.Environment.Policy}
 	return archives, g.AddEnvironment(ctx, o.Config(archives, g.Architecture, m.Progress))
 }
 

@@ -26,9 +26,9 @@
       reprosign_install_url: https://downloads.example.org/reprosign_0.3.0_linux_amd64.tar.gz
       reprosign_install_sha256: the archive's digest from SHA256SUMS
       reprosign_nats_url: tls://nats.example.org:4222
-      # These two files are beside the playbook.
+      # These files are beside the playbook.
       reprosign_nats_ca: nats-ca.pem # empty for the system's certificate authorities
-      reprosign_policy: policy.json
+      reprosign_policy: trust.json # with archives.keyring beside it
       reprosign_publisher: publisher # "name" in config.toml
       reprosign_suite: releases
       reprosign_repository: https://{{ zuul.project.canonical_name }}

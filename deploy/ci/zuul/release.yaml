@@ -35,6 +35,13 @@
             mode: "0600"
           loop: "{{ [reprosign_policy, reprosign_nats_ca] | select | list }}"
 
+        - name: Copy the certificates of the package archives, if the policy has any
+          ansible.builtin.copy:
+            src: "{{ item }}"
+            dest: "{{ work.path }}/"
+            mode: "0600"
+          with_fileglob: [archives.keyring]
+
         - name: Write the secrets to files
           ansible.builtin.copy:
             content: "{{ reprosign[item] }}"
@@ -71,6 +78,11 @@
               - --nats-ca={{ reprosign_nats_ca }}
               - --nats-seed=nats_seed
               - --nats-patience=5m
+
+        - name: Attach the signatures of rpm packages and EFI programs
+          ansible.builtin.command:
+            argv: [bin/reprosign, attach, --dir=dist, "--trust={{ reprosign_policy }}"]
+            chdir: "{{ work.path }}"
 
         - name: Verify
           ansible.builtin.command:

@@ -80,6 +80,7 @@ func Trust(ctx context.Context, trust evidence.Trust, o Options) (*Exported, err
 	}
 	var c collection
 	k.addFiles(&c, o.LogURL)
+	k.addArchives(&c, o)
 	result := &Exported{Policy: k.policy}
 	now := before.Packages
 	if p := k.withoutApproved().packages(cmp.Or(o.Keyring, now.Name), o.Warn); p != nil {

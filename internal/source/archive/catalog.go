@@ -22,8 +22,8 @@ type Config struct {
 	// remembers how new each archive was.
 	Cache string
 	// Keyring is a file with the archives' certificates. If it is empty, those that the package
-	// manager uses on this machine are used.
-	Keyring string
+	// manager uses on this machine are used, and the [KeyringFile] in TrustDir.
+	Keyring, TrustDir string
 	// Packaging says where build scripts are that an archive does not have itself. For pacman it
 	// is the directory with a PKGBUILD, or the URL of a .tar.gz with it, in which {base} and {tag}
 	// stand for its name and version as Arch Linux writes them in URLs.

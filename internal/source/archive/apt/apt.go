@@ -49,7 +49,7 @@ func open(ctx context.Context, c archive.Config, bare bool) (*Catalog, error) {
 	if a.cache, err = openCache(c); err != nil {
 		return nil, err
 	}
-	if a.keys, err = readKeyrings(c.Keyring, c.Archives); err != nil {
+	if a.keys, err = readKeyrings(c); err != nil {
 		return nil, err
 	}
 	a.current = make([]*index, len(c.Archives))

@@ -68,7 +68,7 @@ func (a *Catalog) readIndex(ctx context.Context, repo policy.Archive) (*index, e
 	x := &index{archive: repo, directory: repo.Release}
 	keys, err := openpgp.ReadKeyring(a.keys.of(x), repo.Keys)
 	if err != nil {
-		return nil, fmt.Errorf("%s: none of its keys is in the keyring (%s): install the distribution's keyring package, or give --archive-keyring FILE",
+		return nil, fmt.Errorf("%s: none of its keys is in the keyring (%s): "+archive.KeyringAdvice,
 			x, strings.Join(repo.Keys, ", "))
 	}
 	err = a.cache.client.Get(ctx, x.urls("dists/"+repo.Release+"/InRelease"), 2*repoindex.MaxRelease, func(_ string, body io.Reader) error {

@@ -17,13 +17,8 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/fetch"
-	"github.com/reprosign/reprosign/internal/base/osfile"
-	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
-
-// hostKeyrings are where Arch Linux and Debian install the keys of Arch's packagers.
-var hostKeyrings = []string{"/usr/share/pacman/keyrings/archlinux.gpg", "/usr/share/keyrings/archlinux.gpg"}
 
 // Catalog is the [archive.Catalog] of archives for pacman. As for pacman, an archive hides packages of the
 // same name in later ones.
@@ -61,10 +56,13 @@ func Open(ctx context.Context, c archive.Config) (*Catalog, error) {
 }
 
 func (a *Catalog) readKeys() error {
-	file := cmp.Or(a.config.Keyring, hostKeyrings[max(0, slices.IndexFunc(hostKeyrings, osfile.Exists))])
-	data, err := userfile.ReadFile(file, openpgp.MaxKeyring)
+	file := cmp.Or(a.config.Keyring, "the keyrings of this machine")
+	data, err := a.config.ReadKeyring()
+	if err == nil && len(data) == 0 {
+		err = fmt.Errorf("no certificate of the packagers is in %s", file)
+	}
 	if err != nil {
-		return failure.Advise(err, "install archlinux-keyring, or give --archive-keyring FILE with the certificates of the packagers")
+		return failure.Advise(err, archive.KeyringAdvice+"; Arch's package is archlinux-keyring")
 	}
 	var fingerprints []string
 	for _, repo := range a.config.Archives {

@@ -1,0 +1,21 @@
+package export
+
+import (
+	"path/filepath"
+
+	"github.com/reprosign/reprosign/internal/source/archive"
+)
+
+// addArchives adds the certificates of the package archives, which publishers on other distributions lack.
+func (k *keys) addArchives(c *collection, o Options) {
+	keyring := archive.FindCertificates(k.policy.Archives, o.Installation, o.Dir)
+	if keyring != nil {
+		c.add(archive.KeyringFile, keyring)
+	}
+	for _, a := range k.policy.Archives {
+		if archive.Certificates(keyring, a.Keys...) == nil {
+			o.Warn("no certificate of archive %s was found, so publishers need their own; install its keyring package, or put the certificates into %s",
+				a.Name, filepath.Join(o.Installation, archive.KeyringFile))
+		}
+	}
+}
