@@ -9,6 +9,8 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"path"
 	"path/filepath"
@@ -24,12 +26,16 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/format/efi/efitest"
+	"github.com/reprosign/reprosign/internal/format/rpmfile/rpmtest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // ciToken stands for the token that a CI service gives to a job.
 const ciToken = "token-of-the-job"
+
+const debianMirror = "http://deb.debian.org"
 
 // ciService is a machine with an installation, on which the jobs of deploy/ci run as their
 // services would run them. Its only rebuilder is a scheduled job.
@@ -43,14 +49,12 @@ type ciService struct {
 	jobs     int
 }
 
-// ciPrograms are in the archive that the jobs install. Each notes what it was given. Without a
-// network there are no build environments.
+// ciPrograms are in the archive that the jobs install. Each notes what it was given.
 const ciPrograms = `mkdir -p reprosign_linux/bin shims uploads
 for program in reprosign reprosign-rebuilder; do
 	cat >reprosign_linux/bin/$program <<END
 #!/bin/sh
 { echo "\$*"; env; } >>/home/seen
-if [ "\$1" = submit ]; then set -- "\$@" --no-environment; fi
 exec $(command -v $program) "\$@"
 END
 done
@@ -68,17 +72,20 @@ func newCIService(t *testing.T) *ciService {
 	g := harness.NewGuide(t, "ci")
 	c := &ciService{Machine: g.Machines["ci"], home: filepath.Join(g.Dir, "home")}
 	c.Run(t, "reprosign init --name log.example.org --user-id Example --hsm software --address 192.0.2.1 --dir ./reprosign")
-	const withoutRebuilder = "reprosign run ./reprosign softhsm coordinator signer"
-	c.Start(t, withoutRebuilder)
+	c.Start(t, "reprosign run ./reprosign softhsm coordinator signer")
+	c.serve(t)
 	c.Ready(t)
-	c.Run(t, `ssh-keygen -q -t ed25519 -N '' -f maintainer
-reprosign --config reprosign/config.toml suite add releases --git --tag-key maintainer.pub --key reprosign/private/admin/example.pem`)
-	c.Interrupt(t)
-	c.Start(t, withoutRebuilder)
-	c.Ready(t)
-	// Only a suite without archives lets a signed tag be built without an environment.
-	c.Run(t, `EDITOR="sed -i '/^  *archives:/,/:/{/archives:/d;/^ *- [^:]*$/d}'" \
-reprosign --config reprosign/config.toml policy edit --key reprosign/private/admin/example.pem`)
+	// Only the admins have Debian's keys. The jobs lack them, as on Ubuntu.
+	c.Mounts = "mount -t tmpfs none /etc/apt"
+	c.Run(t, `umount /usr/share/keyrings
+ssh-keygen -q -t ed25519 -N '' -f maintainer
+export REPROSIGN_CONFIG=reprosign/config.toml
+key=`+firstAdmin+`
+reprosign suite add releases --git --tag-key maintainer.pub --key $key
+reprosign secure-boot enable --suite releases --key $key
+reprosign policy edit --suite releases --rpm-headers on --key $key
+EDITOR="sed -i s,`+debianMirror+`,`+c.address+`," reprosign policy edit --key $key
+reprosign trust export --dir trust`)
 
 	var publisher, agent struct {
 		Name, Key string
@@ -92,7 +99,6 @@ reprosign --config reprosign/config.toml policy edit --key reprosign/private/adm
 		"release/PUBLISHER_KEY": secret(publisher.Key), "release/NATS_SEED": secret(publisher.NATS.Seed),
 		"rebuilder/ATTESTATION_KEY": secret(agent.Key), "rebuilder/NATS_SEED": secret(agent.NATS.Seed),
 	}
-	c.serve(t)
 	c.settings = map[string]string{
 		"INSTALL_URL": c.address + "/reprosign.tar.gz", "INSTALL_SHA256": c.Run(t, ciPrograms),
 		"NATS_URL": publisher.NATS.URL, "PUBLISHER": publisher.Name, "REBUILDER": agent.Name,
@@ -100,11 +106,12 @@ reprosign --config reprosign/config.toml policy edit --key reprosign/private/adm
 	c.Run(t, `printf '[user]\nname = M\nemail = m@example.org\nsigningKey = /home/maintainer\n[gpg]\nformat = ssh\n' >.gitconfig
 git init -q -b main hello
 mkdir -p hello/.ci/reprosign
-cp reprosign/policy.json hello/.ci/reprosign
+cp reprosign/policy.json trust/trust.json trust/archives.keyring hello/.ci/reprosign
 cp `+publisher.NATS.CA+` hello/.ci/reprosign/nats-ca.pem
 cat >hello/.reprosign.yaml <<'END'
 command: echo "hello $REPROSIGN_VERSION" >"hello-$REPROSIGN_VERSION.txt"
-outputs: [hello-*.txt]
+outputs: [hello-*.txt, hello-$REPROSIGN_VERSION-*.rpm, loader.efi]
+checksums: SHA256SUMS
 END
 git -C hello add .
 git -C hello commit -q -m Greet`)
@@ -112,7 +119,7 @@ git -C hello commit -q -m Greet`)
 	return c
 }
 
-// serve serves the archive, and takes uploads as GitHub, GitLab and a plain web server do.
+// serve serves the programs and Debian's packages, and takes uploads as GitHub, GitLab and a plain web server do.
 func (c *ciService) serve(t *testing.T) {
 	t.Helper()
 	store := func(w http.ResponseWriter, r *http.Request, version, name, token string) {
@@ -133,6 +140,9 @@ func (c *ciService) serve(t *testing.T) {
 	var created atomic.Bool
 	mux := http.NewServeMux()
 	mux.Handle("GET /reprosign.tar.gz", http.FileServer(http.Dir(c.home)))
+	mirror := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(testkit.Must(url.Parse(debianMirror))) }}
+	mux.Handle("GET /debian/", mirror)
+	mux.Handle("GET /debian-security/", mirror)
 	mux.HandleFunc("POST /graphql", func(w http.ResponseWriter, r *http.Request) {
 		if query, _ := io.ReadAll(r.Body); strings.Contains(string(query), "ref(") {
 			fmt.Fprint(w, `{"data": {"repository": {"ref": {"id": "tag"}}}}`)
@@ -229,10 +239,14 @@ func (c *ciService) runner(own, changes map[string]string) (dir, script string, 
 	return dir, fmt.Sprintf("mkdir -p %[1]s/checkout %[1]s/temp\ncd %[1]s/checkout\nPATH=/home/shims:/usr/sbin:/usr/bin:/sbin:/bin\n", dir), variables
 }
 
-// checkout is what the runners of GitHub and GitLab do.
-func checkout(ref, origin string) string {
-	return fmt.Sprintf("git init -q\ngit fetch -q --no-tags --depth 1 file:///home/hello %s\ngit checkout -q --detach FETCH_HEAD\ngit remote add origin %s\n",
-		words.ShellQuote("+"+ref+":"+strings.Replace(ref, "heads", "remotes/origin", 1)), origin)
+// checkout is what the runners of GitHub and GitLab do. Only with depth 0 do they fetch history and tags.
+func checkout(ref, origin, depth string) string {
+	extent := "--no-tags --depth 1"
+	if depth == "0" {
+		extent = "--tags"
+	}
+	return fmt.Sprintf("git init -q\ngit fetch -q %s file:///home/hello %s\ngit checkout -q --detach FETCH_HEAD\ngit remote add origin %s\n",
+		extent, words.ShellQuote("+"+ref+":"+strings.Replace(ref, "heads", "remotes/origin", 1)), origin)
 }
 
 var pinnedAction = regexp.MustCompile(`^actions/([a-z-]+)@[0-9a-f]{40}$`)
@@ -272,7 +286,7 @@ func (c *ciService) github(t *testing.T, file, ref, commit string, changes map[s
 				t.Fatalf("%s puts an expression into shell text: %s", file, step.Run)
 			case step.If == "env.CLAIM != ''" && env["CLAIM"] == "":
 			case action == "checkout":
-				script += checkout(ref, "https://example.org/example/hello")
+				script += checkout(ref, "https://example.org/example/hello", step.With["fetch-depth"])
 			case action == "download-artifact":
 				script += fmt.Sprintf("cp -r /home/%s %s\n", expand(step.With["name"]), expand(step.With["path"]))
 			case action != "":
@@ -304,7 +318,7 @@ func (c *ciService) gitlab(t *testing.T, file, ref, commit string, changes map[s
 			"CI_COMMIT_TAG": path.Base(ref), "CI_COMMIT_SHA": commit, "CI_JOB_TOKEN": ciToken,
 			"CI_API_V4_URL": c.address + "/api/v4", "CI_PROJECT_ID": "7", "CI_PROJECT_NAME": "hello",
 		})
-		script = start + checkout(ref, "https://gitlab-ci-token:"+ciToken+"@example.org/example/hello.git")
+		script = start + checkout(ref, "https://gitlab-ci-token:"+ciToken+"@example.org/example/hello.git", env["GIT_DEPTH"])
 		for name, value := range c.secrets {
 			if name, ok := strings.CutPrefix(name, job.Environment+"/"); ok {
 				env[name] = dir + "/temp/" + name
@@ -382,7 +396,11 @@ func TestLongJobsForCIServicesReleaseATagThatAScheduledJobRebuilds(t *testing.T)
 	c := newCIService(t)
 	// tag also makes the file of the project's own build.
 	tag := func(version string) (ref, commit string) {
-		return "refs/tags/v" + version, strings.TrimSpace(c.Run(t, strings.ReplaceAll(`git -C hello commit -q --allow-empty -m VERSION
+		rpm, _ := rpmtest.Build(t, "hello", version)
+		testkit.Check(t, os.WriteFile(c.home+"/hello/hello-"+version+"-1.noarch.rpm", rpm, 0o644))
+		testkit.Check(t, os.WriteFile(c.home+"/hello/loader.efi", efitest.Program(version), 0o644))
+		return "refs/tags/v" + version, strings.TrimSpace(c.Run(t, strings.ReplaceAll(`git -C hello add .
+git -C hello commit -q -m VERSION
 git -C hello tag -s -m VERSION vVERSION
 mkdir own-VERSION
 echo hello VERSION >own-VERSION/hello-VERSION.txt
@@ -399,7 +417,15 @@ git -C hello rev-parse HEAD`, "VERSION", version)))
 		}
 		logs += printed
 		harness.Expect(t, printed, "(hello "+version+" "+runtime.GOARCH+"): built in this run")
-		harness.Expect(t, c.Run(t, fmt.Sprintf("cd uploads/%s && ls && cat *.txt && reprosign verify --dir . --trust ~/reprosign/policy.json && cd .. && rm -r %[1]s", service)),
+		harness.Expect(t, c.Run(t, "cd uploads/"+service+`
+ls
+cat *.txt
+reprosign verify --dir . --trust ~/trust/trust.json
+sha256sum --check SHA256SUMS
+sbverify --cert ~/trust/secure-boot/releases.pem loader.efi
+rpmkeys --dbpath ~/rpm --import ~/trust/releases.asc
+rpmkeys --dbpath ~/rpm --define '_pkgverify_level all' -K *.rpm
+rm -r "$PWD"`),
 			"hello-"+version+".txt.asc", ".evidence.json", "hello "+version)
 	}
 	refused := func(job, cause string) {
