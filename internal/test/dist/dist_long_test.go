@@ -16,15 +16,6 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// sourceWithoutGit returns a copy of this source, with changes that are not committed.
-func sourceWithoutGit(t *testing.T) string {
-	t.Helper()
-	dir := t.TempDir()
-	harness.Succeed(t, testkit.Path(), nil, "bash", "-euo", "pipefail", "-c",
-		`git ls-files -coz --exclude-standard | tar --null -T - --ignore-failed-read -c | tar -C "$0" -x`, dir)
-	return dir
-}
-
 // makeDist builds packages as `make dist` does, and returns their directory.
 func makeDist(t *testing.T, source, version string, environ ...string) string {
 	t.Helper()
@@ -45,7 +36,7 @@ func one(t *testing.T, dir, pattern string) string {
 
 func TestLongPackages(t *testing.T) {
 	t.Parallel()
-	source := sourceWithoutGit(t)
+	source := harness.SourceWithoutGit(t)
 	dist := makeDist(t, source, "v0.9.0")
 
 	t.Run("AreTheSameWhenBuiltElsewhere", func(t *testing.T) {

@@ -23,7 +23,7 @@ func TestLongGoInstallWorksWithoutTheSource(t *testing.T) {
 	if err := os.MkdirAll(at, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	source := sourceWithoutGit(t)
+	source := harness.SourceWithoutGit(t)
 	archive, err := os.Create(filepath.Join(at, "v0.9.0.zip"))
 	if err != nil {
 		t.Fatal(err)

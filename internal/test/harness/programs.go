@@ -97,3 +97,12 @@ func Succeed(t *testing.T, dir string, environ []string, name string, args ...st
 	}
 	return string(out)
 }
+
+// SourceWithoutGit returns a copy of this source, with changes that are not committed.
+func SourceWithoutGit(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	Succeed(t, testkit.Path(), nil, "bash", "-euo", "pipefail", "-c",
+		`git ls-files -coz --exclude-standard | tar --null -T - --ignore-failed-read -c | tar -C "$0" -x`, dir)
+	return dir
+}
