@@ -187,20 +187,21 @@ func (e *evaluation) uncovered(p *listed) string {
 		return p.irregular
 	}
 	why, file := "no decision in the log names it", p.file()
+	if p.otherName {
+		why = otherName
+	}
 	for _, suite := range e.suites {
 		sha256, decided := e.log.DecidedFile(suite, file)
 		if !decided {
 			continue
 		}
-		switch source, version := e.log.DecidedSource(suite, file); {
+		switch {
 		case sha256 != p.sha256:
 			why = "its content differs from what was decided in suite " + suite
 		case p.sha512 != nil && !e.log.DecidedWith(suite, file, *p.sha512):
 			return otherSHA512
-		case version != "" && (source != p.called.source() || version != p.called.sourceVersion()):
-			why = fmt.Sprintf("the index gives it the source %s %s, but it was built from %s %s", p.called.source(), p.called.sourceVersion(), source, version)
 		default:
-			if why = e.stopped(suite, file); why == "" {
+			if why = cmp.Or(e.contradiction(p, suite), e.stopped(suite, file)); why == "" {
 				return ""
 			}
 		}

@@ -48,6 +48,8 @@ type listed struct {
 	// A package for all architectures takes the place of one for a single architecture,
 	// and the other way round: what is listed under beside replaces what left under instead.
 	beside, instead attest.Key
+	// otherName says that the file does not have the name that usually follows from its entry.
+	otherName bool
 }
 
 // packageKey is what an entry says of a package: name, architecture, version, source and its
@@ -132,7 +134,7 @@ func (p *listed) merge(other *listed) error {
 	if other.relations != p.relations { // no text has the resulting digest
 		p.relations = attest.SHA256(slices.Concat(p.relations[:], other.relations[:]))
 	}
-	if p.irregular == "" && (other.called != p.called || other.file() != p.file() || other.irregular != "") {
+	if p.irregular == "" && (other.called != p.called || other.file() != p.file() || other.otherName != p.otherName || other.irregular != "") {
 		p.irregular = "another entry gives the same file another name, version or architecture"
 	}
 	if p.sha512 == nil {

@@ -1,7 +1,6 @@
 package coverage
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -92,8 +91,6 @@ func (l *Listing) addEntry(e repoindex.Entry) error {
 	if !e.SHA512.IsZero() {
 		p.sha512 = new(e.SHA512)
 	}
-	if !strings.HasPrefix(p.file(), filePrefix) {
-		p.irregular = cmp.Or(p.irregular, otherName)
-	}
+	p.otherName = !strings.HasPrefix(p.file(), filePrefix)
 	return l.add(p)
 }

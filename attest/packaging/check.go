@@ -23,6 +23,7 @@ func (c *Contradiction) Error() string {
 // Check returns a *[Contradiction] if source, version or architecture differ from the
 // request, or if the file name does not match the package. For the zero Description, that
 // of a file that is no package, only a file name that ends like a package's is an error.
+// The packages of a Git tag have wider rules; see docs/spec/what-is-built.md.
 func (d Description) Check(fileName string, request attest.Request) error {
 	contradiction := func(what, requested, found string) error {
 		return &Contradiction{File: fileName, What: what, Requested: requested, Found: found}
@@ -34,6 +35,9 @@ func (d Description) Check(fileName string, request attest.Request) error {
 			}
 		}
 		return nil
+	}
+	if hasTagRules(request) && (d.Kind == Deb || d.Kind == RPM || d.Kind == Pacman) {
+		return d.checkOfTag(fileName, request)
 	}
 	normal := func(s string) string { return s }
 	version := normal

@@ -1,9 +1,12 @@
 package translog
 
 import (
+	"regexp"
+
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
 // DecidedFile returns the SHA-256 that the log has decided for a file name in a suite, or
@@ -34,6 +37,13 @@ func (f *Follower) DecidedSource(suite, name string) (source, version string) {
 	return x.words[o.source], x.words[x.releases[o.release].sourceVersion]
 }
 
+// DecidedFromTag reports whether the request behind [Follower.DecidedFile] was for a Git tag.
+func (f *Follower) DecidedFromTag(suite, name string) bool {
+	x := &f.index
+	o, known := x.names[keyOfName(suite, name)]
+	return known && x.words[x.releases[o.release].tag] != ""
+}
+
 // DecidedPolicy returns the policy of the decision behind [Follower.DecidedFile], or nil if there is
 // no decision.
 func (f *Follower) DecidedPolicy(suite, name string) *policy.Version {
@@ -47,7 +57,8 @@ func (f *Follower) DecidedPolicy(suite, name string) *policy.Version {
 
 // DecidedVersion returns the version of a decided package for apt or pacman, or "" if no
 // decision has such a file. It is the version in the file's name. The name of a Debian package
-// has no epoch, so it gets that of its release.
+// has no epoch, so it gets that of its release. A tag's package with a name of another form has
+// the tag's version.
 func (f *Follower) DecidedVersion(file attest.Key) string {
 	word, known := f.index.packages[file]
 	if !known {
@@ -56,9 +67,17 @@ func (f *Follower) DecidedVersion(file attest.Key) string {
 	return f.index.words[word]
 }
 
+// usualVersion does not match the parts of hello_v1.2_amd64.deb and hello-1.2-linux-amd64.pkg.tar.zst
+// that are in the place of a version.
+var usualVersion = regexp.MustCompile(`\A[0-9]([^-]*|.*-[0-9][^-]*)\z`)
+
 // decidedPackage notes the version of an artifact, if it is a package that an index can list.
 func (x *index) decidedPackage(r *entryRelease, a NamedBytes) {
 	name, ok := packaging.ParseFileName(a.Name)
+	if x.words[r.tag] != "" && (!ok || !usualVersion.MatchString(name.Version)) {
+		name.Version = tagpackage.FromTag(name.Kind, x.words[r.sourceVersion])
+		ok = true
+	}
 	if _, known := x.packages[attest.KeyOf(a.SHA256)]; known || !ok || name.Kind != packaging.Deb && name.Kind != packaging.Pacman {
 		return
 	}

@@ -140,8 +140,8 @@ func hashFile(path string, r attest.Request) (attest.Artifact, error) {
 	if err != nil {
 		return attest.Artifact{}, fmt.Errorf("reading %s: %w", path, err)
 	}
-	kind := packaging.KindOf(f, info.Size())
 	name := filepath.Base(path)
+	kind := packaging.KindIn(r, name, f, info.Size())
 	if kind == packaging.Deb {
 		name = verify.ArchiveName(name)
 	}

@@ -27,23 +27,22 @@ const (
 // build's processes must be dead. Everything in dir must be a regular file with a usable name: a symbolic link, a device
 // or a directory is refused, since rebuilders could take it for different things.
 func Collect(dir, keep string) (attest.Artifacts, []attest.State, error) {
-	return collectArtifacts(dir, keep, nil)
+	return collectArtifacts(dir, keep, anyFile)
 }
 
 // collectRequested is Collect for a job: a package that says of itself that it is not what the job asks for is refused, and so
 // is a file whose signature would serve another purpose.
 func collectRequested(ctx context.Context, job Job, dir, keep string) (attest.Artifacts, []attest.State, error) {
-	return collectArtifacts(dir, keep, func(f *os.File, size int64, name, kind string) error {
-		if job.CheckFileName != nil {
-			if err := job.CheckFileName(job.Source, name); err != nil {
-				return &Failure{Outcome: attest.BuildFailed, Err: err}
-			}
+	return collectArtifacts(dir, keep, func(f *os.File, size int64, name string) (string, error) {
+		if err := job.checkReserved(name); err != nil {
+			return "", err
 		}
+		kind := packaging.KindIn(job.request(), name, f, size)
 		file := whileLasts(ctx, f)
 		if err := job.checkOutput(file, size, name, kind); err != nil {
-			return err
+			return "", err
 		}
-		return checkPurpose(ctx, file, size, name)
+		return kind, checkPurpose(ctx, file, size, name)
 	})
 }
 
@@ -62,7 +61,7 @@ func collectArtifacts(dir, keep string, check checkFile) (attest.Artifacts, []at
 }
 
 func collectEvidence(dir, keep string) (attest.Artifacts, error) {
-	set, _, err := collect(dir, keep, maxEvidence, maxEvidenceBytes, nil)
+	set, _, err := collect(dir, keep, maxEvidence, maxEvidenceBytes, anyFile)
 	if err != nil {
 		return nil, fmt.Errorf("collecting evidence: %w", err)
 	}
@@ -149,11 +148,9 @@ func collectFile(root *os.Root, name, keep string, left int64, check checkFile) 
 	if info.Size() > left {
 		return attest.Artifact{}, nil, failure(attest.BuildFailed, "outputs up to %q are larger than the limit", name)
 	}
-	kind := packaging.KindOf(f, info.Size())
-	if check != nil {
-		if err := check(f, info.Size(), name, kind); err != nil {
-			return attest.Artifact{}, nil, err
-		}
+	kind, err := check(f, info.Size(), name)
+	if err != nil {
+		return attest.Artifact{}, nil, err
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return attest.Artifact{}, nil, fmt.Errorf("reading output %q: %w", name, err)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
 // A publisher may request some source names only, and the policy knows the request alone. So each agent sees to it that
@@ -32,8 +33,10 @@ func contradicted(err error) error {
 	}}}
 }
 
-// checkFile judges an output before it is hashed.
-type checkFile func(f *os.File, size int64, name, kind string) error
+// checkFile judges an output before it is hashed, and returns its kind.
+type checkFile func(f *os.File, size int64, name string) (kind string, err error)
+
+func anyFile(f *os.File, size int64, _ string) (string, error) { return packaging.KindOf(f, size), nil }
 
 // readerAt is a file as a function.
 type readerAt func(p []byte, at int64) (int, error)
@@ -60,5 +63,23 @@ func (j Job) checkOutput(f io.ReaderAt, size int64, name, kind string) error {
 	case err != nil:
 		return failure(attest.BuildFailed, "output %q: %w", name, err)
 	}
-	return contradicted(description.Check(name, j.request()))
+	if err := description.Check(name, j.request()); err != nil {
+		return contradicted(err)
+	}
+	// A tag rule reserves only file names that go on with a version.
+	if fits, hasVersion := tagpackage.Package(description).FitsName(name); fits && !hasVersion {
+		return j.checkReserved(description.Name)
+	}
+	return nil
+}
+
+// checkReserved refuses a name that the suite reserves for another source.
+func (j Job) checkReserved(name string) error {
+	if j.CheckFileName == nil {
+		return nil
+	}
+	if err := j.CheckFileName(j.Source, name); err != nil {
+		return &Failure{Outcome: attest.BuildFailed, Err: err}
+	}
+	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
 // plainName matches the names of package files that all clients and web servers read alike.
@@ -58,7 +59,8 @@ func (r *Repository) describe(from string) (indexEntry, error) {
 	}
 	name := filepath.Base(from)
 	stem, ending := r.writer.fileName(d)
-	if !strings.HasPrefix(name, stem+".") || !plainName.MatchString(name) {
+	_, fromTag := tagpackage.Package(d).FitsName(name) // a decision covers it only under this name
+	if !fromTag && !strings.HasPrefix(name, stem+".") || !plainName.MatchString(name) {
 		name = stem + ending
 	}
 	if !plainName.MatchString(name) {

@@ -1,0 +1,48 @@
+package coverage
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/pure/tagpackage"
+)
+
+// tagHistory is a [History] that knows which files were built from Git tags. With any other, their
+// entries must be like those of a distribution's packages.
+type tagHistory interface {
+	DecidedFromTag(suite, name string) bool
+}
+
+// contradiction says how an entry differs from what was decided about its file, "" if it does not.
+func (e *evaluation) contradiction(p *listed, suite string) string {
+	file := p.file()
+	source, version := e.log.DecidedSource(suite, file)
+	entry := tagpackage.Package{
+		Kind: e.versions.format.PackageKind, Name: p.called.name(), Version: p.called.version(), Architecture: p.called.architecture(),
+		Source: p.called.source(), SourceVersion: p.called.sourceVersion(),
+	}
+	named := !p.otherName
+	built := version == "" || source == entry.Source && version == entry.SourceVersion
+	if log, ok := e.log.(tagHistory); ok && log.DecidedFromTag(suite, file) {
+		named = isNameOfTag(file, entry, named)
+		built = entry.IsOfSource(source) && (version == entry.SourceVersion || entry.IsOfVersion(version))
+	}
+	switch {
+	case !named:
+		return otherName
+	case !built:
+		return fmt.Sprintf("the index gives it the source %s %s, but it was built from %s %s", entry.Source, entry.SourceVersion, source, version)
+	}
+	return ""
+}
+
+// isNameOfTag reports whether the name of a tag's file confirms its entry. usual says that it does so
+// in the usual form.
+func isNameOfTag(file string, entry tagpackage.Package, usual bool) bool {
+	if entry.Version != entry.SourceVersion {
+		// Otherwise hello_v1.2_amd64.deb could be listed as version v1.2, which is higher than any number.
+		return usual && strings.IndexAny(entry.Version[strings.Index(entry.Version, ":")+1:], "0123456789") == 0
+	}
+	_, hasVersion := entry.FitsName(file)
+	return usual || hasVersion
+}

@@ -1,0 +1,43 @@
+package packaging
+
+import (
+	"io"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/pure/tagpackage"
+)
+
+// hasTagRules reports whether a request is for a Git tag, with version 2 of the built-in rules or a later one.
+func hasTagRules(request attest.Request) bool {
+	rules := request.Recipe.Parameters["rules"]
+	return request.Recipe.Backend == attest.GitBackend && rules != "" && rules != "1"
+}
+
+// KindIn returns the kind that a file has in the release of a request. It is that of [KindOf], but for
+// the pacman packages of a Git tag: nfpm writes their description last, where KindOf does not look.
+// [Read] refuses a file that has only the name of one.
+func KindIn(request attest.Request, fileName string, r io.ReaderAt, size int64) string {
+	kind := KindOf(r, size)
+	if kind == File && hasTagRules(request) && strings.HasSuffix(fileName, "."+Pacman) {
+		return Pacman
+	}
+	return kind
+}
+
+// checkOfTag is [Description.Check] for a deb, rpm or pacman package of a Git tag. The request's
+// architecture is that of the machines that build, so the package may be for any.
+func (d Description) checkOfTag(fileName string, request attest.Request) error {
+	p := tagpackage.Package(d)
+	own, isOwn := d.named(fileName)
+	fits, _ := p.FitsName(fileName)
+	switch {
+	case !p.IsOfSource(request.Source):
+		return &Contradiction{File: fileName, What: "source", Requested: request.Source, Found: d.Source}
+	case d.SourceVersion != request.Version && !p.IsOfVersion(request.Version) && !d.isRPMOfTag(request):
+		return &Contradiction{File: fileName, What: "version", Requested: request.Version, Found: d.SourceVersion}
+	case !isOwn && (!fits || d.Version != d.SourceVersion):
+		return &Contradiction{File: fileName, What: "file name", Requested: fileName, Found: own}
+	}
+	return nil
+}

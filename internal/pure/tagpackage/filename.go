@@ -1,0 +1,61 @@
+package tagpackage
+
+import (
+	"slices"
+	"strings"
+)
+
+// architectures are groups of names for the same machines: those of Go, goreleaser and distributions.
+var architectures = [][]string{
+	{"all", "any", "noarch"},
+	{"amd64", "amd64v1", "amd64v2", "amd64v3", "amd64v4", "x86_64", "x86-64", "x64", "64bit", "64-bit"},
+	{"386", "i386", "i686", "x86", "32bit", "32-bit"},
+	{"arm64", "aarch64", "armv8"},
+	{"arm", "arm5", "armv5", "armel", "armv5tel"},
+	{"arm", "arm6", "armv6", "armhf", "armv6h", "armv6hl"},
+	{"arm", "arm7", "armv7", "armhf", "armv7h", "armv7hl"},
+	{"loong64", "loongarch64"},
+	{"mipsle", "mipsel"},
+	{"mips64le", "mips64el"},
+	{"ppc64le", "ppc64el"},
+}
+
+// FitsName reports whether a file name has the form NAME[_[v]VERSION][_linux]_ARCHITECTURE.KIND, with
+// the package's own values. Each _ may also be a hyphen or a dot. Nothing else is allowed in it: users
+// of gpg, and the signer, see only the name.
+func (p Package) FitsName(file string) (fits, hasVersion bool) {
+	rest, begins := strings.CutPrefix(file, p.Name)
+	rest, ends := strings.CutSuffix(rest, "."+p.Kind)
+	if !begins || !ends || p.Name == "" {
+		return false, false
+	}
+	rest, _ = cutLastPart(rest, "hardfloat", "softfloat")
+	names := []string{p.Architecture}
+	for _, group := range architectures {
+		if slices.Contains(group, p.Architecture) {
+			names = append(names, group...)
+		}
+	}
+	rest, ok := cutLastPart(rest, names...)
+	if !ok {
+		return false, false
+	}
+	if rest, _ = cutLastPart(rest, "linux"); rest == "" {
+		return true, false
+	}
+	version := strings.TrimPrefix(rest[1:], "v")
+	fits = isSeparator(rest[0]) && (version == epoch.ReplaceAllString(p.Version, "") || spells(p.Kind, p.Version, version))
+	return fits, fits
+}
+
+// cutLastPart removes a separator and one of the parts, in any case, from the end of s.
+func cutLastPart(s string, parts ...string) (rest string, found bool) {
+	for _, part := range parts {
+		if at := len(s) - len(part); at > 0 && isSeparator(s[at-1]) && strings.EqualFold(s[at:], part) {
+			return s[:at-1], true
+		}
+	}
+	return s, false
+}
+
+func isSeparator(c byte) bool { return c == '_' || c == '-' || c == '.' }

@@ -1,0 +1,84 @@
+// Package tagpackage says which names and versions the packages of a Git tag may have
+// (docs/spec/what-is-built.md). They are those that nfpm and goreleaser write.
+//
+// Rebuilders apply these rules to a package, and the signer to its entry in an index. They are a part
+// of version 2 of the built-in rules, and so must not change.
+package tagpackage
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// Package is what a package, or its entry in an index, says.
+type Package struct {
+	// Kind is deb, rpm or pkg.tar.zst, which is also how the file's name ends.
+	Kind                        string
+	Name, Version, Architecture string
+	// Source and SourceVersion are Name and Version if the package names no source.
+	Source, SourceVersion string
+}
+
+const pacman = "pkg.tar.zst"
+
+// IsOfSource reports whether the package belongs to a source. nfpm makes each package its own source.
+// Such a package must be named after the real one, as hello-server is.
+func (p Package) IsOfSource(source string) bool {
+	return p.Source == source || p.Source == p.Name && strings.HasPrefix(p.Name, source+"-")
+}
+
+// IsOfVersion reports whether the package was built from the version that a tag names.
+func (p Package) IsOfVersion(tagged string) bool { return spells(p.Kind, p.SourceVersion, tagged) }
+
+var (
+	epoch = regexp.MustCompile(`\A[0-9]+:`)
+	// additions are the metadata and the revision, which the tagged tree chooses.
+	additions = regexp.MustCompile(`\A(\+[A-Za-z][\w.]*)?(-[0-9][\w.+~]*)?\z`)
+	numbers   = regexp.MustCompile(`\A0*([0-9]+)(?:\.0*([0-9]+))?(?:\.0*([0-9]+))?\z`)
+)
+
+// spells reports whether a package's version is a tag's.
+func spells(kind, version, tagged string) bool {
+	version = epoch.ReplaceAllString(version, "")
+	return slices.ContainsFunc(spellings(kind, tagged), func(s string) bool {
+		rest, ok := strings.CutPrefix(version, s)
+		return ok && additions.MatchString(rest)
+	})
+}
+
+// spellings returns the ways to write a tag's version. In each a pre-release sorts before its release.
+func spellings(kind, tagged string) []string {
+	end := strings.IndexAny(tagged+"+", "-+")
+	release := tagged[:end]
+	rests := []string{tagged[end:]}
+	if pre, ok := strings.CutPrefix(tagged[end:], "-"); ok {
+		underscored := strings.ReplaceAll(pre, "-", "_")
+		switch {
+		case kind != pacman:
+			rests = []string{"~" + pre, "~" + underscored}
+		case strings.IndexFunc(pre, unicode.IsLetter) == 0:
+			rests = []string{underscored}
+		default: // 1.2-1 is not 1.21
+			return nil
+		}
+	}
+	var all []string
+	for _, rest := range rests {
+		all = append(all, release+rest)
+		if m := numbers.FindStringSubmatch(release); m != nil {
+			all = append(all, m[1]+"."+cmp.Or(m[2], "0")+"."+cmp.Or(m[3], "0")+rest)
+		}
+	}
+	return all
+}
+
+// FromTag returns the usual version of a package for that of a tag.
+func FromTag(kind, tagged string) string {
+	if all := spellings(kind, tagged); all != nil {
+		return all[len(all)-1]
+	}
+	return tagged
+}
