@@ -31,12 +31,13 @@ const (
 
 // buildFile is what the file says. The zero value stands for a tree without one.
 type buildFile struct {
-	name     string
-	packages []string
-	image    string
-	command  string
-	outputs  []string
-	inputs   []Input
+	name      string
+	packages  []string
+	image     string
+	command   string
+	outputs   []string
+	inputs    []Input
+	normalize []string
 	// These turn a built-in rule on or off. They are nil if the file does not have them.
 	tarball, python, golang *bool
 	goOptions               gomodules.Options
@@ -82,6 +83,8 @@ func parseBuildFile(data []byte, rules Rules) (buildFile, error) {
 		err = errors.New("it has a command but no outputs; list the files to release, such as outputs: [dist/*]")
 	case f.command == "" && f.outputs != nil:
 		err = errors.New("it has outputs but no command that makes them")
+	case f.command == "" && f.normalize != nil:
+		err = errors.New("it has normalize but no command; the files of the built-in rules do not need it")
 	}
 	return f, err
 }
@@ -102,6 +105,7 @@ func (f *buildFile) settings(rules Rules) map[string]reader {
 	if rules == Rules1 {
 		return known
 	}
+	known["normalize"] = texts("normalize", &f.normalize, checkNormalizePattern)
 	return known
 }
 

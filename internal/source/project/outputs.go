@@ -29,6 +29,12 @@ func checkPattern(pattern string) error {
 	return nil
 }
 
+// expandPattern replaces the variables of a pattern.
+func expandPattern(pattern, name, version string) string {
+	variables := strings.NewReplacer("$REPROSIGN_NAME", name, "${REPROSIGN_NAME}", name, "$REPROSIGN_VERSION", version, "${REPROSIGN_VERSION}", version)
+	return path.Clean(variables.Replace(pattern))
+}
+
 // HasOutputs reports whether the build file names outputs.
 func (p *Project) HasOutputs() bool { return p.outputs != nil }
 
@@ -46,11 +52,10 @@ func (p *Project) FindOutputs(ctx context.Context, built fs.FS, name, version st
 }
 
 func (p *Project) findOutputs(built fs.FS, name, version string) ([]string, error) {
-	variables := strings.NewReplacer("$REPROSIGN_NAME", name, "${REPROSIGN_NAME}", name, "$REPROSIGN_VERSION", version, "${REPROSIGN_VERSION}", version)
 	paths := map[string]string{} // by file name
 	var found []string
 	for _, pattern := range p.outputs {
-		matches, err := glob(built, path.Clean(variables.Replace(pattern)))
+		matches, err := glob(built, expandPattern(pattern, name, version))
 		if err != nil {
 			return nil, err
 		}

@@ -40,6 +40,7 @@ type Project struct {
 	sdistName    bool
 	command      string
 	outputs      []string
+	normalize    []string
 	requirements []requirement
 }
 
@@ -61,7 +62,7 @@ func read(tree fs.FS, rules Rules) (*Project, error) {
 	}
 	p := &Project{
 		Rules: rules, Image: f.image, Inputs: f.inputs, name: f.name, namedIn: FileName,
-		tarball: f.wants(f.tarball), command: f.command, outputs: f.outputs,
+		tarball: f.wants(f.tarball), command: f.command, outputs: f.outputs, normalize: f.normalize,
 	}
 	if err := p.addPython(tree, f); err != nil {
 		return nil, err
@@ -78,6 +79,9 @@ func read(tree fs.FS, rules Rules) (*Project, error) {
 	// The built-in rules use git, and a command that runs git describe must not silently get no version.
 	for _, name := range append(f.packages, "git") {
 		p.requirements = append(p.requirements, requirement{name: name})
+	}
+	if p.normalize != nil {
+		p.requirements = append(p.requirements, normalizeRequirements...)
 	}
 	if p.python != nil {
 		p.requirements = append(p.requirements, p.python.requirements()...)

@@ -41,6 +41,9 @@ func (p *Project) Steps(source, version string, submodules []string) []Step {
 	if p.command != "" {
 		steps = append(steps, Step{Script: p.command})
 	}
+	if p.normalize != nil {
+		steps = append(steps, p.normalizeStep(source, version))
+	}
 	return steps
 }
 

@@ -1,0 +1,35 @@
+package project
+
+import (
+	_ "embed"
+	"fmt"
+	"regexp"
+)
+
+// normalizeArchives runs in the build environment, whose compressors are the same on every rebuilder.
+//
+//go:embed rules/normalize.py
+var normalizeArchives string
+
+// normalizeRequirements has zstd too, since a pattern does not tell how its files are compressed.
+var normalizeRequirements = []requirement{{name: "python3"}, {name: "zstd"}}
+
+// unlikeInPython finds what Python's patterns and those of outputs read differently.
+var unlikeInPython = regexp.MustCompile(`\\|\[[!^]`)
+
+func checkNormalizePattern(pattern string) error {
+	if found := unlikeInPython.FindString(pattern); found != "" {
+		return fmt.Errorf("%.100q: %s is not supported here; write ? for that character", pattern, found)
+	}
+	return checkPattern(pattern)
+}
+
+// normalizeStep rewrites the archives that the setting normalize names.
+func (p *Project) normalizeStep(source, version string) Step {
+	// With -I, no file of the checkout replaces a module.
+	step := Step{Script: `python3 -I -c "$@"`, Args: []string{normalizeArchives}}
+	for _, pattern := range p.normalize {
+		step.Args = append(step.Args, expandPattern(pattern, source, version))
+	}
+	return step
+}
