@@ -37,7 +37,7 @@ func (e editFlags) isZero() bool {
 func (e *editFlags) shareSuite() error {
 	e.approvals.Suite, e.derived.Suite = e.git.Suite, e.git.Suite
 	if e.git.Suite != "" && e.git.IsZero() && e.approvals.IsZero() && e.derived.IsZero() {
-		return failure.Usagef("--suite is only for the flags that change tag keys, images, rules for approvals, relations and rpm headers")
+		return failure.Usagef("--suite is only for the flags that change tag keys, images, the Debian release, rules for approvals, relations and rpm headers")
 	}
 	if e.derived.Index != "" && e.derived.Relations == nil {
 		return failure.Usagef("--index is only for --relations")
@@ -91,6 +91,8 @@ threshold is given. An admin or approver who is removed leaves all rules, and th
 so give a renewed or revoked key again, without SOURCE. Only the narrowest rule for a source counts: a key for hello takes
 hello away from the keys for *. --signed-tags-only on makes a suite refuse all sources that have no tag key.
 
+--debian replaces the apt archives of a suite that builds from Git by those of a Debian release. Other suites keep theirs.
+
 --snapshots debian adds snapshot.debian.org and buildinfos.debian.net to Debian's archives, with the earlier archive keys
 that this machine has. Published packages are then rebuilt in their recorded environments.
 
@@ -117,6 +119,7 @@ func (a *app) policyEditCommand() *cobra.Command {
   reprosign policy edit --stolen gamma --since 1200 --replace-key request.txt --key alice.pem
   reprosign policy edit --add-certificate stable-2.asc --beside stable.asc --key alice.pem
   reprosign policy edit --suite releases --tag-key hello=maintainer.asc --key alice.pem
+  reprosign policy edit --suite releases --debian trixie --key alice.pem
   reprosign policy edit --approver dave.pub --approval tag=2:alice,carol,dave --key alice.pem
   reprosign policy edit --snapshots debian --key alice.pem
   reprosign policy edit --relations on --key alice.pem
@@ -177,7 +180,7 @@ func (e *editFlags) define(cmd *cobra.Command) {
 	f.StringVar(&e.rotation.Beside, "beside", "", "file or fingerprint of a certificate in the policy")
 	f.StringArrayVar(&e.rotation.Remove, "remove-certificate", nil, "file or fingerprint of a certificate that is to sign no more"+several)
 	e.git.define(cmd)
-	f.StringVar(&e.git.Suite, "suite", "", "suite whose tag keys, images, rules for approvals, relations or rpm headers change (default the only one that can have them; for relations all)")
+	f.StringVar(&e.git.Suite, "suite", "", "suite whose tag keys, images, Debian release, rules for approvals, relations or rpm headers change (default the only one that can have them; for relations all)")
 	f.StringVar(&e.derived.Index, "index", "", "index that --relations applies to (default all)")
 	f.Func("relations", "`on|off`: compare the entries of indexes with the relations in their packages", onOrOff(&e.derived.Relations))
 	f.Func("rpm-headers", "`on|off`: sign the headers of rpm packages", onOrOff(&e.derived.RPMHeaders))

@@ -27,7 +27,8 @@ gives it a repository index.
 
 With --git the suite releases from Git tags, and signs all kinds of files. --tag-key names the keys that must have signed
 the tags. The suite then releases no source that lacks a tag key, unless you give --signed-tags-only off. Without --tag-key,
-the publisher chooses the commit. --image allows builds in a container image.
+the publisher chooses the commit. --image allows builds in a container image. --debian chooses the release that build
+environments are made from; by default they come from the archives of the other suite.
 
 With --git --rpm it signs only rpm packages, and also makes the signatures that rpm and dnf read; reprosign attach inserts
 them. A new key is then of type rsa4096 by default.
@@ -35,7 +36,7 @@ them. A new key is then of type rsa4096 by default.
 ` + additionHelp + `
 
 Without --key, it signs with the admin's key that reprosign init or reprosign join has put beside the settings.`,
-		Example: `  reprosign suite add releases --git
+		Example: `  reprosign suite add releases --git --debian trixie
   reprosign suite add releases --git --tag-key hello=maintainer.asc --tag-key 'tools-*=id_ed25519.pub' --key alice.pem
   reprosign suite add rpms --git --rpm
   reprosign suite add testing --key alice.pem
@@ -46,7 +47,7 @@ Without --key, it signs with the admin's key that reprosign init or reprosign jo
 				return err
 			}
 			if git.Suite = args[0]; !fromGit && !git.IsZero() {
-				return failure.Usagef("--tag-key, --signed-tags-only and --image require --git")
+				return failure.Usagef("--debian, --tag-key, --signed-tags-only and --image require --git")
 			}
 			if rpm && !fromGit {
 				return failure.Usagef("--rpm requires --git; for another suite, run reprosign policy edit --suite NAME --rpm-headers on")
@@ -77,22 +78,27 @@ Without --key, it signs with the admin's key that reprosign init or reprosign jo
 	return cmd
 }
 
-// gitFlags are the flags with which suite add and policy edit name tag keys and images.
+// gitFlags are the flags with which suite add and policy edit name tag keys, images and the Debian release.
 type gitFlags struct {
 	policyedit.Git
 
 	tagKeys []string // as they were typed
+	debian  string
 }
 
 func (g *gitFlags) define(cmd *cobra.Command) {
 	cmd.Flags().StringArrayVar(&g.tagKeys, "tag-key", nil,
 		"[SOURCE=]FILE with public OpenPGP or SSH keys, one of which must have signed the tags of SOURCE: a name, or a prefix and * (default all); may be given several times")
 	cmd.Flags().Func("signed-tags-only", "`on|off`: release no source that lacks a tag key (default on for a new suite with --tag-key)", onOrOff(&g.SignedTagsOnly))
+	cmd.Flags().StringVar(&g.debian, "debian", "", "Debian release, such as trixie, whose packages the suite builds Git tags with")
 	cmd.Flags().StringArrayVar(&g.Images, "image", nil, "container image that builds may run in, as REGISTRY/NAME@sha256:DIGEST; may be given several times")
 }
 
-// read reads the files of the keys.
+// read reads the files of the tag keys, and those of Debian's keys.
 func (g *gitFlags) read() (err error) {
 	g.TagKeys, err = policyedit.ReadTagKeys(g.tagKeys)
+	if err == nil && g.debian != "" {
+		g.Archives, err = setup.ChosenDebianArchives(g.debian)
+	}
 	return err
 }

@@ -186,7 +186,8 @@ func (c *Client) addPackages(ctx context.Context, s Source, q attest.Request, g 
 	conf, err := c.ArchiveConfig(q, s.Archives)
 	if errors.Is(err, ErrNoArchives) {
 		return failure.Advise(failure.New(failure.Denied, err),
-			"the admins list archives in the policy; without them, name an image in %s, or give --no-environment to build with what the rebuilders have installed", project.FileName)
+			"the admins run: reprosign policy edit --suite %s --debian trixie; or name an image in %s, "+
+				"or give --no-environment to build with what the rebuilders have installed", q.Suite, project.FileName)
 	}
 	if err != nil {
 		return err

@@ -1,7 +1,6 @@
 package localbuild
 
 import (
-	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
@@ -26,7 +25,7 @@ func (e Environment) archives() ([]policy.Archive, error) {
 	if e.Suite != "" {
 		return e.suiteArchives()
 	}
-	const otherwise = "or give --no-environment for the tools of this machine, or name an image in .reprosign.yaml"
+	const otherwise = "to build without Debian's packages, give --no-environment, or name an image in .reprosign.yaml"
 	codename := e.Debian
 	if codename == "" {
 		var err error
@@ -36,15 +35,8 @@ func (e Environment) archives() ([]policy.Archive, error) {
 				"install the package debian-archive-keyring, and name the rebuilders' release: --debian trixie, or --suite SUITE --trust policy-N.json")
 		}
 	}
-	if attest.CheckName(codename) != nil {
-		return nil, failure.Usagef("--debian %q: expected the code name of a release, such as trixie", codename)
-	}
-	archives, err := setup.DebianArchives(codename)
-	if err == nil && len(archives) == 0 {
-		err = failure.Advise(failure.Usagef("this machine has no keys for the Debian release %s", codename), otherwise)
-		err = failure.Advise(err, "install or upgrade the package debian-archive-keyring, or name another release with --debian")
-	}
-	return archives, err
+	archives, err := setup.ChosenDebianArchives(codename)
+	return archives, failure.Advise(err, otherwise)
 }
 
 func (e Environment) suiteArchives() ([]policy.Archive, error) {

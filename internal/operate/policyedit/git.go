@@ -57,7 +57,7 @@ func ReadTagKeys(args []string) ([]TagKeyFile, error) {
 	return all, nil
 }
 
-// Git is a change of the tag keys and the images of one suite.
+// Git is a change of the tag keys, the images and the Debian release of one suite.
 type Git struct {
 	Suite          string // may be empty if only one suite has the back-end git
 	TagKeys        []TagKeyFile
@@ -66,11 +66,14 @@ type Git struct {
 	Images         []string
 	RemoveImages   []string
 	SignedTagsOnly *bool // nil leaves it as it is
+	// Archives are those of a Debian release. They replace the suite's apt archives.
+	Archives []policy.Archive
 }
 
 // IsZero reports whether nothing is to be changed.
 func (g Git) IsZero() bool {
-	return len(g.TagKeys) == 0 && g.SignedTagsOnly == nil && len(slices.Concat(g.RemoveTagKeys, g.RemoveTagRules, g.Images, g.RemoveImages)) == 0
+	return len(g.TagKeys) == 0 && g.SignedTagsOnly == nil && g.Archives == nil &&
+		len(slices.Concat(g.RemoveTagKeys, g.RemoveTagRules, g.Images, g.RemoveImages)) == 0
 }
 
 // Apply is a [Change]. A key replaces each key with its fingerprint in the whole policy, so
@@ -87,6 +90,9 @@ func (g Git) Apply(p *policy.Policy) error {
 	}
 	if g.SignedTagsOnly != nil {
 		s.SignedTagsOnly = *g.SignedTagsOnly
+	}
+	if g.Archives != nil {
+		useArchives(p, s, g.Archives)
 	}
 	for _, step := range []struct {
 		args  []string

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
@@ -36,6 +37,19 @@ const keyrings = "/usr/share/keyrings"
 // reach them too.
 func DebianArchives(codename string) ([]policy.Archive, error) {
 	return debianArchives(keyrings, codename)
+}
+
+// ChosenDebianArchives is [DebianArchives] for the value of a flag --debian. It returns at least one archive.
+func ChosenDebianArchives(codename string) ([]policy.Archive, error) {
+	if attest.CheckName(codename) != nil {
+		return nil, failure.Usagef("--debian %q: expected the code name of a release, such as trixie", codename)
+	}
+	archives, err := DebianArchives(codename)
+	if err == nil && len(archives) == 0 {
+		err = failure.Advise(failure.Usagef("this machine has no keys for the Debian release %s", codename),
+			"install or upgrade the package debian-archive-keyring, or give --debian another code name, such as trixie")
+	}
+	return archives, err
 }
 
 func debianArchives(keyrings, codename string) ([]policy.Archive, error) {

@@ -48,7 +48,7 @@ func (i Installer) addGitSuite(ctx context.Context, a Addition, git policyedit.G
 		return i.add(ctx, a, it)
 	}
 	var local []policy.Archive
-	if len(aptArchives(&current.Policy, like)) == 0 {
+	if git.Archives == nil && len(aptArchives(&current.Policy, like)) == 0 {
 		if local, err = i.localArchives(git.Suite); err != nil {
 			return Added{}, err
 		}
@@ -124,9 +124,9 @@ func (i Installer) localArchives(suite string) ([]policy.Archive, error) {
 		return nil, err
 	case tools.Archives == nil:
 		i.Warn("the policy has no apt archives, so suite %s builds only in an image, or with submit --no-environment; "+
-			"for lists of packages, add archives with reprosign policy edit, as docs/reference/policy.md describes them", suite)
+			"for lists of packages, install debian-archive-keyring and run: reprosign policy edit --suite %[1]s --debian trixie", suite)
 	default:
-		i.Hint("the policy has no apt archives, so suite %s gets those of this machine's Debian release", suite)
+		i.Hint("the policy has no apt archives, so suite %s gets those of this machine's Debian release; --debian chooses another", suite)
 	}
 	return tools.Archives, nil
 }
@@ -149,7 +149,7 @@ func hasGitSuite(current *policy.Version, git policyedit.Git, rpm bool) error {
 		return err
 	}
 	if !reflect.DeepEqual(next.Suites, current.Suites) {
-		return failure.Advise(failure.Usagef("policy %d has suite %s already, with other tag keys or images", current.Serial, git.Suite),
+		return failure.Advise(failure.Usagef("policy %d has suite %s already, with other tag keys, images or archives", current.Serial, git.Suite),
 			"give the same flags to reprosign policy edit --suite %s", git.Suite)
 	}
 	return nil
