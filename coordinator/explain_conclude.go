@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/diffoscope"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 // conclude fills in the likely cause of a release's differences, and what helps.
@@ -21,7 +22,7 @@ func conclude(d *bus.Differences, comparisons []ComparisonView) {
 		d.CauseCode = cmp.Or(bus.Code(kind), bus.CodeOther)
 	} else if i := slices.IndexFunc(d.Files, func(f bus.DifferingFile) bool { return len(f.Versions) == 1 }); i >= 0 {
 		f := d.Files[i]
-		d.Cause = f.Name + " was not built by " + strings.Join(f.Absent, ", ") + "."
+		d.Cause = outputname.Short(f.Name) + " was not built by " + strings.Join(f.Absent, ", ") + "."
 	}
 	d.RetryUseless = retryUseless(d, kind)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 // How long a file is expected soon.
@@ -73,7 +74,7 @@ func (x Explained) notCompared(files []bus.DifferingFile) (reason string, pendin
 // whyNot says why a version of a file is not compared with the first one. It is empty if it is.
 func (x Explained) whyNot(f bus.DifferingFile, v bus.FileVersion) (reason string, soon bool) {
 	pair := []bus.FileVersion{f.Versions[0], v}
-	not := f.Name + " is not compared. "
+	not := outputname.Short(f.Name) + " is not compared. "
 	if i := slices.IndexFunc(pair, badSize); i >= 0 {
 		return not + fmt.Sprintf("Its version %s has %d bytes; rebuilders compare files of 1 byte to %d MiB. An operator can run diffoscope on the file in the rebuilder's spool.",
 			pair[i].Letter, pair[i].Size, bus.MaxOutput>>20), false
@@ -87,7 +88,7 @@ func (x Explained) whyNot(f bus.DifferingFile, v bus.FileVersion) (reason string
 	case x.Listed:
 		return not + fmt.Sprintf("A release gets at most %d comparisons, of %d GiB together.", maxPairs, MaxReleaseFiles>>30), false
 	case x.Ended < requestWait:
-		return "Waiting for the rebuilders to upload " + f.Name + ".", true
+		return "Waiting for the rebuilders to upload " + outputname.Short(f.Name) + ".", true
 	}
 	return not + "No rebuilder has offered its build. " + agentsUpload, false
 }
@@ -109,7 +110,7 @@ func whyNoText(not string, c bus.ComparisonOf) string {
 
 // whatLacks says what a comparison waits for.
 func (x Explained) whatLacks(name string, pair []bus.FileVersion) (reason string, soon bool) {
-	not, waiting := name+" is not compared. ", ""
+	not, waiting := outputname.Short(name)+" is not compared. ", ""
 	for _, v := range pair {
 		which := "version " + v.Letter
 		if len(v.Rebuilders) == 0 {
@@ -120,7 +121,7 @@ func (x Explained) whatLacks(name string, pair []bus.FileVersion) (reason string
 		case f.Dropped:
 			return not + "It was removed to make room for newer files.", false
 		case f.Requested && f.Idle < uploadWait, f.Problem == "" && f.Idle < requestWait:
-			waiting = "Waiting for a rebuilder to upload " + which + " of " + name + "."
+			waiting = "Waiting for a rebuilder to upload " + which + " of " + outputname.Short(name) + "."
 		case f.Problem != "":
 			return not + fmt.Sprintf("Rebuilder %s could not upload %s: %s.", f.FailedBy, which, strings.TrimSuffix(words.Plain(f.Problem), ".")), false
 		default:

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 // catalogueBatch is how many releases one transaction brings into the catalogue.
@@ -122,8 +123,8 @@ func Describe(d Disclosed) ([]Package, []DifferingFile) {
 	}
 	var packages []Package
 	for _, name := range slices.Sorted(maps.Keys(contents)) {
-		p := Package{File: name, Name: name, Version: d.Version, Architecture: d.Architecture, Result: ResultUnknown, SHA256: claimed[name]}
-		if named, ok := packaging.ParseFileName(name); ok {
+		p := Package{File: name, Name: outputname.Short(name), Version: d.Version, Architecture: d.Architecture, Result: ResultUnknown, SHA256: claimed[name]}
+		if named, ok := packaging.ParseFileName(name); ok && !outputname.IsQualified(name) {
 			p.Kind = named.Kind
 			p.Name = named.Name
 			p.Version = packaging.FullVersion(named.Version, d.Version)

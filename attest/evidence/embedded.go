@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/authenticode"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 // ErrNotDerived says that the rebuilders voted on no value of some kind for a file, so that the
@@ -38,7 +39,7 @@ func (r *Report) CheckDerived(file string, d attest.Derivation, value io.Reader)
 	if err != nil {
 		return nil, err
 	}
-	decided, err := r.findDerived(file, found)
+	decided, err := r.findDerived(r.decidedName(file), found)
 	if err != nil {
 		return nil, notVerified("file", err)
 	}
@@ -67,9 +68,9 @@ func (r *Report) findDerived(file string, found attest.Artifact) (attest.Artifac
 		return r.set[other], nil
 	case other >= 0:
 		right, _ := attest.SplitDerived(r.set[other].Name)
-		return attest.Artifact{}, fmt.Errorf("these bytes were decided under the name %q, not %q", right, file)
+		return attest.Artifact{}, fmt.Errorf("these bytes were decided under the name %q, not %q", outputname.Short(right), outputname.Short(file))
 	case hasValue:
-		return attest.Artifact{}, fmt.Errorf("%q is not the file that was decided under this name: its derived value %s differs", file, d)
+		return attest.Artifact{}, fmt.Errorf("%q is not the file that was decided under this name: its derived value %s differs", outputname.Short(file), d)
 	case hasFile, file == "" && !slices.ContainsFunc(r.set, ofKind):
 		return attest.Artifact{}, fmt.Errorf("%s: %w", d, ErrNotDerived)
 	}

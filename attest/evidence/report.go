@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 // ErrUnsigned says that a bundle holds no signature over a decided file: the
@@ -157,7 +158,7 @@ func NamedByPublisher(backend string, artifacts attest.Artifacts) string {
 	case slices.ContainsFunc(artifacts, describesItself):
 		return ""
 	}
-	return fmt.Sprintf("named by the publisher: this evidence does not show that the repository has the same project name as %s", artifacts[silent].Name)
+	return fmt.Sprintf("named by the publisher: this evidence does not show that the repository has the same project name as %s", outputname.Short(artifacts[silent].Name))
 }
 
 func describesItself(a attest.Artifact) bool {
@@ -171,7 +172,22 @@ func (r *Report) Covers(a attest.Artifact) error {
 	return err
 }
 
+// decidedName returns the name that the set has for a short name, or else that name.
+func (r *Report) decidedName(name string) string {
+	if _, ok := r.set.Find(name); ok {
+		return name
+	}
+	for _, a := range r.set {
+		if outputname.Short(a.Name) == name {
+			return a.Name
+		}
+	}
+	return name
+}
+
 func (r *Report) find(a attest.Artifact) (attest.Artifact, error) {
+	a.Name = r.decidedName(a.Name)
+	short := outputname.Short(a.Name)
 	if decided, ok := r.set.Find(a.Name); ok && !attest.IsDerived(a.Name) && sameBytes(decided, a) {
 		return decided, nil // also if the release has these bytes under another name too
 	}
@@ -180,10 +196,10 @@ func (r *Report) find(a attest.Artifact) (attest.Artifact, error) {
 		case same && a.Name == "":
 			return decided, nil
 		case same:
-			return attest.Artifact{}, notVerified("file", fmt.Errorf("these bytes were decided under the name %q, not %q", decided.Name, a.Name))
+			return attest.Artifact{}, notVerified("file", fmt.Errorf("these bytes were decided under the name %q, not %q", outputname.Short(decided.Name), short))
 		case a.Name == decided.Name:
 			return attest.Artifact{}, notVerified("file", fmt.Errorf(
-				"%q has %d bytes with SHA-256 %s; the decision has %d bytes with SHA-256 %s", a.Name, a.Size, a.SHA256, decided.Size, decided.SHA256))
+				"%q has %d bytes with SHA-256 %s; the decision has %d bytes with SHA-256 %s", short, a.Size, a.SHA256, decided.Size, decided.SHA256))
 		}
 	}
 	return attest.Artifact{}, notVerified("file", errors.New("it is not an artifact of this release"))
@@ -194,7 +210,7 @@ func sameBytes(a, b attest.Artifact) bool {
 }
 
 // CheckFile reads a file once and reports what the evidence says about it. The
-// name is the one under which the file would be installed; empty means that
+// name is the one under which the file would be installed, or the qualified one. Empty means that
 // any name will do. Without a valid signature over the file there is an error
 // that wraps [ErrNotVerified].
 func (r *Report) CheckFile(name string, file io.Reader) (*File, error) {

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
 // Contradiction is the error for a file that is not what was requested.
@@ -36,7 +37,7 @@ func (d Description) Check(fileName string, request attest.Request) error {
 		}
 		return nil
 	}
-	if hasTagRules(request) && (d.Kind == Deb || d.Kind == RPM || d.Kind == Pacman) {
+	if tagpackage.Applies(request.Recipe) && (d.Kind == Deb || d.Kind == RPM || d.Kind == Pacman) {
 		return d.checkOfTag(fileName, request)
 	}
 	normal := func(s string) string { return s }

@@ -8,18 +8,12 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
-// hasTagRules reports whether a request is for a Git tag, with version 2 of the built-in rules or a later one.
-func hasTagRules(request attest.Request) bool {
-	rules := request.Recipe.Parameters["rules"]
-	return request.Recipe.Backend == attest.GitBackend && rules != "" && rules != "1"
-}
-
 // KindIn returns the kind that a file has in the release of a request. It is that of [KindOf], but for
 // the pacman packages of a Git tag: nfpm writes their description last, where KindOf does not look.
 // [Read] refuses a file that has only the name of one.
 func KindIn(request attest.Request, fileName string, r io.ReaderAt, size int64) string {
 	kind := KindOf(r, size)
-	if kind == File && hasTagRules(request) && strings.HasSuffix(fileName, "."+Pacman) {
+	if kind == File && tagpackage.Applies(request.Recipe) && strings.HasSuffix(fileName, "."+Pacman) {
 		return Pacman
 	}
 	return kind

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 // why is what an explanation begins with.
@@ -106,7 +107,7 @@ func (t *tally) difference(set attest.Digest) string {
 			if !slices.ContainsFunc(built, func(a attest.Artifact) bool { return a.Name == f.Name }) {
 				f.Name += " (not built)"
 			}
-			files = append(files, f.Name)
+			files = append(files, outputname.Short(f.Name))
 		}
 		return " from the claim in " + list(files)
 	case t.candidate.IsZero():

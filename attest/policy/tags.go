@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 // TagRule says that some sources are released only from Git tags that one of its keys signed.
@@ -90,8 +91,17 @@ func (s *Suite) admitGit(r *attest.Request) error {
 // CheckFileName reports why a release of a source may not have a file of this name. Those
 // who check a signature with gpg see only the name. So a tag rule also reserves the names
 // of its sources' files. The narrowest rule that reserves a name must have all keys of the source.
+//
+// A qualified name (docs/spec/git-backend.md) must be the source's own, and its short name counts.
 func (s *Suite) CheckFileName(source, file string) error {
+	owner, file := outputname.Split(file)
+	if owner != "" && owner != source {
+		return fmt.Errorf("suite %q: the file name %q is qualified for another source, %s", s.Name, file, owner)
+	}
 	rule := s.narrowest(file, reserves)
+	if rule != nil && rule.Source == "*" && owner != "" && !versionInside.MatchString(file) {
+		return nil // every project has a SHA256SUMS
+	}
 	if rule == nil || rule.HasAll(s.TagKeys(source)) {
 		return nil
 	}
@@ -99,7 +109,10 @@ func (s *Suite) CheckFileName(source, file string) error {
 		"this source's keys a narrower rule for the name: reprosign policy edit --tag-key 'PREFIX*=FILE'", s.Name, file, rule.Source)
 }
 
-var versionNext = regexp.MustCompile(`^(-v?[0-9]|$)`)
+var (
+	versionNext   = regexp.MustCompile(`^(-v?[0-9]|$)`)
+	versionInside = regexp.MustCompile(`[0-9]\.[0-9]|-v?[0-9]+\.`)
+)
 
 // reserves reports whether a file is named for a source that the pattern matches. Both are
 // normal names. An exact pattern such as hello leaves hello-extras-1.0.tar.gz to its source.

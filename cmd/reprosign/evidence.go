@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/export"
 	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 func (a *app) evidenceCommand() *cobra.Command {
@@ -103,14 +104,14 @@ func (a *app) printBundle(d *verify.Contents, report *evidence.Report) {
 		a.print("  %-12s %s, isolation %s, finished %v", r.Outcome, r.Rebuilder, r.Isolation, r.Finished)
 	}
 	for _, f := range d.Artifacts {
-		a.print("  %v  %s, %s, %d bytes", f.SHA256, f.Name, f.Kind, f.Size)
+		a.print("  %v  %s, %s, %d bytes", f.SHA256, outputname.Short(f.Name), f.Kind, f.Size)
 	}
 	for _, s := range d.Signatures {
 		if s.Attachable != "" {
-			a.print("  signature to attach to %s by %s", s.Artifact, s.Fingerprint)
+			a.print("  signature to attach to %s by %s", outputname.Short(s.Artifact), s.Fingerprint)
 			continue
 		}
-		a.print("  signature over %s by %s", s.Artifact, s.Fingerprint)
+		a.print("  signature over %s by %s", outputname.Short(s.Artifact), s.Fingerprint)
 	}
 	if report == nil {
 		return

@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 	"github.com/reprosign/reprosign/internal/service/program"
 )
 
@@ -146,7 +147,7 @@ This does not prove that the file contains all statements. Evidence bundles prov
 			for _, vote := range votes {
 				a.print("  %s of %s: %s", vote.Rebuilder, vote.Operator, vote.Outcome)
 				for _, f := range vote.Artifacts {
-					a.print("    %v  %s", f.SHA256, f.Name)
+					a.print("    %v  %s", f.SHA256, outputname.Short(f.Name))
 				}
 			}
 			return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
@@ -184,7 +185,7 @@ func (a *app) printDifferences(d *bus.Differences) {
 		a.print("  likely cause: %s", d.Cause)
 	}
 	for _, f := range d.Files {
-		a.print("  %s differs:", f.Name)
+		a.print("  %s differs:", outputname.Short(f.Name))
 		for _, v := range f.Versions {
 			from := "built by " + cmp.Or(strings.Join(v.Rebuilders, ", "), "no rebuilder")
 			if v.Published {

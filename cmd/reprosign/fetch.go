@@ -22,7 +22,9 @@ of --trust. If a release is not signed yet, the command waits for it. One of a r
 names the release too.
 
 The directory then has each file, its signature as NAME.asc, and the evidence as RELEASE.evidence.json. A pacman
-package also gets NAME.sig. Files that are there already are checked and not downloaded again. Another file with
+package also gets NAME.sig, and with --binary-signatures every file does.
+
+Files that are there already are checked and not downloaded again. Another file with
 the same name is an error. After an interruption, run the command again. A file that reprosign attach has signed
 is kept, and gets no NAME.asc.
 
@@ -67,6 +69,8 @@ together. Rebuilders keep them until 7 days after the release's deadline, unless
 // checkOut refuses at once what would keep the files from the directory of --out after a long wait.
 func (a *app) checkOut(w *waitFlags) error {
 	switch info, err := os.Stat(w.OutDir); {
+	case w.OutDir == "" && w.BinarySignatures:
+		return failure.Usagef("--binary-signatures requires --out")
 	case w.OutDir == "":
 	case w.Until != "signed":
 		return failure.Usagef("--out is for a release that is signed; leave out --for=%s", w.Until)

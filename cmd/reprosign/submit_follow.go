@@ -52,6 +52,8 @@ func (a *app) publisherFor(w *afterSubmit) (*publisher.Client, error) {
 		err = failure.Usagef("--evidence is for a release that is signed; add --wait")
 	case w.OutDir != "":
 		err = failure.Usagef("--out is for a release that is signed; add --wait, or run reprosign fetch later")
+	case w.BinarySignatures:
+		err = failure.Usagef("--binary-signatures requires --wait and --out")
 	default:
 		err = oneOf("output", w.output, "text", "json")
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
@@ -189,7 +190,7 @@ func (a *app) printChecks(r *verify.Result, first bool) {
 	case r.Index != nil:
 		a.print("%s: %s%s", verdict(r.Unwitnessed()), r.Index.Summary, under)
 	default:
-		a.print("%s: %s of %s %s %s (%s)%s", verdict(r.Unwitnessed()), r.Artifact.Name, r.Source, r.Version, r.Architecture, r.Suite, under)
+		a.print("%s: %s of %s %s %s (%s)%s", verdict(r.Unwitnessed()), outputname.Short(r.Artifact.Name), r.Source, r.Version, r.Architecture, r.Suite, under)
 	}
 }
 

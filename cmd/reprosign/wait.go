@@ -96,6 +96,7 @@ func (w *waitFlags) flags(cmd *cobra.Command) {
 
 func (w *waitFlags) timeoutAndOutputFlags(cmd *cobra.Command) {
 	durationFlag(cmd, &w.timeout, "timeout", 30*time.Minute, "how long to wait, such as 90s, 2h or 1d; 0 checks once, negative is a week")
+	cmd.Flags().BoolVar(&w.BinarySignatures, "binary-signatures", false, "also store each signature as NAME.sig in the directory of --out")
 	outputFlag(cmd, &w.output, "text", "json", "github")
 }
 

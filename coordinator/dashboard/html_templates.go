@@ -22,6 +22,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
@@ -142,6 +143,7 @@ func (ts *templates) functions() template.FuncMap {
 		"prose":    prose,
 		"cell":     lookOfCell,
 		"version":  wholeVersion,
+		"output":   outputname.Short,
 		"quote":    words.Shell, // people copy commands with names of artifacts
 		"commands": commands,
 		"plural":   plural,

@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 // Endings of the files that are served.
@@ -28,7 +29,7 @@ const typeArmored = "application/pgp-signature"
 func artifactOf(release attest.Digest, a coordinator.ArtifactView) Artifact {
 	out := Artifact{Artifact: a.Artifact, Signatures: []Signature{}}
 	for _, s := range a.Signatures {
-		at := fmt.Sprintf("/releases/%v/signatures/%s/%s", release, s.Certificate, url.PathEscape(a.Name))
+		at := fmt.Sprintf("/releases/%v/signatures/%s/%s", release, s.Certificate, url.PathEscape(outputname.Short(a.Name)))
 		out.Signatures = append(out.Signatures, Signature{
 			Certificate: s.Certificate, Kind: s.Kind, Release: s.Release, Made: s.At, Binary: at + endBinary, Armored: at + endArmored,
 		})
@@ -69,7 +70,7 @@ func (b *Board) signature(r *http.Request) (any, error) {
 	}
 	for _, a := range v.Artifacts {
 		for _, s := range a.Signatures {
-			if a.Name != name || s.Certificate != r.PathValue("certificate") || s.Kind != attest.DetachedBinary {
+			if !outputname.Matches(a.Name, name) || s.Certificate != r.PathValue("certificate") || s.Kind != attest.DetachedBinary {
 				continue
 			}
 			// One artifact, one certificate, one kind: one signature, ever.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 // covered is a file that a withdrawal covers, and whose withdrawal that is.
@@ -20,9 +21,9 @@ type covered struct {
 // String says what was withdrawn, by whom and why, the longest last: reasons are cut.
 func (c covered) String() string {
 	if c.source == "" {
-		return fmt.Sprintf("the file %s was withdrawn by %s %s: %s", c.name, c.role, c.author, c.why)
+		return fmt.Sprintf("the file %s was withdrawn by %s %s: %s", outputname.Short(c.name), c.role, c.author, c.why)
 	}
-	return fmt.Sprintf("the file %s was withdrawn by %s %s with %s %s: %s", c.name, c.role, c.author, c.source, c.version, c.why)
+	return fmt.Sprintf("the file %s was withdrawn by %s %s with %s %s: %s", outputname.Short(c.name), c.role, c.author, c.source, c.version, c.why)
 }
 
 func scanCovered(row pgx.CollectableRow) (covered, error) {

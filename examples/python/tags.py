@@ -70,9 +70,18 @@ def admit(suite: Object, request: Object) -> None:
         need(image in suite.get("images", []), "the suite does not allow the image")
 
 
+def split_name(name: str) -> tuple[str, str]:
+    """Returns the source of a qualified name, or "", and the short name (docs/spec/git-backend.md, "Names")."""
+    parts = re.fullmatch(r"([\w.+-]+)@[\w.+~-]+@[\w-]+@([A-Za-z0-9].*)", name, re.ASCII)
+    return (parts[1], parts[2]) if parts else ("", name)
+
+
 def check_file_name(suite: Object, source: str, file_name: str) -> None:
     """Checks that no tag rule reserves the name of a file for other sources."""
-    owners = keys_of(suite, file_name, reserves)
+    owner, file_name = split_name(file_name)
+    need(owner in ("", source), f"the file name {file_name} is qualified for another source")
+    common = bool(owner) and not re.search(r"[0-9]\.[0-9]|-v?[0-9]+\.", file_name)
+    owners = keys_of(suite, file_name, lambda pattern, name: reserves(pattern, name) and not (common and pattern == "*"))
     need(not owners or among(keys_of(suite, source), owners), f"the file name {file_name} is reserved by a tag rule")
 
 

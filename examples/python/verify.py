@@ -211,7 +211,7 @@ class Evidence(Decided):
 
     def check_file(self, file_name: str, file: bytes) -> None:
         """Verifies a file: its name, its size, both digests and every signature."""
-        found = [a for a in self.files if a["name"] == file_name]
+        found = [a for a in self.files if file_name in (a["name"], tags.split_name(a["name"])[1])]
         need(found, f"{file_name} is not an artifact of this release")
         a = found[0]
         need((len(file), sha256(file), hashlib.sha512(file).hexdigest()) == (a["size"], a["sha256"], a["sha512"]), f"{file_name} has other bytes than were decided")
@@ -233,7 +233,7 @@ class Evidence(Decided):
             found.append(FILES_AND_INDEXES)
         if not self.decision.value["blind"]:
             found.append("not blind: the artifacts were public before the votes")
-        silent = [a["name"] for a in self.files if a["kind"] not in ("deb", "pkg.tar.zst", "rpm", "srpm", "wheel", "sdist")]
+        silent = [tags.split_name(a["name"])[1] for a in self.files if a["kind"] not in ("deb", "pkg.tar.zst", "rpm", "srpm", "wheel", "sdist")]
         backend = self.request["recipe"]["backend"]
         if backend == "git" and not tags.keys_of(self.suite, self.request["source"]):
             found.append("the publisher chose the commit: the policy names no keys for the tags of this source, so nothing shows that the project released it")

@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 // uploadTimeout is how long rebuilders may be silent before that is told as a reason to wait,
@@ -38,7 +39,7 @@ func (c *Client) saveFiles(ctx context.Context, results []WaitResult, o WaitOpti
 			r.Err = saved[r.Report.Release].Err
 		default:
 			saved[r.Report.Release] = r
-			if r.Files, r.Err = c.saveRelease(ctx, r, o.OutDir, local); ctx.Err() != nil && r.Err != nil {
+			if r.Files, r.Err = c.saveRelease(ctx, r, o, local); ctx.Err() != nil && r.Err != nil {
 				r.Err = failure.Advise(failure.Newf(failure.Interrupted, "interrupted"), "run the command again to continue")
 			} else if r.Err != nil {
 				r.Err = fmt.Errorf("getting the files of %s: %w", r.Release.Title(), r.Err)
@@ -49,8 +50,8 @@ func (c *Client) saveFiles(ctx context.Context, results []WaitResult, o WaitOpti
 
 // saveRelease returns the paths of the artifacts. The evidence comes last, so a directory that has
 // it has all files.
-func (c *Client) saveRelease(ctx context.Context, r *WaitResult, dir string, local []string) ([]string, error) {
-	out, err := openOutDir(dir, r.Report, r.bundle, c.preferred(r.Report), c.Progress)
+func (c *Client) saveRelease(ctx context.Context, r *WaitResult, o WaitOptions, local []string) ([]string, error) {
+	out, err := openOutDir(o, r.Report, r.bundle, c.preferred(r.Report), c.Progress)
 	if err != nil {
 		return nil, err
 	}
@@ -79,8 +80,8 @@ func (c *Client) saveRelease(ctx context.Context, r *WaitResult, dir string, loc
 	if err != nil {
 		return nil, err
 	}
-	c.Progress.Activityf("checking %s", dir)
-	if err := verify.Written(dir, r.Report.Release, paths, c.Trust); err != nil {
+	c.Progress.Activityf("checking %s", o.OutDir)
+	if err := verify.Written(o.OutDir, r.Report.Release, paths, c.Trust); err != nil {
 		return nil, err
 	}
 	return paths, nil
@@ -147,9 +148,9 @@ func (c *Client) downloadStored(ctx context.Context, out *outDir, artifacts []at
 		case bus.KindOf(err) == bus.KindNotFound: // removed or withdrawn meanwhile; the next request says which
 			missing = append(missing, a)
 		case bus.KindOf(err) == bus.KindUnavailable:
-			return nil, failure.Advise(fmt.Errorf("downloading %s: %w", a.Name, err), "run the command again to continue")
+			return nil, failure.Advise(fmt.Errorf("downloading %s: %w", outputname.Short(a.Name), err), "run the command again to continue")
 		case err != nil:
-			return nil, fmt.Errorf("downloading %s: %w", a.Name, err)
+			return nil, fmt.Errorf("downloading %s: %w", outputname.Short(a.Name), err)
 		}
 	}
 	return missing, nil
@@ -161,7 +162,7 @@ func (c *Client) downloadArtifact(ctx context.Context, out *outDir, a attest.Art
 		return err
 	}
 	defer from.Close()
-	return out.putArtifact(a, c.Progress.Reading(ctx, "downloading "+a.Name, a.Size, from))
+	return out.putArtifact(a, c.Progress.Reading(ctx, "downloading "+outputname.Short(a.Name), a.Size, from))
 }
 
 // requestArtifacts adds to a refusal what the publisher can do.

@@ -20,6 +20,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/client/export"
 	"github.com/reprosign/reprosign/internal/format/derive"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 var errOtherContent = errors.New("the content is not what was decided")
@@ -36,21 +37,21 @@ type outDir struct {
 }
 
 // openOutDir creates the directory, and removes what killed commands have left in it.
-func openOutDir(path string, report *evidence.Report, data []byte, preferred []string, progress Progress) (*outDir, error) {
+func openOutDir(to WaitOptions, report *evidence.Report, data []byte, preferred []string, progress Progress) (*outDir, error) {
 	bundle, err := evidence.Parse(data)
 	if err != nil {
 		return nil, err
 	}
-	o := &outDir{path: path, report: report, artifacts: bundle.Artifacts.Files(), attached: map[string]bool{}, progress: progress}
-	if o.beside, err = signatureFiles(bundle, preferred); err != nil {
+	o := &outDir{path: to.OutDir, report: report, artifacts: bundle.Artifacts.Files(), attached: map[string]bool{}, progress: progress}
+	if o.beside, err = signatureFiles(bundle, preferred, to.BinarySignatures); err != nil {
 		return nil, err
 	}
 	o.beside = append(o.beside, export.File{Name: report.Release.String() + ".evidence.json", Data: data})
 	const dirMode = 0o755
-	if err := os.MkdirAll(path, dirMode); err != nil {
+	if err := os.MkdirAll(o.path, dirMode); err != nil {
 		return nil, fmt.Errorf("creating the directory: %w", err)
 	}
-	return o, durable.RemovePartial(path)
+	return o, durable.RemovePartial(o.path)
 }
 
 // preferred returns the certificates whose signatures go beside the files of a release. The newest
@@ -59,22 +60,25 @@ func (c *Client) preferred(r *evidence.Report) []string {
 	return export.Preferred(r.Request.Suite, c.Policy, r.Policy)
 }
 
-// signatureFiles returns NAME.asc for each artifact, and NAME.sig where pacman needs it.
-func signatureFiles(b *evidence.Bundle, preferred []string) ([]export.File, error) {
+// signatureFiles returns NAME.asc for each artifact, and NAME.sig where pacman needs it or if binary is set.
+func signatureFiles(b *evidence.Bundle, preferred []string, binary bool) ([]export.File, error) {
+	taken := map[string]bool{}
 	var files []export.File
 	chosen := export.Signatures(b, preferred)
 	for _, a := range b.Artifacts.Files() {
+		name := outputname.Short(a.Name)
+		taken[name] = true
 		signature := chosen[a.Name]
 		if signature == nil {
 			continue
 		}
-		if a.Kind == packaging.Pacman {
-			files = append(files, export.File{Name: a.Name + ".sig", Data: signature})
+		if binary || a.Kind == packaging.Pacman {
+			files = append(files, export.File{Name: name + ".sig", Data: signature})
 		}
-		files = append(files, export.File{Name: a.Name + ".asc", Data: openpgp.Armor(signature)})
+		files = append(files, export.File{Name: name + ".asc", Data: openpgp.Armor(signature)})
 	}
 	for _, f := range files {
-		if _, taken := b.Artifacts.Find(f.Name); taken {
+		if taken[f.Name] {
 			return nil, failure.Advise(fmt.Errorf("the release has a file %s, which is also the name of another file's signature", f.Name),
 				"leave signatures out of the build's outputs, and submit it again")
 		}
@@ -103,7 +107,7 @@ func (o *outDir) missing() (missing []attest.Artifact, err error) {
 }
 
 func (o *outDir) hasArtifact(a attest.Artifact) (bool, error) {
-	path := filepath.Join(o.path, a.Name)
+	path := filepath.Join(o.path, outputname.Short(a.Name))
 	if there, err := isFile(path); err != nil || !there {
 		return false, err
 	}
@@ -132,7 +136,8 @@ func (o *outDir) keepAttached(a attest.Artifact, f *os.File) error {
 		return fileExistsError(f.Name())
 	}
 	o.attached[a.Name] = true
-	o.beside = slices.DeleteFunc(o.beside, func(f export.File) bool { return f.Name == a.Name+".asc" })
+	name := outputname.Short(a.Name)
+	o.beside = slices.DeleteFunc(o.beside, func(f export.File) bool { return f.Name == name+".asc" || f.Name == name+".sig" })
 	return nil
 }
 
@@ -204,7 +209,7 @@ func (o *outDir) putArtifact(a attest.Artifact, from io.Reader) error {
 	if a.Kind == packaging.Executable {
 		mode = 0o755
 	}
-	return o.put(a.Name, mode, func(f *os.File) error {
+	return o.put(outputname.Short(a.Name), mode, func(f *os.File) error {
 		if err := o.check(a, io.TeeReader(from, f), f.Name()); err != nil {
 			return err
 		}
@@ -228,7 +233,7 @@ func (o *outDir) finish() (paths []string, err error) {
 		}
 	}
 	for _, a := range o.artifacts {
-		path := filepath.Join(o.path, a.Name)
+		path := filepath.Join(o.path, outputname.Short(a.Name))
 		paths = append(paths, path)
 		if !o.attached[a.Name] && derive.HasSignatureFor(o.report, a.Name) {
 			o.progress.Hintf("rpm and firmware read only a signature inside the file; before you publish it, run: reprosign attach %s", path)

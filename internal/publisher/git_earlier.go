@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 // earlierRelease is a release of the same commit that was requested before.
@@ -150,7 +151,7 @@ func (c *Client) confirm(ctx context.Context, s *bus.ReleaseStatus, claim *attes
 			err = fmt.Errorf("its artifact set is %v, not %v", report.Verdict.Set, claim.Set)
 		}
 	} else if at := slices.IndexFunc(*claim.Files, func(a attest.Artifact) bool { return report.Covers(a) != nil }); at >= 0 {
-		err = fmt.Errorf("your %s is not one of its files", (*claim.Files)[at].Name)
+		err = fmt.Errorf("your %s is not one of its files", outputname.Short((*claim.Files)[at].Name))
 	}
 	if err != nil {
 		return failure.Advise(failure.Newf(failure.Refused, "this commit is signed already, as release %v, and %w", s.Release, err),

@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 // saltDomain begins what a salt is the signature of. No statement begins so:
@@ -46,6 +47,8 @@ func (c *Client) claimSet(r *Request, path string) error {
 // rebuilders may get others too, which only have to agree with one another.
 func claimOf(key attest.SigningKey, r attest.Request, files attest.Artifacts, partial bool) (*attest.Claim, error) {
 	files = slices.Clone(files)
+	files.Sort()
+	files = outputname.DecidedSet(r, files)
 	files.Sort()
 	set, err := files.SetDigest()
 	if err != nil {

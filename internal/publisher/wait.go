@@ -37,6 +37,8 @@ type WaitOptions struct {
 	// OutDir, if set, gets the artifacts of each verified release, their signatures, and its
 	// evidence. It is created if needed. The client must be connected as a publisher.
 	OutDir string
+	// BinarySignatures gives each artifact in OutDir NAME.sig too.
+	BinarySignatures bool
 	// Local are files that are copied to OutDir if they are artifacts.
 	Local []string
 }
@@ -150,7 +152,7 @@ func (r WaitResult) saveSignature(o WaitOptions, preferred []string) error {
 	if err != nil {
 		return err
 	}
-	signature := export.Signatures(bundle, preferred)[filepath.Base(r.Target.File)]
+	signature := export.Signatures(bundle, preferred)[verify.DecidedName(r.Report, filepath.Base(r.Target.File))]
 	if signature == nil { // it has the name that apt gives it
 		return nil
 	}

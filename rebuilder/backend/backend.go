@@ -64,6 +64,9 @@ type Options struct {
 	// exist and be empty. They are two, for a build may give any name to either. Copies are written while they are
 	// hashed, so they are what the digests say. Empty keeps none.
 	Keep, KeepEvidence string
+	// ShortNames leaves the artifacts the names that the build gave them (docs/spec/git-backend.md). Such a report is for
+	// people, not for a vote.
+	ShortNames bool
 	// Timeout bounds the build command; zero is sandbox.DefaultTimeout.
 	Timeout time.Duration
 	// Roots makes build environments; without it a recipe that has one is not built.
@@ -167,6 +170,14 @@ func (r *Report) run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot
 	}
 	if err := r.addDerived(ctx, rules, site.Out); err != nil {
 		return err
+	}
+	if err := r.addChecksums(ctx, job, site, o.Keep); err != nil {
+		return err
+	}
+	if !o.ShortNames {
+		if err := r.qualifyNames(job, o.Keep); err != nil {
+			return err
+		}
 	}
 	r.Evidence, err = collectEvidence(site.Evidence, o.KeepEvidence)
 	return err

@@ -20,10 +20,11 @@ func TestMain(m *testing.M) { os.Exit(sandboxtest.Run(m)) }
 
 // site is an agent that builds one job at a time.
 type site struct {
-	t    *testing.T
-	box  *sandbox.Sandbox
-	keep string
-	log  bytes.Buffer
+	votes bool // the artifacts get the names of a vote
+	t     *testing.T
+	box   *sandbox.Sandbox
+	keep  string
+	log   bytes.Buffer
 
 	timeout time.Duration
 	prepare func(*sandbox.Slot) // before each build, if not nil
@@ -49,7 +50,7 @@ func (s *site) run(b backend.Backend, job backend.Job) backend.Report {
 	}
 	s.log.Reset()
 	s.keep = s.t.TempDir()
-	return backend.Run(s.t.Context(), b, job, slot, backend.Options{Log: &s.log, Keep: s.keep, Timeout: s.timeout})
+	return backend.Run(s.t.Context(), b, job, slot, backend.Options{Log: &s.log, Keep: s.keep, Timeout: s.timeout, ShortNames: !s.votes})
 }
 
 // built is run for a job that must succeed.

@@ -34,16 +34,19 @@ func Collect(dir, keep string) (attest.Artifacts, []attest.State, error) {
 // is a file whose signature would serve another purpose.
 func collectRequested(ctx context.Context, job Job, dir, keep string) (attest.Artifacts, []attest.State, error) {
 	return collectArtifacts(dir, keep, func(f *os.File, size int64, name string) (string, error) {
-		if err := job.checkReserved(name); err != nil {
-			return "", err
-		}
 		kind := packaging.KindIn(job.request(), name, f, size)
-		file := whileLasts(ctx, f)
-		if err := job.checkOutput(file, size, name, kind); err != nil {
-			return "", err
-		}
-		return kind, checkPurpose(ctx, file, size, name)
+		return kind, job.admitOutput(ctx, whileLasts(ctx, f), size, name, kind)
 	})
+}
+
+func (j Job) admitOutput(ctx context.Context, f io.ReaderAt, size int64, name, kind string) error {
+	if err := j.checkName(name, kind); err != nil {
+		return err
+	}
+	if err := j.checkOutput(f, size, name, kind); err != nil {
+		return err
+	}
+	return checkPurpose(ctx, f, size, name)
 }
 
 func collectArtifacts(dir, keep string, check checkFile) (attest.Artifacts, []attest.State, error) {

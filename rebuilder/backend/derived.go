@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"slices"
-	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/format/derive"
@@ -52,7 +50,6 @@ func (r *Report) addValue(ctx context.Context, d attest.Derivation, dir string, 
 	if err != nil {
 		return err
 	}
-	at, _ := slices.BinarySearchFunc(r.Artifacts, a, func(a, b attest.Artifact) int { return strings.Compare(a.Name, b.Name) })
-	r.Artifacts, r.States = slices.Insert(r.Artifacts, at, a), slices.Insert(r.States, at, state)
+	r.insert(a, state)
 	return nil
 }

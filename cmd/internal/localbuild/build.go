@@ -127,6 +127,6 @@ func (m *machine) buildTwice(ctx context.Context, src *source) (r *Result, err e
 		m.explain(ctx, r.Different, firstDir, secondDir)
 		return r, nil
 	}
-	m.warnOfFixedNames(r.Same, b.work.Version)
+	m.warnOfNames(r.Same, b.work)
 	return r, m.export(r.Same, firstDir)
 }

@@ -132,7 +132,7 @@ func (j *job) run(ctx context.Context, dir string) (_ backend.Report, err error)
 		}
 	}}
 	report := backend.Run(ctx, j.backend(), j.work, slot, backend.Options{
-		Log: io.MultiWriter(file, lines), LogLimit: maxLog, Keep: dir, Roots: j.roots,
+		Log: io.MultiWriter(file, lines), LogLimit: maxLog, Keep: dir, ShortNames: true, Roots: j.roots,
 	})
 	lines.flush()
 	if report.Err == nil {

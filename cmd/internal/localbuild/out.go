@@ -15,6 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
 // checkOut refuses what cannot become the directory for the files, before the time for two builds is spent.
@@ -28,18 +30,22 @@ func checkOut(dir string) error {
 // dottedNumber is what most versions look like.
 var dottedNumber = regexp.MustCompile(`\d\.\d`)
 
-// warnOfFixedNames warns of a file name that the next version would have too. Only that release
-// would be refused, after it is tagged.
-func (m *machine) warnOfFixedNames(files attest.Artifacts, version string) {
-	at := slices.IndexFunc(files, func(a attest.Artifact) bool {
-		// Python spells versions in its own way, and an untagged project may know its version.
-		if a.Kind == packaging.Wheel || a.Kind == packaging.Sdist || version == noVersion && dottedNumber.MatchString(a.Name) {
-			return false
+// warnOfNames warns of the first file whose name lacks the version, if that does harm.
+func (m *machine) warnOfNames(files attest.Artifacts, job backend.Job) {
+	q := attest.Request{Source: job.Source, Version: job.Version, Architecture: job.Architecture, Recipe: job.Recipe}
+	likeRelease := regexp.MustCompile(`\A` + regexp.QuoteMeta(job.Source) + `[-_]v?\d+\.\d`)
+	for _, a := range files {
+		switch {
+		case a.Kind != packaging.File && a.Kind != packaging.Executable: // its metadata was compared with the version
+		case strings.Contains(a.Name, strings.TrimPrefix(job.Version, "v")):
+		case job.Version == noVersion && dottedNumber.MatchString(a.Name): // an untagged project may know its version
+		case outputname.Decided(q, a.Name, a.Kind) == a.Name:
+			m.Progress.Warnf("the name %s lacks the version, so the next release cannot sign other content under it; put $REPROSIGN_VERSION into the name", a.Name)
+			return
+		case likeRelease.MatchString(a.Name):
+			m.Progress.Warnf("%s is named for another version than %s; check the version in the project's files", a.Name, job.Version)
+			return
 		}
-		return !strings.Contains(a.Name, strings.TrimPrefix(version, "v"))
-	})
-	if at >= 0 {
-		m.Progress.Warnf("the name %s lacks the version, so the next release cannot sign other content under it; put $REPROSIGN_VERSION into the name of each output", files[at].Name)
 	}
 }
 

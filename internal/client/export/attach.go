@@ -20,6 +20,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/format/derive"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 // AttachOptions say what to attach, and where the result goes.
@@ -80,7 +81,7 @@ func Attach(ctx context.Context, o AttachOptions) (*AttachResult, error) {
 	}
 	r.removeDetached(to.given, bundle)
 	r.removeDetached(to.path, bundle)
-	r.noteRefusals(to.path)
+	r.noteRefusals(to.path, report)
 	return r, nil
 }
 
@@ -152,7 +153,7 @@ func certificatesOf(signatures []evidence.EmbeddedSignature) (fingerprints []str
 func (o AttachOptions) otherFile(report *evidence.Report) error {
 	of := report.Request
 	err := failure.Newf(failure.Unverified, "the signatures in %s belong to other files, those of %s %s %s", o.Evidence, of.Source, of.Version, of.Architecture)
-	if slices.ContainsFunc(report.Decision.Artifacts, func(a attest.Agreed) bool { return a.Name == filepath.Base(o.File) }) {
+	if verify.DecidedName(report, filepath.Base(o.File)) != "" {
 		return adviseFetch(fmt.Errorf("it is truncated, changed or from another build: %w", err), report)
 	}
 	return failure.Advise(err, "name the evidence of this file")
@@ -257,9 +258,9 @@ func (r *AttachResult) removeDetached(path string, bundle *evidence.Bundle) {
 
 // noteRefusals says what verify --dir would refuse. That is no error: firmware prescribes names, and
 // other people's signatures are not ours to remove.
-func (r *AttachResult) noteRefusals(path string) {
-	if filepath.Base(path) != r.Artifact.Name {
-		r.Caveats = append(r.Caveats, fmt.Sprintf("verify --dir accepts this file only under the name %s; check it with reprosign verify --name", r.Artifact.Name))
+func (r *AttachResult) noteRefusals(path string, report *evidence.Report) {
+	if verify.DecidedName(report, filepath.Base(path)) != r.Artifact.Name {
+		r.Caveats = append(r.Caveats, fmt.Sprintf("verify --dir accepts this file only under the name %s; check it with reprosign verify --name", outputname.Short(r.Artifact.Name)))
 	}
 	for _, ending := range []string{verify.ArmoredEnding, verify.BinaryEnding} {
 		if _, err := os.Lstat(path + ending); err == nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 // Evidence splits a bundle into files. The report is nil if the bundle was not verified; the
@@ -94,8 +95,8 @@ func (c *collection) addSignatures(b *evidence.Bundle, p *policy.Version) error 
 		}
 		delete(byArtifact, a.Name)
 		if signature := chosen[a.Name]; signature != nil && !attest.IsDerived(a.Name) {
-			c.add(a.Name+".sig", signature)
-			c.add(a.Name+".asc", openpgp.Armor(signature))
+			c.add(outputname.Short(a.Name)+".sig", signature)
+			c.add(outputname.Short(a.Name)+".asc", openpgp.Armor(signature))
 		}
 	}
 	if len(byArtifact) > 0 {
@@ -112,7 +113,7 @@ func (c *collection) addAuthenticode(signatures []evidence.Signature) error {
 			return err
 		}
 		file, _ := attest.SplitDerived(s.Artifact)
-		c.add(file+"."+s.Certificate+".p7s", s.Signature)
+		c.add(outputname.Short(file)+"."+s.Certificate+".p7s", s.Signature)
 	}
 	return nil
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -128,7 +129,7 @@ func (d Dashboard) ReleaseFiles(ctx context.Context, id attest.Digest) (_ Listed
 	err = d.get(ctx, fmt.Sprintf("api/v1/releases/%v", id), maxDifferences, &r)
 	r.clean()
 	for _, a := range r.Artifacts {
-		names = append(names, a.Name)
+		names = append(names, outputname.Short(a.Name))
 	}
 	return r.Listed, names, err
 }

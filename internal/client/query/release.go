@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
@@ -73,6 +74,8 @@ type Artifact struct {
 	SHA256     attest.Digest    `json:"sha256"`
 	SHA512     attest.Digest512 `json:"sha512"`
 	Signatures []Signature      `json:"signatures"`
+	// Qualified is its name in votes and in the log, if that is not Name.
+	Qualified string `json:"qualified_name,omitzero"`
 }
 
 // Signature names a signature over an artifact.
@@ -102,7 +105,10 @@ func Describe(r *bus.ReleaseStatus) *Release {
 		d.Votes = append(d.Votes, Vote{words.Plain(v.Rebuilder), words.Plain(v.Operator), words.Plain(v.View), words.Plain(v.Now)})
 	}
 	for _, a := range r.Artifacts {
-		doc := Artifact{words.Plain(a.Name), words.Plain(a.Kind), a.Size, a.SHA256, a.SHA512, []Signature{}}
+		doc := Artifact{Name: words.Plain(outputname.Short(a.Name)), Kind: words.Plain(a.Kind), Size: a.Size, SHA256: a.SHA256, SHA512: a.SHA512, Signatures: []Signature{}}
+		if outputname.IsQualified(a.Name) {
+			doc.Qualified = words.Plain(a.Name)
+		}
 		for _, s := range a.Signatures {
 			doc.Signatures = append(doc.Signatures, Signature{words.Plain(s.Certificate), words.Plain(s.Kind)})
 		}

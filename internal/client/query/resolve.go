@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/purl"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 	"github.com/reprosign/reprosign/internal/status/search"
 )
 
@@ -271,9 +272,9 @@ func candidate(m bus.Match) string {
 	case m.By == bus.MatchedRequest:
 		release = fmt.Sprintf("request %v of %s", m.Digest, release)
 	case m.By == bus.MatchedFile:
-		release = fmt.Sprintf("file %v, %s of %s", m.Digest, m.File, release)
+		release = fmt.Sprintf("file %v, %s of %s", m.Digest, outputname.Short(m.File), release)
 	case m.By == bus.MatchedOther:
-		release = fmt.Sprintf("file %v, a %s that was not agreed on, of %s", m.Digest, m.File, release)
+		release = fmt.Sprintf("file %v, a %s that was not agreed on, of %s", m.Digest, outputname.Short(m.File), release)
 	case m.By == bus.MatchedRelease:
 		release = fmt.Sprintf("release %v, %s", m.Release, release)
 	default:
@@ -296,9 +297,9 @@ func (t Target) Names(source, version string, files []string) bool {
 	q := t.query
 	fits := func(name, version string) bool { return name == q.Name && (q.Version == "" || version == q.Version) }
 	return q.Name == "" || fits(source, version) || slices.ContainsFunc(files, func(file string) bool {
-		if named, ok := packaging.ParseFileName(file); ok {
+		if named, ok := packaging.ParseFileName(file); ok && !outputname.IsQualified(file) {
 			return fits(named.Name, packaging.FullVersion(named.Version, version))
 		}
-		return fits(file, version)
+		return fits(outputname.Short(file), version)
 	})
 }

@@ -5,11 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/url"
 	"os"
-	"path/filepath"
-	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
@@ -20,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/format/derive"
 	"github.com/reprosign/reprosign/internal/format/efi"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 func openRelease(path string, data []byte, trust evidence.Trust) (*Evidence, error) {
@@ -46,7 +43,7 @@ func openRelease(path string, data []byte, trust evidence.Trust) (*Evidence, err
 				return err
 			}
 			if r.Attached != "" && o.Signature != "" {
-				return failure.Advise(errDetached(r.Artifact.Name), "leave out --signature")
+				return failure.Advise(errDetached(outputname.Short(r.Artifact.Name)), "leave out --signature")
 			}
 			return r.checkDetached(o.Signature, func(s []byte) error { return hasSignature(bundle, r.Artifact.Name, s) })
 		},
@@ -60,13 +57,13 @@ func File(report *evidence.Report, path string) error {
 }
 
 func (r *Result) checkArtifact(report *evidence.Report, path, name string) error {
-	name = cmp.Or(name, decidedName(report, path))
+	name = cmp.Or(name, nameOfFile(report, path))
 	f, err := userfile.Open(path)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	file, err := matchFile(report, name, f)
+	file, err := matchFile(report, cmp.Or(DecidedName(report, name), name), f)
 	if err != nil {
 		if right := renamedFrom(report, name, f); right != "" {
 			return failure.Advise(err, "the content is correct, but the name is not; if you renamed the file, use reprosign verify --name %s", right)
@@ -80,14 +77,14 @@ func (r *Result) checkArtifact(report *evidence.Report, path, name string) error
 	r.Artifact = &file.Artifact
 	r.Attached = file.attached
 	r.addSignatures(file)
-	switch {
+	switch short := outputname.Short(r.Artifact.Name); {
 	case r.Attached != "":
 	case derive.HasSignatureFor(report, r.Artifact.Name):
-		r.Caveats = append(r.Caveats, "not attached: "+r.Artifact.Name+" does not contain its signature yet; reprosign attach puts it in")
+		r.Caveats = append(r.Caveats, "not attached: "+short+" does not contain its signature yet; reprosign attach puts it in")
 	case derive.Allowed(report, attest.DeriveAuthenticode) && efi.Is(f, r.Artifact.Size):
-		r.Caveats = append(r.Caveats, r.Artifact.Name+" is an EFI program, but its release has no signature for Secure Boot; reprosign attach says how to get one")
+		r.Caveats = append(r.Caveats, short+" is an EFI program, but its release has no signature for Secure Boot; reprosign attach says how to get one")
 	}
-	return nil
+	return r.noteUncheckedList(report, f, file.Artifact)
 }
 
 // checkPackage compares the metadata of a verified file with the request: rebuilders agree on
@@ -98,7 +95,7 @@ func (r *Result) checkPackage(f *os.File, a attest.Artifact, q attest.Request) e
 	if err != nil {
 		return err
 	}
-	d, err := Describe(f, info.Size(), a.Name, q)
+	d, err := Describe(f, info.Size(), outputname.Short(a.Name), q)
 	var c *packaging.Contradiction
 	switch {
 	case errors.As(err, &c):
@@ -137,35 +134,7 @@ func hasSignature(b *evidence.Bundle, artifact string, signature []byte) error {
 	return fmt.Errorf("%w: detached signature: it is not the one in the evidence, by %s", evidence.ErrNotVerified, strings.Join(signers, ", "))
 }
 
-// ArchiveName returns the name that a package has in an archive. apt saves it with the epoch of
-// the version, and escapes some characters as in a URL: hello_1%3a2.0-1_all.deb.
-func ArchiveName(base string) string {
-	name, err := url.PathUnescape(base)
-	if err != nil {
-		return base
-	}
-	source, rest, _ := strings.Cut(name, "_")
-	epoch, rest, ok := strings.Cut(rest, ":")
-	if _, err := strconv.ParseUint(epoch, 10, 32); ok && err == nil {
-		return source + "_" + rest
-	}
-	return name
-}
-
-// decidedName returns the name to verify a file under: its own, or its [ArchiveName] if only
-// that was decided. A pipe has no name.
-func decidedName(report *evidence.Report, path string) string {
-	if userfile.IsPiped(path) {
-		return ""
-	}
-	base := filepath.Base(path)
-	if name := ArchiveName(base); !hasArtifact(report, base) && hasArtifact(report, name) {
-		return name
-	}
-	return base
-}
-
-// renamedFrom returns the decided name of a file that fails only because of its name, or "".
+// renamedFrom returns the right name of a file that fails only because of its name, or "".
 // If it has the name of another file of the release, somebody may have swapped the two, and
 // the result is "" too.
 func renamedFrom(report *evidence.Report, name string, f *os.File) string {
@@ -179,9 +148,5 @@ func renamedFrom(report *evidence.Report, name string, f *os.File) string {
 	if err != nil {
 		return ""
 	}
-	return file.Artifact.Name
-}
-
-func hasArtifact(report *evidence.Report, name string) bool {
-	return !attest.IsDerived(name) && slices.ContainsFunc(report.Decision.Artifacts, func(a attest.Agreed) bool { return a.Name == name })
+	return outputname.Short(file.Artifact.Name)
 }

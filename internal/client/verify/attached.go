@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/format/derive"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 // match is a file that is an artifact of a release.
@@ -51,7 +52,9 @@ func matchFile(report *evidence.Report, name string, f *os.File) (match, error) 
 
 // addContent records how a file was compared with the decision.
 func (r *Result) addContent(m match) {
-	switch a := m.Artifact; m.attached {
+	a := m.Artifact
+	a.Name = outputname.Short(a.Name)
+	switch m.attached {
 	case attest.DeriveAuthenticode:
 		r.stepf("file", "%s has the Authenticode digest that was decided; it was built with SHA-256 %v", a.Name, a.SHA256)
 	case attest.DeriveRPMHeader:

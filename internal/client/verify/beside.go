@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
@@ -26,14 +27,15 @@ func TagEvidence(tag string) string {
 var ErrNoEvidence = errors.New("name a file and its evidence; get the evidence with reprosign wait --evidence, or from the page of the release or approval")
 
 // EvidenceBeside returns the path of FILE.evidence.json, or else of the one RELEASE.evidence.json in
-// the file's directory that lists its name. An empty name means the file's own. Nothing is verified.
+// the file's directory that lists its name, if possible with its bytes. An empty name means the
+// file's own. Nothing is verified.
 func EvidenceBeside(path, name string) (string, error) {
 	own := ApprovedEvidenceOf(path)
 	if _, err := os.Stat(own); err == nil {
 		return own, nil
 	}
 	name = cmp.Or(name, filepath.Base(path))
-	switch found := evidenceListing(filepath.Dir(path), name); len(found) {
+	switch found := evidenceListing(path, name); len(found) {
 	case 0:
 		return "", failure.Usagef("%w; there is no %s, and no readable RELEASE%s beside the file lists its name", ErrNoEvidence, own, indexformat.EvidenceEnding)
 	case 1:
@@ -43,10 +45,12 @@ func EvidenceBeside(path, name string) (string, error) {
 	}
 }
 
-// evidenceListing returns the files RELEASE.evidence.json in a directory that list a name. It skips
+// evidenceListing returns the files RELEASE.evidence.json beside a file that list a name. It skips
 // what it cannot read. A release that has added a derived value to the file stands for those without one.
-func evidenceListing(dir, name string) (paths []string) {
-	var withValue []string
+func evidenceListing(file, name string) (paths []string) {
+	digests := map[string]attest.Digest{}
+	hasValue := map[string]bool{}
+	dir := filepath.Dir(file)
 	entries, _ := os.ReadDir(dir)
 	for _, e := range entries {
 		release, ok := strings.CutSuffix(e.Name(), indexformat.EvidenceEnding)
@@ -58,18 +62,27 @@ func evidenceListing(dir, name string) (paths []string) {
 		if err != nil {
 			continue
 		}
-		for _, a := range b.Artifacts {
-			if a.Name == name {
-				paths = append(paths, path)
-			} else if file, _ := attest.SplitDerived(a.Name); file == name {
-				withValue = append(withValue, path)
-			}
+		a, ok := b.Artifacts.Find(cmp.Or(findName(b.Artifacts, func(a attest.Artifact) string { return a.Name }, name), name))
+		if !ok {
+			continue
 		}
+		paths = append(paths, path)
+		digests[path] = a.SHA256
+		hasValue[path] = slices.ContainsFunc(b.Artifacts, func(v attest.Artifact) bool { return v.Name == v.Derivation().NameFor(a.Name) })
 	}
-	if withValue != nil {
-		return withValue
+	if len(paths) > 1 && !userfile.IsPiped(file) {
+		digest, _ := userfile.Digest(file) // if it fails, no release is preferred
+		paths = prefer(paths, func(path string) bool { return digests[path] == digest })
 	}
-	return paths
+	return prefer(paths, func(path string) bool { return hasValue[path] })
+}
+
+// prefer returns the better ones of a list, or all if there are none.
+func prefer[T any](all []T, better func(T) bool) []T {
+	if !slices.ContainsFunc(all, better) {
+		return all
+	}
+	return slices.DeleteFunc(all, func(v T) bool { return !better(v) })
 }
 
 // DetachedBeside returns those of PATH.asc and PATH.sig that hold only signatures which a bundle has

@@ -18,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 // Endings of detached signatures.
@@ -170,18 +171,21 @@ func (d *directory) readEvidence(f *GateFile, trust evidence.Trust, want Expecte
 }
 
 // releasesNaming returns the releases that have an artifact with the name of a file, the expected ones first.
+// Of these, those with their evidence beside it lead: two versions may have the same file.
 func (d *directory) releasesNaming(f *GateFile) []*GateRelease {
-	var expected, others []*GateRelease
+	var beside, expected, others []*GateRelease
 	for _, r := range d.gate.Releases {
 		switch {
 		case !hasArtifact(r.report, path.Base(f.name)):
+		case r.unexpected == nil && path.Dir(r.file.name) == path.Dir(f.name):
+			beside = append(beside, r)
 		case r.unexpected == nil:
 			expected = append(expected, r)
 		default:
 			others = append(others, r)
 		}
 	}
-	return append(expected, others...)
+	return slices.Concat(beside, expected, others)
 }
 
 // checkArtifact verifies a file that a release names, and gives a verdict on the signatures beside it.
@@ -247,7 +251,7 @@ func (d *directory) checkSignature(of *GateFile, ending string, releases []*Gate
 	var has *GateRelease
 	f := d.checkBeside(of, ending, func(f *GateFile, data []byte) error {
 		for _, r := range releases {
-			if isAmong(r.signatures, path.Base(of.name), ending, data) {
+			if isAmong(r.signatures, DecidedName(r.report, path.Base(of.name)), ending, data) {
 				has = r
 				f.Release = r.Release
 				return nil
@@ -323,7 +327,7 @@ func (d *directory) whyUnknown(f *GateFile) error {
 	for _, r := range d.gate.Releases {
 		artifacts := r.report.Decision.Files()
 		if at := slices.IndexFunc(artifacts, func(a attest.Agreed) bool { return a.SHA256 == digest }); at >= 0 {
-			return failure.Advise(refusedf("these bytes were decided under the name %q", artifacts[at].Name), "rename the file, or remove it")
+			return failure.Advise(refusedf("these bytes were decided under the name %q", outputname.Short(artifacts[at].Name)), "rename the file, or remove it")
 		}
 	}
 	return failure.Advise(refusedf("no valid evidence in the directory names it"),
@@ -334,14 +338,20 @@ func (d *directory) whyUnknown(f *GateFile) error {
 func (d *directory) findMissing(r *GateRelease) {
 	present := map[string]bool{}
 	for _, f := range d.gate.Files {
-		// A file that is wrong has its own error.
-		if f.Kind == KindArtifact && (f.Artifact == nil || r.report.Covers(*f.Artifact) == nil) {
-			present[path.Base(f.name)] = true
+		switch {
+		case f.Kind != KindArtifact:
+		case f.Artifact == nil: // it is wrong, and has its own error
+			present[outputname.Short(DecidedName(r.report, path.Base(f.name)))] = true
+		default:
+			a := *f.Artifact
+			if a.Name = outputname.Short(a.Name); r.report.Covers(a) == nil {
+				present[a.Name] = true
+			}
 		}
 	}
 	for _, a := range r.report.Decision.Files() {
-		if !present[a.Name] {
-			r.Missing = append(r.Missing, a.Name)
+		if name := outputname.Short(a.Name); !present[name] {
+			r.Missing = append(r.Missing, name)
 		}
 	}
 	if r.Present() == 0 && r.file.err == nil {

@@ -1,6 +1,7 @@
 package tagpackage
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -46,6 +47,17 @@ func (p Package) FitsName(file string) (fits, hasVersion bool) {
 	version := strings.TrimPrefix(rest[1:], "v")
 	fits = isSeparator(rest[0]) && (version == epoch.ReplaceAllString(p.Version, "") || spells(p.Kind, p.Version, version))
 	return fits, fits
+}
+
+var versionPart = regexp.MustCompile(`[-_.]v?[0-9]`)
+
+// HasVersion reports whether the file name of a package has a number between the source's name and
+// the architecture. Unlike [Package.FitsName] it does not need the file, which a claim may lack.
+func HasVersion(file, source, kind string) bool {
+	rest := strings.TrimSuffix(strings.TrimPrefix(file, source), "."+kind)
+	rest, _ = cutLastPart(rest, "hardfloat", "softfloat")
+	rest, _ = cutLastPart(rest, slices.Concat(architectures...)...)
+	return versionPart.MatchString(rest)
 }
 
 // cutLastPart removes a separator and one of the parts, in any case, from the end of s.

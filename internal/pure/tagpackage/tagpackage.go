@@ -11,7 +11,15 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/reprosign/reprosign/attest"
 )
+
+// Applies reports whether a recipe is for a Git tag, with version 2 of the built-in rules or a later one.
+func Applies(r attest.Recipe) bool {
+	rules := r.Parameters["rules"]
+	return r.Backend == attest.GitBackend && rules != "" && rules != "1"
+}
 
 // Package is what a package, or its entry in an index, says.
 type Package struct {

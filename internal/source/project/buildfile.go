@@ -37,6 +37,7 @@ type buildFile struct {
 	command   string
 	outputs   []string
 	inputs    []Input
+	checksums string
 	normalize []string
 	// These turn a built-in rule on or off. They are nil if the file does not have them.
 	tarball, python, golang *bool
@@ -105,6 +106,7 @@ func (f *buildFile) settings(rules Rules) map[string]reader {
 	if rules == Rules1 {
 		return known
 	}
+	known["checksums"] = text(&f.checksums, checkChecksums)
 	known["normalize"] = texts("normalize", &f.normalize, checkNormalizePattern)
 	return known
 }

@@ -41,6 +41,7 @@ type Project struct {
 	command      string
 	outputs      []string
 	normalize    []string
+	checksums    string
 	requirements []requirement
 }
 
@@ -62,7 +63,7 @@ func read(tree fs.FS, rules Rules) (*Project, error) {
 	}
 	p := &Project{
 		Rules: rules, Image: f.image, Inputs: f.inputs, name: f.name, namedIn: FileName,
-		tarball: f.wants(f.tarball), command: f.command, outputs: f.outputs, normalize: f.normalize,
+		tarball: f.wants(f.tarball), command: f.command, outputs: f.outputs, checksums: f.checksums, normalize: f.normalize,
 	}
 	if err := p.addPython(tree, f); err != nil {
 		return nil, err

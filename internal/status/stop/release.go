@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 // Release is [Withdrawn] and [Tag], and also refuses file names that a tag rule has reserved since.
@@ -31,10 +32,10 @@ func Withdrawn(log *translog.Follower, id attest.Digest, files []attest.Agreed) 
 	}
 	for _, a := range files {
 		if w, withdrawn := log.WithdrawnFile(a.SHA256); withdrawn {
-			return fmt.Errorf("the file %s was withdrawn by %s %s at log entry %d; %s", a.Name, w.Role, w.By, w.Index, advice)
+			return fmt.Errorf("the file %s was withdrawn by %s %s at log entry %d; %s", outputname.Short(a.Name), w.Role, w.By, w.Index, advice)
 		}
 		if w, covered := log.Covered(a.SHA512, r.Publisher); covered {
-			return fmt.Errorf("the file %s was withdrawn by %s %s with release %s at log entry %d; %s", a.Name, w.Role, w.By, w.Release.Short(), w.Index, advice)
+			return fmt.Errorf("the file %s was withdrawn by %s %s with release %s at log entry %d; %s", outputname.Short(a.Name), w.Role, w.By, w.Release.Short(), w.Index, advice)
 		}
 	}
 	return nil

@@ -1,0 +1,37 @@
+package verify
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/format/checksums"
+	"github.com/reprosign/reprosign/internal/pure/tagpackage"
+)
+
+// noteUncheckedList adds a caveat for a list of checksums that vouches for more than its release.
+// Rebuilders refuse such a list only since version 2 of the rules for Git tags, and a publisher can
+// ask for version 1 or another back-end.
+func (r *Result) noteUncheckedList(report *evidence.Report, f io.ReaderAt, a attest.Artifact) error {
+	if a.Kind != packaging.File || tagpackage.Applies(report.Request.Recipe) {
+		return nil
+	}
+	files := report.Decision.Files()
+	for e, err := range checksums.Entries(a.Name, io.NewSectionReader(f, 0, a.Size)) {
+		if err != nil {
+			return err
+		}
+		listed := func(b attest.Agreed) bool {
+			return (e.Name == "" || e.Name == b.Name) && (bytes.Equal(e.Digest, b.SHA256[:]) || bytes.Equal(e.Digest, b.SHA512[:]))
+		}
+		if !slices.ContainsFunc(files, listed) {
+			r.Caveats = append(r.Caveats, fmt.Sprintf("unchecked list: line %d of %s has a checksum that is not in the decision; it may name a file that nobody built", e.Line, a.Name))
+			break
+		}
+	}
+	return nil
+}

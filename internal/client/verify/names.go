@@ -1,0 +1,76 @@
+package verify
+
+import (
+	"net/url"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
+)
+
+// DecidedName returns the name in a release of the file that is published under a name, or "" if
+// it has no such file.
+func DecidedName(report *evidence.Report, published string) string {
+	return findName(report.Decision.Artifacts, func(a attest.Agreed) string { return a.Name }, published)
+}
+
+// findName returns the decided name of the member of a set that is published under a name: its short
+// name, or else what GitHub makes of that of only one file.
+func findName[T any](set []T, nameOf func(T) string, published string) string {
+	for _, a := range set {
+		if name := nameOf(a); !attest.IsDerived(name) && outputname.Short(name) == published {
+			return name
+		}
+	}
+	var found []string
+	for _, a := range set {
+		if name := nameOf(a); !attest.IsDerived(name) && notInAssets.ReplaceAllString(outputname.Short(name), ".") == published {
+			found = append(found, name)
+		}
+	}
+	if len(found) != 1 {
+		return ""
+	}
+	return found[0]
+}
+
+// notInAssets matches what GitHub turns into one dot in the name of a release's asset, such as the
+// tilde of hello-1.2~rc1-1.noarch.rpm.
+var notInAssets = regexp.MustCompile(`[^\w+@-]+`)
+
+// ArchiveName returns the name that a package has in an archive. apt saves it with the epoch of
+// the version, and escapes some characters as in a URL: hello_1%3a2.0-1_all.deb.
+func ArchiveName(base string) string {
+	name, err := url.PathUnescape(base)
+	if err != nil {
+		return base
+	}
+	source, rest, _ := strings.Cut(name, "_")
+	epoch, rest, ok := strings.Cut(rest, ":")
+	if _, err := strconv.ParseUint(epoch, 10, 32); ok && err == nil {
+		return source + "_" + rest
+	}
+	return name
+}
+
+// nameOfFile returns the name to verify a file under: its own, or its [ArchiveName] if only
+// that was decided. A pipe has no name.
+func nameOfFile(report *evidence.Report, path string) string {
+	if userfile.IsPiped(path) {
+		return ""
+	}
+	base := filepath.Base(path)
+	if name := ArchiveName(base); !hasArtifact(report, base) && hasArtifact(report, name) {
+		return name
+	}
+	return base
+}
+
+func hasArtifact(report *evidence.Report, published string) bool {
+	return DecidedName(report, published) != ""
+}

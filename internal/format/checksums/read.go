@@ -1,0 +1,143 @@
+// Package checksums writes the list of a release's checksums, and checks the lists that builds write
+// (docs/spec/git-backend.md, "Lists of checksums"). A signature over a list vouches for every file in it.
+//
+// Rebuilders of all versions must agree on what is a list, so a change requires new built-in rules.
+package checksums
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"io"
+	"iter"
+	"path"
+	"regexp"
+	"strings"
+)
+
+const (
+	// MaxLine is how many bytes of a line are read. No path is that long.
+	MaxLine = 8 << 10
+	// textProbe is how many bytes at the start of a text are not zero.
+	textProbe = 8 << 10
+	// commitSize is the size of a commit's id, in bytes.
+	commitSize = 20
+)
+
+// Entry is a line that a program such as sha256sum would check.
+type Entry struct {
+	Line   int    // counted from 1
+	Name   string // without directories; empty if the line names no file
+	Digest []byte // nil if the line is too long
+}
+
+const (
+	algorithmName = `(md5|sha\d+|b2)(sum)?`
+	tagStart      = `\A\\?(?:MD5|SHA|BLAKE|SM3|RMD|RIPEMD)[\w/-]* *\(`
+	digestText    = `([A-Za-z0-9+/]+=*)`
+)
+
+var (
+	listName   = regexp.MustCompile(`(?i)(sums|checksum|` + algorithmName + `)(.*\.txt)?\z`)
+	digestName = regexp.MustCompile(`(?i)\.` + algorithmName + `(\.txt)?\z`)
+
+	taggedStart = regexp.MustCompile(tagStart)
+	tagged      = regexp.MustCompile(tagStart + `(.*)\) *= *` + digestText + `(?:\x00[^)]*)?\z`)
+	untagged    = regexp.MustCompile(`\A\\?` + digestText + `( [ *]?|\z)`)
+)
+
+// Entries yields the entries of the file with this name, in constant memory. Like sha256sum -c, it
+// skips all other lines. A file that is no list has none. Errors are those of r.
+func Entries(name string, r io.Reader) iter.Seq2[Entry, error] {
+	return func(yield func(Entry, error) bool) {
+		p := parser{named: listName.MatchString(name), bare: digestName.MatchString(name)}
+		from := bufio.NewReaderSize(r, textProbe)
+		head, err := from.Peek(textProbe)
+		if err != nil && !errors.Is(err, io.EOF) {
+			yield(Entry{}, err)
+			return
+		}
+		if !p.named && bytes.Contains(head, []byte{0}) {
+			return // programs and archives contain lists of other things
+		}
+		var line []byte
+		for number := 1; ; number++ {
+			if line, err = readLine(from, line[:0]); err != nil && !errors.Is(err, io.EOF) {
+				yield(Entry{}, err)
+				return
+			}
+			e, ok := p.parse(string(line))
+			e.Line = number
+			if ok && !yield(e, nil) || err != nil {
+				return
+			}
+		}
+	}
+}
+
+// readLine appends up to MaxLine bytes of the next line. A run of blanks gives at most two spaces,
+// so that padding cannot push an entry beyond the limit.
+func readLine(from *bufio.Reader, line []byte) ([]byte, error) {
+	for {
+		c, err := from.ReadByte()
+		if err != nil || c == '\n' {
+			return line, err
+		}
+		if c == '\t' {
+			c = ' '
+		}
+		if len(line) < MaxLine && (c != ' ' || !bytes.HasSuffix(line, []byte("  "))) {
+			line = append(line, c)
+		}
+	}
+}
+
+// parser reads the lines of one file.
+type parser struct {
+	named bool // the file's name says that it is a list
+	bare  bool // the name is like FILE.sha256, which may hold only a digest
+}
+
+func (p parser) parse(line string) (Entry, bool) {
+	tooLong := len(line) == MaxLine
+	line = strings.Trim(line, " \r\ufeff")
+	if tooLong && taggedStart.MatchString(line) {
+		return Entry{}, true
+	}
+	if m := tagged.FindStringSubmatch(line); m != nil {
+		return entryOf(m[1], m[2])
+	}
+	m := untagged.FindStringSubmatch(line)
+	if m == nil {
+		return Entry{}, false
+	}
+	file := line[len(m[0]):]
+	e, ok := entryOf(file, m[1])
+	switch isHex := len(m[1]) == hex.EncodedLen(len(e.Digest)); {
+	case file == "":
+		return e, ok && p.bare
+	case p.named:
+		return e, ok
+	case m[2] == " " && (len(e.Digest) <= commitSize || strings.Contains(file, " ")):
+		return e, false // a line of git log, or of a .changes file
+	default:
+		return e, isHex && algorithms[len(e.Digest)] != nil
+	}
+}
+
+// entryOf reports false unless digest is one, in hexadecimal or base64.
+func entryOf(file, digest string) (Entry, bool) {
+	var e Entry
+	if file, _, _ = strings.Cut(file, "\x00"); file != "" && file != "-" && file != "stdin" {
+		e.Name = path.Base(file)
+	}
+	var err error
+	if e.Digest, err = hex.DecodeString(digest); err == nil {
+		const shortest, longest = 16, 64 // b2sum --length gives all sizes between
+		return e, len(e.Digest) >= shortest && len(e.Digest) <= longest
+	}
+	e.Digest, err = base64.StdEncoding.DecodeString(digest)
+	return e, err == nil && algorithms[len(e.Digest)] != nil
+}

@@ -1,0 +1,97 @@
+// Package outputname maps the name of a built file to its name in votes and in the log, and back
+// (docs/spec/git-backend.md, "Names").
+//
+// In a suite a name stands for one content of one source, for ever. So a name that other releases
+// may have too, such as SHA256SUMS, is qualified: hello@1.2@amd64@SHA256SUMS. People and their files
+// use the short name.
+package outputname
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/pure/tagpackage"
+)
+
+const separator = "@"
+
+var (
+	// qualified matches SOURCE@VERSION@ARCHITECTURE@NAME. Only NAME can contain the separator.
+	qualified = regexp.MustCompile(`\A([\w.+-]+)@[\w.+~-]+@[\w-]+@([A-Za-z0-9].*)\z`)
+	// afterVersion matches the rest of a name if it does not continue the version, as .1 does after 1.0.
+	afterVersion = regexp.MustCompile(`\A(\z|[-_.]([A-Za-uw-z]|v[A-Za-z]))`)
+)
+
+// Decided returns the name under which rebuilders vote on a file of a request. kind is that of
+// [packaging.KindIn]. The result for the same arguments must never change.
+func Decided(q attest.Request, name, kind string) string {
+	if !tagpackage.Applies(q.Recipe) || isUnique(q, name, kind) || IsQualified(name) {
+		return name
+	}
+	long := strings.Join([]string{q.Source, q.Version, packaging.Architecture(q.Architecture), name}, separator)
+	if len(long) > attest.MaxArtifactName || Short(long) != name {
+		return name
+	}
+	return long
+}
+
+// isUnique reports whether a name is one that no other release has a use for. Indexes list
+// packages under such names.
+func isUnique(q attest.Request, name, kind string) bool {
+	switch kind {
+	case packaging.File, packaging.Executable:
+		return namesRelease(name, q.Source, q.Version)
+	case packaging.Deb, packaging.RPM, packaging.Pacman:
+		return tagpackage.HasVersion(name, q.Source, kind)
+	}
+	return true
+}
+
+// namesRelease reports whether a name begins with a source and the whole of a version.
+func namesRelease(name, source, version string) bool {
+	for _, between := range []string{"-", "_", "-v", "_v"} {
+		if rest, ok := strings.CutPrefix(name, source+between+version); ok && afterVersion.MatchString(rest) {
+			return true
+		}
+	}
+	return false
+}
+
+// DecidedSet returns a copy of a sorted set with the names of [Decided]. A derived value follows its
+// file. The order is kept, so the copy may not be sorted.
+func DecidedSet(q attest.Request, set attest.Artifacts) attest.Artifacts {
+	renamed := make(attest.Artifacts, len(set))
+	for i, a := range set {
+		name, _ := attest.SplitDerived(a.Name)
+		file, _ := set.Find(name)
+		a.Name = Decided(q, name, file.Kind) + a.Name[len(name):]
+		renamed[i] = a
+	}
+	return renamed
+}
+
+// Split returns the source that a qualified name belongs to, and the short name. For any other name
+// it returns "" and that name.
+func Split(name string) (source, short string) {
+	if !strings.Contains(name, separator) { // as nearly all names of a distribution
+		return "", name
+	}
+	if m := qualified.FindStringSubmatch(name); m != nil {
+		return m[1], m[2]
+	}
+	return "", name
+}
+
+// Short returns the name that the build gave a file. It is the reverse of [Decided].
+func Short(name string) string {
+	_, short := Split(name)
+	return short
+}
+
+// IsQualified reports whether a name has the form of a qualified one, which no build may give a file.
+func IsQualified(name string) bool { return Short(name) != name }
+
+// Matches reports whether name is a decided name, or its short form.
+func Matches(decided, name string) bool { return decided == name || Short(decided) == name }

@@ -1,0 +1,24 @@
+package project
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// Checksums returns the name of the list of checksums that the rebuilder writes, or "" for none.
+func (p *Project) Checksums(source, version string) string {
+	if p.checksums == "" {
+		return ""
+	}
+	return expandPattern(p.checksums, source, version)
+}
+
+func checkChecksums(s string) error {
+	name := expandPattern(s, "name", "1")
+	if attest.CheckArtifactName(name) != nil || strings.ContainsAny(name, "$*?[{") || name == "true" || name == "false" {
+		return fmt.Errorf("%.100q is not a file name such as SHA256SUMS; it may contain $REPROSIGN_NAME and $REPROSIGN_VERSION, but no directory", s)
+	}
+	return nil
+}

@@ -1,0 +1,90 @@
+package backend
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/format/checksums"
+	"github.com/reprosign/reprosign/internal/format/efi"
+	"github.com/reprosign/reprosign/internal/source/project"
+)
+
+// addChecksums checks the lists of checksums among the artifacts, and adds the one that the build
+// file asks for. That one is written only to keep, which the build cannot have touched.
+func (r *Report) addChecksums(ctx context.Context, job Job, site *Site, keep string) error {
+	if site.checkout == nil || site.checkout.Rules == project.Rules1 {
+		return nil
+	}
+	files := r.Artifacts.Files()
+	name := site.checkout.Checksums(job.Source, job.Version)
+	if _, built := files.Find(name); built {
+		return failure(attest.BuildFailed, "the output %q has the name of the list that the rebuilder writes; remove it from outputs, or remove checksums from %s", name, project.FileName)
+	}
+	if err := checkLists(ctx, files, site.Out); err != nil || name == "" {
+		return err
+	}
+	list, err := listOf(files, site.Out)
+	if err != nil {
+		return err
+	}
+	a, state, err := attest.HashArtifact(bytes.NewReader(list), name, packaging.File)
+	if err == nil {
+		r.insert(a, state)
+		err = r.Artifacts.Check()
+	}
+	if err != nil {
+		return failure(attest.BuildFailed, "adding the list of checksums: %w", err)
+	}
+	if err := job.admitOutput(ctx, bytes.NewReader(list), a.Size, name, a.Kind); err != nil || keep == "" {
+		return err
+	}
+	return os.WriteFile(filepath.Join(keep, name), list, 0o644) //nolint:gosec // G306: as the other outputs
+}
+
+// checkLists refuses a list whose signature would vouch for bytes that nobody built.
+func checkLists(ctx context.Context, files attest.Artifacts, dir string) error {
+	err := checksums.Check(files, func(name string) (io.ReadCloser, error) {
+		f, err := os.OpenInRoot(dir, name)
+		if err != nil {
+			return nil, err
+		}
+		return struct {
+			io.Reader
+			io.Closer
+		}{io.NewSectionReader(whileLasts(ctx, f), 0, MaxOutputBytes), f}, nil
+	})
+	if _, refused := errors.AsType[*checksums.Error](err); !refused {
+		return err
+	}
+	// A semicolon would end the reason, and let the source write the advice.
+	return failure(attest.BuildFailed, "%s; replace the list by checksums: NAME in %s, or put it into an archive if it is about other files",
+		strings.ReplaceAll(err.Error(), ";", ","), project.FileName)
+}
+
+// listOf returns the checksums of the files that reprosign attach cannot change. Whether a suite
+// signs the others must not matter: the same tag gives the same list everywhere.
+func listOf(files attest.Artifacts, dir string) ([]byte, error) {
+	var listed attest.Artifacts
+	for _, a := range files {
+		f, err := os.OpenInRoot(dir, a.Name)
+		if err != nil {
+			return nil, fmt.Errorf("writing the list of checksums: %w", err)
+		}
+		if a.Kind != packaging.RPM && a.Kind != packaging.SourceRPM && !efi.Is(f, a.Size) {
+			listed = append(listed, a)
+		}
+		_ = f.Close() // it was only read
+	}
+	if listed == nil {
+		return nil, failure(attest.BuildFailed, "the list of checksums would be empty, since it leaves out rpm packages and EFI programs; remove checksums from %s", project.FileName)
+	}
+	return checksums.Format(listed), nil
+}
