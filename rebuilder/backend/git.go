@@ -41,6 +41,7 @@ const (
 type GitConfig struct {
 	Fetcher Fetcher
 	Go      GoDownloads
+	Mirrors Mirrors
 }
 
 type git struct{ cfg GitConfig }
@@ -169,14 +170,12 @@ func (g git) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) {
 	if err != nil {
 		return nil, err
 	}
-	var modules Inputs
-	if p.Go != nil {
-		if modules, err = g.cfg.Go.fetch(ctx, site, p.Go, job.Recipe.Parameters[project.ParamGo]); err != nil {
-			return nil, err
-		}
+	locked, err := g.fetchLocked(ctx, job, site, p)
+	if err != nil {
+		return nil, err
 	}
 	site.checkout = &checkout{p, tree.Time, tree.Submodules}
-	return slices.Concat(inputs, listed, named, modules).sorted(), checkOut(ctx, tree, site)
+	return slices.Concat(inputs, listed, named, locked).sorted(), checkOut(ctx, tree, site)
 }
 
 // openTree downloads the packs, and returns their tree if the tag names it and is signed as the policy requires.

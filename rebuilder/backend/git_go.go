@@ -28,13 +28,13 @@ type GoDownloads struct {
 	Proxy string
 	// SumDB is GOSUMDB, which verifies toolchains. With "off", no Go module is built.
 	SumDB string
-	// Dir keeps up to 4 GiB of downloads for later builds. Empty keeps none.
+	// Dir keeps up to 4 GiB of downloads for later builds, also those of other lock files. Empty keeps none.
 	Dir string
-	// Downloading is called before a module is downloaded, from several goroutines. It may be nil.
+	// Downloading is called before a module or another locked file is downloaded, from several goroutines. It may be nil.
 	Downloading func(module string)
 }
 
-// fetch brings a toolchain and the module's dependencies into site.In.
+// fetch brings a toolchain, unless its name is empty, and the module's dependencies into site.In.
 func (d GoDownloads) fetch(ctx context.Context, site *Site, m *gomodules.Module, toolchain string) (Inputs, error) {
 	stored, err := gomodules.Downloader(d).Download(ctx, m, toolchain, filepath.Join(site.In, goRoot), filepath.Join(site.In, goProxy))
 	missing, isMissing := errors.AsType[*gomodules.MissingError](err)
@@ -58,19 +58,25 @@ func (d GoDownloads) fetch(ctx context.Context, site *Site, m *gomodules.Module,
 }
 
 // goEnvironment returns the variables with which a command finds what fetch has brought. Other programs are in searchPath.
-// Each build compiles into a cache of its own, since the project's code may run in it.
 func goEnvironment(site *Site, searchPath string) map[string]string {
+	env := goModulesEnvironment(site)
+	env["GOROOT"] = site.path(path.Join(inPath, goRoot)) // an image may set its own
+	env["PATH"] = path.Join(env["GOROOT"], "bin") + ":" + searchPath
+	return env
+}
+
+// goModulesEnvironment returns the variables with which any Go finds the modules. Each build compiles into a cache of
+// its own, since the project's code may run in it.
+func goModulesEnvironment(site *Site) map[string]string {
 	scratch := site.path(path.Join(site.scratch, goScratch))
 	return map[string]string{
 		"GOCACHE":     path.Join(scratch, "cache"),
 		"GOMODCACHE":  path.Join(scratch, "mod"),
 		"GOPATH":      scratch,
-		"GOROOT":      site.path(path.Join(inPath, goRoot)), // an image may set its own
 		"GOPROXY":     "file://" + site.path(path.Join(inPath, goProxy)),
 		"GOSUMDB":     "off",                   // the proxy has only what go.sum pins
 		"GOTMPDIR":    site.path(site.scratch), // link steps outgrow /tmp, which is in memory
 		"GOTOOLCHAIN": "local",
-		"PATH":        site.path(path.Join(inPath, goRoot, "bin")) + ":" + searchPath,
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/format/derive"
 	"github.com/reprosign/reprosign/internal/service/settings"
+	"github.com/reprosign/reprosign/internal/source/lockfile"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
@@ -32,7 +33,7 @@ var all = []entry{
 	{build: func(a Agent) (backend.Backend, bool) { return backend.Debian(a.Fetcher), a.Debian.Enabled }},
 	{build: func(a Agent) (backend.Backend, bool) {
 		downloads := backend.GoDownloads{Proxy: a.Golang.Proxy, SumDB: a.Golang.SumDB, Dir: a.GoDir}
-		return backend.Git(backend.GitConfig{Fetcher: a.Fetcher, Go: downloads}), a.Environments
+		return backend.Git(backend.GitConfig{Fetcher: a.Fetcher, Go: downloads, Mirrors: backend.Mirrors(a.Mirrors)}), a.Environments
 	}},
 	{build: func(a Agent) (backend.Backend, bool) {
 		g := a.Golang
@@ -73,7 +74,7 @@ type Agent struct {
 	Fetcher backend.Fetcher
 	// Environments says that the rebuilder installs build environments.
 	Environments bool
-	// GoDir stores Go toolchains and modules between builds from Git. Empty stores none.
+	// GoDir stores Go toolchains and all locked files between builds from Git. Empty stores none.
 	GoDir string
 }
 
@@ -105,6 +106,9 @@ func Defaults() settings.Backends {
 
 // check refuses settings that a back-end would notice only at its first build.
 func (a Agent) check() error {
+	if err := lockfile.Mirrors(a.Mirrors).Check(); err != nil {
+		return fmt.Errorf("table mirrors: %w", err)
+	}
 	executables := a.executables()
 	seen := map[string]bool{}
 	for _, c := range a.Commands {

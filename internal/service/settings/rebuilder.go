@@ -63,6 +63,11 @@ type Backends struct {
 		SumDB string `toml:"sumdb" help:"GOSUMDB for downloading modules"`
 		Cache string `toml:"cache" help:"directory for compiled packages; empty means no cache"`
 	} `toml:"golang"`
+	Mirrors struct {
+		Python string `toml:"python" secret:"true" help:"simple index for locked Python packages; empty means the public one"`
+		NPM    string `toml:"npm" secret:"true" help:"registry for locked npm packages; empty means the public one"`
+		Cargo  string `toml:"cargo" secret:"true" help:"sparse index for locked crates; empty means the public one"`
+	} `toml:"mirrors"`
 	// Commands are in the file alone: a list of tables has no flag.
 	Commands []Command `toml:"command"`
 }

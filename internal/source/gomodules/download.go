@@ -1,12 +1,9 @@
 package gomodules
 
 import (
-	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -20,11 +17,12 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/fetch"
+	"github.com/reprosign/reprosign/internal/source/download"
 )
 
 var (
 	// ErrDownload means that no proxy gave the expected file.
-	ErrDownload = errors.New("download failed")
+	ErrDownload = download.ErrFailed
 	// ErrTooLarge means that the dependencies exceed [MaxBytes].
 	ErrTooLarge = fmt.Errorf("the Go modules are larger than %d GiB together; run go mod tidy, or vendor the packages that the build uses", MaxBytes>>30)
 	// ErrSettings means that the settings name no proxy or no checksum database.
@@ -45,9 +43,6 @@ func (e *MissingError) Error() string { return e.err.Error() + "; " + e.Remedy }
 
 // Unwrap returns the error of the download.
 func (e *MissingError) Unwrap() error { return e.err }
-
-// parallel is how many files are downloaded at once.
-const parallel = 8
 
 // client may open files, since only the operator's settings give it URLs.
 var client = fetch.Client{OpenFile: os.Open}
@@ -74,36 +69,38 @@ type Stored struct {
 
 // Download unpacks a toolchain for this machine into the new directory goroot, and writes the
 // dependencies of m into the directory proxy, which then serves as GOPROXY. It returns all that
-// it used. Errors that wrap none of this package are this machine's.
+// it used. The toolchain may be empty for none. Errors that wrap none of this package are this machine's.
 func (d Downloader) Download(ctx context.Context, m *Module, toolchain, goroot, proxy string) ([]Stored, error) {
 	return d.download(ctx, m, toolchain, goroot, proxy, MaxBytes)
 }
 
 func (d Downloader) download(ctx context.Context, m *Module, toolchain, goroot, proxy string, limit int64) ([]Stored, error) {
 	if len(d.proxies()) == 0 {
-		return nil, fmt.Errorf("%w: the Go toolchain is downloaded from a module proxy, and none is named", ErrSettings)
+		return nil, fmt.Errorf("%w: Go toolchains and modules are downloaded from a module proxy, and none is named", ErrSettings)
 	}
-	defer client.Close()
-	stored := make([]Stored, 1+len(m.dependencies))
+	stored := make([]Stored, len(m.dependencies))
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(parallel)
-	g.Go(func() (err error) {
-		stored[0], err = d.toolchain(ctx, toolchain, goroot, proxy)
-		return err
-	})
+	g.SetLimit(download.Parallel)
+	if toolchain != "" {
+		stored = append(stored, Stored{})
+		g.Go(func() (err error) {
+			stored[len(stored)-1], err = d.toolchain(ctx, toolchain, goroot, proxy)
+			return err
+		})
+	}
 	var total atomic.Int64
 	for i, f := range m.dependencies {
 		g.Go(func() (err error) {
-			if stored[1+i], err = d.dependency(ctx, f, proxy); err != nil {
+			if stored[i], err = d.dependency(ctx, f, proxy); err != nil {
 				return err
 			}
-			if total.Add(stored[1+i].Size) > limit {
-				return ErrTooLarge
+			if total.Add(stored[i].Size) > limit {
+				return fmt.Errorf("%s: %w", f.place(), ErrTooLarge)
 			}
 			return nil
 		})
 	}
-	if err := errors.Join(g.Wait(), cache(d.Dir).trim(cacheBytes)); err != nil {
+	if err := errors.Join(g.Wait(), d.store().Close()); err != nil {
 		return nil, err
 	}
 	return stored, nil
@@ -126,12 +123,12 @@ func (d Downloader) proxies() []string {
 
 func (d Downloader) dependency(ctx context.Context, f File, proxy string) (Stored, error) {
 	path := filepath.Join(proxy, f.Name())
-	stored, err := d.store(ctx, f, path)
+	stored, err := d.save(ctx, f, path)
 	switch {
 	case fetch.All(err, fetch.ErrNotFound):
-		return Stored{}, &MissingError{fmt.Sprintf("the module proxy does not have %.120s: if it is private, run go mod vendor and commit the directory vendor", f.Module), err}
+		return Stored{}, &MissingError{fmt.Sprintf("%s: the module proxy does not have %.120s: if it is private, run go mod vendor and commit the directory vendor", f.place(), f.Module), err}
 	case errors.Is(err, fetch.ErrMismatch):
-		return Stored{}, &MissingError{fmt.Sprintf("the module proxy's %.120s does not match go.sum: find out whether its tag was moved, and fix go.sum", f.Module), err}
+		return Stored{}, &MissingError{fmt.Sprintf("%s: the module proxy's %.120s has another sum: find out whether its tag was moved, and fix that line", f.place(), f.Module), err}
 	case err != nil || f.Zip:
 		return stored, err
 	}
@@ -145,7 +142,7 @@ func (d Downloader) toolchain(ctx context.Context, name, goroot, proxy string) (
 	path := filepath.Join(proxy, f.Name())
 	var stored Stored
 	if f.Sum, err = d.sumOf(ctx, f.Module); err == nil {
-		stored, err = d.store(ctx, f, path)
+		stored, err = d.save(ctx, f, path)
 	}
 	if fetch.All(err, fetch.ErrNotFound) {
 		return Stored{}, &MissingError{fmt.Sprintf("there is no toolchain %s for linux/%s: name a release of Go in go.mod", name, runtime.GOARCH), err}
@@ -180,41 +177,18 @@ func restore(goroot string) error {
 	})
 }
 
-// store writes a verified file to path, from the cache or else from a proxy.
-func (d Downloader) store(ctx context.Context, f File, path string) (Stored, error) {
-	if err := cmp.Or(context.Cause(ctx), os.MkdirAll(filepath.Dir(path), 0o700)); err != nil {
-		return Stored{}, err
-	}
-	stored := Stored{File: f}
-	key := f.Name() + " " + f.Sum
-	write := func(_ string, content io.Reader) error {
-		h := sha256.New()
-		return fetch.StoreChecked(path, io.TeeReader(content, h), func(written *os.File) error {
-			info, err := written.Stat()
-			if err != nil {
-				return err
-			}
-			stored.SHA256 = attest.Digest(h.Sum(nil))
-			stored.Size = info.Size()
-			return f.verify(written)
-		})
-	}
-	if kept, err := cache(d.Dir).open(key); err == nil {
-		defer kept.Close()
-		if write("", kept) == nil { // a damaged file is downloaded again
-			return stored, nil
+func (d Downloader) store() download.Store { return download.Store{Dir: d.Dir, Client: client} }
+
+// save writes a verified file to path, from the cache or else from a proxy.
+func (d Downloader) save(ctx context.Context, f File, path string) (Stored, error) {
+	locate := func(context.Context) ([]string, error) {
+		if d.Downloading != nil && f.Zip {
+			d.Downloading(f.Module.String())
 		}
+		return fetch.URLs(d.proxies(), f.Name()), nil
 	}
-	if d.Downloading != nil && f.Zip {
-		d.Downloading(f.Module.String())
-	}
-	if err := client.Get(ctx, fetch.URLs(d.proxies(), f.Name()), f.limit(), write); err != nil {
-		return Stored{}, fmt.Errorf("%w: Go module %v: %w", ErrDownload, f.Module, err)
-	}
-	written, err := os.Open(path)
-	if err != nil {
-		return Stored{}, err
-	}
-	defer written.Close()
-	return stored, cache(d.Dir).put(key, written)
+	saved, err := d.store().Save(ctx, download.File{
+		Name: "Go module " + f.Module.String(), Key: f.Name() + " " + f.Sum, Locate: locate, Limit: f.limit(), Verify: f.verify,
+	}, path)
+	return Stored{f, saved.SHA256, saved.Size}, err
 }

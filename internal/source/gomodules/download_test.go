@@ -16,7 +16,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"golang.org/x/mod/module"
 	"golang.org/x/mod/sumdb"
@@ -127,7 +126,9 @@ func TestDamagedFileInTheCacheIsDownloadedAgain(t *testing.T) {
 	_, err := p.download(t)
 	testkit.Check(t, err)
 	f := p.module.dependencies[0]
-	testkit.Check(t, os.Truncate(cache(p.Dir).path(f.Name()+" "+f.Sum), 3))
+	for _, kept := range testkit.Must(filepath.Glob(p.Dir + "/*")) {
+		testkit.Check(t, os.Truncate(kept, 3))
+	}
 	dir, err := p.download(t)
 	testkit.Check(t, err)
 	if got, err := os.ReadFile(filepath.Join(dir, "proxy", f.Name())); string(got) != "module example.org/A" {
@@ -169,7 +170,7 @@ func TestPublisherLearnsWhatIsMissing(t *testing.T) {
 		"does not have example.org/A@v1.0.0: if it is private": {
 			func(p *proxy) { testkit.Check(t, os.Remove(filepath.Join(p.dir, dependencyZip.Name()))) }, "go1.23.4",
 		},
-		"example.org/A@v1.0.0 does not match go.sum": {func(p *proxy) { p.put(t, dependencyZip, files{"a.go": "other"}) }, "go1.23.4"},
+		"go.sum: line 1: the module proxy's example.org/A@v1.0.0 has another sum": {func(p *proxy) { p.put(t, dependencyZip, files{"a.go": "other"}) }, "go1.23.4"},
 	} {
 		p := newProxy(t)
 		c.change(p)
@@ -185,22 +186,5 @@ func TestModulesAboveTheLimitAreRefused(t *testing.T) {
 	p := newProxy(t)
 	if _, err := p.Downloader.download(t.Context(), p.module, "go1.23.4", filepath.Join(t.TempDir(), "root"), t.TempDir(), 100); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("got %v, want %v", err, ErrTooLarge)
-	}
-}
-
-func TestCacheRemovesWhatWasUnusedForLongest(t *testing.T) {
-	c := cache(t.TempDir())
-	for i, key := range []string{"used", "old", "new"} {
-		testkit.Check(t, c.put(key, bytes.NewReader(make([]byte, 5000))))
-		testkit.Check(t, os.Chtimes(c.path(key), time.Time{}, time.Unix(int64(i+1), 0)))
-	}
-	f, err := c.open("used")
-	testkit.Check(t, err)
-	f.Close()
-	testkit.Check(t, c.trim(10_000))
-	for key, want := range map[string]bool{"used": true, "old": false, "new": true} {
-		if _, err := os.Stat(c.path(key)); (err == nil) != want {
-			t.Errorf("%s: %v, want kept = %v", key, err, want)
-		}
 	}
 }

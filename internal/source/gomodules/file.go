@@ -20,19 +20,27 @@ type File struct {
 	Module module.Version
 	Zip    bool
 	Sum    string // as in go.sum: h1:…
+
+	// sums is the file that has Sum, in this line.
+	sums string
+	line int
 }
+
+func (f File) place() string { return fmt.Sprintf("%s: line %d", f.sums, f.line) }
 
 // Sums yields the files that the text of a go.sum pins. It skips lines that it does not
 // understand, so these pin nothing.
 func Sums(goSum []byte) iter.Seq[File] {
 	return func(yield func(File) bool) {
+		n := 0
 		for line := range bytes.Lines(goSum) {
+			n++
 			w := strings.Fields(string(line))
 			if len(w) != 3 || !strings.HasPrefix(w[2], "h1:") {
 				continue
 			}
 			version, isMod := strings.CutSuffix(w[1], "/go.mod")
-			f := File{Module: module.Version{Path: w[0], Version: version}, Zip: !isMod, Sum: w[2]}
+			f := File{Module: module.Version{Path: w[0], Version: version}, Zip: !isMod, Sum: w[2], line: n}
 			if module.Check(w[0], version) == nil && f.Name() != "" && !yield(f) {
 				return
 			}

@@ -52,17 +52,13 @@ func (d Downloader) sumOf(ctx context.Context, m module.Version) (string, error)
 		return "", err
 	}
 	// The database is append-only, so its answer is valid for ever.
-	key := db.key + " " + m.String()
-	if kept, err := cache(d.Dir).open(key); err == nil {
-		defer kept.Close()
-		sum, err := io.ReadAll(kept)
-		return string(sum), err
-	}
-	sum, err := d.lookUp(ctx, db, m)
-	if err != nil {
-		return "", fmt.Errorf("%w: looking up the Go toolchain in %s: %w", ErrDownload, db.name, err)
-	}
-	return sum, cache(d.Dir).put(key, strings.NewReader(sum))
+	return d.store().Remember("sum "+db.key+" "+m.String(), func() (string, error) {
+		sum, err := d.lookUp(ctx, db, m)
+		if err != nil {
+			return "", fmt.Errorf("%w: looking up the Go toolchain in %s: %w", ErrDownload, db.name, err)
+		}
+		return sum, nil
+	})
 }
 
 func (d Downloader) lookUp(ctx context.Context, db database, m module.Version) (string, error) {

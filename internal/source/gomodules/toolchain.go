@@ -30,13 +30,20 @@ func checkRelease(name string) error {
 	return nil
 }
 
-func (m *Module) setToolchain(w *workspace, o Options) error {
-	if w.goLine != nil {
-		m.least = "go" + w.goLine.Version
-		if m.least == version.Lang(m.least) {
-			m.least += ".0"
-		}
+// least returns the oldest toolchain that satisfies the go line. Without that line it is empty.
+func (w *workspace) least() string {
+	if w.goLine == nil {
+		return ""
 	}
+	least := "go" + w.goLine.Version
+	if least == version.Lang(least) {
+		least += ".0"
+	}
+	return least
+}
+
+func (m *Module) setToolchain(w *workspace, o Options) error {
+	m.least = w.least()
 	switch {
 	case o.Toolchain != "" && version.Compare(o.Toolchain, m.least) < 0:
 		return fmt.Errorf("go.toolchain is %s, but the module requires go %s", o.Toolchain, w.goLine.Version)

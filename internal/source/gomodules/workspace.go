@@ -10,6 +10,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 
 	"golang.org/x/mod/modfile"
 	"golang.org/x/mod/module"
@@ -21,47 +22,61 @@ type workspace struct {
 	modules   map[string]*modfile.File // by directory
 	goLine    *modfile.Go
 	toolchain *modfile.Toolchain
+	strict    bool // refuses invalid lines in sums files
 }
 
+// readWorkspace reads the module at the top of a tree, and go.work beside it.
 func readWorkspace(tree fs.FS) (*workspace, error) {
 	b := modBudget()
-	top, err := readGoMod(tree, ".", b)
+	w, err := readModule(tree, "go.mod", b)
 	if err != nil {
 		return nil, err
 	}
-	w := &workspace{modules: map[string]*modfile.File{".": top}, goLine: top.Go, toolchain: top.Toolchain}
-	data, err := b.read(tree, "go.work")
-	if errors.Is(err, fs.ErrNotExist) {
+	if _, err := fs.Stat(tree, "go.work"); errors.Is(err, fs.ErrNotExist) {
 		return w, nil
 	}
+	return w, w.readWork(tree, "go.work", b)
+}
+
+// readModule returns the workspace of one module file.
+func readModule(tree fs.FS, name string, b *budget) (*workspace, error) {
+	f, err := readGoMod(tree, name, b)
 	if err != nil {
 		return nil, err
 	}
-	if w.work, err = modfile.ParseWork("go.work", data, nil); err != nil {
-		return nil, err
+	return &workspace{modules: map[string]*modfile.File{path.Dir(name): f}, goLine: f.Go, toolchain: f.Toolchain}, nil
+}
+
+// readWork adds a go.work file and the modules that it uses.
+func (w *workspace) readWork(tree fs.FS, name string, b *budget) error {
+	data, err := b.read(tree, name)
+	if err != nil {
+		return err
+	}
+	if w.work, err = modfile.ParseWork(name, data, nil); err != nil {
+		return err
 	}
 	if len(w.work.Use) > maxUses {
-		return nil, fmt.Errorf("go.work has more than %d use lines", maxUses)
+		return fmt.Errorf("%s has more than %d use lines", name, maxUses)
 	}
 	w.goLine = w.work.Go
 	w.toolchain = w.work.Toolchain
 	for _, use := range w.work.Use {
-		dir := path.Clean(use.Path)
-		if !fs.ValidPath(dir) {
-			return nil, fmt.Errorf("go.work uses %q, which is outside the repository: remove that line, or do not commit go.work", use.Path)
+		dir := path.Join(path.Dir(name), use.Path)
+		if path.IsAbs(use.Path) || !fs.ValidPath(dir) {
+			return fmt.Errorf("%s uses %q, which is outside the repository: remove that line, or do not commit go.work", name, use.Path)
 		}
 		if w.modules[dir] != nil {
 			continue
 		}
-		if w.modules[dir], err = readGoMod(tree, dir, b); err != nil {
-			return nil, fmt.Errorf("go.work uses %q: %w", use.Path, err)
+		if w.modules[dir], err = readGoMod(tree, path.Join(dir, "go.mod"), b); err != nil {
+			return fmt.Errorf("%s uses %q: %w", name, use.Path, err)
 		}
 	}
-	return w, nil
+	return nil
 }
 
-func readGoMod(tree fs.FS, dir string, b *budget) (*modfile.File, error) {
-	name := path.Join(dir, "go.mod")
+func readGoMod(tree fs.FS, name string, b *budget) (*modfile.File, error) {
 	data, err := b.read(tree, name)
 	if err != nil {
 		return nil, err
@@ -131,25 +146,26 @@ func (w *workspace) dependencies(tree fs.FS) ([]File, error) {
 		// those that only tests of dependencies import.
 		complete = complete && atLeast(w.modules[dir].Go, "go1.17")
 		for _, r := range w.modules[dir].Require {
+			place := fmt.Sprintf("%s: line %d", w.modules[dir].Syntax.Name, r.Syntax.Start.Line)
 			used, err := resolve(replacements, r.Mod)
 			if err != nil {
-				return nil, err
+				return nil, fmt.Errorf("%s: %w", place, err)
 			}
 			required[used] = true
 			// In a workspace, another module may require a later version, which is then used.
-			if w.work == nil && !r.Indirect && used.Version != "" && sums[File{Module: used}]+sums[File{Module: used, Zip: true}] == "" {
-				return nil, fmt.Errorf("go.sum has no line for %q: run go mod tidy, and commit go.sum", used)
+			if w.work == nil && !r.Indirect && used.Version != "" && sums[File{Module: used}].Sum+sums[File{Module: used, Zip: true}].Sum == "" {
+				return nil, fmt.Errorf("%s: %s has no line for %q: run go mod tidy, and commit both files", place, w.sumsOf(dir), used)
 			}
 		}
 	}
 	var files []File
-	for f, sum := range sums {
+	for _, f := range sums {
 		if !f.Zip || !complete || required[f.Module] {
-			files = append(files, File{Module: f.Module, Zip: f.Zip, Sum: sum})
+			files = append(files, f)
 		}
 	}
 	if len(files) > MaxFiles {
-		return nil, fmt.Errorf("go.sum lists more than %d files: run go mod tidy", MaxFiles)
+		return nil, fmt.Errorf("%s lists more than %d files: run go mod tidy", files[MaxFiles].sums, MaxFiles)
 	}
 	slices.SortFunc(files, func(a, b File) int { return cmp.Compare(a.Name(), b.Name()) })
 	return files, nil
@@ -157,28 +173,39 @@ func (w *workspace) dependencies(tree fs.FS) ([]File, error) {
 
 func (w *workspace) dirs() []string { return slices.Sorted(maps.Keys(w.modules)) }
 
+// sumsOf returns the path of a module's sums file.
+func (w *workspace) sumsOf(dir string) string {
+	return strings.TrimSuffix(w.modules[dir].Syntax.Name, ".mod") + ".sum"
+}
+
 // sums joins all files of sums. A module without dependencies has none.
-func (w *workspace) sums(tree fs.FS) (map[File]string, error) {
+func (w *workspace) sums(tree fs.FS) (map[File]File, error) {
 	var names []string
 	for _, dir := range w.dirs() {
-		names = append(names, path.Join(dir, "go.sum"))
+		names = append(names, w.sumsOf(dir))
 	}
 	if w.work != nil {
-		names = append(names, "go.work.sum")
+		names = append(names, w.work.Syntax.Name+".sum")
 	}
-	sums := map[File]string{}
+	sums := map[File]File{}
 	b := &budget{kind: "go.sum files", limit: MaxSumBytes}
 	for _, name := range names {
 		data, err := b.read(tree, name)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
-		for f := range Sums(data) {
-			key := File{Module: f.Module, Zip: f.Zip}
-			if other := sums[key]; other != "" && other != f.Sum {
-				return nil, fmt.Errorf("%s gives a second sum for %v: remove both lines, and run go mod tidy", name, f.Module)
+		if w.strict {
+			if err := checkSums(name, data); err != nil {
+				return nil, err
 			}
-			sums[key] = f.Sum
+		}
+		for f := range Sums(data) {
+			f.sums = name
+			key := File{Module: f.Module, Zip: f.Zip}
+			if other := sums[key].Sum; other != "" && other != f.Sum {
+				return nil, fmt.Errorf("%s gives a second sum for %v: remove both lines, and run go mod tidy", f.place(), f.Module)
+			}
+			sums[key] = f
 		}
 	}
 	return sums, nil
@@ -202,7 +229,7 @@ func (w *workspace) replacements() map[module.Version]replacement {
 		add(dir, w.modules[dir].Replace)
 	}
 	if w.work != nil {
-		add(".", w.work.Replace)
+		add(path.Dir(w.work.Syntax.Name), w.work.Replace)
 	}
 	return all
 }

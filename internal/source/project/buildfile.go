@@ -39,6 +39,8 @@ type buildFile struct {
 	inputs    []Input
 	checksums string
 	normalize []string
+	// The setting locks has both: goLocks are the sums files of Go.
+	locks, goLocks []string
 	// These turn a built-in rule on or off. They are nil if the file does not have them.
 	tarball, python, golang *bool
 	goOptions               gomodules.Options
@@ -107,6 +109,7 @@ func (f *buildFile) settings(rules Rules) map[string]reader {
 		return known
 	}
 	known["checksums"] = text(&f.checksums, checkChecksums)
+	known["locks"] = list("locks", MaxEntries, scalar(f.addLock))
 	known["normalize"] = texts("normalize", &f.normalize, checkNormalizePattern)
 	return known
 }

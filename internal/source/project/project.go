@@ -18,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/format/pep440"
 	"github.com/reprosign/reprosign/internal/source/gomodules"
+	"github.com/reprosign/reprosign/internal/source/lockfile"
 )
 
 // Project is how a tree is built.
@@ -30,6 +31,10 @@ type Project struct {
 	// GoPrograms says that the built-in rule builds its programs.
 	Go         *gomodules.Module
 	GoPrograms bool
+	// GoModules is set in place of Go for a build that gets locked modules, and has its own toolchain.
+	GoModules *gomodules.Module
+	// Locks are the locked dependencies, apart from Go's.
+	Locks lockfile.Set
 
 	// name is what the tree calls itself, in the file namedIn. Without one, likelyName may be a guess.
 	name, namedIn, likelyName string
@@ -65,10 +70,16 @@ func read(tree fs.FS, rules Rules) (*Project, error) {
 		Rules: rules, Image: f.image, Inputs: f.inputs, name: f.name, namedIn: FileName,
 		tarball: f.wants(f.tarball), command: f.command, outputs: f.outputs, checksums: f.checksums, normalize: f.normalize,
 	}
+	if p.Locks, err = lockfile.Read(tree, f.locks); err != nil {
+		return nil, err
+	}
 	if err := p.addPython(tree, f); err != nil {
 		return nil, err
 	}
 	if err := p.addGo(tree, f); err != nil {
+		return nil, err
+	}
+	if err := p.addGoLocks(tree, f); err != nil {
 		return nil, err
 	}
 	if !p.tarball && p.python == nil && !p.GoPrograms && p.command == "" {
@@ -139,7 +150,7 @@ func (p *Project) addGo(tree fs.FS, f buildFile) error {
 	switch {
 	case err != nil:
 		return err
-	case !found && f.golang != nil:
+	case !found && f.golang != nil && (f.goLocks == nil || f.command == ""):
 		return fmt.Errorf("%s has the setting go, but there is no go.mod beside it", FileName)
 	case !found:
 		return nil

@@ -70,7 +70,7 @@ var owners = map[string][]string{
 	"github.com/nats-io/nats.go":           {"internal/bus"},
 	"github.com/package-url/packageurl-go": {"internal/format/purl"},
 	"github.com/pierrec/lz4":               {"attest/repoindex/internal/compression"},
-	"github.com/pjbgf/sha1cd":              {"internal/source/gitsource"},
+	"github.com/pjbgf/sha1cd":              {"internal/source/gitsource", "internal/source/lockfile"},
 	"github.com/pressly/goose/v3":          {"coordinator/store", "migrations"},
 	"github.com/spf13/cobra":               {"cmd", "internal/service/program"},
 	"github.com/spf13/pflag":               {"cmd", "internal/base/config", "internal/service/program"},

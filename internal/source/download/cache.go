@@ -1,4 +1,4 @@
-package gomodules
+package download
 
 import (
 	"io"
@@ -13,7 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// cacheBytes bounds what is kept between builds. A toolchain takes about 70 MB.
+// cacheBytes bounds what is kept between builds. A Go toolchain takes about 70 MB.
 const cacheBytes = 4 << 30
 
 // cache is a directory of files that were downloaded; the empty name keeps nothing. Builds

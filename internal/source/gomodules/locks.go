@@ -1,0 +1,143 @@
+package gomodules
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"go/version"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"golang.org/x/mod/modfile"
+)
+
+// Locks are the dependencies of the sums files that a build file names.
+type Locks struct {
+	// first gives the toolchain if there is no go.mod at the top.
+	first *workspace
+	// least is the oldest toolchain for all go lines, of which the file leastIn has the latest.
+	least, leastIn string
+	files          []File
+}
+
+// ModFile returns the path of the file whose requirements a sums file locks.
+func ModFile(sums string) string {
+	if path.Base(sums) == "go.work.sum" {
+		return strings.TrimSuffix(sums, ".sum")
+	}
+	return strings.TrimSuffix(sums, ".sum") + ".mod"
+}
+
+// ReadLocks reads one or more sums files: go.sum, go.work.sum, or NAME.sum beside NAME.mod. As go
+// writes no empty one, only its [ModFile] must exist.
+func ReadLocks(tree fs.FS, names []string) (*Locks, error) {
+	l := &Locks{}
+	for _, name := range names {
+		w, err := workspaceOf(tree, name)
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil, fmt.Errorf("%s: %w; commit that file, or fix the path in locks", name, err)
+		}
+		if err != nil {
+			return nil, err
+		}
+		w.strict = true
+		files, err := w.dependencies(tree)
+		if err != nil {
+			return nil, err
+		}
+		if l.files, err = union(l.files, files); err != nil {
+			return nil, err
+		}
+		l.first = cmp.Or(l.first, w)
+		if version.Compare(w.least(), l.least) > 0 {
+			l.least = w.least()
+			l.leastIn = ModFile(name)
+		}
+	}
+	return l, nil
+}
+
+// workspaceOf returns what go works with when it uses a sums file.
+func workspaceOf(tree fs.FS, sums string) (*workspace, error) {
+	b := modBudget()
+	dir := path.Dir(sums)
+	w := &workspace{modules: map[string]*modfile.File{}}
+	if path.Base(sums) == "go.work.sum" {
+		return w, w.readWork(tree, ModFile(sums), b)
+	}
+	if work, found := findWork(tree, dir); found && path.Base(sums) == "go.sum" {
+		if err := w.readWork(tree, work, b); err != nil || w.modules[dir] != nil {
+			return w, err
+		}
+	}
+	return readModule(tree, ModFile(sums), b)
+}
+
+// findWork returns the nearest go.work in or above a directory.
+func findWork(tree fs.FS, dir string) (name string, found bool) {
+	for ; ; dir = path.Dir(dir) {
+		name = path.Join(dir, "go.work")
+		if _, err := fs.Stat(tree, name); err == nil || dir == "." {
+			return name, err == nil
+		}
+	}
+}
+
+// checkSums refuses the lines that [Sums] skips.
+func checkSums(name string, data []byte) error {
+	n := 0
+	for line := range bytes.Lines(data) {
+		n++
+		if len(bytes.TrimSpace(line)) > 0 && slices.Collect(Sums(line)) == nil {
+			return fmt.Errorf("%s: line %d: expected a module, a version and an h1: sum; remove the line, and run go mod tidy", name, n)
+		}
+	}
+	return nil
+}
+
+// union returns each file of two lists once, sorted by name.
+func union(a, b []File) ([]File, error) {
+	byName := map[string]File{}
+	for _, f := range slices.Concat(a, b) {
+		switch other, known := byName[f.Name()]; {
+		case known && other.Sum != f.Sum:
+			return nil, fmt.Errorf("%s: %v has another sum than in %s; remove both lines, and run go mod tidy", f.place(), f.Module, other.place())
+		case known:
+		case len(byName) == MaxFiles:
+			return nil, fmt.Errorf("%s: more than %d files of Go modules are locked; run go mod tidy", f.place(), MaxFiles)
+		default:
+			byName[f.Name()] = f
+		}
+	}
+	var files []File
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		files = append(files, byName[name])
+	}
+	return files, nil
+}
+
+// Dependencies returns a module with nothing but the locked files, for a build that has its own Go.
+func (l *Locks) Dependencies() *Module { return &Module{dependencies: l.files} }
+
+// Extend returns the module at the top of the tree, which may be nil, with the locked files and a
+// toolchain that can build them all.
+func (l *Locks) Extend(top *Module, o Options) (_ *Module, err error) {
+	var m Module
+	if top != nil {
+		m = *top
+	} else if err := m.setToolchain(l.first, o); err != nil {
+		return nil, err
+	}
+	if m.named != "" && version.Compare(m.named, l.least) < 0 {
+		return nil, fmt.Errorf("%s requires %s, but the toolchain is %s; name a later one as go.toolchain in the build file", l.leastIn, l.least, m.named)
+	}
+	m.least = later(m.least, l.least)
+	if m.dependencies, err = union(m.dependencies, l.files); err != nil {
+		return nil, err
+	}
+	return &m, checkRelease(m.Toolchain())
+}

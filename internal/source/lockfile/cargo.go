@@ -1,0 +1,102 @@
+package lockfile
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/go-json-experiment/json"
+)
+
+// The public registry: as lock files name it, and where its files are.
+const (
+	cratesSource       = "registry+https://github.com/rust-lang/crates.io-index"
+	cratesSparseSource = "sparse+https://index.crates.io/"
+	cratesFiles        = "https://static.crates.io/crates"
+)
+
+// maxRegistryConfig bounds config.json of a registry, in bytes.
+const maxRegistryConfig = 64 << 10
+
+func (s *Set) readCargo(t *text) error {
+	top, err := t.parseTOML()
+	if err != nil {
+		return err
+	}
+	if top.arrays["package"] == nil {
+		return top.place.refuse("it has no [[package]]; run cargo generate-lockfile")
+	}
+	for _, p := range top.arrays["package"] {
+		e := entry{place: p.place, name: p.values["name"], version: p.values["version"]}
+		source := p.values["source"]
+		inVersion1 := top.values["metadata.checksum "+e.name+" "+e.version+" ("+source+")"]
+		var hasDigest bool
+		e.digest, hasDigest = parseSHA256(cmp.Or(p.values["checksum"], inVersion1))
+		switch {
+		case source == "": // a member of the workspace, or another directory
+			continue
+		case !namePattern.MatchString(e.name) || strings.Contains(e.name, ".") || !versionPattern.MatchString(e.version):
+			return e.place.refuse("%s is not the name and version of a crate; %s", quote(e.name+" "+e.version), lockAgain)
+		case source != cratesSource && source != cratesSparseSource:
+			return e.place.refuse("%s comes from Git or another registry than the public one; depend on a published version, or use cargo vendor in place of locks", e.name)
+		case !hasDigest:
+			return e.place.refuse("%s has no valid checksum; run cargo generate-lockfile", e.name)
+		}
+		if err := s.checkRoom(e.place); err != nil {
+			return err
+		}
+		s.crates = append(s.crates, e)
+	}
+	return nil
+}
+
+// crateFiles returns the crates of all platforms, since cargo reads the manifest of each.
+func (r *run) crateFiles(ctx context.Context, crates []entry) []file {
+	template := sync.OnceValues(func() (string, error) { return r.crateTemplate(ctx) })
+	files := make([]file, len(crates))
+	for i, e := range crates {
+		files[i] = file{e, cargoDir + "/" + e.name + "-" + e.version + ".crate", func(context.Context) (string, error) {
+			dl, err := template()
+			return withCredentials(crateURL(dl, e), r.Mirrors.cargoIndex()), err
+		}}
+	}
+	return files
+}
+
+// crateTemplate returns the member dl of the registry's configuration.
+func (r *run) crateTemplate(ctx context.Context) (string, error) {
+	if r.Mirrors.Cargo == "" {
+		return cratesFiles, nil
+	}
+	var config struct {
+		DL string `json:"dl"`
+	}
+	err := r.store.Client.Get(ctx, []string{below(r.Mirrors.cargoIndex(), "config.json")}, maxRegistryConfig, func(_ string, body io.Reader) error {
+		return json.UnmarshalRead(body, &config)
+	})
+	if err != nil {
+		return "", fmt.Errorf("%w: %w", errNoRegistry, err)
+	}
+	return config.DL, nil
+}
+
+func crateURL(template string, e entry) string {
+	if !strings.Contains(template, "{") {
+		template = below(template, "{crate}/{version}/download")
+	}
+	var prefix string
+	switch len(e.name) {
+	case 1, 2:
+		prefix = strconv.Itoa(len(e.name))
+	case 3:
+		prefix = "3/" + e.name[:1]
+	default:
+		prefix = e.name[:2] + "/" + e.name[2:4]
+	}
+	return strings.NewReplacer("{crate}", e.name, "{version}", e.version, "{sha256-checksum}", e.digest.hex(),
+		"{prefix}", prefix, "{lowerprefix}", strings.ToLower(prefix)).Replace(template)
+}

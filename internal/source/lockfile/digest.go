@@ -1,0 +1,81 @@
+package lockfile
+
+import (
+	"crypto/sha256"
+	"crypto/sha512"
+	"encoding/base64"
+	"encoding/hex"
+	"fmt"
+	"hash"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/pjbgf/sha1cd"
+
+	"github.com/reprosign/reprosign/internal/base/fetch"
+)
+
+var algorithms = map[string]func() hash.Hash{
+	"sha512": sha512.New,
+	"sha384": sha512.New384,
+	"sha256": sha256.New,
+	"sha1":   sha1cd.New, // old npm packages have nothing else
+}
+
+// digest is a hash value as bytes, with the name of its algorithm.
+type digest struct{ algorithm, sum string }
+
+func digestOf(algorithm string, data []byte) digest {
+	h := algorithms[algorithm]()
+	h.Write(data)
+	return digest{algorithm, string(h.Sum(nil))}
+}
+
+func parseSHA256(hexadecimal string) (digest, bool) {
+	sum, err := hex.DecodeString(hexadecimal)
+	return digest{"sha256", string(sum)}, err == nil && len(sum) == sha256.Size
+}
+
+// parseIntegrity returns the strongest digest of a Subresource Integrity value, which is the one that npm looks for.
+func parseIntegrity(value string) (best digest, ok bool) {
+	for word := range strings.FieldsSeq(value) {
+		algorithm, encoded, _ := strings.Cut(word, "-")
+		sum, err := base64.StdEncoding.DecodeString(encoded)
+		if h := algorithms[algorithm]; err == nil && h != nil && len(sum) > len(best.sum) && len(sum) == h().Size() {
+			best = digest{algorithm, string(sum)}
+		}
+	}
+	return best, best.sum != ""
+}
+
+func (d digest) hex() string { return hex.EncodeToString([]byte(d.sum)) }
+
+func (d digest) integrity() string {
+	return d.algorithm + "-" + base64.StdEncoding.EncodeToString([]byte(d.sum))
+}
+
+// String spells the digest as lock files usually do.
+func (d digest) String() string {
+	if d.algorithm == "sha256" {
+		return "sha256:" + d.hex()
+	}
+	return d.integrity()
+}
+
+// verify fails with [fetch.ErrMismatch] unless the content has the digest.
+func (d digest) verify(content *os.File) error {
+	h := algorithms[d.algorithm]()
+	if _, err := io.Copy(h, content); err != nil {
+		return err
+	}
+	if detecting, ok := h.(sha1cd.CollisionResistantHash); ok {
+		if _, collides := detecting.CollisionResistantSum(nil); collides {
+			return fmt.Errorf("%w: it was made for a SHA-1 collision", fetch.ErrMismatch)
+		}
+	}
+	if got := (digest{d.algorithm, string(h.Sum(nil))}); got != d {
+		return fmt.Errorf("%w: it has the digest %v", fetch.ErrMismatch, got)
+	}
+	return nil
+}

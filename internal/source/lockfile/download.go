@@ -1,0 +1,181 @@
+package lockfile
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/base/fetch"
+	"github.com/reprosign/reprosign/internal/base/httpclient"
+	"github.com/reprosign/reprosign/internal/source/download"
+)
+
+// Directories below that of the downloads.
+const (
+	npmDir    = "npm"
+	cargoDir  = "cargo"
+	pythonDir = "python"
+)
+
+// platform is an architecture as wheels and Node.js name it.
+type platform struct{ python, node string }
+
+// platforms are by Debian's names. Other architectures get only the files that suit all.
+var platforms = map[string]platform{
+	"amd64":   {"x86_64", "x64"},
+	"arm64":   {"aarch64", "arm64"},
+	"armhf":   {"armv7l", "arm"},
+	"i386":    {"i686", "ia32"},
+	"loong64": {"loongarch64", "loong64"},
+	"ppc64el": {"ppc64le", "ppc64"},
+	"riscv64": {"riscv64", "riscv64"},
+	"s390x":   {"s390x", "s390x"},
+}
+
+// defaultHTTP keeps a connection for each download that runs at once.
+var defaultHTTP = httpclient.New(httpclient.Options{
+	Proxy: true, Redirects: true, DialTimeout: 30 * time.Second, IdleTimeout: time.Minute, MaxIdleConns: download.Parallel,
+})
+
+// Downloader downloads locked files. It is safe for concurrent use.
+type Downloader struct {
+	Mirrors Mirrors
+	// HTTP makes the requests. Nil is a client that uses the proxies of the environment.
+	HTTP *http.Client
+	// Cache is the directory of a [download.Store].
+	Cache string
+	// Downloading is called before a file is downloaded, from several goroutines. It may be nil.
+	Downloading func(name string)
+}
+
+// Stored is a file that was downloaded and verified.
+type Stored struct {
+	buildenv.File
+
+	Path string // below the directory of the downloads
+}
+
+// file is an entry that a build gets.
+type file struct {
+	entry
+
+	path   string
+	locate func(context.Context) (url string, err error)
+}
+
+// run is one call of [Downloader.Download].
+type run struct {
+	Downloader
+
+	store    download.Store
+	platform platform
+	dir      string
+}
+
+// Download writes the files that a build for an architecture can use into dir, all or with an error. That
+// is a *[Refusal] or a *[DownloadError], wraps [ErrMirror], or is this machine's.
+func (d Downloader) Download(ctx context.Context, s *Set, architecture, dir string) ([]Stored, error) {
+	return d.download(ctx, s, architecture, dir, MaxBytes)
+}
+
+func (d Downloader) download(ctx context.Context, s *Set, architecture, dir string, limit int64) (_ []Stored, err error) {
+	if err := d.Mirrors.usedBy(s).Check(); err != nil || s.names == nil {
+		return nil, err
+	}
+	// The client opens no files, since URLs come from the tree and from mirrors.
+	store := download.Store{Dir: d.Cache, Client: fetch.Client{HTTP: cmp.Or(d.HTTP, defaultHTTP)}}
+	defer func() { err = cmp.Or(err, store.Close()) }()
+	r := &run{d, store, platforms[packaging.Architecture(architecture)], dir}
+	for _, name := range []string{npmDir, cargoDir, pythonDir} {
+		if err := os.MkdirAll(filepath.Join(dir, name), 0o700); err != nil {
+			return nil, err
+		}
+	}
+	python, err := r.pythonFiles(ctx, s.python)
+	if err != nil {
+		return nil, err
+	}
+	npm := s.npmFor(r.platform)
+	files, err := distinct(slices.Concat(python, r.npmFiles(npm), r.crateFiles(ctx, s.crates)))
+	if err != nil {
+		return nil, err
+	}
+	stored, err := r.saveAll(ctx, files, limit)
+	if err != nil {
+		return nil, err
+	}
+	return stored, r.writePackuments(ctx, npm)
+}
+
+// distinct returns the first file for each path.
+func distinct(all []file) ([]file, error) {
+	var files []file
+	byPath := map[string]entry{}
+	for _, f := range all {
+		switch other, known := byPath[f.path]; {
+		case known && other.digest != f.digest:
+			return nil, f.place.refuse("%v has another digest than in %v; %s", f.entry, other.place, lockAgain)
+		case known:
+		case len(files) == MaxFiles:
+			return nil, f.place.tooMany()
+		default:
+			byPath[f.path] = f.entry
+			files = append(files, f)
+		}
+	}
+	return files, nil
+}
+
+func (r *run) saveAll(ctx context.Context, files []file, limit int64) ([]Stored, error) {
+	stored := make([]Stored, len(files))
+	var total atomic.Int64
+	return stored, inParallel(ctx, len(files), func(ctx context.Context, i int) error {
+		f := files[i]
+		saved, err := r.save(ctx, f)
+		if err != nil {
+			return f.failed(err)
+		}
+		if total.Add(saved.Size) > limit {
+			return f.place.refuse("with %v, the locked files are larger than %d GiB together; %s", f.entry, limit>>30, lockLess)
+		}
+		stored[i] = Stored{saved, f.path}
+		return nil
+	})
+}
+
+func (r *run) save(ctx context.Context, f file) (buildenv.File, error) {
+	locate := func(ctx context.Context) ([]string, error) {
+		if r.Downloading != nil {
+			r.Downloading(f.String())
+		}
+		url, err := f.locate(ctx)
+		return []string{url}, err
+	}
+	key := f.path + " " + f.url + " " + f.digest.String()
+	return r.store.Save(ctx, download.File{Name: f.String(), Key: key, Locate: locate, Limit: MaxFileBytes, Verify: f.digest.verify}, filepath.Join(r.dir, f.path))
+}
+
+// inParallel calls do with each number below n, and begins no further call once one has failed. It returns the error of
+// the lowest number, so that each try reports the same of several faults: a rebuilder signs a statement for each new reason.
+func inParallel(ctx context.Context, n int, do func(context.Context, int) error) error {
+	errs := make([]error, n)
+	g, healthy := errgroup.WithContext(ctx)
+	g.SetLimit(download.Parallel)
+	for i := 0; i < n && healthy.Err() == nil; i++ {
+		g.Go(func() error {
+			errs[i] = do(ctx, i)
+			return errs[i]
+		})
+	}
+	_ = g.Wait() // errs has it
+	return cmp.Or(context.Cause(ctx), cmp.Or(errs...))
+}

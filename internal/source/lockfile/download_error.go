@@ -1,0 +1,62 @@
+package lockfile
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/reprosign/reprosign/internal/base/fetch"
+	"github.com/reprosign/reprosign/internal/source/download"
+)
+
+var (
+	errAmbiguous  = errors.New("the index lists one file under two names, or two under one")
+	errNoRegistry = errors.New("the mirror gave no config.json of a sparse index")
+)
+
+// unlistedError says that no index has a link with a locked digest.
+type unlistedError struct{ digest digest }
+
+func (e unlistedError) Error() string {
+	return fmt.Sprintf("the index lists no file with the hash %.12s", e.digest.hex())
+}
+
+// DownloadError says that no server gave a locked file. The lock file may be wrong, but a mirror may
+// also be unavailable, lag or lie.
+type DownloadError struct {
+	// Found has the place and what happened, and Remedy the next step. They name no server, so they may be published.
+	Found, Remedy string
+
+	err error
+}
+
+// Error implements error.
+func (e *DownloadError) Error() string { return e.err.Error() + "; " + e.Remedy }
+
+// Unwrap returns the error of the download.
+func (e *DownloadError) Unwrap() error { return e.err }
+
+// failed returns the *[DownloadError] for an error, unless that is the machine's.
+func (e entry) failed(err error) error {
+	if !errors.Is(err, download.ErrFailed) {
+		return err
+	}
+	summary, _ := fetch.Summarize(err)
+	what := summary.Text
+	remedy := "check that the machine that builds can download from the registry or its mirror"
+	switch unlisted, isUnlisted := errors.AsType[unlistedError](err); {
+	case isUnlisted:
+		what = unlisted.Error()
+		remedy = "remove that hash if it is wrong or its file was deleted, or else use a mirror that lists all files with their SHA-256"
+	case errors.Is(err, errAmbiguous):
+		what = errAmbiguous.Error()
+		remedy = "use another mirror, or pylock.toml"
+	case errors.Is(err, errNoRegistry):
+		what = errNoRegistry.Error()
+	case errors.Is(err, fetch.ErrMismatch):
+		what = fmt.Sprintf("the file has another digest, or more than %d GiB", MaxFileBytes>>30)
+		remedy = "find out whether the lock file or the server's file was changed, and fix that one"
+	case errors.Is(err, fetch.ErrNotFound):
+		remedy = "if the package is private or was removed, add it to the repository or lock another version"
+	}
+	return &DownloadError{fmt.Sprintf("%v: %v: %s", e.place, e, what), remedy, fmt.Errorf("%v: %w", e.place, err)}
+}

@@ -1,0 +1,218 @@
+package lockfile
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+)
+
+const npmRegistry = "https://registry.npmjs.org/"
+
+const npmName = `(?:@[\w~-][\w.~-]{0,213}/)?[\w~-][\w.~-]{0,213}`
+
+var (
+	npmNamePattern = regexp.MustCompile(`\A` + npmName + `\z`)
+	// npmPublicURL finds the path of a file of the public registry. A lock that was converted from Yarn's has its host, and a fragment.
+	npmPublicURL = regexp.MustCompile(`\Ahttps?://registry\.(?:npmjs\.(?:org|com)|yarnpkg\.com)/(` + npmName + `/-/[\w.+~-]+\.tgz)(?:#\w*)?\z`)
+)
+
+// npmPackage is a package that npm would download.
+type npmPackage struct {
+	entry
+
+	os, cpu npmPlatforms // only of an optional package
+	// What npm asks the registry for, because the lock file does not have it.
+	lacksURL, lacksManifest bool
+}
+
+// npmRecord is an element of packages, or in version 1 of dependencies.
+type npmRecord struct {
+	place                               Place
+	key                                 string
+	name, version, resolved, integrity  string
+	link, optional, bundled, extraneous bool
+	os, cpu                             npmPlatforms
+}
+
+func (s *Set) readNPM(t *text) error {
+	r := npmReader{t, jsontext.NewDecoder(bytes.NewReader(t.data))}
+	var version int
+	var packages, dependencies []npmRecord
+	err := r.members(func(name string) error {
+		switch name {
+		case "lockfileVersion":
+			return json.UnmarshalDecode(r.json, &version)
+		case "packages":
+			return r.records(&packages, false)
+		case "dependencies":
+			return r.records(&dependencies, true)
+		}
+		return r.json.SkipValue()
+	})
+	if _, refused := errors.AsType[*Refusal](err); refused {
+		return err
+	}
+	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+		return t.at(int(syntax.ByteOffset)).refuse("invalid JSON: %s; %s", quote(syntax.Err.Error()), lockAgain)
+	}
+	switch {
+	case err != nil:
+		return r.place().refuse("a value is missing or has the wrong type; %s", lockAgain)
+	case version < 1 || version > 3:
+		return Place{t.name, 1}.refuse("lockfileVersion is not 1, 2 or 3; run npm install --package-lock-only --lockfile-version 3")
+	case version == 1:
+		packages = dependencies
+	}
+	for _, record := range packages {
+		if err := s.addNPM(record, version == 1); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// upgraded returns a record of version 1 as later versions have it. There, version also holds aliases, URLs and paths.
+func (r npmRecord) upgraded() npmRecord {
+	r.key = "node_modules/" + r.key
+	alias, isAlias := strings.CutPrefix(r.version, "npm:")
+	dir, isLocal := strings.CutPrefix(r.version, "file:")
+	switch at := strings.LastIndexByte(alias, '@'); {
+	case isAlias && at > 0:
+		r.name = alias[:at]
+		r.version = alias[at+1:]
+	case isLocal && r.integrity == "":
+		r.link = true
+		r.resolved = dir
+	case strings.Contains(r.version, ":"):
+		r.resolved = r.version
+		r.version = ""
+	}
+	return r
+}
+
+func (s *Set) addNPM(r npmRecord, version1 bool) error {
+	if version1 {
+		r = r.upgraded()
+	}
+	folders := strings.Split("/"+r.key, "/node_modules/")
+	name := cmp.Or(r.name, folders[len(folders)-1])
+	switch {
+	case r.link && !r.place.inTree(r.resolved):
+		return r.place.refuse("%s is a directory outside the repository; %s", quote(name), usePublished)
+	case r.link || len(folders) == 1: // the project or a workspace
+		return nil
+	case r.resolved == "" && r.integrity == "" && (r.bundled || r.extraneous): // in another package's file, or not installed
+		return nil
+	case !npmNamePattern.MatchString(name), !versionPattern.MatchString(r.version) && (r.version != "" || r.resolved == ""):
+		return r.place.refuse("%s is not the name and version of a package; %s", quote(name+"@"+r.version), lockAgain)
+	}
+	p := npmPackage{entry: entry{place: r.place, name: name, version: r.version}, lacksURL: r.resolved == "", lacksManifest: version1 && r.version != ""}
+	p.url = cmp.Or(r.resolved, npmRegistry+name+"/-/"+path.Base(name)+"-"+r.version+".tgz")
+	if m := npmPublicURL.FindStringSubmatch(strings.NewReplacer("%2f", "/", "%2F", "/", "%40", "@").Replace(p.url)); m != nil {
+		p.url = npmRegistry + m[1]
+	}
+	if err := cmp.Or(p.checkURL(), s.checkRoom(r.place)); err != nil {
+		return err
+	}
+	var ok bool
+	if p.digest, ok = parseIntegrity(r.integrity); !ok {
+		return r.place.refuse("%s has no valid integrity; remove node_modules and the lock file, and run npm install", name)
+	}
+	if r.optional {
+		p.os = r.os
+		p.cpu = r.cpu
+	}
+	s.npm = append(s.npm, p)
+	return nil
+}
+
+// npmReader reads JSON token by token, and so knows the lines.
+type npmReader struct {
+	text *text
+	json *jsontext.Decoder
+}
+
+func (r npmReader) place() Place { return r.text.at(int(r.json.InputOffset())) }
+
+// members reads an object. read must consume the value of each member.
+func (r npmReader) members(read func(name string) error) error {
+	if token, err := r.json.ReadToken(); err != nil || token.Kind() != '{' {
+		return cmp.Or(err, errors.New("no object"))
+	}
+	for {
+		token, err := r.json.ReadToken()
+		if err != nil || token.Kind() == '}' {
+			return err
+		}
+		if err := read(token.String()); err != nil {
+			return err
+		}
+	}
+}
+
+// records appends the members of an object to all. nested says that their dependencies are records too.
+func (r npmReader) records(all *[]npmRecord, nested bool) error {
+	return r.members(func(key string) error {
+		n := npmRecord{place: r.place(), key: key}
+		if len(*all) > MaxFiles { // one is the project
+			return n.place.tooMany()
+		}
+		fields := map[string]any{
+			"name": &n.name, "version": &n.version, "resolved": &n.resolved, "integrity": &n.integrity, "os": &n.os, "cpu": &n.cpu,
+			"link": &n.link, "optional": &n.optional, "inBundle": &n.bundled, "bundled": &n.bundled, "extraneous": &n.extraneous,
+		}
+		err := r.members(func(name string) error {
+			switch {
+			case nested && name == "dependencies":
+				return r.records(all, nested)
+			case fields[name] == nil || r.json.PeekKind() == 'f': // npm 6 wrote "resolved": false
+				return r.json.SkipValue()
+			}
+			return json.UnmarshalDecode(r.json, fields[name])
+		})
+		*all = append(*all, n)
+		return err
+	})
+}
+
+// npmPlatforms is the member os or cpu of a package: names to allow, and names after ! to exclude.
+type npmPlatforms []string
+
+// UnmarshalJSON also accepts one name in place of a list.
+func (l *npmPlatforms) UnmarshalJSON(data []byte) error {
+	if jsontext.Value(data).Kind() == '"' {
+		data = slices.Concat([]byte("["), data, []byte("]"))
+	}
+	return json.Unmarshal(data, (*[]string)(l))
+}
+
+func (l npmPlatforms) allow(name string) bool {
+	allowsSome := slices.ContainsFunc(l, func(s string) bool { return !strings.HasPrefix(s, "!") })
+	return !slices.Contains(l, "!"+name) && (!allowsSome || slices.Contains(l, name) || slices.Contains(l, "any"))
+}
+
+// npmFor leaves out the optional packages that npm does not install on a platform.
+func (s *Set) npmFor(on platform) []npmPackage {
+	return slices.DeleteFunc(slices.Clone(s.npm), func(p npmPackage) bool { return !p.os.allow("linux") || !p.cpu.allow(on.node) })
+}
+
+func (r *run) npmFiles(packages []npmPackage) []file {
+	files := make([]file, len(packages))
+	for i, p := range packages {
+		files[i] = file{p.entry, npmContentPath(p.digest), func(context.Context) (string, error) {
+			if m := npmPublicURL.FindStringSubmatch(p.url); m != nil && r.Mirrors.NPM != "" {
+				return below(r.Mirrors.NPM, m[1]), nil
+			}
+			return p.url, nil
+		}}
+	}
+	return files
+}

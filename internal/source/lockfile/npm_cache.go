@@ -1,0 +1,158 @@
+package lockfile
+
+import (
+	"archive/tar"
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/reprosign/reprosign/internal/pure/decompress"
+)
+
+// npm gets its packages as a filled cache, in the layout of its library cacache. So the lock file
+// need not be changed, which would make the checkout dirty.
+
+// maxManifests bounds the package.json files of the versions of one package together, in bytes.
+const maxManifests = 4 << 20
+
+func npmCachePath(dir string, d digest) string {
+	h := d.hex()
+	return path.Join(npmDir, "_cacache", dir, h[:2], h[2:4], h[4:])
+}
+
+func npmContentPath(d digest) string { return npmCachePath("content-v2/"+d.algorithm, d) }
+
+// writePackuments adds to the cache what npm would ask the registry about packages. No digest fixes
+// a registry's answers, so they are made from the locked files.
+func (r *run) writePackuments(ctx context.Context, packages []npmPackage) error {
+	byName := map[string][]npmPackage{}
+	for _, p := range packages {
+		if p.lacksURL || p.lacksManifest {
+			byName[p.name] = append(byName[p.name], p)
+		}
+	}
+	reader := manifestReader{dir: r.dir, unpacked: io.LimitedReader{N: MaxBytes}}
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		packument, err := reader.packument(ctx, byName[name])
+		if err != nil {
+			return err
+		}
+		if err := r.writeResponse(npmRegistry+strings.Replace(name, "/", "%2f", 1), packument); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// manifestReader reads package.json from verified packages. It writes nothing of them to the disk.
+type manifestReader struct {
+	dir string
+	// These count what is read of all packages, and of the manifests of the current one.
+	unpacked, manifests io.LimitedReader
+}
+
+// packument describes versions of one package as a registry does.
+func (m *manifestReader) packument(ctx context.Context, packages []npmPackage) ([]byte, error) {
+	m.manifests.N = maxManifests
+	versions := map[string]map[string]any{}
+	complete := map[string]bool{}
+	for _, p := range packages {
+		if complete[p.version] {
+			continue
+		}
+		manifest, err := m.manifest(p)
+		if err := cmp.Or(context.Cause(ctx), err); err != nil {
+			return nil, err
+		}
+		manifest["name"] = p.name
+		manifest["version"] = p.version
+		manifest["dist"] = map[string]string{"tarball": p.url, "integrity": p.digest.integrity()}
+		versions[p.version] = manifest
+		complete[p.version] = p.lacksManifest
+	}
+	return json.Marshal(map[string]any{"name": packages[0].name, "versions": versions}, json.Deterministic(true))
+}
+
+// manifest returns the members of package.json, or none if the lock file has them.
+func (m *manifestReader) manifest(p npmPackage) (map[string]any, error) {
+	manifest := map[string]any{}
+	if !p.lacksManifest {
+		return manifest, nil
+	}
+	f, err := os.Open(filepath.Join(m.dir, npmContentPath(p.digest)))
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	data, err := m.find(f)
+	if _, onDisk := errors.AsType[*fs.PathError](err); onDisk {
+		return nil, err
+	}
+	if err == nil {
+		err = json.Unmarshal(bytes.TrimPrefix(data, []byte("\ufeff")), &manifest, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	}
+	if err != nil || manifest == nil {
+		return nil, p.place.refuse("package.json of %s is missing, invalid or too large; run npm install --package-lock-only --lockfile-version 3", p.name)
+	}
+	return manifest, nil
+}
+
+func (m *manifestReader) find(packed io.Reader) (_ []byte, err error) {
+	if m.unpacked.R, err = decompress.Gzip(packed); err != nil {
+		return nil, err
+	}
+	for archive := tar.NewReader(&m.unpacked); ; {
+		h, err := archive.Next()
+		if err != nil {
+			return nil, err
+		}
+		if _, name, _ := strings.Cut(h.Name, "/"); path.Clean(name) == "package.json" { // the directory has any name
+			m.manifests.R = archive
+			return io.ReadAll(&m.manifests)
+		}
+	}
+}
+
+// writeResponse stores the answer to a request, for the short and the full form that npm may ask for.
+func (r *run) writeResponse(url string, body []byte) error {
+	key := "make-fetch-happen:request-cache:" + url
+	content := digestOf("sha512", body)
+	var index []byte
+	for _, accept := range []string{"application/vnd.npm.install-v1+json; q=1.0, application/json; q=0.8, */*", "application/json"} {
+		line, err := json.Marshal(map[string]any{
+			"key": key, "integrity": content.integrity(), "size": len(body), "time": 1,
+			"metadata": map[string]any{
+				"url": url, "time": 1,
+				"reqHeaders": map[string]string{"accept": accept},
+				"resHeaders": map[string]string{"content-type": "application/json"},
+				"options":    map[string]bool{"compress": true},
+			},
+		}, json.Deterministic(true))
+		if err != nil {
+			return err
+		}
+		index = fmt.Appendf(index, "\n%s\t%s", digestOf("sha1", line).hex(), line)
+	}
+	return errors.Join(r.write(npmContentPath(content), body), r.write(npmCachePath("index-v5", digestOf("sha256", []byte(key))), index))
+}
+
+func (r *run) write(name string, data []byte) error {
+	name = filepath.Join(r.dir, name)
+	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
+		return err
+	}
+	return os.WriteFile(name, data, 0o600)
+}

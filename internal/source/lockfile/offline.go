@@ -1,0 +1,49 @@
+package lockfile
+
+import (
+	"path"
+)
+
+// fillNPMCache copies the cache, since npm also writes to it.
+const fillNPMCache = `cp -R "$1/` + npmDir + `" "$npm_config_cache"
+`
+
+// vendorCrates makes a directory source of the crates. Of each it unpacks only its own directory.
+const vendorCrates = `mkdir -p "$CARGO_HOME/vendor"
+cd "$1/` + cargoDir + `"
+sha256sum -- *.crate >"$CARGO_HOME/sums"
+while read -r sum file; do
+	tar -xzof "$file" -C "$CARGO_HOME/vendor" "${file%.crate}"
+	printf '{"files":{},"package":"%s"}' "$sum" >"$CARGO_HOME/vendor/${file%.crate}/.cargo-checksum.json"
+done <"$CARGO_HOME/sums"
+cat >"$CARGO_HOME/config.toml" <<END
+source.crates-io.replace-with = "locks"
+source.locks.directory = ".cargo/vendor"
+END
+`
+
+// Offline returns the variables with which the tools of a build use the downloads, and a script for
+// sh -e that must run before them, which may be empty. Its argument is the directory of the downloads.
+// The build sees that as downloads, and may write to scratch, which is above the checkout.
+func (s *Set) Offline(downloads, scratch string) (env map[string]string, script string) {
+	env = map[string]string{}
+	if s.python != nil {
+		env["PIP_FIND_LINKS"] = path.Join(downloads, pythonDir)
+		env["PIP_NO_INDEX"] = "1"
+	}
+	if s.npm != nil {
+		env["npm_config_cache"] = path.Join(scratch, ".npm")
+		env["npm_config_registry"] = npmRegistry // whose answers the cache has
+		env["npm_config_offline"] = "true"
+		env["npm_config_audit"] = "false"
+		env["npm_config_update_notifier"] = "false"
+		script += fillNPMCache
+	}
+	if s.crates != nil {
+		// cargo also reads .cargo of each directory above, so a command may set another home.
+		env["CARGO_HOME"] = path.Join(scratch, ".cargo")
+		env["CARGO_NET_OFFLINE"] = "true"
+		script += vendorCrates
+	}
+	return env, script
+}

@@ -1,0 +1,139 @@
+package lockfile
+
+import (
+	"cmp"
+	"net/url"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// PythonPackage is a locked version of a Python project.
+type PythonPackage struct {
+	Place Place
+	// Name is normalized as in PEP 503.
+	Name string
+	// Version may be empty in pylock.toml.
+	Version string
+	// Marker is the condition of PEP 508 under which it is installed, or empty. It is not checked.
+	Marker string
+
+	// pylock.toml names files. Requirements have only their digests, and indexes tell the rest.
+	files   []pythonFile
+	digests []digest
+	indexes []string
+}
+
+// pythonFile is a wheel or an sdist.
+type pythonFile struct {
+	entry
+
+	filename string
+	size     int64 // in bytes; zero if unknown
+}
+
+// Python returns the locked Python packages, in the order of the lock files.
+func (s *Set) Python() []PythonPackage { return s.python }
+
+func (p PythonPackage) entry() entry { return entry{place: p.Place, name: p.Name, version: p.Version} }
+
+func (s *Set) readPylock(t *text) error {
+	top, err := t.parseTOML()
+	if err != nil {
+		return err
+	}
+	if !strings.HasPrefix(top.values["lock-version"], "1.") {
+		return top.place.refuse("lock-version is not 1.x; %s", lockAgain)
+	}
+	for _, locked := range top.arrays["packages"] {
+		if dir, ok := locked.values["directory.path"]; ok && locked.place.inTree(dir) { // the project, or a member of its workspace
+			continue
+		}
+		p, err := pylockPackage(locked)
+		if err := cmp.Or(err, s.checkRoom(locked.place)); err != nil {
+			return err
+		}
+		s.python = append(s.python, p)
+	}
+	return nil
+}
+
+func pylockPackage(t *table) (PythonPackage, error) {
+	p := PythonPackage{Place: t.place, Name: policy.NormalName(t.values["name"]), Version: t.values["version"], Marker: t.values["marker"]}
+	p.indexes = []string{pythonIndex}
+	if !namePattern.MatchString(p.Name) || p.Version != "" && !versionPattern.MatchString(p.Version) {
+		return p, t.place.refuse("%s is not the name and version of a package; %s", quote(p.Name+" "+p.Version), lockAgain)
+	}
+	for _, prefix := range []string{"sdist.", "archive."} {
+		if t.values[prefix+"url"] == "" && t.values[prefix+"path"] == "" {
+			continue
+		}
+		if err := p.addFile(t, prefix); err != nil {
+			return p, err
+		}
+	}
+	for _, wheel := range t.arrays["wheels"] {
+		if err := p.addFile(wheel, ""); err != nil {
+			return p, err
+		}
+	}
+	if p.files == nil {
+		return p, t.place.refuse("%s has no wheel or sdist, as if from Git or a local path; %s", p.Name, usePublished)
+	}
+	return p, nil
+}
+
+// addFile adds the file that the keys with a prefix describe.
+func (p *PythonPackage) addFile(t *table, prefix string) error {
+	f := pythonFile{entry: p.entry()}
+	f.place = t.place
+	f.url, _, _ = strings.Cut(t.values[prefix+"url"], "#")
+	f.filename = cmp.Or(t.values[prefix+"name"], filenameOf(f.url))
+	f.size, _ = strconv.ParseInt(t.values[prefix+"size"], 0, 64) // it is optional
+	if err := f.checkURL(); err != nil {
+		return err
+	}
+	var ok bool
+	if f.digest, ok = parseSHA256(t.values[prefix+"hashes.sha256"]); !ok {
+		return f.place.refuse("a file of %s has no valid sha256; %s", p.Name, lockAgain)
+	}
+	if !p.owns(f.filename) {
+		return f.place.refuse("%s is not the name of a wheel or an sdist of %s; %s", quote(f.filename), p.Name, usePublished)
+	}
+	p.files = append(p.files, f)
+	return nil
+}
+
+func filenameOf(address string) string {
+	address, _, _ = strings.Cut(address, "?")
+	name, _ := url.PathUnescape(path.Base(address)) // empty if it fails
+	return name
+}
+
+var (
+	pythonFilename = regexp.MustCompile(`\A\w[\w.+!-]{0,250}\z`)
+	sdistEnding    = regexp.MustCompile(`\.(tar\.(gz|bz2|xz)|tgz|zip)\z`)
+	linuxTag       = regexp.MustCompile(`\A(?:many|musl)?linux(?:\d+|_\d+_\d+)?_(\w+)\z`)
+)
+
+// owns reports whether a file of the package can have this name.
+func (p PythonPackage) owns(filename string) bool {
+	return pythonFilename.MatchString(filename) && strings.HasPrefix(policy.NormalName(filename), p.Name+"-")
+}
+
+// suits reports whether some Python on a platform could install the file. Only the build knows the
+// version of its Python and of its C library.
+func (f pythonFile) suits(on platform) bool {
+	tags, isWheel := strings.CutSuffix(f.filename, ".whl")
+	if !isWheel {
+		return sdistEnding.MatchString(f.filename)
+	}
+	return slices.ContainsFunc(strings.Split(tags[strings.LastIndexByte(tags, '-')+1:], "."), func(tag string) bool {
+		m := linuxTag.FindStringSubmatch(tag)
+		return tag == "any" || m != nil && m[1] == on.python
+	})
+}

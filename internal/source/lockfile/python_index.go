@@ -1,0 +1,180 @@
+package lockfile
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"html"
+	"io"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/reprosign/reprosign/internal/base/fetch"
+	"github.com/reprosign/reprosign/internal/source/download"
+)
+
+// The public index, and where its files are.
+const (
+	pythonIndex = "https://pypi.org/simple"
+	pythonFiles = "https://files.pythonhosted.org/"
+)
+
+// maxIndexPage bounds the page of one project in an index, in bytes.
+const maxIndexPage = 64 << 20
+
+var (
+	publicIndex = regexp.MustCompile(`\Ahttps?://pypi\.(?:python\.)?org/simple/?\z`)
+	// indexLink is a link with a digest, on a page as PEP 503 describes it.
+	indexLink = regexp.MustCompile(`href=["']?([^"'\s<>#]+)#sha256=([0-9a-fA-F]{64})`)
+)
+
+// pythonFiles returns the files of the packages that suit the platform.
+func (r *run) pythonFiles(ctx context.Context, packages []PythonPackage) ([]file, error) {
+	files := make([][]file, len(packages))
+	err := inParallel(ctx, len(packages), func(ctx context.Context, i int) (err error) {
+		files[i], err = r.filesOf(ctx, packages[i])
+		return err
+	})
+	return slices.Concat(files...), err
+}
+
+func (r *run) filesOf(ctx context.Context, p PythonPackage) (files []file, err error) {
+	l := r.newListing(p)
+	if p.files == nil {
+		if p.files, err = l.name(ctx); err != nil {
+			return nil, p.entry().failed(err)
+		}
+	}
+	for _, f := range p.files {
+		if !f.suits(r.platform) {
+			continue
+		}
+		if f.size > MaxFileBytes {
+			return nil, f.place.refuse("%s is larger than %d GiB; %s", f.filename, MaxFileBytes>>30, lockLess)
+		}
+		files = append(files, file{f.entry, pythonDir + "/" + f.filename, func(ctx context.Context) (string, error) {
+			// Mirrors have layouts of their own, so only their index tells where a public file is.
+			if f.url == "" || r.Mirrors.Python != "" && strings.HasPrefix(f.url, pythonFiles) {
+				return l.find(ctx, f.digest)
+			}
+			return f.url, nil
+		}})
+	}
+	return files, nil
+}
+
+// listing is what indexes say of the locked files of one package. They are asked when it is first required.
+type listing struct {
+	store download.Store
+	of    PythonPackage
+	pages []string
+
+	once sync.Once
+	urls map[digest]string // empty for a file that is not listed
+	err  error
+}
+
+func (r *run) newListing(p PythonPackage) *listing {
+	l := &listing{store: r.store, of: p, urls: map[digest]string{}}
+	for _, d := range p.digests {
+		l.urls[d] = ""
+	}
+	for _, f := range p.files {
+		l.urls[f.digest] = ""
+	}
+	for _, index := range p.indexes {
+		if publicIndex.MatchString(index) {
+			index = cmp.Or(r.Mirrors.Python, pythonIndex)
+		}
+		l.pages = append(l.pages, below(index, p.Name+"/"))
+	}
+	return l
+}
+
+// name returns the file of every digest of a requirement. One that is not listed could be the wheel
+// that pip prefers at other rebuilders, so it is an error.
+func (l *listing) name(ctx context.Context) ([]pythonFile, error) {
+	answer, err := l.store.Remember(fmt.Sprint("names ", l.pages, l.of.digests), func() (string, error) {
+		var names []string
+		taken := map[string]digest{}
+		for _, d := range l.of.digests {
+			address, err := l.find(ctx, d)
+			name := filenameOf(address)
+			if other, ok := taken[name]; ok && other != d {
+				err = errAmbiguous
+			}
+			if err != nil {
+				return "", fmt.Errorf("%w: %s: %w", download.ErrFailed, l.of.Name, err)
+			}
+			taken[name] = d
+			names = append(names, name)
+		}
+		return strings.Join(names, "\n"), nil
+	})
+	var files []pythonFile
+	for i, name := range strings.Fields(answer) {
+		f := pythonFile{entry: l.of.entry(), filename: name}
+		f.digest = l.of.digests[i]
+		files = append(files, f)
+	}
+	return files, err
+}
+
+// find returns the URL of a locked file.
+func (l *listing) find(ctx context.Context, d digest) (string, error) {
+	l.once.Do(func() {
+		for _, page := range l.pages {
+			if err := l.read(ctx, page); !errors.Is(err, fetch.ErrNotFound) {
+				l.err = cmp.Or(l.err, err)
+			}
+		}
+	})
+	if l.urls[d] == "" || errors.Is(l.err, errAmbiguous) {
+		return "", cmp.Or[error](l.err, unlistedError{d})
+	}
+	return l.urls[d], nil
+}
+
+func (l *listing) read(ctx context.Context, page string) error {
+	base, content, err := getPage(ctx, l.store.Client, page)
+	if err != nil {
+		return err
+	}
+	for _, m := range indexLink.FindAllSubmatch(content, -1) {
+		d, _ := parseSHA256(string(m[2]))
+		earlier, locked := l.urls[d]
+		link, err := base.Parse(html.UnescapeString(string(m[1])))
+		switch {
+		case !locked || err != nil || !l.of.owns(filenameOf(link.String())):
+		case earlier == "":
+			l.urls[d] = withCredentials(link.String(), page)
+		case filenameOf(earlier) != filenameOf(link.String()):
+			return errAmbiguous
+		}
+	}
+	return nil
+}
+
+// getPage returns a page, and its URL after redirects, to which its links are relative.
+func getPage(ctx context.Context, client fetch.Client, page string) (base *url.URL, content []byte, err error) {
+	client.HTTP = new(*client.HTTP)
+	own := client.HTTP.CheckRedirect
+	client.HTTP.CheckRedirect = func(next *http.Request, via []*http.Request) error {
+		base = next.URL
+		if own != nil {
+			return own(next, via)
+		}
+		return nil
+	}
+	base, _ = url.Parse(page) // if it fails, so does Get, whose error shows no password
+	err = client.Get(ctx, []string{page}, maxIndexPage, func(_ string, body io.Reader) (err error) {
+		content, err = io.ReadAll(body)
+		return err
+	})
+	return base, content, err
+}

@@ -1,0 +1,131 @@
+package lockfile
+
+import (
+	"iter"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// maxIndexes bounds the indexes that a file of requirements names.
+const maxIndexes = 8
+
+const withHashes = "write the file with pip-compile --generate-hashes --allow-unsafe"
+
+var (
+	comment = regexp.MustCompile(`(?:\A|\s)#.*`)
+	// exactRequirement is a name, its extras, one version and a marker.
+	exactRequirement = regexp.MustCompile(`\A([A-Za-z0-9][\w.-]*)\s*(?:\[[^\]]*\])?\s*===?\s*([\w.+!-]+)\s*(?:;\s*(.*))?\z`)
+	// firstOption ends a requirement, and option is one with its value.
+	firstOption = regexp.MustCompile(`(?:\A|\s)-`)
+	option      = regexp.MustCompile(`\A\s*(--[a-z-]+|-[A-Za-z])(?:=|\s*)([^\s-]\S*)?`)
+)
+
+// logicalLines yields the lines without comments, and joins those that end in a backslash to the next.
+func (t *text) logicalLines() iter.Seq2[Place, string] {
+	return func(yield func(Place, string) bool) {
+		var joined strings.Builder
+		at := Place{t.name, 1}
+		n := 0
+		for line := range strings.Lines(string(t.data) + "\n\n") {
+			n++
+			line, continued := strings.CutSuffix(comment.ReplaceAllString(strings.TrimRight(line, "\r\n"), ""), `\`)
+			joined.WriteString(line)
+			if continued {
+				continue
+			}
+			if whole := strings.TrimSpace(joined.String()); whole != "" && !yield(at, whole) {
+				return
+			}
+			joined.Reset()
+			at.Line = n + 1
+		}
+	}
+}
+
+// requirementsReader reads one file in pip's format.
+type requirementsReader struct {
+	*Set
+
+	indexes []string // the main one first
+}
+
+func (s *Set) readRequirements(t *text) error {
+	r := requirementsReader{s, []string{pythonIndex}}
+	before := len(s.python)
+	for at, line := range t.logicalLines() {
+		if err := r.readLine(at, line); err != nil {
+			return err
+		}
+	}
+	for i := before; i < len(s.python); i++ {
+		s.python[i].indexes = r.indexes
+	}
+	return nil
+}
+
+func (r *requirementsReader) readLine(at Place, line string) error {
+	p := PythonPackage{Place: at}
+	requirement := firstOption.Split(line, 2)[0]
+	for rest := line[len(requirement):]; rest != ""; {
+		m := option.FindStringSubmatch(rest)
+		if m == nil {
+			return at.refuse("expected an option such as --hash; %s", withHashes)
+		}
+		if err := r.readOption(&p, m[1], strings.Trim(m[2], `"'`)); err != nil {
+			return err
+		}
+		rest = rest[len(m[0]):]
+	}
+	m := exactRequirement.FindStringSubmatch(strings.TrimSpace(requirement))
+	switch {
+	case requirement == "" && p.digests != nil:
+		return at.refuse("--hash belongs to no requirement; end the line before it with a backslash")
+	case requirement == "":
+		return nil
+	case m == nil && (strings.ContainsAny(requirement, "@/") || requirement[0] == '.'):
+		return at.refuse("a requirement comes from Git, a URL or a local path; %s", usePublished)
+	case m == nil || !namePattern.MatchString(m[1]) || !versionPattern.MatchString(m[2]):
+		return at.refuse("%s is not NAME==VERSION; %s", quote(requirement), withHashes)
+	case p.digests == nil:
+		return at.refuse("%s has no --hash; %s", m[1], withHashes)
+	}
+	if err := r.checkRoom(at); err != nil {
+		return err
+	}
+	p.Name = policy.NormalName(m[1])
+	p.Version = m[2]
+	p.Marker = m[3]
+	r.python = append(r.python, p)
+	return nil
+}
+
+func (r *requirementsReader) readOption(p *PythonPackage, name, value string) error {
+	switch at := p.Place; name {
+	case "--hash":
+		hexadecimal, isSHA256 := strings.CutPrefix(value, "sha256:")
+		d, ok := parseSHA256(hexadecimal)
+		if !ok || !isSHA256 {
+			return at.refuse("a --hash is not sha256: with 64 hexadecimal digits; %s", withHashes)
+		}
+		p.digests = append(p.digests, d)
+	case "-i", "--index-url":
+		r.indexes[0] = value
+		return entry{place: at, name: "the index", url: value}.checkURL()
+	case "--extra-index-url":
+		if r.indexes = append(r.indexes, value); len(r.indexes) > maxIndexes {
+			return at.refuse("more than %d indexes; use pylock.toml, which has the URL of each file", maxIndexes)
+		}
+		return entry{place: at, name: "the index", url: value}.checkURL()
+	case "-r", "--requirement":
+		if !slices.Contains(r.names, path.Join(path.Dir(at.File), value)) {
+			return at.refuse("it includes a file that is not in locks; add that file")
+		}
+	case "-e", "--editable", "-f", "--find-links":
+		return at.refuse("%s names Git, a URL or a local path; remove the line, and install the project itself in the command", name)
+	}
+	return nil // the other options do not add files
+}

@@ -1,0 +1,185 @@
+package lockfile
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path"
+	"regexp"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// Limits of the lock files of one tree.
+const (
+	MaxText      = 32 << 20 // bytes of the lock files together
+	MaxFiles     = 16_384   // packages that they list, and files that a build gets
+	MaxFileBytes = 2 << 30  // of each downloaded file
+	MaxBytes     = 8 << 30  // of these together
+)
+
+// Set is what lock files list. The zero value lists nothing.
+type Set struct {
+	names  []string
+	npm    []npmPackage
+	crates []entry
+	python []PythonPackage
+}
+
+// readerFor returns the reader for a file of this name, or nil.
+func readerFor(name string) func(*Set, *text) error {
+	switch base := path.Base(name); {
+	case base == "package-lock.json" || base == "npm-shrinkwrap.json":
+		return (*Set).readNPM
+	case base == "Cargo.lock":
+		return (*Set).readCargo
+	case strings.HasPrefix(base, "pylock.") && path.Ext(base) == ".toml":
+		return (*Set).readPylock
+	case path.Ext(base) == ".txt":
+		return (*Set).readRequirements
+	}
+	return nil
+}
+
+// Known reports whether [Read] knows the format of a file with this path.
+func Known(name string) bool { return readerFor(name) != nil }
+
+// Read reads lock files of a tree. An error names the file, and is the fault of the source unless
+// the tree could not be read.
+func Read(tree fs.FS, names []string) (Set, error) {
+	s := Set{names: names}
+	left := MaxText
+	for _, name := range names {
+		read := readerFor(name)
+		if read == nil {
+			return Set{}, fmt.Errorf("%s: unknown kind of lock file", name)
+		}
+		data, err := readText(tree, name, left)
+		if err != nil {
+			return Set{}, fmt.Errorf("%s: %w", name, err)
+		}
+		left -= len(data)
+		if err := read(&s, &text{name: name, data: data}); err != nil {
+			return Set{}, err
+		}
+	}
+	return s, nil
+}
+
+func readText(tree fs.FS, name string, limit int) ([]byte, error) {
+	f, err := tree.Open(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, errors.New("the commit has no such lock file; commit it, with git add --force if Git ignores it")
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, int64(limit)+1))
+	switch {
+	case err != nil:
+		return nil, err
+	case len(data) > limit:
+		return nil, fmt.Errorf("the lock files are larger than %d MiB together; %s", MaxText>>20, lockLess)
+	case !utf8.Valid(data) || bytes.IndexByte(data, 0) >= 0:
+		return nil, errors.New("it is not UTF-8 text; convert it")
+	}
+	return bytes.TrimPrefix(data, []byte("\ufeff")), nil
+}
+
+// Next steps that several errors have.
+const (
+	lockLess     = "lock only what the build requires"
+	usePublished = "depend on a published version, or add the package to the repository"
+	lockAgain    = "write the lock file again"
+)
+
+// checkRoom refuses a further package if the set is full.
+func (s *Set) checkRoom(at Place) error {
+	if len(s.npm)+len(s.crates)+len(s.python) >= MaxFiles {
+		return at.tooMany()
+	}
+	return nil
+}
+
+// Place is a line of a lock file.
+type Place struct {
+	File string
+	Line int // from 1
+}
+
+// String returns the place as errors begin with it.
+func (p Place) String() string { return fmt.Sprintf("%s: line %d", p.File, p.Line) }
+
+// Refusal is a fault of a lock file, which no retry or other mirror can cure.
+type Refusal struct {
+	place  Place
+	reason string
+}
+
+// Error implements error. What follows a semicolon is the next step.
+func (r *Refusal) Error() string { return r.place.String() + ": " + r.reason }
+
+// refuse returns a *[Refusal]. Text of the lock file must be checked, or go through [quote].
+func (p Place) refuse(format string, args ...any) error {
+	return &Refusal{p, fmt.Sprintf(format, args...)}
+}
+
+func (p Place) tooMany() error {
+	return p.refuse("more than %d packages or files are locked; %s", MaxFiles, lockLess)
+}
+
+// quote makes any text fit for a message. With a semicolon, a source could write the next step.
+func quote(s string) string { return fmt.Sprintf("%.80q", strings.ReplaceAll(s, ";", ",")) }
+
+// inTree reports whether a path, relative to the lock file, stays in the repository.
+func (p Place) inTree(relative string) bool {
+	return !path.IsAbs(relative) && fs.ValidPath(path.Join(path.Dir(p.File), relative))
+}
+
+// text is a lock file that is being read.
+type text struct {
+	name string
+	data []byte
+	// The first counted bytes have this many line breaks.
+	counted, breaks int
+}
+
+// at returns the place of a byte. Offsets must not decrease from call to call.
+func (t *text) at(offset int) Place {
+	offset = min(max(offset, t.counted), len(t.data))
+	t.breaks += bytes.Count(t.data[t.counted:offset], []byte("\n"))
+	t.counted = offset
+	return Place{t.name, t.breaks + 1}
+}
+
+// entry is a locked file. Its name and version are safe in paths, URLs and messages.
+type entry struct {
+	place         Place
+	name, version string // of its package
+	url           string // empty if only a registry can tell
+	digest        digest
+}
+
+var (
+	namePattern    = regexp.MustCompile(`\A\w[\w.-]{0,99}\z`)
+	versionPattern = regexp.MustCompile(`\A\w[\w.+!-]{0,127}\z`)
+)
+
+// checkURL allows what the inputs of a build file may have. It quotes no URL, which may hold a password.
+func (e entry) checkURL() error {
+	switch {
+	case !strings.HasPrefix(e.url, "https://") && !strings.HasPrefix(e.url, "http://"):
+		return e.place.refuse("%s comes from Git or a local path; %s", e.name, usePublished)
+	case attest.CheckURL(e.url) != nil:
+		return e.place.refuse("the URL of %s has a user, a password, a fragment or invalid characters; remove them", e.name)
+	}
+	return nil
+}
+
+// String returns the name and version of the package.
+func (e entry) String() string { return strings.TrimSpace(e.name + " " + e.version) }

@@ -1,0 +1,118 @@
+package lockfile
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/pelletier/go-toml/v2/unstable"
+)
+
+// Limits of a lock file in TOML.
+const (
+	maxTOMLMarks = 1 << 20 // commas, dots, equals signs and opening brackets, for each of which the parser may keep a node
+	maxTOMLKey   = 512     // bytes of a key with those of its tables
+)
+
+// table is the document, or an element of an array of tables. The library's decoder is not used,
+// because it tells no lines, and its time grows with the square of the number of keys.
+type table struct {
+	place Place
+	// Both have dotted keys, which pass through plain tables. Arrays of scalars are left out.
+	values map[string]string
+	arrays map[string][]*table
+}
+
+func newTable(at Place) *table { return &table{at, map[string]string{}, map[string][]*table{}} }
+
+// appendTo adds an element to an array of tables.
+func (t *table) appendTo(key string, at Place) *table {
+	element := newTable(at)
+	t.arrays[key] = append(t.arrays[key], element)
+	return element
+}
+
+func (t *text) parseTOML() (*table, error) {
+	marks := 0
+	for _, mark := range []byte(",.=[{") {
+		marks += bytes.Count(t.data, []byte{mark})
+	}
+	if marks > maxTOMLMarks {
+		return nil, fmt.Errorf("%s: more than %d commas, dots, equals signs and brackets; %s", t.name, maxTOMLMarks, lockLess)
+	}
+	top := newTable(t.at(0))
+	current := cursor{table: top}
+	var p unstable.Parser
+	for p.Reset(t.data); p.NextExpression(); {
+		var err error
+		if e := p.Expression(); e.Kind == unstable.KeyValue {
+			err = t.storePair(current, e)
+		} else if current, err = t.follow(cursor{table: top}, e); e.Kind == unstable.ArrayTable {
+			current = cursor{table: current.table.appendTo(current.key, current.place)}
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	if syntax, ok := errors.AsType[*unstable.ParserError](p.Error()); ok {
+		offset := cap(t.data) - cap(syntax.Highlight) // it is a part of the data, or nil at their end
+		return nil, t.at(offset).refuse("invalid TOML: %s; %s", quote(syntax.Message), lockAgain)
+	}
+	return top, p.Error()
+}
+
+// cursor is a dotted key in a table, and where it stands.
+type cursor struct {
+	table *table
+	key   string
+	place Place
+}
+
+// follow moves along the key of a header or a pair. The way through an array leads to its last element.
+func (t *text) follow(c cursor, n *unstable.Node) (cursor, error) {
+	for parts := n.Key(); parts.Next(); {
+		if array := c.table.arrays[c.key]; array != nil {
+			c = cursor{table: array[len(array)-1]}
+		}
+		c.place = t.at(int(parts.Node().Raw.Offset))
+		c.key = strings.TrimPrefix(c.key+"."+string(parts.Node().Data), ".")
+		if len(c.key) > maxTOMLKey {
+			return c, c.place.refuse("a key has more than %d bytes; %s", maxTOMLKey, lockAgain)
+		}
+	}
+	return c, nil
+}
+
+func (t *text) storePair(c cursor, pair *unstable.Node) error {
+	c, err := t.follow(c, pair)
+	if err != nil {
+		return err
+	}
+	switch value := pair.Value(); value.Kind {
+	case unstable.InlineTable:
+		return t.storeInline(c, value)
+	case unstable.Array:
+		for items := value.Children(); err == nil && items.Next(); {
+			if item := items.Node(); item.Kind == unstable.InlineTable {
+				err = t.storeInline(cursor{table: c.table.appendTo(c.key, t.at(int(item.Raw.Offset)))}, item)
+			}
+		}
+		return err
+	default:
+		if _, twice := c.table.values[c.key]; twice {
+			return c.place.refuse("%s is given twice; %s", quote(c.key), lockAgain)
+		}
+		c.table.values[c.key] = string(value.Data)
+		return nil
+	}
+}
+
+func (t *text) storeInline(c cursor, inline *unstable.Node) error {
+	for pairs := inline.Children(); pairs.Next(); {
+		if err := t.storePair(c, pairs.Node()); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,74 @@
+package project
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/source/gomodules"
+	"github.com/reprosign/reprosign/internal/source/lockfile"
+)
+
+// lockPath admits the paths that can stand in a message as they are.
+var lockPath = regexp.MustCompile(`\A[^\x00-\x1f\x7f-\x9f;*?]{1,200}\z`)
+
+// otherLocks are the commands that write a known lock file for the users of other tools.
+var otherLocks = map[string]string{
+	"uv.lock":        "uv export --format pylock.toml -o pylock.toml",
+	"pdm.lock":       "pdm export --format pylock -o pylock.toml",
+	"poetry.lock":    "poetry export -o requirements.txt",
+	"yarn.lock":      "npm install --package-lock-only",
+	"pnpm-lock.yaml": "npm install --package-lock-only",
+}
+
+func (f *buildFile) addLock(name string) error {
+	name = path.Clean(name)
+	switch command := otherLocks[path.Base(name)]; {
+	case !fs.ValidPath(name) || !lockPath.MatchString(name) || slices.Contains(strings.Split(name, "/"), ".git"):
+		return errors.New("expected the path of a file in the project, without wildcards, such as web/package-lock.json")
+	case slices.Contains(f.locks, name) || slices.Contains(f.goLocks, name):
+	case path.Ext(name) == ".sum":
+		f.goLocks = append(f.goLocks, name)
+	case lockfile.Known(name):
+		f.locks = append(f.locks, name)
+	case command != "":
+		return fmt.Errorf("%s is not supported; name the file that this writes: %s", name, command)
+	default:
+		return fmt.Errorf("%s is no known lock file; expected go.sum, NAME.sum, package-lock.json, npm-shrinkwrap.json, Cargo.lock, pylock.toml, or requirements in NAME.txt", name)
+	}
+	return nil
+}
+
+// LockPaths returns the lock files that a build file names, and the module files beside those of Go.
+// It returns none for an invalid build file, which [Read] refuses.
+func LockPaths(buildFile []byte) []string {
+	f, err := parseBuildFile(buildFile, NewestRules)
+	if err != nil {
+		return nil
+	}
+	paths := f.locks
+	for _, name := range f.goLocks {
+		paths = append(paths, name, gomodules.ModFile(name))
+	}
+	return paths
+}
+
+// addGoLocks adds the modules of further sums files to those of the go.mod at the top, if there is one.
+func (p *Project) addGoLocks(tree fs.FS, f buildFile) error {
+	if f.goLocks == nil {
+		return nil
+	}
+	locks, err := gomodules.ReadLocks(tree, f.goLocks)
+	switch {
+	case err != nil:
+	case p.Go == nil && (isOff(f.golang) || f.golang == nil && f.image != ""):
+		p.GoModules = locks.Dependencies()
+	default:
+		p.Go, err = locks.Extend(p.Go, f.goOptions)
+	}
+	return err
+}

@@ -1,0 +1,89 @@
+package backend
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"path"
+	"path/filepath"
+	"regexp"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/source/lockfile"
+	"github.com/reprosign/reprosign/internal/source/project"
+)
+
+// locksDir has the locked files, below the inputs.
+const locksDir = ".locks"
+
+// Mirrors replace the public registries for the files that lock files list. Each is empty, or an https
+// or http URL. A user and a password in it appear in no log or statement.
+type Mirrors struct {
+	Python string // a simple index, as pip's index-url
+	NPM    string // as npm's registry
+	Cargo  string // a sparse index
+}
+
+// fetchLocked brings all that the tree's lock files and Go modules require into site.In.
+func (g git) fetchLocked(ctx context.Context, job Job, site *Site, p *project.Project) (Inputs, error) {
+	d := lockfile.Downloader{Mirrors: lockfile.Mirrors(g.cfg.Mirrors), HTTP: g.cfg.Fetcher.Client, Cache: g.cfg.Go.Dir, Downloading: g.cfg.Go.Downloading}
+	stored, err := d.Download(ctx, &p.Locks, job.Architecture, filepath.Join(site.In, locksDir))
+	if err != nil {
+		return nil, lockFailure(err)
+	}
+	var inputs Inputs
+	if m := cmp.Or(p.Go, p.GoModules); m != nil {
+		if inputs, err = g.cfg.Go.fetch(ctx, site, m, job.Recipe.Parameters[project.ParamGo]); err != nil {
+			return nil, err
+		}
+	}
+	for _, s := range stored {
+		inputs = append(inputs, Input{Name: path.Join(locksDir, s.Path), SHA256: s.SHA256, Size: s.Size})
+	}
+	return inputs, nil
+}
+
+func lockFailure(err error) error {
+	if _, ok := errors.AsType[*lockfile.Refusal](err); ok {
+		return &Failure{Outcome: attest.BuildFailed, Err: err}
+	}
+	if failed, ok := errors.AsType[*lockfile.DownloadError](err); ok { // not final, since the mirror may be the cause
+		why := because(attest.CauseDownload, failed.Remedy)
+		why[attest.EnvironmentFound] = failed.Found
+		return &Failure{Outcome: attest.FetchFailed, Err: &explained{err, why}}
+	}
+	if errors.Is(err, lockfile.ErrMirror) {
+		return Fault(attest.CauseConfiguration, "fix the table mirrors in the rebuilder's settings", err)
+	}
+	return err
+}
+
+// useLocked adds the variables to env with which tools find the locked files, and returns the steps that must run before these.
+func useLocked(site *Site, p *project.Project, env map[string]string) []project.Step {
+	if p.GoModules != nil {
+		maps.Copy(env, goModulesEnvironment(site))
+	}
+	downloads := site.path(path.Join(inPath, locksDir))
+	offline, script := p.Locks.Offline(downloads, site.path(site.scratch))
+	maps.Copy(env, offline)
+	if script == "" {
+		return nil
+	}
+	return []project.Step{{Script: script, Args: []string{downloads}}}
+}
+
+// lacksLocked is how npm and cargo say that they are offline, and require a package that was not downloaded.
+var lacksLocked = regexp.MustCompile("\\bENOTCACHED\\b|location searched: directory source|you're using offline mode")
+
+// networkFailure returns the failure of a build whose log says that it wanted to download something, else nil.
+func networkFailure(p *project.Project, said []byte) error {
+	const tried = "the build failed after it had tried to use the network, which builds do not have; "
+	switch {
+	case !lacksNetwork.Match(said) && !lacksLocked.Match(said):
+		return nil
+	case p.Rules == project.Rules1:
+		return failure(attest.BuildFailed, tried+"add what it downloads to the repository, or to inputs or packages in %s", project.FileName)
+	}
+	return failure(attest.BuildFailed, tried+"name a lock file that has all its dependencies under locks in %s, or add what it downloads to inputs or packages", project.FileName)
+}
