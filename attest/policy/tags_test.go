@@ -116,6 +116,10 @@ func TestATagRuleReservesTheFileNamesOfItsSources(t *testing.T) {
 		{"libz", "libz-1.0.tar", true},
 		{"libz", "libfoo-1.0.tar", false},
 		{"other", "hello", false},
+		{"other", "other@1@amd64@hello-1.2.tar.gz", false},
+		{"other", "other@1@amd64@libfoo.so", false},
+		{"other", "third@1@amd64@SHA256SUMS", false},
+		{"other", "other@1@amd64@SHA256SUMS", true},
 		{"other", "Hello_v1.2_linux_amd64", false},
 		{"hello-1", "hello-1.2.tar.gz", false},
 		{"mixed", "hello-1.2.tar.gz", false},
@@ -131,7 +135,11 @@ func TestATagRuleReservesTheFileNamesOfItsSources(t *testing.T) {
 func TestTheNarrowestRuleThatReservesAFileNameCounts(t *testing.T) {
 	t.Parallel()
 	s := policy.Suite{Tags: []policy.TagRule{tagRule("*", "ann"), tagRule("hello-*", "cem"), tagRule("hello", "bob"), tagRule("helloctl*", "bob")}}
-	for file, allowed := range map[string]bool{"hello-1.2.tar.gz": true, "helloctl_v1.2_linux_amd64": true, "nova-30.0.tar.gz": false, "hello-cli-1.2.tar.gz": false} {
+	for file, allowed := range map[string]bool{
+		"hello-1.2.tar.gz": true, "helloctl_v1.2_linux_amd64": true, "nova-30.0.tar.gz": false, "hello-cli-1.2.tar.gz": false,
+		"SHA256SUMS": false, "hello@1@amd64@SHA256SUMS": true, "hello@1@amd64@tool_Linux_x86_64.tar.gz": true,
+		"hello@1@amd64@nova-30.0.tar.gz": false, "hello@1@amd64@nova-30.tar.gz": false,
+	} {
 		if err := s.CheckFileName("hello", file); (err == nil) != allowed {
 			t.Errorf("%s: %v", file, err)
 		}

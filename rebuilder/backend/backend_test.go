@@ -20,12 +20,12 @@ func TestMain(m *testing.M) { os.Exit(sandboxtest.Run(m)) }
 
 // site is an agent that builds one job at a time.
 type site struct {
-	votes bool // the artifacts get the names of a vote
-	t     *testing.T
-	box   *sandbox.Sandbox
-	keep  string
-	log   bytes.Buffer
+	t    *testing.T
+	box  *sandbox.Sandbox
+	keep string
+	log  bytes.Buffer
 
+	votes   bool // the artifacts get the names of a vote
 	timeout time.Duration
 	prepare func(*sandbox.Slot) // before each build, if not nil
 }

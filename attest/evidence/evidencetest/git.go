@@ -66,8 +66,16 @@ func fromSignedTags() Options {
 	return o
 }
 
+// withQualifiedName is [FromGit] with a file whose name other sources, with other keys, have too.
+func withQualifiedName() Options {
+	o := FromGit(TagRule("*", "ann"), TagRule(Source, "bob"))
+	o.Files = []string{Source + "@" + Version + "@" + Architecture + "@SHA256SUMS"}
+	return o
+}
+
 func soundGit() []Sound {
 	return []Sound{
+		{Name: "with a qualified name", World: withQualifiedName(), Unwitnessed: true},
 		{Name: "from a suite of signed tags", World: fromSignedTags(), Unwitnessed: true},
 		{Name: "from a commit that the publisher chose", World: FromGit(TagRule("other", "ann")), Unwitnessed: true},
 		{Name: "from a signed tag", World: FromGit(TagRule("*", "ann"), TagRule("hello-*", "dan"), TagRule("Hello", "bob", "cem")), Unwitnessed: true},
@@ -95,6 +103,9 @@ func spoiledGit() []Spoil {
 		{Name: "a source without tag keys in a suite of signed tags", World: fromSignedTags(), Step: "request", Why: "no tag key", Spoil: request(func(r *attest.Request) {
 			r.Source += "-extras"
 		})},
+		{Name: "a qualified name of another source", World: withQualifiedName(), Step: "artifacts", Why: "another source", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) {
+			b.Artifacts[0].Name = "other@1.0@amd64@SHA256SUMS"
+		}},
 		{Name: "the file name of another source", World: FromGit(TagRule("*", "ann"), TagRule(Source, "bob")), Step: "artifacts", Why: "reserved", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) {
 			b.Artifacts[len(b.Artifacts)-1].Name = "other_1.0_amd64.deb"
 		}},

@@ -64,7 +64,13 @@ func (r *Release) build(tb testing.TB) {
 		if r.World.Options.Artifact != nil {
 			file = r.World.Options.Artifact(i)
 		}
-		a, state, err := attest.HashArtifact(bytes.NewReader(file), fmt.Sprintf("%s-%04d_%s_%s.deb", Source, i, Version, Architecture), "deb")
+		name := fmt.Sprintf("%s-%04d_%s_%s.deb", Source, i, Version, Architecture)
+		kind := "deb"
+		if names := r.World.Options.Files; names != nil {
+			name = names[i]
+			kind = "file"
+		}
+		a, state, err := attest.HashArtifact(bytes.NewReader(file), name, kind)
 		if err != nil {
 			tb.Fatal(err)
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 // Sound is evidence that every verifier must accept, whoever wrote it.
@@ -36,7 +37,7 @@ func (s Sound) Case(tb testing.TB) (b *evidence.Bundle, trust evidence.Trust, na
 	if s.Trust != nil {
 		trust = s.Trust(tb, w)
 	}
-	return b, trust, r.Artifacts[0].Name, r.Files[0]
+	return b, trust, outputname.Short(r.Artifacts[0].Name), r.Files[0]
 }
 
 // tolerant lets one operator dissent, and waits for nobody.

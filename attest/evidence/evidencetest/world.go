@@ -35,6 +35,8 @@ type Options struct {
 	Rebuilders int // each of an operator of its own; default 3
 	Threshold  int // default: more than half of the rebuilders
 	Artifacts  int // of each release; default 2
+	// Files are the sorted names of the artifacts, if these are of the kind file and no packages.
+	Files []string
 	// Claimed is how many of the artifacts the publisher claims, others being allowed
 	// beside them; by default it claims that these are all.
 	Claimed int
@@ -129,7 +131,7 @@ func New(tb testing.TB, o Options) *World {
 		o.Threshold = o.Rebuilders/2 + 1
 	}
 	if o.Artifacts == 0 {
-		o.Artifacts = 2
+		o.Artifacts = cmp.Or(len(o.Files), 2)
 	}
 	if o.Derived {
 		o.Artifacts, o.Index = len(attest.Derivations()), policy.IndexApt
@@ -162,6 +164,9 @@ func New(tb testing.TB, o Options) *World {
 	}
 	if o.Derived {
 		allowDerived(tb, &w.Policy.Suites[0])
+	}
+	if o.Files != nil {
+		w.Policy.Suites[0].Kinds = []string{"file"}
 	}
 	if o.Change != nil {
 		o.Change(&w.Policy)

@@ -89,12 +89,13 @@ func (d *directory) check(trust evidence.Trust, want Expected, approvals Approva
 // directory is one call of [Directory].
 type directory struct {
 	path    string
-	entries map[string]*GateFile // by their paths
+	entries map[string]*GateFile      // by their paths
+	naming  map[string][]*GateRelease // by the [assetName] of each of their files
 	gate    *Gate
 }
 
 func newDirectory(path string) *directory {
-	return &directory{path: path, entries: map[string]*GateFile{}, gate: &Gate{Releases: []*GateRelease{}, Files: []*GateFile{}}}
+	return &directory{path: path, entries: map[string]*GateFile{}, naming: map[string][]*GateRelease{}, gate: &Gate{Releases: []*GateRelease{}, Files: []*GateFile{}}}
 }
 
 func (d *directory) pathOf(f *GateFile) string { return filepath.Join(d.path, f.name) }
@@ -168,13 +169,17 @@ func (d *directory) readEvidence(f *GateFile, trust evidence.Trust, want Expecte
 	f.Release = r.Release
 	f.err = r.unexpected
 	d.gate.Releases = append(d.gate.Releases, r)
+	for _, a := range report.Decision.Files() {
+		name := assetName(a.Name)
+		d.naming[name] = append(d.naming[name], r)
+	}
 }
 
 // releasesNaming returns the releases that have an artifact with the name of a file, the expected ones first.
 // Of these, those with their evidence beside it lead: two versions may have the same file.
 func (d *directory) releasesNaming(f *GateFile) []*GateRelease {
 	var beside, expected, others []*GateRelease
-	for _, r := range d.gate.Releases {
+	for _, r := range d.naming[assetName(path.Base(f.name))] {
 		switch {
 		case !hasArtifact(r.report, path.Base(f.name)):
 		case r.unexpected == nil && path.Dir(r.file.name) == path.Dir(f.name):

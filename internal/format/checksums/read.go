@@ -120,7 +120,7 @@ func (p parser) parse(line string) (Entry, bool) {
 		return e, ok && p.bare
 	case p.named:
 		return e, ok
-	case m[2] == " " && (len(e.Digest) <= commitSize || strings.Contains(file, " ")):
+	case m[2] == " " && (len(e.Digest) <= commitSize || strings.Contains(e.Name, " ")):
 		return e, false // a line of git log, or of a .changes file
 	default:
 		return e, isHex && algorithms[len(e.Digest)] != nil

@@ -1,0 +1,67 @@
+//go:build e2e
+
+package backend_test
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/format/efi/efitest"
+	"github.com/reprosign/reprosign/internal/source/project"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+func TestE2EAVoteHasQualifiedNamesAndTheListHasShortOnes(t *testing.T) {
+	t.Parallel()
+	g := hello(t, map[string]string{
+		"grubx64.efi": string(efitest.Program("grub")), "NEWS": "", "hello-1.2.txt": "",
+		project.FileName: "command: ':'\noutputs: ['*']\nchecksums: $REPROSIGN_NAME.sums",
+	})
+	job := g.job()
+	job.Recipe = job.Recipe.WithDerivations(attest.DeriveAuthenticode)
+	s := newSite(t)
+	s.votes = true
+	report := s.run(g.backend(), job)
+	testkit.Check(t, errors.Join(report.Err, attest.CheckStates(report.Artifacts, report.States)))
+	var got []string
+	for _, a := range report.Artifacts {
+		got = append(got, a.Name)
+	}
+	of := "hello@1.2@" + job.Architecture + "@"
+	if want := []string{"hello-1.2.txt", of + "NEWS", of + "grubx64.efi", of + "grubx64.efi/authenticode", of + "hello.sums"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	empty := attest.SHA256(nil).String()
+	if list, err := os.ReadFile(filepath.Join(s.keep, of+"hello.sums")); string(list) != empty+"  NEWS\n"+empty+"  hello-1.2.txt\n" {
+		t.Errorf("the list is %q, %v", list, err)
+	}
+}
+
+func TestE2EWrongListsAndNamesGetNoVote(t *testing.T) {
+	t.Parallel()
+	for cause, c := range map[string]struct {
+		file        string
+		underRules1 attest.Outcome
+	}{
+		`SUMS:2: this list of checksums names "b"`: {"command: touch a b; sha256sum a b >SUMS\noutputs: [a, SUMS]", attest.Built},
+		"has the reserved form":                    {"command: touch other@1.0@amd64@SUMS\noutputs: [other*]", attest.BuildFailed},
+		"the list that the rebuilder writes":       {"command: touch SUMS\noutputs: [SUMS]\nchecksums: SUMS", attest.BuildFailed},
+		"would be empty":                           {"command: ':'\noutputs: [a.efi]\nchecksums: SUMS", attest.BuildFailed},
+		"no deb package":                           {"checksums: a.deb", attest.BuildFailed},
+	} {
+		t.Run(cause, func(t *testing.T) {
+			t.Parallel()
+			g := hello(t, map[string]string{project.FileName: c.file, "a.efi": string(efitest.Program("a"))})
+			job := g.job()
+			wantRefusal(t, newSite(t).run(g.backend(), job), cause)
+			job.Recipe.Parameters[project.ParamRules] = project.Rules1.String()
+			if report := newSite(t).run(g.backend(), job); report.Outcome != c.underRules1 {
+				t.Errorf("under version 1 of the rules: %s, %v", report.Outcome, report.Err)
+			}
+		})
+	}
+}
