@@ -141,7 +141,7 @@ func (r *Report) run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot
 	if r.Inputs, err = b.Fetch(ctx, job, site); err != nil {
 		return fmt.Errorf("downloading inputs: %w", err)
 	}
-	if err := makeReadable(site.In); err != nil {
+	if err := site.openInputs(); err != nil {
 		return fmt.Errorf("making inputs readable for the build: %w", err)
 	}
 	if hasRoot(job.Recipe) {
@@ -158,6 +158,7 @@ func (r *Report) run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot
 	result, err := b.Build(ctx, job, site, io.MultiWriter(o.Log, said))
 	if !result.Finished.IsZero() {
 		r.Log, r.LogTruncated = result.LogDigest, result.LogTruncated
+		site.describe(r.Environment, result)
 	}
 	if err != nil {
 		return fmt.Errorf("building: %w", err)

@@ -95,6 +95,7 @@ func (s *Site) run(ctx context.Context, log io.Writer, script string, args []str
 		Mounts:  s.mounts(),
 		Log:     log, LogLimit: s.LogLimit,
 		Timeout: s.Timeout,
+		Uniform: s.uniform(),
 	}
 	if adapt != nil {
 		adapt(&spec)
@@ -107,7 +108,7 @@ func (s *Site) run(ctx context.Context, log io.Writer, script string, args []str
 	result, err := s.Slot.Run(ctx, spec)
 	switch {
 	case err != nil:
-		err = classifyRoot(err)
+		err = classifyStart(err, said.kept)
 	case result.TimedOut:
 	case result.Fault.Cause != "":
 		err = Fault(result.Fault.Cause, result.Fault.Remedy, fmt.Errorf("command ended with status %d because of this machine: %s", result.ExitCode, result.Fault.Cause))

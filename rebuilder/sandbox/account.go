@@ -31,9 +31,34 @@ func (a Account) validate() error {
 	return nil
 }
 
+// writeHostAccounts writes the lists of users, groups and hosts for a command without a root directory.
+func (s *Slot) writeHostAccounts(spec Spec) error {
+	spec.RootInside = false // root has a line of its own
+	id := strconv.FormatUint(uint64(s.seenID(spec)), 10)
+	files := map[string]string{
+		"passwd": "root:x:0:0:root:" + Home + ":/bin/sh\n" + userName + ":x:" + id + ":" + id + "::" + Home + ":/bin/sh\nnobody:x:65534:65534::/nonexistent:/bin/false\n",
+		"group":  "root:x:0:\n" + userName + ":x:" + id + ":\nnogroup:x:65534:\n",
+		"hosts":  hostsFile,
+	}
+	for name, content := range files {
+		if err := s.writeEtc(spec, filepath.Join(s.etc, name), content); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// writeEtc writes a file that is mounted read-only in /etc.
+func (s *Slot) writeEtc(spec Spec, name, content string) error {
+	if err := writeFile(name, content); err != nil || !spec.Uniform {
+		return err
+	}
+	return s.Lend(name)
+}
+
 // accountArgs mount copies of the root directory's lists of users, groups and hosts that also have the command's account.
 func (s *Slot) accountArgs(top string, spec Spec) ([]string, error) {
-	a, id := spec.Account.withDefaults(), strconv.FormatUint(uint64(s.insideID()), 10)
+	a, id := spec.Account.withDefaults(), strconv.FormatUint(uint64(s.seenID(spec)), 10)
 	lines := map[string]string{
 		"passwd": a.Name + ":x:" + id + ":" + id + "::" + a.Home + ":" + a.Shell + "\n",
 		"group":  a.Name + ":x:" + id + ":\n",
@@ -56,7 +81,7 @@ func (s *Slot) accountArgs(top string, spec Spec) ([]string, error) {
 			content = lines[name] + string(known)
 		}
 		own := filepath.Join(s.etc, "root-"+name)
-		if err := writeFile(own, content); err != nil {
+		if err := s.writeEtc(spec, own, content); err != nil {
 			return nil, err
 		}
 		args = append(args, "--ro-bind", own, top+"/etc/"+name)

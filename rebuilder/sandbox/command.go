@@ -37,9 +37,9 @@ const (
 const trampoline = `umask 022 && cd "$1" && shift && printf . >&5 && exec 3>&- 4<&- 5>&- && exec "$@"`
 
 // baseEnvironment is everything a command finds in its environment besides Spec.Env; nothing is inherited.
-func baseEnvironment(a Account) map[string]string {
-	a = a.withDefaults()
-	return map[string]string{
+func baseEnvironment(spec Spec) map[string]string {
+	a := spec.Account.withDefaults()
+	env := map[string]string{
 		"HOME":    a.Home,
 		"LANG":    "C.UTF-8",
 		"LC_ALL":  "C.UTF-8",
@@ -49,6 +49,11 @@ func baseEnvironment(a Account) map[string]string {
 		"TZ":      "UTC",
 		"USER":    a.Name,
 	}
+	if spec.Uniform {
+		// fakeroot expects that chown is not permitted, and fails if the owner does not exist.
+		env["FAKEROOTDONTTRYCHOWN"] = "1"
+	}
+	return env
 }
 
 // systemLinks are the directories beside /usr that hold programs and libraries.
@@ -81,14 +86,14 @@ func (s *Slot) argv(spec Spec) ([]string, error) {
 		if argv, err = s.inRoot(spec); err != nil {
 			return nil, err
 		}
-		if spec.Image != nil {
+		if spec.chrooted() {
 			return slices.Concat(argv, s.enterImage(spec), []string{spec.Dir}, spec.Command), nil
 		}
 		tools = rootTools
 	case namespaces(s.box.level):
-		argv = s.bwrapArgs(spec)
-		if s.box.level == attest.IsolationBwrap {
-			argv = append(argv, s.dropArgs(tools, s.uid)...)
+		var err error
+		if argv, err = s.onHost(spec); err != nil {
+			return nil, err
 		}
 	case s.box.level == attest.IsolationUID:
 		argv = s.dropArgs(tools, s.uid)
@@ -97,11 +102,11 @@ func (s *Slot) argv(spec Spec) ([]string, error) {
 		return nil, fmt.Errorf("isolation level %v cannot run anything", s.box.level)
 	}
 
-	argv = append(argv, limitArgs(tools, spec.Limits)...)
+	argv = append(argv, limitArgs(tools, spec)...)
 
 	// The environment is set here and not earlier, so that none of it reaches a program that still has privileges.
 	argv = append(argv, tools.env, "-i")
-	env := baseEnvironment(spec.Account)
+	env := baseEnvironment(spec)
 	env["HOME"] = s.Path(spec.Mounts, env["HOME"])
 	maps.Copy(env, spec.Env)
 	if s.box.level == attest.IsolationNone {
@@ -115,11 +120,15 @@ func (s *Slot) argv(spec Spec) ([]string, error) {
 }
 
 // limitArgs sets the limits that the kernel enforces.
-func limitArgs(tools tools, limits Limits) []string {
+func limitArgs(tools tools, spec Spec) []string {
+	limits := spec.Limits
 	args := []string{
 		tools.prlimit, "--core=0",
 		"--nproc=" + strconv.FormatUint(limits.Processes, 10),
 		"--fsize=" + strconv.FormatUint(limits.FileBytes, 10),
+	}
+	if spec.Uniform {
+		args = append(args, uniformLimits...)
 	}
 	if limits.CPU > 0 {
 		args = append(args, "--cpu="+strconv.FormatInt(int64((limits.CPU+time.Second-1)/time.Second), 10))
@@ -150,6 +159,19 @@ func (s *Slot) newNamespaces(spec Spec) []string {
 		args = append(args, "--unshare-net")
 	}
 	return args
+}
+
+// onHost composes the command line up to the command's own limits, for a command in namespaces that sees the host's system.
+func (s *Slot) onHost(spec Spec) ([]string, error) {
+	argv := s.bwrapArgs(spec)
+	switch {
+	case s.box.level == attest.IsolationUserns:
+	case spec.Uniform:
+		argv = append(argv, s.uniformArgs()...)
+	default:
+		argv = append(argv, s.dropArgs(s.box.tools, s.uid)...)
+	}
+	return argv, s.writeHostAccounts(spec)
 }
 
 func (s *Slot) bwrapArgs(spec Spec) []string {

@@ -38,6 +38,9 @@ func watchDisk(ctx context.Context, dirs []string, limit int64, interval time.Du
 	return full
 }
 
+// DiskUse returns how many bytes the directories of the slot take.
+func (s *Slot) DiskUse() (int64, error) { return diskUse([]string{s.dir}) }
+
 // diskUse sums the blocks under the directories. A file with several names counts each time: it errs on the safe side.
 func diskUse(dirs []string) (total int64, err error) {
 	for _, dir := range dirs {

@@ -11,7 +11,7 @@
 //   - when [Slot.Run] returns, every process of the build is dead, also those that forked twice or changed their session,
 //     so that nothing can change an output while it is hashed;
 //   - a build sees the same small world on every agent: fixed paths, host name, time zone, locale, umask and a closed
-//     environment;
+//     environment, and with [Spec.Uniform] one user id;
 //   - an endless log, a fork bomb, a full disk or a build that never ends does not stop the agent.
 //
 // # Levels

@@ -51,18 +51,27 @@ var shellName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 // load its libraries into them. So they run beside it, and the last one, unshare, changes the root directory and then the
 // uid, which takes away all capabilities. Three stay in the bounding set, where they grant nothing: no_new_privs is set.
 // Only the image's shell sets variables, so none reaches these programs.
+//
+// A uniform command enters every root directory in this way, but gives up its privileges as [Slot.uniformArgs] says.
 func (s *Slot) enterImage(spec Spec) []string {
 	tools, id := s.box.tools, strconv.FormatUint(uint64(s.insideID()), 10)
 	argv := slices.Concat(
 		[]string{tools.setpriv, "--inh-caps=-all", "--bounding-set=-all,+setuid,+setgid,+sys_chroot", "--no-new-privs", "--"},
-		limitArgs(tools, spec.Limits),
+		limitArgs(tools, spec),
 		[]string{tools.env, "-i", tools.unshare, "--root", imageDir, "--wd", "/", "--setgid", id, "--setuid", id, "--"},
-		[]string{"/bin/sh", "-c", exportVariables + trampoline, "sh"},
 	)
-	env, fixed := map[string]string{"PATH": imagePath}, baseEnvironment(Account{})
-	delete(fixed, "PATH")
-	maps.Copy(env, spec.Image.Env)
-	maps.Copy(env, fixed)
+	if spec.Uniform {
+		argv = append(limitArgs(tools, spec), s.uniformArgs("--root", imageDir, "--wd", "/")...)
+	}
+	argv = append(argv, "/bin/sh", "-c", exportVariables+trampoline, "sh")
+	env := baseEnvironment(spec)
+	if spec.Image != nil {
+		fixed := env
+		delete(fixed, "PATH")
+		env = map[string]string{"PATH": imagePath}
+		maps.Copy(env, spec.Image.Env)
+		maps.Copy(env, fixed)
+	}
 	maps.Copy(env, spec.Env)
 	for _, name := range sortedKeys(env) {
 		if shellName.MatchString(name) {

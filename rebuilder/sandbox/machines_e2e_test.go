@@ -12,15 +12,29 @@ const (
 	testOfKey     = "TestABuildCannotReadTheAgentsKey"
 	testOfNetwork = "TestABuildHasNoNetworkAndAFetchHas"
 	testOfRoots   = "TestPackagesAreInstalledAsRootOfTheirDirectoryAlone"
+	testOfUser    = "TestAUniformCommandIsTheSameUserEverywhere"
 )
 
 func TestE2EPromisesHoldForAnUnprivilegedAgent(t *testing.T) {
 	t.Parallel()
-	sandboxtest.User.RunTests(t, ".", testOfKey+"/userns", testOfNetwork+"/userns", testOfRoots+"/userns")
+	sandboxtest.User.RunTests(t, ".", testOfKey+"/userns", testOfNetwork+"/userns", testOfRoots+"/userns", testOfUser+"/userns")
 }
 
 func TestE2EPromisesHoldInAContainerWith65536IDs(t *testing.T) {
 	t.Parallel()
 	sandboxtest.SmallContainer.RunTests(t, ".", testOfKey+"/bwrap", testOfKey+"/uid", testOfNetwork+"/bwrap", testOfRoots+"/bwrap",
 		"TestAnAgentEndsWhatItsPredecessorLeftRunningAndNothingElse")
+}
+
+func TestE2EPromisesHoldForUniformCommands(t *testing.T) {
+	t.Parallel()
+	t.Run("key", TestABuildCannotReadTheAgentsKey)
+	t.Run("process", TestABuildCannotSeeTheAgentsProcess)
+	t.Run("mounts", TestABuildCannotWriteOutsideItsMounts)
+	t.Run("output", TestABuildCannotReplaceItsOutputDirectory)
+	t.Run("neighbour", TestTwoBuildsCannotReadEachOther)
+	t.Run("network", TestABuildHasNoNetworkAndAFetchHas)
+	t.Run("end", TestNoProcessOutlivesTheBuild)
+	t.Run("timeout", TestATimeoutEndsEveryProcess)
+	t.Run("processes", TestTheNumberOfProcessesIsBounded)
 }

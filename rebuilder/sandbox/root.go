@@ -26,10 +26,11 @@ var rootTools = tools{setpriv: "/usr/bin/setpriv", prlimit: "/usr/bin/prlimit", 
 var ownDirs = []string{"dev", "proc", "run", "sys", "tmp"}
 
 // Capabilities of the first program in a root directory. A build gives them up before it begins; an installation needs them
-// to make files of other users. None of them reaches beyond the root directory.
+// to make files of other users. Only CAP_SYS_ADMIN reaches beyond the root directory, and only programs of the host get it.
 var (
 	becomeUser    = []string{"CAP_SETUID", "CAP_SETGID", "CAP_SETPCAP"}
 	enteringImage = append([]string{"CAP_SYS_CHROOT"}, becomeUser...)
+	becomeUniform = append([]string{"CAP_SYS_ADMIN"}, becomeUser...)
 	installing    = append([]string{"CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_FOWNER", "CAP_FSETID", "CAP_KILL", "CAP_SETFCAP", "CAP_SYS_CHROOT"}, becomeUser...)
 )
 
@@ -52,7 +53,11 @@ func (s *Slot) inRoot(spec Spec) ([]string, error) {
 	if s.box.level == attest.IsolationUserns {
 		argv = append(argv, asRoot...)
 		// As --disable-userns of bubblewrap: a build has no use for further namespaces, but may attack the kernel with them.
-		argv = append(argv, "/bin/sh", "-c", `echo 0 >/proc/sys/user/max_user_namespaces && exec "$@"`, "sh")
+		further := "0"
+		if spec.Uniform {
+			further = "1" // the one that it runs in
+		}
+		argv = append(argv, "/bin/sh", "-c", "echo "+further+` >/proc/sys/user/max_user_namespaces && exec "$@"`, "sh")
 	}
 	argv = append(argv, s.newNamespaces(spec)...)
 	argv = append(argv, "--cap-drop", "ALL")
@@ -60,6 +65,8 @@ func (s *Slot) inRoot(spec Spec) ([]string, error) {
 	switch {
 	case spec.Install:
 		capabilities = installing
+	case spec.Uniform:
+		capabilities = becomeUniform
 	case spec.Image != nil:
 		capabilities = enteringImage
 	}
@@ -75,7 +82,7 @@ func (s *Slot) inRoot(spec Spec) ([]string, error) {
 		argv = append(append(argv, processArgs("")...), mountArgs("", spec.Mounts)...)
 		return append(argv, "--chdir", "/", "--"), nil
 	}
-	if spec.Image != nil {
+	if spec.chrooted() {
 		image, err := s.rootArgs(imageDir, spec)
 		return slices.Concat(argv, besideImage(), image, []string{"--remount-ro", imageDir, "--remount-ro", "/", "--chdir", "/", "--"}), err
 	}

@@ -63,6 +63,7 @@ func newRoot(t *testing.T, s *site) string {
 		}
 	}
 	spec := s.inRoot(root, `chown -R 0:0 /usr /etc /var`)
+	spec.Uniform = false
 	spec.Install, spec.Mounts = true, nil
 	if result := s.run(t.Context(), spec); !result.OK() {
 		t.Fatalf("ended with %+v\n%s", result, s.log.String())

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
 	"syscall"
 	"time"
 
@@ -45,10 +46,10 @@ func (s *Slot) Run(ctx context.Context, spec Spec) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	result := Result{Started: time.Now()}
+	result := Result{Started: time.Now(), UID: s.seenID(spec)}
 	machine := s.watch(ctx, spec)
 	defer machine.stop()
-	c, err := s.start(argv)
+	c, err := s.start(slices.Concat(s.box.cfg.Launcher, argv))
 	if err != nil {
 		return Result{}, fmt.Errorf("starting the sandbox: %w", err)
 	}

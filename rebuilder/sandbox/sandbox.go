@@ -44,6 +44,9 @@ type Config struct {
 	Sockets []string
 	// ReadOnly are host paths that builds see in addition to the system's, at the same place: toolchains in /opt.
 	ReadOnly []string
+	// Launcher is a program of the host with its arguments, such as taskset, through which every sandbox is started.
+	// It has the agent's privileges, and must replace itself with the command line that follows.
+	Launcher []string
 	// UIDBase and UIDCount are the range of uids a root agent takes for builds, each DefaultUID… if it is zero. No account
 	// or other program may use it; agents of one host may share it. In a container that lacks the default range,
 	// it begins at 60800.

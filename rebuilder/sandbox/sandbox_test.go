@@ -161,6 +161,8 @@ func (s *site) spec(script string, args ...string) sandbox.Spec {
 		Mounts:  []sandbox.Mount{{Host: s.out, Inside: "/out", Writable: true}},
 		Log:     &s.log,
 		Timeout: 30 * time.Second,
+		// So a test of uniform commands can run other tests as its subtests.
+		Uniform: strings.Contains(s.t.Name(), "Uniform"),
 	}
 }
 

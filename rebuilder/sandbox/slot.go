@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/durable"
 )
@@ -72,24 +74,10 @@ func (s *Slot) makeDirs() error {
 			return err
 		}
 	}
-	if err := os.Mkdir(s.etc, 0o755); err != nil {
-		return err
-	}
-	id := strconv.FormatUint(uint64(s.insideID()), 10)
-	files := map[string]string{
-		"passwd": "root:x:0:0:root:" + Home + ":/bin/sh\n" + userName + ":x:" + id + ":" + id + "::" + Home + ":/bin/sh\nnobody:x:65534:65534::/nonexistent:/bin/false\n",
-		"group":  "root:x:0:\n" + userName + ":x:" + id + ":\nnogroup:x:65534:\n",
-		"hosts":  hostsFile,
-	}
-	for name, content := range files {
-		if err := writeFile(filepath.Join(s.etc, name), content); err != nil {
-			return err
-		}
-	}
-	return nil
+	return os.Mkdir(s.etc, 0o755)
 }
 
-// insideID is the uid and gid that a build sees itself as.
+// insideID is the uid and gid that a build sees itself as, unless its [Spec] asks for another.
 func (s *Slot) insideID() uint32 {
 	if s.box.level == attest.IsolationUserns {
 		return unprivilegedUID
@@ -189,6 +177,16 @@ func removeAbandoned(ctx context.Context, cfg Config) error {
 		errs = append(errs, endAbandoned(ctx, cfg.LockDir, dir), removeTree(dir), lock.Close())
 	}
 	return errors.Join(errs...)
+}
+
+// RemoveWorkDir removes a Config.WorkDir in which nothing runs, with what builds have left there. It does nothing
+// unless dir is a directory of this user: in a place such as /tmp, anybody may have taken the name.
+func RemoveWorkDir(dir string) error {
+	var stat unix.Stat_t
+	if unix.Lstat(dir, &stat) == nil && stat.Mode&unix.S_IFMT == unix.S_IFDIR && int(stat.Uid) == os.Geteuid() {
+		return removeTree(dir)
+	}
+	return nil
 }
 
 // lockDir fails when another process or slot has locked dir.

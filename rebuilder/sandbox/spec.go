@@ -55,6 +55,10 @@ type Spec struct {
 	// RootInside asks that the command see itself as uid 0 at level userns, where the only other choice is a uid that
 	// cannot chown at all. It grants no privilege. At other levels it means nothing.
 	RootInside bool
+	// Uniform hides who runs the agent, and in which slot. With namespaces the command has uid and gid 1000, and
+	// files of all other users belong to nobody; that requires user namespaces also of a root agent. At every level
+	// the soft limits of stack and open files are fixed. It excludes Install, Account and RootInside.
+	Uniform bool
 	// Log receives standard output and standard error, up to LogLimit bytes. The rest is read and thrown away, so the
 	// command never blocks on its log and never dies from it.
 	Log      io.Writer
@@ -94,11 +98,16 @@ func (s Spec) written() []string {
 	return dirs
 }
 
+// chrooted reports whether programs of the host enter Root, so that none of its own runs with privileges.
+func (s Spec) chrooted() bool { return s.Image != nil || s.Uniform && s.Root != "" }
+
 // Result is how a command ended. A non-zero exit, a timeout and a full disk are results, not errors.
 type Result struct {
 	// ExitCode is the command's status, or 128 plus the number of the signal that ended it.
 	ExitCode int
 	TimedOut bool
+	// UID is the user id that the command saw as its own.
+	UID uint32
 	// OverDisk is set when the writable mounts exceeded Limits.DiskBytes, whatever the exit code.
 	OverDisk bool
 	// Fault is what of the machine explains this end, also if the command says that all went well on a full disk.
@@ -150,6 +159,9 @@ func (s Spec) validate() error {
 	}
 	if s.Account != (Account{}) && (s.Root == "" || s.Install || s.Image != nil) {
 		return errors.New("an account requires a root directory of packages, and nothing can be installed with it")
+	}
+	if s.Uniform && (s.Install || s.RootInside || s.Account != Account{}) {
+		return errors.New("a uniform command cannot be root or have another account")
 	}
 	if err := s.Account.validate(); err != nil {
 		return err

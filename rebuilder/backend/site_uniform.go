@@ -1,0 +1,60 @@
+package backend
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strconv"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/source/project"
+	"github.com/reprosign/reprosign/rebuilder/sandbox"
+)
+
+// uniform reports whether commands run with [sandbox.Spec.Uniform]. That changes what some builds
+// give, so it requires a recipe that says so.
+func (s *Site) uniform() bool { return s.checkout != nil && s.checkout.Rules >= project.Rules2 }
+
+// openInputs lets the build read what was fetched. tar and cp -p record owner and time, so a
+// uniform build finds those of the checkout.
+func (s *Site) openInputs() error {
+	if err := makeReadable(s.In); err != nil || !s.uniform() {
+		return err
+	}
+	return filepath.WalkDir(s.In, func(name string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if d.Type()&fs.ModeSymlink == 0 {
+			err = os.Chtimes(name, s.checkout.committed, s.checkout.committed) //nolint:gosec // no link is followed, and no build runs yet
+		}
+		return errors.Join(err, s.Slot.Lend(name))
+	})
+}
+
+// describe adds to a statement's environment what explains a different result of a level without
+// namespaces, or of a larger machine.
+func (s *Site) describe(env map[string]string, result sandbox.Result) {
+	if s.checkout == nil {
+		return
+	}
+	env["uid"] = strconv.FormatUint(uint64(result.UID), 10)
+	env["cpus"] = strconv.Itoa(runtime.NumCPU())
+	env["directory"] = s.scratch
+	if s.path(s.scratch) != s.scratch { // votes are public, and need not show the operator's paths
+		env["directory"] = ".../" + filepath.Base(filepath.Dir(s.Build)) + buildPath
+	}
+}
+
+// classifyStart says whose fault it is that the sandbox did not run a command to its end.
+func classifyStart(err error, said []byte) error {
+	if !bytes.HasPrefix(said, []byte("unshare: unshare failed")) {
+		return classifyRoot(err)
+	}
+	return Fault(attest.CauseConfiguration, "allow user namespaces: set user.max_user_namespaces to 10000 with sysctl",
+		fmt.Errorf("the build requires a user namespace, and this machine allows none (user.max_user_namespaces): %w", err))
+}
