@@ -10,12 +10,10 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/project"
@@ -55,9 +53,6 @@ type Result struct {
 	// Provisional is set if no tag has what was built. A release may then have other files.
 	Provisional bool
 }
-
-// stampResolution is that of the coarsest time stamps in common use, those in zip files.
-const stampResolution = 2 * time.Second
 
 // Run builds twice. That the files differ is a result and no error. The error of a build that
 // failed is a [*BuildError]. Runs that share a cache wait for one another.
@@ -109,22 +104,20 @@ func (m *machine) buildTwice(ctx context.Context, src *source) (r *Result, err e
 	}()
 	firstDir, secondDir := filepath.Join(dir, "first"), filepath.Join(dir, "second")
 	m.Step("first build")
-	first, err := b.run(ctx, firstDir)
+	first, varied, err := b.runFirst(ctx, firstDir)
 	if err != nil {
 		return nil, err
 	}
 	m.Step("second build")
-	if err := retry.Sleep(ctx, time.Until(first.Finished.Add(stampResolution))); err != nil {
-		return nil, err
-	}
-	second, err := b.run(ctx, secondDir)
+	second, err := b.runSecond(ctx, varied, first, secondDir)
 	if err != nil {
-		return nil, failure.Advise(err, "the first build succeeded, so the failure depends on time, chance or this machine's load")
+		return nil, err
 	}
 	r = &Result{Provisional: src.copy != nil}
 	if r.Same, r.Different = split(first.Artifacts, second.Artifacts); len(r.Different) > 0 {
 		r.Dir = dir
 		m.explain(ctx, r.Different, firstDir, secondDir)
+		b.adviseNormalize(ctx, r.Different, firstDir, secondDir)
 		return r, nil
 	}
 	m.warnOfNames(r.Same, b.work)

@@ -2,13 +2,16 @@ package localbuild
 
 import (
 	"context"
+	"fmt"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/process"
 	"github.com/reprosign/reprosign/internal/format/diffoscope"
+	"github.com/reprosign/reprosign/internal/source/project"
 	"github.com/reprosign/reprosign/rebuilder/compare"
 )
 
@@ -77,5 +80,28 @@ func (m *machine) explain(ctx context.Context, different []Difference, firstDir,
 		different[i].Report = string(report)
 		different[i].Cause = found.Sentence
 		different[i].Advice = found.Kind.Advice(false)
+	}
+}
+
+// adviseNormalize points out the archives that the setting normalize would make alike.
+func (j *job) adviseNormalize(ctx context.Context, different []Difference, firstDir, secondDir string) {
+	if j.Rules == project.Rules1 {
+		return
+	}
+	var archives []*Difference
+	var patterns []string
+	for i, d := range different {
+		if !sameMembers(ctx, filepath.Join(firstDir, d.Name), filepath.Join(secondDir, d.Name)) {
+			continue
+		}
+		different[i].Cause = "Only the archive's metadata differs, such as order, times or owners."
+		if pattern := j.plan.NormalizePattern(d.Name); pattern != "" {
+			archives = append(archives, &different[i])
+			patterns = append(patterns, strconv.Quote(pattern))
+		}
+	}
+	advice := fmt.Sprintf("add this to %s: normalize: [%s]", project.FileName, strings.Join(patterns, ", "))
+	for _, d := range archives {
+		d.Advice = advice
 	}
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/project"
 	"github.com/reprosign/reprosign/internal/source/recipe"
 	"github.com/reprosign/reprosign/rebuilder/backend"
+	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
 // localFiles are the paths of what a publisher would upload with the request.
@@ -37,6 +38,7 @@ type job struct {
 	*machine
 
 	work backend.Job
+	plan *project.Plan
 }
 
 // prepare makes the recipe as submit does.
@@ -69,7 +71,7 @@ func (m *machine) prepare(ctx context.Context, src *source) (*job, error) {
 		m.files[f.File] = f.Path
 	}
 	work := backend.Job{Source: g.Source, Version: g.Version, Architecture: g.Architecture, Recipe: g.Recipe, Archives: archives}
-	return &job{m, work}, nil
+	return &job{m, work, g.Plan}, nil
 }
 
 // addEnvironment pins the packages of a build, if it has any, and returns their archives.
@@ -107,8 +109,8 @@ func (e *BuildError) Error() string { return e.Err.Error() }
 // Unwrap returns the cause.
 func (e *BuildError) Unwrap() error { return e.Err }
 
-// run builds once, in a slot of its own. The files go to the new directory dir, and the log to dir.log.
-func (j *job) run(ctx context.Context, dir string) (_ backend.Report, err error) {
+// run builds once, in an unused slot. The files go to the new directory dir, and the log to dir.log.
+func (j *job) run(ctx context.Context, slot *sandbox.Slot, dir string) (_ backend.Report, err error) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return backend.Report{}, err
 	}
@@ -117,11 +119,6 @@ func (j *job) run(ctx context.Context, dir string) (_ backend.Report, err error)
 		return backend.Report{}, err
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
-	slot, err := j.box.Acquire(ctx)
-	if err != nil {
-		return backend.Report{}, fmt.Errorf("preparing a sandbox: %w", err)
-	}
-	defer func() { err = errors.Join(err, slot.Close()) }()
 	var end []string
 	lines := &lineWriter{line: func(line string) {
 		end = append(end[max(0, len(end)-(endLines-1)):], line)

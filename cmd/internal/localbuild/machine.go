@@ -40,7 +40,7 @@ type machine struct {
 	dir, scratch string
 	lock         *durable.Locked
 	box          *sandbox.Sandbox
-	sharedWork   string       // a work directory outside the cache, if one was needed
+	work         string       // the work directory of box
 	roots        *roots.Store // nil until an environment is needed
 	files        localFiles
 }
@@ -51,7 +51,7 @@ func openMachine(ctx context.Context, o Options) (*machine, error) {
 		return nil, err
 	}
 	// A run that was killed leaves its scratch directory behind.
-	err = errors.Join(os.RemoveAll(m.scratch), os.Mkdir(m.scratch, 0o700), os.MkdirAll(filepath.Join(m.dir, workDir), 0o700))
+	err = errors.Join(m.removeScratch(), os.Mkdir(m.scratch, 0o700), os.MkdirAll(filepath.Join(m.dir, workDir), 0o700))
 	if err == nil {
 		err = m.openSandbox(ctx)
 	}
@@ -81,7 +81,7 @@ func lockMachine(ctx context.Context, o Options) (_ *machine, err error) {
 }
 
 func (m *machine) close() error {
-	errs := []error{os.RemoveAll(m.scratch), os.RemoveAll(m.sharedWork)}
+	errs := []error{m.removeScratch()}
 	if m.roots != nil {
 		errs = append(errs, m.roots.Close())
 	}
@@ -130,8 +130,11 @@ func ClearCache(ctx context.Context, o Options) error {
 		return err
 	}
 	defer m.lock.Close()
+	if err := m.removeScratch(); err != nil {
+		return err
+	}
 	// The directory itself stays: another run may be waiting for its lock.
-	for _, name := range []string{packagesDir, goDir, resultsDir, scratchDir, workDir} {
+	for _, name := range []string{packagesDir, goDir, resultsDir, workDir} {
 		dir := filepath.Join(m.dir, name)
 		err := os.RemoveAll(dir)
 		if errors.Is(err, fs.ErrPermission) {
@@ -150,15 +153,12 @@ func (m *machine) openSandbox(ctx context.Context) (err error) {
 	m.box, err = sandbox.Open(ctx, cfg)
 	if errors.Is(err, sandbox.ErrInsecure) && os.Geteuid() == 0 {
 		// Without namespaces, the build's uid must reach its directory, and root's home is closed to it.
-		if m.sharedWork, err = os.MkdirTemp("/var/tmp", "reprosign-build-"); err != nil {
+		if cfg.WorkDir, err = m.newOutside("/var/tmp"); err != nil {
 			return err
 		}
-		if err := os.Chmod(m.sharedWork, 0o711); err != nil { //nolint:gosec // others may pass, and not list
-			return err
-		}
-		cfg.WorkDir = m.sharedWork
 		m.box, err = sandbox.Open(ctx, cfg)
 	}
+	m.work = cfg.WorkDir
 	if err == nil && m.box.Level() == attest.IsolationUID {
 		m.Progress.Warnf("namespaces are unavailable (%s), so the builds can use the network, which the rebuilders' builds cannot", m.box.Report().Cause())
 	}

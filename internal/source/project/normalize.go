@@ -3,7 +3,9 @@ package project
 import (
 	_ "embed"
 	"fmt"
+	"path"
 	"regexp"
+	"strings"
 )
 
 // normalizeArchives runs in the build environment, whose compressors are the same on every rebuilder.
@@ -32,4 +34,15 @@ func (p *Project) normalizeStep(source, version string) Step {
 		step.Args = append(step.Args, expandPattern(pattern, source, version))
 	}
 	return step
+}
+
+// NormalizePattern returns an entry for the setting normalize that matches only this released file,
+// also in later versions. It is empty if the file is not among the build file's outputs.
+func (p *Plan) NormalizePattern(file string) string {
+	for _, pattern := range p.project.outputs {
+		if ok, _ := path.Match(path.Base(expandPattern(pattern, p.Source, p.Version)), file); ok {
+			return path.Join(path.Dir(pattern), strings.Replace(file, p.Version, "${REPROSIGN_VERSION}", 1))
+		}
+	}
+	return ""
 }

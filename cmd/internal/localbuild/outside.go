@@ -1,0 +1,43 @@
+package localbuild
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/reprosign/reprosign/rebuilder/sandbox"
+)
+
+// outsidePrefix begins the names of work directories outside the cache.
+const outsidePrefix = "reprosign-build-"
+
+// newOutside makes a work directory in parent. The scratch directory gets a link to it, by which the
+// next run finds it if this one is killed.
+func (m *machine) newOutside(parent string) (string, error) {
+	dir, err := os.MkdirTemp(parent, outsidePrefix)
+	if err != nil {
+		return "", err
+	}
+	if err := os.Symlink(dir, filepath.Join(m.scratch, filepath.Base(dir))); err != nil {
+		return "", errors.Join(err, os.Remove(dir))
+	}
+	return dir, os.Chmod(dir, 0o711) //nolint:gosec // others may pass, and not list
+}
+
+// removeScratch removes the scratch directory, and the work directories that it has links to.
+func (m *machine) removeScratch() error {
+	entries, err := os.ReadDir(m.scratch)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	errs := []error{err}
+	for _, e := range entries {
+		dir, err := os.Readlink(filepath.Join(m.scratch, e.Name()))
+		if err == nil && strings.HasPrefix(filepath.Base(dir), outsidePrefix) {
+			errs = append(errs, sandbox.RemoveWorkDir(dir))
+		}
+	}
+	return errors.Join(append(errs, os.RemoveAll(m.scratch))...)
+}
