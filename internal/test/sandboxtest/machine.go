@@ -32,6 +32,8 @@ var (
 	SmallContainer = Machine{UID: containerRoot, container: true, script: `"$@"`}
 	// RootWithoutNamespaces is root in a container of Docker.
 	RootWithoutNamespaces = Machine{script: `exec setpriv --bounding-set -sys_admin,-net_admin,-sys_ptrace "$@"`}
+	// RootWithoutUserNamespaces has all other namespaces. The limit is the container's own.
+	RootWithoutUserNamespaces = Machine{UID: containerRoot, container: true, script: `echo 0 >/proc/sys/user/max_user_namespaces; "$@"`}
 	// User is an ordinary user with subordinate ids.
 	User = Machine{UID: nobody, script: `echo nobody:1000000:65536 >ids; mount --bind ids /etc/subuid; mount --bind ids /etc/subgid; ` + asNobody}
 	// UserWithoutSubordinateIDs is a system user.
