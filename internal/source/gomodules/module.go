@@ -82,6 +82,8 @@ type Options struct {
 	Platforms []string `yaml:"platforms"`
 	// Toolchain replaces the toolchain line of go.mod, which cannot repeat the go line.
 	Toolchain string `yaml:"toolchain"`
+	// SeriesAsToolchain reads the line "toolchain go1.24" as go1.24.0. Version 1 of the built-in rules refuses it.
+	SeriesAsToolchain bool `yaml:"-"`
 }
 
 var platformPattern = regexp.MustCompile(`^[a-z0-9]{1,16}/[a-z0-9]{1,16}$`)

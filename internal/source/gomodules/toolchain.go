@@ -15,6 +15,8 @@ const (
 	// oldestDefault is the oldest that a publisher may pin for such a source, so that it cannot
 	// choose one with old vulnerabilities. Raising it would refuse requests of older publishers.
 	oldestDefault = "go1.27.5"
+	// oldestMaintained is the series before that of defaultToolchain. Go fixes only its two newest.
+	oldestMaintained = "go1.26"
 	// oldestToolchain is the first that was published as a module, and that builds the same
 	// bytes on every system.
 	oldestToolchain = "go1.21.0"
@@ -52,6 +54,9 @@ func (m *Module) setToolchain(w *workspace, o Options) error {
 	case w.toolchain == nil || w.toolchain.Name == "default":
 	case version.IsValid(w.toolchain.Name) && !atLeast(w.goLine, w.toolchain.Name):
 		m.named = w.toolchain.Name
+		if o.SeriesAsToolchain && m.named == version.Lang(m.named) {
+			m.named += ".0"
+		}
 	default: // go too ignores a toolchain that is older than the go line
 		m.named = m.least
 	}
@@ -77,6 +82,20 @@ func (m *Module) CheckToolchain(pinned string) error {
 		return fmt.Errorf("the request pins toolchain %s, expected %s or a later stable release", pinned, least)
 	}
 	return nil
+}
+
+// ToolchainWarning returns what a maintainer should know about the toolchain of a request, or "".
+// go takes a toolchain line for a minimum, so nothing else shows that it is old.
+func ToolchainWarning(toolchain string) string {
+	const advice = "name a current one in the toolchain line of go.mod, or as go.toolchain in .reprosign.yaml, which takes precedence"
+	switch series := version.Lang(toolchain); {
+	case toolchain == "":
+	case version.Compare(series, oldestMaintained) < 0:
+		return fmt.Sprintf("the release is built with exactly %s, and %s gets no more security fixes; %s", toolchain, series, advice)
+	case version.Compare(toolchain, series+".0") <= 0 && version.Compare(toolchain, defaultToolchain) < 0:
+		return fmt.Sprintf("the release is built with exactly %s, which lacks all later fixes of %s; %s", toolchain, series, advice)
+	}
+	return ""
 }
 
 func later(a, b string) string {

@@ -72,7 +72,7 @@ func readBuildFile(tree fs.FS, rules Rules) (buildFile, error) {
 }
 
 func parseBuildFile(data []byte, rules Rules) (buildFile, error) {
-	var f buildFile
+	f := buildFile{goOptions: gomodules.Options{SeriesAsToolchain: rules != Rules1}}
 	body, err := parseYAML(data)
 	if err != nil || body == nil {
 		return f, err
