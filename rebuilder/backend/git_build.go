@@ -59,7 +59,7 @@ func (git) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sandb
 	result, err := site.run(ctx, io.MultiWriter(log, said), strings.Join(append(script, calls...), "\n"), args, func(spec *sandbox.Spec) { spec.Env = env })
 	switch {
 	case failed(result) && result.Fault.Cause == "":
-		return result, cmp.Or(lacking(site, c.Project, said.kept, err != nil), err, quoteLog(result, said.kept))
+		return result, cmp.Or(lacking(site, c.Project, said.kept, err != nil), err, quoteLog(result, c.Project, said.kept))
 	case err != nil || !result.OK():
 		return result, err
 	}
@@ -154,7 +154,7 @@ var (
 // quoteLog returns the failure of a command with the line of its log that most likely says why, or
 // nil if [judge] knows better. The whole log reaches the coordinators only later, so this line is
 // all that a publisher who waits for the release sees.
-func quoteLog(result sandbox.Result, said []byte) error {
+func quoteLog(result sandbox.Result, p *project.Project, said []byte) error {
 	lines := slices.DeleteFunc(strings.Split(string(said), "\n"), func(line string) bool {
 		return strings.TrimSpace(line) == "" || summary.MatchString(line)
 	})
@@ -167,5 +167,5 @@ func quoteLog(result sandbox.Result, said []byte) error {
 	line := lines[max(0, slices.IndexFunc(lines, complaint.MatchString))]
 	// A semicolon would end the reason, and let the source write the advice to operators.
 	line = strings.ReplaceAll(strings.TrimSpace(line), ";", ",")
-	return failure(attest.BuildFailed, "exit status %d after %.100q; see the build log", result.ExitCode, line)
+	return &Failure{Outcome: attest.BuildFailed, Err: adviseOnLog(fmt.Errorf("exit status %d after %.100q", result.ExitCode, line), p, said)}
 }

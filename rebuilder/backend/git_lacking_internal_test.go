@@ -31,3 +31,26 @@ func TestWhatAnEnvironmentLacksIsNamedAndFinal(t *testing.T) {
 		}
 	}
 }
+
+func TestAMessageAboutAnOldToolNamesTheFlagForANewerOne(t *testing.T) {
+	t.Parallel()
+	for _, c := range [][2]string{
+		{"meson 1.3.0", "meson.build:1:0: ERROR: Meson version is 1.0.1 but project requires >= 1.3.0"},
+		{"CMake 3.28", "  CMake 3.28 or higher is required.  You are running version 3.25.1"},
+		{"Autoconf 2.72", "configure.ac:1: error: Autoconf version 2.72 or higher is required"},
+		{"Automake 1.17", "configure.ac:2: error: require Automake 1.17, but have 1.16.5"},
+		{"rustc 1.70", "error: package `a v1.0.0` cannot be built because it requires rustc 1.70 or newer"},
+		{"a cargo for the edition 2024", "  this version of Cargo is older than the `2024` edition, and only supports"},
+		{"a cargo for lock files of version 4", "  lock file version `4` was found, but this version of Cargo does not understand"},
+		{"a newer node or npm", "npm ERR! code EBADENGINE"},
+		{"the program scdoc", "meson.build:2:0: ERROR: Program 'scdoc' not found or not executable"},
+		{"the library cairo", `meson.build:2:0: ERROR: Dependency "cairo" not found, tried pkgconfig`},
+		{"the package ZLIB", "CMake Error at Find.cmake:230 (message):\n  Could NOT find ZLIB (missing: ZLIB_LIBRARY)"},
+		{"the program uv", "sh: 1: uv: not found"},
+	} {
+		err := lacking(&Site{Root: "/root"}, &project.Project{}, []byte(c[1]+"\n"), false)
+		if err == nil || !strings.Contains(err.Error(), "requires "+c[0]+",") || !strings.Contains(err.Error(), "--debian trixie") {
+			t.Errorf("%q: got %v, want %s and the flag", c[1], err, c[0])
+		}
+	}
+}

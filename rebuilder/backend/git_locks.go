@@ -78,7 +78,7 @@ var lacksLocked = regexp.MustCompile("\\bENOTCACHED\\b|location searched: direct
 
 // networkFailure returns the failure of a build whose log says that it wanted to download something, else nil.
 func networkFailure(p *project.Project, said []byte) error {
-	const tried = "the build failed after it had tried to use the network, which builds do not have; "
+	const tried = triedNetwork + "; "
 	switch {
 	case !lacksNetwork.Match(said) && !lacksLocked.Match(said):
 		return nil

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/internal/source/project"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
@@ -15,7 +16,7 @@ func TestAFailedBuildQuotesTheLineThatSaysWhy(t *testing.T) {
 		"# hello\n./a.go:3:2: undefined: x\n":                  `"./a.go:3:2: undefined: x"`,
 		"error: ignored\n" + strings.Repeat("a\n", 20) + "b\n": `"b"`,
 	} {
-		if err := quoteLog(sandbox.Result{ExitCode: 2}, []byte(log)); err == nil || !strings.Contains(err.Error(), "exit status 2 after "+want+";") {
+		if err := quoteLog(sandbox.Result{ExitCode: 2}, &project.Project{}, []byte(log)); err == nil || !strings.Contains(err.Error(), "exit status 2 after "+want+";") {
 			t.Errorf("got %v, want …%s…", err, want)
 		}
 	}

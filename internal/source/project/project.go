@@ -41,6 +41,8 @@ type Project struct {
 
 	tarball bool
 	python  *python // nil unless the built-in rule builds it
+	// pythonRequires are the build requirements of a Python project, also if a command builds it.
+	pythonRequires []string
 	// sdistName says that NAME-VERSION.tar.gz is the name of the project's sdist.
 	sdistName    bool
 	command      string
@@ -96,7 +98,7 @@ func read(tree fs.FS, rules Rules) (*Project, error) {
 		p.requirements = append(p.requirements, normalizeRequirements...)
 	}
 	if p.python != nil {
-		p.requirements = append(p.requirements, p.python.requirements()...)
+		p.requirements = append(p.requirements, p.python.requirements(p.command != "")...)
 	}
 	return p, nil
 }
@@ -136,10 +138,15 @@ func (p *Project) addPython(tree fs.FS, f buildFile) error {
 	p.nameBy(found.namedIn, found.name)
 	p.likelyName = found.likelyName
 	p.sdistName = true
-	if f.wants(f.python) {
-		p.python = found
+	p.pythonRequires = found.requires
+	if !f.wants(f.python) {
+		return nil
 	}
-	return nil
+	p.python = found
+	if p.Rules == Rules1 {
+		return nil
+	}
+	return p.preparePython()
 }
 
 func (p *Project) addGo(tree fs.FS, f buildFile) error {

@@ -32,6 +32,11 @@ type python struct {
 	likelyName string
 	requires   []string // to build, as in PEP 508
 	compiles   bool
+	pyproject  []byte
+
+	// From version 2 of the rules on, see [Project.preparePython]:
+	wheels map[string]int // how often the locks and inputs have a project, by its normal name
+	rule   []byte         // an encoded [pythonRule]
 }
 
 // pyproject is the part of pyproject.toml that decides on name and environment.
@@ -92,7 +97,7 @@ func parsePython(pyprojectTOML []byte, setupCfg, setupPy string) (*python, error
 	if !described || isOff(t.Tool.Poetry.PackageMode) || isOff(t.Tool.UV.Package) {
 		return nil, nil //nolint:nilnil // no Python project
 	}
-	p := &python{compiles: t.Tool.Setuptools.ExtModules != nil || setupExtension.MatchString(setupPy)}
+	p := &python{pyproject: pyprojectTOML, compiles: t.Tool.Setuptools.ExtModules != nil || setupExtension.MatchString(setupPy)}
 	switch {
 	case t.Project != nil && t.Project.Name != "":
 		p.name = t.Project.Name
@@ -125,16 +130,19 @@ func parsePyproject(data []byte) (pyproject, error) {
 	if n := bytes.Count(data, []byte("[")) + bytes.Count(data, []byte("{")) + bytes.Count(data, []byte(".")); n > maxTOMLMarks {
 		return t, fmt.Errorf("%d dots and brackets, at most %d allowed", n, maxTOMLMarks)
 	}
-	err := toml.Unmarshal(data, &t)
-	if err == nil {
-		return t, nil
+	if err := toml.Unmarshal(data, &t); err != nil {
+		return t, explainTOML(err)
 	}
+	return t, nil
+}
+
+func explainTOML(err error) error {
 	reason := attest.CleanReason(strings.TrimPrefix(err.Error(), "toml: "))
 	if syntax, ok := errors.AsType[*toml.DecodeError](err); ok {
 		line, _ := syntax.Position()
-		return t, fmt.Errorf("line %d: %s", line, reason)
+		return fmt.Errorf("line %d: %s", line, reason)
 	}
-	return t, errors.New(reason)
+	return errors.New(reason)
 }
 
 // requiredBySetup returns what setuptools would download before it builds.

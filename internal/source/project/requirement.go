@@ -45,9 +45,16 @@ var (
 )
 
 // requirements returns the packages with which the built-in rule builds the project.
-func (p *python) requirements() []requirement {
-	// Older versions of setuptools ask for wheel only while they build.
-	all := []requirement{{name: "python3-build"}, {name: "python3-wheel"}}
+// A command that follows the rule may count on python3 -m build.
+func (p *python) requirements(withCommand bool) []requirement {
+	var all []requirement
+	if len(p.wheels) > 0 {
+		all = append(all, requirement{name: "python3-pip"})
+	}
+	if len(p.wheels) == 0 || withCommand {
+		// Older versions of setuptools ask for wheel only while they build.
+		all = append(all, requirement{name: "python3-build"}, requirement{name: "python3-wheel"})
+	}
 	compiles := p.compiles
 	for _, asked := range p.requires {
 		m := pythonRequirement.FindStringSubmatch(asked)
@@ -62,7 +69,9 @@ func (p *python) requirements() []requirement {
 		if bound := lowerBound.FindStringSubmatch(m[2]); bound != nil {
 			r.least = bound[1]
 		}
-		all = append(all, r)
+		if p.wheels[project] == 0 {
+			all = append(all, r)
+		}
 		compiles = compiles || slices.Contains(compilerUsers, project)
 	}
 	if compiles {
@@ -92,8 +101,7 @@ func (p *Project) CheckVersions(list buildenv.List) error {
 		}
 		have := list.Packages[at].Version
 		if packaging.CompareVersions(have[strings.IndexByte(have, ':')+1:], r.least) < 0 {
-			return fmt.Errorf("the project requires %.60s, but %s %s of the build environment is too old; "+
-				"use a suite with a newer Debian release, or name an image in %s", r.asked, r.name, have, FileName)
+			return p.AdviseLock(fmt.Errorf("the project requires %.60s, but %s %s of the build environment is too old", r.asked, r.name, have), p.NewerTools())
 		}
 	}
 	return nil

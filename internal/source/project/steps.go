@@ -36,7 +36,7 @@ func (p *Project) Steps(source, version string, submodules []string) []Step {
 		steps = append(steps, Step{tarballScript, append([]string{name + ".tar.gz"}, submodules...)})
 	}
 	if p.python != nil {
-		steps = append(steps, Step{pythonScript, append([]string{checkRequirements, normalizeSdist}, p.python.requires...)})
+		steps = append(steps, p.pythonStep())
 	}
 	if p.command != "" {
 		steps = append(steps, Step{Script: p.command})

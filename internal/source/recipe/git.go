@@ -50,7 +50,7 @@ func FromGit(ctx context.Context, t gitsource.Target, dir string, o GitOptions) 
 func (g *Git) AddEnvironment(ctx context.Context, c archive.Config) error {
 	e, err := apt.PackageEnvironment(ctx, c, g.Packages)
 	if errors.Is(err, apt.ErrNotInstallable) {
-		return failure.Advise(failure.New(failure.Usage, err), "name packages of these archives, or an image, in %s", project.FileName)
+		return failure.New(failure.Usage, g.AdviseOnPackages(err))
 	}
 	if err != nil {
 		return err

@@ -1,0 +1,138 @@
+package project
+
+import (
+	"cmp"
+	_ "embed"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+
+	"github.com/go-json-experiment/json"
+	"github.com/pelletier/go-toml/v2"
+
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+var (
+	//go:embed rules/python2.sh
+	python2Script string
+	//go:embed rules/python_build.py
+	pythonBuild string
+	//go:embed rules/python_checks.py
+	pythonChecks string
+	//go:embed rules/python_hook.py
+	pythonHook string
+	//go:embed rules/python_tools.py
+	pythonTools string
+)
+
+// maxPythonRule bounds an encoded [pythonRule], in bytes. It becomes one argument of a program.
+const maxPythonRule = 120 << 10
+
+// pythonRule is what rules/python_build.py is told about a project. Older versions of Python cannot read TOML.
+type pythonRule struct {
+	Backend     string   `json:"backend"`
+	BackendPath []string `json:"backendPath"`
+	Requires    []string `json:"requires"`
+	// Declared are the keys of [project] that have a value.
+	Declared []string `json:"declared"`
+	// Inputs are the names of the inputs that are wheels.
+	Inputs  []string `json:"inputs"`
+	HasLock bool     `json:"hasLock"`
+	// Alternatives are the entries of the projects that are locked more than once.
+	Alternatives []alternative `json:"alternatives"`
+}
+
+type alternative struct {
+	Name    string `json:"name"`
+	Version string `json:"version"`
+	Marker  string `json:"marker"`
+}
+
+// wheelName is NAME-VERSION[-BUILD]-PYTHON-ABI-PLATFORM.whl.
+var wheelName = regexp.MustCompile(`\A([^-]+)(?:-[^-]+){4,5}\.whl\z`)
+
+// preparePython completes p.python for version 2 of the rules.
+func (p *Project) preparePython() error {
+	py := p.python
+	rule, err := py.readBackend()
+	if err != nil {
+		return err
+	}
+	locked := p.Locks.Python()
+	rule.HasLock = len(locked) > 0
+	py.wheels = map[string]int{}
+	for _, l := range locked {
+		py.wheels[l.Name]++
+	}
+	for _, l := range locked {
+		if py.wheels[l.Name] > 1 {
+			rule.Alternatives = append(rule.Alternatives, alternative{l.Name, l.Version, l.Marker})
+		}
+	}
+	for _, in := range p.Inputs {
+		if m := wheelName.FindStringSubmatch(in.Name); m != nil {
+			py.wheels[policy.NormalName(m[1])]++
+			rule.Inputs = append(rule.Inputs, in.Name)
+		}
+	}
+	if py.rule, err = json.Marshal(rule); err != nil {
+		return fmt.Errorf("the Python project's build requirements are not text: %w", err)
+	}
+	if len(py.rule) > maxPythonRule {
+		return fmt.Errorf("the Python project's build requirements and the markers of its locks have more than %d bytes; lock only what the build requires", maxPythonRule)
+	}
+	return nil
+}
+
+// readBackend reads the parts of pyproject.toml that version 1 of the rules leaves to the build.
+func (p *python) readBackend() (pythonRule, error) {
+	var t struct {
+		BuildSystem struct {
+			Backend string   `toml:"build-backend"`
+			Path    []string `toml:"backend-path"`
+		} `toml:"build-system"`
+		Project map[string]any `toml:"project"`
+	}
+	if err := toml.Unmarshal(p.pyproject, &t); err != nil {
+		return pythonRule{}, fmt.Errorf("pyproject.toml: %w", explainTOML(err))
+	}
+	const legacy = "setuptools.build_meta:__legacy__" // as PEP 517 says
+	rule := pythonRule{Backend: cmp.Or(t.BuildSystem.Backend, legacy), BackendPath: t.BuildSystem.Path, Requires: p.requires}
+	for _, key := range slices.Sorted(maps.Keys(t.Project)) {
+		if hasText(t.Project[key]) {
+			rule.Declared = append(rule.Declared, key)
+		}
+	}
+	return rule, nil
+}
+
+// hasText reports whether a value of TOML is or contains a string that is not empty.
+func hasText(value any) bool {
+	switch v := value.(type) {
+	case string:
+		return v != ""
+	case []any:
+		return slices.ContainsFunc(v, hasText)
+	case map[string]any:
+		return slices.ContainsFunc(slices.Collect(maps.Values(v)), hasText)
+	}
+	return false
+}
+
+// pythonStep returns the step that builds the sdist and the wheel.
+func (p *Project) pythonStep() Step {
+	if p.Rules == Rules1 {
+		return Step{Script: pythonScript, Args: append([]string{checkRequirements, normalizeSdist}, p.python.requires...)}
+	}
+	return Step{Script: python2Script, Args: []string{
+		string(p.python.rule),
+		"check_requirements.py", checkRequirements,
+		"normalize_sdist.py", normalizeSdist,
+		"python_build.py", pythonBuild,
+		"python_checks.py", pythonChecks,
+		"python_hook.py", pythonHook,
+		"python_tools.py", pythonTools,
+	}}
+}

@@ -1,0 +1,69 @@
+package project
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+const (
+	// pythonLock is the file that [Project.LockCommand] writes.
+	pythonLock = "pylock.build.toml"
+	// maxRemedy is how many bytes of a next step a rebuilder's statement carries to the publisher.
+	maxRemedy = 256
+)
+
+// NewerTools says how the build gets newer tools than it has.
+func (p *Project) NewerTools() string {
+	if p.Image != "" {
+		return "name another image in " + FileName
+	}
+	return "use a newer Debian (build or policy edit --debian trixie)"
+}
+
+// lockable matches a requirement that is neither an option, a path nor a URL, and is safe to print.
+var lockable = regexp.MustCompile(`\A[A-Za-z0-9][\w .*+!~<=>,;()\[\]"'-]*\z`)
+
+// LockCommand returns the shell command that locks the project's build requirements and further
+// ones. It is empty if there is nothing to lock.
+func (p *Project) LockCommand(further ...string) string {
+	var all []string
+	for _, r := range slices.Concat(p.pythonRequires, further) {
+		r = strings.ReplaceAll(strings.Join(strings.Fields(r), " "), "'", `"`)
+		if lockable.MatchString(r) && !slices.Contains(all, r) {
+			all = append(all, r)
+		}
+	}
+	if all == nil || p.Rules == Rules1 {
+		return ""
+	}
+	// The lock is for every machine, and for the Python of Debian 12 and all later ones.
+	return `printf '%s\n' ` + words.Shell(all...) + " | uv pip compile - --universal --python-version 3.11 -o " + pythonLock
+}
+
+// AdviseLock adds two next steps to an error about Python's tools, after a semicolon: the given
+// one, and to lock the tools. further is as for [Project.LockCommand].
+func (p *Project) AdviseLock(err error, step string, further ...string) error {
+	command := p.LockCommand(further...)
+	if command == "" {
+		return fmt.Errorf("%w; %s", err, step)
+	}
+	step += ", or put locks: [" + pythonLock + "] in " + FileName + " and run"
+	if whole := step + ": " + command; len(whole) <= maxRemedy {
+		return fmt.Errorf("%w; %s", err, whole)
+	}
+	return failure.Advise(fmt.Errorf("%w; %s the command that reprosign build prints", err, step), "to write the lock, run: %s", command)
+}
+
+// AdviseOnPackages adds the next steps to an error that says why the plan's packages cannot be installed.
+func (p *Plan) AdviseOnPackages(err error) error {
+	named := func(r requirement) bool { return r.asked != "" && strings.Contains(err.Error(), r.name) }
+	if slices.ContainsFunc(p.project.requirements, named) {
+		return p.project.AdviseLock(err, p.project.NewerTools())
+	}
+	return failure.Advise(err, "name packages of these archives, or an image, in %s, or %s", FileName, p.project.NewerTools())
+}
