@@ -84,7 +84,7 @@ var notFoundByMake = regexp.MustCompile(`(?m)^g?make(\[\d+\])?: \*\*\* \[.*\] Er
 // run runs a shell script with arguments in the build directory, with the site's directories mounted. It returns the result
 // with an error if the command ended as it did because of the machine.
 func (s *Site) run(ctx context.Context, log io.Writer, script string, args []string, adapt func(*sandbox.Spec)) (sandbox.Result, error) {
-	if s.Root == "" || s.image != nil { // the build daemons of distributions have no home directory
+	if s.Root == "" || s.image != nil || s.uniform() { // the build daemons of distributions have no home directory
 		script = "mkdir -p \"$HOME\"\n" + script
 	}
 	spec := sandbox.Spec{
