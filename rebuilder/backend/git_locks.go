@@ -74,7 +74,7 @@ func useLocked(site *Site, p *project.Project, env map[string]string) []project.
 }
 
 // lacksLocked is how npm and cargo say that they are offline, and require a package that was not downloaded.
-var lacksLocked = regexp.MustCompile("\\bENOTCACHED\\b|location searched: directory source|you're using offline mode")
+var lacksLocked = regexp.MustCompile("code ENOTCACHED|location searched: directory source|you're using offline mode")
 
 // networkFailure returns the failure of a build whose log says that it wanted to download something, else nil.
 func networkFailure(p *project.Project, said []byte) error {

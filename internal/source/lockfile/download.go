@@ -113,7 +113,7 @@ func (d Downloader) download(ctx context.Context, s *Set, architecture, dir stri
 	if err != nil {
 		return nil, err
 	}
-	return stored, r.writePackuments(ctx, npm)
+	return stored, cmp.Or(r.writePackuments(ctx, npm), r.writeURLs(npm))
 }
 
 // distinct returns the first file for each path.

@@ -28,6 +28,13 @@ import (
 // maxManifests bounds the package.json files of the versions of one package together, in bytes.
 const maxManifests = 4 << 20
 
+// The header Accept of npm's requests, which a cached answer must repeat: for the two forms of a packument, and for a package.
+const (
+	acceptShort = "application/vnd.npm.install-v1+json; q=1.0, application/json; q=0.8, */*"
+	acceptFull  = "application/json"
+	acceptAny   = "*/*"
+)
+
 func npmCachePath(dir string, d digest) string {
 	h := d.hex()
 	return path.Join(npmDir, "_cacache", dir, h[:2], h[2:4], h[4:])
@@ -50,7 +57,27 @@ func (r *run) writePackuments(ctx context.Context, packages []npmPackage) error 
 		if err != nil {
 			return err
 		}
-		if err := r.writeResponse(npmRegistry+strings.Replace(name, "/", "%2f", 1), packument); err != nil {
+		content := digestOf("sha512", packument)
+		if err := r.write(npmContentPath(content), packument); err != nil {
+			return err
+		}
+		if err := r.writeResponse(npmRegistry+strings.Replace(name, "/", "%2f", 1), []digest{content}, acceptShort, acceptFull); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// writeURLs lets npm find by their URLs the files that the lock has no URL for. The others it finds by digest.
+func (r *run) writeURLs(packages []npmPackage) error {
+	byURL := map[string][]digest{}
+	for _, p := range packages {
+		if p.lacksURL && !slices.Contains(byURL[p.url], p.digest) {
+			byURL[p.url] = append(byURL[p.url], p.digest)
+		}
+	}
+	for url, digests := range byURL {
+		if err := r.writeResponse(url, digests, acceptAny); err != nil {
 			return err
 		}
 	}
@@ -126,18 +153,25 @@ func (m *manifestReader) find(packed io.Reader) (_ []byte, err error) {
 	}
 }
 
-// writeResponse stores the answer to a request, for the short and the full form that npm may ask for.
-func (r *run) writeResponse(url string, body []byte) error {
+// writeResponse makes a file of the cache the answer to requests. It may have digests of several algorithms.
+func (r *run) writeResponse(url string, digests []digest, accepts ...string) error {
+	content, err := os.Stat(filepath.Join(r.dir, npmContentPath(digests[0])))
+	if err != nil {
+		return err
+	}
+	var integrity []string
+	for _, d := range digests {
+		integrity = append(integrity, d.integrity())
+	}
 	key := "make-fetch-happen:request-cache:" + url
-	content := digestOf("sha512", body)
 	var index []byte
-	for _, accept := range []string{"application/vnd.npm.install-v1+json; q=1.0, application/json; q=0.8, */*", "application/json"} {
+	for _, accept := range accepts {
 		line, err := json.Marshal(map[string]any{
-			"key": key, "integrity": content.integrity(), "size": len(body), "time": 1,
+			"key": key, "integrity": strings.Join(integrity, " "), "size": content.Size(), "time": 1,
 			"metadata": map[string]any{
 				"url": url, "time": 1,
 				"reqHeaders": map[string]string{"accept": accept},
-				"resHeaders": map[string]string{"content-type": "application/json"},
+				"resHeaders": map[string]string{},
 				"options":    map[string]bool{"compress": true},
 			},
 		}, json.Deterministic(true))
@@ -146,7 +180,7 @@ func (r *run) writeResponse(url string, body []byte) error {
 		}
 		index = fmt.Appendf(index, "\n%s\t%s", digestOf("sha1", line).hex(), line)
 	}
-	return errors.Join(r.write(npmContentPath(content), body), r.write(npmCachePath("index-v5", digestOf("sha256", []byte(key))), index))
+	return r.write(npmCachePath("index-v5", digestOf("sha256", []byte(key))), index)
 }
 
 func (r *run) write(name string, data []byte) error {
