@@ -39,7 +39,7 @@ cat >.reprosign.yaml <<'END'
 command: |
   echo $REPROSIGN_VERSION >one_Linux_x86_64.txt
   cp grubx64.efi BOOTX64.EFI
-  rpmbuild -bb one.spec -D "v $REPROSIGN_VERSION" -D "_topdir $PWD" -D '_buildhost a' -D 'use_source_date_epoch_as_buildtime 1'
+  rpmbuild -bb one.spec -D "v $REPROSIGN_VERSION" -D "_topdir $PWD" -D '_tmppath /tmp' -D '_buildhost a' -D 'use_source_date_epoch_as_buildtime 1'
   cp RPMS/*/*.rpm one_linux_all.rpm
 outputs: [LICENSE, one_*, grubx64.efi, BOOTX64.EFI]
 checksums: SHA256SUMS
@@ -50,7 +50,7 @@ git commit -q --allow-empty -m Third && git tag v64`)
 		t.Helper()
 		printed := m.Run(t, "exec 2>&1\n"+script)
 		harness.Expect(t, printed, texts...)
-		if line := regexp.MustCompile(`.*(one|two)@[\d.]+@.*|.*missing from.*|.*only under the name.*`).FindString(printed); line != "" {
+		if line := regexp.MustCompile(`.*(one|two)@[\d.]+@.*|.*only under the name.*`).FindString(printed); line != "" {
 			t.Errorf("%s\nprints %s", script, line)
 		}
 	}
@@ -64,6 +64,7 @@ git commit -q --allow-empty -m Third && git tag v64`)
 	expect(submit + "one@v64 --binary-signatures --out dist/64")
 	expect(submit+"one@v64 --claim dist/64/SHA256SUMS", "continuing with that release")
 	expect("sqv --keyring reprosign/certificates/releases.asc dist/64/SHA256SUMS.sig dist/64/SHA256SUMS")
+	expect("mkdir own\ncp built/SHA256SUMS own\nreprosign wait own --all --evidence own\nreprosign verify --dir own" + trust)
 
 	expect("reprosign attach dist/64/grubx64.efi" + trust + "\nreprosign attach --dir dist" + trust)
 	expect("reprosign fetch one=64 --binary-signatures --out dist/64")
