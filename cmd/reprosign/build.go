@@ -14,11 +14,13 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/project"
+	"github.com/reprosign/reprosign/internal/source/scaffold"
 )
 
 func (a *app) buildCommand() *cobra.Command {
 	var o localbuild.Options
 	var verbose, clearCache bool
+	var template string
 	cmd := &cobra.Command{
 		Use:   "build [DIRECTORY[@TAG] | git+URL@TAG]",
 		Short: "Build a project twice on this machine, and show what differs",
@@ -31,8 +33,12 @@ Uncommitted changes are not built, except those of .reprosign.yaml.
 The environment is the image that .reprosign.yaml names, or else packages of this machine's Debian release.
 It is kept in the cache, like Go toolchains and modules, which are downloaded from $GOPROXY.
 
-If both builds agree, the files are printed with their SHA-256. If they differ, the exit status is 3.`,
+If both builds agree, the files are printed with their SHA-256. If they differ, the exit status is 3.
+Warnings say what the build passes over, and what looks wrong with the files.
+
+--init writes a .reprosign.yaml for the project's build system, and says what it could not know. It replaces no file.`,
 		Example: `  reprosign build .
+  reprosign build --init
   reprosign build git+https://example.org/hello.git@v1.2 --suite releases --trust policy-2.json --out dist`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) (err error) {
@@ -52,6 +58,9 @@ If both builds agree, the files are printed with their SHA-256. If they differ, 
 			if o.Target, err = gitsource.ParseTarget(append(args, ".")[0]); err != nil {
 				return err
 			}
+			if template != "" {
+				return a.initBuildFile(ctx, o, template)
+			}
 			result, err := localbuild.Run(ctx, o)
 			if failed, ok := errors.AsType[*localbuild.BuildError](err); ok && !verbose {
 				for _, line := range failed.End {
@@ -65,6 +74,8 @@ If both builds agree, the files are printed with their SHA-256. If they differ, 
 		}),
 	}
 	f := cmd.Flags()
+	f.StringVar(&template, "init", "", "write a build file, and build nothing; --init=`KIND` chooses "+words.Or(scaffold.Kinds()))
+	f.Lookup("init").NoOptDefVal = anyTemplate
 	f.StringVar(&o.Out, "out", "", "directory for the files, if both builds agree")
 	f.StringVar(&o.Source, "source", "", "name of the release (default the project's)")
 	f.StringVar(&o.Version, "version", "", "version of the release (default the tag's, or else the project's)")
@@ -78,7 +89,30 @@ If both builds agree, the files are printed with their SHA-256. If they differ, 
 	f.BoolVar(&verbose, "verbose", false, "show all that the builds print")
 	a.addSettingFlags(cmd, "trust")
 	cmd.MarkFlagsMutuallyExclusive("no-environment", "debian", "suite")
+	for _, other := range []string{"out", "source", "version", "rules", "clear-cache"} {
+		cmd.MarkFlagsMutuallyExclusive("init", other)
+	}
 	return cmd
+}
+
+// anyTemplate is the value of --init alone.
+const anyTemplate = "auto"
+
+func (a *app) initBuildFile(ctx context.Context, o localbuild.Options, template string) error {
+	if template == anyTemplate {
+		template = ""
+	}
+	file, path, err := localbuild.Init(ctx, o, template)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(a.stdout, "%s", file.Text)
+	a.say("ok", fmt.Sprintf("wrote %s (%s)", shellPath(path), file.Kind))
+	for _, note := range file.Notes {
+		a.say("note", note)
+	}
+	a.hint("run reprosign build --out DIRECTORY, compare the files with your last release, and commit the build file")
+	return nil
 }
 
 func (a *app) showLogLine(line string) { fmt.Fprintln(a.stderr, "  "+plainLine(line)) }
@@ -91,10 +125,15 @@ func (a *app) printBuilds(r *localbuild.Result) error {
 		for _, file := range r.Same {
 			a.print("%v  %s", file.SHA256, file.Name)
 		}
-		a.say("ok", "both builds made the same "+words.Count(len(r.Same), "file"))
+		if same := "both builds made the same " + words.Count(len(r.Same), "file"); scaffold.Doubtful(r.Findings) {
+			a.warn("%s, but this may not be the release that you want", same)
+		} else {
+			a.say("ok", same)
+		}
 		if r.Provisional {
 			a.hint("a release may have other digests: commit and tag first if you need files for --claim")
 		}
+		a.showProgress().Report(r.Findings)
 		return nil
 	}
 	for _, d := range r.Different {

@@ -18,7 +18,7 @@ import (
 func (a *app) submitCommand() *cobra.Command {
 	var s publisher.Source
 	var policyFile string
-	var dryRun bool
+	var dryRun, yes bool
 	var after afterSubmit
 	var cmd *cobra.Command
 	cmd = &cobra.Command{
@@ -83,6 +83,9 @@ While the new release is open, the same command continues with it.
 			case s.Name == "":
 				return failure.Usagef("nothing to submit: name a Git tag, a package URL, a .dsc, a .buildinfo or a recipe, or give --policy")
 			}
+			if !yes && a.interactive() && isTerminal(a.stderr) { // the question needs the warnings before it
+				s.Confirm = func(ctx context.Context, question string) (bool, error) { return confirm(ctx, question, "no") }
+			}
 			return a.submit(ctx, s, after)
 		}),
 	}
@@ -98,6 +101,7 @@ While the new release is open, the same command continues with it.
 	archiveFlags(cmd, &s.Archives)
 	f.BoolVar(&s.NoEnvironment, "no-environment", false, "build a tag or a .dsc with what the rebuilders have installed")
 	f.BoolVar(&s.Again, "again", false, "request a new release even if an earlier one is signed, has failed or was withdrawn")
+	f.BoolVar(&yes, "yes", false, "request a tag without asking about warnings; without a terminal, the command never asks")
 	f.StringVar(&s.Inputs, "inputs", "", "file that describes the build inputs, for example a .buildinfo")
 	f.StringArrayVar(&s.Claim, "claim", nil, "file of your own build, a pattern for such files, or their directory; may be given several times")
 	f.StringVar(&s.ClaimSet, "claim-set", "", "file with the artifact set of your own build, in canonical JSON")

@@ -75,6 +75,9 @@ func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (S
 	case existing != nil:
 		return *existing, nil
 	}
+	if err := c.reviewGit(ctx, s, t, g); err != nil {
+		return Submitted{}, err
+	}
 	if withPackages {
 		if err := c.addPackages(ctx, s, *q, g); err != nil {
 			return Submitted{}, err

@@ -35,6 +35,8 @@ type Source struct {
 	NoEnvironment bool
 	// Again requests a new release even if an earlier one is signed or withdrawn. One that is open is continued.
 	Again bool
+	// Confirm is asked before a tag is requested whose files are likely to be wrong. Nil means yes.
+	Confirm func(ctx context.Context, question string) (bool, error)
 
 	Inputs   string   // file that describes the build inputs
 	Claim    []string // files of the publisher's own build, patterns for them, or their directories

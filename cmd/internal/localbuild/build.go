@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/project"
+	"github.com/reprosign/reprosign/internal/source/scaffold"
 )
 
 // Options say what to build, and how.
@@ -52,6 +53,8 @@ type Result struct {
 	Dir string
 	// Provisional is set if no tag has what was built. A release may then have other files.
 	Provisional bool
+	// Findings say what may be wrong with the files, if both builds agree.
+	Findings []scaffold.Finding
 }
 
 // Run builds twice. That the files differ is a result and no error. The error of a build that
@@ -121,5 +124,6 @@ func (m *machine) buildTwice(ctx context.Context, src *source) (r *Result, err e
 		return r, nil
 	}
 	m.warnOfNames(r.Same, b.work)
+	r.Findings = b.inspect(src, r.Same, firstDir)
 	return r, m.export(r.Same, firstDir)
 }

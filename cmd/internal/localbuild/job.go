@@ -22,6 +22,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gomodules"
 	"github.com/reprosign/reprosign/internal/source/project"
 	"github.com/reprosign/reprosign/internal/source/recipe"
+	"github.com/reprosign/reprosign/internal/source/scaffold"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -37,8 +38,9 @@ func (l localFiles) open(_ context.Context, f buildenv.File) (io.ReadCloser, err
 type job struct {
 	*machine
 
-	work backend.Job
-	plan *project.Plan
+	work     backend.Job
+	plan     *project.Plan
+	findings []scaffold.Finding // about the tree
 }
 
 // prepare makes the recipe as submit does.
@@ -71,7 +73,7 @@ func (m *machine) prepare(ctx context.Context, src *source) (*job, error) {
 		m.files[f.File] = f.Path
 	}
 	work := backend.Job{Source: g.Source, Version: g.Version, Architecture: g.Architecture, Recipe: g.Recipe, Archives: archives}
-	return &job{m, work, g.Plan}, nil
+	return &job{m, work, g.Plan, m.review(g, src)}, nil
 }
 
 // addEnvironment pins the packages of a build, if it has any, and returns their archives.
@@ -156,7 +158,7 @@ func (j *job) advise(err error, report backend.Report) error {
 	case report.Outcome == attest.FetchFailed:
 		return failure.New(failure.Unavailable, err)
 	case cause == attest.CauseDependencies && j.roots == nil:
-		return failure.Advise(err, "install the program that the end of the log names, or build without --no-environment")
+		return failure.Advise(err, "install the program that the end of the log names, or give --debian trixie in place of --no-environment")
 	case cause == attest.CauseDisk:
 		return failure.Advise(err, "free space in %s, or give another directory with --cache", j.dir)
 	case report.Outcome == attest.BuildFailed && !strings.Contains(err.Error(), remedy):

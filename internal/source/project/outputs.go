@@ -60,6 +60,9 @@ func (p *Project) findOutputs(built fs.FS, name, version string) ([]string, erro
 			return nil, err
 		}
 		if len(matches) == 0 {
+			if err := otherVersion(built, pattern, name, version); err != nil {
+				return nil, err
+			}
 			return nil, fmt.Errorf("the output %.100q matches no file after the build; fix outputs or command in %s", pattern, FileName)
 		}
 		for _, match := range matches {

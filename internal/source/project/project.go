@@ -39,6 +39,7 @@ type Project struct {
 	// name is what the tree calls itself, in the file namedIn. Without one, likelyName may be a guess.
 	name, namedIn, likelyName string
 
+	chosen  bool // see [Summary]
 	tarball bool
 	python  *python // nil unless the built-in rule builds it
 	// pythonRequires are the build requirements of a Python project, also if a command builds it.
@@ -69,7 +70,7 @@ func read(tree fs.FS, rules Rules) (*Project, error) {
 		return nil, err
 	}
 	p := &Project{
-		Rules: rules, Image: f.image, Inputs: f.inputs, name: f.name, namedIn: FileName,
+		Rules: rules, Image: f.image, Inputs: f.inputs, name: f.name, namedIn: FileName, chosen: f.chooses(),
 		tarball: f.wants(f.tarball), command: f.command, outputs: f.outputs, checksums: f.checksums, normalize: f.normalize,
 	}
 	if p.Locks, err = lockfile.Read(tree, f.locks); err != nil {

@@ -127,13 +127,19 @@ func parsePython(pyprojectTOML []byte, setupCfg, setupPy string) (*python, error
 
 func parsePyproject(data []byte) (pyproject, error) {
 	var t pyproject
+	err := ParseTOML(data, &t)
+	return t, err
+}
+
+// ParseTOML reads a project's metadata, within limits. An error has the line, if it is known.
+func ParseTOML(data []byte, into any) error {
 	if n := bytes.Count(data, []byte("[")) + bytes.Count(data, []byte("{")) + bytes.Count(data, []byte(".")); n > maxTOMLMarks {
-		return t, fmt.Errorf("%d dots and brackets, at most %d allowed", n, maxTOMLMarks)
+		return fmt.Errorf("%d dots and brackets, at most %d allowed", n, maxTOMLMarks)
 	}
-	if err := toml.Unmarshal(data, &t); err != nil {
-		return t, explainTOML(err)
+	if err := toml.Unmarshal(data, into); err != nil {
+		return explainTOML(err)
 	}
-	return t, nil
+	return nil
 }
 
 func explainTOML(err error) error {

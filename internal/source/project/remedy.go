@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// pythonLock is the file that [Project.LockCommand] writes.
-	pythonLock = "pylock.build.toml"
+	// PythonLock is the file that [Project.LockCommand] writes.
+	PythonLock = "pylock.build.toml"
 	// maxRemedy is how many bytes of a next step a rebuilder's statement carries to the publisher.
 	maxRemedy = 256
 )
@@ -42,7 +42,7 @@ func (p *Project) LockCommand(further ...string) string {
 		return ""
 	}
 	// The lock is for every machine, and for the Python of Debian 12 and all later ones.
-	return `printf '%s\n' ` + words.Shell(all...) + " | uv pip compile - --universal --python-version 3.11 -o " + pythonLock
+	return `printf '%s\n' ` + words.Shell(all...) + " | uv pip compile - --universal --python-version 3.11 -o " + PythonLock
 }
 
 // AdviseLock adds two next steps to an error about Python's tools, after a semicolon: the given
@@ -52,7 +52,7 @@ func (p *Project) AdviseLock(err error, step string, further ...string) error {
 	if command == "" {
 		return fmt.Errorf("%w; %s", err, step)
 	}
-	step += ", or put locks: [" + pythonLock + "] in " + FileName + " and run"
+	step += ", or put locks: [" + PythonLock + "] in " + FileName + " and run"
 	if whole := step + ": " + command; len(whole) <= maxRemedy {
 		return fmt.Errorf("%w; %s", err, whole)
 	}

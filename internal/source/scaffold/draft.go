@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/source/archive/apt"
 )
 
 // draft is a build file that a template fills in. Empty settings are left out.
@@ -25,6 +26,8 @@ type draft struct {
 	// more has further lines of YAML, such as "tarball: true".
 	more []string
 
+	// needs become packages, if the archives can be read.
+	needs []apt.Need
 	notes []string // see [File.Notes]
 }
 
@@ -90,3 +93,17 @@ func scalar(text string) string {
 	}
 	return strconv.Quote(text) // YAML has all of Go's escapes
 }
+
+// requireLock says how to write a lock file that the tree lacks. Libraries often have git ignore it.
+func (d *draft) requireLock(file, command string) {
+	d.notef("the build requires %s; write and commit it first: %s && git add --force %[1]s", file, command)
+}
+
+// releaseArchive adds an output that is normalized. That happens whatever version the file has, so
+// that another one than the tag's is reported as such.
+func (d *draft) releaseArchive(pattern string) {
+	d.outputs = append(d.outputs, pattern)
+	d.normalize = append(d.normalize, anyVersion.Replace(pattern))
+}
+
+var anyVersion = strings.NewReplacer("*-$REPROSIGN_VERSION", "*", "*$REPROSIGN_VERSION", "*", "$REPROSIGN_VERSION", "*")

@@ -1,4 +1,5 @@
-// Package scaffold writes a first build file for a project, and says what a release lacks without one.
+// Package scaffold writes a first build file for a project ([Generate]), and says what is likely to be
+// wrong with a release, before it is built ([Review]) and afterwards ([Inspect]).
 //
 // It guesses from the files of a tree, and runs none of them. No rebuilder uses it: what it writes is
 // an ordinary build file, which the maintainer reads and commits. So its guesses can improve without a
@@ -6,8 +7,16 @@
 package scaffold
 
 import (
-	"errors"
+	"cmp"
+	"context"
 	"io/fs"
+	"slices"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
+	"github.com/reprosign/reprosign/internal/source/project"
 )
 
 // Source is the commit that is looked at.
@@ -15,12 +24,23 @@ type Source struct {
 	Tree fs.FS
 	// Name is the release's name if the build file gives none.
 	Name string
+	// Version is empty if the commit has no tag.
+	Version string
 	// Submodules are their paths.
 	Submodules []string
 }
 
+// SourceOf returns the project of a commit.
+func SourceOf(s *gitsource.Source) Source {
+	return Source{Tree: s, Name: s.Name, Version: gitsource.TagVersion(s.Tag), Submodules: s.Submodules}
+}
+
+// HasBuildFile reports whether the commit has one.
+func (s Source) HasBuildFile() bool { return (&tree{Source: s}).has(project.FileName) }
+
 // kind is a way in which projects are released.
 type kind struct {
+	name string
 	// passedOver says in one sentence what the built-in rules leave out, and names the file that shows
 	// it. It returns "" for a tree of another kind.
 	passedOver func(*tree) string
@@ -28,8 +48,34 @@ type kind struct {
 	draft func(*tree) (*draft, error)
 }
 
-// kinds are in the order of preference, for a tree that is of several.
-var kinds = []kind{}
+// kinds are in the order of preference, for a tree that is of several. Projects that offer Meson or
+// CMake beside autotools still release with make dist, and those that add Meson to Cargo release no crate.
+var kinds = []kind{
+	{"autotools", passedOverAutotools, draftAutotools},
+	{"python", func(*tree) string { return "" }, draftPython},
+	{"go", passedOverGo, func(*tree) (*draft, error) { return nil, nil }},
+	{"meson", passedOverMeson, draftMeson},
+	{"cargo", passedOverCargo, draftCargo},
+	{"npm", passedOverNPM, draftNPM},
+	{"cmake", passedOverCMake, draftCMake},
+}
+
+// Kinds returns the names of the templates.
+func Kinds() []string {
+	names := make([]string, len(kinds))
+	for i, k := range kinds {
+		names[i] = k.name
+	}
+	return names
+}
+
+// Options are the choices of [Generate].
+type Options struct {
+	// Kind is one of [Kinds]. If it is empty, the first that suits the tree is taken.
+	Kind string
+	// Archives is called if packages must be looked up. It is required. Its error becomes a note.
+	Archives func() (archive.Config, error)
+}
 
 // File is a build file.
 type File struct {
@@ -40,17 +86,82 @@ type File struct {
 	Notes []string
 }
 
-// Generate writes the build file for a source.
-func Generate(s Source) (*File, error) {
+// Generate returns the build file for a source, whatever one it has. Errors have a [failure] status.
+func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 	t := &tree{Source: s}
+	// The built-in rules may refuse a tree that a command can build, such as a program with cgo.
+	p, refusal := project.Read(ctx, withoutBuildFile{s.Tree}, project.NewestRules)
+	if refusal == nil {
+		t.rules = p.Summary()
+		t.Name = cmp.Or(p.Name(), t.Name)
+	}
+	d, err := choose(t, o.Kind)
+	if err == nil && d == nil {
+		d, err = draftWithoutTemplate(t, o.Kind)
+		err = cmp.Or(refusal, err)
+	}
+	if err = cmp.Or(t.err, err); err != nil {
+		return nil, failure.New(failure.Usage, err)
+	}
+	if d.kind == pythonKind {
+		d.lockPythonTools(ctx, t, p, o)
+	}
+	d.lookUpNeeds(ctx, o)
+	return &File{Kind: d.kind, Text: d.encode(), Notes: d.notes}, context.Cause(ctx)
+}
+
+// withoutBuildFile hides a committed build file, which the user has moved away to get a new one.
+type withoutBuildFile struct{ fs.FS }
+
+// Open implements [fs.FS].
+func (w withoutBuildFile) Open(name string) (fs.File, error) {
+	if name == project.FileName {
+		return nil, fs.ErrNotExist
+	}
+	return w.FS.Open(name)
+}
+
+// choose returns the draft of the first template that suits the tree, or nil.
+func choose(t *tree, only string) (*draft, error) {
 	for _, k := range kinds {
+		if only != "" && only != k.name {
+			continue
+		}
 		d, err := k.draft(t)
-		if err = errors.Join(t.err, err); err != nil {
+		if err != nil {
 			return nil, err
 		}
-		if d != nil {
-			return &File{Kind: d.kind, Text: d.encode(), Notes: d.notes}, nil
+		if d == nil {
+			continue
 		}
+		for _, other := range kinds {
+			if only == "" && other.name != k.name && (other.passedOver(t) != "" || other.name == "python" && t.rules.Python) {
+				d.notef("the tree has files for %s too; if it is released with those, remove the build file and give --init=%[1]s", other.name)
+			}
+		}
+		if text := passedOverOthers(t); text != "" {
+			d.notef("%s", text)
+		}
+		if k.name != "go" && len(d.command) > 0 && t.has("go.mod") {
+			d.more = append(d.more, "go: false") // a command would get a toolchain
+		}
+		return d, nil
 	}
-	return &File{}, nil
+	return nil, nil
+}
+
+// draftWithoutTemplate confirms the built-in rules, unless they are known to fall short.
+func draftWithoutTemplate(t *tree, only string) (*draft, error) {
+	switch {
+	case only != "" && !slices.Contains(Kinds(), only):
+		return nil, failure.Usagef("there is no template %q; expected %s", only, words.Or(Kinds()))
+	case only != "" && (only != "go" || !t.has("go.mod")):
+		return nil, failure.Usagef("the commit has nothing to release with %s; commit the project's files, or give --init alone", only)
+	}
+	if found := passedOver(t); len(found) > 0 {
+		return nil, failure.Advise(failure.Usagef("no template suits this project: %s", found[0].Text), adviceCommand)
+	}
+	d := &draft{kind: "built-in rules", more: []string{"tarball: true"}}
+	d.notef("the release has %s; for other files, add command and outputs", t.rules.Builds)
+	return d, nil
 }

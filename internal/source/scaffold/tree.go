@@ -6,8 +6,11 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/reprosign/reprosign/internal/source/project"
 )
 
 // Limits of what is read of a tree, in bytes. Many links can lead to one large file.
@@ -20,8 +23,9 @@ const (
 type tree struct {
 	Source
 
-	read int
-	err  error
+	rules project.Summary // what is built without a new build file
+	read  int
+	err   error
 }
 
 // has reports whether there is a regular file, or a link to one.
@@ -78,4 +82,58 @@ func (t *tree) list(dir, pattern string) []string {
 		}
 	}
 	return paths
+}
+
+// find returns the files with one of some names in all directories but hidden ones and those with the
+// code of others. It follows no link to a directory.
+func (t *tree) find(patterns ...string) []string {
+	foreign := []string{"node_modules", "subprojects", "third_party", "3rdparty", "gnulib"}
+	var paths []string
+	err := fs.WalkDir(t.Tree, ".", func(name string, e fs.DirEntry, err error) error {
+		switch {
+		case err != nil || name == ".":
+		case e.IsDir() && (e.Name()[0] == '.' || slices.Contains(foreign, e.Name())):
+			return fs.SkipDir
+		case !e.IsDir() && matchesAny(patterns, e.Name()):
+			paths = append(paths, name)
+		}
+		return err
+	})
+	t.err = cmp.Or(t.err, err)
+	return paths
+}
+
+func matchesAny(patterns []string, name string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		ok, _ := path.Match(path.Clean(pattern), name)
+		return ok
+	})
+}
+
+var commentLine = regexp.MustCompile(`(?m)^[ \t]*(#|dnl\b).*`)
+
+// code returns the text of some files, without the lines that are comments for sh, m4, Meson or CMake.
+func (t *tree) code(names ...string) string {
+	var all strings.Builder
+	for _, name := range names {
+		all.WriteString(commentLine.ReplaceAllString(t.text(name), "") + "\n")
+	}
+	return all.String()
+}
+
+// releaseScripts returns the text of the files that tend to say how a release is made.
+func (t *tree) releaseScripts() string {
+	names := append(t.list(".github/workflows", "*.y*ml"), ".gitlab-ci.yml")
+	for _, dir := range []string{".", "ci", "scripts", "support", "tools"} {
+		names = slices.Concat(names, t.list(dir, "*[Rr]eleas*"), t.list(dir, "RELEAS*"))
+	}
+	return t.code(names...)
+}
+
+// group returns what the first group of an expression matches first, or "".
+func group(expression *regexp.Regexp, text string) string {
+	if m := expression.FindStringSubmatch(text); m != nil {
+		return m[1]
+	}
+	return ""
 }

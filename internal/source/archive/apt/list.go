@@ -34,12 +34,7 @@ func (l *list) read(ctx context.Context, from *cache) error {
 	if l.path != "" {
 		return nil
 	}
-	place := "dists/" + l.index.directory + "/"
-	urls := l.index.urls(place + l.Name)
-	if l.byHash {
-		urls = append(l.index.urls(place+path.Dir(l.Name)+"/by-hash/SHA256/"+l.SHA256.String()), urls...)
-	}
-	file, err := from.get(ctx, l.File, urls)
+	file, err := from.get(ctx, l.File, l.index.listURLs(l.Name, l.SHA256, l.byHash))
 	if l.contents == ofInstaller && (errors.Is(err, fetch.ErrNotFound) || errors.Is(err, fetch.ErrMismatch)) {
 		return nil
 	}
@@ -51,6 +46,16 @@ func (l *list) read(ctx context.Context, from *cache) error {
 	}
 	l.path = file
 	return nil
+}
+
+// listURLs returns where a list that the index names can be had.
+func (x *index) listURLs(name string, digest attest.Digest, byHash bool) []string {
+	place := "dists/" + x.directory + "/"
+	urls := x.urls(place + name)
+	if byHash {
+		urls = append(x.urls(place+path.Join(path.Dir(name), "by-hash/SHA256", digest.String())), urls...)
+	}
+	return urls
 }
 
 func (l *list) parse(open func(buildenv.File) (io.ReadCloser, error)) error {

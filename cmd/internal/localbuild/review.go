@@ -1,0 +1,36 @@
+package localbuild
+
+import (
+	"os"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/source/recipe"
+	"github.com/reprosign/reprosign/internal/source/scaffold"
+)
+
+// review says what the tree shows to be wrong with the release.
+func (m *machine) review(g *recipe.Git, src *source) []scaffold.Finding {
+	s := scaffold.SourceOf(g.Checked)
+	if src.guessedVersion {
+		s.Version = ""
+	}
+	return scaffold.Review(s, g.Summary(), m.Target.Dir)
+}
+
+// inspect returns the findings about the tree, and those about the files in dir.
+func (j *job) inspect(src *source, files attest.Artifacts, dir string) []scaffold.Finding {
+	version := j.work.Version
+	if src.guessedVersion {
+		version = ""
+	}
+	found := j.findings
+	for _, file := range files {
+		for _, f := range scaffold.Inspect(os.DirFS(dir), file.Name, version) {
+			if !slices.Contains(found, f) {
+				found = append(found, f)
+			}
+		}
+	}
+	return found
+}

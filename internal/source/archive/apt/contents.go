@@ -1,0 +1,172 @@
+package apt
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/pure/decompress"
+	"github.com/reprosign/reprosign/internal/source/archive"
+)
+
+// Limits of an archive's list of files, unpacked, in bytes.
+const (
+	maxContents     = 4 << 30
+	maxContentsLine = 1 << 20
+)
+
+// Need is a file that a build looks for.
+type Need struct {
+	// Name is what people call it.
+	Name string
+	// Paths are the files of which one will do, the best first. They are below /usr and lack the
+	// directory of the architecture: lib/pkgconfig/zlib.pc. Directories may be patterns.
+	Paths []string
+}
+
+// Provide returns the packages to add to the named ones so that the environment has the files, and
+// the names of the needs that no package meets without a conflict. It reads the archives' Contents.
+func Provide(ctx context.Context, c archive.Config, packages []string, needs []Need) (added, unmet []string, err error) {
+	a, err := open(ctx, c, true)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer a.Close()
+	found := newOwners(needs)
+	var lists []*list
+	for _, x := range a.current {
+		lists = append(lists, x.lists...)
+		if err := a.readContents(ctx, x, found); err != nil {
+			return nil, nil, fmt.Errorf("%s: list of files: %w", x, err)
+		}
+	}
+	p, err := newPool(a.config.Architecture, lists)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := p.install(p.withEssential()); err != nil {
+		return nil, nil, err
+	}
+	installed, err := p.forSource(metapackage(packages))
+	if err != nil {
+		return nil, nil, fmt.Errorf("%w: %w", ErrNotInstallable, err)
+	}
+nextNeed:
+	for _, n := range needs {
+		candidates := found.of(n)
+		if slices.ContainsFunc(installed, func(b *binary) bool { return slices.Contains(candidates, b.name) }) {
+			continue
+		}
+		for _, name := range candidates {
+			if with, err := p.forSource(metapackage(slices.Concat(packages, added, []string{name}))); err == nil {
+				installed = with
+				added = append(added, name)
+				continue nextNeed
+			}
+		}
+		unmet = append(unmet, n.Name)
+	}
+	return added, unmet, nil
+}
+
+func (a *Catalog) readContents(ctx context.Context, x *index, into owners) error {
+	release, err := repoindex.ParseRelease(x.text)
+	if err != nil {
+		return err
+	}
+	for _, f := range release.Files {
+		component, name := path.Split(f.Name) // Ubuntu has one list for all components
+		if name != "Contents-"+a.config.Architecture+".gz" && name != "Contents-"+packaging.Independent+".gz" ||
+			component != "" && !slices.Contains(x.archive.Components, path.Clean(component)) {
+			continue
+		}
+		file, err := a.cache.get(ctx, buildenv.File{SHA256: f.SHA256, Size: f.Size}, x.listURLs(f.Name, f.SHA256, release.ByHash))
+		if err != nil {
+			return err
+		}
+		if err := into.readFile(file); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// owners has the names of packages, by the name of a file and then by the pattern for its directory.
+type owners map[string]map[string][]string
+
+func newOwners(needs []Need) owners {
+	o := owners{}
+	for _, n := range needs {
+		for _, p := range n.Paths {
+			dir, name := path.Split(p)
+			if o[name] == nil {
+				o[name] = map[string][]string{}
+			}
+			o[name][dir] = nil
+		}
+	}
+	return o
+}
+
+// of returns the packages that meet a need. Of several with one file, the plain variant tends to have the shortest name.
+func (o owners) of(n Need) []string {
+	var all []string
+	for _, p := range n.Paths {
+		dir, name := path.Split(p)
+		all = append(all, slices.SortedFunc(slices.Values(o[name][dir]), func(a, b string) int {
+			return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b))
+		})...)
+	}
+	return all
+}
+
+func (o owners) readFile(name string) error {
+	f, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	plain, err := decompress.Gzip(f)
+	if err != nil {
+		return err
+	}
+	return o.read(decompress.Limit(plain, maxContents))
+}
+
+var multiarch = regexp.MustCompile(`\A(lib|include)/\w+-linux-gnu\w*/`)
+
+// read takes lines such as "usr/bin/make   devel/make,devel/make-guile".
+func (o owners) read(contents io.Reader) error {
+	lines := bufio.NewScanner(contents)
+	lines.Buffer(nil, maxContentsLine)
+	for lines.Scan() {
+		line := lines.Bytes()
+		gap := bytes.LastIndexAny(line, " \t") + 1
+		file := bytes.TrimRight(line[:gap], " \t")
+		slash := bytes.LastIndexByte(file, '/') + 1
+		dirs := o[string(file[slash:])]
+		for pattern := range dirs {
+			dir := multiarch.ReplaceAllString(strings.TrimPrefix(string(file[:slash]), "usr/"), "$1/")
+			if ok, _ := path.Match(pattern, dir); !ok {
+				continue
+			}
+			for owner := range strings.SplitSeq(string(line[gap:]), ",") {
+				if name := path.Base(owner); packageName.MatchString(name) {
+					dirs[pattern] = append(dirs[pattern], name)
+				}
+			}
+		}
+	}
+	return lines.Err()
+}

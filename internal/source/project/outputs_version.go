@@ -1,0 +1,36 @@
+package project
+
+import (
+	"fmt"
+	"io/fs"
+	"path"
+	"regexp"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/packaging"
+)
+
+// otherVersion returns a *[packaging.Contradiction] if a pattern that matches nothing would match
+// with another version, and else nil. Tools name their files after the version that they put inside.
+func otherVersion(built fs.FS, pattern, name, version string) error {
+	const mark = "\x00" // no file name has it
+	marked := path.Clean(expandPattern(pattern, name, mark))
+	before, after, found := strings.Cut(path.Base(marked), mark)
+	if !found {
+		return nil
+	}
+	wildcards := strings.NewReplacer(`\*`, `.*?`, `\?`, `.`)
+	expression, err := regexp.Compile(`\A` + wildcards.Replace(regexp.QuoteMeta(before)) +
+		`((?:\d|UNKNOWN)[\w.+~-]{0,80}?)` + wildcards.Replace(regexp.QuoteMeta(after)) + `\z`)
+	if err != nil {
+		return nil //nolint:nilerr // the pattern is not UTF-8, and the caller has an error of its own
+	}
+	matches, err := glob(built, strings.ReplaceAll(marked, mark, "*"))
+	for _, match := range matches {
+		if m := expression.FindStringSubmatch(path.Base(match)); m != nil && checkName(m[0]) == nil {
+			c := &packaging.Contradiction{File: m[0], What: "version", Requested: version, Found: m[1]}
+			return fmt.Errorf("%w; fix the version in the project and tag again, or have the command set it", c)
+		}
+	}
+	return err
+}

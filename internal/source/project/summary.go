@@ -1,0 +1,46 @@
+package project
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// Summary tells those who advise a maintainer what is built.
+type Summary struct {
+	// Builds is as in [Plan].
+	Builds string
+	// These say which built-in rules apply.
+	Tarball, Python, GoPrograms bool
+	// CompiledWheel says that the wheel is likely to have compiled code.
+	CompiledWheel bool
+	// Chosen says that the build file has a command, or turns on the rule for the tarball or for Python.
+	Chosen bool
+}
+
+// Summary returns what is built.
+func (p *Project) Summary() Summary {
+	return Summary{
+		Builds: p.builds(), Tarball: p.tarball, Python: p.python != nil, GoPrograms: p.GoPrograms,
+		CompiledWheel: p.python != nil && slices.Contains(p.Packages(), "python3-dev"), Chosen: p.chosen,
+	}
+}
+
+// Summary returns what is built.
+func (p *Plan) Summary() Summary { return p.project.Summary() }
+
+func (f buildFile) chooses() bool {
+	return f.command != "" || f.tarball != nil && *f.tarball || f.python != nil && *f.python
+}
+
+// PythonTools returns the normalized names of what a Python project always requires to be built.
+func (p *Project) PythonTools() []string {
+	var names []string
+	for _, asked := range p.pythonRequires {
+		if m := pythonRequirement.FindStringSubmatch(asked); m != nil && !strings.Contains(asked, ";") {
+			names = append(names, policy.NormalName(m[1]))
+		}
+	}
+	return names
+}

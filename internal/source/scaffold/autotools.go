@@ -1,0 +1,214 @@
+package scaffold
+
+import (
+	"fmt"
+	"io/fs"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+func autoconfFile(t *tree) string { return t.first("configure.ac", "configure.in") }
+
+func passedOverAutotools(t *tree) string {
+	switch file := autoconfFile(t); {
+	case file == "":
+		return ""
+	case t.has("configure"):
+		return file + " is passed over: the source tarball is not that of make dist"
+	default:
+		return file + " is passed over: the source tarball is not that of make dist, and has no configure"
+	}
+}
+
+// autotoolsTools have macros, or make files that are distributed. An archive's list of files does not
+// show the former, and configure often goes on without the latter.
+var autotoolsTools = []tool{
+	{`LT_INIT|A[CM]_PROG_LIBTOOL|libtoolize`, "libtool"},
+	{`LTDL_|LT_LIB_DLLOAD|LT_SYS_MODULE`, "libltdl-dev"},
+	{`AC_PROG_CXX|AX_CXX_`, "g++"},
+	{`AC_PROG_F(C|77)\b`, "gfortran"},
+	{`\bPKG_[A-Z]|pkg-config`, "pkgconf"},
+	{`AM_GNU_GETTEXT|AM_ICONV|AC_LIB_\w*(LINKFLAGS|RPATH|PREFIX)|autopoint`, "gettext autopoint"},
+	{`_PROG_INTLTOOL`, "intltool"},
+	{`GTK_DOC_CHECK`, "gtk-doc-tools"},
+	{`GOBJECT_INTROSPECTION_`, "gobject-introspection libgirepository1.0-dev"},
+	{`AM_PATH_GLIB|GLIB_GSETTINGS|AM_GLIB_`, "libglib2.0-dev"},
+	{`AM_PATH_LIBGCRYPT`, "libgcrypt20-dev"},
+	{`AM_PATH_XML2`, "libxml2-dev"},
+	{`XORG_MACROS_VERSION`, "xutils-dev"},
+	{`AM_PATH_PYTHON|\bpython3\b`, "python3"},
+	{`AC_PROG_YACC|\bbison\b`, "bison"},
+	{`A[CM]_PROG_LEX|\bflex\b`, "flex"},
+	{`\bgperf\b`, "gperf"},
+	{`\bragel\b`, "ragel"},
+	{`\bre2c\b`, "re2c"},
+	{`\bgengetopt\b`, "gengetopt"},
+	{`_TEXINFOS|\bmakeinfo\b`, "texinfo"},
+	{`\bhelp2man\b`, "help2man"},
+	{`\bxsltproc\b`, "xsltproc docbook-xsl docbook-xml"},
+	{`\bxmlto\b`, "xmlto"},
+	{`\bdocbook2x-man\b`, "docbook2x docbook-xml"},
+	{`\b(asciidoc|a2x)\b`, "asciidoc-base"},
+	{`\basciidoctor\b`, "asciidoctor"},
+	{`\brst2man\b`, "python3-docutils"},
+	{`\bpandoc\b`, "pandoc"},
+	{`\bscdoc\b`, "scdoc"},
+	{`\bpo4a\b`, "po4a"},
+	{`\b[gn]roff\b`, "groff-base"},
+	{`\bxz\b`, "xz-utils"},
+	{`\bbzip2\b`, "bzip2"},
+	{`dist-lzip`, "lzip"},
+	{`dist-zstd`, "zstd"},
+	{`dist-zip`, "zip"},
+}
+
+var (
+	distTarget      = regexp.MustCompile(`(?m)^dist\s*:`)
+	archiveMacro    = regexp.MustCompile(`(?m)(?:^|[\s\[])(AX_\w+)`)
+	automakeOptions = regexp.MustCompile(`AM_INIT_AUTOMAKE(\([^)]*)?|AUTOMAKE_OPTIONS(\\\n|.)*`)
+)
+
+func draftAutotools(t *tree) (*draft, error) {
+	file := autoconfFile(t)
+	if file == "" {
+		return nil, nil
+	}
+	d := &draft{kind: "autotools"}
+	configure := t.code(t.find("configure.ac", "configure.in", "acinclude.m4")...)
+	macros := t.find("*.m4")
+	script := t.first("bootstrap", "bootstrap.sh", "autogen.sh", "autogen", "buildconf", "buildconf.sh")
+	d.install("autoconf", "automake")
+	d.installTools(autotoolsTools, configure+t.code(append(t.find("*.am"), script, "bootstrap.conf", "Makefile.in")...))
+	if lacksArchiveMacro(configure, macros) {
+		d.install("autoconf-archive")
+	}
+	if t.first("Makefile.am", "GNUmakefile.am") == "" && !distTarget.MatchString(t.text("Makefile.in")) {
+		d.addConfigureToArchive(t, script)
+		return d, nil
+	}
+	d.install("gcc", "libc6-dev", "make")
+	// Macros that were copied from elsewhere try the libraries of many systems.
+	own := slices.DeleteFunc(macros, copiedMacros.MatchString)
+	d.needAutoconfChecks(configure + t.code(own...))
+	if strings.Contains(configure, ".tarball-version") {
+		d.run(`echo "$REPROSIGN_VERSION" >.tarball-version`)
+	}
+	d.bootstrap(t, script)
+	configuring := "./configure"
+	if strings.Contains(configure, "GTK_DOC_CHECK") {
+		configuring += " --enable-gtk-doc"
+	}
+	d.run(configuring, "make dist || { make && make dist; }  # some files may require a build")
+	d.releaseDist(t, file)
+	return d, nil
+}
+
+// releaseDist names the files of make dist. What precedes the version can be computed, or set in a Makefile.
+func (d *draft) releaseDist(t *tree, configure string) {
+	const stem = "*-$REPROSIGN_VERSION"
+	options := strings.Join(automakeOptions.FindAllString(t.code(configure, "Makefile.am"), -1), " ")
+	if options != "" && !strings.Contains(options, "no-dist-gzip") {
+		d.releaseArchive(stem + ".tar.gz")
+	}
+	for _, format := range []struct{ option, ending string }{
+		{"dist-bzip2", ".tar.bz2"}, {"dist-xz", ".tar.xz"}, {"dist-zstd", ".tar.zst"}, {"dist-zip", ".zip"},
+	} {
+		if strings.Contains(options, format.option) {
+			d.releaseArchive(stem + format.ending)
+		}
+	}
+	if strings.Contains(options, "dist-lzip") {
+		d.command = slices.Insert(d.command, 0, `export TAR_OPTIONS="--sort=name --mtime=@$SOURCE_DATE_EPOCH"  # normalize cannot read .tar.lz`)
+		d.outputs = append(d.outputs, stem+".tar.lz")
+	}
+	if d.outputs == nil {
+		d.releaseArchive(stem + ".t*z*")
+	}
+}
+
+var copiedMacros = regexp.MustCompile(`(\A|/)(ax_\w+|lt[\w~]+|libtool|aclocal|pkg|gettext|iconv|lib-\w+)\.m4\z`)
+
+// lacksArchiveMacro reports whether a macro of the Autoconf Archive is used of which the tree has no copy.
+func lacksArchiveMacro(configure string, files []string) bool {
+	copied := map[string]bool{}
+	for _, file := range files {
+		copied[path.Base(file)] = true
+	}
+	return slices.ContainsFunc(archiveMacro.FindAllStringSubmatch(configure, -1), func(m []string) bool {
+		return !copied[strings.ToLower(m[1])+".m4"]
+	})
+}
+
+// bootstrap makes configure.
+func (d *draft) bootstrap(t *tree, script string) {
+	info, err := fs.Stat(t.Tree, script)
+	if err != nil {
+		d.run("autoreconf --force --install")
+		return
+	}
+	line := "./" + script
+	if info.Mode()&0o100 == 0 {
+		line = "bash " + line
+	}
+	switch text := t.text(script); {
+	case t.has("bootstrap.conf"):
+		gnulib := t.first("gnulib/gnulib-tool", ".gnulib/gnulib-tool")
+		if gnulib == "" {
+			gnulib = "/usr/share/gnulib/gnulib-tool"
+			d.install("gnulib")
+			d.notef("gnulib is no submodule, so Debian's version is used")
+		}
+		d.install("gperf", "patch", "wget") // it checks for a program to download with, even if it downloads nothing
+		line += " --no-git --skip-po --gnulib-srcdir=" + path.Dir(gnulib)
+		d.notef("%s cannot download translations; if the tarball has any, commit them or list them as inputs", script)
+	case strings.Contains(text, "NOCONFIGURE"):
+		line = "NOCONFIGURE=1 " + line
+	}
+	d.run(line)
+}
+
+// addConfigureToArchive serves projects that use Autoconf without Automake.
+func (d *draft) addConfigureToArchive(t *tree, script string) {
+	d.notef("the Makefile has no target dist, so the tarball has the files of git archive, and configure")
+	if t.has("configure") {
+		d.packages = nil
+		d.archiveSource(t)
+		return
+	}
+	d.run(`top=$REPROSIGN_NAME-$REPROSIGN_VERSION`, `git archive --prefix="$top/" HEAD | tar -x`)
+	for _, dir := range t.Submodules {
+		d.run(fmt.Sprintf(`git -C %s archive HEAD | tar -x -C "$top"/%[1]s`, words.Shell(dir)))
+	}
+	d.run(`cd "$top"`)
+	d.bootstrap(t, script)
+	d.run(`tar -czf "../$top.tar.gz" -C .. --exclude=autom4te.cache "$top"`)
+	d.outputs = []string{"$REPROSIGN_NAME-$REPROSIGN_VERSION.tar.gz"}
+	d.normalize = d.outputs
+}
+
+var autoconfError = regexp.MustCompile(`AC_MSG_(ERROR|FAILURE)`)
+
+// needAutoconfChecks takes a check for a demand if an error follows it closely. Conditions are not
+// evaluated: a package too many costs only time.
+func (d *draft) needAutoconfChecks(configure string) {
+	for _, c := range calls(configure, `PKG_CHECK_MODULES|AC_CHECK_LIB|AC_SEARCH_LIBS|AC_CHECK_HEADERS?|AC_(?:CHECK|PATH)_(?:PROG|TOOL)S?`) {
+		switch {
+		case c.name == "PKG_CHECK_MODULES":
+			d.install("pkgconf")
+			d.needModules(c.arg(1))
+		case !autoconfError.MatchString(c.rest):
+		case c.name == "AC_CHECK_LIB":
+			d.need(asLibrary, wordsOf(c.arg(0))...)
+		case c.name == "AC_SEARCH_LIBS":
+			d.need(asLibrary, wordsOf(c.arg(1))...)
+		case strings.HasPrefix(c.name, "AC_CHECK_HEADER"):
+			d.need(asHeader, wordsOf(c.arg(0))...)
+		default:
+			d.need(asProgram, wordsOf(c.arg(1))...)
+		}
+	}
+}

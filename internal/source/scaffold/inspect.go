@@ -1,0 +1,141 @@
+package scaffold
+
+import (
+	"archive/tar"
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/format/pep440"
+	"github.com/reprosign/reprosign/internal/pure/decompress"
+	"github.com/reprosign/reprosign/internal/source/project"
+)
+
+// Limits of the look into one archive.
+const (
+	maxInspected        = 1 << 30 // bytes, unpacked
+	maxInspectedMembers = 1 << 18
+)
+
+// unversioned matches what tools write if they find no version, or a changed checkout.
+var unversioned = regexp.MustCompile(`UNKNOWN|[-.+]dirty\b|0\.0\.0-(development|semantic)`)
+
+// Inspect says what a built file shows to be wrong with a release. version is empty if the commit has
+// no tag. Of a file that cannot be read as a tarball, only the name is looked at.
+func Inspect(built fs.FS, name, version string) []Finding {
+	switch {
+	case version != "" && unversioned.MatchString(name) && !unversioned.MatchString(version):
+		return []Finding{otherVersion(name, unversioned.FindString(name), version)}
+	case path.Ext(name) == ".whl":
+		return inspectWheel(name)
+	}
+	c, err := readContents(built, name)
+	if err != nil {
+		return nil
+	}
+	return c.check(name, version)
+}
+
+// contents has the members of a tarball by their paths below its top directory, with the text of
+// those that describe it.
+type contents struct {
+	top   string
+	files map[string]string
+}
+
+var unpackers = map[string]func(io.Reader) (io.Reader, error){
+	".gz": decompress.Gzip, ".tgz": decompress.Gzip, ".crate": decompress.Gzip,
+	".bz2": decompress.Bzip2, ".xz": decompress.Files.XZ, ".zst": decompress.Files.Zstd,
+}
+
+func readContents(built fs.FS, name string) (*contents, error) {
+	unpack := unpackers[path.Ext(name)]
+	if unpack == nil {
+		return nil, errors.ErrUnsupported
+	}
+	f, err := built.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	plain, err := unpack(bufio.NewReader(f))
+	if err != nil {
+		return nil, err
+	}
+	c := &contents{files: map[string]string{}}
+	members := tar.NewReader(decompress.Limit(plain, maxInspected))
+	for range maxInspectedMembers {
+		header, err := members.Next()
+		if errors.Is(err, io.EOF) {
+			return c, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		var file string
+		var text []byte
+		c.top, file, _ = strings.Cut(path.Clean(header.Name), "/")
+		if slices.Contains([]string{"package.json", "configure", "Cargo.toml", "PKG-INFO"}, file) {
+			if text, err = io.ReadAll(io.LimitReader(members, MaxFile)); err != nil {
+				return nil, err
+			}
+		}
+		if header.Typeflag != tar.TypeDir {
+			c.files[file] = string(text)
+		}
+	}
+	return nil, errors.ErrUnsupported
+}
+
+func (c *contents) has(file string) bool {
+	_, ok := c.files[file]
+	return ok
+}
+
+var configureVersion = regexp.MustCompile(`(?m)^PACKAGE_VERSION='(.*)'$`)
+
+func (c *contents) check(name, version string) []Finding {
+	var found []Finding
+	stated := group(configureVersion, c.files["configure"])
+	if p, err := parseNPM(c.files["package.json"]); err == nil && c.top == "package" {
+		stated = p.Version
+		found = c.checkNPM(name, p)
+	}
+	if manifest := new(crate); path.Ext(name) == ".crate" && project.ParseTOML([]byte(c.files["Cargo.toml"]), manifest) == nil {
+		_, stated = manifest.identity()
+	}
+	if earlyLicenseField.MatchString(c.files["PKG-INFO"]) {
+		found = append(found, Finding{Text: "PyPI refuses " + name + ", which has License-Expression in metadata before version 2.4", Advice: adviceNewerPython})
+	}
+	if version != "" && stated != "" && !pep440.Equal(stated, version) {
+		found = append(found, otherVersion(name, stated, version))
+	}
+	return found
+}
+
+func (c *contents) checkNPM(name string, p *npmPackage) []Finding {
+	var found []Finding
+	entries := p.entryPoints()
+	if at := slices.IndexFunc(entries, func(file string) bool { return !resolves(file, c.has) }); at >= 0 {
+		found = append(found, Finding{
+			Text:   fmt.Sprintf("%s lacks %.100q, which its package.json names", name, entries[at]),
+			Advice: "have the command build that file before npm pack, and check files in package.json",
+		})
+	}
+	if dependency := p.localDependency(); dependency != "" {
+		found = append(found, Finding{
+			Text:   fmt.Sprintf("%s has a dependency on %.60q, which nobody can install", name, dependency),
+			Advice: "have the command replace it by a version, with npm pkg set",
+		})
+	}
+	if p.isPrivate() {
+		found = append(found, Finding{Text: name + " is marked private, so npm refuses to publish it", Advice: "pack another directory, or remove private from package.json"})
+	}
+	return found
+}

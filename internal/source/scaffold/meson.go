@@ -1,0 +1,77 @@
+package scaffold
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var (
+	mesonName     = regexp.MustCompile(`\A'([A-Za-z0-9][\w.+-]{0,99})'\z`)
+	mesonVersion  = regexp.MustCompile(`\Aversion\s*:\s*'([^']+)'\z`)
+	mesonOptional = regexp.MustCompile(`\Arequired\s*:\s*false`)
+	mesonFormats  = regexp.MustCompile(`--formats[= ]((?:(?:xztar|gztar|zip),?)+)`)
+)
+
+var mesonTools = []tool{
+	{`'cpp'`, "g++"},
+	{`'vala'`, "valac"},
+	{`import\('i18n'\)`, "gettext"},
+	{`generate_gir`, "gobject-introspection libgirepository1.0-dev"},
+	{`\.gtkdoc\(`, "gtk-doc-tools"},
+	{`\.yelp\(`, "itstool"},
+}
+
+// mesonProject returns the arguments of project() that are literal.
+func mesonProject(t *tree) (name, version string) {
+	found := calls(t.code("meson.build"), "project")
+	if len(found) == 0 {
+		return "", ""
+	}
+	for _, arg := range found[0].args {
+		version = cmp.Or(version, group(mesonVersion, arg))
+	}
+	return group(mesonName, found[0].arg(0)), version
+}
+
+func passedOverMeson(t *tree) string {
+	if !t.has("meson.build") || t.rules.Python { // then it builds the wheel
+		return ""
+	}
+	return "meson.build is passed over: there is no .tar.xz as meson dist makes it, and no dist script is run"
+}
+
+func draftMeson(t *tree) (*draft, error) {
+	if !t.has("meson.build") {
+		return nil, nil
+	}
+	d := &draft{kind: "Meson"}
+	d.name, _ = mesonProject(t)
+	scripts := t.releaseScripts()
+	if strings.Contains(scripts, "--include-subprojects") {
+		d.notef("subprojects that Meson downloads are not in the tarball; make them submodules if it must have them")
+	}
+	text := t.code(t.find("meson.build")...)
+	if !strings.Contains(text, "add_dist_script") {
+		// meson dist would require all libraries, in versions that Debian may not have.
+		d.run("# Without dist scripts, meson dist packs the files of the source tarball.")
+		d.archiveSource(t)
+		return d, nil
+	}
+	d.install("meson", "gcc", "libc6-dev", "pkgconf", "xz-utils")
+	d.installTools(mesonTools, text)
+	places := map[string][]string{"dependency": asModule, "find_library": asLibrary, "find_program": asProgram}
+	for _, c := range calls(text, "dependency|find_library|find_program") {
+		if name := group(mesonName, c.arg(0)); name != "threads" && !slices.ContainsFunc(c.args, mesonOptional.MatchString) {
+			d.need(places[c.name], name)
+		}
+	}
+	formats := cmp.Or(group(mesonFormats, scripts), "xztar")
+	d.run("meson setup _build --wrap-mode=nodownload", "meson dist -C _build --no-tests --formats "+formats)
+	endings := strings.NewReplacer("xztar", "tar.xz", "gztar", "tar.gz")
+	for _, format := range wordsOf(formats) {
+		d.releaseArchive("_build/meson-dist/*-$REPROSIGN_VERSION." + endings.Replace(format))
+	}
+	return d, nil
+}

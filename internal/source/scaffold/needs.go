@@ -1,0 +1,138 @@
+package scaffold
+
+import (
+	"context"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/source/archive/apt"
+)
+
+// maxNeeds keeps the list of packages within that of a build file.
+const maxNeeds = 100
+
+// literalName matches the name of a library, header or program that has no variable in it.
+var literalName = regexp.MustCompile(`\A[A-Za-z][\w.+/-]{0,79}\z`)
+
+// The places of what builds look for, as in [apt.Need]. % stands for the name.
+var (
+	asModule  = []string{"lib/pkgconfig/%.pc", "share/pkgconfig/%.pc"}
+	asLibrary = []string{"lib/lib%.so", "lib/lib%.a"}
+	asHeader  = []string{"include/%"}
+	asProgram = []string{"bin/%", "sbin/%"}
+)
+
+// need notes that the build requires one of some names.
+func (d *draft) need(places []string, names ...string) {
+	var n apt.Need
+	for _, name := range names[:min(len(names), maxNeeds)] {
+		if !literalName.MatchString(name) {
+			continue
+		}
+		if n.Name == "" {
+			n.Name = name
+		}
+		for _, place := range places {
+			n.Paths = append(n.Paths, strings.ReplaceAll(place, "%", name))
+		}
+	}
+	known := slices.ContainsFunc(d.needs, func(other apt.Need) bool { return slices.Equal(other.Paths, n.Paths) })
+	if n.Name != "" && !known && len(d.needs) < maxNeeds {
+		d.needs = append(d.needs, n)
+	}
+}
+
+var versionBound = regexp.MustCompile(`[<>=!]+\s*\S+`)
+
+// needModules takes a list for pkg-config, such as "glib-2.0 >= 2.40 zlib".
+func (d *draft) needModules(list string) {
+	for _, name := range wordsOf(versionBound.ReplaceAllString(list, " ")) {
+		d.need(asModule, name)
+	}
+}
+
+// wordsOf splits an argument, and drops its quotes.
+func wordsOf(argument string) []string {
+	return strings.FieldsFunc(argument, func(r rune) bool { return strings.ContainsRune(" \t\n\\,[]\"'", r) })
+}
+
+// lookUpNeeds adds the packages that have what the build looks for.
+func (d *draft) lookUpNeeds(ctx context.Context, o Options) {
+	if len(d.needs) == 0 {
+		return
+	}
+	var added, unmet []string
+	c, err := o.Archives()
+	if err == nil {
+		added, unmet, err = apt.Provide(ctx, c, d.packages, d.needs)
+	}
+	d.install(added...)
+	if err != nil {
+		for _, n := range d.needs {
+			unmet = append(unmet, n.Name)
+		}
+		d.notef("no packages were looked up: %v", err)
+	}
+	if len(unmet) > 0 {
+		d.notef("the project also looks for %s; if the build fails for that, add to packages", words.And(slices.Compact(slices.Sorted(slices.Values(unmet)))))
+	}
+}
+
+// tool is a package that a project requires if its files match an expression.
+type tool struct{ sign, packages string }
+
+func (d *draft) installTools(tools []tool, text string) {
+	for _, t := range tools {
+		if regexp.MustCompile(t.sign).MatchString(text) {
+			d.install(strings.Fields(t.packages)...)
+		}
+	}
+}
+
+// call is the use of a macro or function.
+type call struct {
+	name string
+	args []string // at least one
+	// rest begins with the arguments, and goes on for some lines.
+	rest string
+}
+
+// arg returns "" for an argument that was left out.
+func (c call) arg(n int) string {
+	if n < len(c.args) {
+		return c.args[n]
+	}
+	return ""
+}
+
+// calls finds the calls whose names match an expression, in m4, Meson or CMake.
+func calls(text, names string) []call {
+	const maxCall = 600 // bytes; calls can be nested, so without a limit the time would be quadratic
+	var found []call
+	for _, at := range regexp.MustCompile(`\b(`+names+`)\s*\(`).FindAllStringSubmatchIndex(text, -1) {
+		rest := text[at[1]:min(len(text), at[1]+maxCall)]
+		found = append(found, call{name: text[at[2]:at[3]], args: splitArguments(rest), rest: rest})
+	}
+	return found
+}
+
+func splitArguments(text string) []string {
+	var args []string
+	var depth, start int
+	for i, r := range text {
+		switch {
+		case r == '(' || r == '[':
+			depth++
+		case depth > 0 && (r == ')' || r == ']'):
+			depth--
+		case r == ')':
+			return append(args, strings.TrimSpace(text[start:i]))
+		case depth == 0 && r == ',':
+			args = append(args, strings.TrimSpace(text[start:i]))
+			start = i + 1
+		}
+	}
+	return append(args, strings.TrimSpace(text[start:]))
+}

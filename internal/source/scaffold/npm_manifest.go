@@ -1,0 +1,161 @@
+package scaffold
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+)
+
+// npmPackage is a package.json. Members that have several forms are of type any.
+type npmPackage struct {
+	Name            string         `json:"name"`
+	Version         string         `json:"version"`
+	Private         any            `json:"private"`
+	Main            any            `json:"main"`
+	Bin             any            `json:"bin"`
+	Exports         any            `json:"exports"`
+	Types           any            `json:"types"`
+	Files           any            `json:"files"`
+	Workspaces      any            `json:"workspaces"`
+	Scripts         map[string]any `json:"scripts"`
+	Dependencies    any            `json:"dependencies"`
+	DevDependencies any            `json:"devDependencies"`
+	Bundle          any            `json:"bundleDependencies"`
+	Bundled         any            `json:"bundledDependencies"`
+	PublishConfig   map[string]any `json:"publishConfig"`
+
+	dir string
+}
+
+func parseNPM(text string) (*npmPackage, error) {
+	p := &npmPackage{}
+	err := json.Unmarshal([]byte(strings.TrimPrefix(text, "\ufeff")), p, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+		return nil, fmt.Errorf("line %d: %w", 1+strings.Count(text[:min(len(text), int(syntax.ByteOffset))], "\n"), syntax.Err)
+	}
+	return p, err
+}
+
+func readNPM(t *tree, file string) (*npmPackage, error) {
+	p, err := parseNPM(t.text(file))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	p.dir = path.Dir(file)
+	return p, nil
+}
+
+// stringsIn returns all strings in a value of JSON or TOML, but for the names of members.
+func stringsIn(value any) []string {
+	var all []string
+	var walk func(any)
+	walk = func(value any) {
+		switch v := value.(type) {
+		case string:
+			all = append(all, v)
+		case []any:
+			for _, item := range v {
+				walk(item)
+			}
+		case map[string]any:
+			for _, key := range slices.Sorted(maps.Keys(v)) {
+				walk(v[key])
+			}
+		}
+	}
+	walk(value)
+	return all
+}
+
+func (p *npmPackage) script(name string) string {
+	text, _ := p.Scripts[name].(string)
+	return text
+}
+
+func (p *npmPackage) isPrivate() bool { return p.Private == true || p.Private == "true" }
+
+// fileStem is the name of the tarball, without version.
+func (p *npmPackage) fileStem() string {
+	return strings.ReplaceAll(strings.TrimPrefix(p.Name, "@"), "/", "-")
+}
+
+var javaScriptFile = regexp.MustCompile(`\.[cm]?js\z`)
+
+// entryPoints returns the files that users load or run, the most important first.
+func (p *npmPackage) entryPoints() []string {
+	// Other exports are often for development, and are not published.
+	exports := slices.DeleteFunc(stringsIn(p.Exports), func(file string) bool { return !javaScriptFile.MatchString(file) })
+	var files []string
+	for _, file := range slices.Concat(stringsIn(p.Main), stringsIn(p.Bin), exports, stringsIn(p.Types)) {
+		if file != "" && !strings.Contains(file, "*") {
+			files = append(files, path.Join(".", file))
+		}
+	}
+	return files
+}
+
+// resolves reports whether Node.js or TypeScript would find an entry point.
+func resolves(entry string, has func(string) bool) bool {
+	return slices.ContainsFunc([]string{"", ".js", ".json", ".node", ".d.ts", "/index.js", "/index.d.ts"}, func(ending string) bool {
+		return has(path.Clean(entry + ending))
+	})
+}
+
+// localDependency returns a dependency that only pnpm or Yarn would replace by a version, or "".
+func (p *npmPackage) localDependency() string {
+	for _, version := range stringsIn(p.Dependencies) {
+		if strings.HasPrefix(version, "workspace:") || strings.HasPrefix(version, "catalog:") {
+			return version
+		}
+	}
+	return ""
+}
+
+var (
+	npmName    = regexp.MustCompile(`\A(@[A-Za-z0-9][\w.-]*/)?[A-Za-z0-9][\w.-]*\z`)
+	pnpmMember = regexp.MustCompile(`(?m)^\s*-\s*["']?([\w./*@-]+)`)
+)
+
+// isPublished tells packages from the package.json of a project that only installs tools with it.
+func (p *npmPackage) isPublished(t *tree) bool {
+	if p.isPrivate() || !npmName.MatchString(p.Name) {
+		return false
+	}
+	// npm init writes "main": "index.js" whether there is one or not.
+	return p.Files != nil || t.has(path.Join(p.dir, "index.js")) || t.has(path.Join(p.dir, ".npmignore")) ||
+		slices.ContainsFunc(p.entryPoints(), func(file string) bool { return file != "index.js" })
+}
+
+// npmPackages returns the package at the top, and those of its workspace that are published.
+func npmPackages(t *tree) (top *npmPackage, published []*npmPackage, err error) {
+	if !t.has("package.json") {
+		return nil, nil, nil
+	}
+	if top, err = readNPM(t, "package.json"); err != nil {
+		return nil, nil, err
+	}
+	if top.isPublished(t) {
+		published = append(published, top)
+	}
+	patterns := stringsIn(top.Workspaces)
+	for _, m := range pnpmMember.FindAllStringSubmatch(t.text("pnpm-workspace.yaml"), -1) {
+		patterns = append(patterns, m[1])
+	}
+	for _, file := range t.members(patterns, "package.json") {
+		p, err := readNPM(t, file)
+		if err != nil {
+			return nil, nil, err
+		}
+		if p.isPublished(t) {
+			published = append(published, p)
+		}
+	}
+	return top, published, nil
+}

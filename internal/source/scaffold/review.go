@@ -1,0 +1,165 @@
+package scaffold
+
+import (
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+
+	"github.com/reprosign/reprosign/internal/format/pep440"
+	"github.com/reprosign/reprosign/internal/source/project"
+)
+
+// Finding is a reason to doubt that a release has the right files.
+type Finding struct {
+	// Text says what is wrong, and Advice what to do.
+	Text, Advice string
+	// Harmless is set if the files are right, and only their upload requires care.
+	Harmless bool
+}
+
+// Doubtful reports whether any finding is not harmless.
+func Doubtful(findings []Finding) bool {
+	return slices.ContainsFunc(findings, func(f Finding) bool { return !f.Harmless })
+}
+
+const (
+	adviceConfirm = "; if the built-in rules are enough, write tarball: true into " + project.FileName
+	adviceInit    = "reprosign build --init writes a build file for it" + adviceConfirm
+	adviceCommand = "write a build file with command and outputs" + adviceConfirm
+)
+
+// Review says what the tree shows to be wrong with its release. checkout is the directory that the
+// commit is from, or empty.
+func Review(s Source, rules project.Summary, checkout string) []Finding {
+	t := &tree{Source: s, rules: rules}
+	var found []Finding
+	if !t.has(project.FileName) {
+		found = strayBuildFiles(t, checkout)
+	}
+	if !rules.Chosen {
+		found = append(found, passedOver(t)...)
+	}
+	found = slices.Concat(found, statedVersion(t), refusedByPythonIndex(t))
+	if t.err != nil && !rules.Chosen {
+		found = append(found, Finding{Text: "it is not known what the built-in rules pass over: " + t.err.Error(), Advice: adviceCommand})
+	}
+	return found
+}
+
+func passedOver(t *tree) []Finding {
+	advice := adviceInit
+	if t.has(project.FileName) {
+		advice = "once you move " + project.FileName + " away, " + advice
+	}
+	var found []Finding
+	for _, k := range kinds {
+		if text := k.passedOver(t); text != "" {
+			found = append(found, Finding{Text: text, Advice: advice})
+		}
+	}
+	if text := passedOverOthers(t); text != "" {
+		found = append(found, Finding{Text: text, Advice: adviceCommand})
+	}
+	if found != nil || t.rules.Python || t.has("go.mod") {
+		return found
+	}
+	if file := t.first("GNUmakefile", "Makefile", "makefile"); distTarget.MatchString(t.text(file)) {
+		return []Finding{{Text: file + " is passed over: the source tarball is not that of make dist", Advice: adviceCommand}}
+	}
+	return projectBelow(t)
+}
+
+// projectBelow finds a project in a subdirectory of a tree that has none at its top.
+func projectBelow(t *tree) []Finding {
+	for _, dir := range t.list(".", "[^.]*") {
+		for _, name := range []string{"configure.ac", "pyproject.toml", "go.mod", "meson.build", "Cargo.toml", "package.json", "CMakeLists.txt"} {
+			if file := path.Join(dir, name); t.has(file) && !matchesAny([]string{"doc*", "test*", "example*", "tools", "contrib", "website"}, dir) {
+				return []Finding{{Text: file + " is passed over, because it is not at the top", Advice: adviceCommand}}
+			}
+		}
+	}
+	return nil
+}
+
+// linkerVersion matches a flag that sets a Go variable such as main.version.
+var linkerVersion = regexp.MustCompile(`(?i)-X[ =]*\\?["']?\S*\.\w*(version|tag|release)\w*=`)
+
+func passedOverGo(t *tree) string {
+	if !t.has("go.mod") {
+		return ""
+	}
+	for _, dir := range []string{".", ".config", ".github"} {
+		if files := t.list(dir, "*goreleaser*.y*ml"); files != nil && t.rules.GoPrograms {
+			return files[0] + " is passed over: its platforms, archives and packages are not built, and programs lack the version that it sets"
+		}
+	}
+	scripts := []string{"GNUmakefile", "Makefile", "makefile", "justfile", "Justfile", "Taskfile.yml", "Taskfile.yaml", "magefile.go", "build.sh"}
+	for _, file := range slices.Concat(scripts, t.list("scripts", "*build*"), t.list(".github/workflows", "*.y*ml")) {
+		if t.rules.GoPrograms && linkerVersion.MatchString(t.code(file)) {
+			return file + " is passed over: the programs lack the version that it sets with -ldflags -X"
+		}
+	}
+	return ""
+}
+
+// otherSystems have no template.
+var otherSystems = []struct{ pattern, product string }{
+	{"pom.xml", "jar for a Maven repository"},
+	{"*.gradle", "output of Gradle"},
+	{"*.gradle.kts", "output of Gradle"},
+	{"build.sbt", "jar for a Maven repository"},
+	{"build.xml", "output of Ant"},
+	{"*.gemspec", "gem"},
+	{"*.sln*", "NuGet package"},
+	{"*.[cf]sproj", "NuGet package"},
+	{"*.PL", "distribution for CPAN"},
+	{"dist.ini", "distribution for CPAN"},
+	{"*.cabal", "sdist for Hackage"},
+	{"mix.exs", "package for Hex"},
+	{"rebar.config", "package for Hex"},
+	{"pubspec.yaml", "package for Dart"},
+	{"dune-project", "output of Dune"},
+	{"Chart.yaml", "Helm chart"},
+	{"galaxy.yml", "Ansible collection"},
+	{"build.zig", "output of zig build"},
+	{"SConstruct", "output of SCons"},
+	{"wscript", "output of waf"},
+}
+
+func passedOverOthers(t *tree) string {
+	for _, s := range otherSystems {
+		if files := t.list(".", s.pattern); files != nil {
+			return files[0] + " is passed over: the release has no " + s.product
+		}
+	}
+	return ""
+}
+
+var releaseNumber = regexp.MustCompile(`\A(\d+(?:\.\d+)*)`)
+
+// statedVersion compares the tag with the version of Meson or CMake. A source tarball is named after
+// the tag, so nothing else would show the difference.
+func statedVersion(t *tree) []Finding {
+	if t.Version == "" || t.first("configure.ac", "pyproject.toml", "setup.py", "go.mod") != "" {
+		return nil
+	}
+	file := t.first("meson.build", "CMakeLists.txt")
+	_, stated := mesonProject(t)
+	tagged := t.Version
+	if file == "CMakeLists.txt" {
+		stated = group(cmakeVersion, t.code(file))
+		tagged = group(releaseNumber, tagged) // CMake allows only numbers
+	}
+	if stated == "" || pep440.Equal(stated, tagged) {
+		return nil
+	}
+	return []Finding{otherVersion(file, stated, t.Version)}
+}
+
+func otherVersion(where, found, version string) Finding {
+	return Finding{
+		Text:   fmt.Sprintf("%s has the version %.60q, but the release is %s", where, found, version),
+		Advice: "fix the version in the project and tag again, or have the command set it to $REPROSIGN_VERSION",
+	}
+}

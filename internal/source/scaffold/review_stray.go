@@ -1,0 +1,58 @@
+package scaffold
+
+import (
+	"cmp"
+	"io/fs"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/source/project"
+)
+
+var (
+	buildFileLike = regexp.MustCompile(`(?i)\A[._]?repro[-_]?sign(rc|[-.]build)?(\.(ya?ml|toml|json|conf|cfg|txt))*\s*\z`)
+	// buildSetting tells a build file from the settings of a client, a recipe or a CI job with such a name.
+	buildSetting = regexp.MustCompile(`(?m)^(\{?\s*")?(command|outputs|packages|locks|tarball|python|go|image)"?\s*[:=]`)
+)
+
+// strayBuildFiles finds what was meant to be the build file of a commit that has none.
+func strayBuildFiles(commit *tree, checkout string) []Finding {
+	file := strayBuildFile(commit)
+	if checkout != "" {
+		working := &tree{Source: Source{Tree: os.DirFS(checkout)}}
+		if working.has(project.FileName) {
+			return []Finding{{
+				Text:   project.FileName + " is not used: the checkout has it, but the tag does not",
+				Advice: "commit it (with git add --force if git ignores it), and tag that commit",
+			}}
+		}
+		file = cmp.Or(file, strayBuildFile(working))
+	}
+	if file == "" {
+		return nil
+	}
+	return []Finding{{
+		Text:   file + " is not used as the build file",
+		Advice: "the build file is " + project.FileName + ", in YAML, at the top of the project: rename it, and commit",
+	}}
+}
+
+func strayBuildFile(t *tree) string {
+	for _, dir := range append([]string{"."}, t.list(".", "*")...) {
+		// A named pipe must not be opened, nor a large directory be listed for each link to it.
+		if info, err := fs.Lstat(t.Tree, dir); err != nil || !info.IsDir() || slices.Contains(t.Submodules, dir) {
+			continue
+		}
+		for _, file := range t.list(dir, "*") {
+			name := path.Base(file)
+			named := buildFileLike.MatchString(name) && path.Ext(name) != "" || dir == ".reprosign" && matchesAny([]string{"*.y*ml"}, name)
+			if named && (strings.EqualFold(file, project.FileName) || buildSetting.MatchString(t.text(file))) {
+				return file
+			}
+		}
+	}
+	return ""
+}

@@ -1,0 +1,61 @@
+package scaffold
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// maxMembers bounds the patterns of a workspace that are tried.
+const maxMembers = 1024
+
+// members returns the manifests in the directories of a workspace, without the one at the top.
+func (t *tree) members(patterns []string, manifest string) []string {
+	if len(patterns) == 0 {
+		return nil
+	}
+	patterns = patterns[:min(len(patterns), maxMembers)]
+	return slices.DeleteFunc(t.find(manifest), func(file string) bool { return file == manifest || !matchesAny(patterns, path.Dir(file)) })
+}
+
+// member is a package of a workspace.
+type member interface {
+	identity() (name, version string)
+}
+
+// releasedTogether returns the members that one tag releases, the main one first: all that have its
+// version. The main one has the tag's version and the repository's name, as far as possible.
+func releasedTogether[M member](t *tree, d *draft, all []M) []M {
+	rank := func(m M) (points int) {
+		name, version := m.identity()
+		if version != "" && version == t.Version {
+			points += 2
+		}
+		if path.Base(name) == t.Name {
+			points++
+		}
+		return points
+	}
+	slices.SortStableFunc(all, func(a, b M) int { return rank(b) - rank(a) })
+	_, released := all[0].identity()
+	var together []M
+	var others []string
+	for _, m := range all {
+		if name, version := m.identity(); version == released {
+			together = append(together, m)
+		} else {
+			others = append(others, name)
+		}
+	}
+	if others != nil {
+		d.notef("packages with versions of their own are left out: %s", words.And(others))
+	}
+	return together
+}
+
+// isPlaceholder reports whether a version is one that is replaced when the project is published.
+func isPlaceholder(version string) bool {
+	return version == "" || strings.HasPrefix(version, "0.0.0") || strings.HasSuffix(version, "-development")
+}
