@@ -59,7 +59,7 @@ func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (S
 	q.Version = g.Version
 	q.Architecture = g.Architecture
 	q.Recipe = g.Recipe
-	if err := c.admitGit(*q, suite, g, s.NoEnvironment); err != nil {
+	if err := c.admitGit(ctx, *q, suite, g, s.NoEnvironment); err != nil {
 		return Submitted{}, err
 	}
 	if err := c.complete(&r, s); err != nil {
@@ -141,9 +141,15 @@ func (w waitingLines) Write(text []byte) (int, error) {
 }
 
 // admitGit says what will be built, and refuses it if the policy does.
-func (c *Client) admitGit(q attest.Request, suite *policy.Suite, g *recipe.Git, noEnvironment bool) error {
+func (c *Client) admitGit(ctx context.Context, q attest.Request, suite *policy.Suite, g *recipe.Git, noEnvironment bool) error {
 	source := g.Checked
 	c.Progress.Hintf("repository %s, tag %s, commit %s", source.Repository, source.Tag, source.Commit)
+	if source.Subdirectory != "" {
+		c.Progress.Hintf("the project is the subdirectory %s", source.Subdirectory)
+	}
+	for _, warning := range source.Warnings {
+		c.Progress.Warnf("%s", warning)
+	}
 	if source.Dirty {
 		c.Progress.Warnf("the checkout has changes that are not committed; they are not part of the release")
 	}
@@ -167,13 +173,28 @@ func (c *Client) admitGit(q attest.Request, suite *policy.Suite, g *recipe.Git, 
 				anyOf(keys), suite.Name)
 		}
 		c.Progress.Hintf("the tag is signed by %v", key)
-		chosen := project.Choices{Source: q.Source, Version: q.Version, Tag: source.Tag, OnHosts: noEnvironment && g.Image == ""}
-		if err := project.CheckSignedRelease(chosen, c.Policy.SuiteArchives(suite)); err != nil {
+		chosen := project.Choices{Source: q.Source, Version: q.Version, Tag: source.Tag, Subdirectory: source.Subdirectory, OnHosts: noEnvironment && g.Image == ""}
+		if err := c.checkChoices(ctx, suite, g, chosen); err != nil {
 			return failure.Newf(failure.Denied, "suite %s has tag keys for %s: %w", suite.Name, q.Source, err)
 		}
 	}
 	c.Progress.Hintf("%s %s: rebuilders for %s build %s", q.Source, q.Version, q.Architecture, g.Builds)
 	return checkUploadSize(source.Packs)
+}
+
+// checkChoices applies the rules for a source with tag keys, and says what they keep from the build.
+func (c *Client) checkChoices(ctx context.Context, suite *policy.Suite, g *recipe.Git, chosen project.Choices) error {
+	if err := project.CheckSignedRelease(chosen, c.Policy.SuiteArchives(suite)); err != nil {
+		return err
+	}
+	hidden, blanked, err := project.RestrictSignedTree(ctx, g.Checked.Tree, project.RulesOf(g.Recipe), chosen, suite.TagKeys(chosen.Source))
+	if len(hidden) > 0 {
+		c.Progress.Warnf("the build does not see %s with neither a plain version nor a tag key's signature, such as %s", words.Count(len(hidden), "earlier tag"), hidden[0])
+	}
+	if len(blanked) > 0 {
+		c.Progress.Hintf("the build sees no tagger and message of %s without a tag key's signature, such as %s", words.Count(len(blanked), "earlier tag"), blanked[0])
+	}
+	return err
 }
 
 func anyOf(keys []policy.TagKey) string {

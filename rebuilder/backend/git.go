@@ -29,6 +29,8 @@ var gitParameters = map[string]parameter{
 	"image":            {pattern: whole(`.+`)},
 	project.ParamRules: {pattern: whole(`[1-9][0-9]{0,5}`), required: true},
 	project.ParamGo:    {pattern: whole(`go1[0-9a-z.]+`)},
+
+	project.ParamSubdirectory: {pattern: whole(`.+`)},
 }
 
 // Directories of the back-end git, below the scratch directory and below the inputs.
@@ -86,9 +88,13 @@ func (git) Check(job Job) error {
 	if err := gitsource.CheckVersion(p["tag"], job.Version); err != nil {
 		return refuseSource(err)
 	}
+	if dir, ok := p[project.ParamSubdirectory]; ok {
+		if err := gitsource.CheckSubdirectory(dir); err != nil {
+			return refuseSource(err)
+		}
+	}
 	if len(job.TagKeys) > 0 {
-		chosen := project.Choices{Source: job.Source, Version: job.Version, Tag: p["tag"], OnHosts: !hasRoot(job.Recipe)}
-		if err := project.CheckSignedRelease(chosen, job.Archives); err != nil {
+		if err := project.CheckSignedRelease(choicesOf(job), job.Archives); err != nil {
 			return &Failure{Outcome: attest.BuildFailed, Err: err}
 		}
 	}
@@ -96,6 +102,11 @@ func (git) Check(job Job) error {
 		return nil // the list has an architecture, which fetchList checks
 	}
 	return checkMachine(job.Architecture)
+}
+
+func choicesOf(job Job) project.Choices {
+	p := job.Recipe.Parameters
+	return project.Choices{Source: job.Source, Version: job.Version, Tag: p["tag"], Subdirectory: p[project.ParamSubdirectory], OnHosts: !hasRoot(job.Recipe)}
 }
 
 // checkGitSources refuses sources that are not worth their download. Packs are read before the tree can vouch for
@@ -193,16 +204,29 @@ func (g git) openTree(ctx context.Context, job Job, site *Site, packs []attest.S
 		paths = append(paths, filepath.Join(dir, s.Name))
 	}
 	from, _ := job.Recipe.Git()
-	tree, err := gitsource.Open(ctx, from.Commit, from.Tag, paths)
+	tree, err := gitsource.Open(ctx, from.Commit, from.Tag, paths, project.Selector(project.RulesOf(job.Recipe), choicesOf(job).Subdirectory))
 	if err != nil {
 		return nil, nil, refuseSource(err)
 	}
-	if len(job.TagKeys) > 0 {
-		if _, err := tree.VerifyTag(job.TagKeys); err != nil {
-			return nil, nil, errors.Join(refuseSource(err), tree.Close())
-		}
+	if err := admitTree(ctx, job, tree); err != nil {
+		return nil, nil, errors.Join(err, tree.Close())
 	}
 	return tree, inputs, nil
+}
+
+// admitTree checks the project's directory, and applies the rules for a source with tag keys.
+func admitTree(ctx context.Context, job Job, tree *gitsource.Tree) error {
+	chosen := choicesOf(job)
+	if err := tree.CheckProject(chosen.Subdirectory); err != nil || len(job.TagKeys) == 0 {
+		return refuseSource(err)
+	}
+	if _, err := tree.VerifyTag(job.TagKeys); err != nil {
+		return refuseSource(err)
+	}
+	if _, _, err := project.RestrictSignedTree(ctx, tree, project.RulesOf(job.Recipe), chosen, job.TagKeys); err != nil {
+		return cmp.Or[error](context.Cause(ctx), &Failure{Outcome: attest.BuildFailed, Err: err})
+	}
+	return nil
 }
 
 // refuseSource makes the failure for an error of package gitsource, unless that is the machine's.
@@ -215,7 +239,7 @@ func refuseSource(err error) error {
 
 // readProject reads how the tree is built, and refuses a job that says otherwise.
 func readProject(ctx context.Context, job Job, tree fs.FS, inputs []attest.Source) (*project.Project, error) {
-	p, err := project.Read(ctx, tree, project.RulesOf(job.Recipe))
+	p, err := project.ReadIn(ctx, tree, choicesOf(job).Subdirectory, project.RulesOf(job.Recipe))
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
@@ -265,9 +289,10 @@ func (g git) fetchList(ctx context.Context, job Job, site *Site, p *project.Proj
 }
 
 // checkOut writes the tree into the scratch directory. It must belong to the build, or git would refuse to read it.
+// Its links may lead anywhere: neither WalkDir nor Give follows one.
 func checkOut(ctx context.Context, tree *gitsource.Tree, site *Site) error {
 	dir := filepath.Join(site.Build, checkoutDir)
-	if err := tree.Checkout(ctx, dir); err != nil {
+	if err := tree.CheckoutWatched(ctx, dir, site.path(filepath.Join(site.scratch, oldFilesMarker))); err != nil {
 		return refuseSource(err)
 	}
 	return filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {

@@ -40,6 +40,9 @@ func (git) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sandb
 		"PYTHONHASHSEED":          "0",
 	}
 	script := []string{"set -e", "cd " + checkoutDir}
+	if c.Rules != project.Rules1 {
+		script = append(script, `export REPROSIGN_CHECKOUT="$PWD"`, "cd "+words.ShellQuote("./"+c.Subdirectory))
+	}
 	if c.Go != nil {
 		maps.Copy(env, goEnvironment(site, ""))
 		// An image has a search path of its own, which only the shell knows.
@@ -59,8 +62,11 @@ func (git) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sandb
 	result, err := site.run(ctx, io.MultiWriter(log, said), strings.Join(append(script, calls...), "\n"), args, func(spec *sandbox.Spec) { spec.Env = env })
 	switch {
 	case failed(result) && result.Fault.Cause == "":
-		return result, cmp.Or(lacking(site, c.Project, said.kept, err != nil), err, quoteLog(result, c.Project, said.kept))
+		return result, cmp.Or(missedOldFiles(site), lacking(site, c.Project, said.kept, err != nil), err, quoteLog(result, c.Project, said.kept))
 	case err != nil || !result.OK():
+		return result, err
+	}
+	if err := missedOldFiles(site); err != nil {
 		return result, err
 	}
 	return result, takeOutputs(ctx, job, site, c.Project)

@@ -31,8 +31,13 @@ type tagged struct {
 
 func planOf(t *testing.T, r *gitsourcetest.Repository, tag string, o project.Options) tagged {
 	t.Helper()
+	return planOfTarget(t, gitsource.Target{Dir: r.Dir, Tag: tag}, o)
+}
+
+func planOfTarget(t *testing.T, target gitsource.Target, o project.Options) tagged {
+	t.Helper()
 	dir := t.TempDir()
-	src, err := gitsource.Fetch(t.Context(), gitsource.Target{Dir: r.Dir, Tag: tag}, dir, gitsource.Options{})
+	src, err := gitsource.Fetch(t.Context(), target, dir, gitsource.Options{Select: project.Selector(o.Rules, target.Subdirectory)})
 	testkit.Check(t, err)
 	defer src.Close()
 	o.Architecture = runtime.GOARCH

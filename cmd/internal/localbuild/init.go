@@ -3,6 +3,7 @@ package localbuild
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -25,7 +26,7 @@ func Init(ctx context.Context, o Options, kind string) (file *scaffold.File, pat
 	if _, err := os.Lstat(filepath.Join(o.Target.Dir, ".git")); err != nil || o.Target.Dir == "" {
 		return nil, "", failure.Usagef("--init writes into a checkout; clone the repository, and name its directory")
 	}
-	path = filepath.Join(o.Target.Dir, project.FileName)
+	path = filepath.Join(o.Target.ProjectDir(), project.FileName)
 	if _, err := os.Lstat(path); err == nil {
 		return nil, "", failure.Advise(failure.Usagef("%s exists already, and is not replaced", path), "move it away to get a new one")
 	}
@@ -34,7 +35,8 @@ func Init(ctx context.Context, o Options, kind string) (file *scaffold.File, pat
 		return nil, "", err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(packs)) }()
-	head, err := gitsource.Fetch(ctx, o.Target, packs, gitsource.Options{Untagged: true, Progress: &lineWriter{line: o.Step}})
+	onlyFiles := func(fs.FS) (gitsource.Selection, error) { return gitsource.Selection{}, nil }
+	head, err := gitsource.Fetch(ctx, o.Target, packs, gitsource.Options{Untagged: true, Select: onlyFiles, Progress: &lineWriter{line: o.Step}})
 	if err != nil {
 		return nil, "", err
 	}

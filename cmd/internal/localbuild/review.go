@@ -15,7 +15,7 @@ func (m *machine) review(g *recipe.Git, src *source) []scaffold.Finding {
 	if src.guessedVersion {
 		s.Version = ""
 	}
-	return scaffold.Review(s, g.Summary(), m.Target.Dir)
+	return scaffold.Review(s, g.Summary(), m.Target.ProjectDir())
 }
 
 // inspect returns the findings about the tree, and those about the files in dir.

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/process"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
@@ -37,23 +38,37 @@ func openSource(ctx context.Context, o Options, scratch string) (*source, error)
 	if err != nil {
 		return nil, err
 	}
-	head, err := gitsource.Fetch(ctx, o.Target, packs, gitsource.Options{Untagged: true, Progress: &lineWriter{line: o.Step}})
+	subdirectory := o.Target.Subdirectory
+	name := filepath.Join(subdirectory, project.FileName)
+	buildFile, err := workingBuildFile(o.Target.Dir, name)
+	if err != nil {
+		return nil, err
+	}
+	selector := project.Selector(o.Rules, subdirectory)
+	if buildFile != nil {
+		selector = project.SelectorOf(buildFile, o.Rules, subdirectory)
+	}
+	head, err := gitsource.Fetch(ctx, o.Target, packs, gitsource.Options{Untagged: true, Select: selector, Progress: &lineWriter{line: o.Step}})
 	if err != nil {
 		return nil, err
 	}
 	defer head.Close()
-	buildFile, changed, err := workingBuildFile(o.Target.Dir, head)
+	committed, _ := fs.ReadFile(head, name) // the commit may have none
+	changed := buildFile != nil && !bytes.Equal(buildFile, committed)
 	switch {
-	case err != nil:
-		return nil, err
 	case changed:
-		o.Progress.Warnf("%s is not committed: it is used here, but rebuilders use only what the tag has. No other uncommitted change is built", project.FileName)
+		o.Progress.Warnf("%s is not committed: it is used here, but rebuilders use only what the tag has. No other uncommitted change is built", name)
 	case head.Tag != "":
 		return &source{target: o.Target}, nil
 	case head.Dirty:
 		o.Progress.Warnf(notBuilt)
 	}
-	r := &repository{dir: filepath.Join(scratch, "copy", head.Name), date: fmt.Sprintf("@%d +0000", head.Time.Unix())}
+	o.warnOfHistory(head)
+	r := &repository{
+		dir: filepath.Join(scratch, "copy", head.Name), date: fmt.Sprintf("@%d +0000", head.Time.Unix()),
+		amend:    o.Rules != project.Rules1,
+		annotate: o.Rules != project.Rules1 && (head.Annotated || head.Tag == ""),
+	}
 	if err := os.Mkdir(filepath.Dir(r.dir), 0o700); err != nil {
 		return nil, err
 	}
@@ -61,11 +76,11 @@ func openSource(ctx context.Context, o Options, scratch string) (*source, error)
 		return nil, err
 	}
 	if changed {
-		if err := r.commit(ctx, project.FileName, buildFile); err != nil {
+		if err := r.commit(ctx, name, buildFile); err != nil {
 			return nil, err
 		}
 	}
-	s := &source{target: gitsource.Target{Dir: r.dir, Tag: head.Tag}, copy: r, guessedVersion: head.Tag == "" && o.Version == ""}
+	s := &source{target: gitsource.Target{Dir: r.dir, Tag: head.Tag, Subdirectory: subdirectory}, copy: r, guessedVersion: head.Tag == "" && o.Version == ""}
 	if head.Tag != "" {
 		return s, r.tag(ctx, head.Tag)
 	}
@@ -74,18 +89,28 @@ func openSource(ctx context.Context, o Options, scratch string) (*source, error)
 
 const notBuilt = "the checkout has uncommitted changes or untracked files, which are not built"
 
-// workingBuildFile reads the build file of a checkout, and reports whether the commit has
-// another one or none. A file that was deleted counts as unchanged.
-func workingBuildFile(dir string, commit fs.FS) (data []byte, changed bool, err error) {
-	data, err = userfile.ReadFile(filepath.Join(dir, project.FileName), project.MaxFile)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, false, nil
+func (o Options) warnOfHistory(s *gitsource.Source) {
+	for _, warning := range s.Warnings {
+		o.Progress.Warnf("%s", warning)
 	}
+}
+
+// workingBuildFile reads the build file of a checkout. It is nil if there is none, so a file that
+// was deleted counts as unchanged.
+func workingBuildFile(dir, name string) ([]byte, error) {
+	root, err := os.OpenRoot(dir)
 	if err != nil {
-		return nil, false, err
+		return nil, err
 	}
-	committed, _ := fs.ReadFile(commit, project.FileName) // the commit may have none
-	return data, !bytes.Equal(data, committed), nil
+	defer root.Close()
+	// The repository may be a stranger's, with a link to one of the user's files.
+	switch _, err := root.Stat(name); {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, nil
+	case err != nil:
+		return nil, failure.Usagef("the build file is unreadable, or a link that leaves the checkout: %w", err)
+	}
+	return userfile.ReadFile(filepath.Join(dir, name), project.MaxFile)
 }
 
 // setVersion tags the copy.
@@ -98,6 +123,10 @@ func (s *source) setVersion(ctx context.Context, version string) error {
 type repository struct {
 	dir  string
 	date string // of a new commit, so that SOURCE_DATE_EPOCH stays
+	// amend keeps a further commit and its author out of the history.
+	amend bool
+	// annotate keeps git describe from passing over the tag for an earlier one.
+	annotate bool
 }
 
 func (r *repository) commit(ctx context.Context, name string, content []byte) error {
@@ -111,10 +140,16 @@ func (r *repository) commit(ctx context.Context, name string, content []byte) er
 	if err := r.git(ctx, "add", "--force", "--", name); err != nil {
 		return err
 	}
+	if r.amend {
+		return r.git(ctx, "commit", "--quiet", "--allow-empty", "--allow-empty-message", "--amend", "--no-edit")
+	}
 	return r.git(ctx, "commit", "--quiet", "--allow-empty", "--message", "Use the uncommitted "+name)
 }
 
 func (r *repository) tag(ctx context.Context, name string) error {
+	if r.annotate {
+		return r.git(ctx, "tag", "--force", "--message", name, "--", name)
+	}
 	return r.git(ctx, "update-ref", "refs/tags/"+name, "HEAD")
 }
 
@@ -124,7 +159,7 @@ func (r *repository) git(ctx context.Context, args ...string) error {
 	git := process.Tool{
 		Program: "git",
 		Args:    append([]string{"-C", r.dir, "-c", "user.name=reprosign", "-c", "user.email=", "-c", "maintenance.auto=false"}, args...),
-		Env:     []string{"GIT_CONFIG_NOSYSTEM=1", "GIT_AUTHOR_DATE=" + r.date, "GIT_COMMITTER_DATE=" + r.date},
+		Env:     []string{"GIT_CONFIG_NOSYSTEM=1", "GIT_LITERAL_PATHSPECS=1", "GIT_AUTHOR_DATE=" + r.date, "GIT_COMMITTER_DATE=" + r.date},
 		Streams: process.Streams{Stdout: &said, Stderr: &said},
 	}
 	if err := git.Run(ctx); err != nil {

@@ -16,16 +16,23 @@ import (
 // 0644 and 0755 whatever the umask, and all times are [Tree.Time]. Files are written as they are
 // stored: .gitattributes changes nothing.
 //
-// The top directory and each submodule get a shallow .git directory with their commit, and the
+// The top directory and each submodule get a .git directory with their commit and history, and the
 // top one with the tag. Git finds the checkout unmodified, also after `cp -a` by another user.
 func (t *Tree) Checkout(ctx context.Context, dir string) error {
-	if err := t.checkout(ctx, dir); err != nil {
+	return t.CheckoutWatched(ctx, dir, "")
+}
+
+// CheckoutWatched is [Tree.Checkout] for a build. A history has no earlier files, so git fails if
+// it needs one, and scripts often ignore that. In this checkout and its copies, git then also
+// creates the file marker, which is an absolute path as the build sees it.
+func (t *Tree) CheckoutWatched(ctx context.Context, dir, marker string) error {
+	if err := t.checkout(ctx, dir, marker); err != nil {
 		return fmt.Errorf("checking out commit %s: %w", t.Commit, err)
 	}
 	return nil
 }
 
-func (t *Tree) checkout(ctx context.Context, dir string) error {
+func (t *Tree) checkout(ctx context.Context, dir, marker string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
@@ -39,13 +46,14 @@ func (t *Tree) checkout(ctx context.Context, dir string) error {
 	} else if len(entries) > 0 {
 		return fmt.Errorf("%s is not empty", dir)
 	}
-	w := writer{tree: t, buffer: make([]byte, 64<<10)}
+	w := writer{tree: t, marker: marker, buffer: make([]byte, 64<<10)}
 	return w.directory(ctx, root, t.top)
 }
 
 // writer writes a checkout.
 type writer struct {
 	tree     *Tree
+	marker   string // see [Tree.CheckoutWatched]
 	inflater inflater
 	buffer   []byte
 }

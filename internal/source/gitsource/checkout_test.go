@@ -28,7 +28,7 @@ func TestGitWorksInACopyOfTheCheckout(t *testing.T) {
 			r.Tag("hello/v1.2")
 
 			packed := fetch(t, r.Target("hello/v1.2"))
-			tree, err := gitsource.Open(t.Context(), r.Head(), "hello/v1.2", packed.paths())
+			tree, err := gitsource.Open(t.Context(), r.Head(), "hello/v1.2", packed.paths(), nil)
 			testkit.Check(t, err)
 			defer tree.Close()
 			if !tree.Annotated || tree.Time.Unix() != gitsourcetest.Time || !slices.Equal(tree.Submodules, []string{"vendor/lib"}) {

@@ -1,7 +1,8 @@
 // Package gitsource pins a Git commit as packs, and checks such packs.
 //
 // A publisher calls [ParseTarget] and [Fetch]. They run git, so that the user's credentials and
-// proxies work, and write one pack for the repository and one for each submodule.
+// proxies work, and write one pack for the repository and one for each submodule. Each can
+// have a second one with its history.
 //
 // A rebuilder calls [Open], [CheckVersion] and [Tree.VerifyTag], and then [Tree.Checkout]. They
 // trust nothing in the packs, and run no program. docs/spec/git-source.md has the rules.

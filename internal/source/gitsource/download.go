@@ -12,6 +12,12 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
+// Refspecs.
+const (
+	allBranches = "refs/heads/*:refs/heads/*"
+	allTags     = "refs/tags/*:refs/tags/*"
+)
+
 // downloadTag returns a temporary repository with one tag of the repository at url.
 func (f *fetcher) downloadTag(ctx context.Context, url, tag string) (*repository, error) {
 	f.announce("tag "+tag, url)
@@ -36,7 +42,7 @@ func (f *fetcher) downloadCommit(ctx context.Context, url, commit string) (*repo
 	r, err := f.download(ctx, url, formatOf(commit), env, commit)
 	if gitFailedWith(err, "unadvertised object", "not our ref") {
 		// This server hands out only branches and tags.
-		if err = r.fetch(ctx, env, "--", url, "refs/heads/*:refs/heads/*", "refs/tags/*:refs/tags/*"); err == nil && !r.has(ctx, commit) {
+		if err = r.fetch(ctx, "--", url, allBranches, allTags); err == nil && !r.has(ctx, commit) {
 			return nil, failure.Advise(failure.Usagef("%s has no commit %s", redactedURL(url), commit), "Push the commit of the submodule.")
 		}
 	}
@@ -50,24 +56,31 @@ func (f *fetcher) downloadCommit(ctx context.Context, url, commit string) (*repo
 // download fetches a refspec into a new repository, without history if the server can do that.
 // It returns the repository also if the fetch fails.
 func (f *fetcher) download(ctx context.Context, url string, hash format, env []string, refspec string) (*repository, error) {
-	dir, err := os.MkdirTemp(f.downloads, "")
+	r, err := f.newRepository(ctx, url, hash, env)
 	if err != nil {
 		return nil, err
 	}
-	r := &repository{dir: dir, temporary: true, url: url}
-	if _, err := r.output(ctx, "init", "--quiet", "--bare", "--template=", "--object-format="+string(hash)); err != nil {
-		return nil, err
-	}
-	err = r.fetch(ctx, env, "--depth=1", "--", url, refspec)
+	err = r.fetch(ctx, "--depth=1", "--", url, refspec)
 	if gitFailedWith(err, "does not support shallow") {
-		err = r.fetch(ctx, env, "--", url, refspec)
+		err = r.fetch(ctx, "--", url, refspec)
 	}
 	return r, err
 }
 
-func (r *repository) fetch(ctx context.Context, env []string, args ...string) error {
+// newRepository returns an empty repository for downloads from url.
+func (f *fetcher) newRepository(ctx context.Context, url string, hash format, env []string) (*repository, error) {
+	dir, err := os.MkdirTemp(f.downloads, "")
+	if err != nil {
+		return nil, err
+	}
+	r := &repository{dir: dir, temporary: true, url: url, fetchEnv: env}
+	_, err = r.output(ctx, "init", "--quiet", "--bare", "--template=", "--object-format="+string(hash))
+	return r, err
+}
+
+func (r *repository) fetch(ctx context.Context, args ...string) error {
 	// With --quiet, git does not say that the server refuses a commit.
-	return r.run(ctx, nil, nil, env, slices.Concat([]string{"fetch", "--no-progress", "--no-tags", "--no-recurse-submodules"}, args)...)
+	return r.run(ctx, nil, nil, r.fetchEnv, slices.Concat([]string{"fetch", "--no-progress", "--no-tags", "--no-recurse-submodules"}, args)...)
 }
 
 // has reports whether the repository has a commit.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -20,6 +21,8 @@ type Options struct {
 	Commit string
 	// Untagged accepts a checkout whose HEAD has no tag, if the target names none.
 	Untagged bool
+	// Select says which submodules and histories are packed.
+	Select Selector
 	// Progress gets one line before each download. It may be nil.
 	Progress io.Writer
 }
@@ -31,18 +34,23 @@ type Source struct {
 	// repository on this machine it is the URL of its origin. Without one on a server, it is the
 	// file URL that the user gave, or else the name of the directory.
 	Repository string
-	// Name is the last element of Repository, without ".git".
+	// Subdirectory is the path of the project in the tree, or empty for its top.
+	Subdirectory string
+	// Name is the last element of Subdirectory, or else of Repository without ".git".
 	Name string
 	// Packs are sorted by name, and have no URLs.
 	Packs []attest.Source
 	// Dirty says that the commit is the HEAD of a checkout with uncommitted changes or untracked
 	// files. These are not in the packs.
 	Dirty bool
+	// Warnings say how the history may differ from what the user expects.
+	Warnings []string
 }
 
 // Fetch writes the packs of a target into the existing directory dir, and checks them as [Open]
 // does. The same objects always give the same bytes. A checkout and its initialized submodules
-// are read in place and not changed. From other repositories only the one commit is downloaded.
+// are read in place and not changed. From other repositories only the files of the one commit
+// are downloaded, if the server can do that.
 //
 // The caller closes the source and removes dir, also after an error. Errors have a status of
 // package failure, and those about the source also wrap [ErrMalformed] or [ErrContradiction].
@@ -76,6 +84,7 @@ type fetcher struct {
 	Options
 	dir, downloads string
 	repositories   map[string]*repository // by the commit that was packed from each
+	warnings       []string
 }
 
 func (f *fetcher) fetch(ctx context.Context, t Target) (*Source, error) {
@@ -91,27 +100,45 @@ func (f *fetcher) fetch(ctx context.Context, t Target) (*Source, error) {
 		return nil, failure.Advise(contradiction("tag %q names commit %s, not the expected %s: the tag was moved, or the expected commit is wrong", resolved.tag, resolved.commit, f.Commit),
 			"Find out who moved the tag. Release another commit under a new tag.")
 	}
-	s := &Source{Repository: name, Name: projectName(name), Dirty: top.dirty(ctx, resolved.commit)}
-	s.Tree, err = load(ctx, resolved.commit, resolved.tag, func(ctx context.Context, want packRequest) (string, error) {
-		r := top
-		tagObject := resolved.tagObject
-		if want.parent != "" {
-			var err error
-			if r, err = f.submodule(ctx, want); err != nil {
-				return "", fmt.Errorf("submodule %q: %w", want.path, err)
-			}
-			tagObject = ""
-		}
-		f.repositories[want.commit] = r
-		pack, err := r.writePack(ctx, f.dir, want.commit, tagObject)
+	s := &Source{Repository: name, Subdirectory: t.Subdirectory, Name: projectName(name), Dirty: top.dirty(ctx, resolved.commit)}
+	if t.Subdirectory != "" {
+		s.Name = path.Base(t.Subdirectory)
+	}
+	f.repositories[resolved.commit] = top
+	s.Tree, err = load(ctx, resolved.commit, resolved.tag, f.Select, func(ctx context.Context, want packRequest) (string, error) {
+		pack, err := f.write(ctx, want, resolved)
 		s.Packs = append(s.Packs, pack)
 		return filepath.Join(f.dir, pack.Name), err
 	})
 	if err != nil {
 		return nil, err
 	}
+	if err := s.CheckProject(t.Subdirectory); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	s.Warnings = f.warnings
 	slices.SortFunc(s.Packs, func(a, b attest.Source) int { return strings.Compare(a.Name, b.Name) })
 	return s, nil
+}
+
+// write writes one pack of a release.
+func (f *fetcher) write(ctx context.Context, want packRequest, release resolvedTag) (attest.Source, error) {
+	switch {
+	case want.historyOf != nil:
+		return f.writeHistory(ctx, want, release)
+	case want.parent == "":
+		return f.repositories[want.commit].writeCommit(ctx, f.dir, want.commit, release.tagObject)
+	}
+	r, err := f.submodule(ctx, want)
+	if err != nil {
+		err = fmt.Errorf("submodule %q: %w", want.path, err)
+		if f.Select != nil {
+			err = failure.Advise(err, "If the build does not require it, list it under skip_submodules in .reprosign.yaml.")
+		}
+		return attest.Source{}, err
+	}
+	f.repositories[want.commit] = r
+	return r.writeCommit(ctx, f.dir, want.commit, "")
 }
 
 // open returns a repository with the target's tag, and its public name.

@@ -98,7 +98,7 @@ func (f *forge) write(t *testing.T, commit string) string {
 // open opens packs as those of the tag v1.
 func open(t *testing.T, commit string, packs ...string) (*gitsource.Tree, error) {
 	t.Helper()
-	tree, err := gitsource.Open(t.Context(), commit, "v1", packs)
+	tree, err := gitsource.Open(t.Context(), commit, "v1", packs, nil)
 	if err == nil {
 		t.Cleanup(func() { tree.Close() })
 	}

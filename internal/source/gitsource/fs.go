@@ -11,7 +11,8 @@ import (
 
 var _ fs.ReadLinkFS = (*Tree)(nil)
 
-// Open implements [fs.FS]. It follows links. As in Git, a name need not be UTF-8.
+// Open implements [fs.FS]. It follows links. For one that leaves the tree, leads into .git or is a
+// loop, the error wraps [ErrMalformed]. As in Git, a name need not be UTF-8.
 func (t *Tree) Open(name string) (fs.File, error) {
 	n, err := t.lookup("open", name, true)
 	if err != nil {
@@ -56,7 +57,13 @@ func (t *Tree) lookup(op, name string, followLast bool) (*node, error) {
 	r := resolver{at: t.top}
 	parts := strings.Split(name, "/")
 	for i, part := range parts {
-		if err := r.step(part, followLast || i < len(parts)-1); err != nil || r.absent {
+		next := r.at.child(part)
+		err := r.step(part, followLast || i < len(parts)-1)
+		if err != nil && next != nil && t.anyLinks {
+			// To call it missing would be wrong: the build may find a file there.
+			return nil, &fs.PathError{Op: op, Path: name, Err: unsafeLink(next, err)}
+		}
+		if err != nil || r.absent {
 			return nil, &fs.PathError{Op: op, Path: name, Err: fs.ErrNotExist}
 		}
 	}

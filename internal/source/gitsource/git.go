@@ -39,6 +39,10 @@ type repository struct {
 	byGitDir bool
 	// url is where it came from. Relative URLs of submodules start there.
 	url string
+	// fetchEnv has the variables for downloads from url.
+	fetchEnv []string
+	// alternate is a further directory of objects, or empty.
+	alternate string
 }
 
 func requireGit() error {
@@ -69,7 +73,7 @@ func gitFailedWith(err error, texts ...string) bool {
 	return ok && slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(e.stderr, text) })
 }
 
-// run runs git with the user's settings for the network, but without hooks, replaced objects and
+// run runs git with the user's settings for the network, but without hooks, replaced objects, grafts and
 // maintenance. Git asks for passwords only if a person is at the terminal.
 func (r *repository) run(ctx context.Context, stdin io.Reader, stdout io.Writer, env []string, args ...string) error {
 	where := []string{"-C", r.dir}
@@ -80,7 +84,7 @@ func (r *repository) run(ctx context.Context, stdin io.Reader, stdout io.Writer,
 	tool := process.Tool{
 		Program: "git",
 		Args: slices.Concat(where, []string{
-			"--no-replace-objects", "--no-optional-locks",
+			"--no-replace-objects", "-c", "core.useReplaceRefs=false", "--no-optional-locks",
 			"-c", "core.hooksPath=" + os.DevNull, "-c", "core.fsmonitor=", "-c", "gc.auto=0", "-c", "maintenance.auto=false",
 		}, args),
 		Env: slices.DeleteFunc(os.Environ(), func(setting string) bool {
@@ -92,6 +96,11 @@ func (r *repository) run(ctx context.Context, stdin io.Reader, stdout io.Writer,
 	}
 	// gitFailedWith needs English. If .git is damaged, git must not use a repository further up.
 	tool.Env = append(tool.Env, "LC_ALL=C", "GIT_CEILING_DIRECTORIES="+filepath.Dir(r.dir))
+	tool.Env = append(tool.Env, "GIT_GRAFT_FILE="+filepath.Join(os.DevNull, "none")) // git complains of one that exists
+	if r.alternate != "" {
+		// The quotes are for a colon in the path.
+		tool.Env = append(tool.Env, `GIT_ALTERNATE_OBJECT_DIRECTORIES="`+strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(r.alternate)+`"`)
+	}
 	tool.Env = append(tool.Env, env...)
 	if tool.Detached {
 		tool.Env = append(tool.Env, "GIT_TERMINAL_PROMPT=0", "GCM_INTERACTIVE=never")

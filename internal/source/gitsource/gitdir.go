@@ -27,27 +27,29 @@ const gitConfig = `[core]
 	active = .
 `
 
-// gitDirectory writes the .git directory for the top directory of a repository.
-func (w *writer) gitDirectory(root *os.Root, top *node) error {
+// gitFiles returns the files of the .git directory for the top directory of a repository.
+func (w *writer) gitFiles(top *node) (map[string]io.Reader, error) {
 	p := top.repository
 	t := w.tree
-	packIndex, err := p.index(w.buffer)
-	if err != nil {
-		return err
-	}
 	config := fmt.Sprintf(gitConfig, 0)
 	if formatOf(p.commit) == formatSHA256 {
 		config = fmt.Sprintf(gitConfig, 1) + "[extensions]\n\tobjectformat = sha256\n"
 	}
-	packPath := fmt.Sprintf("objects/pack/pack-%x", p.checksum)
 	files := map[string]io.Reader{
-		"HEAD":             strings.NewReader(p.commit + "\n"),
-		"shallow":          strings.NewReader(p.commit + "\n"),
-		"config":           strings.NewReader(config),
-		"index":            bytes.NewReader(fileIndex(top, t.Time)),
-		packPath + ".idx":  bytes.NewReader(packIndex),
-		packPath + ".pack": io.NewSectionReader(p.file, 0, p.size),
+		"HEAD":  strings.NewReader(p.commit + "\n"),
+		"index": bytes.NewReader(fileIndex(top, t.Time)),
 	}
+	if !t.hasHistory {
+		files["shallow"] = strings.NewReader(p.commit + "\n")
+	}
+	if p.history != nil {
+		more, err := w.addHistory(files, p.history)
+		if err != nil {
+			return nil, err
+		}
+		config += more
+	}
+	files["config"] = strings.NewReader(config)
 	if top == t.top && t.Tag != "" {
 		id := t.Commit
 		if t.tagObject != nil {
@@ -55,7 +57,26 @@ func (w *writer) gitDirectory(root *os.Root, top *node) error {
 		}
 		files["refs/tags/"+t.Tag] = strings.NewReader(id + "\n")
 	}
+	return files, w.addPack(files, p)
+}
 
+func (w *writer) addPack(files map[string]io.Reader, p *pack) error {
+	index, err := p.index(w.buffer)
+	files[p.gitPath()+".idx"] = bytes.NewReader(index)
+	files[p.gitPath()+".pack"] = io.NewSectionReader(p.file, 0, p.size)
+	return err
+}
+
+// gitPath returns the path of the pack's files in .git, without their endings.
+func (p *pack) gitPath() string { return fmt.Sprintf("objects/pack/pack-%x", p.checksum) }
+
+// gitDirectory writes the .git directory for the top directory of a repository.
+func (w *writer) gitDirectory(root *os.Root, top *node) error {
+	t := w.tree
+	files, err := w.gitFiles(top)
+	if err != nil {
+		return err
+	}
 	if err := root.MkdirAll(".git/refs/heads", 0o700); err != nil {
 		return err
 	}
@@ -118,7 +139,7 @@ func fileIndex(top *node, at time.Time) []byte {
 		switch n.mode {
 		case modeDir:
 			mode = 0o160000
-			id = n.repository.commit
+			id = n.gitlink
 		case modeLink:
 			mode = 0o120000
 			size = uint32(n.blob.size)
@@ -143,7 +164,7 @@ func fileIndex(top *node, at time.Time) []byte {
 // collectEntries adds the files, links and submodules below dir, by their paths.
 func collectEntries(entries map[string]*node, dir *node, prefix string) {
 	for _, n := range dir.children {
-		if n.mode.IsDir() && n.repository == nil {
+		if n.mode.IsDir() && n.gitlink == "" {
 			collectEntries(entries, n, prefix+n.name+"/")
 		} else {
 			entries[prefix+n.name] = n

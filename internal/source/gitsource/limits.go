@@ -21,6 +21,13 @@ const (
 	// maxMetadata limits the bytes of commits, trees, tags, paths and link targets.
 	maxMetadata = 64 << 20
 
+	// These count the histories apart from the rest. Their objects are kept in memory.
+	maxHistoryObjects = 250_000
+	maxHistoryBytes   = 256 << 20
+	maxEarlierTags    = 20_000
+	// maxHistories limits the repositories. Each takes two of the 256 sources of a recipe.
+	maxHistories = 120
+
 	maxLinks     = 40  // links that one path passes, as in Linux
 	maxLinkSteps = 256 // path elements in the targets of these links
 )
@@ -42,7 +49,7 @@ func (b *budget) spend(n int64) error {
 // budgets are what reading one source may cost. Objects are counted before they are
 // decompressed, and entries while the trees are expanded, since a small pack can hold much of both.
 type budgets struct {
-	objects, inflated, metadata, entries, checkout, submodules budget
+	objects, inflated, metadata, entries, checkout, submodules, tags budget
 }
 
 func newBudgets() *budgets {
@@ -53,5 +60,17 @@ func newBudgets() *budgets {
 		entries:    budget{what: "files and directories", limit: MaxEntries},
 		checkout:   budget{what: "bytes in its checkout", limit: MaxBytes},
 		submodules: budget{what: "submodules", limit: MaxSubmodules},
+	}
+}
+
+// newHistoryBudgets returns what reading the histories of one source may cost.
+func newHistoryBudgets() *budgets {
+	const where = " in its history; " + withoutHistory
+	size := budget{what: "bytes" + where, limit: maxHistoryBytes}
+	return &budgets{
+		objects:  budget{what: "commits and other objects" + where, limit: maxHistoryObjects},
+		inflated: size,
+		metadata: size,
+		tags:     budget{what: "tags" + where, limit: maxEarlierTags},
 	}
 }

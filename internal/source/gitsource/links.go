@@ -12,7 +12,7 @@ func checkLinks(n *node) error {
 	if n.mode == modeLink {
 		r := resolver{at: n.parent}
 		if err := r.follow(n); err != nil {
-			return malformed("symbolic link %q to %.300q %w", n.path(), n.blob.data, err)
+			return unsafeLink(n, err)
 		}
 	}
 	for _, child := range n.children {
@@ -21,6 +21,10 @@ func checkLinks(n *node) error {
 		}
 	}
 	return nil
+}
+
+func unsafeLink(link *node, cause error) error {
+	return malformed("symbolic link %q to %.300q %w", link.path(), link.blob.data, cause)
 }
 
 // resolver walks along a path as the kernel does. Where the tree has no directory, it assumes
@@ -45,8 +49,6 @@ func (r *resolver) follow(link *node) error {
 		return fmt.Errorf("is a loop, or passes more than %d links or %d directories", maxLinks, maxLinkSteps)
 	case strings.HasPrefix(target, "/"):
 		return errLeaves
-	case strings.Contains(target, "\x00"):
-		return errors.New("has a zero byte")
 	}
 	for name := range strings.SplitSeq(target, "/") {
 		if err := r.step(name, true); err != nil {

@@ -18,9 +18,26 @@ type packRequest struct {
 	commit string
 	// A submodule is at path in the tree of the commit parent. Both are empty for the top.
 	parent, path string
+	// historyOf is the commit's own pack if that of its history is needed. Then path begins at the top.
+	historyOf *pack
 }
 
-// finder returns the path of a pack. It is called once for each commit, parents first.
+func (r packRequest) name() string {
+	if r.historyOf != nil {
+		return r.commit + historySuffix + packSuffix
+	}
+	return PackName(r.commit)
+}
+
+// owner names the commit in a message.
+func (r packRequest) owner() string {
+	if r.path == "" {
+		return "commit " + r.commit
+	}
+	return fmt.Sprintf("commit %s of submodule %q", r.commit, r.path)
+}
+
+// finder returns the path of a pack. It is called once for each pack, parents first.
 type finder func(context.Context, packRequest) (string, error)
 
 // loader expands the trees of packs to the nodes of a checkout.
@@ -29,6 +46,13 @@ type loader struct {
 	tree     *Tree
 	find     finder
 	inflater inflater
+	pending  []pendingSubmodule
+}
+
+// pendingSubmodule is one whose directory is still empty.
+type pendingSubmodule struct {
+	dir *node
+	at  position
 }
 
 // position is where in the checkout the loader is.
@@ -40,7 +64,7 @@ type position struct {
 }
 
 // load makes all checks of [Open] but the one for further packs.
-func load(ctx context.Context, commit, tag string, find finder) (*Tree, error) {
+func load(ctx context.Context, commit, tag string, selector Selector, find finder) (*Tree, error) {
 	if !objectID.MatchString(commit) {
 		return nil, malformed("%.100q is not the full id of a commit", commit)
 	}
@@ -49,15 +73,15 @@ func load(ctx context.Context, commit, tag string, find finder) (*Tree, error) {
 			return nil, err
 		}
 	}
-	t := &Tree{Commit: commit, Tag: tag, top: &node{name: ".", mode: modeDir}, packs: map[string]*pack{}}
+	t := &Tree{Commit: commit, Tag: tag, top: &node{name: ".", mode: modeDir}, packs: map[string]*pack{}, anyLinks: selector != nil}
 	l := loader{budgets: newBudgets(), tree: t, find: find}
-	if err := l.load(ctx); err != nil {
+	if err := l.load(ctx, selector); err != nil {
 		return nil, errors.Join(err, t.Close())
 	}
 	return t, nil
 }
 
-func (l *loader) load(ctx context.Context) error {
+func (l *loader) load(ctx context.Context, selector Selector) error {
 	t := l.tree
 	p, err := l.pack(ctx, packRequest{commit: t.Commit})
 	if err != nil {
@@ -74,7 +98,12 @@ func (l *loader) load(ctx context.Context) error {
 	if t.Time, err = l.repository(ctx, t.top, position{pack: p}); err != nil {
 		return err
 	}
-	if err := checkLinks(t.top); err != nil {
+	if selector != nil {
+		err = l.selected(ctx, selector)
+	} else if err = l.loadSubmodules(ctx, nil); err == nil {
+		err = checkLinks(t.top)
+	}
+	if err != nil {
 		return err
 	}
 	return l.checkLFS(t.top, nil)
@@ -100,6 +129,7 @@ func (l *loader) pack(ctx context.Context, want packRequest) (*pack, error) {
 func (l *loader) repository(ctx context.Context, dir *node, at position) (time.Time, error) {
 	p := at.pack
 	dir.repository = p
+	l.tree.repositories = append(l.tree.repositories, dir)
 	commit, err := p.use(p.commit, kindCommit)
 	if err != nil {
 		return time.Time{}, err
@@ -113,7 +143,7 @@ func (l *loader) repository(ctx context.Context, dir *node, at position) (time.T
 	}
 	if i := slices.IndexFunc(p.objects, func(o *object) bool { return !o.used }); i >= 0 {
 		other := p.objects[i]
-		return time.Time{}, contradiction("%s has other objects than those of its commit, such as %s %s", PackName(p.commit), other.kind, other.id)
+		return time.Time{}, contradiction("%s has other objects than those of its commit, such as %s %s", p.name, other.kind, other.id)
 	}
 	return committed, nil
 }
@@ -157,7 +187,7 @@ func (l *loader) directory(ctx context.Context, dir *node, id string, at positio
 	}
 	// Git does not check out empty directories.
 	dir.children = slices.DeleteFunc(dir.children, func(n *node) bool {
-		return n.mode.IsDir() && n.repository == nil && len(n.children) == 0
+		return n.mode.IsDir() && n.gitlink == "" && len(n.children) == 0
 	})
 	return nil
 }
@@ -175,7 +205,9 @@ func (l *loader) entry(ctx context.Context, n *node, e entry, at position) error
 	at.depth++
 	switch {
 	case e.gitlink:
-		return l.submodule(ctx, n, e.id, path, at)
+		n.gitlink = e.id
+		l.pending = append(l.pending, pendingSubmodule{n, at})
+		return nil
 	case e.mode.IsDir():
 		return l.directory(ctx, n, e.id, at)
 	}
@@ -189,17 +221,42 @@ func (l *loader) entry(ctx context.Context, n *node, e entry, at position) error
 	if n.blob.size == 0 || n.blob.size > maxPath {
 		return malformed("the target of symbolic link %q has %d bytes, 1 to %d allowed", path, n.blob.size, maxPath)
 	}
-	return l.read(n.blob)
+	if err := l.read(n.blob); err != nil {
+		return err
+	}
+	if bytes.IndexByte(n.blob.data, 0) >= 0 {
+		return malformed("symbolic link %q to %.300q has a zero byte", path, n.blob.data)
+	}
+	return nil
 }
 
-func (l *loader) submodule(ctx context.Context, dir *node, commit, path string, at position) error {
+// loadSubmodules fills the pending submodules and theirs, but for those at the paths in skip.
+func (l *loader) loadSubmodules(ctx context.Context, skip []string) error {
+	pending := l.pending
+	l.pending = nil
+	for _, s := range pending {
+		path := s.dir.path()
+		if slices.Contains(skip, path) {
+			continue
+		}
+		if err := l.submodule(ctx, s.dir, path, s.at); err != nil {
+			return err
+		}
+		if err := l.loadSubmodules(ctx, skip); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *loader) submodule(ctx context.Context, dir *node, path string, at position) error {
 	if at.nesting++; at.nesting > maxNesting {
 		return malformed("submodule %q is within more than %d repositories", path, maxNesting)
 	}
 	if err := l.submodules.spend(1); err != nil {
 		return err
 	}
-	p, err := l.pack(ctx, packRequest{commit: commit, parent: at.pack.commit, path: strings.TrimPrefix(path, at.root)})
+	p, err := l.pack(ctx, packRequest{commit: dir.gitlink, parent: at.pack.commit, path: strings.TrimPrefix(path, at.root)})
 	if err != nil {
 		return err
 	}

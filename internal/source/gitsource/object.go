@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
+	"fmt"
 	"hash"
 	"regexp"
 	"strconv"
@@ -64,6 +65,13 @@ func sumID(h hash.Hash) (string, error) {
 		return "", malformed("an object is part of a SHA-1 collision")
 	}
 	return hex.EncodeToString(sum), nil
+}
+
+// newObject returns an object that no pack holds.
+func newObject(f format, k kind, data []byte) *object {
+	h := f.hash()
+	fmt.Fprintf(h, "%s %d\x00%s", k, len(data), data)
+	return &object{id: hex.EncodeToString(h.Sum(nil)), kind: k, size: int64(len(data)), data: data}
 }
 
 // rawID returns the bytes of an id that was checked or computed before.

@@ -11,31 +11,38 @@ import (
 	"hash"
 	"io"
 	"os"
+	"path/filepath"
 	"strings"
 )
 
 // packMagic begins a pack of version 2. The number of objects follows; see gitformat-pack(5).
 const packMagic = "PACK\x00\x00\x00\x02"
 
-const packSuffix = ".pack"
+// A pack is named COMMIT.pack or COMMIT.history.pack.
+const (
+	packSuffix    = ".pack"
+	historySuffix = ".history"
+)
 
 // PackName returns the file name of the pack that holds a commit.
 func PackName(commit string) string { return commit + packSuffix }
 
-// IsPackName reports whether [PackName] returns this name for some commit.
+// IsPackName reports whether this is the name of the pack of some commit, or of its history.
 func IsPackName(name string) bool {
 	commit, ok := strings.CutSuffix(name, packSuffix)
-	return ok && objectID.MatchString(commit)
+	return ok && objectID.MatchString(strings.TrimSuffix(commit, historySuffix))
 }
 
 // pack is an open pack file, of which every object id has been computed.
 type pack struct {
+	name     string
 	commit   string
 	file     *os.File
 	size     int64
 	checksum []byte
 	objects  []*object // in the order of the file
 	byID     map[string]*object
+	history  *history // of the commit, or nil
 }
 
 // object is an object of a pack.
@@ -58,9 +65,9 @@ func readPack(ctx context.Context, path, commit string, b *budgets) (*pack, erro
 	if err != nil {
 		return nil, err
 	}
-	p := &pack{commit: commit, file: file, byID: map[string]*object{}}
+	p := &pack{name: filepath.Base(path), commit: commit, file: file, byID: map[string]*object{}}
 	if err := p.scan(ctx, b); err != nil {
-		return nil, errors.Join(fmt.Errorf("reading %s: %w", PackName(commit), err), file.Close())
+		return nil, errors.Join(fmt.Errorf("reading %s: %w", p.name, err), file.Close())
 	}
 	return p, nil
 }
@@ -239,7 +246,7 @@ func (f *inflater) open(r io.Reader) (io.Reader, error) {
 func (o *object) open(f *inflater) (io.Reader, error) {
 	content, err := f.open(io.NewSectionReader(o.pack.file, o.start, o.end-o.start))
 	if err != nil {
-		return nil, fmt.Errorf("reading %s again: %w", PackName(o.pack.commit), err)
+		return nil, fmt.Errorf("reading %s again: %w", o.pack.name, err)
 	}
 	return io.LimitReader(content, o.size), nil
 }
@@ -248,8 +255,14 @@ func (o *object) open(f *inflater) (io.Reader, error) {
 func (p *pack) use(id string, k kind) (*object, error) {
 	o := p.byID[id]
 	if o == nil || o.kind != k {
-		return nil, contradiction("%s lacks %s %s", PackName(p.commit), k, id)
+		return nil, contradiction("%s lacks %s %s", p.name, k, id)
 	}
 	o.used = true
 	return o, nil
+}
+
+// uses reports whether [pack.use] has returned this object.
+func (p *pack) uses(id string, k kind) bool {
+	o := p.byID[id]
+	return o != nil && o.kind == k && o.used
 }

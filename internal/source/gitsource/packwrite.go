@@ -2,6 +2,7 @@ package gitsource
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -23,22 +24,41 @@ import (
 // packLevel is the level of compression in packs.
 const packLevel = 6
 
-// writePack writes the pack of a commit into dir. tagObject is the id of a tag object, or empty.
-//
-// What git pack-objects writes depends on git's version, settings and stored packs. So git only
-// lists and prints the objects. They are written in the order of their ids, and without deltas.
-func (r *repository) writePack(ctx context.Context, dir, commit, tagObject string) (attest.Source, error) {
+// packContent is what goes into a pack.
+type packContent struct {
+	name   string
+	format format
+	stored []string  // ids of objects in the repository
+	made   []*object // further ones, which follow in this order
+	limits *budgets
+}
+
+// writeCommit writes the pack of a commit into dir. tagObject is the id of a tag object, or empty.
+func (r *repository) writeCommit(ctx context.Context, dir, commit, tagObject string) (attest.Source, error) {
 	list, err := r.output(ctx, "rev-list", "--objects", "--no-object-names", "--no-walk", commit, "--")
 	if err != nil {
 		return attest.Source{}, err
 	}
-	ids := strings.Fields(list + " " + tagObject)
-	if err := newBudgets().objects.spend(int64(len(ids))); err != nil {
+	return r.writePack(ctx, dir, packContent{name: PackName(commit), format: formatOf(commit), stored: strings.Fields(list + " " + tagObject), limits: newBudgets()})
+}
+
+// writePack writes a pack into dir.
+//
+// What git pack-objects writes depends on git's version, settings and stored packs. So git only
+// lists and prints the objects. They are written in the order of their ids, and without deltas.
+func (r *repository) writePack(ctx context.Context, dir string, c packContent) (attest.Source, error) {
+	ids := slices.Sorted(slices.Values(c.stored))
+	asked := strings.NewReader(strings.Join(ids, "\n"))
+	var made bytes.Buffer // as git would print them
+	for _, o := range c.made {
+		ids = append(ids, o.id)
+		fmt.Fprintf(&made, "%s %s %d\n%s\n", o.id, o.kind, o.size, o.data)
+	}
+	if err := c.limits.objects.spend(int64(len(ids))); err != nil {
 		return attest.Source{}, err
 	}
-	slices.Sort(ids)
 
-	source := attest.Source{Name: PackName(commit)}
+	source := attest.Source{Name: c.name}
 	file, err := os.Create(filepath.Join(dir, source.Name))
 	if err != nil {
 		return attest.Source{}, err
@@ -50,13 +70,13 @@ func (r *repository) writePack(ctx context.Context, dir, commit, tagObject strin
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		printed.CloseWithError(r.run(ctx, strings.NewReader(strings.Join(ids, "\n")+"\n"), printed, nil, "cat-file", "--batch", "--buffer"))
+		printed.CloseWithError(r.run(ctx, asked, printed, nil, "cat-file", "--batch", "--buffer"))
 	}()
-	err = encodePack(io.MultiWriter(file, digest), formatOf(commit), ids, bufio.NewReader(objects))
+	err = encodePack(io.MultiWriter(file, digest), c.format, ids, bufio.NewReader(io.MultiReader(objects, &made)), c.limits.inflated)
 	_ = objects.Close() // ends git if the pack failed
 	<-ended
 	if err != nil {
-		return attest.Source{}, fmt.Errorf("packing commit %s: %w", commit, err)
+		return attest.Source{}, fmt.Errorf("writing %s: %w", c.name, err)
 	}
 	digest.Sum(source.SHA256[:0])
 	source.Size, err = file.Seek(0, io.SeekCurrent)
@@ -64,7 +84,7 @@ func (r *repository) writePack(ctx context.Context, dir, commit, tagObject strin
 }
 
 // encodePack writes a pack of the objects that git cat-file --batch prints for ids.
-func encodePack(w io.Writer, f format, ids []string, objects *bufio.Reader) error {
+func encodePack(w io.Writer, f format, ids []string, objects *bufio.Reader, total budget) error {
 	sum := f.hash()
 	// A bufio.Writer keeps its first error, and Flush returns it.
 	out := bufio.NewWriter(io.MultiWriter(w, sum))
@@ -73,7 +93,6 @@ func encodePack(w io.Writer, f format, ids []string, objects *bufio.Reader) erro
 	if err != nil {
 		return err
 	}
-	total := newBudgets().inflated
 	buffer := make([]byte, 64<<10)
 	for _, id := range ids {
 		k, size, err := readBatchHeader(objects, id)

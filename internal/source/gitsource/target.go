@@ -3,6 +3,7 @@ package gitsource
 import (
 	"net/url"
 	"os"
+	"path"
 	"path/filepath"
 	"strings"
 
@@ -10,7 +11,11 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-const targetPrefix = "git+"
+// The parts of a target, as pip has them.
+const (
+	targetPrefix     = "git+"
+	subdirectoryMark = "#subdirectory="
+)
 
 // Target is a tag in a repository.
 type Target struct {
@@ -20,21 +25,42 @@ type Target struct {
 	Dir string
 	// Tag is empty for the tag at the HEAD of a checkout.
 	Tag string
+	// Subdirectory is the path of the project in the repository, or empty for its top.
+	Subdirectory string
+}
+
+// ProjectDir returns the project's directory on this machine, or "" if there is no Dir.
+func (t Target) ProjectDir() string {
+	if t.Dir == "" {
+		return ""
+	}
+	return filepath.Join(t.Dir, t.Subdirectory)
 }
 
 // IsTarget reports whether an argument is meant for [ParseTarget]: it begins with "git+", or it
-// is the top directory of a checkout, with or without "@TAG".
+// is a directory of a checkout, with or without "@TAG".
 func IsTarget(arg string) bool {
+	arg, _, _ = strings.Cut(arg, subdirectoryMark)
 	dir, _, found := splitDirectory(arg)
-	return strings.HasPrefix(arg, targetPrefix) || found && isCheckout(dir)
+	return strings.HasPrefix(arg, targetPrefix) || found && (isCheckout(dir) || targetAbove(dir).Dir != "")
 }
 
 // ParseTarget reads "git+URL@TAG", or the path of a repository, for which "git+" is optional. A
-// checkout needs no "@TAG". Both parts may contain "@". Errors have the status [failure.Usage].
+// checkout needs no "@TAG". Both parts may contain "@". A project in a subdirectory is named by its
+// path in a checkout, or by "#subdirectory=PATH" at the end. Errors have the status [failure.Usage].
 func ParseTarget(arg string) (Target, error) {
+	arg, below, hasMark := strings.Cut(arg, subdirectoryMark)
 	t, err := parseTarget(strings.TrimPrefix(arg, targetPrefix))
 	if err != nil {
 		return Target{}, err
+	}
+	if hasMark {
+		t.Subdirectory = path.Join(t.Subdirectory, below)
+	}
+	if hasMark || t.Subdirectory != "" {
+		if err := CheckSubdirectory(t.Subdirectory); err != nil {
+			return Target{}, failure.New(failure.Usage, err)
+		}
 	}
 	if t.Tag == "" {
 		if t.Dir == "" || !isCheckout(t.Dir) || strings.HasSuffix(arg, "@") {
@@ -69,15 +95,33 @@ func parseTarget(text string) (Target, error) {
 	if err != nil {
 		return Target{}, err
 	}
+	t := Target{Dir: dir}
 	if !isCheckout(dir) && !osfile.Exists(filepath.Join(dir, "HEAD")) {
-		return Target{}, failure.Advise(failure.Usagef("%q is not the top directory of a Git repository", dir),
-			"Name the directory that contains .git; git rev-parse --show-toplevel prints it.")
+		if t = targetAbove(dir); t.Dir == "" {
+			return Target{}, failure.Advise(failure.Usagef("%q is not in a Git repository", dir),
+				"Name a directory of a checkout, or make one with git init and commit the files.")
+		}
 	}
-	t := Target{Dir: dir, Tag: tag}
+	t.Tag = tag
 	if isFileURL {
-		t.URL = fileURL(dir)
+		t.URL = fileURL(t.Dir)
 	}
 	return t, nil
+}
+
+// targetAbove returns the nearest checkout that has dir as a subdirectory, or the zero value.
+func targetAbove(dir string) Target {
+	dir, err := filepath.Abs(dir)
+	if err == nil {
+		dir, err = filepath.EvalSymlinks(dir)
+	}
+	for below := ""; err == nil && dir != filepath.Dir(dir); {
+		below = path.Join(filepath.Base(dir), below)
+		if dir = filepath.Dir(dir); isCheckout(dir) {
+			return Target{Dir: dir, Subdirectory: below}
+		}
+	}
+	return Target{}
 }
 
 func fileURL(dir string) string { return (&url.URL{Scheme: "file", Path: dir}).String() }

@@ -25,9 +25,11 @@ func TestTargetsAreSplitIntoRepositoryAndTag(t *testing.T) {
 		"git+file://" + dir + "/a%20b@v1":                  {URL: "file://" + dir + "/a%20b", Dir: dir + "/a b", Tag: "v1"},
 		"git+./bare.git@v1":                                {Dir: dir + "/bare.git", Tag: "v1"},
 		"git+./job@2@a/b@1":                                {Dir: dir + "/job@2", Tag: "a/b@1"},
-		"job@2":                                            {Dir: dir + "/job@2"},
-		".@v1.2":                                           {Dir: dir, Tag: "v1.2"},
-		".":                                                {Dir: dir},
+		"plain@v1":                                         {Dir: dir, Tag: "v1", Subdirectory: "plain"},
+		"git+https://example.org/x@v1#subdirectory=a@b/c/": {URL: "https://example.org/x", Tag: "v1", Subdirectory: "a@b/c"},
+		"job@2":  {Dir: dir + "/job@2"},
+		".@v1.2": {Dir: dir, Tag: "v1.2"},
+		".":      {Dir: dir},
 	} {
 		if got, err := ParseTarget(arg); err != nil || got != want || !IsTarget(arg) {
 			t.Errorf("%s: got %+v, %v, want %+v", arg, got, err, want)
@@ -41,7 +43,8 @@ func TestTargetsAreSplitIntoRepositoryAndTag(t *testing.T) {
 		"git+file://" + dir + "/missing@v1":          "neither a directory nor",
 		"git+ext::sh -c id@v1":                       "neither a directory nor",
 		"git+./bare.git":                             "names no tag",
-		"git+plain@v1":                               "not the top directory",
+		"git+..@v1":                                  "not in a Git repository",
+		".#subdirectory=../x":                        "not the path of a subdirectory",
 		".@":                                         "names no tag",
 	} {
 		_, err := ParseTarget(arg)
@@ -49,7 +52,7 @@ func TestTargetsAreSplitIntoRepositoryAndTag(t *testing.T) {
 			t.Errorf("%s: got %v, want %q", arg, err, want)
 		}
 	}
-	for _, arg := range []string{"plain", "hello=1.2", "recipe.json", filepath.Join(dir, "missing@v1"), ""} {
+	for _, arg := range []string{"..", "hello=1.2", "recipe.json", filepath.Join(dir, "missing@v1"), ""} {
 		if IsTarget(arg) {
 			t.Errorf("%q is taken for a target", arg)
 		}

@@ -21,36 +21,38 @@ type Tree struct {
 	Time time.Time
 	// Annotated says that the tag has an object. A lightweight tag has none.
 	Annotated bool
-	// Submodules are their paths, parents first.
+	// Submodules are their paths, parents first, without those that are skipped.
 	Submodules []string
 
-	top       *node
-	tagObject *object
-	packs     map[string]*pack // by commit
+	top          *node
+	tagObject    *object
+	packs        map[string]*pack // by commit
+	repositories []*node          // the top and the submodules
+	hasHistory   bool
+	anyLinks     bool // links are checked only when they are followed
 }
 
-// Open checks that packs hold exactly a commit, the commits of its submodules and at most the
-// object of its tag, and that the tree is safe to check out. packs are the paths of files with
-// the names that [PackName] gives. They must not change until [Tree.Close].
+// Open checks that packs hold exactly a commit, at most the object of its tag, and the submodules
+// and histories that it selects, and that the tree is safe to check out. packs are the paths of
+// files with the names that [Fetch] gives. They must not change until [Tree.Close].
 //
 // Without a tag object, the tag counts as a lightweight one. tag may be empty for a commit that
 // has none. Errors about the source wrap [ErrMalformed] or [ErrContradiction].
-func Open(ctx context.Context, commit, tag string, packs []string) (*Tree, error) {
+func Open(ctx context.Context, commit, tag string, packs []string, selector Selector) (*Tree, error) {
 	unread := make(map[string]string, len(packs))
 	for _, path := range packs {
 		unread[filepath.Base(path)] = path
 	}
-	t, err := load(ctx, commit, tag, func(_ context.Context, want packRequest) (string, error) {
-		name := PackName(want.commit)
-		path, ok := unread[name]
+	t, err := load(ctx, commit, tag, selector, func(_ context.Context, want packRequest) (string, error) {
+		path, ok := unread[want.name()]
 		switch {
 		case ok:
-			delete(unread, name)
+			delete(unread, want.name())
 			return path, nil
-		case want.parent == "":
-			return "", contradiction("there is no pack for commit %s", want.commit)
+		case want.historyOf != nil:
+			return "", contradiction("the request lacks %s", want.name())
 		default:
-			return "", contradiction("there is no pack for commit %s of submodule %q", want.commit, want.path)
+			return "", contradiction("there is no pack for %s", want.owner())
 		}
 	})
 	if err != nil {
@@ -58,7 +60,7 @@ func Open(ctx context.Context, commit, tag string, packs []string) (*Tree, error
 	}
 	if len(unread) > 0 {
 		name := slices.Min(slices.Collect(maps.Keys(unread)))
-		return nil, errors.Join(contradiction("pack %q belongs neither to commit %s nor to one of its submodules", name, commit), t.Close())
+		return nil, errors.Join(contradiction("pack %q belongs neither to commit %s nor to one of its submodules, or the build file leaves it out", name, commit), t.Close())
 	}
 	return t, nil
 }
@@ -68,6 +70,9 @@ func (t *Tree) Close() error {
 	var errs []error
 	for _, p := range t.packs {
 		errs = append(errs, p.file.Close())
+		if p.history != nil {
+			errs = append(errs, p.history.pack.file.Close())
+		}
 	}
 	return errors.Join(errs...)
 }
@@ -87,8 +92,9 @@ type node struct {
 	parent   *node   // nil at the top
 	children []*node // sorted by name
 	blob     *object // of a file or a link
-	// repository is set for the top directory and for that of a submodule.
+	// repository is set for the top directory and for that of a submodule, unless it is skipped.
 	repository *pack
+	gitlink    string // the commit of a submodule
 }
 
 // path returns the path below the top directory, or "" for that one.

@@ -224,7 +224,7 @@ func TestNamesOfTheRequestAreChecked(t *testing.T) {
 	commit := f.commit()
 	packs := []string{f.write(t, commit)}
 	for _, tag := range []string{"../../hooks/x", "/v1", "v1/", "v1.lock", "-v1", "v 1", "v1\n", "v\u202e1", "a@{1}", strings.Repeat("v", 201)} {
-		_, err := gitsource.Open(t.Context(), commit, tag, packs)
+		_, err := gitsource.Open(t.Context(), commit, tag, packs, nil)
 		wantError(t, err, gitsource.ErrMalformed, "not a valid name of a tag")
 	}
 	_, err := open(t, commit[:12], packs...)
@@ -240,7 +240,7 @@ func TestFaultsOfTheMachineAreNotBlamedOnTheSource(t *testing.T) {
 	commit := f.commit()
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, interrupted := gitsource.Open(ended, commit, "v1", []string{f.write(t, commit)})
+	_, interrupted := gitsource.Open(ended, commit, "v1", []string{f.write(t, commit)}, nil)
 	_, missing := open(t, commit, filepath.Join(t.TempDir(), gitsource.PackName(commit)))
 	for want, err := range map[error]error{context.Canceled: interrupted, fs.ErrNotExist: missing} {
 		if !errors.Is(err, want) || errors.Is(err, gitsource.ErrMalformed) || errors.Is(err, gitsource.ErrContradiction) {

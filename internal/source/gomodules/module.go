@@ -18,7 +18,7 @@ const (
 	maxUses     = 256     // use lines of go.work
 )
 
-// Module is the Go module at the top of a source tree, with its workspace if it has one.
+// Module is a Go module in a source tree, with its workspace if it has one.
 type Module struct {
 	// Programs are the main packages to build, sorted by directory. A library has none.
 	Programs []Program
@@ -30,14 +30,18 @@ type Module struct {
 	dependencies []File
 }
 
-// Read reads the module whose go.mod is at the top of tree, for the built-in rule. It finds
+// Read reads the module whose go.mod is in o.Dir of tree, for the built-in rule. It finds
 // the programs, and for a library nothing else. An error is the source's fault, unless tree
 // could not be read.
 func Read(tree fs.FS, o Options) (*Module, error) {
 	if err := o.Check(); err != nil {
 		return nil, err
 	}
-	programs, err := findPrograms(tree, o.Packages)
+	own, err := fs.Sub(tree, path.Clean(o.Dir))
+	if err != nil {
+		return nil, err
+	}
+	programs, err := findPrograms(own, o.Packages)
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +60,7 @@ func Read(tree fs.FS, o Options) (*Module, error) {
 // ReadRequirements is [Read] for a project with a build command of its own. It finds the
 // toolchain and the dependencies, and no programs.
 func ReadRequirements(tree fs.FS, o Options) (*Module, error) {
-	w, err := readWorkspace(tree)
+	w, err := readWorkspace(tree, path.Clean(o.Dir))
 	if err != nil {
 		return nil, err
 	}
@@ -75,6 +79,8 @@ func ReadRequirements(tree fs.FS, o Options) (*Module, error) {
 
 // Options are the member go of a build file.
 type Options struct {
+	// Dir is the directory of the build file and of go.mod, or empty for the top of the tree.
+	Dir string `yaml:"-"`
 	// Packages are directories of main packages, such as ./cmd/hello. They replace those that
 	// are found.
 	Packages []string `yaml:"packages"`

@@ -24,7 +24,7 @@ const maxPrograms = 256
 
 // Program is a main package. Both members contain only characters that need no quoting.
 type Program struct {
-	Dir  string // relative to the top of the tree, which is "."
+	Dir  string // relative to the module's directory, which is "."
 	Name string // what go calls its executable
 }
 

@@ -18,6 +18,7 @@ import (
 
 // workspace is what go.work lists, or the one module of a tree without that file.
 type workspace struct {
+	dir       string                   // of go.work, or else of the module
 	work      *modfile.WorkFile        // nil without go.work
 	modules   map[string]*modfile.File // by directory
 	goLine    *modfile.Go
@@ -25,17 +26,18 @@ type workspace struct {
 	strict    bool // refuses invalid lines in sums files
 }
 
-// readWorkspace reads the module at the top of a tree, and go.work beside it.
-func readWorkspace(tree fs.FS) (*workspace, error) {
+// readWorkspace reads the module in a directory, and the go.work beside or above it.
+func readWorkspace(tree fs.FS, dir string) (*workspace, error) {
 	b := modBudget()
-	w, err := readModule(tree, "go.mod", b)
+	w, err := readModule(tree, path.Join(dir, "go.mod"), b)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := fs.Stat(tree, "go.work"); errors.Is(err, fs.ErrNotExist) {
+	work, found := findWork(tree, dir)
+	if !found {
 		return w, nil
 	}
-	return w, w.readWork(tree, "go.work", b)
+	return w, w.readWork(tree, work, b)
 }
 
 // readModule returns the workspace of one module file.
@@ -44,7 +46,7 @@ func readModule(tree fs.FS, name string, b *budget) (*workspace, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &workspace{modules: map[string]*modfile.File{path.Dir(name): f}, goLine: f.Go, toolchain: f.Toolchain}, nil
+	return &workspace{dir: path.Dir(name), modules: map[string]*modfile.File{path.Dir(name): f}, goLine: f.Go, toolchain: f.Toolchain}, nil
 }
 
 // readWork adds a go.work file and the modules that it uses.
@@ -59,6 +61,7 @@ func (w *workspace) readWork(tree fs.FS, name string, b *budget) error {
 	if len(w.work.Use) > maxUses {
 		return fmt.Errorf("%s has more than %d use lines", name, maxUses)
 	}
+	w.dir = path.Dir(name)
 	w.goLine = w.work.Go
 	w.toolchain = w.work.Toolchain
 	for _, use := range w.work.Use {
@@ -127,7 +130,7 @@ func atLeast(line *modfile.Go, least string) bool {
 // vendored reports whether go takes all dependencies from the directory vendor.
 func (w *workspace) vendored(tree fs.FS) bool {
 	const mark = "## workspace"
-	start, err := modBudget().readStart(tree, "vendor/modules.txt", len(mark))
+	start, err := modBudget().readStart(tree, path.Join(w.dir, "vendor/modules.txt"), len(mark))
 	return err == nil && atLeast(w.goLine, "go1.14") && (string(start) == mark) == (w.work != nil)
 }
 

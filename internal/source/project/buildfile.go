@@ -20,7 +20,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gomodules"
 )
 
-// FileName is the name of the build file, at the top of the tree.
+// FileName is the name of the build file, in the project's directory.
 const FileName = ".reprosign.yaml"
 
 // Limits of a build file.
@@ -44,6 +44,10 @@ type buildFile struct {
 	// These turn a built-in rule on or off. They are nil if the file does not have them.
 	tarball, python, golang *bool
 	goOptions               gomodules.Options
+
+	history        *bool
+	skipSubmodules []string
+	subdirectories map[string]string // by the normal name of the source
 }
 
 // Input is a file that the build requires besides the tree.
@@ -111,6 +115,9 @@ func (f *buildFile) settings(rules Rules) map[string]reader {
 	known["checksums"] = text(&f.checksums, checkChecksums)
 	known["locks"] = list("locks", MaxEntries, scalar(f.addLock))
 	known["normalize"] = texts("normalize", &f.normalize, checkNormalizePattern)
+	known["history"] = boolean(&f.history)
+	known["skip_submodules"] = texts("skip_submodules", &f.skipSubmodules, checkRelative)
+	known["subdirectories"] = f.readSubdirectories
 	return known
 }
 

@@ -28,7 +28,7 @@ var otherLocks = map[string]string{
 func (f *buildFile) addLock(name string) error {
 	name = path.Clean(name)
 	switch command := otherLocks[path.Base(name)]; {
-	case !fs.ValidPath(name) || !lockPath.MatchString(name) || slices.Contains(strings.Split(name, "/"), ".git"):
+	case path.IsAbs(name) || !lockPath.MatchString(name) || slices.Contains(strings.Split(name, "/"), ".git"):
 		return errors.New("expected the path of a file in the project, without wildcards, such as web/package-lock.json")
 	case slices.Contains(f.locks, name) || slices.Contains(f.goLocks, name):
 	case path.Ext(name) == ".sum":
@@ -43,11 +43,24 @@ func (f *buildFile) addLock(name string) error {
 	return nil
 }
 
-// LockPaths returns the lock files that a build file names, and the module files beside those of Go.
-// It returns none for an invalid build file, which [Read] refuses.
-func LockPaths(buildFile []byte) []string {
+// resolveLocks makes the paths of the lock files begin at the top of the repository. That of a
+// workspace is above its members.
+func (f *buildFile) resolveLocks(subdirectory string) error {
+	for _, names := range [][]string{f.locks, f.goLocks} {
+		for i, name := range names {
+			if names[i] = path.Join(subdirectory, name); !fs.ValidPath(names[i]) {
+				return fmt.Errorf("%s: locks: %s is outside the repository", FileName, name)
+			}
+		}
+	}
+	return nil
+}
+
+// LockPaths returns the lock files that a build file in a subdirectory names, and the module files beside those of Go.
+// They begin at the top. It returns none for an invalid build file, which [Read] refuses.
+func LockPaths(buildFile []byte, subdirectory string) []string {
 	f, err := parseBuildFile(buildFile, NewestRules)
-	if err != nil {
+	if err != nil || f.resolveLocks(subdirectory) != nil {
 		return nil
 	}
 	paths := f.locks

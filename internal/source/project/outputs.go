@@ -55,12 +55,12 @@ func (p *Project) findOutputs(built fs.FS, name, version string) ([]string, erro
 	paths := map[string]string{} // by file name
 	var found []string
 	for _, pattern := range p.outputs {
-		matches, err := glob(built, expandPattern(pattern, name, version))
+		matches, err := p.glob(built, expandPattern(pattern, name, version))
 		if err != nil {
 			return nil, err
 		}
 		if len(matches) == 0 {
-			if err := otherVersion(built, pattern, name, version); err != nil {
+			if err := p.otherVersion(built, pattern, name, version); err != nil {
 				return nil, err
 			}
 			return nil, fmt.Errorf("the output %.100q matches no file after the build; fix outputs or command in %s", pattern, FileName)
@@ -88,10 +88,10 @@ func (p *Project) findOutputs(built fs.FS, name, version string) ([]string, erro
 // would multiply them with each element.
 const maxMatches = 1 << 16
 
-// glob matches as a shell does, so a wildcard passes over names that begin with a dot: tools leave
+// glob matches as a shell in the project does, so a wildcard passes over names that begin with a dot: tools leave
 // a .gitignore in their output directory.
-func glob(built fs.FS, pattern string) ([]string, error) {
-	matches := []string{"."}
+func (p *Project) glob(built fs.FS, pattern string) ([]string, error) {
+	matches := []string{path.Clean(p.Subdirectory)}
 	for element := range strings.SplitSeq(pattern, "/") {
 		var next []string
 		for _, dir := range matches {

@@ -12,7 +12,7 @@ import (
 
 // otherVersion returns a *[packaging.Contradiction] if a pattern that matches nothing would match
 // with another version, and else nil. Tools name their files after the version that they put inside.
-func otherVersion(built fs.FS, pattern, name, version string) error {
+func (p *Project) otherVersion(built fs.FS, pattern, name, version string) error {
 	const mark = "\x00" // no file name has it
 	marked := path.Clean(expandPattern(pattern, name, mark))
 	before, after, found := strings.Cut(path.Base(marked), mark)
@@ -25,7 +25,7 @@ func otherVersion(built fs.FS, pattern, name, version string) error {
 	if err != nil {
 		return nil //nolint:nilerr // the pattern is not UTF-8, and the caller has an error of its own
 	}
-	matches, err := glob(built, strings.ReplaceAll(marked, mark, "*"))
+	matches, err := p.glob(built, strings.ReplaceAll(marked, mark, "*"))
 	for _, match := range matches {
 		if m := expression.FindStringSubmatch(path.Base(match)); m != nil && checkName(m[0]) == nil {
 			c := &packaging.Contradiction{File: m[0], What: "version", Requested: version, Found: m[1]}

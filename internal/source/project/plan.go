@@ -23,6 +23,8 @@ import (
 const (
 	ParamRules = "rules" // see [Rules]
 	ParamGo    = "go"    // the Go toolchain, such as go1.26.1, if [Project.Go] is set
+	// ParamSubdirectory is the path of the project in the repository. It is absent for the top.
+	ParamSubdirectory = "subdirectory"
 )
 
 // MaxInput is the size limit of each input of a build file, in bytes.
@@ -57,7 +59,7 @@ type Plan struct {
 // NewPlan makes the request for a source, and refuses what the rebuilders would refuse in its tree. It
 // downloads each input to check its digest and learn its size. Errors have a [failure] status.
 func NewPlan(ctx context.Context, src *gitsource.Source, o Options) (*Plan, error) {
-	p, err := Read(ctx, src, cmp.Or(o.Rules, NewestRules))
+	p, err := ReadIn(ctx, src, src.Subdirectory, cmp.Or(o.Rules, NewestRules))
 	if err != nil {
 		return nil, cmp.Or(context.Cause(ctx), failure.New(failure.Usage, err))
 	}
@@ -77,6 +79,9 @@ func NewPlan(ctx context.Context, src *gitsource.Source, o Options) (*Plan, erro
 	}
 	if err := p.CheckRelease(plan.Source, plan.Version); err != nil {
 		return nil, failure.New(failure.Usage, adviseOnContradiction(err, src.Tag))
+	}
+	if p.Subdirectory != "" {
+		plan.Recipe.Parameters[ParamSubdirectory] = p.Subdirectory
 	}
 	if p.Image != "" {
 		plan.Recipe.Parameters["image"] = p.Image

@@ -24,6 +24,8 @@ import (
 // Project is how a tree is built.
 type Project struct {
 	Rules Rules
+	// Subdirectory is the path of the project in the repository, or empty for its top.
+	Subdirectory string
 	// Image is the container image to build in, as NAME@sha256:DIGEST, or empty.
 	Image  string
 	Inputs []Input
@@ -56,33 +58,48 @@ type Project struct {
 // Read reads the build file and the project's own metadata. Apart from errors of ctx and tree,
 // every error is the fault of the source, and names the file and the cause.
 func Read(ctx context.Context, tree fs.FS, rules Rules) (*Project, error) {
-	metered := &meter{ctx: ctx, tree: tree}
-	p, err := read(metered, rules)
+	return ReadIn(ctx, tree, "", rules)
+}
+
+// ReadIn is [Read] for the project in a subdirectory of a tree, which is empty for its top.
+func ReadIn(ctx context.Context, top fs.FS, subdirectory string, rules Rules) (*Project, error) {
+	if subdirectory != "" && rules == Rules1 {
+		return nil, fmt.Errorf("version %v of the built-in rules builds only the top of a repository", rules)
+	}
+	metered := &meter{ctx: ctx, tree: top}
+	p, err := read(metered, subdirectory, rules)
 	if metered.err != nil {
 		return nil, fmt.Errorf("finding out how the tree is built: %w", metered.err)
 	}
 	return p, err
 }
 
-func read(tree fs.FS, rules Rules) (*Project, error) {
+func read(top fs.FS, subdirectory string, rules Rules) (*Project, error) {
+	tree, err := within(top, subdirectory)
+	if err != nil {
+		return nil, err
+	}
 	f, err := readBuildFile(tree, rules)
 	if err != nil {
 		return nil, err
 	}
 	p := &Project{
-		Rules: rules, Image: f.image, Inputs: f.inputs, name: f.name, namedIn: FileName, chosen: f.chooses(),
+		Rules: rules, Subdirectory: subdirectory, Image: f.image, Inputs: f.inputs, name: f.name, namedIn: FileName, chosen: f.chooses(),
 		tarball: f.wants(f.tarball), command: f.command, outputs: f.outputs, checksums: f.checksums, normalize: f.normalize,
 	}
-	if p.Locks, err = lockfile.Read(tree, f.locks); err != nil {
+	if err := f.resolveLocks(subdirectory); err != nil {
+		return nil, err
+	}
+	if p.Locks, err = lockfile.Read(top, f.locks); err != nil {
 		return nil, err
 	}
 	if err := p.addPython(tree, f); err != nil {
 		return nil, err
 	}
-	if err := p.addGo(tree, f); err != nil {
+	if err := p.addGo(top, f); err != nil {
 		return nil, err
 	}
-	if err := p.addGoLocks(tree, f); err != nil {
+	if err := p.addGoLocks(top, f); err != nil {
 		return nil, err
 	}
 	if !p.tarball && p.python == nil && !p.GoPrograms && p.command == "" {
@@ -150,11 +167,11 @@ func (p *Project) addPython(tree fs.FS, f buildFile) error {
 	return p.preparePython()
 }
 
-func (p *Project) addGo(tree fs.FS, f buildFile) error {
+func (p *Project) addGo(top fs.FS, f buildFile) error {
 	if isOff(f.golang) {
 		return nil
 	}
-	data, found, err := readFile(tree, "go.mod", MaxMetadata)
+	data, found, err := readFile(top, path.Join(p.Subdirectory, "go.mod"), MaxMetadata)
 	switch {
 	case err != nil:
 		return err
@@ -174,7 +191,8 @@ func (p *Project) addGo(tree fs.FS, f buildFile) error {
 	if f.command != "" {
 		readModule = gomodules.ReadRequirements
 	}
-	m, err := readModule(tree, f.goOptions)
+	f.goOptions.Dir = p.Subdirectory
+	m, err := readModule(top, f.goOptions)
 	if err != nil {
 		return err
 	}

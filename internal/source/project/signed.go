@@ -1,6 +1,7 @@
 package project
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"regexp"
@@ -14,6 +15,7 @@ import (
 // Choices are what a publisher decides about the release of a tag.
 type Choices struct {
 	Source, Version, Tag string
+	Subdirectory         string
 	// OnHosts says that the recipe has neither a list of packages nor an image.
 	OnHosts bool
 }
@@ -24,7 +26,7 @@ type Choices struct {
 func CheckSignedRelease(c Choices, archives []policy.Archive) error {
 	version := gitsource.TagVersion(c.Tag)
 	switch {
-	case !isTagOf(c.Source, c.Tag, version):
+	case !c.isOwnTag(c.Tag):
 		return fmt.Errorf("the tag %q may be meant for another source than %s; sign a tag such as %q or %q", c.Tag, c.Source, "v"+version, c.Source+"-"+version)
 	case c.Version != version: // the spelling goes into the files and their names
 		return fmt.Errorf("the signed tag spells the version %q, not %q; leave out --version", version, c.Version)
@@ -32,6 +34,30 @@ func CheckSignedRelease(c Choices, archives []policy.Archive) error {
 		return errors.New("a signed tag must be built with the packages that its tree requires, or in its image; leave out --no-environment")
 	}
 	return nil
+}
+
+// plainVersion matches versions that have no room for words.
+var plainVersion = regexp.MustCompile(`(?i)\A\d{1,8}([._-]\d{1,8}){0,4}([._-]?(a|b|c|p|rc|alpha|beta|pre|post|dev)[._-]?\d{0,8}){0,2}\z`)
+
+// RestrictSignedTree is the part of [CheckSignedRelease] that requires the tree. It refuses a
+// directory that the tree does not give the source. Of earlier tags that none of keys has signed, it
+// leaves only version numbers; the results are those of [gitsource.Tree.RestrictTags].
+func RestrictSignedTree(ctx context.Context, tree *gitsource.Tree, rules Rules, c Choices, keys []policy.TagKey) (hidden, blanked []string, err error) {
+	if err := checkSignedDirectory(tree, rules, c.Source, c.Subdirectory); err != nil {
+		return nil, nil, err
+	}
+	return tree.RestrictTags(ctx, keys, func(tag string) bool {
+		return plainVersion.MatchString(gitsource.TagVersion(tag)) && c.isOwnTag(tag)
+	})
+}
+
+// isOwnTag is [isTagOf], but the tag may begin with the subdirectory, as Go requires.
+func (c Choices) isOwnTag(tag string) bool {
+	version := gitsource.TagVersion(tag)
+	if rest, ok := strings.CutPrefix(tag, c.Subdirectory+"/"); ok && len(rest) >= len(version) {
+		tag = rest
+	}
+	return isTagOf(c.Source, tag, version)
 }
 
 var tagSeparators = strings.NewReplacer("/", "-", "@", "-")

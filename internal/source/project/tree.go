@@ -8,6 +8,8 @@ import (
 	"io"
 	"io/fs"
 	"strings"
+
+	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
 // readFile reads a file of at most limit bytes. It is no error if there is none.
@@ -45,7 +47,8 @@ const (
 	maxReadNames = 1 << 22
 )
 
-// meter is a file system that fails for good once a limit is passed or its context has ended.
+// meter is a file system that fails for good once a limit is passed, its context has ended, or a
+// link was to be followed out of the tree.
 // Readers may take that for a missing file, so whoever made the meter must check err afterwards.
 type meter struct {
 	ctx          context.Context // the methods of fs.FS take none
@@ -71,6 +74,14 @@ func (m *meter) spend(bytes, names int) error {
 
 func (m *meter) lookUp(name string) error { return m.spend(0, 1+strings.Count(name, "/")) }
 
+// note keeps an error that is about an unsafe link.
+func (m *meter) note(err error) error {
+	if m.err == nil && errors.Is(err, gitsource.ErrMalformed) {
+		m.err = err
+	}
+	return err
+}
+
 // Open implements [fs.FS]. Only [meter.ReadDir] lists a directory.
 func (m *meter) Open(name string) (fs.File, error) {
 	if err := m.lookUp(name); err != nil {
@@ -78,7 +89,7 @@ func (m *meter) Open(name string) (fs.File, error) {
 	}
 	f, err := m.tree.Open(name)
 	if err != nil {
-		return nil, err
+		return nil, m.note(err)
 	}
 	return meteredFile{f, m}, nil
 }
@@ -88,7 +99,8 @@ func (m *meter) Stat(name string) (fs.FileInfo, error) {
 	if err := m.lookUp(name); err != nil {
 		return nil, err
 	}
-	return fs.Stat(m.tree, name)
+	info, err := fs.Stat(m.tree, name)
+	return info, m.note(err)
 }
 
 // ReadDir implements [fs.ReadDirFS].
@@ -100,7 +112,7 @@ func (m *meter) ReadDir(name string) ([]fs.DirEntry, error) {
 	if err := m.spend(0, len(entries)); err != nil {
 		return nil, err
 	}
-	return entries, err
+	return entries, m.note(err)
 }
 
 type meteredFile struct {

@@ -31,6 +31,7 @@ type Git struct {
 // FromGit packs a tag into an existing directory and makes its recipe, without a build
 // environment. Close the result.
 func FromGit(ctx context.Context, t gitsource.Target, dir string, o GitOptions) (*Git, error) {
+	o.Fetch.Select = project.Selector(o.Plan.Rules, t.Subdirectory)
 	source, err := gitsource.Fetch(ctx, t, dir, o.Fetch)
 	if err != nil {
 		return nil, err

@@ -10,7 +10,9 @@ import (
 	"cmp"
 	"context"
 	"io/fs"
+	"path"
 	"slices"
+	"strings"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
@@ -28,11 +30,21 @@ type Source struct {
 	Version string
 	// Submodules are their paths.
 	Submodules []string
+
+	// top is the whole repository, of which Tree is this subdirectory. It may be nil.
+	top          fs.FS
+	subdirectory string
 }
 
 // SourceOf returns the project of a commit.
 func SourceOf(s *gitsource.Source) Source {
-	return Source{Tree: s, Name: s.Name, Version: gitsource.TagVersion(s.Tag), Submodules: s.Submodules}
+	source := Source{Tree: s.Project(), Name: s.Name, Version: gitsource.TagVersion(s.Tag), top: s, subdirectory: s.Subdirectory}
+	for _, submodule := range s.Submodules {
+		if below, ok := strings.CutPrefix(submodule, s.Subdirectory+"/"); ok || s.Subdirectory == "" {
+			source.Submodules = append(source.Submodules, below)
+		}
+	}
+	return source
 }
 
 // HasBuildFile reports whether the commit has one.
@@ -89,8 +101,12 @@ type File struct {
 // Generate returns the build file for a source, whatever one it has. Errors have a [failure] status.
 func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 	t := &tree{Source: s}
+	top := withoutBuildFile{s.Tree, path.Join(s.subdirectory, project.FileName)}
+	if s.top != nil {
+		top.FS = s.top
+	}
 	// The built-in rules may refuse a tree that a command can build, such as a program with cgo.
-	p, refusal := project.Read(ctx, withoutBuildFile{s.Tree}, project.NewestRules)
+	p, refusal := project.ReadIn(ctx, top, s.subdirectory, project.NewestRules)
 	if refusal == nil {
 		t.rules = p.Summary()
 		t.Name = cmp.Or(p.Name(), t.Name)
@@ -111,11 +127,14 @@ func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 }
 
 // withoutBuildFile hides a committed build file, which the user has moved away to get a new one.
-type withoutBuildFile struct{ fs.FS }
+type withoutBuildFile struct {
+	fs.FS
+	name string
+}
 
 // Open implements [fs.FS].
 func (w withoutBuildFile) Open(name string) (fs.File, error) {
-	if name == project.FileName {
+	if name == w.name {
 		return nil, fs.ErrNotExist
 	}
 	return w.FS.Open(name)

@@ -2,6 +2,9 @@
 file=$1
 shift
 top=$REPROSIGN_NAME-$REPROSIGN_VERSION
+checkout=${REPROSIGN_CHECKOUT:-$PWD}
+subdirectory=${PWD#"$checkout"}
+cd "$checkout"
 work=$(dirname "$PWD")/tarball
 mkdir -p "$work/$top"
 
@@ -11,6 +14,12 @@ for repository in . "$@"; do
 	git -C "./$repository" -c tar.umask=022 archive --format=tar --output="$work/part.tar" HEAD
 	tar -x -f "$work/part.tar" -C "$work/$top/$repository" --no-same-owner
 done
+
+# Only now: within a subdirectory, some versions of git archive ignore the attributes above it.
+if [ "$subdirectory" ]; then
+	mv "$work/$top" "$work/.whole"
+	mv "$work/.whole$subdirectory" "$work/$top"
+fi
 
 # With this file at its top, the archive would be an sdist.
 [ -d "$work/$top/PKG-INFO" ] || rm -f "$work/$top/PKG-INFO"

@@ -1,0 +1,147 @@
+package gitsource
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// history is what precedes the commit of a pack.
+type history struct {
+	pack *pack
+	tags []earlierTag // sorted by name
+}
+
+// withoutHistory is the way out if a history cannot be packed.
+const withoutHistory = "if the build does not read the history, commit history: false in .reprosign.yaml"
+
+// loadHistories reads and checks the history of the repository and of each submodule.
+func (l *loader) loadHistories(ctx context.Context) error {
+	if len(l.tree.packs) > maxHistories {
+		return malformed("the source has more than %d repositories with a history; %s", maxHistories, withoutHistory)
+	}
+	l.tree.hasHistory = true
+	b := newHistoryBudgets()
+	for _, dir := range l.tree.repositories {
+		p := dir.repository
+		want := packRequest{commit: p.commit, path: dir.path(), historyOf: p}
+		if want.path == "" && len(p.parents()) == 0 {
+			continue // nothing precedes a first commit, but a submodule has tags on its own
+		}
+		if p.history == nil {
+			if err := l.loadHistory(ctx, want, b); err != nil {
+				return fmt.Errorf("history of %s: %w", want.owner(), err)
+			}
+		}
+		if err := l.checkout.spend(p.history.pack.size); err != nil {
+			return err
+		}
+		if err := b.tags.spend(int64(len(p.history.tags))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *loader) loadHistory(ctx context.Context, want packRequest, b *budgets) error {
+	path, err := l.find(ctx, want)
+	if err != nil {
+		return err
+	}
+	h := &history{}
+	if h.pack, err = readPack(ctx, path, want.commit, b); err != nil {
+		return err
+	}
+	own := want.historyOf
+	own.history = h
+	ancestors, err := h.useAncestors(own)
+	if err != nil {
+		return err
+	}
+	if err := h.useParentTrees(own); err != nil {
+		return err
+	}
+	if err := l.readTags(h, newTagRules(want, l.tree.Tag, ancestors)); err != nil {
+		return err
+	}
+	if i := slices.IndexFunc(h.pack.objects, func(o *object) bool { return !o.used }); i >= 0 {
+		other := h.pack.objects[i]
+		return contradiction("%s has objects that are not part of it, such as %s %s", h.pack.name, other.kind, other.id)
+	}
+	return nil
+}
+
+// useAncestors requires every ancestor of a pack's commit, and returns their ids.
+func (h *history) useAncestors(own *pack) ([]string, error) {
+	var ancestors []string
+	for queue := own.parents(); len(queue) > 0; queue = queue[1:] {
+		if h.pack.uses(queue[0], kindCommit) {
+			continue
+		}
+		commit, err := h.pack.use(queue[0], kindCommit)
+		if err != nil {
+			return nil, err
+		}
+		ancestors = append(ancestors, commit.id)
+		_, parents := commitLinks(commit.data)
+		queue = append(queue, parents...)
+	}
+	return ancestors, nil
+}
+
+// useParentTrees requires the tree objects of the parents, unless the commit has them too. Builds
+// often ask git show --no-patch for the date, and that compares the trees although it prints nothing of them.
+func (h *history) useParentTrees(own *pack) error {
+	var queue []string
+	for _, parent := range own.parents() {
+		tree, _ := commitLinks(h.pack.byID[parent].data)
+		queue = append(queue, tree)
+	}
+	for ; len(queue) > 0; queue = queue[1:] {
+		if own.uses(queue[0], kindTree) || h.pack.uses(queue[0], kindTree) {
+			continue
+		}
+		tree, err := h.pack.use(queue[0], kindTree)
+		if err != nil {
+			return err
+		}
+		for data := tree.data; len(data) > 0; {
+			var e entry
+			if e, data, err = readEntry(data, len(tree.id)/2); err != nil {
+				return malformed("tree %s of a parent: %w; %s", tree.id, err, withoutHistory)
+			}
+			if e.mode.IsDir() && !e.gitlink {
+				queue = append(queue, e.id)
+			}
+		}
+	}
+	return nil
+}
+
+// parents returns those of the pack's commit, each once.
+func (p *pack) parents() []string {
+	_, parents := commitLinks(p.byID[p.commit].data)
+	slices.Sort(parents)
+	return slices.Compact(parents)
+}
+
+// commitLinks returns the ids that a commit begins with. As for git, the rest may be anything: old
+// commits have broken dates, no author, or text in any encoding.
+func commitLinks(data []byte) (tree string, parents []string) {
+	take := func(key string) string {
+		line, rest, _ := bytes.Cut(data, []byte("\n"))
+		data = rest
+		value, ok := bytes.CutPrefix(line, []byte(key))
+		if id := strings.ToLower(string(value)); ok && objectID.MatchString(id) {
+			return id
+		}
+		return ""
+	}
+	tree = take("tree ")
+	for parent := take("parent "); parent != ""; parent = take("parent ") {
+		parents = append(parents, parent)
+	}
+	return tree, parents
+}

@@ -1,0 +1,190 @@
+package gitsource
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// writeHistory writes the pack with the history of a commit whose own pack was written.
+func (f *fetcher) writeHistory(ctx context.Context, want packRequest, release resolvedTag) (attest.Source, error) {
+	given := f.repositories[want.commit]
+	r, err := f.complete(ctx, given, want.commit)
+	if err != nil {
+		return attest.Source{}, err
+	}
+	ancestors, trees, err := r.listHistory(ctx, want.historyOf)
+	if err != nil {
+		return attest.Source{}, given.adviseOnHistory(ctx, err)
+	}
+	all := map[string]earlierTag{}
+	// A tag that was not pushed counts too, but the origin has the last word.
+	for _, from := range slices.Compact([]*repository{given, r}) {
+		if err := from.listTags(ctx, all); err != nil {
+			return attest.Source{}, err
+		}
+	}
+	tags := f.chooseTags(all, newTagRules(want, release.tag, ancestors))
+	if want.path == "" {
+		f.warnOfTags(r, release, tags)
+	}
+	content := packContent{name: want.name(), format: formatOf(want.commit), stored: slices.Concat(ancestors, trees), limits: newHistoryBudgets()}
+	var list []byte
+	for _, tag := range tags {
+		list = fmt.Appendf(list, "%s %s\n", tag.id(), tag.name)
+		switch {
+		case tag.object == nil:
+		case tag.object.data == nil:
+			content.stored = append(content.stored, tag.object.id)
+		default:
+			content.made = append(content.made, tag.object)
+		}
+	}
+	content.made = append(content.made, newObject(content.format, kindBlob, list))
+	return r.writePack(ctx, f.dir, content)
+}
+
+// complete returns r if it has all history and tags. Otherwise it downloads them from r's origin
+// into a temporary repository, which also sees the objects of r.
+func (f *fetcher) complete(ctx context.Context, r *repository, commit string) (*repository, error) {
+	if !r.temporary && !r.isShallow(ctx) && !r.omitsTags(ctx) {
+		return r, nil
+	}
+	if r.url == r.dir {
+		return nil, r.adviseOnHistory(ctx, failure.Usagef("the checkout %q is incomplete, and has no remote named origin", r.dir))
+	}
+	url := r.url
+	if filepath.IsAbs(url) {
+		url = fileURL(url) // git filters nothing for a path
+	}
+	f.announce("the history", url)
+	whole, err := f.newRepository(ctx, url, formatOf(commit), r.fetchEnv)
+	if err != nil {
+		return nil, err
+	}
+	if err := whole.fetch(ctx, "--filter=blob:none", "--", url, allBranches, allTags); err != nil {
+		return nil, r.adviseOnHistory(ctx, downloadError(url, err))
+	}
+	// Only now, or git would take the commits of r for complete.
+	if whole.alternate, err = r.output(ctx, "rev-parse", "--git-path", "objects"); !filepath.IsAbs(whole.alternate) {
+		whole.alternate = filepath.Join(r.dir, whole.alternate)
+	}
+	return whole, err
+}
+
+// isShallow is false if git fails. Then later commands fail too.
+func (r *repository) isShallow(ctx context.Context) bool {
+	answer, _ := r.output(ctx, "rev-parse", "--is-shallow-repository")
+	return answer == "true"
+}
+
+// omitsTags reports whether r was cloned with --no-tags, and has not got them since.
+func (r *repository) omitsTags(ctx context.Context) bool {
+	if option, _ := r.output(ctx, "config", "--get", "remote.origin.tagOpt"); option != "--no-tags" {
+		return false
+	}
+	tags, _ := r.output(ctx, "for-each-ref", "--count=2", "refs/tags")
+	return !strings.Contains(tags, "\n")
+}
+
+// adviseOnHistory says how the user can complete r.
+func (r *repository) adviseOnHistory(ctx context.Context, err error) error {
+	if !r.temporary {
+		command := []string{"git", "-C", r.dir, "fetch", "--force", "--tags"}
+		if r.isShallow(ctx) {
+			command = append(command, "--unshallow")
+		}
+		err = failure.Advise(err, "to complete the checkout, run: %s", words.Shell(command...))
+	}
+	return failure.Advise(err, withoutHistory)
+}
+
+// listHistory returns the ancestors of a pack's commit, and the trees of its parents that the pack lacks.
+func (r *repository) listHistory(ctx context.Context, own *pack) (ancestors, trees []string, err error) {
+	parents := own.parents()
+	if len(parents) == 0 {
+		return nil, nil, nil
+	}
+	// With the list of tags, that many are past the limit.
+	commits, err := r.output(ctx, "rev-list", "--max-count="+strconv.Itoa(maxHistoryObjects), own.commit+"^@", "--")
+	if err != nil {
+		return nil, nil, err
+	}
+	objects, err := r.output(ctx, "rev-list", "--objects", "--no-object-names", "--filter=blob:none", "--no-walk", own.commit+"^@", "--")
+	trees = slices.DeleteFunc(strings.Fields(objects), func(id string) bool {
+		_, isParent := slices.BinarySearch(parents, id)
+		return isParent || own.byID[id] != nil
+	})
+	return strings.Fields(commits), trees, err
+}
+
+// listTags adds all tags of r to a map. Their objects have only an id, unless r does not store them.
+func (r *repository) listTags(ctx context.Context, tags map[string]earlierTag) error {
+	list, err := r.output(ctx, "for-each-ref", "--format=%(refname:strip=2)%00%(objectname)%00%(type)%00%(object)%00%(tag)%00tagger %(tagger)", "refs/tags")
+	if err != nil {
+		return err
+	}
+	for line := range strings.Lines(list) {
+		fields := strings.Split(line, "\x00")
+		if len(fields) != 6 {
+			return fmt.Errorf("git for-each-ref printed %.200q", line)
+		}
+		tag := earlierTag{name: fields[0], commit: fields[1]}
+		switch targetKind := fields[2]; {
+		case targetKind == "": // lightweight
+		case targetKind == kindCommit.String() && fields[4] == tag.name:
+			tag.commit = fields[3]
+			tag.object = &object{id: fields[1]}
+		default:
+			// It was renamed, or is the tag of a tag. Rebuilders refuse both, and nobody can repair an old tag.
+			if tag.commit, err = r.output(ctx, "rev-parse", "--verify", fields[1]+"^{}"); err != nil {
+				return err
+			}
+			tag = tag.blank(fields[5])
+		}
+		tags[tag.name] = tag
+	}
+	return nil
+}
+
+// chooseTags returns the tags that the rules allow, sorted by name.
+func (f *fetcher) chooseTags(all map[string]earlierTag, rules *tagRules) []earlierTag {
+	var tags []earlierTag
+	var unusable []string
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		switch {
+		case !rules.commits[all[name].commit] || name == rules.release:
+		case rules.addName(name) != nil:
+			unusable = append(unusable, name)
+		default:
+			tags = append(tags, all[name])
+		}
+	}
+	if len(unusable) > 0 {
+		f.warnf("the build does not see %s with an unsafe name, such as %.100q", words.Count(len(unusable), "earlier tag"), unusable[0])
+	}
+	return tags
+}
+
+// warnOfTags points out what the checkout of a CI job often does to tags. Only the origin could
+// tell for sure, and a checkout that is not shallow must work offline.
+func (f *fetcher) warnOfTags(r *repository, release resolvedTag, earlier []earlierTag) {
+	switch {
+	case len(earlier) == 0 && !r.temporary && r.url != r.dir:
+		f.warnf("the checkout has no earlier tags; if the project has some, run git fetch --tags, so that the build sees them")
+	case len(earlier) > 0 && release.tag != "" && release.tagObject == "" && !slices.ContainsFunc(earlier, func(t earlierTag) bool { return t.object == nil }):
+		f.warnf("tag %s is lightweight, unlike the earlier ones, so git describe names one of those; in a CI job, run git fetch --force --tags first", release.tag)
+	}
+}
+
+func (f *fetcher) warnf(format string, args ...any) {
+	f.warnings = append(f.warnings, fmt.Sprintf(format, args...))
+}

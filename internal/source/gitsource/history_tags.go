@@ -1,0 +1,176 @@
+package gitsource
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// earlierTag is a tag in a history.
+type earlierTag struct {
+	name, commit string
+	object       *object // nil for a lightweight tag
+}
+
+// id returns what the tag's reference holds.
+func (t earlierTag) id() string {
+	if t.object != nil {
+		return t.object.id
+	}
+	return t.commit
+}
+
+// plainTagName matches names that stay text in a shell, a Makefile or a string of a program.
+// Git also allows quotes, $, ; and the like.
+var plainTagName = regexp.MustCompile(`^(\w|@\w)[\w.+/@-]*$`)
+
+// tagRules say which tags a history may have.
+type tagRules struct {
+	commits map[string]bool
+	release string
+	names   map[string]bool
+}
+
+// newTagRules allows no further tag on the released commit: git describe could prefer it, such as
+// that of a release candidate, and the build would get another version.
+func newTagRules(want packRequest, release string, ancestors []string) *tagRules {
+	r := &tagRules{commits: map[string]bool{}, names: map[string]bool{}}
+	for _, id := range ancestors {
+		r.commits[id] = true
+	}
+	if want.path == "" {
+		r.release = release
+		r.names[release] = true
+	} else {
+		r.commits[want.commit] = true
+	}
+	return r
+}
+
+// addName checks the name of a further tag. Names must come in sorted order.
+func (r *tagRules) addName(name string) error {
+	if checkTagName(name) != nil || !plainTagName.MatchString(name) || name == "HEAD" || objectID.MatchString(name) {
+		return malformed("%.200q is not allowed as the name of an earlier tag", name)
+	}
+	// Git stores names as paths, so one cannot be a directory of another.
+	taken := strings.HasPrefix(r.release, name+"/")
+	for end := len(name); end > 0; end = strings.LastIndexByte(name[:end], '/') {
+		taken = taken || r.names[name[:end]]
+	}
+	if taken {
+		return contradiction("the name of tag %q collides with that of another tag", name)
+	}
+	r.names[name] = true
+	return nil
+}
+
+// readTags reads the only blob of a history, which has a line "ID NAME" for each tag.
+func (l *loader) readTags(h *history, rules *tagRules) error {
+	at := slices.IndexFunc(h.pack.objects, func(o *object) bool { return o.kind == kindBlob })
+	if at < 0 {
+		return contradiction("%s lacks the list of tags", h.pack.name)
+	}
+	list := h.pack.objects[at]
+	list.used = true
+	if err := l.read(list); err != nil {
+		return err
+	}
+	if err := newHistoryBudgets().tags.spend(int64(bytes.Count(list.data, []byte("\n")))); err != nil {
+		return err
+	}
+	for line := range strings.Lines(string(list.data)) {
+		if err := h.addTag(line, rules); err != nil {
+			return fmt.Errorf("%s: list of tags, line %d: %w", h.pack.name, len(h.tags)+1, err)
+		}
+	}
+	return nil
+}
+
+func (h *history) addTag(line string, rules *tagRules) error {
+	line, ended := strings.CutSuffix(line, "\n")
+	id, name, _ := strings.Cut(line, " ")
+	if !ended || !objectID.MatchString(id) || len(h.tags) > 0 && name < h.tags[len(h.tags)-1].name {
+		return malformed("expected an id and a name, in the order of the names")
+	}
+	if err := rules.addName(name); err != nil {
+		return err
+	}
+	tag := earlierTag{name: name, commit: id}
+	if o := h.pack.byID[id]; o != nil && o.kind == kindTag {
+		o.used = true
+		tag.object = o
+		if m := tagHeader.FindSubmatch(o.data); m != nil {
+			tag.commit = string(m[1])
+		}
+		if err := checkTagObject(o.data, name, tag.commit); err != nil {
+			return err
+		}
+	}
+	if !rules.commits[tag.commit] {
+		return contradiction("tag %q names %s, which is not an earlier commit", name, tag.commit)
+	}
+	h.tags = append(h.tags, tag)
+	return nil
+}
+
+// taggerTime finds the seconds in the headers of a tag. The oldest tags have no tagger.
+var taggerTime = regexp.MustCompile(`(?m)^tagger .*> (\d+) `)
+
+// blank returns the tag with a new object that has only its name, its commit and the time in
+// headers. For git describe it is as good as the original.
+func (t earlierTag) blank(headers string) earlierTag {
+	var seconds uint64
+	if m := taggerTime.FindStringSubmatch(headers); m != nil {
+		seconds, _ = strconv.ParseUint(m[1], 10, 32) // the largest, if it is too large
+	}
+	text := fmt.Appendf(nil, "object %s\ntype commit\ntag %s\ntagger unknown <> %d +0000\n\n", t.commit, t.name, seconds)
+	t.object = newObject(formatOf(t.commit), kindTag, text)
+	return t
+}
+
+// RestrictTags keeps text that nobody has signed out of later checkouts. An earlier tag that none of
+// keys has signed is hidden, unless harmless accepts its name. Then it loses its tagger and message.
+// The results are the names of both kinds. The tree must not be in use meanwhile.
+func (t *Tree) RestrictTags(ctx context.Context, keys []policy.TagKey, harmless func(name string) bool) (hidden, blanked []string, err error) {
+	for _, p := range t.packs {
+		if p.history == nil {
+			continue
+		}
+		var kept []earlierTag
+		for _, tag := range p.history.tags {
+			switch {
+			case ctx.Err() != nil:
+				return nil, nil, context.Cause(ctx)
+			case tag.signedBy(keys):
+				// The armor has room for comments, which the signature does not cover.
+				text, _ := SplitTag(tag.object.data)
+				tag.object = newObject(formatOf(tag.commit), kindTag, text)
+			case !harmless(tag.name):
+				hidden = append(hidden, tag.name)
+				continue
+			case tag.object != nil:
+				blanked = append(blanked, tag.name)
+				tag = tag.blank(headers(tag.object.data))
+			}
+			kept = append(kept, tag)
+		}
+		p.history.tags = kept
+	}
+	slices.Sort(hidden)
+	slices.Sort(blanked)
+	return hidden, blanked, nil
+}
+
+func (t earlierTag) signedBy(keys []policy.TagKey) bool {
+	if t.object == nil {
+		return false
+	}
+	_, err := verifyTagObject(t.object.data, keys)
+	return err == nil
+}

@@ -1,0 +1,47 @@
+package gitsource
+
+import (
+	"context"
+	"io/fs"
+	"slices"
+)
+
+// Selection is what a commit asks for besides its own files.
+type Selection struct {
+	// History asks for the ancestors and earlier tags of the commit and of its submodules.
+	History bool
+	// SkipSubmodules are paths from the top. They stay empty directories, and have no packs.
+	SkipSubmodules []string
+}
+
+// Selector reads the selection from a tree, whose submodules may still be empty. So the commit
+// decides which packs there are, and the publisher does not.
+//
+// A nil Selector stands for version 1 of the built-in rules: all submodules, no history, and no
+// link that leaves the tree, even if nothing follows it.
+type Selector func(tree fs.FS) (Selection, error)
+
+// selected loads what the commit asks for, once its own files are known.
+func (l *loader) selected(ctx context.Context, selector Selector) error {
+	s, err := selector(l.tree)
+	if err != nil {
+		return malformed("%w", err)
+	}
+	if err := l.loadSubmodules(ctx, s.SkipSubmodules); err != nil {
+		return err
+	}
+	for _, path := range s.SkipSubmodules {
+		if n, err := l.tree.lookup("lstat", path, false); err != nil || n.gitlink == "" || n.path() != path {
+			return malformed("skip_submodules names %.300q, which is no submodule of the commit; git submodule status --recursive lists them", path)
+		}
+	}
+	switch again, err := selector(l.tree); {
+	case err != nil:
+		return malformed("%w", err)
+	case again.History != s.History || !slices.Equal(again.SkipSubmodules, s.SkipSubmodules):
+		return malformed("a build file in a submodule cannot have history or skip_submodules; move it into the repository itself")
+	case !s.History:
+		return nil
+	}
+	return l.loadHistories(ctx)
+}

@@ -1,0 +1,43 @@
+package gitsource
+
+import (
+	"cmp"
+	"io/fs"
+	"strings"
+	"unicode"
+)
+
+// CheckSubdirectory accepts the one spelling of a path below the top of a tree.
+func CheckSubdirectory(dir string) error {
+	if !fs.ValidPath(dir) || dir == "." || len(dir) > maxPath || strings.ContainsFunc(dir, func(r rune) bool { return !unicode.IsPrint(r) }) {
+		return malformed("%.300q is not the path of a subdirectory, such as tools/hello", dir)
+	}
+	return nil
+}
+
+// CheckProject returns an error unless dir is empty, for the top, or a directory of the commit
+// itself. The path passes no link, so a project has only one.
+func (t *Tree) CheckProject(dir string) error {
+	if dir == "" {
+		return nil
+	}
+	if err := CheckSubdirectory(dir); err != nil {
+		return err
+	}
+	n := t.top
+	for name := range strings.SplitSeq(dir, "/") {
+		switch n = n.child(name); {
+		case n == nil || !n.mode.IsDir():
+			return contradiction("commit %s has no directory %q; name one that is committed and is no link", t.Commit, dir)
+		case n.gitlink != "":
+			return contradiction("%q is a submodule; release a tag of its own repository", n.path())
+		}
+	}
+	return nil
+}
+
+// Project returns the project's directory. Its links may lead to the rest of the tree.
+func (s *Source) Project() fs.FS {
+	dir, _ := fs.Sub(s.Tree, cmp.Or(s.Subdirectory, ".")) // Fetch has checked the path
+	return dir
+}

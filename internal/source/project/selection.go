@@ -1,0 +1,50 @@
+package project
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"path"
+
+	"github.com/reprosign/reprosign/internal/source/gitsource"
+)
+
+// Selector returns what tells package gitsource which submodules and histories the project in a
+// subdirectory requires. That is empty for the top of the tree. Zero rules are the newest.
+func Selector(rules Rules, subdirectory string) gitsource.Selector {
+	if rules == Rules1 {
+		return nil
+	}
+	return func(top fs.FS) (gitsource.Selection, error) {
+		data, _, err := readFile(top, path.Join(subdirectory, FileName), MaxFile)
+		if err != nil {
+			return gitsource.Selection{}, err
+		}
+		return SelectorOf(data, rules, subdirectory)(top)
+	}
+}
+
+// SelectorOf is [Selector] for the text of a build file that is not committed.
+func SelectorOf(buildFile []byte, rules Rules, subdirectory string) gitsource.Selector {
+	if rules == Rules1 {
+		return nil
+	}
+	return func(fs.FS) (gitsource.Selection, error) {
+		f, err := parseBuildFile(buildFile, cmp.Or(rules, NewestRules))
+		if err != nil {
+			return gitsource.Selection{}, fmt.Errorf("%s: %w", path.Join(subdirectory, FileName), err)
+		}
+		s := gitsource.Selection{History: !isOff(f.history)}
+		for _, skipped := range f.skipSubmodules {
+			s.SkipSubmodules = append(s.SkipSubmodules, path.Join(subdirectory, skipped))
+		}
+		return s, nil
+	}
+}
+
+func checkRelative(s string) error {
+	if path.IsAbs(s) {
+		return fmt.Errorf("%.100q is absolute; expected a path from the directory of this file", s)
+	}
+	return nil
+}

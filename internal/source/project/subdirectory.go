@@ -1,0 +1,60 @@
+package project
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"path"
+
+	"github.com/goccy/go-yaml/ast"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
+)
+
+// within returns a subdirectory of a tree, or the tree for an empty one.
+func within(top fs.FS, subdirectory string) (fs.FS, error) {
+	return fs.Sub(top, cmp.Or(subdirectory, "."))
+}
+
+// readSubdirectories reads a mapping from names of sources to their directories.
+func (f *buildFile) readSubdirectories(n ast.Node) error {
+	mapping, ok := n.(*ast.MappingNode)
+	if !ok {
+		return unexpected(n, "names with their directories, such as hello: tools/hello")
+	}
+	f.subdirectories = map[string]string{}
+	for _, pair := range mapping.Values {
+		var name string
+		if err := text(&name, checkName).read("subdirectories", pair.Key); err != nil {
+			return err
+		}
+		err := scalar(func(dir string) error {
+			source := policy.NormalName(name)
+			if other, twice := f.subdirectories[source]; twice {
+				return fmt.Errorf("this source is in %q already", other)
+			}
+			f.subdirectories[source] = path.Clean(dir)
+			return gitsource.CheckSubdirectory(f.subdirectories[source])
+		}).read(name, pair.Value)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkSignedDirectory requires the directory that the build file at the top gives a source, or
+// else the top. A name in the directory itself is not enough: examples and test data have names too.
+func checkSignedDirectory(top fs.FS, rules Rules, source, subdirectory string) error {
+	f, err := readBuildFile(top, rules)
+	switch signed := f.subdirectories[policy.NormalName(source)]; {
+	case err != nil || signed == subdirectory:
+		return err
+	case signed == "":
+		return fmt.Errorf("the signed tree does not say that %s is in %q; add subdirectories: {%[1]s: %[2]q} to %s at the top of the repository, and tag again",
+			source, subdirectory, FileName)
+	default:
+		return fmt.Errorf("the signed tree says that %s is in %q; submit that directory", source, signed)
+	}
+}
