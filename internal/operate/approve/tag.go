@@ -50,8 +50,13 @@ func (a *Approval) setTag(ctx context.Context, repository *gitsource.Local, t Ta
 // sourceOf returns the name that reprosign submit gives to the project.
 func sourceOf(ctx context.Context, repository *gitsource.Local) (string, error) {
 	if !repository.Bare {
+		root, err := os.OpenRoot(repository.Dir) // its links may lead anywhere
+		if err != nil {
+			return "", err
+		}
+		defer root.Close()
 		// A tree that cannot be built may still be tagged.
-		if p, err := project.Read(ctx, os.DirFS(repository.Dir), project.NewestRules); err == nil && p.Name() != "" {
+		if p, err := project.Read(ctx, root.FS(), project.NewestRules); err == nil && p.Name() != "" {
 			return p.Name(), nil
 		}
 	}

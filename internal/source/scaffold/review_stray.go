@@ -21,8 +21,10 @@ var (
 // strayBuildFiles finds what was meant to be the build file of a commit that has none.
 func strayBuildFiles(commit *tree, checkout string) []Finding {
 	file := strayBuildFile(commit)
-	if checkout != "" {
-		working := &tree{Source: Source{Tree: os.DirFS(checkout)}}
+	// There may be no checkout, and its links may lead anywhere.
+	if root, err := os.OpenRoot(checkout); err == nil {
+		defer root.Close()
+		working := &tree{Source: Source{Tree: root.FS()}}
 		if working.has(project.FileName) {
 			return []Finding{{
 				Text:   project.FileName + " is not used: the checkout has it, but the tag does not",
