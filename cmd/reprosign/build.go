@@ -28,10 +28,11 @@ func (a *app) buildCommand() *cobra.Command {
 It requires git and bubblewrap, but no server, policy or key.
 
 A directory stands for the HEAD of that checkout, which need not be tagged; the default is the current one.
-Uncommitted changes are not built, except those of .reprosign.yaml.
+Uncommitted changes are not built, except those of .reprosign.yaml and its lock files.
 
 The environment is the image that .reprosign.yaml names, or else packages of this machine's Debian release.
-It is kept in the cache, like Go toolchains and modules, which are downloaded from $GOPROXY.
+It is kept in the cache, like Go toolchains and locked dependencies. Their mirrors are $GOPROXY,
+$PIP_INDEX_URL, $npm_config_registry and $CARGO_REGISTRIES_CRATES_IO_INDEX.
 
 If both builds agree, the files are printed with their SHA-256. If they differ, the exit status is 3.
 Warnings say what the build passes over, and what looks wrong with the files.
@@ -44,6 +45,7 @@ Warnings say what the build passes over, and what looks wrong with the files.
 		RunE: a.do(func(ctx context.Context, args []string) (err error) {
 			o.Cache, o.Environment.Policy = cmp.Or(o.Cache, a.defaultCache()), a.settings.Trust
 			o.GoProxy, o.GoSumDB = a.getenv("GOPROXY"), a.getenv("GOSUMDB")
+			o.Mirrors = localbuild.MirrorsFrom(a.getenv)
 			o.Progress = a.showProgress()
 			if clearCache {
 				return localbuild.ClearCache(ctx, o)

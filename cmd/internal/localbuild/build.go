@@ -18,12 +18,13 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/project"
 	"github.com/reprosign/reprosign/internal/source/scaffold"
+	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
 // Options say what to build, and how.
 type Options struct {
 	// Target is what to build. A checkout without a tag stands for its HEAD, which need not be tagged,
-	// with the build file as it is in the checkout.
+	// with the build file and its lock files as they are in the checkout.
 	Target gitsource.Target
 	// Source and Version may be empty, as for submit.
 	Source, Version string
@@ -32,6 +33,7 @@ type Options struct {
 	Environment Environment
 	// GoProxy and GoSumDB are GOPROXY and GOSUMDB. Empty values mean the rebuilders' defaults.
 	GoProxy, GoSumDB string
+	Mirrors          backend.Mirrors
 	// Cache is the directory for all that is kept between runs. It is required.
 	Cache string
 	// Out is a directory for the files if both builds agree. It may be empty.

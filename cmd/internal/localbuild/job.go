@@ -20,6 +20,7 @@ import (
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/gomodules"
+	"github.com/reprosign/reprosign/internal/source/lockfile"
 	"github.com/reprosign/reprosign/internal/source/project"
 	"github.com/reprosign/reprosign/internal/source/recipe"
 	"github.com/reprosign/reprosign/internal/source/scaffold"
@@ -156,6 +157,8 @@ func (j *job) advise(err error, report backend.Report) error {
 	switch cause := attest.Cause(report.Environment[attest.EnvironmentCause]); {
 	case errors.Is(err, gomodules.ErrSettings):
 		return failure.Advise(err, "fix or unset the variables GOPROXY and GOSUMDB")
+	case errors.Is(err, lockfile.ErrMirror):
+		return failure.Advise(err, "fix or unset the variable %s", mirrorVariables)
 	case report.Outcome == attest.FetchFailed:
 		return failure.New(failure.Unavailable, err)
 	case cause == attest.CauseDependencies && j.roots == nil:
@@ -178,6 +181,7 @@ func (j *job) backend() backend.Backend {
 		Fetcher: backend.Fetcher{Open: func(ctx context.Context, s attest.Source) (io.ReadCloser, error) {
 			return j.files.open(ctx, buildenv.File{SHA256: s.SHA256, Size: s.Size})
 		}},
+		Mirrors: j.Mirrors,
 		Go: backend.GoDownloads{
 			Proxy: cmp.Or(j.GoProxy, defaults.Proxy), SumDB: sumDB, Dir: filepath.Join(j.dir, goDir),
 			Downloading: func(module string) { j.Progress.Activityf("downloading %s", module) },

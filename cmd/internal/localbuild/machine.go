@@ -20,7 +20,7 @@ import (
 const (
 	ownDir      = "build"    // has the others
 	packagesDir = "packages" // environments and their packages
-	goDir       = "go"       // Go toolchains and modules
+	goDir       = "go"       // Go toolchains, and the locked files of all languages
 	resultsDir  = "results"  // files and logs of runs that failed or differed
 	scratchDir  = "scratch"  // lasts for one run
 	workDir     = "work"     // the sandbox's

@@ -6,14 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 
-	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/process"
-	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/project"
 )
@@ -39,8 +37,7 @@ func openSource(ctx context.Context, o Options, scratch string) (*source, error)
 		return nil, err
 	}
 	subdirectory := o.Target.Subdirectory
-	name := filepath.Join(subdirectory, project.FileName)
-	buildFile, err := workingBuildFile(o.Target.Dir, name)
+	buildFile, err := workingFile(o.Target.Dir, filepath.Join(subdirectory, project.FileName), project.MaxFile)
 	if err != nil {
 		return nil, err
 	}
@@ -53,11 +50,12 @@ func openSource(ctx context.Context, o Options, scratch string) (*source, error)
 		return nil, err
 	}
 	defer head.Close()
-	committed, _ := fs.ReadFile(head, name) // the commit may have none
-	changed := buildFile != nil && !bytes.Equal(buildFile, committed)
+	changed, err := readUncommitted(o.Target, buildFile, head)
 	switch {
-	case changed:
-		o.Progress.Warnf("%s is not committed: it is used here, but rebuilders use only what the tag has. No other uncommitted change is built", name)
+	case err != nil:
+		return nil, err
+	case len(changed) > 0:
+		o.Progress.Warnf("%s", changed.warning())
 	case head.Tag != "":
 		return &source{target: o.Target}, nil
 	case head.Dirty:
@@ -75,8 +73,8 @@ func openSource(ctx context.Context, o Options, scratch string) (*source, error)
 	if err := head.Checkout(ctx, r.dir); err != nil {
 		return nil, err
 	}
-	if changed {
-		if err := r.commit(ctx, name, buildFile); err != nil {
+	if len(changed) > 0 {
+		if err := r.commit(ctx, changed); err != nil {
 			return nil, err
 		}
 	}
@@ -95,24 +93,6 @@ func (o Options) warnOfHistory(s *gitsource.Source) {
 	}
 }
 
-// workingBuildFile reads the build file of a checkout. It is nil if there is none, so a file that
-// was deleted counts as unchanged.
-func workingBuildFile(dir, name string) ([]byte, error) {
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return nil, err
-	}
-	defer root.Close()
-	// The repository may be a stranger's, with a link to one of the user's files.
-	switch _, err := root.Stat(name); {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil, nil
-	case err != nil:
-		return nil, failure.Usagef("the build file is unreadable, or a link that leaves the checkout: %w", err)
-	}
-	return userfile.ReadFile(filepath.Join(dir, name), project.MaxFile)
-}
-
 // setVersion tags the copy.
 func (s *source) setVersion(ctx context.Context, version string) error {
 	s.target.Tag = "v" + strings.TrimPrefix(version, "v")
@@ -129,21 +109,25 @@ type repository struct {
 	annotate bool
 }
 
-func (r *repository) commit(ctx context.Context, name string, content []byte) error {
-	path := filepath.Join(r.dir, name)
-	if err := os.RemoveAll(path); err != nil { // it may be a link
+func (r *repository) commit(ctx context.Context, files uncommitted) error {
+	root, err := os.OpenRoot(r.dir)
+	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(path, content, 0o600); err != nil {
-		return err
-	}
-	if err := r.git(ctx, "add", "--force", "--", name); err != nil {
-		return err
+	defer root.Close()
+	for name, content := range files {
+		// What the commit has there may be a link.
+		if err := errors.Join(root.RemoveAll(name), root.MkdirAll(filepath.Dir(name), 0o700), root.WriteFile(name, content, 0o600)); err != nil {
+			return err
+		}
+		if err := r.git(ctx, "add", "--force", "--", name); err != nil {
+			return err
+		}
 	}
 	if r.amend {
 		return r.git(ctx, "commit", "--quiet", "--allow-empty", "--allow-empty-message", "--amend", "--no-edit")
 	}
-	return r.git(ctx, "commit", "--quiet", "--allow-empty", "--message", "Use the uncommitted "+name)
+	return r.git(ctx, "commit", "--quiet", "--allow-empty", "--message", "Use the uncommitted "+words.And(files.names()))
 }
 
 func (r *repository) tag(ctx context.Context, name string) error {

@@ -1,0 +1,76 @@
+package localbuild
+
+import (
+	"bytes"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
+	"github.com/reprosign/reprosign/internal/source/lockfile"
+	"github.com/reprosign/reprosign/internal/source/project"
+)
+
+// uncommitted are the files that a build takes from a checkout, by their paths from its top.
+type uncommitted map[string][]byte
+
+// readUncommitted returns the build file of a checkout and the lock files that it names, as far as
+// the commit has others or none.
+func readUncommitted(t gitsource.Target, buildFile []byte, commit fs.FS) (uncommitted, error) {
+	changed := uncommitted{}
+	compare := func(name string, working []byte) {
+		committed, _ := fs.ReadFile(commit, name) // the commit may have none
+		if working != nil && !sameText(working, committed) {
+			changed[name] = working
+		}
+	}
+	compare(filepath.Join(t.Subdirectory, project.FileName), buildFile)
+	for _, name := range project.LockPaths(buildFile, t.Subdirectory) {
+		working, err := workingFile(t.Dir, name, lockfile.MaxText)
+		if err != nil {
+			return nil, err
+		}
+		compare(name, working)
+	}
+	return changed, nil
+}
+
+// workingFile reads a file of a checkout. It is nil if there is none, so a file that was deleted
+// counts as unchanged.
+func workingFile(dir, name string, limit int64) ([]byte, error) {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer root.Close()
+	// The repository may be a stranger's, with a link to one of the user's files.
+	switch _, err := root.Stat(name); {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, nil
+	case err != nil:
+		return nil, failure.Usagef("%s is unreadable, or a link that leaves the checkout: %w", name, err)
+	}
+	return userfile.ReadFile(filepath.Join(dir, name), limit)
+}
+
+// sameText ignores line endings, which Git may convert in a checkout.
+func sameText(a, b []byte) bool {
+	unix := func(text []byte) []byte { return bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")) }
+	return bytes.Equal(unix(a), unix(b))
+}
+
+func (u uncommitted) names() []string { return slices.Sorted(maps.Keys(u)) }
+
+func (u uncommitted) warning() string {
+	state := " is not committed: it is"
+	if len(u) > 1 {
+		state = " are not committed: they are"
+	}
+	return words.And(u.names()) + state + " used here, but rebuilders use only what the tag has. No other uncommitted change is built"
+}
