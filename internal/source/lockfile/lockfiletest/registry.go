@@ -133,7 +133,7 @@ func (r *Registry) PythonFile(project, filename, content string) string {
 
 func (r *Registry) tarball(files Files) string {
 	var packed bytes.Buffer
-	z := gzip.NewWriter(&packed)
+	z := testkit.Must(gzip.NewWriterLevel(&packed, gzip.NoCompression))
 	archive := tar.NewWriter(z)
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		testkit.Check(r.t, archive.WriteHeader(&tar.Header{Name: name, Mode: 0o644, Size: int64(len(files[name]))}))
