@@ -34,8 +34,9 @@ func Collect(dir, keep string) (attest.Artifacts, []attest.State, error) {
 // is a file whose signature would serve another purpose.
 func collectRequested(ctx context.Context, job Job, dir, keep string) (attest.Artifacts, []attest.State, error) {
 	return collectArtifacts(dir, keep, func(f *os.File, size int64, name string) (string, error) {
-		kind := packaging.KindIn(job.request(), name, f, size)
-		return kind, job.admitOutput(ctx, whileLasts(ctx, f), size, name, kind)
+		file := whileLasts(ctx, f)
+		kind := packaging.KindIn(job.request(), name, file, size)
+		return kind, job.admitOutput(ctx, file, size, name, kind)
 	})
 }
 
