@@ -64,7 +64,7 @@ func TestABuildFileMeansTheSameFromEveryEditor(t *testing.T) {
 }
 
 var badFiles = map[string]string{
-	"name: a\ncomand: make":                            `line 2: unknown setting "comand"; expected command, `,
+	"name: a\ncomand: make":                            `line 2: unknown setting "comand"; expected checksums, command, `,
 	"name: a\nname: b":                                 "line 2: ",
 	"name: a\n---\nname: b":                            "line 3: a second YAML document",
 	"outputs:\n\t- a":                                  "line 2: a tab is not allowed",
