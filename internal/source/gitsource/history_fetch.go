@@ -97,14 +97,15 @@ func (r *repository) omitsTags(ctx context.Context) bool {
 
 // adviseOnHistory says how the user can complete r.
 func (r *repository) adviseOnHistory(ctx context.Context, err error) error {
-	if !r.temporary {
-		command := []string{"git", "-C", r.dir, "fetch", "--force", "--tags"}
-		if r.isShallow(ctx) {
-			command = append(command, "--unshallow")
-		}
-		err = failure.Advise(err, "to complete the checkout, run: %s", words.Shell(command...))
+	err = failure.Advise(err, withoutHistory)
+	if r.temporary {
+		return err
 	}
-	return failure.Advise(err, withoutHistory)
+	command := []string{"git", "-C", r.dir, "fetch", "--force", "--tags"}
+	if r.isShallow(ctx) {
+		command = append(command, "--unshallow")
+	}
+	return failure.Advise(err, "to complete the checkout, run: %s", words.Shell(command...))
 }
 
 // listHistory returns the ancestors of a pack's commit, and the trees of its parents that the pack lacks.

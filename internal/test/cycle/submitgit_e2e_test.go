@@ -149,6 +149,20 @@ func TestE2ESubmitOfATag(t *testing.T) {
 		u.submit(t, failure.OK, "the tag is signed by SSH key "+u.key.Fingerprint, r.Target("v1.0"), "--arch", "all")
 	})
 
+	t.Run("tells the directories of a commit apart", func(t *testing.T) {
+		r := tagged(t, "")
+		r.Commit(map[string]string{"a/twin/README": "", "b/twin/README": ""})
+		r.SignTag("v2.0", u.key)
+		first := u.submit(t, failure.OK, "twin 2.0", r.Dir+"/a/twin")
+		u.AwaitState(t, first, coordinator.Building)
+		if u.submit(t, failure.OK, "subdirectory b/twin", r.Dir+"/b/twin") == first {
+			t.Error("another directory got the same release")
+		}
+		r.Git("tag", "later", "HEAD^")
+		u.submit(t, failure.OK, first.String(), r.Target("v2.0")+"#subdirectory=a/twin")
+		u.submit(t, failure.Denied, "add subdirectories:", r.Dir+"/a/twin", "--source", "signed")
+	})
+
 	t.Run("continues with the release of the commit", func(t *testing.T) {
 		r := tagged(t, "name: hello")
 		const again = "continuing with that release"
