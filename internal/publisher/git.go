@@ -153,6 +153,9 @@ func (c *Client) admitGit(ctx context.Context, q attest.Request, suite *policy.S
 	if source.Dirty {
 		c.Progress.Warnf("the checkout has changes that are not committed; they are not part of the release")
 	}
+	if warning := g.ToolchainWarning(); warning != "" {
+		c.Progress.Warnf("%s", warning)
+	}
 	if err := c.Policy.Admit(q); err != nil {
 		return failure.Advise(failure.New(failure.Denied, err), "nothing was requested; only the admins can change the policy, with reprosign policy edit")
 	}

@@ -67,6 +67,9 @@ func (m *machine) prepare(ctx context.Context, src *source) (*job, error) {
 		from = "HEAD"
 	}
 	m.Step(fmt.Sprintf("%s %s from %s: %s", g.Source, g.Version, from, g.Builds))
+	if warning := g.ToolchainWarning(); warning != "" {
+		m.Progress.Warnf("%s", warning)
+	}
 	archives, err := m.addEnvironment(ctx, g)
 	if err != nil {
 		return nil, err

@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/source/archive"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
+	"github.com/reprosign/reprosign/internal/source/gomodules"
 )
 
 // Parameters of a recipe, beside those that [attest.Recipe.Git] reads.
@@ -121,6 +122,11 @@ func (in Input) measure(ctx context.Context, client fetch.Client) (attest.Source
 		err = failure.Usagef("%s has the SHA-256 %s, expected %s", fetch.Redacted(in.URL), source.SHA256, in.SHA256)
 	}
 	return source, err
+}
+
+// ToolchainWarning says that the release is built with a stale Go toolchain. Otherwise it is empty.
+func (p *Plan) ToolchainWarning() string {
+	return gomodules.ToolchainWarning(p.Recipe.Parameters[ParamGo])
 }
 
 func (p *Plan) add(s attest.Source) {
