@@ -89,13 +89,10 @@ func passedOverGo(t *tree) string {
 	if !t.has("go.mod") {
 		return ""
 	}
-	for _, dir := range []string{".", ".config", ".github"} {
-		if files := t.list(dir, "*goreleaser*.y*ml"); files != nil && t.rules.GoPrograms {
-			return files[0] + " is passed over: its platforms, archives and packages are not built, and programs lack the version that it sets"
-		}
+	if files := goreleaserFiles(t); files != nil && t.rules.GoPrograms {
+		return files[0] + " is passed over: its platforms, archives and packages are not built, and programs lack the version that it sets"
 	}
-	scripts := []string{"GNUmakefile", "Makefile", "makefile", "justfile", "Justfile", "Taskfile.yml", "Taskfile.yaml", "magefile.go", "build.sh"}
-	for _, file := range slices.Concat(scripts, t.list("scripts", "*build*"), t.list(".github/workflows", "*.y*ml")) {
+	for _, file := range goScripts(t) {
 		if t.rules.GoPrograms && linkerVersion.MatchString(t.code(file)) {
 			return file + " is passed over: the programs lack the version that it sets with -ldflags -X"
 		}

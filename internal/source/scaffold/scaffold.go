@@ -65,7 +65,7 @@ type kind struct {
 var kinds = []kind{
 	{"autotools", passedOverAutotools, draftAutotools},
 	{"python", func(*tree) string { return "" }, draftPython},
-	{"go", passedOverGo, func(*tree) (*draft, error) { return nil, nil }},
+	{"go", passedOverGo, draftGo},
 	{"meson", passedOverMeson, draftMeson},
 	{"cargo", passedOverCargo, draftCargo},
 	{"npm", passedOverNPM, draftNPM},

@@ -1,0 +1,67 @@
+package scaffold
+
+import (
+	"fmt"
+	"slices"
+
+	"golang.org/x/mod/modfile"
+
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/source/scaffold/goreleaser"
+)
+
+// draftGo returns nil also for a Go module that the built-in rule builds as its project does.
+func draftGo(t *tree) (*draft, error) {
+	if !t.has("go.mod") {
+		return nil, nil
+	}
+	module := modfile.ModulePath([]byte(t.text("go.mod")))
+	files := goreleaserFiles(t)
+	if files == nil {
+		return draftGoFlags(t, module)
+	}
+	r, err := goreleaser.Translate(t.text(files[0]), goreleaser.Project{Tree: t.Tree, Name: t.Name, Module: module})
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", words.Plain(files[0]), err)
+	}
+	if r == nil {
+		return draftGoFlags(t, module)
+	}
+	d := &draft{
+		kind: "goreleaser", packages: r.Packages, locks: r.Locks, command: r.Script,
+		outputs: []string{goreleaser.Out + "/*"}, checksums: r.Checksums, notes: r.Notes,
+	}
+	if r.Name != t.Name {
+		d.name = r.Name
+	}
+	if r.Toolchain != "" {
+		d.more = append(d.more, "go: {toolchain: "+r.Toolchain+"}")
+	}
+	for _, other := range files[1:] {
+		d.notef("left out: %q; only %q was read", other, files[0])
+	}
+	d.commentNotes()
+	return d, nil
+}
+
+// goreleaserFiles returns the configurations, first those that goreleaser finds by itself, in its order.
+func goreleaserFiles(t *tree) []string {
+	usual := []string{".config/goreleaser.yml", ".config/goreleaser.yaml", ".goreleaser.yml", ".goreleaser.yaml", "goreleaser.yml", "goreleaser.yaml"}
+	var files []string
+	for _, name := range usual {
+		if t.has(name) {
+			files = append(files, name)
+		}
+	}
+	for _, dir := range []string{".", ".config", ".github"} {
+		files = append(files, slices.DeleteFunc(t.list(dir, "*goreleaser*.y*ml"), func(name string) bool { return slices.Contains(usual, name) })...)
+	}
+	return files
+}
+
+// commentNotes repeats the notes in the file, for those who review it.
+func (d *draft) commentNotes() {
+	for _, note := range d.notes {
+		d.more = append(d.more, "# "+words.Plain(note))
+	}
+}

@@ -1,0 +1,133 @@
+package scaffold
+
+import (
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/source/gomodules"
+	"github.com/reprosign/reprosign/internal/source/scaffold/goreleaser"
+)
+
+// goReference matches a variable of make, a shell, a workflow, just or Task.
+const goReference = `\$?\{\{\s*(?:env)?\.?([\w.]+)\s*\}\}|\$[({](\w+)[)}]|\$(\w+)`
+
+var (
+	goVariable   = regexp.MustCompile(goReference)
+	goDefinition = regexp.MustCompile(`(?m)^[ \t]*(?:export |override )?(\w+)[ \t]*(?:[:?]*=|: )[ \t]*(.*)`)
+	// goSetter matches -X PACKAGE.NAME=VALUE.
+	goSetter = regexp.MustCompile(`-X[ =]+\\?["']?((?:[\w./~-]|\$?\{\{[^}\n]*\}\}|\$[({][^)}\n]*[)}]|\$)+)\.(\w+)=\\?["']?` +
+		`((?:\$?\{\{[^}\n]*\}\}|\$\([^)\n]*\)|` + "`[^`\n]*`" + `|[^\s"'\\])*)`)
+	goPlain    = regexp.MustCompile(`\A[\w./~+-]+\z`)
+	goStripped = regexp.MustCompile(`-s -w\b|-w -s\b`)
+	// goWithoutV matches a number, and the usual ways to cut the v off a tag.
+	goWithoutV = regexp.MustCompile(`\A\d|#(refs/tags/)?v|s.\^?v[/|,#]|v%|subst v,|-c ?2-|tr -d .?v`)
+)
+
+// goStamps guess by a variable's name what it is set to. The first that matches counts.
+var goStamps = []struct {
+	name  *regexp.Regexp
+	value string
+}{
+	{regexp.MustCompile(`(?i)\Ago_?version`), "$(go env GOVERSION)"},
+	{regexp.MustCompile(`(?i)date|time`), "$(date -ud @$SOURCE_DATE_EPOCH +%FT%TZ)"},
+	{regexp.MustCompile(`(?i)commit|sha|hash|rev(ision)?\z`), "$REPROSIGN_COMMIT"},
+	{regexp.MustCompile(`(?i)treestate`), "clean"},
+	{regexp.MustCompile(`(?i)\A(app|build|cli|current|git|release)?_?(version(str|string|number)?|tag|release)\z`), "$REPROSIGN_TAG"},
+}
+
+// goScripts returns the files in which projects call go build.
+func goScripts(t *tree) []string {
+	top := []string{"GNUmakefile", "Makefile", "makefile", "justfile", "Justfile", "Taskfile.yml", "Taskfile.yaml", "magefile.go", "build.sh"}
+	return slices.Concat(top, t.list("scripts", "*build*"), t.list(".github/workflows", "*.y*ml"))
+}
+
+// draftGoFlags builds what the built-in rule does, with the version that one of the project's scripts sets.
+func draftGoFlags(t *tree, module string) (*draft, error) {
+	scripts := goScripts(t)
+	at := slices.IndexFunc(scripts, func(file string) bool { return linkerVersion.MatchString(t.code(file)) })
+	if at < 0 {
+		return nil, nil
+	}
+	m, err := gomodules.Read(t.Tree, gomodules.Options{SeriesAsToolchain: true})
+	if err != nil || len(m.Programs) == 0 {
+		return nil, err
+	}
+	d := &draft{kind: "Go", outputs: []string{goreleaser.Out + "/*"}, more: []string{"tarball: true"}}
+	d.notef("only the -X flags of %q were read; check their values, and add your platforms, build tags and archives", scripts[at])
+	d.run(
+		`flags="`+strings.Join(d.goLinkerFlags(t.code(scripts[at]), module, t.Name), " ")+`"`,
+		"mkdir "+goreleaser.Out,
+		"echo '*' >"+goreleaser.Out+"/.gitignore # or go marks the programs as modified",
+		"for platform in linux/$(go env GOARCH); do",
+		"  export CGO_ENABLED=0 GOARM=7 GOOS=${platform%/*} GOARCH=${platform#*/}",
+		"  end=v${REPROSIGN_VERSION}_${GOOS}_$GOARCH$(go env GOEXE)",
+	)
+	for _, p := range m.Programs {
+		d.run(fmt.Sprintf(`  go build -trimpath -ldflags "$flags" -o "%s/%s_$end" .%s`, goreleaser.Out, p.Name, strings.TrimSuffix(path.Join("/", p.Dir), "/")))
+	}
+	d.run("done")
+	d.commentNotes()
+	return d, nil
+}
+
+// goLinkerFlags returns a script's flags, for use in double quotes.
+func (d *draft) goLinkerFlags(script, module, name string) []string {
+	const maxFlags = 64
+	script = strings.NewReplacer("$(shell go list -m)", "$(go_module)", "$(go list -m)", "$(go_module)").Replace(script)
+	definitions := map[string]string{"go_module": module, "github.repository": strings.TrimPrefix(module, "github.com/")}
+	for _, m := range slices.Backward(goDefinition.FindAllStringSubmatch(script, -1)) {
+		definitions[m[1]] = strings.Trim(m[2], `"' `)
+	}
+	flags := goStripped.FindAllString(script, 1)
+	seen := map[string]bool{}
+	for _, m := range goSetter.FindAllStringSubmatch(script, maxFlags) {
+		symbol := goExpand(m[1], definitions) + "." + m[2]
+		value := goStamp(strings.TrimPrefix(strings.ToLower(m[2]), name), m[3], goExpand(m[3], definitions))
+		switch {
+		case seen[symbol]:
+		case value == "" || !goPlain.MatchString(symbol):
+			d.notef("left out: the linker flag %.200q, which cannot be evaluated", m[0])
+		default:
+			flags = append(flags, "-X "+symbol+"="+value)
+		}
+		seen[symbol] = true
+	}
+	return flags
+}
+
+// goExpand replaces the variables that have a definition, a few levels deep.
+func goExpand(text string, definitions map[string]string) string {
+	const depth, maxText = 4, 512
+	for range depth {
+		if len(text) > maxText {
+			break
+		}
+		text = goVariable.ReplaceAllStringFunc(text, func(reference string) string {
+			value, ok := definitions[strings.Join(goVariable.FindStringSubmatch(reference)[1:], "")]
+			if !ok || len(value) > maxText {
+				return reference
+			}
+			return value
+		})
+	}
+	return text
+}
+
+// goStamp returns the value for a variable that a script sets as written, or "" if it is not known.
+func goStamp(name, written, expanded string) string {
+	for _, s := range goStamps {
+		switch {
+		case !s.name.MatchString(name):
+		case s.value == "$REPROSIGN_TAG" && !strings.HasPrefix(expanded, "v") && goWithoutV.MatchString(expanded):
+			return "$REPROSIGN_VERSION"
+		case s.value == "$REPROSIGN_COMMIT" && (strings.Contains(expanded, "--short") || strings.Contains(expanded, "%h")):
+			return "$(printf %.7s $REPROSIGN_COMMIT)"
+		default:
+			return s.value
+		}
+	}
+	return goPlain.FindString(written)
+}

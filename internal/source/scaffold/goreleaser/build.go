@@ -1,0 +1,199 @@
+package goreleaser
+
+import (
+	"cmp"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// plan is what is done for one target.
+type plan struct {
+	target
+
+	scope    scope
+	programs []program
+	// stages hold the commands for programs, archives and packages.
+	stages [3][]block
+}
+
+const (
+	compiling = iota
+	archiving
+	packaging
+)
+
+func (p *plan) add(stage int, b block) { p.stages[stage] = append(p.stages[stage], b) }
+
+// program is a built file. name is its path in an archive, without ending.
+type program struct{ build, name, ending, path string }
+
+// programsFor returns the programs that belong into an archive or package.
+func (p *plan) programsFor(n *node) []program {
+	ids := n.get("ids", "builds").texts()
+	if !p.scope.t.spend(len(ids) * len(p.programs)) {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(p.programs), func(built program) bool { return ids != nil && !slices.Contains(ids, built.build) })
+}
+
+// scopeFor returns the scope of an archive or package with a program. Version 1 could rename platforms.
+func (p *plan) scopeFor(n *node, built program) scope {
+	f := p.fields()
+	for name, value := range f {
+		f[name] = cmp.Or(n.get("replacements").text(value), value)
+	}
+	f["Binary"] = path.Base(built.name)
+	f["ArtifactName"] = built.name + built.ending
+	f["ArtifactExt"] = built.ending
+	return p.scope.with(f)
+}
+
+const buildSettings = `id main binary dir env flags ldflags tags gcflags asmflags buildmode hooks skip overrides builder command tool gobinary
+	goos goarch goarm goarm64 goamd64 go386 gomips goppc64 goriscv64 ignore targets mod_timestamp no_unique_dist_dir no_main_check`
+
+// builds returns those that make programs with go build.
+func (t *translator) builds(s scope) []*node {
+	var all []*node
+	for _, b := range cmp.Or(t.config.get("builds", "build"), &node{}).items() {
+		switch {
+		case s.isTrue(b.get("skip")):
+		case cmp.Or(b.text("builder"), "go") != "go", cmp.Or(b.text("tool", "gobinary"), "go") != "go", cmp.Or(b.text("command"), "build") != "build":
+			t.notef("left out: the build in line %d, which does not run go build", b.line)
+		case strings.HasPrefix(b.text("buildmode"), "c-"), strings.HasSuffix(b.text("main"), "..."):
+			t.notef("left out: the build in line %d, which does not name one program", b.line)
+		default:
+			t.noteOthers(b, "builds", buildSettings)
+			all = append(all, b)
+		}
+	}
+	return all
+}
+
+// planPrograms returns a plan for each target that has a program, sorted.
+func (t *translator) planPrograms(s scope, builds []*node) []*plan {
+	plans := map[target]*plan{}
+	for _, b := range builds {
+		for _, target := range t.targetsOf(b) {
+			if !t.spend(maxText) {
+				return nil
+			}
+			p := cmp.Or(plans[target], &plan{target: target, scope: s.with(target.fields())})
+			if t.planProgram(p, b); p.programs != nil {
+				plans[target] = p
+			}
+		}
+	}
+	return slices.SortedFunc(maps.Values(plans), func(a, b *plan) int { return cmp.Compare(a.String(), b.String()) })
+}
+
+func (t *translator) planProgram(p *plan, build *node) {
+	override := p.overrideIn(build)
+	s, env := p.scope.withEnv(build.get("env"), override.get("env"))
+	if s.env["CGO_ENABLED"] == "1" || p.os == "ios" || p.os == "android" && p.arch != "arm64" {
+		if p.os != "linux" || p.arch != "amd64" || !slices.Contains([]string{"", "gcc", "x86_64-linux-gnu-gcc"}, s.env["CC"]) {
+			t.notef("left out: %s/%s of the build in line %d, which requires cgo and another C compiler", p.os, p.arch, build.line)
+			return
+		}
+		t.notef("linux/amd64 is built with cgo; add the C libraries that it requires to packages")
+		appendNew(&t.Packages, "gcc")
+		appendNew(&t.Packages, "libc6-dev")
+		env = append(env, "CGO_ENABLED=1")
+	}
+	built := t.addProgram(p, build, s)
+	s = s.with(fields{"Binary": path.Base(built.name), "Name": built.name + built.ending, "Ext": built.ending, "Path": built.path})
+	var args []string
+	if dir := path.Clean(s.textOr(build.get("dir"), ".")); dir != "." {
+		args = append(args, "-C", dir)
+		if sums := path.Join(dir, "go.sum"); t.exists(sums) {
+			appendNew(&t.Locks, sums)
+		}
+	}
+	args = append(args, s.flags(func(key string) *node { return cmp.Or(override.get(key), build.get(key)) })...)
+	args = append(args, "-o", built.path, s.textOr(build.get("main"), "."))
+
+	var b block
+	t.addHooks(&b, s, build.get("hooks").get("pre"), env...)
+	b.add("env $platform", slices.Concat(env, []string{"go", "build"}, args)...)
+	t.addHooks(&b, s, build.get("hooks").get("post"), env...)
+	p.add(compiling, b)
+}
+
+func (t *translator) addProgram(p *plan, build *node, s scope) program {
+	built := program{
+		build:  cmp.Or(build.text("id"), s.fields["ProjectName"]),
+		name:   s.textOr(build.get("binary"), "{{.ProjectName}}"),
+		ending: t.placeholder("exe", ""),
+	}
+	if p.arch == "wasm" {
+		built.ending = ".wasm"
+	}
+	dir := "bin"
+	if slices.ContainsFunc(p.programs, func(other program) bool { return other.name == built.name }) {
+		dir += strconv.Itoa(len(p.programs) + 1)
+	}
+	built.path = t.scratch(dir + "/" + built.name + built.ending)
+	p.programs = append(p.programs, built)
+	return built
+}
+
+func (p target) overrideIn(build *node) *node {
+	for _, o := range build.get("overrides").items() {
+		if newTarget(o.text("goos"), o.text("goarch"), o.text(variants[p.arch].setting)) == p {
+			return o
+		}
+	}
+	return nil
+}
+
+// flags returns those of go build. -trimpath keeps the rebuilder's directories out of the program.
+func (s scope) flags(setting func(key string) *node) []string {
+	args := []string{"-trimpath"}
+	for _, flag := range s.texts(setting("flags")) {
+		if setting("flags").list == nil {
+			args = append(args, strings.Fields(flag)...)
+		} else {
+			args = append(args, flag)
+		}
+	}
+	args = slices.Compact(args)
+	for _, key := range []string{"asmflags", "gcflags", "buildmode"} {
+		for _, value := range s.texts(setting(key)) {
+			args = append(args, "-"+key, value)
+		}
+	}
+	if tags := s.texts(setting("tags")); tags != nil {
+		args = append(args, "-tags", strings.Join(strings.Fields(strings.Join(tags, " ")), ","))
+	}
+	return append(args, "-ldflags", s.linkerFlags(cmp.Or(setting("ldflags"), &node{scalar: defaultLinkerFlags})))
+}
+
+const defaultLinkerFlags = "-s -w -X main.version={{.Version}} -X main.commit={{.Commit}} -X main.date={{.Date}} -X main.builtBy=goreleaser"
+
+var linkerFlag = regexp.MustCompile(`(-(X|extldflags)\s+)?("[^"]*"|'[^']*'|\S+)`)
+
+// linkerFlags leaves out only those whose values are unknown, since one line often has the version too.
+func (s scope) linkerFlags(n *node) string {
+	var lines []string
+	for _, item := range n.items() {
+		text, ok := s.evaluate(item.scalar)
+		if !ok || strings.TrimSpace(text) == s.t.unknown() {
+			s.noteUnknown(item, item.scalar)
+			s.t.notef("the programs may lack their version; add it to -ldflags in the command")
+			continue
+		}
+		lines = append(lines, text)
+	}
+	var known []string
+	for _, flag := range linkerFlag.FindAllString(strings.Join(lines, " "), -1) {
+		if strings.Contains(flag, s.t.unknown()) {
+			s.t.notef("left out: the linker flag %.200q, whose value is not in the tree", s.t.show(strings.ReplaceAll(flag, s.t.unknown(), "…")))
+		} else {
+			known = append(known, flag)
+		}
+	}
+	return strings.Join(known, " ")
+}

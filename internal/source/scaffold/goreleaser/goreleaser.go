@@ -1,0 +1,135 @@
+// Package goreleaser translates a configuration of goreleaser, version 1 or 2, into a shell script that
+// makes the same files with go, tar, zip and nfpm.
+//
+// It works out the commands for each target, with placeholders for all that depends on the tag. Then it
+// merges them into one shell function, whose arguments are what differs between the targets.
+package goreleaser
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+)
+
+// Out is the directory of the checkout in which the script leaves the files.
+const Out = "reprosign-out"
+
+// Project is the tree that a configuration belongs to.
+type Project struct {
+	Tree fs.FS
+	// Name is that of the source, and Module the path in go.mod.
+	Name, Module string
+}
+
+// Release is what a build file needs to make a configuration's files.
+type Release struct {
+	Name      string // of the source; its packages may require another than the project's
+	Script    []string
+	Packages  []string // of Debian
+	Locks     []string
+	Checksums string
+	Toolchain string
+	// Notes say what is left out or different, and what the maintainer has to do.
+	Notes []string
+}
+
+type translator struct {
+	Release
+
+	tree      fs.FS
+	config    *node
+	variables []*variable
+	hasHooks  bool            // so files may exist that the tree lacks
+	made      map[string]bool // names of files
+	helpers   []string        // lines that the function for the targets relies on
+	noted     map[string]bool
+	work      int // see [MaxWork]
+}
+
+// Translate returns nil for a configuration that skips all builds, as that of a library does.
+func Translate(text string, p Project) (*Release, error) {
+	config, err := parse(text)
+	if err != nil {
+		return nil, err
+	}
+	if config.get("includes") != nil && config.get("builds") == nil {
+		return nil, errors.New("its builds are in included files, which are not read; copy them into this file")
+	}
+	t := &translator{Release: Release{Name: p.Name}, tree: p.Tree, config: config, made: map[string]bool{}, noted: map[string]bool{}}
+	top, env := t.projectScope(p).withEnv(config.get("env"))
+	builds := t.builds(top)
+	if len(builds) == 0 && len(t.Notes) == 0 {
+		return nil, nil
+	}
+	var start block
+	start.add("export", append([]string{"CGO_ENABLED=0"}, env...)...)
+	t.addSourceArchive(&start, top)
+	t.addHooks(&start, top, config.get("before").get("hooks"))
+	plans := t.planPrograms(top, builds)
+	t.nameAfterPackages(top)
+	for _, plan := range plans {
+		t.planArchives(plan)
+		t.planPackages(plan)
+	}
+	t.setChecksums(top)
+	t.noteSections()
+	t.Script = t.script(start, plans)
+	switch {
+	case t.work > MaxWork:
+		return nil, errors.New("it has too many targets and settings for one build file")
+	case len(t.made) == 0 || len(plans) == 0:
+		return nil, fmt.Errorf("none of its files can be built: %s", cmp.Or(strings.Join(t.Notes, "; "), "it has no valid target"))
+	}
+	return &t.Release, nil
+}
+
+// MaxWork bounds the text that a translation goes through, in bytes. Targets and YAML's aliases multiply it.
+const MaxWork = 64 << 20
+
+// spend counts one step over so many bytes, and reports whether the translation may go on.
+func (t *translator) spend(bytes int) bool {
+	const step = 128
+	t.work += step + bytes
+	return t.work <= MaxWork
+}
+
+// notef adds a note once, although each target gives rise to it.
+func (t *translator) notef(format string, args ...any) {
+	if note := fmt.Sprintf(format, args...); t.spend(len(note)) && !t.noted[note] {
+		t.noted[note] = true
+		t.Notes = append(t.Notes, note)
+	}
+}
+
+// noteOthers names the settings of n that are not among the known ones, which spaces separate.
+func (t *translator) noteOthers(n *node, section, known string) {
+	for _, key := range n.keys() {
+		if !slices.Contains(strings.Fields(known), key) {
+			t.notef("left out: the setting %.40q of %s", key, section)
+		}
+	}
+}
+
+// claim reports whether a file can be made under this name.
+func (t *translator) claim(name string) bool {
+	if t.made[name] || name == "" || name[0] == '.' || strings.Contains(name, "/") {
+		t.notef("left out: a file named %.100q, because that is taken or is no file name", t.show(name))
+		return false
+	}
+	t.made[name] = true
+	return true
+}
+
+func appendNew(list *[]string, item string) {
+	if !slices.Contains(*list, item) {
+		*list = append(*list, item)
+	}
+}
+
+func (t *translator) exists(name string) bool {
+	_, err := fs.Stat(t.tree, name)
+	return err == nil
+}

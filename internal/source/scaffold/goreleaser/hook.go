@@ -1,0 +1,67 @@
+package goreleaser
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var (
+	// idleHook matches commands that change nothing in a tree that is fit for a release.
+	idleHook = regexp.MustCompile(`\A(go (mod (tidy|download|verify)|test|vet|version|env)|make (test|lint))( |\z)`)
+	// localHook matches commands whose programs a build has, and onlineHook those that download.
+	localHook  = regexp.MustCompile(`\A(go|make|git|(/bin/)?(ba)?sh|cp|mv|rm|ln|mkdir|chmod|touch|echo|sed|gzip|tar|env|install|[^/\s]+/\S+)(\s|\z)`)
+	onlineHook = regexp.MustCompile(`\b(go get|go (install|run) \S+@\S+|git (clone|fetch|submodule)|curl|wget|apt-get)\b`)
+
+	hookWord = regexp.MustCompile(`(?s)("(\\.|[^"\\])*"|'[^']*'|\\.|[^\s"'\\])+`)
+	quoted   = regexp.MustCompile(`(?s)"(\\.|[^"\\])*"|'[^']*'|\\.`)
+	escaped  = regexp.MustCompile(`(?s)\\(.)`)
+)
+
+// addHooks adds the commands of a list of hooks, which get the variables env.
+func (t *translator) addHooks(b *block, outer scope, hooks *node, env ...string) {
+	for _, hook := range hooks.items() {
+		s, own := outer.withEnv(hook.get("env"))
+		source := cmp.Or(hook.get("cmd"), hook)
+		command, _ := s.text(source)
+		if command == "" || idleHook.MatchString(command) {
+			continue
+		}
+		if !localHook.MatchString(command) || onlineHook.MatchString(command) {
+			t.notef("left out: the hook %.100q, which requires the network or another program", source.scalar)
+			continue
+		}
+		t.noteOthers(hook, "hooks", "cmd env dir output")
+		t.notef("hooks run without network; add the programs that they call to packages")
+		t.hasHooks = true
+		if strings.Contains(command+" ", "make ") {
+			appendNew(&t.Packages, "make")
+		}
+		options := slices.Concat(env, own)
+		if dir := s.textOr(hook.get("dir"), ""); dir != "" {
+			options = append([]string{"-C", dir}, options...)
+		}
+		if len(options) > 0 {
+			options = append([]string{"env"}, options...)
+		}
+		b.add("", append(options, splitHook(command)...)...)
+	}
+}
+
+// splitHook returns the words of a command. goreleaser runs it without a shell, so only quotes have a meaning.
+func splitHook(command string) []string {
+	all := hookWord.FindAllString(command, -1)
+	for i, word := range all {
+		all[i] = quoted.ReplaceAllStringFunc(word, func(q string) string {
+			switch q[0] {
+			case '\'':
+				return q[1 : len(q)-1]
+			case '"':
+				return escaped.ReplaceAllString(q[1:len(q)-1], "$1")
+			}
+			return q[1:]
+		})
+	}
+	return all
+}

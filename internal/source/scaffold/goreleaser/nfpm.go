@@ -1,0 +1,119 @@
+package goreleaser
+
+import (
+	"cmp"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/pure/tagpackage"
+)
+
+// A module of its own locks nfpm, so that the project's dependencies stay as they are.
+const (
+	nfpmDir     = "tools/nfpm"
+	nfpmPackage = "github.com/goreleaser/nfpm/v2/cmd/nfpm"
+	lockNfpm    = "mkdir -p " + nfpmDir + " && (cd " + nfpmDir + " && go mod init nfpm && go mod edit -go=1.23.0 && go get " + nfpmPackage + "@v2.41.3 toolchain@none)"
+	buildNfpm   = `GOWORK=off GOFLAGS= go build -C ` + nfpmDir + ` -trimpath -o "$out/.nfpm" ` + nfpmPackage
+)
+
+var packageEndings = map[string]string{"deb": "deb", "rpm": "rpm", "apk": "apk", "ipk": "ipk", "archlinux": "pkg.tar.zst"}
+
+func (s scope) packageName(n *node) string {
+	return s.textOr(n.get("package_name"), "{{.ProjectName}}")
+}
+
+func belongsTo(name, source string) bool {
+	return tagpackage.Package{Name: name, Source: name}.IsOfSource(source)
+}
+
+// nameAfterPackages renames the source if none of its packages could be released otherwise.
+func (t *translator) nameAfterPackages(s scope) {
+	var names []string
+	for _, n := range t.config.get("nfpms").items() {
+		names = append(names, s.packageName(n))
+	}
+	if names != nil && !slices.ContainsFunc(names, func(name string) bool { return belongsTo(name, t.Name) }) {
+		t.Name = slices.Min(names)
+	}
+}
+
+func (t *translator) planPackages(p *plan) {
+	for _, n := range t.config.get("nfpms").items() {
+		programs := p.programsFor(n)
+		if len(programs) == 0 || n.get("formats") == nil || p.arch == "amd64" && !slices.Contains(n.get("goamd64").texts(p.variant), p.variant) {
+			continue
+		}
+		name := p.scope.packageName(n)
+		switch {
+		case p.os == "aix":
+			t.notef("left out: packages for aix")
+		case p.os != "linux":
+		case n.text("meta") == "true":
+			t.notef("left out: the package %.100q, which has no programs", name)
+		case !belongsTo(name, t.Name):
+			t.notef("left out: the package %.100q; the packages of this source must be named %q or %q", name, t.Name, t.Name+"-…")
+		default:
+			s := p.scopeFor(n, programs[0]).with(fields{"PackageName": name, "Release": n.text("release"), "Epoch": n.text("epoch")})
+			t.planPackage(p, s, n, programs)
+		}
+	}
+}
+
+func (t *translator) planPackage(p *plan, s scope, n *node, programs []program) {
+	sums := path.Join(nfpmDir, "go.sum")
+	if !t.exists(sums) {
+		t.notef("the packages require nfpm; lock it, and commit %s: %s", nfpmDir, lockNfpm)
+	}
+	appendNew(&t.Locks, sums)
+	appendNew(&t.helpers, buildNfpm)
+	arch := p.arch + p.fields()["Arm"]
+	lines := s.describePackage(n, arch, programs)
+	var b block
+	b.addCode(`printf '%%s\n' >"$work/nfpm.yaml"`+strings.Repeat(" \\\n  %s", len(lines)), lines...)
+	p.add(packaging, b)
+	for _, format := range n.get("formats").texts() {
+		var b block
+		command := `"$out/.nfpm" package -f "$work/nfpm.yaml" -p ` + format + " -t"
+		switch {
+		case packageEndings[format] == "":
+			t.notef("left out: packages of the format %.40q", format)
+		case format != "archlinux":
+			b.add(command, t.out(s.packageFile(n, format, arch)))
+		case slices.Contains([]string{"amd64", "arm64", "386", "arm7"}, arch):
+			// nfpm would drop the pre-release of 1.2.0-rc1 from the package.
+			b.add(`REPROSIGN_VERSION=$(echo "$REPROSIGN_VERSION" | sed 's/-//; s/-/_/g') `+command, t.out(s.packageFile(n, format, arch)))
+		}
+		p.add(packaging, b) // also an empty one, so that the next has the same place for all targets
+	}
+}
+
+// packageFile returns the name of a package's file, or "" for the one that nfpm chooses.
+func (s scope) packageFile(n *node, format, arch string) string {
+	const conventional = "/"
+	kind := packageEndings[format]
+	setting := cmp.Or(n.get("overrides").get(format).get("file_name_template"), n.get("file_name_template"))
+	name := s.with(fields{"Format": format, "ConventionalFileName": conventional, "ConventionalExtension": "." + kind}).
+		textOr(setting, "{{.PackageName}}"+platformSuffix)
+	file := strings.TrimSuffix(name, "."+kind) + "." + kind
+	sample := tagpackage.Package{
+		Kind: kind, Name: s.fields["PackageName"], Architecture: arch,
+		Version: s.t.sample(s.fields["Version"], 0) + "-" + cmp.Or(s.fields["Release"], "1"),
+	}
+	switch fits, _ := sample.FitsName(s.t.sample(file, 0)); {
+	case name == conventional:
+	case !fits && (format != "apk" && format != "ipk" || strings.Contains(name, conventional)):
+		s.t.notef("%s packages get nfpm's usual file names: a name may hold only the package's name, version and platform", format)
+	case s.t.claim(file):
+		return file
+	}
+	if format == "deb" && (arch == "arm6" || arch == "arm7") {
+		arch = "armhf"
+	}
+	key := path.Join(sample.Name, format, arch)
+	if s.t.made[key] {
+		s.t.notef("several %s packages for %s have one file name; only the last is released", format, arch)
+	}
+	s.t.made[key] = true
+	return ""
+}

@@ -1,0 +1,107 @@
+package goreleaser
+
+import (
+	"cmp"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// The settings that nfpm has under the same names: for all formats, and also for each by itself.
+const (
+	commonSettings = "vendor homepage maintainer description license section priority epoch release version_metadata changelog"
+	formatSettings = "provides recommends suggests conflicts replaces scripts umask deb rpm apk archlinux ipk"
+)
+
+// describePackage returns the lines of nfpm's configuration. nfpm expands the variable in it.
+func (s scope) describePackage(n *node, arch string, programs []program) []string {
+	s.t.noteOthers(n, "nfpms", commonSettings+" "+formatSettings+
+		" id ids builds package_name file_name_template formats bindir contents dependencies overrides replacements mtime goamd64 meta")
+	lines := []string{"name: " + yamlText(s.fields["PackageName"]), "arch: " + arch, "version: $REPROSIGN_VERSION"}
+	for key := range strings.FieldsSeq(commonSettings) {
+		if value := cmp.Or(n.get(key), s.t.config.get("metadata").get(key)); value != nil {
+			lines = append(lines, key+": "+s.flow(value))
+		}
+	}
+	var installed []string
+	for _, built := range programs {
+		to := path.Join(s.textOr(n.get("bindir"), "/usr/bin"), built.name)
+		installed = append(installed, "- src: "+yamlText(built.path), "  dst: "+yamlText(to))
+	}
+	lines = append(lines, s.formatLines(n, "", installed)...)
+	var overrides []string
+	for _, format := range n.get("overrides").keys() {
+		o := n.get("overrides").get(format)
+		s.t.noteOthers(o, "nfpms.overrides", formatSettings+" file_name_template contents dependencies")
+		if own := s.formatLines(o, "    ", installed); own != nil && packageEndings[format] != "" {
+			overrides = append(append(overrides, "  "+format+":"), own...)
+		}
+	}
+	if overrides != nil {
+		lines = append(append(lines, "overrides:"), overrides...)
+	}
+	return lines
+}
+
+// formatLines returns the settings that a format can override. Its contents replace all others, the programs too.
+func (s scope) formatLines(n *node, indent string, programs []string) []string {
+	var lines []string
+	for key := range strings.FieldsSeq(formatSettings + " dependencies") {
+		if value := n.get(key); value != nil {
+			lines = append(lines, indent+strings.Replace(key, "dependencies", "depends", 1)+": "+s.flow(value))
+		}
+	}
+	if indent != "" && n.get("contents") == nil {
+		return lines
+	}
+	lines = append(lines, indent+"contents:")
+	for _, line := range programs {
+		lines = append(lines, indent+line)
+	}
+	for _, entry := range n.get("contents").items() {
+		if from, ok := s.text(entry.get("src")); ok && (entry.text("type") == "symlink" || s.t.mayExist(from)) {
+			lines = append(lines, indent+"- "+s.flow(entry))
+		}
+	}
+	return lines
+}
+
+// flow returns a setting as one line of YAML, with its templates evaluated.
+func (s scope) flow(n *node) string {
+	var parts []string
+	switch {
+	case !s.t.spend(0):
+		return ""
+	case n.list != nil:
+		for _, item := range n.list {
+			parts = append(parts, s.flow(item))
+		}
+		return "[" + strings.Join(parts, ", ") + "]"
+	case n.members == nil:
+		return yamlText(s.textOr(n, ""))
+	}
+	for _, key := range n.keys() {
+		if slices.Contains([]string{"signature", "lintian_overrides", "buildhost"}, key) {
+			s.t.notef("left out: the setting %q of nfpms", key)
+		} else if key != "mtime" && s.t.spend(len(key)) { // all files get the commit's time
+			parts = append(parts, yamlText(key)+": "+s.flow(n.get(key)))
+		}
+	}
+	return "{" + strings.Join(parts, ", ") + "}"
+}
+
+var (
+	plainYAML  = regexp.MustCompile(`\A[\w./][\w./-]*\z`)
+	escapeYAML = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
+)
+
+func yamlText(text string) string {
+	switch {
+	case plainYAML.MatchString(text):
+		return text
+	case strings.Contains(text, "\n"):
+		return `"` + escapeYAML.Replace(text) + `"`
+	}
+	return "'" + strings.ReplaceAll(text, "'", "''") + "'"
+}

@@ -1,0 +1,120 @@
+package goreleaser
+
+import (
+	"cmp"
+	"maps"
+	"os"
+	"regexp"
+	"strings"
+)
+
+type fields map[string]string
+
+// scope is what the templates in one place of the configuration can refer to.
+type scope struct {
+	t           *translator
+	fields, env fields
+}
+
+func (t *translator) projectScope(p Project) scope {
+	const numbers = `${REPROSIGN_VERSION%%[-+]*}`
+	part := func(name, n string) string {
+		return t.placeholder(name, `$(echo "`+numbers+`.0.0" | cut -d. -f`+n+`)`, "0", "10")
+	}
+	tag := t.placeholder("REPROSIGN_TAG", "", "v1.2.3", "v10.0.0-rc.1")
+	commit := t.placeholder("REPROSIGN_COMMIT", "", strings.Repeat("1a", 20), strings.Repeat("b2", 20))
+	date := t.placeholder("date", `$(date -ud "@$SOURCE_DATE_EPOCH" +%FT%TZ)`, "2001-02-03T04:05:06Z", "2011-12-13T14:15:16Z")
+	seconds := t.placeholder("SOURCE_DATE_EPOCH", "", "981173106", "1323785716")
+	return scope{t: t, env: fields{}, fields: fields{
+		"ProjectName": cmp.Or(t.config.text("project_name"), t.config.get("release").get("github", "gitlab", "gitea").text("name"), p.Name),
+		"ModulePath":  p.Module,
+		"Version":     t.placeholder("REPROSIGN_VERSION", "", "1.2.3", "10.0.0-rc.1"),
+		"RawVersion":  t.placeholder("raw_version", numbers, "1.2.3", "10.0.0"),
+		"Prerelease":  t.placeholder("prerelease", `$(echo "${REPROSIGN_VERSION%%+*}" | cut -s -d- -f2-)`, "", "rc.1"),
+		"ShortCommit": t.placeholder("short_commit", `$(printf %.7s "$REPROSIGN_COMMIT")`, "1a1a1a1", "b2b2b2b"),
+
+		"Major": part("major", "1"), "Minor": part("minor", "2"), "Patch": part("patch", "3"),
+		"Tag": tag, "Summary": tag, "Commit": commit, "FullCommit": commit,
+		"Date": date, "CommitDate": date, "Timestamp": seconds, "CommitTimestamp": seconds,
+		"Branch": "HEAD", "GitTreeState": "clean",
+	}}
+}
+
+func (s scope) with(more fields) scope {
+	s.fields = maps.Clone(s.fields)
+	maps.Copy(s.fields, more)
+	return s
+}
+
+var (
+	// ownVariable matches what the rebuilder or the script sets. The script's own names are in lower case.
+	ownVariable = regexp.MustCompile(`\A(CGO_ENABLED|GO(111MODULE|OS|ARCH|PROXY|NOPROXY|PRIVATE|SUMDB|PATH|ROOT|CACHE|MODCACHE|TOOLCHAIN)|` +
+		`PATH|HOME|SOURCE_DATE_EPOCH|REPROSIGN_\w+|[a-z0-9_]+)\z`)
+	toolchain = regexp.MustCompile(`\Ago1\.\d+\.\d+\z`)
+)
+
+// withEnv adds lists of NAME=VALUE, and returns those that the script has to set.
+func (s scope) withEnv(lists ...*node) (scope, []string) {
+	s.env = maps.Clone(s.env)
+	var set []string
+	for _, list := range lists {
+		for _, item := range list.items() {
+			text, ok := s.text(item)
+			if !ok || !assignment.MatchString(text) {
+				continue
+			}
+			name, value, _ := strings.Cut(text, "=")
+			if os.Expand(value, func(string) string { return "" }) != value {
+				s.noteUnknown(item, item.scalar)
+				continue
+			}
+			s.env[name] = value
+			if name == "GOTOOLCHAIN" && toolchain.MatchString(value) {
+				s.t.Toolchain = value
+			}
+			if !ownVariable.MatchString(name) {
+				set = append(set, text)
+			}
+		}
+	}
+	return s, set
+}
+
+// text evaluates a setting. If that is not possible, it adds a note and returns false.
+func (s scope) text(n *node) (string, bool) {
+	if n == nil {
+		return "", true
+	}
+	text, ok := s.evaluate(n.scalar)
+	if !ok || strings.Contains(text, s.t.unknown()) {
+		s.noteUnknown(n, n.scalar)
+		return "", false
+	}
+	return strings.TrimSpace(text), true
+}
+
+func (s scope) noteUnknown(n *node, what string) {
+	s.t.notef("left out: %.100q in line %d, which cannot be evaluated", what, n.line)
+}
+
+// textOr evaluates a setting, or else goreleaser's default for it.
+func (s scope) textOr(n *node, fallback string) string {
+	text, _ := s.text(n)
+	if text == "" {
+		text, _ = s.evaluate(fallback)
+	}
+	return text
+}
+
+// texts evaluates a list, without the items that are empty then.
+func (s scope) texts(n *node) []string {
+	var all []string
+	for _, item := range n.items() {
+		if text, _ := s.text(item); text != "" {
+			all = append(all, text)
+		}
+	}
+	return all
+}
+
+func (s scope) isTrue(n *node) bool { return strings.EqualFold(s.textOr(n, ""), "true") }

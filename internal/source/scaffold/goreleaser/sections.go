@@ -1,0 +1,81 @@
+package goreleaser
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// handled are the sections that are translated, or that have no effect on the files of a release.
+const handled = `version pro project_name env before build builds archive archives nfpms checksum source metadata release gomod
+	snapshot nightly changelog dist announce milestones git report_sizes retry env_files force_token github_urls gitlab_urls gitea_urls`
+
+// omissions say what other sections make.
+var omissions = []struct{ what, sections string }{
+	{"container images", "dockers dockers_v2 docker_manifests docker_digest docker_signs kos"},
+	{"signatures by other tools", "signs binary_signs"},
+	{"Apple's signatures in the programs for macOS", "notarize"},
+	{"universal programs for macOS; each architecture gets its own", "universal_binaries"},
+	{"compression of the programs", "upx"},
+	{"SBOMs", "sboms"},
+	{"uploads, and entries for package managers", `brews homebrew_casks scoop scoops nix winget aurs aur_sources krews chocolateys
+		artifactories uploads blobs publishers furies`},
+}
+
+// noteSections names the sections that the script has nothing for.
+func (t *translator) noteSections() {
+	known := []string{handled}
+	for _, o := range omissions {
+		known = append(known, o.sections)
+		found := slices.DeleteFunc(strings.Fields(o.sections), func(key string) bool { return t.config.get(key) == nil })
+		if len(found) > 0 {
+			t.notef("left out: %s (%s)", o.what, strings.Join(found, ", "))
+		}
+	}
+	t.noteOthers(t.config, "goreleaser", strings.Join(known, " "))
+	if t.config.get("release").get("extra_files") != nil {
+		t.notef("left out: release.extra_files; add those that the tree has to outputs")
+	}
+	if t.config.get("release").get("ids") != nil {
+		t.notef("release.ids is not applied, so there may be more files than you publish")
+	}
+	if t.config.get("gomod").text("proxy") == "true" {
+		t.notef("left out: gomod.proxy; the programs are built from the checkout")
+	}
+}
+
+func (t *translator) setChecksums(s scope) {
+	c := t.config.get("checksum")
+	if s.isTrue(c.get("disable")) {
+		return
+	}
+	if cmp.Or(c.text("algorithm"), "sha256") != "sha256" || c.text("split") == "true" {
+		t.notef("left out: the checksums; the setting checksums writes one list, with SHA-256")
+		return
+	}
+	t.noteOthers(c, "checksum", "disable algorithm split name_template")
+	name := s.with(fields{"Algorithm": "sha256"}).textOr(c.get("name_template"), "{{.ProjectName}}_{{.Version}}_checksums.txt")
+	// The setting has no variable for the tag. That of a Go module begins with v.
+	name = strings.ReplaceAll(name, s.fields["Tag"], "v"+s.fields["Version"])
+	if strings.ContainsFunc(strings.ReplaceAll(name, s.fields["Version"], ""), isPlaceholder) {
+		t.notef("the checksums are named checksums.txt, because their name can depend only on the version")
+		name = "checksums.txt"
+	}
+	t.Checksums = t.show(name)
+}
+
+func (t *translator) addSourceArchive(b *block, s scope) {
+	c := t.config.get("source")
+	if c.text("enabled") != "true" {
+		return
+	}
+	t.noteOthers(c, "source", "enabled name_template format prefix_template rlcp")
+	name := s.textOr(c.get("name_template"), "{{.ProjectName}}-{{.Version}}") + "." + cmp.Or(c.text("format"), "tar.gz")
+	args := []string{"-o", t.out(name), "HEAD"}
+	if prefix := s.textOr(c.get("prefix_template"), ""); prefix != "" {
+		args = append([]string{"--prefix", prefix}, args...)
+	}
+	if t.claim(name) {
+		b.add("git archive", args...)
+	}
+}

@@ -1,0 +1,123 @@
+package goreleaser
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// target is a platform. variant is the value of GOARM, GOAMD64 or the like.
+type target struct{ os, arch, variant string }
+
+// ports are the architectures that goreleaser builds for each system. It skips other pairs.
+var ports = map[string]string{
+	"aix": "ppc64", "android": "386 amd64 arm arm64", "darwin": "amd64 arm64", "dragonfly": "amd64",
+	"freebsd": "386 amd64 arm arm64", "illumos": "amd64", "ios": "arm64", "js": "wasm",
+	"linux":  "386 amd64 arm arm64 loong64 mips mips64 mips64le mipsle ppc64 ppc64le riscv64 s390x",
+	"netbsd": "386 amd64 arm arm64", "openbsd": "386 amd64 arm arm64 riscv64", "plan9": "386 amd64 arm",
+	"solaris": "amd64", "wasip1": "wasm", "windows": "386 amd64 arm arm64",
+}
+
+var firstClass = []string{"darwin_amd64", "darwin_arm64", "linux_386", "linux_amd64", "linux_arm", "linux_arm64", "windows_386", "windows_amd64"}
+
+// variants say for each architecture what its variant is called, and goreleaser's default.
+var variants = map[string]struct{ setting, field, variable, fallback string }{
+	"386":      {"go386", "I386", "GO386", "sse2"},
+	"amd64":    {"goamd64", "Amd64", "GOAMD64", "v1"},
+	"arm":      {"goarm", "Arm", "GOARM", "6"},
+	"arm64":    {"goarm64", "Arm64", "GOARM64", "v8.0"},
+	"mips":     {"gomips", "Mips", "GOMIPS", "hardfloat"},
+	"mipsle":   {"gomips", "Mips", "GOMIPS", "hardfloat"},
+	"mips64":   {"gomips", "Mips", "GOMIPS64", "hardfloat"},
+	"mips64le": {"gomips", "Mips", "GOMIPS64", "hardfloat"},
+	"ppc64":    {"goppc64", "Ppc64", "GOPPC64", "power8"},
+	"ppc64le":  {"goppc64", "Ppc64", "GOPPC64", "power8"},
+	"riscv64":  {"goriscv64", "Riscv64", "GORISCV64", "rva20u64"},
+}
+
+func (p target) String() string { return strings.TrimSuffix(p.os+"_"+p.arch+"_"+p.variant, "_") }
+
+// explicitVariant is empty if go has the same default. For arm, that depends on the machine.
+func (p target) explicitVariant() string {
+	if p.arch != "arm" && p.variant == variants[p.arch].fallback {
+		return ""
+	}
+	return p.variant
+}
+
+// ending is the value of GOEXE.
+func (p target) ending() string {
+	if p.os == "windows" {
+		return ".exe"
+	}
+	return ""
+}
+
+func (p target) fields() fields {
+	f := fields{"Os": p.os, "Arch": p.arch, "Target": p.String()}
+	for _, v := range variants {
+		f[v.field] = ""
+	}
+	f[variants[p.arch].field] = p.variant
+	f["Arm"], f["Abi"], _ = strings.Cut(f["Arm"], ",")
+	return f
+}
+
+// matches reports whether the target has all values that an entry of ignore names.
+func (p target) matches(entry *node) bool {
+	own := fields{"goos": p.os, "goarch": p.arch, variants[p.arch].setting: p.variant}
+	for key, value := range entry.members {
+		if value.scalar != "" && value.scalar != own[key] {
+			return false
+		}
+	}
+	return true
+}
+
+func newTarget(os, arch, variant string) target {
+	return target{os, arch, cmp.Or(variant, variants[arch].fallback)}
+}
+
+var targetName = regexp.MustCompile(`\A([a-z0-9]+)_([a-z0-9]+)(?:_([a-z0-9.,]+))?\z`)
+
+// targetsOf returns the targets of a build. Their parts need no quoting.
+func (t *translator) targetsOf(build *node) []target {
+	names := build.get("targets").texts()
+	if names == nil {
+		names = t.matrixOf(build)
+	}
+	if at := slices.IndexFunc(names, func(name string) bool { return strings.HasSuffix(name, "_first_class") }); at >= 0 {
+		names = slices.Replace(names, at, at+1, firstClass...)
+	}
+	var all []target
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		switch m := targetName.FindStringSubmatch(name); {
+		case m == nil:
+			t.notef("left out: %.40q, which is no target", name)
+		case m[1] == "windows" && m[2] == "arm":
+			t.notef("left out: windows/arm, which Go and goreleaser no longer support")
+		default:
+			all = append(all, newTarget(m[1], m[2], m[3]))
+		}
+	}
+	return slices.Compact(all)
+}
+
+func (t *translator) matrixOf(build *node) []string {
+	var names []string
+	ignored := build.get("ignore").items()
+	for _, os := range build.get("goos").texts("linux", "darwin", "windows") {
+		for _, arch := range build.get("goarch").texts("amd64", "arm64", "386") {
+			for _, variant := range build.get(variants[arch].setting).texts("") {
+				if !t.spend(len(variant) + 16*len(ignored)) {
+					return nil
+				}
+				if p := newTarget(os, arch, variant); slices.Contains(strings.Fields(ports[os]), arch) && !slices.ContainsFunc(ignored, p.matches) {
+					names = append(names, p.String())
+				}
+			}
+		}
+	}
+	return names
+}

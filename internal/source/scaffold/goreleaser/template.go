@@ -1,0 +1,156 @@
+package goreleaser
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path"
+	"regexp"
+	"strings"
+	"text/template"
+)
+
+// maxText bounds a template and each value that it computes, in bytes.
+const maxText = 8 << 10
+
+var (
+	errTooLong = errors.New("text too long")
+	// unbounded matches the actions with which a short template can run for hours.
+	unbounded = regexp.MustCompile(`\{\{[-\s]*(range|template|block|define)\b`)
+	reference = regexp.MustCompile(`\.(Env\.)?(\w+)`)
+	wideVerb  = regexp.MustCompile(`%[^a-z%]*(\d{3}|[*\[])`)
+)
+
+// evaluate runs a template with placeholders. That gives a wrong text if the template looks into
+// one, as {{replace .Version "." "_"}} does. So the result must also hold for sample values.
+func (s scope) evaluate(source string) (string, bool) {
+	if !s.t.spend(len(source)) || len(source) > maxText || unbounded.MatchString(source) {
+		return "", false
+	}
+	if !strings.Contains(source, "{{") {
+		return source, true
+	}
+	parsed, err := template.New("").Option("missingkey=error").Funcs(s.functions()).Parse(strings.ReplaceAll(source, ".Now.Format ", "time "))
+	if err != nil {
+		return "", false
+	}
+	run := func(fill func(string) string) (string, bool) {
+		var b strings.Builder
+		err := parsed.Execute(&b, s.data(source, fill))
+		return fill(b.String()), s.t.spend(b.Len()) && err == nil && b.Len() <= maxText
+	}
+	text, ok := run(func(text string) string { return text })
+	for i := range 2 {
+		fill := func(text string) string { return s.t.sample(text, i) }
+		sample, ran := run(fill)
+		ok = ok && ran && sample == fill(text)
+	}
+	return text, ok
+}
+
+// sample returns text with the first or second sample of each variable.
+func (t *translator) sample(text string, i int) string {
+	return t.substitute(text, func(v *variable, _ string) string {
+		if v.samples == nil {
+			return v.name
+		}
+		return v.samples[i]
+	})
+}
+
+// data returns the values that a template may refer to.
+func (s scope) data(source string, fill func(string) string) map[string]any {
+	env := fields{}
+	for name, value := range s.env {
+		s.t.spend(len(value))
+		env[name] = fill(value)
+	}
+	data := map[string]any{
+		"Env": env, "IsGitClean": true,
+		"IsGitDirty": false, "IsSnapshot": false, "IsNightly": false, "IsDraft": false, "IsSingleTarget": false,
+	}
+	for _, m := range reference.FindAllStringSubmatch(source, -1) {
+		name := m[2]
+		_, inEnv := env[name]
+		switch value, isField := s.fields[name]; {
+		case m[1] != "" && !inEnv:
+			env[name] = fill(s.t.unknown())
+		case data[name] != nil:
+		case isField && len(value) <= maxText:
+			data[name] = fill(value)
+		default:
+			data[name] = fill(s.t.unknown())
+		}
+	}
+	return data
+}
+
+func (s scope) functions() template.FuncMap {
+	bounded := func(text string) (string, error) {
+		if !s.t.spend(len(text)) || len(text) > maxText {
+			return "", errTooLong
+		}
+		return text, nil
+	}
+	unsupported := func(...any) (string, error) { return "", errors.ErrUnsupported }
+	return template.FuncMap{
+		"tolower": strings.ToLower, "toupper": strings.ToUpper, "trim": strings.TrimSpace, "trimsuffix": strings.TrimSuffix,
+		"contains": strings.Contains, "split": strings.Split, "dir": path.Dir, "base": path.Base, "time": s.t.formattedTime,
+		"html": unsupported, "js": unsupported, "urlquery": unsupported, "println": unsupported,
+
+		"envOrDefault": func(name, fallback string) string { return cmp.Or(s.env[name], fallback) },
+		"isEnvSet":     func(name string) bool { return s.env[name] != "" },
+		"title": func(text string) string {
+			return wordStart.ReplaceAllStringFunc(strings.ToLower(text), strings.ToUpper)
+		},
+		"replace": func(text, old, by string) (string, error) { return bounded(strings.ReplaceAll(text, old, by)) },
+		"print":   func(args ...any) (string, error) { return bounded(fmt.Sprint(args...)) },
+		"printf": func(format string, args ...any) (string, error) {
+			if wideVerb.MatchString(format) {
+				return "", errTooLong
+			}
+			return bounded(fmt.Sprintf(format, args...))
+		},
+		"trimprefix": func(text, prefix string) string {
+			if text == s.fields["Tag"] && prefix == "v" {
+				return s.fields["Version"]
+			}
+			return strings.TrimPrefix(text, prefix)
+		},
+	}
+}
+
+var (
+	wordStart   = regexp.MustCompile(`\b[a-z]`)
+	toStrftime  = strings.NewReplacer("Z07:00", "Z", "Z0700", "Z", "-0700", "%z", "MST", "%Z", "2006", "%Y", "01", "%m", "02", "%d", "15", "%H", "04", "%M", "05", "%S")
+	plainFormat = regexp.MustCompile(`\A(%[zZYmdHMS]|[TZ :./_-])+\z`)
+)
+
+// formattedTime stands for the commit's time, in a layout of package time.
+func (t *translator) formattedTime(layout string) string {
+	format := toStrftime.Replace(layout)
+	definition := `$(date -ud "@$SOURCE_DATE_EPOCH" '+` + format + `')`
+	if !plainFormat.MatchString(format) {
+		return t.unknown()
+	}
+	for _, v := range t.variables {
+		if v.definition == definition {
+			return t.placeholder(v.name, definition)
+		}
+	}
+	return t.placeholder(t.freeName("time"), definition)
+}
+
+// freeName returns a name for another variable.
+func (t *translator) freeName(stem string) string {
+	n := 1
+	for _, v := range t.variables {
+		if strings.HasPrefix(v.name, stem) {
+			n++
+		}
+	}
+	if t.spend(len(t.variables)); n == 1 {
+		return stem
+	}
+	return fmt.Sprint(stem, n)
+}
