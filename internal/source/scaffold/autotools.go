@@ -67,6 +67,7 @@ var autotoolsTools = []tool{
 }
 
 var (
+	definedVersion  = regexp.MustCompile(`m4_define\(\[?\w*(?i:version)\]?,\s*\[?\d+\.\d`)
 	distTarget      = regexp.MustCompile(`(?m)^dist\s*:`)
 	archiveMacro    = regexp.MustCompile(`(?m)(?:^|[\s\[])(AX_\w+)`)
 	automakeOptions = regexp.MustCompile(`AM_INIT_AUTOMAKE(\([^)]*)?|AUTOMAKE_OPTIONS(\\\n|.)*`)
@@ -96,6 +97,8 @@ func draftAutotools(t *tree) (*draft, error) {
 	d.needAutoconfChecks(configure + t.code(own...))
 	if strings.Contains(configure, ".tarball-version") {
 		d.run(`echo "$REPROSIGN_VERSION" >.tarball-version`)
+	} else if strings.Contains(configure, "git describe") && definedVersion.MatchString(configure) {
+		d.run("export GIT_DIR=/nonexistent  # keeps git describe out of the version")
 	}
 	d.bootstrap(t, script)
 	configuring := "./configure"
@@ -147,7 +150,7 @@ func lacksArchiveMacro(configure string, files []string) bool {
 func (d *draft) bootstrap(t *tree, script string) {
 	info, err := fs.Stat(t.Tree, script)
 	if err != nil {
-		d.run("autoreconf --force --install")
+		d.run("autoreconf --install") // --force would replace committed files, and make the version -dirty
 		return
 	}
 	line := "./" + script

@@ -109,13 +109,16 @@ func readCrates(t *tree) ([]*crate, error) {
 }
 
 func passedOverCargo(t *tree) string {
-	if !t.has("Cargo.toml") || t.rules.Python { // then it builds the wheel
+	if !t.has("Cargo.toml") || buildsWheelWith(t, "maturin", "setuptools-rust", "setuptools_rust") {
 		return ""
 	}
 	return "Cargo.toml is passed over: no program is compiled, and a registry takes only a .crate"
 }
 
 func draftCargo(t *tree) (*draft, error) {
+	if err := t.checkNoMember("Cargo.toml", "Cargo.lock"); err != nil {
+		return nil, err
+	}
 	all, err := readCrates(t)
 	crates := slices.DeleteFunc(slices.Clone(all), func(c *crate) bool { return !c.isPublished() && (c.programs(t) == nil || c.Package.Name == "xtask") })
 	if len(crates) == 0 {

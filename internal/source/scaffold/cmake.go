@@ -21,7 +21,7 @@ var asCMakePackage = slices.Concat([]string{
 }, asModule, asProgram)
 
 func passedOverCMake(t *tree) string {
-	if !t.has("CMakeLists.txt") || t.rules.Python { // then it builds the wheel
+	if !t.has("CMakeLists.txt") || buildsWheelWith(t, "cmake", "scikit", "skbuild") {
 		return ""
 	}
 	return "CMakeLists.txt is passed over: nothing is compiled or packed with CPack"

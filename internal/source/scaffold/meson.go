@@ -36,7 +36,7 @@ func mesonProject(t *tree) (name, version string) {
 }
 
 func passedOverMeson(t *tree) string {
-	if !t.has("meson.build") || t.rules.Python { // then it builds the wheel
+	if !t.has("meson.build") || buildsWheelWith(t, "meson") {
 		return ""
 	}
 	return "meson.build is passed over: there is no .tar.xz as meson dist makes it, and no dist script is run"

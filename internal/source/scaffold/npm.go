@@ -21,6 +21,9 @@ func passedOverNPM(t *tree) string {
 }
 
 func draftNPM(t *tree) (*draft, error) {
+	if err := t.checkNoMember("package.json", "package-lock.json"); err != nil {
+		return nil, err
+	}
 	top, packages, err := npmPackages(t)
 	if len(packages) == 0 {
 		return nil, err

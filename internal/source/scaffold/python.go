@@ -24,6 +24,11 @@ func draftPython(t *tree) (*draft, error) {
 	return &draft{kind: pythonKind, more: []string{"python: true    # an sdist and a wheel", "tarball: false  # a Python index would refuse it"}}, nil
 }
 
+// buildsWheelWith reports whether the rule for Python runs another build system, by way of one of some tools.
+func buildsWheelWith(t *tree, tools ...string) bool {
+	return t.rules.Python && slices.ContainsFunc(tools, func(tool string) bool { return strings.Contains(t.code("pyproject.toml", "setup.py"), tool) })
+}
+
 // lockPythonTools names a lock if the tree has one, or if Debian's tools will not do.
 func (d *draft) lockPythonTools(ctx context.Context, t *tree, p *project.Project, o Options) {
 	if p.LockCommand() == "" {

@@ -75,7 +75,10 @@ func projectBelow(t *tree) []Finding {
 	for _, dir := range t.list(".", "[^.]*") {
 		for _, name := range []string{"configure.ac", "pyproject.toml", "go.mod", "meson.build", "Cargo.toml", "package.json", "CMakeLists.txt"} {
 			if file := path.Join(dir, name); t.has(file) && !matchesAny([]string{"doc*", "test*", "example*", "tools", "contrib", "website"}, dir) {
-				return []Finding{{Text: file + " is passed over, because it is not at the top", Advice: adviceCommand}}
+				return []Finding{{
+					Text:   file + " is passed over, because it is not at the top",
+					Advice: "to release that directory, name it in place of the checkout, or add #subdirectory=" + dir + " to the URL" + adviceConfirm,
+				}}
 			}
 		}
 	}

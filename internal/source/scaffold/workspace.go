@@ -1,10 +1,12 @@
 package scaffold
 
 import (
+	"fmt"
 	"path"
 	"slices"
 	"strings"
 
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
@@ -58,4 +60,18 @@ func releasedTogether[M member](t *tree, d *draft, all []M) []M {
 // isPlaceholder reports whether a version is one that is replaced when the project is published.
 func isPlaceholder(version string) bool {
 	return version == "" || strings.HasPrefix(version, "0.0.0") || strings.HasSuffix(version, "-development")
+}
+
+// checkNoMember refuses a subdirectory that may belong to a workspace. Its lock file, and settings
+// that it inherits, are then out of the template's sight.
+func (t *tree) checkNoMember(manifest, lock string) error {
+	if t.subdirectory == "" || !t.has(manifest) || t.has(lock) {
+		return nil
+	}
+	top := &tree{Source: Source{Tree: t.top}}
+	if !strings.Contains(top.text(manifest), "workspace") {
+		return nil
+	}
+	return failure.Advise(fmt.Errorf("%q seems to be a member of the workspace at the top of the repository", t.subdirectory),
+		"run reprosign build --init there")
 }

@@ -135,3 +135,6 @@ func checksums(files map[string][]byte) string {
 	}
 	return "Checksums-Sha256:\n" + long.String() + "Files:\n" + short.String()
 }
+
+// AddContents adds a line to the next list of the packages' files, such as "usr/bin/make  devel/make".
+func (a *Archive) AddContents(line string) { a.lists["main/Contents-"+Architecture] += line + "\n" }

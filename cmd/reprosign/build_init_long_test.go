@@ -1,0 +1,134 @@
+//go:build long
+
+package main
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/source/gitsource/gitsourcetest"
+	"github.com/reprosign/reprosign/internal/source/lockfile/lockfiletest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// maintainer runs reprosign build in a checkout, with packages of Debian.
+type maintainer struct {
+	*gitsourcetest.Repository
+
+	t          *testing.T
+	cache, out string
+	environ    []string
+}
+
+func newMaintainer(t *testing.T, files map[string]string) *maintainer {
+	t.Helper()
+	m := &maintainer{Repository: gitsourcetest.New(t, files), t: t, cache: t.TempDir(), out: t.TempDir()}
+	t.Cleanup(func() {
+		run(context.WithoutCancel(t.Context()), []string{"build", "--clear-cache", "--cache", m.cache}, nil, io.Discard, io.Discard, nil)
+	})
+	return m
+}
+
+func (m *maintainer) build(args ...string) localBuild {
+	var stdout, stderr bytes.Buffer
+	if !slices.Contains(args, "--no-environment") {
+		args = append(args, "--debian", "trixie")
+	}
+	status := run(m.t.Context(), append([]string{"build", m.Dir, "--cache", m.cache}, args...), nil, &stdout, &stderr, m.environ)
+	return localBuild{status: status, said: stdout.String() + stderr.String()}
+}
+
+// release builds with a new build file, and requires a text in a member of a tarball.
+func (m *maintainer) release(tarball, member, text string) localBuild {
+	m.t.Helper()
+	testkit.Check(m.t, os.RemoveAll(filepath.Join(m.Dir, ".reprosign.yaml")))
+	m.build("--init").expect(m.t, failure.OK, "ok: wrote")
+	b := m.build("--out", m.out)
+	b.expect(m.t, failure.OK, "ok: both builds")
+	got, err := exec.Command("tar", "-xOf", filepath.Join(m.out, tarball), member).CombinedOutput()
+	if err != nil || !strings.Contains(string(got), text) {
+		m.t.Errorf("%s: got %.300q, %v, want %q", member, got, err, text)
+	}
+	return b
+}
+
+func TestLongInitGivesTheTarballOfMakeDist(t *testing.T) {
+	m := newMaintainer(t, map[string]string{"Makefile.am": "", "configure.ac": `AC_INIT([auto], [1.0])
+AM_INIT_AUTOMAKE([foreign dist-xz dist-lzip])
+PKG_CHECK_MODULES([POPT], [popt])
+AC_CONFIG_FILES([Makefile])
+AC_OUTPUT
+`})
+	m.build("--no-environment").expect(t, failure.OK, "warning: both builds", "has no configure", "build --init")
+	m.release("auto-1.0.tar.xz", "auto-1.0/configure", "PACKAGE_VERSION='1.0'").expect(t, failure.OK, "1.0 from HEAD", ".tar.lz")
+	m.build("--init").expect(t, failure.Usage, "exists already")
+	m.Tag("v1.1")
+	m.build().expect(t, failure.Failed, `version "1.1" was requested, but found "1.0"`)
+}
+
+func TestLongInitAddsConfigureWithoutAutomake(t *testing.T) {
+	m := newMaintainer(t, map[string]string{"configure.ac": "AC_INIT([hello], [1.0])\nAC_OUTPUT\n"})
+	m.Git("remote", "add", "origin", "https://example.org/hello.git")
+	m.Tag("v1.0")
+	m.release("hello-1.0.tar.gz", "hello-1.0/configure", "PACKAGE_VERSION='1.0'")
+}
+
+func TestLongInitRunsTheDistScriptsOfMeson(t *testing.T) {
+	m := newMaintainer(t, map[string]string{"meson.build": `project('hello', 'c', version: '1.0')
+dependency('popt')
+meson.add_dist_script('sh', '-c', 'echo made >"$MESON_DIST_ROOT/extra"')
+`})
+	m.Tag("v1.0")
+	m.release("hello-1.0.tar.xz", "hello-1.0/extra", "made")
+}
+
+func TestLongInitGivesTheSourcePackageOfCPack(t *testing.T) {
+	m := newMaintainer(t, map[string]string{"RELEASING": "make package_source", "CMakeLists.txt": `cmake_minimum_required(VERSION 3.20)
+project(hello VERSION 1.0 LANGUAGES C)
+find_package(ZLIB REQUIRED)
+set(CPACK_SOURCE_GENERATOR "TXZ;ZIP")
+include(CPack)
+`})
+	m.Tag("v1.0")
+	m.release("hello-1.0-Source.tar.xz", "hello-1.0-Source/RELEASING", "make")
+}
+
+func TestLongInitBuildsTheNPMPackagesOfAWorkspace(t *testing.T) {
+	m := newMaintainer(t, map[string]string{
+		"package.json": `{"private": true, "workspaces": ["p/*"]}`,
+		"p/a/package.json": `{"name": "@s/a", "version": "0.0.0-development", "main": "a.js",
+			"scripts": {"prepublishOnly": "npm test && yarn emit", "emit": "sh emit.sh"}}`,
+		"p/a/emit.sh": "echo $npm_package_version >a.js",
+	})
+	m.Tag("v1.2.0")
+	m.release("s-a-1.2.0.tgz", "package/a.js", "1.2.0")
+	m.Commit(map[string]string{"p/a/emit.sh": "true"})
+	m.build().expect(t, failure.Failed, "package/a.js")
+}
+
+func TestLongInitGivesTheCratesAndProgramsOfAWorkspace(t *testing.T) {
+	registry := lockfiletest.New(t)
+	const shared = "version.workspace = true\nedition = '2021'\ndescription = 'a crate'\n"
+	m := newMaintainer(t, map[string]string{
+		".gitignore": "target",
+		"Cargo.toml": "[workspace.package]\nversion = '1.2.0'\n[package]\nname = 'hello'\n" + shared +
+			"[dependencies]\ndep = '1'\npart = {version = '1.2.0', path = \"part\"}\n",
+		"src/main.rs":     `fn main() { println!("{}", dep::VERSION) }`,
+		"part/Cargo.toml": "[package]\nname = 'part'\n" + shared,
+		"part/src/lib.rs": "// nothing",
+		"Cargo.lock": "version = 4\n" + registry.Crate("dep", "1.0.0") +
+			"\n[[package]]\nname = 'hello'\nversion = '1.2.0'\ndependencies = ['dep', 'part']\n[[package]]\nname = 'part'\nversion = '1.2.0'\n",
+	})
+	m.environ = []string{"CARGO_REGISTRIES_CRATES_IO_INDEX=" + registry.Mirrors.Cargo}
+	m.Tag("v1.2.0")
+	m.release("hello-1.2.0.crate", "hello-1.2.0/Cargo.lock", "name = \"part\"\nversion = \"1.2.0\"\nsource = \"registry+").
+		expect(t, failure.OK, "part-1.2.0.crate", "hello-v1.2.0-")
+}
