@@ -83,10 +83,10 @@ func spellings(kind, tagged string) []string {
 	return all
 }
 
-// FromTag returns the usual version of a package for that of a tag.
+// FromTag returns the lowest version that a package of a tag can have.
 func FromTag(kind, tagged string) string {
 	if all := spellings(kind, tagged); all != nil {
-		return all[len(all)-1]
+		return all[0]
 	}
 	return tagged
 }
