@@ -3,110 +3,11 @@ package scaffold
 import (
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/source/project"
 )
-
-// crate is a Cargo.toml.
-type crate struct {
-	Package   cratePackage `toml:"package"`
-	Workspace struct {
-		Members []string     `toml:"members"`
-		Exclude []string     `toml:"exclude"`
-		Package cratePackage `toml:"package"`
-	} `toml:"workspace"`
-	Bin []struct {
-		Name     string   `toml:"name"`
-		Features []string `toml:"required-features"`
-	} `toml:"bin"`
-
-	dir string
-}
-
-// cratePackage has a table in place of each value that is the workspace's.
-type cratePackage struct {
-	Name        string `toml:"name"`
-	Version     any    `toml:"version"`
-	Publish     any    `toml:"publish"`
-	RustVersion any    `toml:"rust-version"`
-	Description any    `toml:"description"`
-}
-
-func (p *cratePackage) inherit(from cratePackage) {
-	for own, shared := range map[*any]any{&p.Version: from.Version, &p.Publish: from.Publish, &p.RustVersion: from.RustVersion} {
-		if _, inherited := (*own).(map[string]any); inherited {
-			*own = shared
-		}
-	}
-}
-
-func (c *crate) identity() (name, version string) {
-	version, _ = c.Package.Version.(string)
-	return c.Package.Name, version
-}
-
-// isPublished takes a member without description for an internal one: the public registry would refuse it.
-func (c *crate) isPublished() bool {
-	p := c.Package
-	allowed := p.Publish == nil || p.Publish == true || len(stringsIn(p.Publish)) > 0
-	return allowed && p.Version != nil && (c.dir == "." || p.Description != nil)
-}
-
-// programs returns those that need no further features.
-func (c *crate) programs(t *tree) []string {
-	var names []string
-	for _, bin := range c.Bin {
-		if len(bin.Features) == 0 && crateName.MatchString(bin.Name) {
-			names = append(names, bin.Name)
-		}
-	}
-	main := path.Join(c.dir, "src/bin", c.Package.Name)
-	if c.Bin == nil && t.first(path.Join(c.dir, "src/main.rs"), main+".rs", main+"/main.rs") != "" {
-		names = append(names, c.Package.Name)
-	}
-	return names
-}
-
-var (
-	crateName         = regexp.MustCompile(`\A[A-Za-z0-9][\w-]{0,63}\z`)
-	cratePath         = regexp.MustCompile(`\bpath\s*=\s*"([^"]+)"`)
-	crateDependencies = regexp.MustCompile(`dependencies(\.|\]\s*[\w"])`)
-)
-
-// readCrates returns the packages of the workspace, or the only one.
-func readCrates(t *tree) ([]*crate, error) {
-	top := &crate{dir: "."}
-	text := t.text("Cargo.toml")
-	if err := project.ParseTOML([]byte(text), top); err != nil {
-		return nil, fmt.Errorf("Cargo.toml: %w", err)
-	}
-	patterns := top.Workspace.Members
-	if strings.Contains(text, "[workspace") { // its dependencies in the tree are members too
-		for _, m := range cratePath.FindAllStringSubmatch(text, -1) {
-			patterns = append(patterns, m[1])
-		}
-	}
-	excluded := t.members(top.Workspace.Exclude, "Cargo.toml")
-	crates := []*crate{top}
-	for _, file := range t.members(patterns, "Cargo.toml") {
-		if slices.Contains(excluded, file) {
-			continue
-		}
-		c := &crate{dir: path.Dir(file)}
-		if err := project.ParseTOML([]byte(t.text(file)), c); err != nil {
-			return nil, fmt.Errorf("%s: %w", file, err)
-		}
-		crates = append(crates, c)
-	}
-	for _, c := range crates {
-		c.Package.inherit(top.Workspace.Package)
-	}
-	return slices.DeleteFunc(crates, func(c *crate) bool { return !crateName.MatchString(c.Package.Name) }), nil
-}
 
 func passedOverCargo(t *tree) string {
 	if !t.has("Cargo.toml") || buildsWheelWith(t, "maturin", "setuptools-rust", "setuptools_rust") {
@@ -145,25 +46,54 @@ func draftCargo(t *tree) (*draft, error) {
 	return d, nil
 }
 
+// packageInOrder is a format for the names of crates. cargo's own way to pack a workspace does not
+// work with vendored dependencies.
+const packageInOrder = `# Each crate must find the earlier ones, as if they were published.
+cargo vendor --locked --respect-source-config target/vendor
+mkdir -p target/vendor
+for crate in %s; do
+  cargo package --no-verify --locked -p "$crate" \
+    --config 'source.crates-io.replace-with="own"' --config 'source.own.directory="target/vendor"'
+  file=$(echo target/package/"$crate"-[0-9]*.crate)
+  tar -xf "$file" -C target/vendor
+  printf '{"files":{},"package":"%%.64s"}' "$(sha256sum "$file")" >"target/vendor/$(basename "$file" .crate)/.cargo-checksum.json"
+done`
+
 func (d *draft) packageCrates(released, all []*crate, locked string) {
-	for _, c := range released {
-		if c.isPublished() {
-			d.outputs = append(d.outputs, "target/package/"+c.Package.Name+"-$REPROSIGN_VERSION.crate")
-		}
-	}
-	var chosen []string
+	unvisited := map[string]*crate{}
 	for _, c := range all {
 		if c.isPublished() {
-			chosen = append(chosen, "-p "+c.Package.Name)
+			unvisited[c.Package.Name] = c
 		}
 	}
-	switch line := "cargo package --no-verify" + locked + " " + strings.Join(chosen, " "); {
-	case d.outputs == nil:
-	case len(chosen) == 1:
-		d.run(line)
-	default:
-		d.run("# Before version 1.90, cargo requires -Z for crates that depend on one another.",
-			"RUSTC_BOOTSTRAP=1 "+line+" --registry crates-io -Zpackage-workspace")
+	var order []string
+	var visit func(name string)
+	visit = func(name string) {
+		c := unvisited[name]
+		if c == nil {
+			return
+		}
+		delete(unvisited, name)
+		for _, required := range c.requires() {
+			visit(required)
+		}
+		order = append(order, name)
+		if slices.Contains(released, c) {
+			d.outputs = append(d.outputs, "target/package/"+name+"-$REPROSIGN_VERSION.crate")
+		} else {
+			d.notef("the crates' Cargo.lock has the checksum of %s as this commit gives it; if it was published from another, cargo install --locked fails", name)
+		}
+	}
+	for _, c := range released {
+		visit(c.Package.Name)
+	}
+	if len(order) == 1 {
+		d.run("cargo package --no-verify" + locked + " -p " + order[0])
+	} else if order != nil {
+		if locked == "" {
+			d.run("cargo generate-lockfile")
+		}
+		d.run(fmt.Sprintf(packageInOrder, strings.Join(order, " ")))
 	}
 }
 

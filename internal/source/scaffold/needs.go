@@ -63,21 +63,26 @@ func (d *draft) lookUpNeeds(ctx context.Context, o Options) {
 	if len(d.needs) == 0 {
 		return
 	}
-	var added, unmet []string
+	var found *apt.Provision
 	c, err := o.Archives()
 	if err == nil {
-		added, unmet, err = apt.Provide(ctx, c, d.packages, d.needs)
+		found, err = apt.Provide(ctx, c, d.packages, d.needs)
 	}
-	d.install(added...)
 	if err != nil {
-		for _, n := range d.needs {
-			unmet = append(unmet, n.Name)
-		}
 		d.notef("no packages were looked up: %v", err)
+		found = &apt.Provision{}
+		for _, n := range d.needs {
+			found.Unmet = append(found.Unmet, n.Name)
+		}
 	}
-	if len(unmet) > 0 {
-		d.notef("the project also looks for %s; if the build fails for that, add to packages", words.And(slices.Compact(slices.Sorted(slices.Values(unmet)))))
+	d.install(found.Packages...)
+	if len(found.Unmet) == 0 {
+		return
 	}
+	if len(found.Unread) > 0 {
+		d.notef("not all packages were searched: the mirror has no current %s", words.And(found.Unread))
+	}
+	d.notef("the project also looks for %s; if the build fails for that, add to packages", words.And(slices.Compact(slices.Sorted(slices.Values(found.Unmet)))))
 }
 
 // tool is a package that a project requires if its files match an expression.

@@ -64,8 +64,8 @@ type kind struct {
 // CMake beside autotools still release with make dist, and those that add Meson to Cargo release no crate.
 var kinds = []kind{
 	{"autotools", passedOverAutotools, draftAutotools},
-	{"python", func(*tree) string { return "" }, draftPython},
 	{"go", passedOverGo, draftGo},
+	{"python", func(*tree) string { return "" }, draftPython},
 	{"meson", passedOverMeson, draftMeson},
 	{"cargo", passedOverCargo, draftCargo},
 	{"npm", passedOverNPM, draftNPM},

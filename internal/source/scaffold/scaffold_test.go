@@ -3,6 +3,8 @@ package scaffold_test
 import (
 	"errors"
 	"io/fs"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/lockfile/lockfiletest"
 	"github.com/reprosign/reprosign/internal/source/project"
 	"github.com/reprosign/reprosign/internal/source/scaffold"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 type files = map[string]string
@@ -148,6 +151,9 @@ func TestPackagesAreLookedUpInTheArchive(t *testing.T) {
 	expect(t, generated(t, files{"configure.ac": configure, "Makefile.am": ""}, o), "libpopt-dev, libz-dev", "looks for absent;", "!zz", "!efence")
 	expect(t, generated(t, files{"pyproject.toml": pyproject}, o), "\nlocks: [pylock.build.toml]", "uv pip compile")
 	expect(t, generated(t, files{"pyproject.toml": strings.Replace(pyproject, ">=2", "", 1)}, o), "!\nlocks:", "no lock is required")
+
+	testkit.Check(t, os.WriteFile(filepath.Join(a.Dir, "dists/trixie/main/Contents-amd64.gz"), []byte("stale"), 0o644))
+	expect(t, generated(t, files{"configure.ac": configure, "Makefile.am": ""}, o), "no current trixie/main/Contents-amd64.gz", "absent, popt and zlib")
 }
 
 func FuzzAGeneratedFileIsValid(f *testing.F) {

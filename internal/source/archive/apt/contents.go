@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -16,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/fetch"
 	"github.com/reprosign/reprosign/internal/pure/decompress"
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
@@ -35,32 +37,44 @@ type Need struct {
 	Paths []string
 }
 
-// Provide returns the packages to add to the named ones so that the environment has the files, and
-// the names of the needs that no package meets without a conflict. It reads the archives' Contents.
-func Provide(ctx context.Context, c archive.Config, packages []string, needs []Need) (added, unmet []string, err error) {
+// Provision says how needs are met.
+type Provision struct {
+	Packages []string
+	// Unmet are the names of the needs that no package meets without a conflict.
+	Unmet []string
+	// Unread are the lists of files that the mirror lacks, or has in another version than its index names.
+	Unread []string
+}
+
+// Provide finds the packages to add to the named ones so that the environment has some files. It
+// reads the archives' Contents.
+func Provide(ctx context.Context, c archive.Config, packages []string, needs []Need) (*Provision, error) {
 	a, err := open(ctx, c, true)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	defer a.Close()
 	found := newOwners(needs)
+	result := &Provision{}
 	var lists []*list
 	for _, x := range a.current {
 		lists = append(lists, x.lists...)
-		if err := a.readContents(ctx, x, found); err != nil {
-			return nil, nil, fmt.Errorf("%s: list of files: %w", x, err)
+		unread, err := a.readContents(ctx, x, found)
+		if err != nil {
+			return nil, fmt.Errorf("%s: list of files: %w", x, err)
 		}
+		result.Unread = append(result.Unread, unread...)
 	}
 	p, err := newPool(a.config.Architecture, lists)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	if err := p.install(p.withEssential()); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	installed, err := p.forSource(metapackage(packages))
 	if err != nil {
-		return nil, nil, fmt.Errorf("%w: %w", ErrNotInstallable, err)
+		return nil, fmt.Errorf("%w: %w", ErrNotInstallable, err)
 	}
 nextNeed:
 	for _, n := range needs {
@@ -69,21 +83,21 @@ nextNeed:
 			continue
 		}
 		for _, name := range candidates {
-			if with, err := p.forSource(metapackage(slices.Concat(packages, added, []string{name}))); err == nil {
+			if with, err := p.forSource(metapackage(slices.Concat(packages, result.Packages, []string{name}))); err == nil {
 				installed = with
-				added = append(added, name)
+				result.Packages = append(result.Packages, name)
 				continue nextNeed
 			}
 		}
-		unmet = append(unmet, n.Name)
+		result.Unmet = append(result.Unmet, n.Name)
 	}
-	return added, unmet, nil
+	return result, nil
 }
 
-func (a *Catalog) readContents(ctx context.Context, x *index, into owners) error {
+func (a *Catalog) readContents(ctx context.Context, x *index, into owners) (unread []string, err error) {
 	release, err := repoindex.ParseRelease(x.text)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, f := range release.Files {
 		component, name := path.Split(f.Name) // Ubuntu has one list for all components
@@ -92,14 +106,18 @@ func (a *Catalog) readContents(ctx context.Context, x *index, into owners) error
 			continue
 		}
 		file, err := a.cache.get(ctx, buildenv.File{SHA256: f.SHA256, Size: f.Size}, x.listURLs(f.Name, f.SHA256, release.ByHash))
+		if errors.Is(err, fetch.ErrNotFound) || errors.Is(err, fetch.ErrMismatch) { // apt needs none, so mirrors neglect them
+			unread = append(unread, x.directory+"/"+f.Name)
+			continue
+		}
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if err := into.readFile(file); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	return nil
+	return unread, nil
 }
 
 // owners has the names of packages, by the name of a file and then by the pattern for its directory.

@@ -1,0 +1,135 @@
+package scaffold
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/source/project"
+)
+
+// crate is a Cargo.toml.
+type crate struct {
+	Package   cratePackage `toml:"package"`
+	Workspace struct {
+		Members []string     `toml:"members"`
+		Exclude []string     `toml:"exclude"`
+		Package cratePackage `toml:"package"`
+	} `toml:"workspace"`
+	Bin []struct {
+		Name     string   `toml:"name"`
+		Features []string `toml:"required-features"`
+	} `toml:"bin"`
+	Dependencies      map[string]any `toml:"dependencies"`
+	BuildDependencies map[string]any `toml:"build-dependencies"`
+	DevDependencies   map[string]any `toml:"dev-dependencies"`
+	// Target has further dependencies, by platform.
+	Target map[string]crate `toml:"target"`
+
+	dir string
+}
+
+// cratePackage has a table in place of each value that is the workspace's.
+type cratePackage struct {
+	Name        string `toml:"name"`
+	Version     any    `toml:"version"`
+	Publish     any    `toml:"publish"`
+	RustVersion any    `toml:"rust-version"`
+	Description any    `toml:"description"`
+}
+
+func (p *cratePackage) inherit(from cratePackage) {
+	for own, shared := range map[*any]any{&p.Version: from.Version, &p.Publish: from.Publish, &p.RustVersion: from.RustVersion} {
+		if _, inherited := (*own).(map[string]any); inherited {
+			*own = shared
+		}
+	}
+}
+
+func (c *crate) identity() (name, version string) {
+	version, _ = c.Package.Version.(string)
+	return c.Package.Name, version
+}
+
+// isPublished takes a member without description for an internal one: the public registry would refuse it.
+func (c *crate) isPublished() bool {
+	p := c.Package
+	allowed := p.Publish == nil || p.Publish == true || len(stringsIn(p.Publish)) > 0
+	return allowed && p.Version != nil && (c.dir == "." || p.Description != nil)
+}
+
+// requires returns the names of the dependencies that stay when the crate is published, sorted.
+func (c *crate) requires() []string {
+	var names []string
+	add := func(dependencies map[string]any, onlyWithVersion bool) {
+		for name, value := range dependencies {
+			table, isTable := value.(map[string]any)
+			if renamed, _ := table["package"].(string); !onlyWithVersion || !isTable || table["version"] != nil {
+				names = append(names, cmp.Or(renamed, name))
+			}
+		}
+	}
+	add(c.Dependencies, false)
+	add(c.BuildDependencies, false)
+	add(c.DevDependencies, true)
+	for _, target := range c.Target {
+		names = append(names, target.requires()...)
+	}
+	slices.Sort(names)
+	return names
+}
+
+// programs returns those that need no further features.
+func (c *crate) programs(t *tree) []string {
+	var names []string
+	for _, bin := range c.Bin {
+		if len(bin.Features) == 0 && crateName.MatchString(bin.Name) {
+			names = append(names, bin.Name)
+		}
+	}
+	main := path.Join(c.dir, "src/bin", c.Package.Name)
+	if c.Bin == nil && t.first(path.Join(c.dir, "src/main.rs"), main+".rs", main+"/main.rs") != "" {
+		names = append(names, c.Package.Name)
+	}
+	return names
+}
+
+var (
+	crateName         = regexp.MustCompile(`\A[A-Za-z0-9][\w-]{0,63}\z`)
+	cratePath         = regexp.MustCompile(`\bpath\s*=\s*"([^"]+)"`)
+	crateDependencies = regexp.MustCompile(`dependencies(\.|\]\s*[\w"])`)
+)
+
+// readCrates returns the packages of the workspace, or the only one.
+func readCrates(t *tree) ([]*crate, error) {
+	top := &crate{dir: "."}
+	text := t.text("Cargo.toml")
+	if err := project.ParseTOML([]byte(text), top); err != nil {
+		return nil, fmt.Errorf("Cargo.toml: %w", err)
+	}
+	patterns := top.Workspace.Members
+	if strings.Contains(text, "[workspace") { // its dependencies in the tree are members too
+		for _, m := range cratePath.FindAllStringSubmatch(text, -1) {
+			patterns = append(patterns, m[1])
+		}
+	}
+	excluded := t.members(top.Workspace.Exclude, "Cargo.toml")
+	crates := []*crate{top}
+	for _, file := range t.members(patterns, "Cargo.toml") {
+		if slices.Contains(excluded, file) {
+			continue
+		}
+		c := &crate{dir: path.Dir(file)}
+		if err := project.ParseTOML([]byte(t.text(file)), c); err != nil {
+			return nil, fmt.Errorf("%s: %w", file, err)
+		}
+		crates = append(crates, c)
+	}
+	for _, c := range crates {
+		c.Package.inherit(top.Workspace.Package)
+	}
+	return slices.DeleteFunc(crates, func(c *crate) bool { return !crateName.MatchString(c.Package.Name) }), nil
+}
