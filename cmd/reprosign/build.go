@@ -28,6 +28,7 @@ func (a *app) buildCommand() *cobra.Command {
 It requires git and bubblewrap, but no server, policy or key.
 
 A directory stands for the HEAD of that checkout, which need not be tagged; the default is the current one.
+It may be a subdirectory. After a URL and its tag, #subdirectory=PATH names one.
 Uncommitted changes are not built, except those of .reprosign.yaml and its lock files.
 
 The environment is the image that .reprosign.yaml names, or else packages of this machine's Debian release.
