@@ -49,8 +49,8 @@ func draftCargo(t *tree) (*draft, error) {
 // packageInOrder is a format for the names of crates. cargo's own way to pack a workspace does not
 // work with vendored dependencies.
 const packageInOrder = `# Each crate must find the earlier ones, as if they were published.
-cargo vendor --locked --respect-source-config target/vendor
 mkdir -p target/vendor
+[ ! -d "$CARGO_HOME/vendor" ] || cp -R "$CARGO_HOME/vendor" target
 for crate in %s; do
   cargo package --no-verify --locked -p "$crate" \
     --config 'source.crates-io.replace-with="own"' --config 'source.own.directory="target/vendor"'

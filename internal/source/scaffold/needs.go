@@ -76,11 +76,11 @@ func (d *draft) lookUpNeeds(ctx context.Context, o Options) {
 		}
 	}
 	d.install(found.Packages...)
+	if len(found.Unread) > 0 {
+		d.notef("packages were guessed from their names, because the mirror has no current %s", words.And(found.Unread))
+	}
 	if len(found.Unmet) == 0 {
 		return
-	}
-	if len(found.Unread) > 0 {
-		d.notef("not all packages were searched: the mirror has no current %s", words.And(found.Unread))
 	}
 	d.notef("the project also looks for %s; if the build fails for that, add to packages", words.And(slices.Compact(slices.Sorted(slices.Values(found.Unmet)))))
 }

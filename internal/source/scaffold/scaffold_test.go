@@ -144,6 +144,7 @@ func TestPackagesAreLookedUpInTheArchive(t *testing.T) {
 	a.AddContents("usr/lib/libpopt.so\tlibdevel/libpopt-dev")
 	a.AddContents("usr/lib/libefence.so devel/efence")
 	a.AddContents("usr/share/doc/a b/absent.pc devel/efence")
+	a.ByHash = false
 	a.Publish(t, time.Now())
 	o := scaffold.Options{Archives: func() (archive.Config, error) { return apttest.Config(t.TempDir(), a), nil }}
 
@@ -153,7 +154,7 @@ func TestPackagesAreLookedUpInTheArchive(t *testing.T) {
 	expect(t, generated(t, files{"pyproject.toml": strings.Replace(pyproject, ">=2", "", 1)}, o), "!\nlocks:", "no lock is required")
 
 	testkit.Check(t, os.WriteFile(filepath.Join(a.Dir, "dists/trixie/main/Contents-amd64.gz"), []byte("stale"), 0o644))
-	expect(t, generated(t, files{"configure.ac": configure, "Makefile.am": ""}, o), "no current trixie/main/Contents-amd64.gz", "absent, popt and zlib")
+	expect(t, generated(t, files{"configure.ac": configure, "Makefile.am": ""}, o), "no current trixie/main/Contents-amd64.gz", "libpopt-dev, libz-dev")
 }
 
 func FuzzAGeneratedFileIsValid(f *testing.F) {

@@ -37,12 +37,30 @@ type Need struct {
 	Paths []string
 }
 
+// usualPackages returns the names that Debian tends to give the packages with the files.
+func (n Need) usualPackages() []string {
+	var names []string
+	for _, p := range n.Paths {
+		file := strings.ToLower(path.Base(p))
+		if path.Dir(p) == "bin" {
+			names = append(names, file)
+			continue
+		}
+		stem := strings.TrimSuffix(file, path.Ext(file))
+		bare := strings.TrimPrefix(stem, "lib")
+		// As for popt, glib-2.0, zlib and uuid.
+		names = append(names, "lib"+bare+"-dev", "lib"+strings.ReplaceAll(bare, "-", "")+"-dev", "lib"+strings.TrimSuffix(bare, "lib")+"-dev", stem+"-dev")
+	}
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return !packageName.MatchString(name) })
+}
+
 // Provision says how needs are met.
 type Provision struct {
 	Packages []string
 	// Unmet are the names of the needs that no package meets without a conflict.
 	Unmet []string
 	// Unread are the lists of files that the mirror lacks, or has in another version than its index names.
+	// With any, packages are also chosen by their names.
 	Unread []string
 }
 
@@ -79,6 +97,9 @@ func Provide(ctx context.Context, c archive.Config, packages []string, needs []N
 nextNeed:
 	for _, n := range needs {
 		candidates := found.of(n)
+		if len(candidates) == 0 && len(result.Unread) > 0 {
+			candidates = n.usualPackages()
+		}
 		if slices.ContainsFunc(installed, func(b *binary) bool { return slices.Contains(candidates, b.name) }) {
 			continue
 		}
