@@ -150,7 +150,8 @@ func lacksArchiveMacro(configure string, files []string) bool {
 func (d *draft) bootstrap(t *tree, script string) {
 	info, err := fs.Stat(t.Tree, script)
 	if err != nil {
-		d.run("autoreconf --install") // --force would replace committed files, and make the version -dirty
+		// Both flags at once would replace committed files, and make the version -dirty.
+		d.run("autoreconf --install", "autoreconf --force  # what the first run updates depends on time stamps")
 		return
 	}
 	line := "./" + script
