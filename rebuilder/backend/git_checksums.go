@@ -46,7 +46,7 @@ func (r *Report) addChecksums(ctx context.Context, job Job, site *Site, keep str
 	if err := job.admitOutput(ctx, bytes.NewReader(list), a.Size, name, a.Kind); err != nil || keep == "" {
 		return err
 	}
-	return os.WriteFile(filepath.Join(keep, name), list, 0o644) //nolint:gosec // G306: as the other outputs
+	return os.WriteFile(filepath.Join(keep, name), list, 0o644)
 }
 
 // checkLists refuses a list whose signature would vouch for bytes that nobody built.
