@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"regexp"
-	"strconv"
 )
 
 // zisofsMagic begins a file in an ISO image that libarchive unpacks.
@@ -38,32 +37,6 @@ func (s *search) formats(head []byte) (all []func(layer) error) {
 		}
 	}
 	return all
-}
-
-// checkCpio passes over the directories at the beginning of an archive as rpm writes it.
-func checkCpio(r *bufio.Reader) error {
-	const header, kindBits, directory = 110, 0o170000, 0o040000
-	for begins(r, "070701") {
-		h, _ := r.Peek(r.Size())
-		if len(h) < header {
-			break
-		}
-		mode, err1 := strconv.ParseUint(string(h[14:22]), 16, 32)
-		length, err2 := strconv.ParseUint(string(h[94:102]), 16, 12)
-		if err1 != nil || err2 != nil || len(h) < header+int(length) {
-			break
-		}
-		if mode&kindBits != directory && !namesPackage(cString(h[header:header+length])) {
-			return nil
-		}
-		if mode&kindBits != directory || !at(h, 54, "00000000") {
-			break
-		}
-		if _, err := r.Discard((header + int(length) + 3) &^ 3); err != nil {
-			return unlessEOF(err)
-		}
-	}
-	return checkRest(r, "a cpio archive")
 }
 
 // cString returns the text before the first zero byte.

@@ -57,6 +57,16 @@ func pax(key, value string) string {
 	return tarMember("pax", 'x', len(record), record)
 }
 
+// cpioMember returns a member in the format newc.
+func cpioMember(name string, mode int, content string) string {
+	pad := func(s string) string { return s + strings.Repeat("\x00", -len(s)&3) }
+	return pad(fmt.Sprintf("070701%016x%024x%016x%040x%08x%s\x00", mode, 1, len(content), len(name)+1, 0, name)) + pad(content)
+}
+
+func cpioFile(name, content string) string { return cpioMember(name, 0o100644, content) }
+
+var cpioEnd = cpioMember("TRAILER!!!", 0, "")
+
 // rpm returns the beginning of an rpm package, before its payload.
 func rpm() string {
 	return "\xed\xab\xee\xdb\x03" + strings.Repeat("\x00", 91) + "\x8e\xad\xe8\x01" + strings.Repeat("\x00", 11) + "\x03abc\x00\x00\x00\x00\x00"
@@ -90,7 +100,8 @@ func TestWhatPacmanTakesForADatabaseIsRefused(t *testing.T) {
 		"zip behind a program":              {program + pack(t, "--format zip", entry, desc), read},
 		"zip in gzip":                       {gzip(pack(t, "--format zip", entry, desc)), read},
 		"7z behind a program":               {program + pack(t, "--format 7zip", entry, desc) + program, "format 7z"},
-		"the payload of an rpm package":     {rpm() + gzip(pack(t, "--format newc", entry, desc)), unread},
+		"the payload of an rpm package":     {rpm() + gzip(pack(t, "--format newc", entry, desc)), read},
+		"cpio with an entry after a link":   {cpioMember("a-1-1/link", 0o120777, "odd") + cpioFile(entry, desc) + cpioEnd, read},
 		"ar":                                {fmt.Sprintf("!<arch>\n%-16s%-12d%-6d%-6d%-8d%-10d`\n%s\n", entry, 0, 0, 0, 644, len(desc), desc), unread},
 
 		"a source":                     {pack(t, "-J", "evil-1-1/README", desc, "evil-1-1/debian/files", "text", "evil-1-1/desc/a", desc), ""},
@@ -99,6 +110,7 @@ func TestWhatPacmanTakesForADatabaseIsRefused(t *testing.T) {
 		"an entry after another file":  {pack(t, "--zstd", ".PKGINFO", "text", entry, desc), ""},
 		"an entry after the end":       {tarFile("a-1-1/a", "") + end + database, ""},
 		"an ordinary rpm package":      {rpm() + gzip(pack(t, "--format newc", "./usr/bin/pacman", desc)), ""},
+		"an rpm package of nfpm":       {rpm() + gzip(cpioFile("/usr/bin/pacman", desc)+cpioEnd), ""},
 		"an ordinary image":            {pack(t, "--format iso9660", "README", "text"), ""},
 		"a program with magic numbers": {program + desc + "7z\xbc\xaf\x27\x1c Rar!\x1a\x07\x00 Rar!\x1a\x07\x01\x00 PK\x03\x04 PK\x05\x06" + program[:99], ""},
 		"data that begins like lzma":   {"\x00\x00\x00\x01\x00abcdefgh\x00" + desc, ""},
@@ -106,11 +118,11 @@ func TestWhatPacmanTakesForADatabaseIsRefused(t *testing.T) {
 	}
 	for want, all := range map[string][]string{
 		read: {
-			"--format ustar", "--format pax", "--format v7", "--format zip", "--format zip --options zip:compression=store",
+			"--format ustar", "--format pax", "--format v7", "--format newc", "--format zip", "--format zip --options zip:compression=store",
 			"--gzip", "--bzip2", "--xz", "--zstd", "--lzma", "--lzip",
 		},
 		unread: {
-			"--format odc", "--format newc", "--format bin", "--format iso9660", "--format iso9660 --options zisofs", "--format warc",
+			"--format odc", "--format bin", "--format iso9660", "--format iso9660 --options zisofs", "--format warc",
 			"--format 7zip", "--format xar", "--compress", "--lz4", "--uuencode", "--b64encode",
 		},
 	} {
@@ -137,6 +149,20 @@ func TestFormatsThatCannotBeReadAreRefused(t *testing.T) {
 	} {
 		if err := check(t, file+padding); err == nil || !strings.Contains(err.Error(), "format "+format) {
 			t.Errorf("%s: %v", format, err)
+		}
+	}
+}
+
+func TestNoMemberOfACpioArchiveHidesAnEntry(t *testing.T) {
+	t.Parallel()
+	entry := cpioFile("evil-1-1/desc", desc)
+	for name, members := range map[string]string{
+		"a header that libarchive skips": strings.Replace(cpioFile("a-1-1/b", entry), "0707010", "070701x", 1),
+		"a directory with a size":        cpioMember("a-1-1/b", 0o040755, entry),
+		"an absolute path":               cpioFile("/usr/bin/a", "text") + entry,
+	} {
+		if check(t, cpioFile("a-1-1/a", "")+members+cpioEnd) == nil {
+			t.Errorf("%s: the archive passes", name)
 		}
 	}
 }

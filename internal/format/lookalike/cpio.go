@@ -1,0 +1,73 @@
+package lookalike
+
+import (
+	"bufio"
+	"encoding/binary"
+	"encoding/hex"
+	"io"
+)
+
+// checkCpio refuses a cpio archive with an entry of a database. It reads members in the format newc,
+// which rpm packages have. It cannot stop at their first file: nfpm writes absolute paths, which
+// pacman does not reject reliably.
+func checkCpio(r *bufio.Reader) error {
+	for {
+		m, ok := peekCpioMember(r)
+		if !ok {
+			return checkRest(r, "a cpio archive")
+		}
+		if !m.directory && !namesPackage(m.name) {
+			return nil
+		}
+		member := &io.LimitedReader{R: r, N: m.length}
+		if isEntry(m.name) {
+			if err := checkEntry(m.name, member); err != nil {
+				return err
+			}
+		}
+		if _, err := io.Copy(io.Discard, member); err != nil {
+			return err
+		}
+	}
+}
+
+type cpioMember struct {
+	name      string
+	length    int64 // of header, name and content, with their padding
+	directory bool
+}
+
+// peekCpioMember returns the next member, unless programs could disagree about its name or its end.
+func peekCpioMember(r *bufio.Reader) (cpioMember, bool) {
+	const (
+		magic      = "070701"
+		headerSize = 110
+		maxName    = 4096
+
+		kindBits  = 0o170000
+		directory = 0o040000
+		regular   = 0o100000
+		link      = 0o120000
+	)
+	h, _ := r.Peek(headerSize + maxName)
+	if len(h) < headerSize || !at(h, 0, magic) {
+		return cpioMember{}, false
+	}
+	// libarchive searches on for a header if any field is not a number.
+	fields, err := hex.AppendDecode(nil, h[len(magic):headerSize])
+	if err != nil {
+		return cpioMember{}, false
+	}
+	field := func(i int) int64 { return int64(binary.BigEndian.Uint32(fields[4*i:])) }
+	kind := field(1) & kindBits
+	size := field(6)
+	nameEnd := headerSize + field(11)
+	if nameEnd == headerSize || nameEnd > int64(len(h)) || size != 0 && kind != regular && kind != link {
+		return cpioMember{}, false
+	}
+	return cpioMember{
+		name:      cString(h[headerSize:nameEnd]),
+		length:    (nameEnd+3)&^3 + (size+3)&^3,
+		directory: kind == directory,
+	}, true
+}
