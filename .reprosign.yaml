@@ -4,6 +4,6 @@ go:
   toolchain: go1.26.8
 locks: [tools/dist.sum]
 # The programs do not fit into /tmp, which is in memory.
-command: TMPDIR=$GOTMPDIR make dist VERSION="$REPROSIGN_TAG" FORMATS='tar archlinux deb oci'
-outputs: [dist/*.deb, dist/*.pkg.tar.zst, dist/*.tar.gz, dist/*.tar]
+command: TMPDIR=$GOTMPDIR make dist VERSION="$REPROSIGN_TAG"
+outputs: [dist/*.deb, dist/*.rpm, dist/*.pkg.tar.zst, dist/*.tar.gz, dist/*.tar]
 checksums: SHA256SUMS

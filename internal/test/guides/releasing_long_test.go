@@ -26,11 +26,11 @@ git commit -q -m Release
 git tag --sign v0.9.0 -m 'reprosign 0.9.0'
 git clone -q . ~/source`)
 	_, printed := one.Guide.Follow(t, "develop/releasing.md#build-and-sign", func(*harness.Machine, string) {})
-	harness.Expect(t, printed, "15 files of reprosign 0.9.0", "reprosign_0.9.0_arm64.deb: OK")
+	harness.Expect(t, printed, "19 files of reprosign 0.9.0", "reprosign_0.9.0_arm64.deb: OK")
 
 	source := filepath.Join(one.Guide.Dir, "home", "source")
 	toolchain := testkit.Must(project.Read(t.Context(), os.DirFS(source), project.NewestRules)).Go.Toolchain()
-	harness.Succeed(t, source, []string{"GOTOOLCHAIN=" + toolchain}, "make", "dist", "FORMATS=tar archlinux deb oci") // the page says why no rpm
+	harness.Succeed(t, source, []string{"GOTOOLCHAIN=" + toolchain}, "make", "dist")
 
 	signed, own := one.Run(t, "cat dist/SHA256SUMS"), one.Run(t, "cat source/dist/SHA256SUMS")
 	// The one program with cgo also depends on the C compiler, and rebuilders have that of Debian 12.
