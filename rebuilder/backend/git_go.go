@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/base/fetch"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/source/gomodules"
 )
@@ -41,6 +42,8 @@ func (d GoDownloads) fetch(ctx context.Context, site *Site, m *gomodules.Module,
 	switch {
 	case errors.Is(err, gomodules.ErrTooLarge):
 		return nil, &Failure{Outcome: attest.BuildFailed, Err: err}
+	case isMissing && fetch.All(err, fetch.ErrMismatch):
+		return nil, failure(attest.BuildFailed, "%s", missing.Remedy) // err names the proxies
 	case isMissing: // not final, since a proxy may get a new version late
 		return nil, &Failure{Outcome: attest.FetchFailed, Err: &explained{err, because(attest.CauseDownload, missing.Remedy)}}
 	case errors.Is(err, gomodules.ErrSettings):

@@ -34,16 +34,33 @@ func (g tagged) mirrored(r *lockfiletest.Registry, downloads backend.GoDownloads
 	return backend.Git(backend.GitConfig{Fetcher: backend.Fetcher{Open: open}, Go: downloads, Mirrors: backend.Mirrors(r.Mirrors)})
 }
 
-func TestE2EWrongDigestOfALockedFileIsStatedBeforeAnythingRuns(t *testing.T) {
+func TestE2EWrongDigestOfALockedFileIsRefusedBeforeAnythingRuns(t *testing.T) {
 	t.Parallel()
 	r := lockfiletest.New(t)
 	g := withLocks(t, "Cargo.lock", "touch out.txt", map[string]string{"Cargo.lock": "version = 3\n" + r.Crate("a", "1.0.0")})
+	r.Put("/crates/a/1.0.0/download", "<html>")
+	wantOutcome(t, newSite(t).run(g.mirrored(r, backend.GoDownloads{}), g.job()), attest.FetchFailed, "a web page")
+
 	r.Put("/crates/a/1.0.0/download", "other")
-	report := newSite(t).run(g.mirrored(r, backend.GoDownloads{}), g.job())
-	wantOutcome(t, report, attest.FetchFailed, "Cargo.lock: line 2")
+	cache := backend.GoDownloads{Dir: t.TempDir()}
+	report := newSite(t).run(g.mirrored(r, cache), g.job())
+	wantOutcome(t, report, attest.BuildFailed, "Cargo.lock: line 2")
 	if found := report.Environment[attest.EnvironmentFound]; !strings.HasPrefix(found, "Cargo.lock: line 2: a 1.0.0: the file has another digest") || !report.Log.IsZero() {
 		t.Errorf("stated %q, with the log %v", found, report.Log)
 	}
+
+	r.Crate("a", "1.0.0") // the mirror is repaired
+	newSite(t).built(g.mirrored(r, cache), g.job())
+}
+
+func TestE2EWrongSumOfAGoModuleIsRefused(t *testing.T) {
+	t.Parallel()
+	files, goProxy := lockedGo(t)
+	files[project.FileName] = "go: false\n"
+	files["server/go.sum"] = strings.Replace(files["server/go.sum"], strings.Fields(files["server/go.sum"])[2], "h1:"+strings.Repeat("A", 43)+"=", 1)
+	g := withLocks(t, "server/go.sum", "touch out.txt", files)
+	report := newSite(t).run(g.mirrored(lockfiletest.New(t), backend.GoDownloads{Proxy: goProxy}), g.job())
+	wantOutcome(t, report, attest.BuildFailed, "server/go.sum: line 1")
 }
 
 func TestE2EBuildWithItsOwnGoGetsOnlyTheLockedModules(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -21,8 +22,12 @@ import (
 // Parallel is how many files a build downloads at once.
 const Parallel = 8
 
-// ErrFailed means that no server gave the expected file.
-var ErrFailed = errors.New("download failed")
+var (
+	// ErrFailed means that no server gave the expected file.
+	ErrFailed = errors.New("download failed")
+	// ErrNoFile is how proxies and servers under maintenance answer. It tells nothing about a digest.
+	ErrNoFile = errors.New("the server sent a web page or nothing in place of the file")
+)
 
 // File is a file to download.
 type File struct {
@@ -89,7 +94,16 @@ func (f File) write(path string, content io.Reader) (written buildenv.File, err 
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
 		return written, err
 	}
-	return written, f.Verify(file)
+	if err = f.Verify(file); errors.Is(err, fetch.ErrMismatch) && (written.Size == 0 || isWebPage(file)) {
+		return written, ErrNoFile
+	}
+	return written, err
+}
+
+func isWebPage(file *os.File) bool {
+	var start [512]byte
+	n, _ := file.ReadAt(start[:], 0) // it may be shorter
+	return strings.HasPrefix(http.DetectContentType(start[:n]), "text/html")
 }
 
 // Remember returns the answer to a question that always has the same one. It calls ask unless the

@@ -13,15 +13,22 @@ var (
 	errNoRegistry = errors.New("the mirror gave no config.json of a sparse index")
 )
 
+// fixDigest is the next step after a digest that differs. A rebuilder cannot tell whose fault it is.
+const fixDigest = "find out whether the lock file or the server's file was changed, and fix that one (after a faulty mirror, request the release again)"
+
 // unlistedError says that no index has a link with a locked digest.
-type unlistedError struct{ digest digest }
+type unlistedError struct {
+	digest digest
+	// differs says that an index has another digest in its place, and so does not merely lag.
+	differs bool
+}
 
 func (e unlistedError) Error() string {
 	return fmt.Sprintf("the index lists no file with the hash %.12s", e.digest.hex())
 }
 
 // DownloadError says that no server gave a locked file. The lock file may be wrong, but a mirror may
-// also be unavailable, lag or lie.
+// also be unavailable or lag.
 type DownloadError struct {
 	// Found has the place and what happened, and Remedy the next step. They name no server, so they may be published.
 	Found, Remedy string
@@ -35,7 +42,7 @@ func (e *DownloadError) Error() string { return e.err.Error() + "; " + e.Remedy 
 // Unwrap returns the error of the download.
 func (e *DownloadError) Unwrap() error { return e.err }
 
-// failed returns the *[DownloadError] for an error, unless that is the machine's.
+// failed returns the *[Refusal] or *[DownloadError] for an error, unless that is the machine's.
 func (e entry) failed(err error) error {
 	if !errors.Is(err, download.ErrFailed) {
 		return err
@@ -44,6 +51,8 @@ func (e entry) failed(err error) error {
 	what := summary.Text
 	remedy := "check that the machine that builds can download from the registry or its mirror"
 	switch unlisted, isUnlisted := errors.AsType[unlistedError](err); {
+	case unlisted.differs:
+		return e.place.refuse("%v: the index has another digest than %.12s; %s", e, unlisted.digest.hex(), fixDigest)
 	case isUnlisted:
 		what = unlisted.Error()
 		remedy = "remove that hash if it is wrong or its file was deleted, or else use a mirror that lists all files with their SHA-256"
@@ -52,9 +61,10 @@ func (e entry) failed(err error) error {
 		remedy = "use another mirror, or pylock.toml"
 	case errors.Is(err, errNoRegistry):
 		what = errNoRegistry.Error()
+	case errors.Is(err, download.ErrNoFile):
+		what = download.ErrNoFile.Error()
 	case errors.Is(err, fetch.ErrMismatch):
-		what = fmt.Sprintf("the file has another digest, or more than %d GiB", MaxFileBytes>>30)
-		remedy = "find out whether the lock file or the server's file was changed, and fix that one"
+		return e.place.refuse("%v: the file has another digest, or more than %d GiB; %s", e, MaxFileBytes>>30, fixDigest)
 	case errors.Is(err, fetch.ErrNotFound):
 		remedy = "if the package is private or was removed, add it to the repository or lock another version"
 	}

@@ -109,7 +109,8 @@ func TestMirrorIsNotTrusted(t *testing.T) {
 	const page = "/python/simple/a/"
 	type registry = *lockfiletest.Registry
 	for want, change := range map[string]func(registry, files){
-		"package-lock.json: line 2: a 1.0.0: the file has another digest":  func(r registry, _ files) { r.Put("/npm/a/-/a-1.0.0.tgz", "other") },
+		"package-lock.json: line 2: a 1.0.0: the server sent a web page":   func(r registry, _ files) { r.Put("/npm/a/-/a-1.0.0.tgz", "<!DOCTYPE html>") },
+		"r.txt: line 1: a 1: the index lists no file":                      func(_ registry, locks files) { locks["r.txt"] = "a==1" + someHash },
 		"Cargo.lock: line 1: a 1.0.0: HTTP status 404":                     func(r registry, _ files) { r.Put("/crates/a/1.0.0/download", "") },
 		"the mirror gave no config.json":                                   func(r registry, _ files) { r.Put("/index/config.json", "<html>") },
 		"r.txt: line 1: a 1.0: the index lists no file with the hash 9f86": func(_ registry, locks files) { locks["r.txt"] += someHash },
@@ -152,7 +153,13 @@ func TestInvalidMirrorIsRefusedWithoutItsPassword(t *testing.T) {
 func TestFilesThatAreTooLargeOrContradictAreRefused(t *testing.T) {
 	r := lockfiletest.New(t)
 	crate := r.Crate("a", "1.0.0")
+	r.Wheel("a", "any")
 	for want, locks := range map[string]files{
+		"Cargo.lock: line 2: a 1.0.0: the file has another digest": {"Cargo.lock": crateStart + publicSource + "checksum = '" + someSHA256 + "'"},
+		"r.txt: line 1: a 1.0: the index has another digest":       {"r.txt": "a==1.0" + someHash},
+		"pylock.toml: line 2: a: the index has another digest": {
+			"pylock.toml": pylockStart + "archive = {url = 'https://files.pythonhosted.org/a-1.0-py3-none-any.whl', hashes.sha256 = '" + someSHA256 + "'}",
+		},
 		"Cargo.lock: line 1: with a 1.0.0, the locked files are larger": {"Cargo.lock": crate},
 		"b/Cargo.lock: line 2: a 1.0.0 has another digest than in Cargo.lock: line 1": {
 			"Cargo.lock": crate, "b/Cargo.lock": crateStart + publicSource + "checksum = '" + someSHA256 + "'",

@@ -72,20 +72,24 @@ func (r *run) filesOf(ctx context.Context, p PythonPackage) (files []file, err e
 type listing struct {
 	store download.Store
 	of    PythonPackage
+	named map[string]bool // the files of pylock.toml
 	pages []string
 
 	once sync.Once
 	urls map[digest]string // empty for a file that is not listed
-	err  error
+	// differs says that a file that should be locked is listed with a digest that is not.
+	differs bool
+	err     error
 }
 
 func (r *run) newListing(p PythonPackage) *listing {
-	l := &listing{store: r.store, of: p, urls: map[digest]string{}}
+	l := &listing{store: r.store, of: p, named: map[string]bool{}, urls: map[digest]string{}}
 	for _, d := range p.digests {
 		l.urls[d] = ""
 	}
 	for _, f := range p.files {
 		l.urls[f.digest] = ""
+		l.named[f.filename] = true
 	}
 	for _, index := range p.indexes {
 		if publicIndex.MatchString(index) {
@@ -135,7 +139,7 @@ func (l *listing) find(ctx context.Context, d digest) (string, error) {
 		}
 	})
 	if l.urls[d] == "" || errors.Is(l.err, errAmbiguous) {
-		return "", cmp.Or[error](l.err, unlistedError{d})
+		return "", cmp.Or[error](l.err, unlistedError{d, l.differs})
 	}
 	return l.urls[d], nil
 }
@@ -150,7 +154,9 @@ func (l *listing) read(ctx context.Context, page string) error {
 		earlier, locked := l.urls[d]
 		link, err := base.Parse(html.UnescapeString(string(m[1])))
 		switch {
-		case !locked || err != nil || !l.of.owns(filenameOf(link.String())):
+		case err != nil || !l.of.owns(filenameOf(link.String())):
+		case !locked:
+			l.differs = l.differs || l.covers(filenameOf(link.String()))
 		case earlier == "":
 			l.urls[d] = withCredentials(link.String(), page)
 		case filenameOf(earlier) != filenameOf(link.String()):
@@ -158,6 +164,14 @@ func (l *listing) read(ctx context.Context, page string) error {
 		}
 	}
 	return nil
+}
+
+// covers reports whether the lock is about a file of the package. Requirements are about all files of a version.
+func (l *listing) covers(filename string) bool {
+	if l.of.files != nil {
+		return l.named[filename]
+	}
+	return strings.Contains(sdistEnding.ReplaceAllString(filename, "-"), "-"+l.of.Version+"-")
 }
 
 // getPage returns a page, and its URL after redirects, to which its links are relative.

@@ -115,7 +115,7 @@ type Place struct {
 // String returns the place as errors begin with it.
 func (p Place) String() string { return fmt.Sprintf("%s: line %d", p.File, p.Line) }
 
-// Refusal is a fault of a lock file, which no retry or other mirror can cure.
+// Refusal is a fault of a lock file, or a file that contradicts it. Waiting does not cure it.
 type Refusal struct {
 	place  Place
 	reason string
