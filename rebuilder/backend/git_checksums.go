@@ -17,24 +17,38 @@ import (
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
-// addChecksums checks the lists of checksums among the artifacts, and adds the one that the build
-// file asks for. That one is written only to keep, which the build cannot have touched.
+// addChecksums checks the lists of checksums among the artifacts, and adds those that the build
+// file asks for. They are written only to keep, which the build cannot have touched.
 func (r *Report) addChecksums(ctx context.Context, job Job, site *Site, keep string) error {
 	if site.checkout == nil || site.checkout.Rules == project.Rules1 {
 		return nil
 	}
 	files := r.Artifacts.Files()
 	name := site.checkout.Checksums(job.Source, job.Version)
-	if _, built := files.Find(name); built {
-		return failure(attest.BuildFailed, "the output %q has the name of the list that the rebuilder writes; remove it from outputs, or remove checksums from %s", name, project.FileName)
-	}
 	if err := checkLists(ctx, files, site.Out); err != nil || name == "" {
 		return err
 	}
-	list, err := listOf(files, site.Out)
+	listed, err := listable(files, site.Out)
 	if err != nil {
 		return err
 	}
+	ending, each := strings.CutPrefix(name, "*")
+	if !each {
+		return r.addList(ctx, job, name, listed, keep)
+	}
+	for _, a := range listed {
+		if err := r.addList(ctx, job, a.Name+ending, attest.Artifacts{a}, keep); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *Report) addList(ctx context.Context, job Job, name string, listed attest.Artifacts, keep string) error {
+	if _, built := r.Artifacts.Find(name); built {
+		return failure(attest.BuildFailed, "the output %q has the name of the list that the rebuilder writes; remove it from outputs, or remove checksums from %s", name, project.FileName)
+	}
+	list := checksums.Format(listed)
 	a, state, err := attest.HashArtifact(bytes.NewReader(list), name, packaging.File)
 	if err == nil {
 		r.insert(a, state)
@@ -69,9 +83,9 @@ func checkLists(ctx context.Context, files attest.Artifacts, dir string) error {
 		strings.ReplaceAll(err.Error(), ";", ","), project.FileName)
 }
 
-// listOf returns the checksums of the files that reprosign attach cannot change. Whether a suite
+// listable returns the files that reprosign attach cannot change. Whether a suite
 // signs the others must not matter: the same tag gives the same list everywhere.
-func listOf(files attest.Artifacts, dir string) ([]byte, error) {
+func listable(files attest.Artifacts, dir string) (attest.Artifacts, error) {
 	var listed attest.Artifacts
 	for _, a := range files {
 		f, err := os.OpenInRoot(dir, a.Name)
@@ -86,5 +100,5 @@ func listOf(files attest.Artifacts, dir string) ([]byte, error) {
 	if listed == nil {
 		return nil, failure(attest.BuildFailed, "the list of checksums would be empty, since it leaves out rpm packages and EFI programs; remove checksums from %s", project.FileName)
 	}
-	return checksums.Format(listed), nil
+	return listed, nil
 }

@@ -41,6 +41,20 @@ func TestE2EAVoteHasQualifiedNamesAndTheListHasShortOnes(t *testing.T) {
 	}
 }
 
+func TestE2EEachFileCanHaveAListOfItsOwn(t *testing.T) {
+	t.Parallel()
+	g := hello(t, map[string]string{project.FileName: "command: printf a >a; printf b >b\noutputs: [a, b]\nchecksums: '*.sha256'"})
+	s := newSite(t)
+	report := s.run(g.backend(), g.job())
+	testkit.Check(t, errors.Join(report.Err, attest.CheckStates(report.Artifacts, report.States)))
+	for _, name := range []string{"a", "b"} {
+		list, err := os.ReadFile(filepath.Join(s.keep, name+".sha256"))
+		if want := attest.SHA256([]byte(name)).String() + "  " + name + "\n"; string(list) != want {
+			t.Errorf("got %q, %v, want %q", list, err, want)
+		}
+	}
+}
+
 func TestE2EWrongListsAndNamesGetNoVote(t *testing.T) {
 	t.Parallel()
 	for cause, c := range map[string]struct {
@@ -50,6 +64,7 @@ func TestE2EWrongListsAndNamesGetNoVote(t *testing.T) {
 		`SUMS:2: this list of checksums names "b"`: {"command: touch a b; sha256sum a b >SUMS\noutputs: [a, SUMS]", attest.Built},
 		"has the reserved form":                    {"command: touch other@1.0@amd64@SUMS\noutputs: [other*]", attest.BuildFailed},
 		"the list that the rebuilder writes":       {"command: touch SUMS\noutputs: [SUMS]\nchecksums: SUMS", attest.BuildFailed},
+		`"a.sum" has the name of the list`:         {"command: touch a a.sum\noutputs: [a, a.sum]\nchecksums: '*.sum'", attest.BuildFailed},
 		"would be empty":                           {"command: ':'\noutputs: [a.efi]\nchecksums: SUMS", attest.BuildFailed},
 		"no deb package":                           {"checksums: a.deb", attest.BuildFailed},
 	} {

@@ -8,6 +8,7 @@ import (
 )
 
 // Checksums returns the name of the list of checksums that the rebuilder writes, or "" for none.
+// A leading * stands for the name of each file, which then has a list of its own.
 func (p *Project) Checksums(source, version string) string {
 	if p.checksums == "" {
 		return ""
@@ -17,8 +18,11 @@ func (p *Project) Checksums(source, version string) string {
 
 func checkChecksums(s string) error {
 	name := expandPattern(s, "name", "1")
+	if strings.HasPrefix(name, "*.") {
+		name = "file" + name[1:]
+	}
 	if attest.CheckArtifactName(name) != nil || strings.ContainsAny(name, "$*?[{") || name == "true" || name == "false" {
-		return fmt.Errorf("%.100q is not a file name such as SHA256SUMS; it may contain $REPROSIGN_NAME and $REPROSIGN_VERSION, but no directory", s)
+		return fmt.Errorf("%.100q is not a file name such as SHA256SUMS or *.sha256; it may contain $REPROSIGN_NAME and $REPROSIGN_VERSION, but no directory", s)
 	}
 	return nil
 }
