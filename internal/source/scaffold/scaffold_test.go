@@ -136,11 +136,11 @@ func TestAFilePastTheLimitIsNotTakenForEmpty(t *testing.T) {
 func TestPackagesAreLookedUpInTheArchive(t *testing.T) {
 	t.Parallel()
 	a := apttest.Stocked(t, "trixie")
-	for name := range strings.FieldsSeq("autoconf automake libc6-dev pkgconf libz-dev libpopt-dev efence git python3 python3-build python3-hatchling python3-packaging python3-venv python3-wheel") {
+	for name := range strings.FieldsSeq("autoconf automake libc6-dev pkgconf zlib1g-dev libpopt-dev libgtk-3-dev libgtk-4-dev libwayland-dev wayland-protocols efence git python3 python3-build python3-hatchling python3-packaging python3-venv python3-wheel") {
 		a.Add(t, apttest.Package{Name: name, Version: "1"})
 	}
 	a.Add(t, apttest.Package{Name: "zz", Version: "1", Fields: "Conflicts: make\n"})
-	a.AddContents("usr/lib/x86_64-linux-gnu/pkgconfig/zlib.pc    libdevel/zz,libdevel/libz-dev")
+	a.AddContents("usr/lib/x86_64-linux-gnu/pkgconfig/zlib.pc    libdevel/zz,libdevel/zlib1g-dev")
 	a.AddContents("usr/lib/libpopt.so\tlibdevel/libpopt-dev")
 	a.AddContents("usr/lib/libefence.so devel/efence")
 	a.AddContents("usr/share/doc/a b/absent.pc devel/efence")
@@ -149,12 +149,14 @@ func TestPackagesAreLookedUpInTheArchive(t *testing.T) {
 	o := scaffold.Options{Archives: func() (archive.Config, error) { return apttest.Config(t.TempDir(), a), nil }}
 
 	configure := "PKG_CHECK_MODULES([Z], [zlib >= 1.2 absent])\nAC_CHECK_LIB([popt], [f], [], [AC_MSG_ERROR([no])])\nAC_CHECK_LIB(efence, f)"
-	expect(t, generated(t, files{"configure.ac": configure, "Makefile.am": ""}, o), "libpopt-dev, libz-dev", "looks for absent;", "!zz", "!efence")
+	expect(t, generated(t, files{"configure.ac": configure, "Makefile.am": ""}, o), "libpopt-dev", "zlib1g-dev", "looks for absent;", "!zz", "!efence")
 	expect(t, generated(t, files{"pyproject.toml": pyproject}, o), "\nlocks: [pylock.build.toml]", "uv pip compile")
 	expect(t, generated(t, files{"pyproject.toml": strings.Replace(pyproject, ">=2", "", 1)}, o), "!\nlocks:", "no lock is required")
 
 	testkit.Check(t, os.WriteFile(filepath.Join(a.Dir, "dists/trixie/main/Contents-amd64.gz"), []byte("stale"), 0o644))
-	expect(t, generated(t, files{"configure.ac": configure, "Makefile.am": ""}, o), "no current trixie/main/Contents-amd64.gz", "libpopt-dev, libz-dev")
+	expect(t, generated(t, files{"configure.ac": configure, "Makefile.am": ""}, o), "no current trixie/main/Contents-amd64.gz", "libpopt-dev", "zlib1g-dev")
+	configure = "PKG_CHECK_MODULES(A, gtk4 wayland-client wayland-protocols)"
+	expect(t, generated(t, files{"configure.ac": configure, "Makefile.am": ""}, o), "libgtk-4-dev", "!libgtk-3-dev", "libwayland-dev", "wayland-protocols", "!looks for")
 }
 
 func FuzzAGeneratedFileIsValid(f *testing.F) {

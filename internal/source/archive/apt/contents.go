@@ -13,6 +13,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/packaging"
@@ -35,23 +36,6 @@ type Need struct {
 	// Paths are the files of which one will do, the best first. They are below /usr and lack the
 	// directory of the architecture: lib/pkgconfig/zlib.pc. Directories may be patterns.
 	Paths []string
-}
-
-// usualPackages returns the names that Debian tends to give the packages with the files.
-func (n Need) usualPackages() []string {
-	var names []string
-	for _, p := range n.Paths {
-		file := strings.ToLower(path.Base(p))
-		if path.Dir(p) == "bin" {
-			names = append(names, file)
-			continue
-		}
-		stem := strings.TrimSuffix(file, path.Ext(file))
-		bare := strings.TrimPrefix(stem, "lib")
-		// As for popt, glib-2.0, zlib and uuid.
-		names = append(names, "lib"+bare+"-dev", "lib"+strings.ReplaceAll(bare, "-", "")+"-dev", "lib"+strings.TrimSuffix(bare, "lib")+"-dev", stem+"-dev")
-	}
-	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return !packageName.MatchString(name) })
 }
 
 // Provision says how needs are met.
@@ -94,11 +78,12 @@ func Provide(ctx context.Context, c archive.Config, packages []string, needs []N
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNotInstallable, err)
 	}
+	guess := sync.OnceValue(func() guesser { return newGuesser(p) })
 nextNeed:
 	for _, n := range needs {
 		candidates := found.of(n)
 		if len(candidates) == 0 && len(result.Unread) > 0 {
-			candidates = n.usualPackages()
+			candidates = guess().of(n)
 		}
 		if slices.ContainsFunc(installed, func(b *binary) bool { return slices.Contains(candidates, b.name) }) {
 			continue
@@ -158,17 +143,18 @@ func newOwners(needs []Need) owners {
 	return o
 }
 
-// of returns the packages that meet a need. Of several with one file, the plain variant tends to have the shortest name.
+// of returns the packages that meet a need.
 func (o owners) of(n Need) []string {
 	var all []string
 	for _, p := range n.Paths {
 		dir, name := path.Split(p)
-		all = append(all, slices.SortedFunc(slices.Values(o[name][dir]), func(a, b string) int {
-			return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b))
-		})...)
+		all = append(all, slices.SortedFunc(slices.Values(o[name][dir]), plainFirst)...)
 	}
 	return all
 }
+
+// plainFirst sorts the variants of a package. The plain one tends to have the shortest name.
+func plainFirst(a, b string) int { return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b)) }
 
 func (o owners) readFile(name string) error {
 	f, err := os.Open(name)
