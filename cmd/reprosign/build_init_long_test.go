@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/source/gitsource/gitsourcetest"
@@ -72,6 +73,37 @@ AC_OUTPUT
 	m.build("--init").expect(t, failure.Usage, "exists already")
 	m.Tag("v1.1")
 	m.build().expect(t, failure.Failed, `version "1.1" was requested, but found "1.0"`)
+}
+
+func TestLongInitGivesTranslationsTheTimeOfTheCommit(t *testing.T) {
+	m := newMaintainer(t, map[string]string{
+		"configure.ac": `AC_INIT([hello], [1.0])
+AM_INIT_AUTOMAKE([foreign])
+AC_PROG_CC
+AM_GNU_GETTEXT([external])
+AM_GNU_GETTEXT_VERSION([0.19.8])
+AC_CONFIG_FILES([Makefile po/Makefile.in])
+AC_OUTPUT
+`,
+		"Makefile.am":    "SUBDIRS = po\nEXTRA_DIST = a.c\nACLOCAL_AMFLAGS = -I m4\ndist-hook:\n\techo `date` >$(distdir)/made\n",
+		"a.c":            `gettext("yes");`,
+		"po/POTFILES.in": "a.c\n",
+		"po/LINGUAS":     "de\n",
+		"po/Makevars":    "DOMAIN = hello\nsubdir = po\ntop_builddir = ..\n",
+		"po/de.po":       "msgid \"\"\nmsgstr \"Content-Type: text/plain; charset=UTF-8\\n\"\n\nmsgid \"yes\"\nmsgstr \"ja\"\n",
+		"RELEASING":      "make dist dist-zip\nsha256sum $file >$file.sha256\n",
+	})
+	m.Tag("v1.0")
+	committed, err := time.Parse(time.RFC3339, strings.TrimSpace(m.Git("log", "-1", "--format=%cI")))
+	testkit.Check(t, err)
+	m.release("hello-1.0.tar.gz", "hello-1.0/po/de.po", "POT-Creation-Date: "+committed.UTC().Format("2006-01-02 15:04")).
+		expect(t, failure.OK, "hello-1.0.zip.sha256")
+}
+
+func TestLongInitGivesTheSourceInEachPublishedFormat(t *testing.T) {
+	m := newMaintainer(t, map[string]string{"meson.build": "project('hello')", "release.sh": "git archive -o a.zip HEAD\nls a.tar.bz2 a.tar.zst"})
+	m.Tag("v1.0")
+	m.release("hello-1.0.tar.xz", "hello-1.0/meson.build", "hello").expect(t, failure.OK, "1.0.zip", "1.0.tar.bz2", "1.0.tar.zst", "1.0.tar.xz.sha256sum")
 }
 
 func TestLongInitAddsConfigureWithoutAutomake(t *testing.T) {

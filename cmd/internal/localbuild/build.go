@@ -126,6 +126,6 @@ func (m *machine) buildTwice(ctx context.Context, src *source) (r *Result, err e
 		return r, nil
 	}
 	m.warnOfNames(r.Same, b.work)
-	r.Findings = b.inspect(src, r.Same, firstDir)
+	r.Findings = b.inspect(src, r.Same, firstDir, first.Finished)
 	return r, m.export(r.Same, firstDir)
 }

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
@@ -39,9 +40,10 @@ func (l localFiles) open(_ context.Context, f buildenv.File) (io.ReadCloser, err
 type job struct {
 	*machine
 
-	work     backend.Job
-	plan     *project.Plan
-	findings []scaffold.Finding // about the tree
+	work      backend.Job
+	plan      *project.Plan
+	findings  []scaffold.Finding // about the tree
+	committed time.Time
 }
 
 // prepare makes the recipe as submit does.
@@ -78,7 +80,7 @@ func (m *machine) prepare(ctx context.Context, src *source) (*job, error) {
 		m.files[f.File] = f.Path
 	}
 	work := backend.Job{Source: g.Source, Version: g.Version, Architecture: g.Architecture, Recipe: g.Recipe, Archives: archives}
-	return &job{m, work, g.Plan, m.review(g, src)}, nil
+	return &job{m, work, g.Plan, m.review(g, src), g.Checked.Time}, nil
 }
 
 // addEnvironment pins the packages of a build, if it has any, and returns their archives.

@@ -3,6 +3,7 @@ package localbuild
 import (
 	"os"
 	"slices"
+	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/source/recipe"
@@ -19,13 +20,14 @@ func (m *machine) review(g *recipe.Git, src *source) []scaffold.Finding {
 }
 
 // inspect returns the findings about the tree, and those about the files in dir.
-func (j *job) inspect(src *source, files attest.Artifacts, dir string) []scaffold.Finding {
+func (j *job) inspect(src *source, files attest.Artifacts, dir string, finished time.Time) []scaffold.Finding {
 	version := j.work.Version
 	if src.guessedVersion {
 		version = ""
 	}
 	found := j.findings
 	for _, file := range files {
+		found = append(found, scaffold.InspectDates(os.DirFS(dir), file.Name, j.committed, finished)...)
 		for _, f := range scaffold.Inspect(os.DirFS(dir), file.Name, version) {
 			if !slices.Contains(found, f) {
 				found = append(found, f)

@@ -32,7 +32,7 @@ var autotoolsTools = []tool{
 	{`AC_PROG_CXX|AX_CXX_`, "g++"},
 	{`AC_PROG_F(C|77)\b`, "gfortran"},
 	{`\bPKG_[A-Z]|pkg-config`, "pkgconf"},
-	{`AM_GNU_GETTEXT|AM_ICONV|AC_LIB_\w*(LINKFLAGS|RPATH|PREFIX)|autopoint`, "gettext autopoint"},
+	{`_GNU_GETTEXT|\bxgettext\b|AM_ICONV|AC_LIB_\w*(LINKFLAGS|RPATH|PREFIX)|autopoint`, "gettext autopoint"},
 	{`_PROG_INTLTOOL`, "intltool"},
 	{`GTK_DOC_CHECK`, "gtk-doc-tools"},
 	{`GOBJECT_INTROSPECTION_`, "gobject-introspection libgirepository1.0-dev"},
@@ -62,8 +62,6 @@ var autotoolsTools = []tool{
 	{`\bxz\b`, "xz-utils"},
 	{`\bbzip2\b`, "bzip2"},
 	{`dist-lzip`, "lzip"},
-	{`dist-zstd`, "zstd"},
-	{`dist-zip`, "zip"},
 }
 
 var (
@@ -83,7 +81,8 @@ func draftAutotools(t *tree) (*draft, error) {
 	macros := t.find("*.m4")
 	script := t.first("bootstrap", "bootstrap.sh", "autogen.sh", "autogen", "buildconf", "buildconf.sh")
 	d.install("autoconf", "automake")
-	d.installTools(autotoolsTools, configure+t.code(append(t.find("*.am"), script, "bootstrap.conf", "Makefile.in")...))
+	all := configure + t.code(append(t.find("*.am"), script, "bootstrap.conf", "Makefile.in")...)
+	d.installTools(autotoolsTools, all)
 	if lacksArchiveMacro(configure, macros) {
 		d.install("autoconf-archive")
 	}
@@ -95,6 +94,7 @@ func draftAutotools(t *tree) (*draft, error) {
 	// Macros that were copied from elsewhere try the libraries of many systems.
 	own := slices.DeleteFunc(macros, copiedMacros.MatchString)
 	d.needAutoconfChecks(configure + t.code(own...))
+	d.fixClock(all)
 	if strings.Contains(configure, ".tarball-version") {
 		d.run(`echo "$REPROSIGN_VERSION" >.tarball-version`)
 	} else if strings.Contains(configure, "git describe") && definedVersion.MatchString(configure) {
@@ -117,12 +117,15 @@ func (d *draft) releaseDist(t *tree, configure string) {
 	if options != "" && !strings.Contains(options, "no-dist-gzip") {
 		d.releaseArchive(stem + ".tar.gz")
 	}
-	for _, format := range []struct{ option, ending string }{
-		{"dist-bzip2", ".tar.bz2"}, {"dist-xz", ".tar.xz"}, {"dist-zstd", ".tar.zst"}, {"dist-zip", ".zip"},
-	} {
-		if strings.Contains(options, format.option) {
-			d.releaseArchive(stem + format.ending)
+	for _, f := range sourceFormats {
+		if !strings.Contains(options, f.automake) {
+			if options == "" || !f.sign.MatchString(t.procedure.text) {
+				continue
+			}
+			d.run("make " + f.automake)
 		}
+		d.install(f.pack)
+		d.releaseArchive(stem + f.ending)
 	}
 	if strings.Contains(options, "dist-lzip") {
 		d.command = slices.Insert(d.command, 0, `export TAR_OPTIONS="--sort=name --mtime=@$SOURCE_DATE_EPOCH"  # normalize cannot read .tar.lz`)

@@ -54,43 +54,51 @@ var unpackers = map[string]func(io.Reader) (io.Reader, error){
 	".bz2": decompress.Bzip2, ".xz": decompress.Files.XZ, ".zst": decompress.Files.Zstd,
 }
 
-func readContents(built fs.FS, name string) (*contents, error) {
+// walkTarball calls visit for each member, until that returns an error.
+func walkTarball(built fs.FS, name string, visit func(*tar.Header, io.Reader) error) error {
 	unpack := unpackers[path.Ext(name)]
 	if unpack == nil {
-		return nil, errors.ErrUnsupported
+		return errors.ErrUnsupported
 	}
 	f, err := built.Open(name)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer f.Close()
 	plain, err := unpack(bufio.NewReader(f))
 	if err != nil {
-		return nil, err
+		return err
 	}
-	c := &contents{files: map[string]string{}}
 	members := tar.NewReader(decompress.Limit(plain, maxInspected))
 	for range maxInspectedMembers {
 		header, err := members.Next()
 		if errors.Is(err, io.EOF) {
-			return c, nil
+			return nil
 		}
 		if err != nil {
-			return nil, err
+			return err
 		}
+		if err := visit(header, members); err != nil {
+			return err
+		}
+	}
+	return errors.ErrUnsupported
+}
+
+func readContents(built fs.FS, name string) (*contents, error) {
+	c := &contents{files: map[string]string{}}
+	return c, walkTarball(built, name, func(header *tar.Header, content io.Reader) (err error) {
 		var file string
 		var text []byte
 		c.top, file, _ = strings.Cut(path.Clean(header.Name), "/")
 		if slices.Contains([]string{"package.json", "configure", "Cargo.toml", "PKG-INFO"}, file) {
-			if text, err = io.ReadAll(io.LimitReader(members, MaxFile)); err != nil {
-				return nil, err
-			}
+			text, err = io.ReadAll(io.LimitReader(content, MaxFile))
 		}
 		if header.Typeflag != tar.TypeDir {
 			c.files[file] = string(text)
 		}
-	}
-	return nil, errors.ErrUnsupported
+		return err
+	})
 }
 
 func (c *contents) has(file string) bool {

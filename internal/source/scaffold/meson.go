@@ -17,7 +17,8 @@ var (
 var mesonTools = []tool{
 	{`'cpp'`, "g++"},
 	{`'vala'`, "valac"},
-	{`import\('i18n'\)`, "gettext"},
+	{`import\('i18n'\)|\bxgettext\b`, "gettext"},
+	{`\bpo4a\b`, "po4a"},
 	{`generate_gir`, "gobject-introspection libgirepository1.0-dev"},
 	{`\.gtkdoc\(`, "gtk-doc-tools"},
 	{`\.yelp\(`, "itstool"},
@@ -48,6 +49,7 @@ func draftMeson(t *tree) (*draft, error) {
 	}
 	d := &draft{kind: "Meson"}
 	d.name, _ = mesonProject(t)
+	d.checksums = "*.sha256sum" // as meson dist writes them
 	scripts := t.releaseScripts()
 	if strings.Contains(scripts, "--include-subprojects") {
 		d.notef("subprojects that Meson downloads are not in the tarball; make them submodules if it must have them")
@@ -67,6 +69,7 @@ func draftMeson(t *tree) (*draft, error) {
 			d.need(places[c.name], name)
 		}
 	}
+	d.fixClock(text)
 	formats := cmp.Or(group(mesonFormats, scripts), "xztar")
 	d.run("meson setup _build --wrap-mode=nodownload", "meson dist -C _build --no-tests --formats "+formats)
 	endings := strings.NewReplacer("xztar", "tar.xz", "gztar", "tar.gz")

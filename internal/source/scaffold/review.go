@@ -39,6 +39,9 @@ func Review(s Source, rules project.Summary, checkout string) []Finding {
 	}
 	if !rules.Chosen {
 		found = append(found, passedOver(t)...)
+		if text := readProcedure(t).passedOver(); text != "" {
+			found = append(found, Finding{Text: text, Advice: adviceCommand})
+		}
 	}
 	found = slices.Concat(found, statedVersion(t), refusedByPythonIndex(t))
 	if t.err != nil && !rules.Chosen {

@@ -5,6 +5,7 @@ import (
 	"compress/gzip"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -93,10 +94,16 @@ func TestInspectFindsWrongVersionsAndMissingFiles(t *testing.T) {
 		{"a-1.2-cp311-cp311-manylinux_2_28_x86_64.whl", nil, ""},
 		{"A.b-1.2-py3-none-any.whl", nil, "not normalized"},
 	} {
-		var packed strings.Builder
-		z := gzip.NewWriter(&packed)
-		w := tar.NewWriter(z)
-		testkit.Check(t, errors.Join(w.AddFS(sourceOf(c.members).Tree), w.Close(), z.Close()))
-		expectFinding(t, scaffold.Inspect(sourceOf(files{c.name: packed.String()}).Tree, c.name, "1.2"), c.want)
+		expectFinding(t, scaffold.Inspect(packedAs(t, c.name, c.members), c.name, "1.2"), c.want)
 	}
+}
+
+// packedAs returns a directory with one tarball.
+func packedAs(t *testing.T, name string, members files) fs.FS {
+	t.Helper()
+	var packed strings.Builder
+	z := gzip.NewWriter(&packed)
+	w := tar.NewWriter(z)
+	testkit.Check(t, errors.Join(w.AddFS(sourceOf(members).Tree), w.Close(), z.Close()))
+	return sourceOf(files{name: packed.String()}).Tree
 }

@@ -111,6 +111,7 @@ func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 		t.rules = p.Summary()
 		t.Name = cmp.Or(p.Name(), t.Name)
 	}
+	t.procedure = readProcedure(t)
 	d, err := choose(t, o.Kind)
 	if err == nil && d == nil {
 		d, err = draftWithoutTemplate(t, o.Kind)
@@ -121,6 +122,9 @@ func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 	}
 	if d.kind == pythonKind {
 		d.lockPythonTools(ctx, t, p, o)
+	}
+	if !t.has("go.mod") || goreleaserFiles(t) == nil { // its configuration says more
+		d.follow(t.procedure)
 	}
 	d.lookUpNeeds(ctx, o)
 	return &File{Kind: d.kind, Text: d.encode(), Notes: d.notes}, context.Cause(ctx)

@@ -1,13 +1,51 @@
 package scaffold
 
+import (
+	"regexp"
+
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// sourceFormat is a format of source archives other than .tar.gz.
+type sourceFormat struct {
+	ending string
+	// automake is the name of its option and its target there.
+	automake string
+	// convert makes it from $top.tar, with a program of the package.
+	convert, pack string
+	// sign shows that a procedure publishes it.
+	sign *regexp.Regexp
+}
+
+var sourceFormats = []sourceFormat{
+	{".tar.bz2", "dist-bzip2", `bzip2 --keep "$top.tar"`, "bzip2", regexp.MustCompile(`dist-bzip2|bztar|\.tar\.bz2`)},
+	{".tar.xz", "dist-xz", `xz --keep --threads=1 "$top.tar"`, "xz-utils", regexp.MustCompile(`dist-xz|xztar|\.tar\.xz`)},
+	{".tar.zst", "dist-zstd", `zstd -19 --single-thread "$top.tar"`, "zstd", regexp.MustCompile(`dist-zstd|\.tar\.zst`)},
+	// Most other zip files have programs for Windows.
+	{".zip", "dist-zip", `tar -xf "$top.tar" && zip -qry "$top.zip" "$top"`, "zip", regexp.MustCompile(`dist-zip|(git archive|meson dist)[^|\n]*\bzip`)},
+}
+
 // archiveSource releases the files of git archive. The built-in rule makes them, since it knows submodules.
 func (d *draft) archiveSource(t *tree) {
-	d.install("xz-utils")
-	d.run(`tar=$REPROSIGN_NAME-$REPROSIGN_VERSION.tar`, `gzip -dc "$REPROSIGN_OUT/$tar.gz" >"$tar"`, `xz --threads=1 "$tar"`)
-	d.outputs = []string{"$REPROSIGN_NAME-$REPROSIGN_VERSION.tar.xz"}
+	const top = "$REPROSIGN_NAME-$REPROSIGN_VERSION"
+	d.run("top="+top, `gzip -dc "$REPROSIGN_OUT/$top.tar.gz" >"$top.tar"`)
+	endings := []string{".tar.gz"}
+	for _, f := range sourceFormats {
+		// Many projects upload a .tar.xz by hand.
+		if f.ending != ".tar.xz" && !f.sign.MatchString(t.procedure.text) {
+			continue
+		}
+		d.install(f.pack)
+		d.run(f.convert)
+		d.outputs = append(d.outputs, top+f.ending)
+		endings = append(endings, f.ending)
+		if f.ending == ".zip" {
+			d.normalize = append(d.normalize, top+f.ending)
+		}
+	}
 	d.more = append(d.more, "tarball: true")
 	if t.rules.Python { // the tarball would leave its name to the sdist
 		d.more = append(d.more, "python: false")
 	}
-	d.notef("the release has the source as .tar.gz and .tar.xz, and no compiled files; for the .tar.gz alone, remove packages, command and outputs")
+	d.notef("the release has the source as %s, and no compiled files; for the .tar.gz alone, keep only name and tarball", words.And(endings))
 }

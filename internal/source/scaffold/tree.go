@@ -23,9 +23,10 @@ const (
 type tree struct {
 	Source
 
-	rules project.Summary // what is built without a new build file
-	read  int
-	err   error
+	rules     project.Summary // what is built without a new build file
+	procedure procedure       // set only for templates
+	read      int
+	err       error
 }
 
 // has reports whether there is a regular file, or a link to one.
@@ -119,15 +120,6 @@ func (t *tree) code(names ...string) string {
 		all.WriteString(commentLine.ReplaceAllString(t.text(name), "") + "\n")
 	}
 	return all.String()
-}
-
-// releaseScripts returns the text of the files that tend to say how a release is made.
-func (t *tree) releaseScripts() string {
-	names := append(t.list(".github/workflows", "*.y*ml"), ".gitlab-ci.yml")
-	for _, dir := range []string{".", "ci", "scripts", "support", "tools"} {
-		names = slices.Concat(names, t.list(dir, "*[Rr]eleas*"), t.list(dir, "RELEAS*"))
-	}
-	return t.code(names...)
 }
 
 // group returns what the first group of an expression matches first, or "".

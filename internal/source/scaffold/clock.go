@@ -1,0 +1,82 @@
+package scaffold
+
+import (
+	"archive/tar"
+	"bytes"
+	"fmt"
+	"io"
+	"io/fs"
+	"regexp"
+	"strings"
+	"time"
+)
+
+// clockReaders ignore SOURCE_DATE_EPOCH, and what they print gets into translations and manuals.
+var clockReaders = []struct {
+	program string
+	sign    *regexp.Regexp
+}{
+	{"date", regexp.MustCompile("(`|\\$\\(|\\(shell |esyscmd\\w*\\(\\[?|run_command\\(')\\s*(\\w+=\\S+ )*date\\b")},
+	{"po4a", regexp.MustCompile(`\bpo4a\b`)},
+	{"xgettext", regexp.MustCompile(`_GNU_GETTEXT|_PROG_INTLTOOL|\bxgettext\b`)},
+}
+
+// fixClock gives the commit's time to those clockReaders that a text uses. make needs the real time.
+func (d *draft) fixClock(text string) {
+	var programs []string
+	for _, r := range clockReaders {
+		if r.sign.MatchString(text) {
+			programs = append(programs, r.program)
+		}
+	}
+	if programs == nil {
+		return
+	}
+	d.install("faketime")
+	d.run(`committed=$(date -d "@$SOURCE_DATE_EPOCH" '+%F %T')`,
+		"for program in "+strings.Join(programs, " ")+"; do  # would write the time of the build",
+		`  printf '#!/bin/sh\nexec faketime -f "%s" %s "$@"\n' "$committed" "$(command -v $program)" >"$HOME/$program"`,
+		`  chmod +x "$HOME/$program"`,
+		"done",
+		"PATH=$HOME:$PATH")
+}
+
+// InspectDates finds the minute or the day of a build in the first [MaxFile] bytes of the members of a
+// tarball. Two builds in a row agree on those, and rebuilders do not.
+func InspectDates(built fs.FS, name string, committed, finished time.Time) []Finding {
+	stamps := stampsOf(committed.UTC(), finished.UTC())
+	var found []Finding
+	var text bytes.Buffer
+	// A file that is no tarball has no findings.
+	_ = walkTarball(built, name, func(header *tar.Header, content io.Reader) error {
+		text.Reset()
+		_, err := text.ReadFrom(io.LimitReader(content, MaxFile))
+		for _, stamp := range stamps {
+			if bytes.Contains(text.Bytes(), []byte(stamp)) {
+				found = []Finding{{
+					Text:   fmt.Sprintf("%.200q in %s has the date of this build, %s, so later builds may differ", header.Name, name, stamp),
+					Advice: "have the command take the date from $SOURCE_DATE_EPOCH, or run the program that writes it with faketime",
+				}}
+				return fs.SkipAll
+			}
+		}
+		return err
+	})
+	return found
+}
+
+// stampsOf returns the usual ways to write the time of a build, unless the commit explains them.
+func stampsOf(committed, finished time.Time) []string {
+	var layouts []string
+	switch age := finished.Sub(committed); {
+	case age > 48*time.Hour: // another day in every time zone
+		layouts = []string{time.DateOnly, "Jan _2 2006", "January 2, 2006", "2 January 2006"}
+	case finished.Truncate(time.Minute).After(committed):
+		layouts = []string{"2006-01-02 15:04", "2006-01-02T15:04"}
+	}
+	stamps := make([]string, len(layouts))
+	for i, layout := range layouts {
+		stamps[i] = finished.Format(layout)
+	}
+	return stamps
+}

@@ -1,0 +1,120 @@
+package scaffold
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+var (
+	// releaseFile matches RELEASING.md and prepare-release, but no source file and no notes of one version.
+	releaseFile  = regexp.MustCompile(`(?i)\A[a-z_.-]*releas[a-z_-]*(\.(sh|bash|py|pl|[cm]?js|md|rst|txt|adoc))?\z`)
+	releaseNotes = regexp.MustCompile(`(?i)notes|releases|history|(\A|/)(test\w*|vendor)/`)
+	// upload matches the steps of CI that attach files to a release.
+	upload = regexp.MustCompile(`(?m)^(artifacts:|[^#\n]*(\b(gh|glab|hub) release (create|upload)|action-gh-release|upload-release-a|/release-action|` +
+		`upload-rust-binary|action-automatic-releases|provider: *releases|release-cli|cibuildwheel))`)
+	// download matches lines that are about the files of others.
+	download = regexp.MustCompile(`(?m)^.*(://|\b(wget|unzip)\b|\btar +-?\w*x|sum +(-c|--check)).*`)
+)
+
+// ciFiles returns the settings of continuous integration, some of which may not exist.
+func (t *tree) ciFiles() []string {
+	return append(t.list(".github/workflows", "*.y*ml"), ".gitlab-ci.yml", ".circleci/config.yml", ".travis.yml", "appveyor.yml", ".appveyor.yml")
+}
+
+// releaseFiles returns the text of the scripts and instructions for a release. In the latter, # can be a prompt.
+func (t *tree) releaseFiles() string {
+	var all strings.Builder
+	for _, name := range slices.Concat(t.find("*[Rr]eleas*", "*RELEAS*"), t.list(".github", "*"), t.list(".ci", "*")) {
+		if !releaseFile.MatchString(path.Base(name)) || releaseNotes.MatchString(name) {
+			continue
+		}
+		if info, err := fs.Stat(t.Tree, name); err == nil && info.Size() <= MaxFile { // else it is a program or data
+			all.WriteString(t.text(name) + "\n")
+		}
+	}
+	return all.String()
+}
+
+// releaseScripts returns the text of all files that may say how a release is made.
+func (t *tree) releaseScripts() string { return t.code(t.ciFiles()...) + t.releaseFiles() }
+
+// procedure is how a project has published so far.
+type procedure struct {
+	// uploads has FILE:LINE for each file of CI that publishes.
+	uploads []string
+	// text has those files, and the scripts and instructions for a release.
+	text string
+}
+
+func readProcedure(t *tree) procedure {
+	var p procedure
+	var publishing []string
+	for _, name := range t.ciFiles() {
+		text := t.text(name)
+		if at := upload.FindStringIndex(text); at != nil && !strings.Contains(text, "reprosign ") {
+			p.uploads = append(p.uploads, fmt.Sprintf("%s:%d", name, 1+strings.Count(text[:at[0]], "\n")))
+			publishing = append(publishing, name)
+		}
+	}
+	p.text = download.ReplaceAllString(t.code(publishing...)+t.releaseFiles(), "")
+	return p
+}
+
+// checksumsEnding and checksumsName match the names of lists for one file, and for all.
+var (
+	checksumsEnding = regexp.MustCompile(`(?i)(?:\.(?:t?gz|xz|bz2|zst|zip)|\$\w+|[}*])"?(\.sha256(?:sum)?(?:\.txt)?)(?:[\s"'` + "`" + `]|\z)`)
+	checksumsName   = regexp.MustCompile(`(?m)(?:sha256sum|shasum -a ?256) .*(?:>|\| *tee) *"?(?:\S*/)?((?i:sha256|checksum)[\w.-]{0,40})"?\s*$`)
+)
+
+// checksums returns the value for the setting of that name, or "".
+func (p procedure) checksums() string {
+	if ending := group(checksumsEnding, p.text); ending != "" {
+		return "*" + ending
+	}
+	return group(checksumsName, p.text)
+}
+
+// products are recognized by the names of files. Those of systems alone would also match the jobs that test.
+var products = []struct {
+	name string
+	sign *regexp.Regexp
+}{
+	{"programs for Linux", regexp.MustCompile(`(?i)\.AppImage|linux[-_](x86|x64|amd64|aarch64|arm|musl)|unknown-linux|GOOS\W+linux`)},
+	{"programs for macOS", regexp.MustCompile(`(?i)\.dmg\b|darwin|(macos|osx)[-_](x86|x64|amd64|arm64|universal)`)},
+	{"programs for Windows", regexp.MustCompile(`(?i)\.(exe|msi|dll)\b|[-_]win(32|64)|windows[-_](x86|x64|amd64|msvc)|GOOS\W+windows`)},
+	{"deb or rpm packages", regexp.MustCompile(`\.(deb|rpm)\b`)},
+	{"compiled wheels", regexp.MustCompile(`cibuildwheel`)},
+	{"further archives", regexp.MustCompile(`(?i)[-_](docs?|html|manual|vendor(ed)?|bin|amalgamation)([-_]\S*)?\.(tar|tgz|zip)|\.(7z|pyz)\b`)},
+	{"other checksums than SHA-256", regexp.MustCompile(`\b(sha512|sha1|md5|b2)sum\b`)},
+}
+
+// passedOver names what CI seems to publish beyond the usual files, or is "".
+func (p procedure) passedOver() string {
+	var names []string
+	for _, product := range products {
+		if product.sign.MatchString(p.text) {
+			names = append(names, product.name)
+		}
+	}
+	if p.uploads == nil || names == nil {
+		return ""
+	}
+	return "the upload in " + words.And(p.uploads) + " is passed over: it seems to have " + words.And(names)
+}
+
+// follow takes the checksums from a procedure, and says what else that may publish.
+func (d *draft) follow(p procedure) {
+	d.checksums = cmp.Or(p.checksums(), d.checksums)
+	if text := p.passedOver(); text != "" {
+		d.notef("%s; only what you add to command and outputs is rebuilt and signed", text)
+	} else if p.uploads != nil {
+		d.notef("the upload in %s is not translated; check that the release has the same files", words.And(p.uploads))
+	}
+}

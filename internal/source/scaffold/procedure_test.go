@@ -1,0 +1,38 @@
+package scaffold_test
+
+import (
+	"maps"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/source/project"
+	"github.com/reprosign/reprosign/internal/source/scaffold"
+)
+
+const publishingJob = ".github/workflows/a.yml"
+
+func TestTemplatesFollowHowTheProjectHasPublished(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		files files
+		want  []string
+	}{
+		{files{"doc/admin/RELEASING.md": "\t# sha256sum <file> > a-X.tar.gz.SHA256SUM\r\n"}, []string{`checksums: "*.SHA256SUM"`, "!upload"}},
+		{files{publishingJob: "make dist dist-zip\nsha256sum a-* > sha256sum.txt\ngh release upload"}, []string{"make dist-zip", "VERSION.zip", "checksums: sha256sum.txt", "a.yml:3 is not translated"}},
+		{files{publishingJob: "gh release create", "ci/make-release": "zip a.zip a.exe"}, []string{"a.yml:1 is passed over", "programs for Windows", "!.zip"}},
+		{files{publishingJob: "wget $URL/b.tar.xz.sha256\nos: windows-latest\ngh release create"}, []string{"!xz", "!checksums", "!Windows"}},
+		{files{publishingJob: "make dist-xz a.exe\n# gh release create", "RELEASE-NOTES": "dist-xz"}, []string{"!xz", "!upload"}},
+		{files{publishingJob: "reprosign submit\ngh release upload a.exe"}, []string{"!upload"}},
+		{files{"release": strings.Repeat(" ", scaffold.MaxFile+1)}, []string{"make dist"}},
+	} {
+		maps.Copy(c.files, files{"configure.ac": "AM_INIT_AUTOMAKE", "Makefile.am": ""})
+		expect(t, generated(t, c.files, scaffold.Options{Archives: noArchives}), c.want...)
+	}
+}
+
+func TestReviewSaysThatCIPublishesPrograms(t *testing.T) {
+	t.Parallel()
+	s := sourceOf(files{publishingJob: "gh release upload a.dmg"})
+	expectFinding(t, scaffold.Review(s, project.Summary{}, ""), "programs for macOS")
+	expectFinding(t, scaffold.Review(s, project.Summary{Chosen: true}, ""), "")
+}
