@@ -3,6 +3,7 @@ package scaffold
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"golang.org/x/mod/modfile"
 
@@ -20,7 +21,11 @@ func draftGo(t *tree) (*draft, error) {
 	if files == nil {
 		return draftGoFlags(t, module)
 	}
-	r, err := goreleaser.Translate(t.text(files[0]), goreleaser.Project{Tree: t.Tree, Name: t.Name, Module: module})
+	p := goreleaser.Project{Tree: t.Tree, Name: t.Name, Module: module}
+	for _, file := range t.list(".github/workflows", "*.y*ml") {
+		p.Workflows = append(p.Workflows, t.text(file))
+	}
+	r, err := goreleaser.Translate(t.text(files[0]), p)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", words.Plain(files[0]), err)
 	}
@@ -29,7 +34,7 @@ func draftGo(t *tree) (*draft, error) {
 	}
 	d := &draft{
 		kind: "goreleaser", packages: r.Packages, locks: r.Locks, command: r.Script,
-		outputs: []string{goreleaser.Out + "/*"}, checksums: r.Checksums, notes: r.Notes,
+		outputs: []string{goreleaser.Out + "/*"}, normalize: r.Normalize, checksums: r.Checksums, notes: r.Notes,
 	}
 	if r.Name != t.Name {
 		d.name = r.Name
@@ -59,9 +64,11 @@ func goreleaserFiles(t *tree) []string {
 	return files
 }
 
-// commentNotes repeats the notes in the file, for those who review it.
+// commentNotes repeats in the file what is left out, for those who review it.
 func (d *draft) commentNotes() {
 	for _, note := range d.notes {
-		d.more = append(d.more, "# "+words.Plain(note))
+		if strings.HasPrefix(note, "left out") {
+			d.more = append(d.more, "# "+words.Plain(note))
+		}
 	}
 }

@@ -41,27 +41,39 @@ var goStamps = []struct {
 // goScripts returns the files in which projects call go build.
 func goScripts(t *tree) []string {
 	top := []string{"GNUmakefile", "Makefile", "makefile", "justfile", "Justfile", "Taskfile.yml", "Taskfile.yaml", "magefile.go", "build.sh"}
-	return slices.Concat(top, t.list("scripts", "*build*"), t.list(".github/workflows", "*.y*ml"))
+	return slices.Concat(top, t.list("scripts", "*build*"), t.list("scripts", "*release*"), t.list("hack", "*build*"), t.list(".github/workflows", "*.y*ml"))
 }
 
-// draftGoFlags builds what the built-in rule does, with the version that one of the project's scripts sets.
+// draftGoFlags builds what the built-in rule does, with the version and the platforms of the project's scripts.
 func draftGoFlags(t *tree, module string) (*draft, error) {
 	scripts := goScripts(t)
 	at := slices.IndexFunc(scripts, func(file string) bool { return linkerVersion.MatchString(t.code(file)) })
-	if at < 0 {
+	from, platforms := goPlatforms(t)
+	if at < 0 && platforms == nil {
 		return nil, nil
 	}
 	m, err := gomodules.Read(t.Tree, gomodules.Options{SeriesAsToolchain: true})
 	if err != nil || len(m.Programs) == 0 {
 		return nil, err
 	}
-	d := &draft{kind: "Go", outputs: []string{goreleaser.Out + "/*"}, more: []string{"tarball: true"}}
-	d.notef("only the -X flags of %q were read; check their values, and add your platforms, build tags and archives", scripts[at])
+	d := &draft{kind: "Go", more: []string{"tarball: true"}}
+	d.notef("the release has bare programs, named NAME_vVERSION_GOOS_GOARCH; other names, archives and build tags require your own command")
+	if platforms == nil {
+		platforms = []string{"linux/$(go env GOARCH)"}
+		d.notef("the programs are only for Linux; add your other platforms to the command")
+	} else {
+		d.notef("the platforms are those that %q names; check them", from)
+	}
+	if at < 0 {
+		d.more = append(d.more, "go:", "  platforms: ["+strings.Join(platforms, ", ")+"]")
+		return d, nil
+	}
+	d.notef("the -X flags are those of %q; check their values", scripts[at])
+	d.outputs = []string{goreleaser.Out + "/*"}
 	d.run(
 		`flags="`+strings.Join(d.goLinkerFlags(t.code(scripts[at]), module, t.Name), " ")+`"`,
-		"mkdir "+goreleaser.Out,
-		"echo '*' >"+goreleaser.Out+"/.gitignore # or go marks the programs as modified",
-		"for platform in linux/$(go env GOARCH); do",
+		goreleaser.MakeOut,
+		"for platform in "+strings.Join(platforms, " ")+"; do",
 		"  export CGO_ENABLED=0 GOARM=7 GOOS=${platform%/*} GOARCH=${platform#*/}",
 		"  end=v${REPROSIGN_VERSION}_${GOOS}_$GOARCH$(go env GOEXE)",
 	)

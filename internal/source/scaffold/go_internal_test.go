@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-func TestAGoProgramGetsTheVersionThatItsProjectSets(t *testing.T) {
+func TestAGoProgramGetsTheVersionAndPlatformsThatItsProjectSets(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ file, text, want string }{
 		{".goreleaser.yml", "\ufeffdockers: [{}]\r\n", "\n# left out: container images"},
@@ -21,6 +21,9 @@ func TestAGoProgramGetsTheVersionThatItsProjectSets(t *testing.T) {
 		},
 		{"Makefile", "V = 1.2\nF = -X main.version=${V} -X main.user=$(USER) -X main.by=make", `"-X main.version=$REPROSIGN_VERSION -X main.by=make"`},
 		{".github/workflows/release.yml", `run: go build -ldflags "-X main.version=${{ github.ref_name }}"`, `"-X main.version=$REPROSIGN_TAG"`},
+		{"Makefile", "GOOS=linux GOARCH=arm go build\nGOARCH=arm64 GOOS=darwin go build", "platforms: [darwin/arm64, linux/arm]"},
+		{"Makefile", "T = linux/s390x windows-386\ngox -ldflags '-X main.version=1'", "in linux/s390x windows/386; do"},
+		{".github/workflows/release.yml", "goos: [linux, darwin]\ngoarch:\n- '386'\n- arm64", "[darwin/arm64, linux/386, linux/arm64]"},
 		{"build.sh", `go build -ldflags "-X main.version=${TAG#v}"`, `"-X main.version=$REPROSIGN_VERSION"`},
 	} {
 		files := fstest.MapFS{"go.mod": {Data: []byte("module example.org/hello")}, "main.go": {Data: []byte("package main")}, c.file: {Data: []byte(c.text)}}

@@ -2,7 +2,6 @@ package goreleaser
 
 import (
 	"cmp"
-	"io/fs"
 	"path"
 	"regexp"
 	"slices"
@@ -15,24 +14,11 @@ const platformSuffix = `_{{.Version}}_{{.Os}}_{{.Arch}}{{with .Arm}}v{{.}}{{end}
 const archiveSettings = `id ids builds name_template format formats format_overrides files wrap_in_directory replacements
 	strip_binary_directory strip_parent_binary_folder builds_info allow_different_binary_count rlcp meta`
 
-// archivers are the Debian packages for the formats. Every build has tar and gzip.
-var archivers = map[string]string{
-	"tar": "", "tar.gz": "", "tgz": "", "zip": "zip", "tar.xz": "xz-utils", "txz": "xz-utils", "tar.zst": "zstd", "tzst": "zstd",
-}
+// archiveFormats are those that pack tells by the file's name.
+var archiveFormats = []string{"tar", "tar.gz", "tgz", "tar.xz", "txz", "tar.zst", "tzst", "zip"}
 
-const (
-	// addFunction passes over a pattern that matches nothing, as goreleaser does.
-	addFunction  = `add() { for f; do case $f in *[*?[]*) [ -e "$f" ] || continue ;; esac; cp -R --parents -- "$f" "$dir"; done; }`
-	packFunction = `pack() (
-  cd "$work/archive"
-  find . -exec touch -hd "@$SOURCE_DATE_EPOCH" {} +
-  find . ! -type d -printf '%P\n' | sort | case $1 in
-    *.zip) zip -qXy -@ "$out/$1" ;;
-    *) tar -caf "$out/$1" --owner=0 --group=0 --numeric-owner --verbatim-files-from -T - ;;
-  esac
-  rm -r "$PWD"
-)`
-)
+// pack leaves order, times and owners to the setting normalize. That would keep the host's extended attributes.
+const pack = "bsdtar --no-xattrs -caf"
 
 func (t *translator) planArchives(p *plan) {
 	for _, a := range cmp.Or(t.config.get("archives", "archive"), &node{}).items() {
@@ -46,11 +32,11 @@ func (t *translator) planArchives(p *plan) {
 		}
 		t.noteOthers(a, "archives", archiveSettings)
 		for _, format := range formatsOf(a, p.os) {
-			switch _, known := archivers[format]; {
+			switch {
 			case !t.spend(0), format == "none":
 			case format == "binary", format == "gz":
 				t.planSingleFiles(p, a, programs, format)
-			case known:
+			case slices.Contains(archiveFormats, format):
 				t.planArchive(p, a, programs, format)
 			default:
 				t.notef("left out: archives of the format %.40q", format)
@@ -81,9 +67,10 @@ func (t *translator) planSingleFiles(p *plan, a *node, programs []program, forma
 		var b block
 		switch {
 		case format == "gz" && t.claim(name+".gz"):
-			b.addCode("gzip -nc %s >%s", built.path, t.out(name+".gz"))
+			b.add("gzip -nc", built.path)
+			b.extend(">", t.out(name+".gz"))
 		case format != "gz" && t.claim(name+p.ending()):
-			b.add("cp", built.path, t.out(name+built.ending))
+			b.add("cp", built.path, t.out(name+p.ending()))
 		default:
 			continue
 		}
@@ -97,12 +84,8 @@ func (t *translator) planArchive(p *plan, a *node, programs []program, format st
 	if !t.claim(name + "." + format) {
 		return
 	}
-	if archivers[format] != "" {
-		appendNew(&t.Packages, archivers[format])
-	}
-	if archivers[format] == "xz-utils" {
-		appendNew(&t.helpers, "export XZ_OPT=-T1") // with threads, the bytes can depend on the machine's memory
-	}
+	appendNew(&t.Packages, "libarchive-tools")
+	appendNew(&t.Normalize, Out+"/*."+format)
 	wrap := s.textOr(a.get("wrap_in_directory"), "")
 	switch wrap {
 	case "true":
@@ -110,91 +93,37 @@ func (t *translator) planArchive(p *plan, a *node, programs []program, format st
 	case "false":
 		wrap = ""
 	}
+	staged := func(member string) string { return t.scratch(path.Join(".archive", wrap, path.Clean("/"+member))) }
+	inPlace, moves := t.archiveFiles(s, a.get("files"), staged)
+	renamed := wrap != "" || moves != nil
 	var b block
-	b.addCode("dir=%s", t.scratch(path.Join("archive", wrap)))
+	var members []string
 	for _, built := range programs {
+		member := built.name + p.ending()
 		if s.isTrue(a.get("strip_binary_directory", "strip_parent_binary_folder")) {
-			built.name = path.Base(built.name)
+			member = path.Base(member)
 		}
-		b.add("install -D", built.path, t.inArchive(built.name+built.ending))
+		b.add("install -D", built.path, staged(member))
+		members = append(members, member)
+		renamed = renamed || built.path != t.scratch(member)
 	}
-	t.addFiles(&b, s, a.get("files"))
-	appendNew(&t.helpers, packFunction)
-	b.addCode("pack %s.%s", name, format)
+	file := t.out(name + "." + format)
+	if !renamed && !slices.ContainsFunc(slices.Concat(inPlace, members), likeOption.MatchString) {
+		var direct block
+		direct.add(pack, file)
+		direct.extend(strings.Join(append(inPlace, `-C "$work"`), " "), members...)
+		p.add(archiving, direct)
+		return
+	}
+	b = append(b, moves...)
+	if inPlace != nil {
+		b.add("cp -R --parents -- "+strings.Join(inPlace, " "), staged(""))
+	}
+	b.add(`ls -A "$work/.archive" | `+pack, file)
+	b.extend(`-C "$work/.archive" -T -`)
+	b.add(`rm -r "$work/.archive"`)
 	p.add(archiving, b)
 }
 
-func (t *translator) inArchive(name string) string {
-	return path.Join(t.placeholder("dir", ""), path.Clean("/"+name))
-}
-
-func (t *translator) addFiles(b *block, s scope, files *node) {
-	var inPlace []string
-	if files == nil {
-		inPlace = []string{"LICENSE*", "license*", "README*", "readme*", "CHANGELOG*", "changelog*"}
-	}
-	for _, f := range files.items() {
-		from, _ := s.text(cmp.Or(f.get("src"), f))
-		pattern := t.shellPattern(from)
-		to := t.inArchive(f.text("dst"))
-		switch {
-		case pattern == "":
-		case f.text("strip_parent") == "true":
-			b.add("mkdir -p", to)
-			b.addCode("find ./"+literal(pattern)+" ! -type d -exec cp -Pt %s {} +", to)
-		case f.text("dst") == "":
-			inPlace = append(inPlace, pattern)
-		case isPattern(from):
-			b.add("mkdir -p", to)
-			b.add("cp -R -- "+pattern, to)
-		default:
-			b.add("mkdir -p", t.inArchive(path.Dir(path.Clean(f.text("dst")))))
-			b.add("cp -RT --", from, to)
-		}
-	}
-	if inPlace != nil {
-		appendNew(&t.helpers, addFunction)
-		b.add("add " + strings.Join(inPlace, " "))
-	}
-}
-
-func isPattern(name string) bool { return strings.ContainsAny(name, "*?[{") }
-
-var patternText = regexp.MustCompile(`[^*?\[\]]+`)
-
-// shellPattern returns the shell's word for files of an archive, or "" if they are left out.
-func (t *translator) shellPattern(from string) string {
-	// A directory that matches is copied with all below it.
-	pattern := path.Clean(from)
-	if dir, ok := strings.CutSuffix(pattern, "**/*"); ok {
-		pattern = dir + "*/*"
-	} else if dir, ok := strings.CutSuffix(pattern, "**"); ok {
-		pattern = dir + "*"
-	}
-	switch {
-	case from == "":
-	case strings.Contains(pattern, "**"), strings.Contains(pattern, "{"), !fs.ValidPath(pattern):
-		t.notef("left out: the files %.100q of archives; copy them to $dir in the command", t.show(from))
-	case t.mayExist(pattern):
-		return patternText.ReplaceAllStringFunc(pattern, t.quote)
-	}
-	return ""
-}
-
-// mayExist reports whether the build can have a file, or the directory of a pattern. If not, a step
-// before goreleaser makes it.
-func (t *translator) mayExist(name string) bool {
-	fixed := path.Clean(name)
-	for isPattern(fixed) || strings.ContainsFunc(fixed, isPlaceholder) {
-		fixed = path.Dir(fixed)
-	}
-	switch {
-	case t.exists(fixed):
-		return true
-	case t.hasHooks:
-		t.notef("%.100q is not in the tree; if no hook makes it, make it in the command", t.show(name))
-		return true
-	}
-	t.notef("left out: %.100q, which is not in the tree; make and add it in the command", t.show(name))
-	return false
-}
+// likeOption matches arguments that bsdtar would not take for names of files.
+var likeOption = regexp.MustCompile(`\A"?[-@]`)

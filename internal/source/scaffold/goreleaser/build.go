@@ -29,7 +29,7 @@ const (
 func (p *plan) add(stage int, b block) { p.stages[stage] = append(p.stages[stage], b) }
 
 // program is a built file. name is its path in an archive, without ending.
-type program struct{ build, name, ending, path string }
+type program struct{ build, name, path string }
 
 // programsFor returns the programs that belong into an archive or package.
 func (p *plan) programsFor(n *node) []program {
@@ -47,8 +47,8 @@ func (p *plan) scopeFor(n *node, built program) scope {
 		f[name] = cmp.Or(n.get("replacements").text(value), value)
 	}
 	f["Binary"] = path.Base(built.name)
-	f["ArtifactName"] = built.name + built.ending
-	f["ArtifactExt"] = built.ending
+	f["ArtifactName"] = built.name + p.ending()
+	f["ArtifactExt"] = p.ending()
 	return p.scope.with(f)
 }
 
@@ -75,6 +75,14 @@ func (t *translator) builds(s scope) []*node {
 
 // planPrograms returns a plan for each target that has a program, sorted.
 func (t *translator) planPrograms(s scope, builds []*node) []*plan {
+	var variables []string // all targets set the same ones, so that their commands can be merged
+	for _, b := range builds {
+		for _, target := range t.targetsOf(b) {
+			if name := variants[target.arch].variable; name != "" && target.explicitVariant() != "" {
+				appendNew(&variables, name)
+			}
+		}
+	}
 	plans := map[target]*plan{}
 	for _, b := range builds {
 		for _, target := range t.targetsOf(b) {
@@ -82,7 +90,7 @@ func (t *translator) planPrograms(s scope, builds []*node) []*plan {
 				return nil
 			}
 			p := cmp.Or(plans[target], &plan{target: target, scope: s.with(target.fields())})
-			if t.planProgram(p, b); p.programs != nil {
+			if t.planProgram(p, b, target.environment(variables)); p.programs != nil {
 				plans[target] = p
 			}
 		}
@@ -90,7 +98,7 @@ func (t *translator) planPrograms(s scope, builds []*node) []*plan {
 	return slices.SortedFunc(maps.Values(plans), func(a, b *plan) int { return cmp.Compare(a.String(), b.String()) })
 }
 
-func (t *translator) planProgram(p *plan, build *node) {
+func (t *translator) planProgram(p *plan, build *node, platform []string) {
 	override := p.overrideIn(build)
 	s, env := p.scope.withEnv(build.get("env"), override.get("env"))
 	if s.env["CGO_ENABLED"] == "1" || p.os == "ios" || p.os == "android" && p.arch != "arm64" {
@@ -104,7 +112,7 @@ func (t *translator) planProgram(p *plan, build *node) {
 		env = append(env, "CGO_ENABLED=1")
 	}
 	built := t.addProgram(p, build, s)
-	s = s.with(fields{"Binary": path.Base(built.name), "Name": built.name + built.ending, "Ext": built.ending, "Path": built.path})
+	s = s.with(fields{"Binary": path.Base(built.name), "Name": built.name + p.ending(), "Ext": p.ending(), "Path": built.path})
 	var args []string
 	if dir := path.Clean(s.textOr(build.get("dir"), ".")); dir != "." {
 		args = append(args, "-C", dir)
@@ -112,30 +120,27 @@ func (t *translator) planProgram(p *plan, build *node) {
 			appendNew(&t.Locks, sums)
 		}
 	}
+	args = append(args, "-o", built.path)
 	args = append(args, s.flags(func(key string) *node { return cmp.Or(override.get(key), build.get(key)) })...)
-	args = append(args, "-o", built.path, s.textOr(build.get("main"), "."))
+	args = append(args, s.textOr(build.get("main"), "."))
 
 	var b block
 	t.addHooks(&b, s, build.get("hooks").get("pre"), env...)
-	b.add("env $platform", slices.Concat(env, []string{"go", "build"}, args)...)
+	b.add("env", slices.Concat(env, platform, []string{"go", "build"}, args)...)
 	t.addHooks(&b, s, build.get("hooks").get("post"), env...)
 	p.add(compiling, b)
 }
 
 func (t *translator) addProgram(p *plan, build *node, s scope) program {
 	built := program{
-		build:  cmp.Or(build.text("id"), s.fields["ProjectName"]),
-		name:   s.textOr(build.get("binary"), "{{.ProjectName}}"),
-		ending: t.placeholder("exe", ""),
+		build: cmp.Or(build.text("id"), s.fields["ProjectName"]),
+		name:  s.textOr(build.get("binary"), "{{.ProjectName}}"),
 	}
-	if p.arch == "wasm" {
-		built.ending = ".wasm"
-	}
-	dir := "bin"
+	dir := ""
 	if slices.ContainsFunc(p.programs, func(other program) bool { return other.name == built.name }) {
-		dir += strconv.Itoa(len(p.programs) + 1)
+		dir = strconv.Itoa(len(p.programs) + 1)
 	}
-	built.path = t.scratch(dir + "/" + built.name + built.ending)
+	built.path = t.scratch(path.Join(dir, built.name+p.ending()))
 	p.programs = append(p.programs, built)
 	return built
 }

@@ -1,8 +1,8 @@
 // Package goreleaser translates a configuration of goreleaser, version 1 or 2, into a shell script that
-// makes the same files with go, tar, zip and nfpm.
+// makes the same files with go, bsdtar and nfpm.
 //
 // It works out the commands for each target, with placeholders for all that depends on the tag. Then it
-// merges them into one shell function, whose arguments are what differs between the targets.
+// merges them into one loop, whose variables are what differs between the targets.
 package goreleaser
 
 import (
@@ -17,11 +17,16 @@ import (
 // Out is the directory of the checkout in which the script leaves the files.
 const Out = "reprosign-out"
 
+// MakeOut is the command that makes [Out].
+const MakeOut = "mkdir " + Out + "; echo '*' >" + Out + "/.gitignore # or go marks the programs as modified"
+
 // Project is the tree that a configuration belongs to.
 type Project struct {
 	Tree fs.FS
 	// Name is that of the source, and Module the path in go.mod.
 	Name, Module string
+	// Workflows are the texts of those for GitHub.
+	Workflows []string
 }
 
 // Release is what a build file needs to make a configuration's files.
@@ -30,6 +35,7 @@ type Release struct {
 	Script    []string
 	Packages  []string // of Debian
 	Locks     []string
+	Normalize []string
 	Checksums string
 	Toolchain string
 	// Notes say what is left out or different, and what the maintainer has to do.
@@ -39,14 +45,14 @@ type Release struct {
 type translator struct {
 	Release
 
-	tree      fs.FS
-	config    *node
-	variables []*variable
-	hasHooks  bool            // so files may exist that the tree lacks
-	made      map[string]bool // names of files
-	helpers   []string        // lines that the function for the targets relies on
-	noted     map[string]bool
-	work      int // see [MaxWork]
+	tree         fs.FS
+	config       *node
+	variables    []*variable
+	hasHooks     bool            // so files may exist that the tree lacks
+	made         map[string]bool // names of files
+	preparations []*preparation
+	noted        map[string]bool
+	work         int // see [MaxWork]
 }
 
 // Translate returns nil for a configuration that skips all builds, as that of a library does.
@@ -64,10 +70,10 @@ func Translate(text string, p Project) (*Release, error) {
 	if len(builds) == 0 && len(t.Notes) == 0 {
 		return nil, nil
 	}
-	var start block
-	start.add("export", append([]string{"CGO_ENABLED=0"}, env...)...)
+	t.readPreparations(p.Workflows)
+	var start, hooks block
 	t.addSourceArchive(&start, top)
-	t.addHooks(&start, top, config.get("before").get("hooks"))
+	t.addHooks(&hooks, top, config.get("before").get("hooks"))
 	plans := t.planPrograms(top, builds)
 	t.nameAfterPackages(top)
 	for _, plan := range plans {
@@ -76,6 +82,12 @@ func Translate(text string, p Project) (*Release, error) {
 	}
 	t.setChecksums(top)
 	t.noteSections()
+	t.addPreparations(&start)
+	start.add("export CGO_ENABLED=0", env...)
+	start = append(start, hooks...)
+	if slices.Contains(t.Locks, nfpmSums) {
+		start.add(buildNfpm)
+	}
 	t.Script = t.script(start, plans)
 	switch {
 	case t.work > MaxWork:

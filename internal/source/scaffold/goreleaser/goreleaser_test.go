@@ -17,7 +17,6 @@ import (
 
 // standIn is a go whose programs say how they were built. Compiling takes a minute for each target.
 const standIn = `#!/bin/sh
-case $1/$GOOS in env/windows) echo .exe ;; esac
 [ "$1" = build ] || exit 0
 for a; do case $last in -o) file=$a ;; -ldflags | -tags) said="$said $a" ;; esac; last=$a; done
 mkdir -p "${file%/*}"
@@ -25,12 +24,25 @@ printf '%s\n' "$GOOS $GOARCH$GOARM$GOAMD64$said $a" >"$file"
 `
 
 var tree = fstest.MapFS{
-	"LICENSE": {}, "README.md": {}, "docs/a b.md": {}, "docs/man/hello.1": {},
+	"LICENSE": {}, "README.md": {}, "@list": {}, "docs/a b.md": {}, "docs/man/hello.1": {},
 	"go": {Data: []byte(standIn)},
 }
 
+const workflow = `jobs:
+  a: {steps: [{run: touch made.txt}, {run: goreleaser release --snapshot}]}
+  b:
+    steps:
+    - run: gem install ronn
+    - run: ronn hello.8.ronn
+    - run: echo early >made.txt
+    - run: curl -O https://example.org/fetched.txt
+    - run: npm run build
+    - uses: goreleaser/goreleaser-action@v6
+    - run: echo late >made.txt
+`
+
 func translate(config string) (*goreleaser.Release, error) {
-	return goreleaser.Translate(config, goreleaser.Project{Tree: tree, Name: "hello", Module: "example.org/hello"})
+	return goreleaser.Translate(config, goreleaser.Project{Tree: tree, Name: "hello", Module: "example.org/hello", Workflows: []string{workflow}})
 }
 
 const oneProgram = "archives: [{format: binary, name_template: hello}]\nbuilds:\n- targets: [linux_amd64]\n  "
@@ -60,7 +72,7 @@ archives:
   wrap_in_directory: true
   format_overrides: [{goos: windows, formats: [zip]}]
   files: [docs/*.md, none*, {src: LICENSE, dst: doc/copyright}, {src: docs/**/*, strip_parent: true}]
-`, "ls; tar -tf *arm7*; for f in L*; do tar -xOf $f; done; grep -ao -m1 Windows-x86_64/hello.exe *.zip | uniq", `
+`, "ls; tar -tf *arm7* | grep -v /$ | sort; for f in L*; do tar -xOf $f; done; bsdtar -tf *.zip '*.exe'", `
 Linux-arm7.tar.gz
 Linux-x86_64.tar.gz
 Windows-x86_64.zip
@@ -81,6 +93,10 @@ a-linux:linux arm64 -s ./a
 a-windows.exe:windows arm64 -s ./a
 b-darwin:darwin arm64 -s ./b
 b-linux:linux arm64 -s ./b`},
+		"a file that the workflow makes, and one that looks like an option": {
+			"build: {targets: [linux_amd64], ldflags: -s}\narchives: [{files: [made.txt, '@list', docs/*.pdf]}]",
+			"tar -tf *; tar -xOf * made.txt", "\n@list\nhello\nmade.txt\nearly",
+		},
 		"text stays text": {
 			oneProgram +
 				"ldflags: a $(false) `false` %s \\ \"b\"\n  hooks:\n    pre: echo $HOME; 'a  b' {{.Os}}",
@@ -111,6 +127,10 @@ b-linux:linux arm64 -s ./b`},
 // notes maps configurations to a part of their notes, or of their error.
 var notes = map[string]string{
 	"dockers: [{}]":                                    "container images",
+	"version: 2":                                       `"npm run build", which the workflow runs first`,
+	"archives: [{files: [fetched.txt]}]":               "not in the tree",
+	"archives: [{files: [docs/*.pdf]}]":                "not in the tree",
+	"build: {targets: [linux_esac]}":                   "is no target",
 	"novelty: true":                                    `"novelty"`,
 	"env: [CGO_ENABLED=1]":                             "darwin/arm64 of the build",
 	"checksum: {algorithm: md5}":                       "left out: the checksums",
@@ -141,6 +161,15 @@ func TestWhatIsLeftOutIsSaid(t *testing.T) {
 		if !strings.Contains(got, want) {
 			t.Errorf("%s: got %q, want %q", config, got, want)
 		}
+	}
+}
+
+func TestTheProgramsOfHooksAndStepsAreInstalled(t *testing.T) {
+	t.Parallel()
+	r, err := translate("before: {hooks: [pandoc a.md]}\narchives: [{files: [hello.8]}]")
+	testkit.Check(t, err)
+	if diff := cmp.Diff([]string{"pandoc", "libarchive-tools", "ronn"}, r.Packages); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
 

@@ -4,20 +4,33 @@ import (
 	"cmp"
 	"regexp"
 	"slices"
-	"strings"
 )
 
+// tools are programs that hooks often call, and whose packages of Debian have the same names.
+const tools = `make|ronn|scdoc|pandoc|asciidoctor|go-md2man|help2man`
+
 var (
+	toolCall = regexp.MustCompile(`(?:\A|[\s"'])(` + tools + `)(?:\s|\z)`)
 	// idleHook matches commands that change nothing in a tree that is fit for a release.
 	idleHook = regexp.MustCompile(`\A(go (mod (tidy|download|verify)|test|vet|version|env)|make (test|lint))( |\z)`)
 	// localHook matches commands whose programs a build has, and onlineHook those that download.
-	localHook  = regexp.MustCompile(`\A(go|make|git|(/bin/)?(ba)?sh|cp|mv|rm|ln|mkdir|chmod|touch|echo|sed|gzip|tar|env|install|[^/\s]+/\S+)(\s|\z)`)
+	localHook  = regexp.MustCompile(`\A(go|` + tools + `|git|(/bin/)?(ba)?sh|cp|mv|rm|ln|mkdir|chmod|touch|echo|sed|gzip|tar|env|install|[^/\s]+/\S+)(\s|\z)`)
 	onlineHook = regexp.MustCompile(`\b(go get|go (install|run) \S+@\S+|git (clone|fetch|submodule)|curl|wget|apt-get)\b`)
 
 	hookWord = regexp.MustCompile(`(?s)("(\\.|[^"\\])*"|'[^']*'|\\.|[^\s"'\\])+`)
 	quoted   = regexp.MustCompile(`(?s)"(\\.|[^"\\])*"|'[^']*'|\\.`)
 	escaped  = regexp.MustCompile(`(?s)\\(.)`)
 )
+
+func isLocal(command string) bool {
+	return localHook.MatchString(command) && !onlineHook.MatchString(command)
+}
+
+func (t *translator) installTools(command string) {
+	for _, m := range toolCall.FindAllStringSubmatch(command, -1) {
+		appendNew(&t.Packages, m[1])
+	}
+}
 
 // addHooks adds the commands of a list of hooks, which get the variables env.
 func (t *translator) addHooks(b *block, outer scope, hooks *node, env ...string) {
@@ -28,16 +41,14 @@ func (t *translator) addHooks(b *block, outer scope, hooks *node, env ...string)
 		if command == "" || idleHook.MatchString(command) {
 			continue
 		}
-		if !localHook.MatchString(command) || onlineHook.MatchString(command) {
+		if !isLocal(command) {
 			t.notef("left out: the hook %.100q, which requires the network or another program", source.scalar)
 			continue
 		}
 		t.noteOthers(hook, "hooks", "cmd env dir output")
 		t.notef("hooks run without network; add the programs that they call to packages")
 		t.hasHooks = true
-		if strings.Contains(command+" ", "make ") {
-			appendNew(&t.Packages, "make")
-		}
+		t.installTools(command)
 		options := slices.Concat(env, own)
 		if dir := s.textOr(hook.get("dir"), ""); dir != "" {
 			options = append([]string{"-C", dir}, options...)

@@ -12,6 +12,7 @@ import (
 // A module of its own locks nfpm, so that the project's dependencies stay as they are.
 const (
 	nfpmDir     = "tools/nfpm"
+	nfpmSums    = nfpmDir + "/go.sum"
 	nfpmPackage = "github.com/goreleaser/nfpm/v2/cmd/nfpm"
 	lockNfpm    = "mkdir -p " + nfpmDir + " && (cd " + nfpmDir + " && go mod init nfpm && go mod edit -go=1.23.0 && go get " + nfpmPackage + "@v2.41.3 toolchain@none)"
 	buildNfpm   = `GOWORK=off GOFLAGS= go build -C ` + nfpmDir + ` -trimpath -o "$out/.nfpm" ` + nfpmPackage
@@ -61,16 +62,13 @@ func (t *translator) planPackages(p *plan) {
 }
 
 func (t *translator) planPackage(p *plan, s scope, n *node, programs []program) {
-	sums := path.Join(nfpmDir, "go.sum")
-	if !t.exists(sums) {
+	if !t.exists(nfpmSums) {
 		t.notef("the packages require nfpm; lock it, and commit %s: %s", nfpmDir, lockNfpm)
 	}
-	appendNew(&t.Locks, sums)
-	appendNew(&t.helpers, buildNfpm)
+	appendNew(&t.Locks, nfpmSums)
 	arch := p.arch + p.fields()["Arm"]
-	lines := s.describePackage(n, arch, programs)
 	var b block
-	b.addCode(`printf '%%s\n' >"$work/nfpm.yaml"`+strings.Repeat(" \\\n  %s", len(lines)), lines...)
+	b.add(`printf '%s\n' >"$work/nfpm.yaml"`, s.describePackage(n, arch, programs)...)
 	p.add(packaging, b)
 	for _, format := range n.get("formats").texts() {
 		var b block

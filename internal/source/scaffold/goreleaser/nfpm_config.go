@@ -27,7 +27,7 @@ func (s scope) describePackage(n *node, arch string, programs []program) []strin
 	var installed []string
 	for _, built := range programs {
 		to := path.Join(s.textOr(n.get("bindir"), "/usr/bin"), built.name)
-		installed = append(installed, "- src: "+yamlText(built.path), "  dst: "+yamlText(to))
+		installed = append(installed, "- {dst: "+yamlText(to)+", src: "+yamlText(built.path)+"}")
 	}
 	lines = append(lines, s.formatLines(n, "", installed)...)
 	var overrides []string

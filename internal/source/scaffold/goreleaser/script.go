@@ -1,74 +1,89 @@
 package goreleaser
 
 import (
-	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 )
 
-// block is some lines of shell code, with %s for each of its words. These are text, and get quoted.
-type block struct {
-	lines []string
-	words []string
+// width is the column after which a line of the script is continued.
+const width = 116
+
+// word is a part of a command: either shell code, or text that gets quoted.
+type word struct{ code, text string }
+
+// block is some commands.
+type block [][]word
+
+// add adds a command that begins with code, if there is any, and goes on with texts.
+func (b *block) add(code string, texts ...string) {
+	*b = append(*b, nil)
+	b.extend(code, texts...)
 }
 
-func literal(code string) string { return strings.ReplaceAll(code, "%", "%%") }
-
-func (b *block) addCode(format string, words ...string) {
-	b.lines = append(b.lines, format)
-	b.words = append(b.words, words...)
-}
-
-// add adds a line of code that goes on with words.
-func (b *block) add(code string, words ...string) {
-	b.addCode(strings.TrimSpace(literal(code)+strings.Repeat(" %s", len(words))), words...)
-}
-
-// render indents the code, but not the lines within a word.
-func (t *translator) render(b block, indent string) string {
-	args := make([]any, len(b.words))
-	for i, word := range b.words {
-		args[i] = t.quote(word)
+// extend continues the last command.
+func (b *block) extend(code string, texts ...string) {
+	last := &(*b)[len(*b)-1]
+	if code != "" {
+		*last = append(*last, word{code: code})
 	}
-	return fmt.Sprintf(indent+strings.ReplaceAll(strings.Join(b.lines, "\n"), "\n", "\n"+indent), args...)
+	for _, text := range texts {
+		*last = append(*last, word{text: text})
+	}
+}
+
+// sameCode reports whether two blocks differ only in their texts.
+func sameCode(a, b block) bool {
+	return slices.EqualFunc(a, b, func(a, b []word) bool {
+		return slices.EqualFunc(a, b, func(a, b word) bool { return a.code == b.code })
+	})
+}
+
+var takesValue = regexp.MustCompile(`\A-([oC]|tags|[a-z]+flags)\z`)
+
+func (t *translator) render(b block, indent string) []string {
+	var lines []string
+	for _, command := range b {
+		var parts []string
+		for i, w := range command {
+			if w.code == "" {
+				w.code = t.quote(w.text)
+			}
+			if i > 0 && (w.code == "." || takesValue.MatchString(parts[len(parts)-1])) {
+				parts[len(parts)-1] += " " + w.code
+			} else {
+				parts = append(parts, w.code)
+			}
+		}
+		lines = append(lines, strings.Join(fill(indent, parts), " \\\n"))
+	}
+	return lines
+}
+
+// fill joins parts to as few lines as fit the width.
+func fill(indent string, parts []string) []string {
+	var lines []string
+	for i, part := range parts {
+		switch {
+		case i == 0:
+			lines = append(lines, indent+part)
+		case len(lines[len(lines)-1])+len(part) < width:
+			lines[len(lines)-1] += " " + part
+		default:
+			lines = append(lines, indent+"    "+part)
+		}
+	}
+	return lines
 }
 
 // script returns the whole command. start runs once, before the targets.
 func (t *translator) script(start block, plans []*plan) []string {
-	calls := newTable(t, plans)
-	body := calls.body()
-	main := slices.Concat(
-		[]string{t.render(start, "")},
-		t.helpers,
-		[]string{"release() {", "  " + calls.parameters(), "  " + platformOf(plans), "  exe=$(env $platform go env GOEXE)"},
-		body,
-		[]string{`  rm -r "$work"`, "  go clean -cache # the next target can use none of it", "}"},
-		calls.rows(),
-	)
-	lines := []string{
-		"out=$PWD/" + Out + " work=$PWD/" + Out + "/.work",
-		`mkdir "$out"`,
-		`echo '*' >"$out/.gitignore" # or go marks the programs as modified`,
-	}
+	main := append(t.render(start, ""), (&loop{t: t, plans: plans}).lines()...)
+	lines := []string{MakeOut, "out=$PWD/" + Out + " work=$PWD/" + Out + "/.work"}
 	for _, v := range t.variables {
 		if v.used && v.definition != "" {
 			lines = append(lines, v.name+"="+v.definition)
 		}
 	}
 	return append(lines, main...)
-}
-
-// platformOf returns the line that collects go's variables for a target.
-func platformOf(plans []*plan) string {
-	var cases []string
-	for _, p := range plans {
-		if name := variants[p.arch].variable; name != "" && p.explicitVariant() != "" {
-			appendNew(&cases, fmt.Sprintf(`%s) platform="$platform %s=$variant" ;;`, p.arch, name))
-		}
-	}
-	const line = `platform="GOOS=$os GOARCH=$arch"`
-	if cases == nil {
-		return line
-	}
-	return line + "\n  case $arch in " + strings.Join(cases, " ") + " esac"
 }

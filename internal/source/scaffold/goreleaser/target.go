@@ -19,6 +19,9 @@ var ports = map[string]string{
 	"solaris": "amd64", "wasip1": "wasm", "windows": "386 amd64 arm arm64",
 }
 
+// IsPort reports whether goreleaser builds for this GOOS and GOARCH.
+func IsPort(os, arch string) bool { return slices.Contains(strings.Fields(ports[os]), arch) }
+
 var firstClass = []string{"darwin_amd64", "darwin_arm64", "linux_386", "linux_amd64", "linux_arm", "linux_arm64", "windows_386", "windows_amd64"}
 
 // variants say for each architecture what its variant is called, and goreleaser's default.
@@ -46,12 +49,30 @@ func (p target) explicitVariant() string {
 	return p.variant
 }
 
-// ending is the value of GOEXE.
-func (p target) ending() string {
-	if p.os == "windows" {
-		return ".exe"
+// fullArch is the architecture with its variant, as in goreleaser's default names.
+func (p target) fullArch() string {
+	switch {
+	case p.arch == "arm":
+		return "armv" + p.variant
+	case p.arch == "amd64", p.explicitVariant() == "":
+		return p.arch + p.explicitVariant()
 	}
-	return ""
+	return p.arch + "_" + p.variant
+}
+
+// environment returns the variables that select the target. Of those for variants, it sets the given ones.
+func (p target) environment(variables []string) []string {
+	env := []string{"GOOS=" + p.os, "GOARCH=" + p.arch}
+	own := fields{variants[p.arch].variable: p.explicitVariant()}
+	for _, name := range variables {
+		env = append(env, name+"="+own[name])
+	}
+	return env
+}
+
+// ending is that of a program's file.
+func (p target) ending() string {
+	return fields{"windows": ".exe", "js": ".wasm", "wasip1": ".wasm"}[p.os]
 }
 
 func (p target) fields() fields {
@@ -93,7 +114,7 @@ func (t *translator) targetsOf(build *node) []target {
 	var all []target
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		switch m := targetName.FindStringSubmatch(name); {
-		case m == nil:
+		case m == nil, ports[m[1]] == "", !IsPort(m[1], m[2]) && !IsPort("linux", m[2]):
 			t.notef("left out: %.40q, which is no target", name)
 		case m[1] == "windows" && m[2] == "arm":
 			t.notef("left out: windows/arm, which Go and goreleaser no longer support")
@@ -113,7 +134,7 @@ func (t *translator) matrixOf(build *node) []string {
 				if !t.spend(len(variant) + 16*len(ignored)) {
 					return nil
 				}
-				if p := newTarget(os, arch, variant); slices.Contains(strings.Fields(ports[os]), arch) && !slices.ContainsFunc(ignored, p.matches) {
+				if p := newTarget(os, arch, variant); IsPort(os, arch) && !slices.ContainsFunc(ignored, p.matches) {
 					names = append(names, p.String())
 				}
 			}

@@ -1,6 +1,7 @@
 package goreleaser
 
 import (
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -32,10 +33,12 @@ func (t *translator) placeholder(name, definition string, samples ...string) str
 // unknown stands for a value that only the project's own release job has.
 func (t *translator) unknown() string { return t.placeholder("unknown", "", "", "Some.value") }
 
-// out returns the path of a file of the release, and scratch that of one that is removed after each target.
+// out returns the path of a file of the release, and scratch that of any other.
 func (t *translator) out(name string) string { return t.placeholder("out", "") + "/" + name }
 
-func (t *translator) scratch(name string) string { return t.placeholder("work", "") + "/" + name }
+func (t *translator) scratch(name string) string {
+	return path.Join(t.placeholder("work", ""), path.Clean("/"+name))
+}
 
 // substitute replaces each placeholder. with also gets the text behind it.
 func (t *translator) substitute(text string, with func(v *variable, rest string) string) string {

@@ -1,0 +1,59 @@
+package scaffold
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/source/scaffold/goreleaser"
+)
+
+const (
+	goSystems       = `linux|darwin|windows|freebsd|netbsd|openbsd`
+	goArchitectures = `386|amd64|arm64|arm|loong64|ppc64le|riscv64|s390x`
+)
+
+var (
+	goPair         = regexp.MustCompile(`(` + goSystems + `)(?:[/_-]|\W+(?i:(?:go)?arch)\W+)(` + goArchitectures + `)\b`)
+	goReversedPair = regexp.MustCompile(`(GOARCH=\w+) (GOOS=\w+)`)
+	// These match lists such as "linux darwin" or "[amd64, arm64]".
+	goSystemList       = regexp.MustCompile(`\b(` + goSystems + `)([\s,"'-]+(` + goSystems + `)\b)+`)
+	goArchitectureList = regexp.MustCompile(`\b(` + goArchitectures + `)([\s,"'-]+(` + goArchitectures + `)\b)+`)
+	goCrossBuild       = regexp.MustCompile(`(?i)\b(goos|gox)\b`)
+)
+
+// goPlatforms returns the first script that builds for several platforms, and those, each as GOOS/GOARCH.
+func goPlatforms(t *tree) (file string, platforms []string) {
+	for _, file := range goScripts(t) {
+		code := t.code(file)
+		if !goCrossBuild.MatchString(code) || strings.HasPrefix(file, ".github/") && !strings.Contains(file+code, "release") {
+			continue
+		}
+		if found := goPlatformsIn(code); len(found) > 1 {
+			return file, found
+		}
+	}
+	return "", nil
+}
+
+func goPlatformsIn(code string) []string {
+	var found []string
+	add := func(os, arch string) {
+		if goreleaser.IsPort(os, arch) && os+"/"+arch != "windows/arm" {
+			found = append(found, os+"/"+arch)
+		}
+	}
+	distinct := func(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
+	for _, m := range goPair.FindAllStringSubmatch(goReversedPair.ReplaceAllString(code, "$2 $1"), -1) {
+		add(m[1], m[2])
+	}
+	listed := func(list *regexp.Regexp) []string {
+		return distinct(wordsOf(strings.ReplaceAll(list.FindString(code), "-", " ")))
+	}
+	for _, os := range listed(goSystemList) {
+		for _, arch := range listed(goArchitectureList) {
+			add(os, arch)
+		}
+	}
+	return distinct(found)
+}

@@ -1,0 +1,184 @@
+package goreleaser
+
+import (
+	"cmp"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// key is a variable of the loop that tells targets apart.
+type key string
+
+const (
+	byOS     key = "os"
+	byArch   key = "arch"
+	byTarget key = "target"
+)
+
+func (k key) of(p *plan) string {
+	switch k {
+	case byOS:
+		return p.os
+	case byArch:
+		return p.fullArch()
+	default:
+		return p.os + "/" + p.fullArch()
+	}
+}
+
+// keyFor returns the simplest key that determines the values, and the value for each of its cases.
+func keyFor[V comparable](all map[*plan]V) (k key, cases map[string]V) {
+	for _, k = range []key{byOS, byArch, byTarget} {
+		cases = map[string]V{}
+		exact := true
+		for p, value := range all {
+			other, seen := cases[k.of(p)]
+			exact = exact && (!seen || other == value)
+			cases[k.of(p)] = value
+		}
+		if exact {
+			break
+		}
+	}
+	return k, cases
+}
+
+// values are the texts that targets have in one place.
+type values map[*plan]string
+
+// cut splits each text before the first match, or else at its end.
+func (v values) cut(at *regexp.Regexp) (heads, tails values) {
+	heads = values{}
+	tails = values{}
+	for p, text := range v {
+		i := append(at.FindStringIndex(text), len(text))[0]
+		heads[p] = text[:i]
+		tails[p] = text[i:]
+	}
+	return heads, tails
+}
+
+var (
+	token      = regexp.MustCompile(`(?s)[A-Za-z0-9]+|.`)
+	separator  = regexp.MustCompile(`[-_./]`)
+	exeEnding  = regexp.MustCompile(`\.exe\z`)
+	packEnding = regexp.MustCompile(`\.(zip|tar\.\w+|tgz)\z`)
+	goVariable = regexp.MustCompile(`\AGO[A-Z0-9]+=\z`)
+)
+
+// generalize returns one text that has each target's value.
+func (l *loop) generalize(v values) string {
+	v, exe := v.cut(exeEnding)
+	v, format := v.cut(packEnding)
+	return l.around(v, "") + l.around(format, "format") + l.around(exe, "exe")
+}
+
+// around returns the common ends of the values, around variables. name suggests what to call one.
+func (l *loop) around(v values, name string) string {
+	distinct := slices.Compact(slices.Sorted(maps.Values(v)))
+	if len(distinct) == 1 || !l.t.spend(len(l.choices)*len(l.plans)) {
+		return distinct[0]
+	}
+	prefix, suffix := commonEnds(distinct)
+	for p, text := range v {
+		v[p] = text[len(prefix) : len(text)-len(suffix)]
+	}
+	if goVariable.MatchString(prefix) {
+		name = strings.ToLower(strings.TrimSuffix(prefix, "="))
+	}
+	// Most names have a word for the system and one for the architecture.
+	heads, tails := v.cut(separator)
+	first, _ := keyFor(heads)
+	second, _ := keyFor(tails)
+	if whole, _ := keyFor(v); whole == byTarget && first != byTarget && second != byTarget {
+		return prefix + l.around(heads, name) + l.around(tails, name) + suffix
+	}
+	return prefix + l.variableFor(v, name) + suffix
+}
+
+// commonEnds splits no word, and its results do not overlap.
+func commonEnds(texts []string) (prefix, suffix string) {
+	first := token.FindAllString(texts[0], -1)
+	head := len(first)
+	tail := len(first)
+	shortest := len(first)
+	for _, text := range texts[1:] {
+		other := token.FindAllString(text, -1)
+		shortest = min(shortest, len(other))
+		head = countWhile(min(head, shortest), func(i int) bool { return first[i] == other[i] })
+		tail = countWhile(min(tail, shortest), func(i int) bool { return first[len(first)-1-i] == other[len(other)-1-i] })
+	}
+	return strings.Join(first[:head], ""), strings.Join(first[len(first)-min(tail, shortest-head):], "")
+}
+
+func countWhile(limit int, holds func(int) bool) int {
+	n := 0
+	for n < limit && holds(n) {
+		n++
+	}
+	return n
+}
+
+// choice is a variable that has its usual value, except in some cases of a key.
+type choice struct {
+	name, usual string
+	key         key
+	cases       map[string]string
+}
+
+// variableFor returns a placeholder that has the values. It adds a choice only if no other gives them.
+func (l *loop) variableFor(v values, name string) string {
+	k, cases := keyFor(v)
+	c := choice{key: k, cases: cases, usual: l.t.placeholder(string(k), "")}
+	count := map[string]int{}
+	for when, text := range cases {
+		if text == when {
+			cases[when] = c.usual
+		}
+		count[cases[when]]++
+	}
+	if name == "" {
+		count[c.usual]++ // a renamed system or architecture reads best as an exception
+	}
+	for _, text := range slices.Sorted(maps.Keys(count)) {
+		if count[text] > count[c.usual] {
+			c.usual = text
+		}
+	}
+	if maps.DeleteFunc(cases, func(_, text string) bool { return text == c.usual }); len(cases) == 0 {
+		return c.usual
+	}
+	for _, other := range l.choices {
+		if other.key == k && other.usual == c.usual && maps.Equal(other.cases, cases) {
+			return l.t.placeholder(other.name, "")
+		}
+	}
+	c.name = l.t.freeName(cmp.Or(name, string(k)+"_name"))
+	l.choices = append(l.choices, c)
+	return l.t.placeholder(c.name, "")
+}
+
+// assignments returns the lines that set the choices.
+func (l *loop) assignments() []string {
+	var usual []string
+	special := map[key]map[string][]string{byOS: {}, byArch: {}, byTarget: {}}
+	for _, c := range l.choices {
+		usual = append(usual, l.t.quote(c.name+"="+c.usual))
+		for when, text := range c.cases {
+			special[c.key][when] = append(special[c.key][when], l.t.quote(c.name+"="+text))
+		}
+	}
+	lines := fill("  ", usual)
+	for _, k := range []key{byOS, byArch, byTarget} {
+		parts := []string{"case $" + string(k) + " in"}
+		for _, when := range slices.Sorted(maps.Keys(special[k])) {
+			parts = append(parts, when+") "+strings.Join(special[k][when], " ")+" ;;")
+		}
+		if len(parts) > 1 {
+			lines = append(lines, fill("  ", append(parts, "esac"))...)
+		}
+	}
+	return lines
+}

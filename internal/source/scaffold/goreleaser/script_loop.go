@@ -1,0 +1,104 @@
+package goreleaser
+
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// loop merges the plans into one loop over their targets.
+type loop struct {
+	t       *translator
+	plans   []*plan
+	choices []choice
+}
+
+func (l *loop) lines() []string {
+	head := []string{"for target in"}
+	for _, p := range l.plans {
+		head = append(head, byTarget.of(p))
+	}
+	body := l.body()
+	return slices.Concat(
+		[]string{strings.Join(fill("", head), " \\\n") + "; do", "  os=${target%/*} arch=${target#*/}"},
+		l.assignments(),
+		body,
+		[]string{"  go clean -cache # saves disk; the next target can use none of it", "done"},
+	)
+}
+
+// step is a block that some targets have in the same place, each with its own texts.
+type step struct {
+	shape  block
+	blocks map[*plan]block
+}
+
+// steps returns those of all targets, in an order that keeps that of each.
+func (l *loop) steps() []step {
+	var all []step
+	for stage := range packaging + 1 {
+		var places [][]step
+		for _, p := range l.plans {
+			for i, b := range p.stages[stage] {
+				if i == len(places) {
+					places = append(places, nil)
+				}
+				at := slices.IndexFunc(places[i], func(s step) bool { return sameCode(s.shape, b) })
+				if at < 0 {
+					at = len(places[i])
+					places[i] = append(places[i], step{b, map[*plan]block{}})
+				}
+				places[i][at].blocks[p] = b
+			}
+		}
+		all = append(all, slices.Concat(places...)...)
+	}
+	return slices.DeleteFunc(all, func(s step) bool { return s.shape == nil })
+}
+
+func (l *loop) body() []string {
+	var lines []string
+	open := ""
+	for _, s := range l.steps() {
+		b := l.merge(s)
+		condition := l.condition(s)
+		if condition != "" && condition != open {
+			lines = append(lines, "  "+condition, "  esac")
+		}
+		if open = condition; open == "" {
+			lines = append(lines, l.t.render(b, "  ")...)
+		} else {
+			lines = slices.Insert(lines, len(lines)-1, l.t.render(b, "    ")...)
+		}
+	}
+	return lines
+}
+
+// condition begins a case statement for exactly the targets of a step. It is empty if all have it.
+func (l *loop) condition(s step) string {
+	if len(s.blocks) == len(l.plans) {
+		return ""
+	}
+	has := map[*plan]bool{}
+	for _, p := range l.plans {
+		has[p] = s.blocks[p] != nil
+	}
+	key, cases := keyFor(has)
+	maps.DeleteFunc(cases, func(_ string, has bool) bool { return !has })
+	return "case $" + string(key) + " in " + strings.Join(slices.Sorted(maps.Keys(cases)), " | ") + ")"
+}
+
+func (l *loop) merge(s step) block {
+	var merged block
+	for i, command := range s.shape {
+		merged = append(merged, slices.Clone(command))
+		for j := range command {
+			texts := values{}
+			for p, b := range s.blocks {
+				texts[p] = b[i][j].text
+			}
+			merged[i][j].text = l.generalize(texts)
+		}
+	}
+	return merged
+}
