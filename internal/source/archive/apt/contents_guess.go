@@ -1,6 +1,7 @@
 package apt
 
 import (
+	"cmp"
 	"path"
 	"regexp"
 	"slices"
@@ -14,9 +15,10 @@ var otherNames = map[string]string{
 	"z": "zlibg", "zlib": "zlibg", "bzlib": "bz", "pam": "pamg",
 }
 
+// The plus signs of libxml++ count, and that of gtk+-3.0 does not.
 var (
-	punctuation = regexp.MustCompile(`\Alib|[^a-z0-9]`)
-	nonLetters  = regexp.MustCompile(`\Alib|[^a-z]`)
+	punctuation = regexp.MustCompile(`\Alib|\b\+-|[^a-z0-9+]`)
+	nonLetters  = regexp.MustCompile(`\Alib|\b\+-|[^a-z+]`)
 )
 
 // guesser finds packages by their names, for a mirror without a usable list of files.
@@ -60,7 +62,7 @@ func (g guesser) library(name string) []string {
 		exact := punctuation.ReplaceAllString(stem, "")
 		letters := nonLetters.ReplaceAllString(stem, "")
 		for _, found := range [][]string{
-			g.versioned[exact], g.versioned[exact+"0"], g.versioned[strings.TrimSuffix(exact, "0")], g.unversioned[otherNames[letters]], g.unversioned[letters],
+			g.versioned[exact], g.versioned[exact+"0"], g.versioned[strings.TrimSuffix(exact, "0")], g.unversioned[cmp.Or(otherNames[letters], letters)],
 		} {
 			if found != nil {
 				return slices.SortedFunc(slices.Values(found), plainFirst)
