@@ -57,7 +57,7 @@ func (git) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sandb
 		}
 		steps = append([]project.Step{{Script: programs}}, steps...) // while the checkout is clean
 	}
-	calls, args := callsOf(append(useLocked(site, c.Project, env), steps...))
+	calls, args := callsOf(slices.Concat(c.CheckoutSteps(c.submodules), useLocked(site, c.Project, env), steps))
 	said := &tailBuffer{}
 	result, err := site.run(ctx, io.MultiWriter(log, said), strings.Join(append(script, calls...), "\n"), args, func(spec *sandbox.Spec) { spec.Env = env })
 	switch {
