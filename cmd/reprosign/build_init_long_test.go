@@ -137,7 +137,7 @@ func TestLongInitBuildsTheNPMPackagesOfAWorkspace(t *testing.T) {
 	m := newMaintainer(t, map[string]string{
 		"package.json": `{"private": true, "workspaces": ["p/*"]}`,
 		"p/a/package.json": `{"name": "@s/a", "version": "0.0.0-development", "main": "a.js",
-			"scripts": {"prepublishOnly": "npm test && yarn emit", "emit": "sh emit.sh"}}`,
+			"scripts": {"prepublishOnly": "npm test && yarn emit", "emit": "yarn exec yarn sh emit.sh"}}`,
 		"p/a/emit.sh": "echo $npm_package_version >a.js",
 	})
 	m.Tag("v1.2.0")

@@ -2,7 +2,6 @@ package scaffold
 
 import (
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
@@ -30,7 +29,7 @@ func draftCargo(t *tree) (*draft, error) {
 	crates = releasedTogether(t, d, crates)
 	d.name = crates[0].Package.Name
 	var locked string
-	if t.has("Cargo.lock") || slices.ContainsFunc(all, func(c *crate) bool { return crateDependencies.MatchString(t.code(path.Join(c.dir, "Cargo.toml"))) }) {
+	if t.has("Cargo.lock") || slices.ContainsFunc(all, (*crate).hasDependencies) {
 		d.locks = []string{"Cargo.lock"}
 		locked = " --locked"
 		if !t.has("Cargo.lock") {

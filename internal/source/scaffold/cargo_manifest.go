@@ -61,6 +61,10 @@ func (c *crate) isPublished() bool {
 	return allowed && p.Version != nil && (c.dir == "." || p.Description != nil)
 }
 
+func (c *crate) hasDependencies() bool {
+	return len(c.Dependencies)+len(c.BuildDependencies)+len(c.DevDependencies)+len(c.Target) > 0
+}
+
 // requires returns the names of the dependencies that stay when the crate is published, sorted.
 func (c *crate) requires() []string {
 	var names []string
@@ -98,9 +102,8 @@ func (c *crate) programs(t *tree) []string {
 }
 
 var (
-	crateName         = regexp.MustCompile(`\A[A-Za-z0-9][\w-]{0,63}\z`)
-	cratePath         = regexp.MustCompile(`\bpath\s*=\s*"([^"]+)"`)
-	crateDependencies = regexp.MustCompile(`dependencies(\.|\]\s*[\w"])`)
+	crateName = regexp.MustCompile(`\A[A-Za-z0-9][\w-]{0,63}\z`)
+	cratePath = regexp.MustCompile(`\bpath\s*=\s*"([^"]+)"`)
 )
 
 // readCrates returns the packages of the workspace, or the only one.

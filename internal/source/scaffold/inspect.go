@@ -118,9 +118,7 @@ func (c *contents) check(name, version string) []Finding {
 	if manifest := new(crate); path.Ext(name) == ".crate" && project.ParseTOML([]byte(c.files["Cargo.toml"]), manifest) == nil {
 		_, stated = manifest.identity()
 	}
-	if earlyLicenseField.MatchString(c.files["PKG-INFO"]) {
-		found = append(found, Finding{Text: "PyPI refuses " + name + ", which has License-Expression in metadata before version 2.4", Advice: adviceNewerPython})
-	}
+	found = append(found, inspectSdist(name, c.files["PKG-INFO"])...)
 	if version != "" && stated != "" && !pep440.Equal(stated, version) {
 		found = append(found, otherVersion(name, stated, version))
 	}

@@ -37,7 +37,8 @@ func draftNPM(t *tree) (*draft, error) {
 	if len(builds) > 0 || slices.ContainsFunc(packages, (*npmPackage).packsWithDependencies) {
 		d.installNPMDependencies(t, top, packages)
 	}
-	if version := packages[0].Version; isPlaceholder(version) || npmVersionFromTag.MatchString(t.text("package.json")+t.releaseScripts()) {
+	scripts := t.text("package.json") + t.releaseScripts()
+	if isPlaceholder(packages[0].Version) || npmVersionFromTag.MatchString(scripts) {
 		for _, p := range packages {
 			d.run(p.inDir(`npm pkg set version="$REPROSIGN_VERSION"`))
 		}
@@ -45,6 +46,9 @@ func draftNPM(t *tree) (*draft, error) {
 	d.run(builds...)
 	for _, p := range packages {
 		d.packNPM(p)
+	}
+	if name := group(npmRewriter, scripts); name != "" {
+		d.notef("the project uses %s, which changes package.json; npm pack leaves it as it is", name)
 	}
 	return d, nil
 }
@@ -72,8 +76,7 @@ var (
 	// npmChore matches commands that make no file of the package. Many require the network or a browser.
 	npmChore = regexp.MustCompile(`\A(npx |(npm|yarn|pnpm)( run)? )?(git|t|test|ci|install|lint|eslint|check|audit|mocha|jest|vitest|husky|` +
 		`lefthook|simple-git-hooks|safe-publish-latest|not-in-publish|in-publish|npmignore)(\z|[\s:])`)
-	npmRun       = regexp.MustCompile(`\Anpm run [\w:.-]+\z`)
-	otherManager = regexp.MustCompile(`\b(yarn|pnpm) `)
+	npmRun = regexp.MustCompile(`\Anpm run [\w:.-]+\z`)
 )
 
 // buildSteps returns the commands of some scripts that may make files, and whether there are no others.
@@ -98,24 +101,42 @@ func npmBuilds(t *tree, d *draft, top *npmPackage, packages []*npmPackage) []str
 		lines = append(lines, "npm run build")
 	}
 	for _, p := range packages {
-		publishing := p.publishSteps()
-		hooks := p.packScripts() + "\n" + p.script("prepublish") + "\n" + p.script("prepublishOnly")
-		switch name := p.buildScript(); {
-		case name == "" || builtTogether || p.isRunBy(name, hooks):
-		case p.lacksFiles(t):
-			lines = append(lines, p.inDir("npm run "+name))
-		default:
-			d.notef("the script %s of %s is not run, because the files that package.json names are committed", name, p.Name)
+		var steps []string
+		if !builtTogether {
+			steps = p.buildCalls(t, d)
 		}
-		for _, step := range publishing {
+		for _, step := range append(steps, p.publishSteps()...) {
 			lines = append(lines, p.inDir(step))
 		}
 	}
 	return lines
 }
 
+// buildCalls returns the commands for the scripts that build, unless npm's hooks run those.
+func (p *npmPackage) buildCalls(t *tree, d *draft) []string {
+	var names, calls []string
+	if p.dir == "." {
+		names = p.builtByCI(t)
+	}
+	required := names != nil || p.lacksFiles(t)
+	if name := p.buildScript(); names == nil && name != "" {
+		names = []string{name}
+	}
+	hooks := p.packScripts() + "\n" + p.script("prepublish") + "\n" + p.script("prepublishOnly")
+	for _, name := range names {
+		switch {
+		case p.published == "" && p.isRunBy(name, hooks): // another directory has other hooks
+		case required:
+			calls = append(calls, "npm run "+name)
+		default:
+			d.notef("the script %s of %s is not run, because the files that package.json names are committed", name, p.Name)
+		}
+	}
+	return calls
+}
+
 func (p *npmPackage) buildScript() string {
-	for _, name := range []string{"build", "compile", "bundle", "dist"} {
+	for _, name := range []string{"build", "build:all", "build:npm", "build:lib", "compile", "bundle", "dist"} {
 		if p.script(name) != "" {
 			return name
 		}
@@ -149,7 +170,7 @@ func (p *npmPackage) publishSteps() []string {
 // lacksFiles reports whether the package has files that are not committed.
 func (p *npmPackage) lacksFiles(t *tree) bool {
 	has := func(name string) bool { return t.has(path.Join(p.dir, name)) }
-	if slices.ContainsFunc(p.entryPoints(), func(file string) bool { return !resolves(file, has) }) {
+	if p.published != "" || slices.ContainsFunc(p.entryPoints(), func(file string) bool { return !resolves(file, has) }) {
 		return true
 	}
 	// Without a list, .npmignore lets in what .gitignore keeps out.
@@ -163,43 +184,14 @@ func (p *npmPackage) lacksFiles(t *tree) bool {
 	})
 }
 
-func (d *draft) installNPMDependencies(t *tree, top *npmPackage, packages []*npmPackage) {
-	var dependencies, scripts []string
-	for _, p := range append([]*npmPackage{top}, packages...) {
-		dependencies = append(dependencies, stringsIn([]any{p.Dependencies, p.DevDependencies})...)
-		scripts = append(scripts, stringsIn(p.Scripts)...)
-	}
-	if len(dependencies) > 0 {
-		lock := t.first("npm-shrinkwrap.json", "package-lock.json")
-		if lock == "" {
-			lock = "package-lock.json"
-			if other := t.first("yarn.lock", "pnpm-lock.yaml", "bun.lock", "bun.lockb"); other != "" {
-				d.notef("%s cannot be used, so npm installs the dependencies, perhaps in other versions", other)
-			}
-			d.requireLock(lock, "npm install --package-lock --package-lock-only --ignore-scripts")
-		}
-		d.locks = []string{lock}
-		d.run("npm ci --ignore-scripts  # install scripts tend to download")
-		d.notef("if the build tools require a newer Node.js, use a newer Debian release (--debian) or an image")
-	}
-	text := strings.Join(scripts, "\n")
-	d.installTools([]tool{{`(?m)(^|&& )make\b`, "make"}}, text)
-	if name := group(otherManager, text); name != "" {
-		d.run("# The scripts call one another with "+name+".", "mkdir -p node_modules/.bin",
-			`echo '[ "$1" != run ] || shift; exec npm run -- "$@"' | install /dev/stdin node_modules/.bin/`+name)
-	}
-}
-
 func (d *draft) packNPM(p *npmPackage) {
-	dir := p.dir
-	subdirectory, _ := p.PublishConfig["directory"].(string)
-	if dir = path.Join(dir, subdirectory); dir == "." {
+	if dir := path.Join(p.dir, p.published); dir == "." {
 		d.run("npm pack")
 	} else {
 		d.run(words.Shell("npm", "pack", "./"+dir))
 	}
 	d.outputs = append(d.outputs, p.fileStem()+"-$REPROSIGN_VERSION.tgz")
-	if entries := p.entryPoints(); len(entries) > 0 && entries[0] != "." && subdirectory == "" {
+	if entries := p.entryPoints(); len(entries) > 0 && entries[0] != "." && p.published == "" {
 		entry := []string{"package/" + entries[0]}
 		if !javaScriptFile.MatchString(entries[0]) { // Node.js adds the ending
 			entry = []string{"--wildcards", entry[0] + "*"}

@@ -22,6 +22,9 @@ type npmPackage struct {
 	Bin             any            `json:"bin"`
 	Exports         any            `json:"exports"`
 	Types           any            `json:"types"`
+	Typings         any            `json:"typings"`
+	Module          any            `json:"module"`
+	Unpkg           any            `json:"unpkg"`
 	Files           any            `json:"files"`
 	Workspaces      any            `json:"workspaces"`
 	Scripts         map[string]any `json:"scripts"`
@@ -32,6 +35,8 @@ type npmPackage struct {
 	PublishConfig   map[string]any `json:"publishConfig"`
 
 	dir string
+	// published is the directory below dir that is packed in its place, or empty.
+	published string
 }
 
 func parseNPM(text string) (*npmPackage, error) {
@@ -49,6 +54,7 @@ func readNPM(t *tree, file string) (*npmPackage, error) {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
 	p.dir = path.Dir(file)
+	p.published, _ = p.PublishConfig["directory"].(string)
 	return p, nil
 }
 
@@ -86,14 +92,18 @@ func (p *npmPackage) fileStem() string {
 	return strings.ReplaceAll(strings.TrimPrefix(p.Name, "@"), "/", "-")
 }
 
-var javaScriptFile = regexp.MustCompile(`\.[cm]?js\z`)
+var (
+	javaScriptFile = regexp.MustCompile(`\.[cm]?js\z`)
+	typesFile      = regexp.MustCompile(`\.d\.[cm]?ts\z`)
+)
 
 // entryPoints returns the files that users load or run, the most important first.
 func (p *npmPackage) entryPoints() []string {
 	// Other exports are often for development, and are not published.
 	exports := slices.DeleteFunc(stringsIn(p.Exports), func(file string) bool { return !javaScriptFile.MatchString(file) })
+	types := slices.DeleteFunc(stringsIn(p.Exports), func(file string) bool { return !typesFile.MatchString(file) })
 	var files []string
-	for _, file := range slices.Concat(stringsIn(p.Main), stringsIn(p.Bin), exports, stringsIn(p.Types)) {
+	for _, file := range slices.Concat(stringsIn(p.Main), stringsIn(p.Bin), exports, stringsIn([]any{p.Module, p.Unpkg, p.Types, p.Typings}), types) {
 		if file != "" && !strings.Contains(file, "*") {
 			files = append(files, path.Join(".", file))
 		}
@@ -125,11 +135,11 @@ var (
 
 // isPublished tells packages from the package.json of a project that only installs tools with it.
 func (p *npmPackage) isPublished(t *tree) bool {
-	if p.isPrivate() || !npmName.MatchString(p.Name) {
+	if p.isPrivate() && p.published == "" || !npmName.MatchString(p.Name) {
 		return false
 	}
 	// npm init writes "main": "index.js" whether there is one or not.
-	return p.Files != nil || t.has(path.Join(p.dir, "index.js")) || t.has(path.Join(p.dir, ".npmignore")) ||
+	return p.published != "" || p.Files != nil || t.has(path.Join(p.dir, "index.js")) || t.has(path.Join(p.dir, ".npmignore")) ||
 		slices.ContainsFunc(p.entryPoints(), func(file string) bool { return file != "index.js" })
 }
 
@@ -140,6 +150,9 @@ func npmPackages(t *tree) (top *npmPackage, published []*npmPackage, err error) 
 	}
 	if top, err = readNPM(t, "package.json"); err != nil {
 		return nil, nil, err
+	}
+	if top.published == "" && top.Workspaces == nil {
+		top.published = npmPublishedDirectory(t)
 	}
 	if top.isPublished(t) {
 		published = append(published, top)

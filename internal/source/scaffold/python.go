@@ -1,16 +1,12 @@
 package scaffold
 
 import (
-	"context"
-	"errors"
-	"fmt"
 	"io/fs"
 	"math"
 	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/reprosign/reprosign/internal/source/archive/apt"
 	"github.com/reprosign/reprosign/internal/source/lockfile"
 	"github.com/reprosign/reprosign/internal/source/project"
 )
@@ -29,8 +25,9 @@ func buildsWheelWith(t *tree, tools ...string) bool {
 	return t.rules.Python && slices.ContainsFunc(tools, func(tool string) bool { return strings.Contains(t.code("pyproject.toml", "setup.py"), tool) })
 }
 
-// lockPythonTools names a lock if the tree has one, or if Debian's tools will not do.
-func (d *draft) lockPythonTools(ctx context.Context, t *tree, p *project.Project, o Options) {
+// lockPythonTools names the tree's lock, or a new one. Projects publish with the newest tools, and
+// Debian's give other files even where the project accepts them.
+func (d *draft) lockPythonTools(t *tree, p *project.Project) {
 	if p.LockCommand() == "" {
 		d.notef("no lock is required: the project names no build requirements")
 		return
@@ -40,24 +37,8 @@ func (d *draft) lockPythonTools(ctx context.Context, t *tree, p *project.Project
 		d.notef("the build tools come from %s", lock)
 		return
 	}
-	howTo := fmt.Sprintf("add locks: [%s], and commit the file that this writes: %s", project.PythonLock, p.LockCommand())
-	var e *apt.Environment
-	c, err := o.Archives()
-	if err == nil {
-		e, err = apt.PackageEnvironment(ctx, c, p.Packages())
-	}
-	switch {
-	case err != nil && !errors.Is(err, apt.ErrNotInstallable):
-		d.notef("no packages were looked up: %v", err)
-		d.notef("if Debian's build tools are too old, %s", howTo)
-	case err != nil || p.CheckVersions(e.List) != nil:
-		d.locks = []string{project.PythonLock}
-		d.notef("%s lacks the build tools, or has them in too old a version", c.Archives[0].Name)
-		d.requireLock(project.PythonLock, p.LockCommand())
-	default:
-		d.notef("no lock is required: %s has the build tools in versions that the project accepts", c.Archives[0].Name)
-		d.notef("newer tools write other metadata; to use them, %s", howTo)
-	}
+	d.locks = []string{project.PythonLock}
+	d.requireLock(project.PythonLock, p.LockCommand())
 }
 
 // pythonLock returns the smallest lock file that has all tools, or "".
@@ -123,6 +104,17 @@ var (
 	earlyLicenseField = regexp.MustCompile(`\AMetadata-Version: 2\.[0-3]\n(.+\n)*License-Expression:`)
 )
 
+// inspectSdist says what the PKG-INFO of a tarball shows, which may be empty.
+func inspectSdist(name, metadata string) []Finding {
+	switch {
+	case earlyLicenseField.MatchString(metadata):
+		return []Finding{{Text: "PyPI refuses " + name + ", which has License-Expression in metadata before version 2.4", Advice: adviceNewerPython}}
+	case strings.HasPrefix(metadata, "Metadata-Version: 2.1\n"):
+		return []Finding{{Text: name + " has metadata of version 2.1, so it and its wheel may differ from your last release", Advice: adviceNewerPython, Harmless: true}}
+	}
+	return nil
+}
+
 // inspectWheel says what PyPI would refuse of a wheel.
 func inspectWheel(name string) []Finding {
 	var found []Finding
@@ -135,4 +127,4 @@ func inspectWheel(name string) []Finding {
 	return found
 }
 
-const adviceNewerPython = "old build tools do this; use --debian trixie, or the lock that reprosign build --init describes"
+const adviceNewerPython = "old build tools do this; reprosign build --init says how to lock newer ones"

@@ -14,7 +14,7 @@ import (
 type Finding struct {
 	// Text says what is wrong, and Advice what to do.
 	Text, Advice string
-	// Harmless is set if the files are right, and only their upload requires care.
+	// Harmless is set if the files work as they are.
 	Harmless bool
 }
 

@@ -98,6 +98,14 @@ func TestInspectFindsWrongVersionsAndMissingFiles(t *testing.T) {
 	}
 }
 
+func TestInspectPointsOutOldPythonTools(t *testing.T) {
+	t.Parallel()
+	for version, want := range map[string]string{"2.1": "old build tools", "2.4": "[]"} {
+		built := packedAs(t, "a.tar.gz", files{"a/PKG-INFO": "Metadata-Version: " + version + "\n"})
+		expect(t, fmt.Sprint(scaffold.Inspect(built, "a.tar.gz", "1.2")), want)
+	}
+}
+
 // packedAs returns a directory with one tarball.
 func packedAs(t *testing.T, name string, members files) fs.FS {
 	t.Helper()

@@ -121,7 +121,7 @@ func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 		return nil, failure.New(failure.Usage, err)
 	}
 	if d.kind == pythonKind {
-		d.lockPythonTools(ctx, t, p, o)
+		d.lockPythonTools(t, p)
 	}
 	if !t.has("go.mod") || goreleaserFiles(t) == nil { // its configuration says more
 		d.follow(t.procedure)

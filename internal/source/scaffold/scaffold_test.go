@@ -84,7 +84,22 @@ var projects = map[string]struct {
 	},
 	"yarn": {
 		files{"package.json": npmPackage(`"files": ["dist"], "devDependencies": {"a": "1"}, "scripts": {"build": "tsc"}`), "yarn.lock": ""},
-		[]string{"locks: [package-lock.json]", "yarn.lock cannot be used", "--package-lock-only"},
+		[]string{"locks: [package-lock.json]", "yarn.lock cannot be used", "--package-lock-only --ignore-scripts --legacy-peer-deps", "ci --ignore-scripts --legacy-peer-deps"},
+	},
+	"npm with types that are built": {
+		files{"package.json": npmPackage(`"exports": {"types": "./a.d.ts", "default": "./a.js"}, "scripts": {"build": "tsc", "postinstall": "patch-package"}`), "a.js": ""},
+		[]string{"npm exec patch-package\n  npm run build"},
+	},
+	"npm with a workflow that builds": {
+		files{
+			"package.json": npmPackage(`"scripts": {"build": "a", "build:min": "b", "build:docs": "c"}`), "index.js": "",
+			".github/workflows/a.yml": " steps:\n - run: npm run build\n steps:\n - run: pnpm build:min && pnpm build:docs\n - run: pnpm publish",
+		},
+		[]string{"|\n  npm run build:min\n  npm pack", "uses pnpm publish"},
+	},
+	"npm that publishes a directory": {
+		files{"package.json": npmPackage(`"private": true, "scripts": {"build": "a", "release": "cd dist && npm publish"}`)},
+		[]string{"npm run build\n  npm pack ./dist"},
 	},
 	"npm workspace": {
 		files{
@@ -96,8 +111,9 @@ var projects = map[string]struct {
 	},
 	"broken package.json": {files{"package.json": "{\n,}"}, []string{"error: package.json: line 2"}},
 	"broken Cargo.toml":   {files{"Cargo.toml": "\n[a"}, []string{"error: Cargo.toml: line 2"}},
-	"crate without lock":  {files{"Cargo.toml": cargoToml + "[dev-dependencies]\na = '1'"}, []string{"locks: [Cargo.lock]", "cargo generate-lockfile"}},
+	"crate without lock":  {files{"Cargo.toml": cargoToml + "[dev-dependencies] # tests\na = '1'"}, []string{"locks: [Cargo.lock]", "cargo generate-lockfile"}},
 	"unpublished program": {files{"Cargo.toml": cargoToml + "publish = false", "src/main.rs": ""}, []string{"cargo build", "!.crate", "!locks"}},
+	"Python without lock": {files{"pyproject.toml": pyproject}, []string{"\nlocks: [pylock.build.toml]", "uv pip compile"}},
 	"Python with locks": {
 		files{
 			"pyproject.toml":         pyproject,
@@ -136,7 +152,7 @@ func TestAFilePastTheLimitIsNotTakenForEmpty(t *testing.T) {
 func TestPackagesAreLookedUpInTheArchive(t *testing.T) {
 	t.Parallel()
 	a := apttest.Stocked(t, "trixie")
-	for name := range strings.FieldsSeq("autoconf automake libc6-dev pkgconf zlib1g-dev libpopt-dev libgtk-3-dev libgtk-4-dev libwayland-dev wayland-protocols efence git python3 python3-build python3-hatchling python3-packaging python3-venv python3-wheel") {
+	for name := range strings.FieldsSeq("autoconf automake libc6-dev pkgconf zlib1g-dev libpopt-dev libgtk-3-dev libgtk-4-dev libwayland-dev wayland-protocols efence git") {
 		a.Add(t, apttest.Package{Name: name, Version: "1"})
 	}
 	a.Add(t, apttest.Package{Name: "zz", Version: "1", Fields: "Conflicts: make\n"})
@@ -150,8 +166,6 @@ func TestPackagesAreLookedUpInTheArchive(t *testing.T) {
 
 	configure := "PKG_CHECK_MODULES([Z], [zlib >= 1.2 absent])\nAC_CHECK_LIB([popt], [f], [], [AC_MSG_ERROR([no])])\nAC_CHECK_LIB(efence, f)"
 	expect(t, generated(t, files{"configure.ac": configure, "Makefile.am": ""}, o), "libpopt-dev", "zlib1g-dev", "looks for absent;", "!zz", "!efence")
-	expect(t, generated(t, files{"pyproject.toml": pyproject}, o), "\nlocks: [pylock.build.toml]", "uv pip compile")
-	expect(t, generated(t, files{"pyproject.toml": strings.Replace(pyproject, ">=2", "", 1)}, o), "!\nlocks:", "no lock is required")
 
 	testkit.Check(t, os.WriteFile(filepath.Join(a.Dir, "dists/trixie/main/Contents-amd64.gz"), []byte("stale"), 0o644))
 	expect(t, generated(t, files{"configure.ac": configure, "Makefile.am": ""}, o), "no current trixie/main/Contents-amd64.gz", "libpopt-dev", "zlib1g-dev")
@@ -170,7 +184,7 @@ func FuzzAGeneratedFileIsValid(f *testing.F) {
 		if !fs.ValidPath(name) || name == "." {
 			return
 		}
-		tree := files{name: text, "Makefile.am": "", "package-lock.json": `{"lockfileVersion": 3, "packages": {"": {}}}`, "Cargo.lock": "version = 3\n[[package]]\nname = 'hello'\nversion = '1.2.0'"}
+		tree := files{name: text, "Makefile.am": "", project.PythonLock: "lock-version = '1.0'", "package-lock.json": `{"lockfileVersion": 3, "packages": {"": {}}}`, "Cargo.lock": "version = 3\n[[package]]\nname = 'hello'\nversion = '1.2.0'"}
 		file, err := scaffold.Generate(t.Context(), sourceOf(tree), scaffold.Options{Archives: noArchives})
 		if err != nil {
 			return
