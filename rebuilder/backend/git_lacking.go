@@ -151,11 +151,17 @@ func (a absence) inEnvironment(p *project.Project, name string, said []byte) err
 	return fmt.Errorf("%w; %s", err, step)
 }
 
+// otherEngine is npm's warning of a package that asks for another Node.js. Such a tool then fails in any way.
+var otherEngine = says(`^npm (?i:warn) EBADENGINE`)
+
 // adviseOnLog adds the next step to the error of a build whose log names nothing that is missing.
 func adviseOnLog(err error, p *project.Project, said []byte) error {
 	// An old back-end takes a newer setting for a mistake, and does not say that it is old.
 	if unlockedFailed.Match(said) {
 		return p.AdviseLock(fmt.Errorf("%w, perhaps because Python's build tools are too old", err), p.NewerTools(), requirementsIn(said, backendAsked)...)
+	}
+	if otherEngine.Match(said) {
+		return fmt.Errorf("%w, perhaps because Node.js is too old; %s", err, p.NewerTools())
 	}
 	return fmt.Errorf("%w; see the build log", err)
 }

@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -52,5 +53,13 @@ func TestAMessageAboutAnOldToolNamesTheFlagForANewerOne(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "requires "+c[0]+",") || !strings.Contains(err.Error(), "--debian trixie") {
 			t.Errorf("%q: got %v, want %s and the flag", c[1], err, c[0])
 		}
+	}
+}
+
+func TestAFailureAfterAWarningOfOldNodeNamesTheFlag(t *testing.T) {
+	t.Parallel()
+	err := adviseOnLog(errors.New("failed"), &project.Project{}, []byte("npm WARN EBADENGINE }\nTypeError: a.toSorted is not a function\n"))
+	if !strings.Contains(err.Error(), "--debian trixie") {
+		t.Errorf("got %v", err)
 	}
 }
