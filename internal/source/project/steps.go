@@ -13,6 +13,9 @@ var (
 	pythonScript string
 	//go:embed rules/check_requirements.py
 	checkRequirements string
+	// Unlike normalizeArchives, it renames the top directory, copies hard links and gives symbolic
+	// links the mode 755. Version 1 of the rules requires those bytes.
+	//
 	//go:embed rules/normalize_sdist.py
 	normalizeSdist string
 )
