@@ -34,6 +34,7 @@ func (d *draft) fixClock(text string) {
 	}
 	d.install("faketime")
 	d.run(`committed=$(date -d "@$SOURCE_DATE_EPOCH" '+%F %T')`,
+		`faketime -f "$committed" true  # scripts would ignore its failure`,
 		"for program in "+strings.Join(programs, " ")+"; do  # would write the time of the build",
 		`  printf '#!/bin/sh\nexec faketime -f "%s" %s "$@"\n' "$committed" "$(command -v $program)" >"$HOME/$program"`,
 		`  chmod +x "$HOME/$program"`,
