@@ -8,8 +8,25 @@ import (
 	"golang.org/x/mod/modfile"
 
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/source/project"
 	"github.com/reprosign/reprosign/internal/source/scaffold/goreleaser"
 )
+
+func passedOverGo(t *tree) string {
+	if !t.rules.GoPrograms {
+		return ""
+	}
+	if files := goreleaserFiles(t); files != nil {
+		return files[0] + " is passed over: its platforms, archives and packages are not built, and programs lack the version that it sets"
+	}
+	if file := goVersionScript(t); file != "" {
+		return file + " is passed over: the programs lack the version that it sets with -ldflags -X"
+	}
+	if file, _ := goPlatforms(t); file != "" && !strings.Contains(t.code(project.FileName), "platforms") {
+		return file + " is passed over: the programs are not built for its other platforms"
+	}
+	return ""
+}
 
 // draftGo returns nil also for a Go module that the built-in rule builds as its project does.
 func draftGo(t *tree) (*draft, error) {

@@ -44,12 +44,24 @@ func goScripts(t *tree) []string {
 	return slices.Concat(top, t.list("scripts", "*build*"), t.list("scripts", "*release*"), t.list("hack", "*build*"), t.list(".github/workflows", "*.y*ml"))
 }
 
+// linkerVersion matches a flag that sets a Go variable such as main.version.
+var linkerVersion = regexp.MustCompile(`(?i)-X[ =]*\\?["']?\S*\.\w*(version|tag|release)\w*=`)
+
+// goVersionScript returns the first script that has such a flag, or "".
+func goVersionScript(t *tree) string {
+	for _, file := range goScripts(t) {
+		if linkerVersion.MatchString(t.code(file)) {
+			return file
+		}
+	}
+	return ""
+}
+
 // draftGoFlags builds what the built-in rule does, with the version and the platforms of the project's scripts.
 func draftGoFlags(t *tree, module string) (*draft, error) {
-	scripts := goScripts(t)
-	at := slices.IndexFunc(scripts, func(file string) bool { return linkerVersion.MatchString(t.code(file)) })
+	script := goVersionScript(t)
 	from, platforms := goPlatforms(t)
-	if at < 0 && platforms == nil {
+	if script == "" && platforms == nil {
 		return nil, nil
 	}
 	m, err := gomodules.Read(t.Tree, gomodules.Options{SeriesAsToolchain: true})
@@ -64,14 +76,14 @@ func draftGoFlags(t *tree, module string) (*draft, error) {
 	} else {
 		d.notef("the platforms are those that %q names; check them", from)
 	}
-	if at < 0 {
+	if script == "" {
 		d.more = append(d.more, "go:", "  platforms: ["+strings.Join(platforms, ", ")+"]")
 		return d, nil
 	}
-	d.notef("the -X flags are those of %q; check their values", scripts[at])
+	d.notef("the -X flags are those of %q; check their values", script)
 	d.outputs = []string{goreleaser.Out + "/*"}
 	d.run(
-		`flags="`+strings.Join(d.goLinkerFlags(t.code(scripts[at]), module, t.Name), " ")+`"`,
+		`flags="`+strings.Join(d.goLinkerFlags(t.code(script), module, t.Name), " ")+`"`,
 		goreleaser.MakeOut,
 		"for platform in "+strings.Join(platforms, " ")+"; do",
 		"  export CGO_ENABLED=0 GOARM=7 GOOS=${platform%/*} GOARCH=${platform#*/}",

@@ -14,6 +14,7 @@ func TestAGoProgramGetsTheVersionAndPlatformsThatItsProjectSets(t *testing.T) {
 	for _, c := range []struct{ file, text, want string }{
 		{".goreleaser.yml", "\ufeffdockers: [{}]\r\n", "\n# left out: container images"},
 		{".goreleaser.yml", "checksum: {name_template: '{{.Tag}}.txt'}", "checksums: v$REPROSIGN_VERSION.txt"},
+		{".goreleaser.yml", "checksum: {split: true}", `checksums: "*.sha256"`},
 		{".config/goreleaser.yaml", "", "-X main.version=$REPROSIGN_VERSION"},
 		{
 			"Makefile", "P := $(shell go list -m)\nV ?= $(shell git describe)\nF = -s -w -X '$(P)/v.Version=$(V)' -X main.sha=`git rev-parse --short HEAD`",

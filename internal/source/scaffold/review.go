@@ -88,24 +88,6 @@ func projectBelow(t *tree) []Finding {
 	return nil
 }
 
-// linkerVersion matches a flag that sets a Go variable such as main.version.
-var linkerVersion = regexp.MustCompile(`(?i)-X[ =]*\\?["']?\S*\.\w*(version|tag|release)\w*=`)
-
-func passedOverGo(t *tree) string {
-	if !t.has("go.mod") {
-		return ""
-	}
-	if files := goreleaserFiles(t); files != nil && t.rules.GoPrograms {
-		return files[0] + " is passed over: its platforms, archives and packages are not built, and programs lack the version that it sets"
-	}
-	for _, file := range goScripts(t) {
-		if t.rules.GoPrograms && linkerVersion.MatchString(t.code(file)) {
-			return file + " is passed over: the programs lack the version that it sets with -ldflags -X"
-		}
-	}
-	return ""
-}
-
 // otherSystems have no template.
 var otherSystems = []struct{ pattern, product string }{
 	{"pom.xml", "jar for a Maven repository"},

@@ -45,6 +45,7 @@ func TestReviewSaysWhatIsPassedOverOrRefused(t *testing.T) {
 		{files{"hello.gemspec": ""}, "no gem"},
 		{goWith("Makefile", "go build -ldflags=-s"), ""},
 		{goWith("Makefile", `go build -ldflags "-X '$(PKG)/build.Version=$(V)'"`), "Makefile is passed over"},
+		{goWith("Makefile", "gox -osarch 'linux/amd64 darwin/arm64'"), "other platforms"},
 		{goWith(".goreleaser.yml", ""), ".goreleaser.yml is passed over"},
 		{files{"meson.build": "project('a', meson_version: '1', version: '1.1')", ".reprosign.yaml": "tarball: true"}, `version "1.1"`},
 		{files{"CMakeLists.txt": "project(a\n VERSION 1.1)", ".reprosign.yaml": "tarball: true"}, `version "1.1"`},

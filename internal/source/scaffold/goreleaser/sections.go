@@ -49,11 +49,16 @@ func (t *translator) setChecksums(s scope) {
 	if s.isTrue(c.get("disable")) {
 		return
 	}
-	if cmp.Or(c.text("algorithm"), "sha256") != "sha256" || c.text("split") == "true" {
-		t.notef("left out: the checksums; the setting checksums writes one list, with SHA-256")
+	if cmp.Or(c.text("algorithm"), "sha256") != "sha256" {
+		t.notef("left out: the checksums; the setting checksums has only SHA-256")
 		return
 	}
 	t.noteOthers(c, "checksum", "disable algorithm split name_template")
+	if c.text("split") == "true" {
+		t.notef("each file gets a list NAME.sha256, in the format of sha256sum")
+		t.Checksums = "*.sha256"
+		return
+	}
 	name := s.with(fields{"Algorithm": "sha256"}).textOr(c.get("name_template"), "{{.ProjectName}}_{{.Version}}_checksums.txt")
 	// The setting has no variable for the tag. That of a Go module begins with v.
 	name = strings.ReplaceAll(name, s.fields["Tag"], "v"+s.fields["Version"])
