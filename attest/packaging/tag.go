@@ -1,34 +1,9 @@
 package packaging
 
 import (
-	"io"
-	"strings"
-
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
-
-// KindIn returns the kind that a file has in the release of a request. It is that of [KindOf], but for
-// the pacman packages and sdists of a Git tag: nfpm and most of Python's back-ends write the description
-// last, where KindOf does not look. [Read] refuses a file that has only the name of a pacman package.
-func KindIn(request attest.Request, fileName string, r io.ReaderAt, size int64) string {
-	kind := KindOf(r, size)
-	switch {
-	case kind != File || !tagpackage.Applies(request.Recipe):
-	case strings.HasSuffix(fileName, "."+Pacman):
-		return Pacman
-	case strings.HasSuffix(fileName, ".tar.gz") && isNamedSdist(fileName, r, size):
-		return Sdist
-	}
-	return kind
-}
-
-// isNamedSdist reports whether an archive has a PKG-INFO at its top, and is named after it.
-func isNamedSdist(fileName string, r io.ReaderAt, size int64) bool {
-	d, err := readSdist(r, size)
-	_, named := d.sdistNamed(fileName)
-	return err == nil && named
-}
 
 // checkOfTag is [Description.Check] for a deb, rpm or pacman package of a Git tag. The request's
 // architecture is that of the machines that build, so the package may be for any.

@@ -144,7 +144,7 @@ func hashFile(path string, r attest.Request) (attest.Artifact, error) {
 		return attest.Artifact{}, fmt.Errorf("reading %s: %w", path, err)
 	}
 	name := filepath.Base(path)
-	kind := packaging.KindIn(r, name, f, info.Size())
+	kind := outputname.Kind(r, name, f, info.Size())
 	if kind == packaging.Deb {
 		name = verify.ArchiveName(name)
 	}

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 const (
@@ -35,7 +35,7 @@ func Collect(dir, keep string) (attest.Artifacts, []attest.State, error) {
 func collectRequested(ctx context.Context, job Job, dir, keep string) (attest.Artifacts, []attest.State, error) {
 	return collectArtifacts(dir, keep, func(f *os.File, size int64, name string) (string, error) {
 		file := whileLasts(ctx, f)
-		kind := packaging.KindIn(job.request(), name, file, size)
+		kind := outputname.Kind(job.request(), name, file, size)
 		return kind, job.admitOutput(ctx, file, size, name, kind)
 	})
 }

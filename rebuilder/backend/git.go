@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
+	"github.com/reprosign/reprosign/internal/source/lockfile"
 	"github.com/reprosign/reprosign/internal/source/project"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -43,7 +44,7 @@ const (
 type GitConfig struct {
 	Fetcher Fetcher
 	Go      GoDownloads
-	Mirrors Mirrors
+	Mirrors lockfile.Mirrors
 }
 
 type git struct{ cfg GitConfig }

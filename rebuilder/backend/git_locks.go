@@ -17,17 +17,9 @@ import (
 // locksDir has the locked files, below the inputs.
 const locksDir = ".locks"
 
-// Mirrors replace the public registries for the files that lock files list. Each is empty, or an https
-// or http URL. A user and a password in it appear in no log or statement.
-type Mirrors struct {
-	Python string // a simple index, as pip's index-url
-	NPM    string // as npm's registry
-	Cargo  string // a sparse index
-}
-
 // fetchLocked brings all that the tree's lock files and Go modules require into site.In.
 func (g git) fetchLocked(ctx context.Context, job Job, site *Site, p *project.Project) (Inputs, error) {
-	d := lockfile.Downloader{Mirrors: lockfile.Mirrors(g.cfg.Mirrors), HTTP: g.cfg.Fetcher.Client, Cache: g.cfg.Go.Dir, Downloading: g.cfg.Go.Downloading}
+	d := lockfile.Downloader{Mirrors: g.cfg.Mirrors, HTTP: g.cfg.Fetcher.Client, Cache: g.cfg.Go.Dir, Downloading: g.cfg.Go.Downloading}
 	stored, err := d.Download(ctx, &p.Locks, job.Architecture, filepath.Join(site.In, locksDir))
 	if err != nil {
 		return nil, lockFailure(err)

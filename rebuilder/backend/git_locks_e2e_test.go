@@ -31,7 +31,7 @@ func (g tagged) mirrored(r *lockfiletest.Registry, downloads backend.GoDownloads
 	open := func(_ context.Context, s attest.Source) (io.ReadCloser, error) {
 		return os.Open(filepath.Join(g.uploads, s.Name))
 	}
-	return backend.Git(backend.GitConfig{Fetcher: backend.Fetcher{Open: open}, Go: downloads, Mirrors: backend.Mirrors(r.Mirrors)})
+	return backend.Git(backend.GitConfig{Fetcher: backend.Fetcher{Open: open}, Go: downloads, Mirrors: r.Mirrors})
 }
 
 func TestE2EWrongDigestOfALockedFileIsRefusedBeforeAnythingRuns(t *testing.T) {

@@ -2,11 +2,9 @@ package sandbox
 
 import (
 	"context"
-	"errors"
-	"io/fs"
-	"path/filepath"
-	"syscall"
 	"time"
+
+	"github.com/reprosign/reprosign/internal/base/workdir"
 )
 
 // Between two looks at what a build wrote: at least diskInterval, and so much that looking takes a small part of the time.
@@ -28,7 +26,7 @@ func watchDisk(ctx context.Context, dirs []string, limit int64, interval time.Du
 			}
 			began := time.Now()
 			// A tree that changes while it is walked is the normal case: what cannot be read now is counted at the end.
-			if used, _ := diskUse(dirs); used > limit {
+			if used, _ := workdir.DiskUse(dirs...); used > limit {
 				close(full)
 				return
 			}
@@ -36,33 +34,4 @@ func watchDisk(ctx context.Context, dirs []string, limit int64, interval time.Du
 		}
 	}()
 	return full
-}
-
-// DiskUse returns how many bytes the directories of the slot take.
-func (s *Slot) DiskUse() (int64, error) { return diskUse([]string{s.dir}) }
-
-// diskUse sums the blocks under the directories. A file with several names counts each time: it errs on the safe side.
-func diskUse(dirs []string) (total int64, err error) {
-	for _, dir := range dirs {
-		walkErr := filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
-			if d == nil || errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
-				// At level userns a build can hide files from the agent in a directory that it made unreadable. Then only
-				// the file system's own size bounds them.
-				return nil
-			}
-			if err != nil {
-				return err
-			}
-			info, err := d.Info()
-			if err != nil {
-				return nil //nolint:nilerr // it vanished
-			}
-			if stat, ok := info.Sys().(*syscall.Stat_t); ok {
-				total += stat.Blocks * 512
-			}
-			return nil
-		})
-		err = errors.Join(err, walkErr)
-	}
-	return total, err
 }

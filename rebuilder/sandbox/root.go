@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/workdir"
 )
 
 // ErrNoRoots means that commands cannot have a root directory of their own here.
@@ -140,7 +141,7 @@ func (s *Slot) rootArgs(top string, spec Spec) ([]string, error) {
 // some of them belong to subordinate uids.
 func RemoveRoot(ctx context.Context, dir string) error {
 	if os.Geteuid() == 0 {
-		return removeTree(dir)
+		return workdir.Remove(dir)
 	}
 	dir, err := filepath.Abs(dir)
 	if err != nil {

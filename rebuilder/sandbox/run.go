@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/workdir"
 )
 
 // logGrace is how long the log may stay open after every process is dead. Only a process that escaped the sandbox can hold
@@ -96,7 +97,7 @@ func (s *Slot) Run(ctx context.Context, spec Spec) (Result, error) {
 	if !<-begun && !result.TimedOut {
 		return result, startFailure(spec, result.ExitCode, log.heard)
 	}
-	if used, err := diskUse(spec.written()); err != nil {
+	if used, err := workdir.DiskUse(spec.written()...); err != nil {
 		return result, fmt.Errorf("measuring what the build wrote: %w", err)
 	} else if used > spec.Limits.DiskBytes {
 		result.OverDisk = true

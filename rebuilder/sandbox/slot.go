@@ -5,16 +5,14 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/workdir"
 )
 
 // Slot is the place of one build: a directory of the host that no other build shares and, at levels uid and bwrap, a uid
@@ -137,7 +135,7 @@ func (s *Slot) Level() attest.Isolation { return s.box.level }
 func (s *Slot) Close() error {
 	var errs []error
 	if s.dir != "" {
-		if err := removeTree(s.dir); err != nil {
+		if err := workdir.Remove(s.dir); err != nil {
 			errs = append(errs, fmt.Errorf("removing build directory: %w", err))
 		}
 		s.dir = ""
@@ -174,19 +172,9 @@ func removeAbandoned(ctx context.Context, cfg Config) error {
 		if err != nil {
 			continue // in use
 		}
-		errs = append(errs, endAbandoned(ctx, cfg.LockDir, dir), removeTree(dir), lock.Close())
+		errs = append(errs, endAbandoned(ctx, cfg.LockDir, dir), workdir.Remove(dir), lock.Close())
 	}
 	return errors.Join(errs...)
-}
-
-// RemoveWorkDir removes a Config.WorkDir in which nothing runs, with what builds have left there. It does nothing
-// unless dir is a directory of this user: in a place such as /tmp, anybody may have taken the name.
-func RemoveWorkDir(dir string) error {
-	var stat unix.Stat_t
-	if unix.Lstat(dir, &stat) == nil && stat.Mode&unix.S_IFMT == unix.S_IFDIR && int(stat.Uid) == os.Geteuid() {
-		return removeTree(dir)
-	}
-	return nil
 }
 
 // lockDir fails when another process or slot has locked dir.
@@ -196,30 +184,6 @@ func lockDir(dir string) (*durable.Locked, error) {
 		return nil, fmt.Errorf("locking %s: %w", dir, err)
 	}
 	return lock, nil
-}
-
-// removeTree also removes directories that a build made unreadable, as Go does with its module cache. Nothing of the
-// build runs any more, so no name changes its meaning between the walk and the change of mode.
-func removeTree(dir string) error {
-	if os.RemoveAll(dir) == nil {
-		return nil
-	}
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return err
-	}
-	defer root.Close()
-	err = fs.WalkDir(root.FS(), ".", func(p string, d fs.DirEntry, err error) error {
-		if err != nil && (d == nil || !d.IsDir()) {
-			return err
-		}
-		// WalkDir calls once before it reads a directory, and once more if that fails.
-		if d.IsDir() && err == nil {
-			return root.Chmod(p, 0o700)
-		}
-		return nil
-	})
-	return errors.Join(err, os.RemoveAll(dir))
 }
 
 func writeFile(name, content string) error {

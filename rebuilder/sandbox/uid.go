@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/workdir"
 )
 
 // claimGrace is more than the kernel needs to end the process that holds a dead agent's claim.
@@ -144,7 +145,7 @@ func removeShared(uid uint32) error {
 		for _, e := range entries {
 			var stat unix.Stat_t
 			if name := filepath.Join(dir, e.Name()); unix.Lstat(name, &stat) == nil && stat.Uid == uid {
-				errs = append(errs, removeTree(name))
+				errs = append(errs, workdir.Remove(name))
 			}
 		}
 	}

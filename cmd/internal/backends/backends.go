@@ -33,7 +33,7 @@ var all = []entry{
 	{build: func(a Agent) (backend.Backend, bool) { return backend.Debian(a.Fetcher), a.Debian.Enabled }},
 	{build: func(a Agent) (backend.Backend, bool) {
 		downloads := backend.GoDownloads{Proxy: a.Golang.Proxy, SumDB: a.Golang.SumDB, Dir: a.GoDir}
-		return backend.Git(backend.GitConfig{Fetcher: a.Fetcher, Go: downloads, Mirrors: backend.Mirrors(a.Mirrors)}), a.Environments
+		return backend.Git(backend.GitConfig{Fetcher: a.Fetcher, Go: downloads, Mirrors: lockfile.Mirrors(a.Mirrors)}), a.Environments
 	}},
 	{build: func(a Agent) (backend.Backend, bool) {
 		g := a.Golang

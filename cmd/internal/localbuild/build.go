@@ -16,9 +16,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
+	"github.com/reprosign/reprosign/internal/source/lockfile"
 	"github.com/reprosign/reprosign/internal/source/project"
 	"github.com/reprosign/reprosign/internal/source/scaffold"
-	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
 // Options say what to build, and how.
@@ -33,7 +33,7 @@ type Options struct {
 	Environment Environment
 	// GoProxy and GoSumDB are GOPROXY and GOSUMDB. Empty values mean the rebuilders' defaults.
 	GoProxy, GoSumDB string
-	Mirrors          backend.Mirrors
+	Mirrors          lockfile.Mirrors
 	// Cache is the directory for all that is kept between runs. It is required.
 	Cache string
 	// Out is a directory for the files if both builds agree. It may be empty.

@@ -7,7 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/reprosign/reprosign/rebuilder/sandbox"
+	"golang.org/x/sys/unix"
+
+	"github.com/reprosign/reprosign/internal/base/workdir"
 )
 
 // outsidePrefix begins the names of work directories outside the cache.
@@ -35,9 +37,15 @@ func (m *machine) removeScratch() error {
 	errs := []error{err}
 	for _, e := range entries {
 		dir, err := os.Readlink(filepath.Join(m.scratch, e.Name()))
-		if err == nil && strings.HasPrefix(filepath.Base(dir), outsidePrefix) {
-			errs = append(errs, sandbox.RemoveWorkDir(dir))
+		if err == nil && strings.HasPrefix(filepath.Base(dir), outsidePrefix) && isOwnDirectory(dir) {
+			errs = append(errs, workdir.Remove(dir))
 		}
 	}
 	return errors.Join(append(errs, os.RemoveAll(m.scratch))...)
+}
+
+// isOwnDirectory reports whether dir is a directory of this user. In a place such as /tmp, anybody may have taken the name.
+func isOwnDirectory(dir string) bool {
+	var stat unix.Stat_t
+	return unix.Lstat(dir, &stat) == nil && stat.Mode&unix.S_IFMT == unix.S_IFDIR && int(stat.Uid) == os.Geteuid()
 }

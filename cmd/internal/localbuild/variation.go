@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/process"
 	"github.com/reprosign/reprosign/internal/base/retry"
+	"github.com/reprosign/reprosign/internal/base/workdir"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -42,7 +43,7 @@ func (j *job) runFirst(ctx context.Context, dir string) (backend.Report, *sandbo
 	if err != nil {
 		return report, nil, err
 	}
-	size, err := slot.DiskUse()
+	size, err := workdir.DiskUse(j.machine.work)
 	if err != nil {
 		return report, nil, err
 	}

@@ -112,7 +112,7 @@ func (r *Result) checkPackage(f *os.File, a attest.Artifact, q attest.Request) e
 // Describe returns the metadata of a package, and a *[packaging.Contradiction] if it does not
 // match the request. For a file without metadata it returns the zero value and no error.
 func Describe(f io.ReaderAt, size int64, name string, q attest.Request) (packaging.Description, error) {
-	d, err := packaging.Read(f, size, packaging.KindIn(q, name, f, size))
+	d, err := packaging.Read(f, size, outputname.Kind(q, name, f, size))
 	if err == nil && d != (packaging.Description{}) {
 		err = d.Check(name, q)
 	}

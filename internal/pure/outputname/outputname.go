@@ -25,7 +25,7 @@ var (
 )
 
 // Decided returns the name under which rebuilders vote on a file of a request. kind is that of
-// [packaging.KindIn]. The result for the same arguments must never change.
+// [Kind]. The result for the same arguments must never change.
 func Decided(q attest.Request, name, kind string) string {
 	if !tagpackage.Applies(q.Recipe) || isUnique(q, name, kind) || IsQualified(name) {
 		return name
