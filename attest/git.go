@@ -11,6 +11,8 @@ type GitSource struct {
 	Tag        string `json:"tag"`
 	Commit     string `json:"commit"`
 	Image      string `json:"image,omitzero"` // NAME@sha256:DIGEST, if the build runs in a container image
+	// Subdirectory is the path of the project in the repository. It is empty for the top.
+	Subdirectory string `json:"subdirectory,omitzero"`
 }
 
 // Git returns the parameters that name the recipe's origin, unchecked. ok is false for a
@@ -20,5 +22,5 @@ func (r Recipe) Git() (g GitSource, ok bool) {
 		return GitSource{}, false
 	}
 	p := r.Parameters
-	return GitSource{Repository: p["repository"], Tag: p["tag"], Commit: p["commit"], Image: p["image"]}, true
+	return GitSource{Repository: p["repository"], Tag: p["tag"], Commit: p["commit"], Image: p["image"], Subdirectory: p["subdirectory"]}, true
 }

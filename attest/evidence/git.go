@@ -56,6 +56,9 @@ const publisherChose = "the publisher chose the commit: the policy names no keys
 // checked says what the agents that agreed have checked, and what only the publisher says.
 func (g *Git) checked() string {
 	built := "commit " + g.Commit
+	if g.Subdirectory != "" {
+		built = "the subdirectory " + g.Subdirectory + " of " + built
+	}
 	if g.Image != "" {
 		built += " in the image " + g.Image
 	}

@@ -25,7 +25,7 @@ func TestBothVerifiersSayWhoChoseTheCommit(t *testing.T) {
 			t.Errorf("rule %s: %+v", source, got)
 		}
 		step := report.Steps[len(report.Steps)-1].Detail
-		for _, part := range []string{from.Commit, from.Tag, from.Image, "the publisher says", from.Repository} {
+		for _, part := range []string{from.Commit, from.Tag, from.Image, from.Subdirectory, "the publisher says", from.Repository} {
 			if !strings.Contains(step, part) {
 				t.Errorf("no %q in: %s", part, step)
 			}

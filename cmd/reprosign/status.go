@@ -154,6 +154,9 @@ func (a *app) printGit(g *evidence.Git) {
 	if g.ChosenBy == evidence.ChosenByPublisher {
 		a.print("            the publisher chose it; the policy names no keys for the tags of this source")
 	}
+	if g.Subdirectory != "" {
+		a.print("  directory %s", g.Subdirectory)
+	}
 	if g.Image != "" {
 		a.print("  image     %s", g.Image)
 	}

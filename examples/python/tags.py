@@ -88,7 +88,9 @@ def check_file_name(suite: Object, source: str, file_name: str) -> None:
 def checked(suite: Object, request: Object) -> str:
     """Says what the agents have checked of a release from Git, and what only the publisher says."""
     commit, tag, repository, image = (request["recipe"]["parameters"].get(p, "") for p in ("commit", "tag", "repository", "image"))
-    built = f"the agents built commit {commit}" + (f" in the image {image}" if image else "")
+    subdirectory = request["recipe"]["parameters"].get("subdirectory")
+    part = f"the subdirectory {subdirectory} of " if subdirectory else ""
+    built = f"the agents built {part}commit {commit}" + (f" in the image {image}" if image else "")
     if not keys_of(suite, request["source"]):
         return f"{built}; the publisher says that it is tag {tag} of {repository}"
     return f"{built}, and checked that its tag {tag} is signed by a key that the policy names; the publisher says that it is from {repository}"

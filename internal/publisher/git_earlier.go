@@ -12,7 +12,6 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
-	"github.com/reprosign/reprosign/internal/source/project"
 )
 
 // earlierRelease is a release of the same commit that was requested before.
@@ -138,8 +137,7 @@ func (c *Client) earlierReleases(ctx context.Context, q attest.Request) ([]earli
 func sameCommit(a, b attest.Request) bool {
 	x, ok := a.Recipe.Git()
 	y, _ := b.Recipe.Git()
-	return ok && x.Commit == y.Commit && a.Suite == b.Suite && a.Source == b.Source && a.Version == b.Version &&
-		a.Recipe.Parameters[project.ParamSubdirectory] == b.Recipe.Parameters[project.ParamSubdirectory]
+	return ok && x.Commit == y.Commit && a.Suite == b.Suite && a.Source == b.Source && a.Version == b.Version && x.Subdirectory == y.Subdirectory
 }
 
 // confirm compares a claim with the verified evidence of a release that was signed without it.

@@ -14,7 +14,7 @@ import (
 func Git() attest.GitSource {
 	return attest.GitSource{
 		Repository: "https://example.org/hello.git", Tag: "v" + Version, Commit: strings.Repeat("c0", 20),
-		Image: "example.org/builder@sha256:" + strings.Repeat("1a", 32),
+		Image: "example.org/builder@sha256:" + strings.Repeat("1a", 32), Subdirectory: "tools/hello",
 	}
 }
 
@@ -27,6 +27,9 @@ func GitRecipe(from attest.GitSource) attest.Recipe {
 	}
 	if from.Image != "" {
 		r.Parameters["image"] = from.Image
+	}
+	if from.Subdirectory != "" {
+		r.Parameters["subdirectory"] = from.Subdirectory
 	}
 	return r
 }

@@ -184,6 +184,9 @@ func (d Dashboard) Explain(ctx context.Context, t Target) (Explanation, error) {
 	x.notef("  %s", shown.Reason)
 	if g := shown.Git; g != nil {
 		x.notef("  commit %s, which the publisher names as tag %s of %s", g.Commit, g.Tag, g.Repository)
+		if g.Subdirectory != "" {
+			x.notef("  the project is the subdirectory %s", g.Subdirectory)
+		}
 	}
 	base := strings.TrimSuffix(d.String(), "/")
 	x.Page = base + "/releases/" + t.Digest.String()
