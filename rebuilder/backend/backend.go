@@ -64,9 +64,9 @@ type Options struct {
 	// exist and be empty. They are two, for a build may give any name to either. Copies are written while they are
 	// hashed, so they are what the digests say. Empty keeps none.
 	Keep, KeepEvidence string
-	// ShortNames leaves the artifacts the names that the build gave them (docs/spec/git-backend.md). Such a report is for
-	// people, not for a vote.
-	ShortNames bool
+	// NoVote says that the report is only for people. The artifacts then keep the names that the build gave them, and
+	// lists of checksums are checked only since version 2 of the rules for Git tags (docs/spec/git-backend.md).
+	NoVote bool
 	// Timeout bounds the build command; zero is sandbox.DefaultTimeout.
 	Timeout time.Duration
 	// Roots makes build environments; without it a recipe that has one is not built.
@@ -166,8 +166,16 @@ func (r *Report) run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot
 	if err := judge(result, said); err != nil {
 		return err
 	}
+	return r.collect(ctx, job, site, rules, o)
+}
+
+// collect checks what a build has left, and adds it to the report.
+func (r *Report) collect(ctx context.Context, job Job, site *Site, rules derive.Rules, o Options) (err error) {
 	if r.Artifacts, r.States, err = collectRequested(ctx, job, site.Out, o.Keep); err != nil {
 		return fmt.Errorf("collecting outputs: %w", err)
+	}
+	if err := checkLists(ctx, job, r.Artifacts, site.Out, o.NoVote); err != nil {
+		return err
 	}
 	if err := r.addDerived(ctx, rules, site.Out); err != nil {
 		return err
@@ -175,7 +183,7 @@ func (r *Report) run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot
 	if err := r.addChecksums(ctx, job, site, o.Keep); err != nil {
 		return err
 	}
-	if !o.ShortNames {
+	if !o.NoVote {
 		if err := r.qualifyNames(job, o.Keep); err != nil {
 			return err
 		}

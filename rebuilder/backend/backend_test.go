@@ -50,7 +50,7 @@ func (s *site) run(b backend.Backend, job backend.Job) backend.Report {
 	}
 	s.log.Reset()
 	s.keep = s.t.TempDir()
-	return backend.Run(s.t.Context(), b, job, slot, backend.Options{Log: &s.log, Keep: s.keep, Timeout: s.timeout, ShortNames: !s.votes})
+	return backend.Run(s.t.Context(), b, job, slot, backend.Options{Log: &s.log, Keep: s.keep, Timeout: s.timeout, NoVote: !s.votes})
 }
 
 // built is run for a job that must succeed.

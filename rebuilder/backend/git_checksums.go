@@ -3,9 +3,7 @@ package backend
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,16 +15,16 @@ import (
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
-// addChecksums checks the lists of checksums among the artifacts, and adds those that the build
-// file asks for. They are written only to keep, which the build cannot have touched.
+// addChecksums adds the lists of checksums that the build file asks for. They are
+// written only to keep, which the build cannot have touched.
 func (r *Report) addChecksums(ctx context.Context, job Job, site *Site, keep string) error {
-	if site.checkout == nil || site.checkout.Rules == project.Rules1 {
+	if site.checkout == nil {
 		return nil
 	}
 	files := r.Artifacts.Files()
 	name := site.checkout.Checksums(job.Source, job.Version)
-	if err := checkLists(ctx, files, site.Out); err != nil || name == "" {
-		return err
+	if name == "" {
+		return nil
 	}
 	listed, err := listable(files, site.Out)
 	if err != nil {
@@ -61,26 +59,6 @@ func (r *Report) addList(ctx context.Context, job Job, name string, listed attes
 		return err
 	}
 	return os.WriteFile(filepath.Join(keep, name), list, 0o644)
-}
-
-// checkLists refuses a list whose signature would vouch for bytes that nobody built.
-func checkLists(ctx context.Context, files attest.Artifacts, dir string) error {
-	err := checksums.Check(files, func(name string) (io.ReadCloser, error) {
-		f, err := os.OpenInRoot(dir, name)
-		if err != nil {
-			return nil, err
-		}
-		return struct {
-			io.Reader
-			io.Closer
-		}{io.NewSectionReader(whileLasts(ctx, f), 0, MaxOutputBytes), f}, nil
-	})
-	if _, refused := errors.AsType[*checksums.Error](err); !refused {
-		return err
-	}
-	// A semicolon would end the reason, and let the source write the advice.
-	return failure(attest.BuildFailed, "%s; replace the list by checksums: NAME in %s, or put it into an archive if it is about other files",
-		strings.ReplaceAll(err.Error(), ";", ","), project.FileName)
 }
 
 // listable returns the files that reprosign attach cannot change. Whether a suite

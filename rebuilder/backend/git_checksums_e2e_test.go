@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/format/efi/efitest"
 	"github.com/reprosign/reprosign/internal/source/project"
 	"github.com/reprosign/reprosign/internal/test/testkit"
+	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
 func TestE2EAVoteHasQualifiedNamesAndTheListHasShortOnes(t *testing.T) {
@@ -75,8 +76,31 @@ func TestE2EWrongListsAndNamesGetNoVote(t *testing.T) {
 			wantRefusal(t, newSite(t).run(g.backend(), job), cause)
 			job.Recipe.Parameters[project.ParamRules] = project.Rules1.String()
 			if report := newSite(t).run(g.backend(), job); report.Outcome != c.underRules1 {
-				t.Errorf("under version 1 of the rules: %s, %v", report.Outcome, report.Err)
+				t.Errorf("without a vote, under version 1 of the rules: %s, %v", report.Outcome, report.Err)
 			}
 		})
+	}
+}
+
+func TestE2ENoChoiceOfRulesOrBackEndGetsAWrongListAVote(t *testing.T) {
+	t.Parallel()
+	for script, want := range map[string]attest.Outcome{
+		"sha256sum a >hashes":                  attest.Built,
+		"sha256sum a ../b >hashes":             attest.BuildFailed,
+		"(echo; sha256sum ../b) >SHA256SUMS":   attest.BuildFailed,
+		"(echo Notes; sha256sum ../b) >README": attest.Built,
+	} {
+		g := hello(t, map[string]string{project.FileName: "command: mkdir out; cd out; touch a ../b; " + script + "\noutputs: [out/*]"})
+		job := g.job()
+		job.Recipe.Parameters[project.ParamRules] = project.Rules1.String()
+		s := newSite(t)
+		s.votes = true
+		shell := newShell(t, "mkdir out; cd out; touch a ../b; "+script+`; cp * "$REPROSIGN_OUT"`)
+		shell.votes = true
+		for name, report := range map[string]backend.Report{"git": s.run(g.backend(), job), "command": shell.run(shell.backend, shell.job)} {
+			if report.Outcome != want {
+				t.Errorf("%s with the back-end %s: %s, %v", script, name, report.Outcome, report.Err)
+			}
+		}
 	}
 }

@@ -33,7 +33,7 @@ func buildInImage(t *testing.T, store *roots.Store, image, command string) (repo
 	defer slot.Close()
 	var log strings.Builder
 	keep := t.TempDir()
-	report = backend.Run(t.Context(), g.backend(), g.job(), slot, backend.Options{Log: &log, Keep: keep, ShortNames: true, Roots: store})
+	report = backend.Run(t.Context(), g.backend(), g.job(), slot, backend.Options{Log: &log, Keep: keep, NoVote: true, Roots: store})
 	t.Log(log.String())
 	written, _ := os.ReadFile(filepath.Join(keep, "hello.txt"))
 	return report, string(written)

@@ -138,7 +138,7 @@ func (j *job) run(ctx context.Context, slot *sandbox.Slot, dir string) (_ backen
 		}
 	}}
 	report := backend.Run(ctx, j.backend(), j.work, slot, backend.Options{
-		Log: io.MultiWriter(file, lines), LogLimit: maxLog, Keep: dir, ShortNames: true, Roots: j.roots,
+		Log: io.MultiWriter(file, lines), LogLimit: maxLog, Keep: dir, NoVote: true, Roots: j.roots,
 	})
 	lines.flush()
 	if report.Err == nil {

@@ -14,8 +14,8 @@ import (
 )
 
 // noteUncheckedList adds a caveat for a list of checksums that vouches for more than its release.
-// Rebuilders refuse such a list only since version 2 of the rules for Git tags, and a publisher can
-// ask for version 1 or another back-end.
+// Only version 2 of the rules for Git tags shows that the rebuilders have refused such lists: older
+// programs vote on all other recipes.
 func (r *Result) noteUncheckedList(report *evidence.Report, f io.ReaderAt, a attest.Artifact) error {
 	if a.Kind != packaging.File || tagpackage.Applies(report.Request.Recipe) {
 		return nil

@@ -41,10 +41,22 @@ func (e *Error) Error() string {
 // Opener opens a built file by its name.
 type Opener func(name string) (io.ReadCloser, error)
 
+// Scope says which files are taken for lists.
+type Scope int
+
+// The scopes.
+const (
+	// AllText is each file that has an entry.
+	AllText Scope = iota
+	// PlainLists is each file that is named as a list, or whose first line is an entry. Release
+	// notes and scripts are not, so recipes from before this check keep working.
+	PlainLists
+)
+
 // Check returns an *[Error] if one of the files of a build has an entry that is not true of these
 // files. They are sorted by name. Each is hashed at most once with each algorithm.
-func Check(files attest.Artifacts, open Opener) error {
-	c := checker{files: files, open: open, hashed: map[crypto.Hash]bool{crypto.SHA256: true, crypto.SHA512: true}, names: map[string][]string{}}
+func Check(files attest.Artifacts, scope Scope, open Opener) error {
+	c := checker{files: files, scope: scope, open: open, hashed: map[crypto.Hash]bool{crypto.SHA256: true, crypto.SHA512: true}, names: map[string][]string{}}
 	for _, f := range files {
 		c.add(f.Name, f.SHA256[:])
 		c.add(f.Name, f.SHA512[:])
@@ -59,6 +71,7 @@ func Check(files attest.Artifacts, open Opener) error {
 
 type checker struct {
 	files  attest.Artifacts
+	scope  Scope
 	open   Opener
 	hashed map[crypto.Hash]bool
 	names  map[string][]string // of the files, by their digests
@@ -75,8 +88,10 @@ func (c *checker) checkList(list string) error {
 	}
 	defer f.Close()
 	beside, _ := c.files.Find(digestName.ReplaceAllString(list, ""))
+	isList := c.scope == AllText || listName.MatchString(list)
 	for e, err := range Entries(list, f) {
-		if err != nil {
+		isList = isList || e.Line == 1
+		if err != nil || !isList {
 			return err
 		}
 		if e.Name == "" && beside.Name != list {

@@ -24,7 +24,7 @@ func check(t *testing.T, files map[string]string) string {
 		set = append(set, a)
 	}
 	set.Sort()
-	err := checksums.Check(set, func(name string) (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(files[name])), nil })
+	err := checksums.Check(set, checksums.AllText, func(name string) (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(files[name])), nil })
 	if refusal, ok := errors.AsType[*checksums.Error](err); ok {
 		return refusal.Error()
 	}

@@ -1,0 +1,44 @@
+package backend
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/format/checksums"
+	"github.com/reprosign/reprosign/internal/pure/tagpackage"
+	"github.com/reprosign/reprosign/internal/source/project"
+)
+
+// checkLists refuses a list whose signature would vouch for bytes that nobody built. The
+// publisher chooses back-end and rules, so it applies to all of them.
+func checkLists(ctx context.Context, job Job, files attest.Artifacts, dir string, noVote bool) error {
+	scope := checksums.PlainLists
+	remedy := "list only the files that are released"
+	switch {
+	case tagpackage.Applies(job.Recipe):
+		scope = checksums.AllText
+		remedy = "replace the list by checksums: NAME in " + project.FileName
+	case noVote: // the files of any earlier release can be built again
+		return nil
+	}
+	err := checksums.Check(files, scope, func(name string) (io.ReadCloser, error) {
+		f, err := os.OpenInRoot(dir, name)
+		if err != nil {
+			return nil, err
+		}
+		return struct {
+			io.Reader
+			io.Closer
+		}{io.NewSectionReader(whileLasts(ctx, f), 0, MaxOutputBytes), f}, nil
+	})
+	if _, refused := errors.AsType[*checksums.Error](err); !refused {
+		return err
+	}
+	// A semicolon would end the reason, and let the source write the advice.
+	return failure(attest.BuildFailed, "%s; %s, or put it into an archive if it is about other files",
+		strings.ReplaceAll(err.Error(), ";", ","), remedy)
+}
