@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -238,9 +239,13 @@ var causes = map[attest.Cause]string{
 	attest.CauseRestart:       "the agent was stopped during the build",
 }
 
-// lacksGit is the remedy that an agent names if it is too old for the back-end git, or has no
-// build environments. No setting has the back-end's name, so these words would not help.
-const lacksGit = "configure the back-end " + attest.GitBackend
+// gitRemedies replace those that older agents name for a release from Git.
+var gitRemedies = map[string]string{
+	// No setting has the back-end's name.
+	"configure the back-end git": "upgrade the agent to a version with the back-end git, and let it install build environments (packages.dir)",
+	// The publisher need not wait for that.
+	"upgrade reprosign-rebuilder to the publisher's version": "upgrade reprosign-rebuilder to the publisher's version, or submit with --rules 1",
+}
 
 // failure says why a report gives no artifacts, who has to do what, and when
 // the agent tries again.
@@ -265,9 +270,7 @@ func (t *tally) failure(report *Vote, all bool) (string, ReasonCode) {
 		if cause == "" && requested == "" {
 			cause = found // what is wrong with the tag or the tree, which is no secret
 		}
-		if remedy == lacksGit {
-			remedy = "upgrade the agent to a version with the back-end git, and let it install build environments (packages.dir)"
-		}
+		remedy = cmp.Or(gitRemedies[remedy], remedy)
 	}
 	code := ReasonCode{Failure: report.Outcome, Detail: cause}
 	if cause != "" && cause == causes[report.Cause()] { // only if the sentence names it

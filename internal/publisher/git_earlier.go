@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/source/project"
 )
 
 // earlierRelease is a release of the same commit that was requested before.
@@ -39,6 +40,9 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withPackages bool)
 	all = slices.DeleteFunc(all, func(e earlierRelease) bool {
 		return packaging.Architecture(e.request.Architecture) != packaging.Architecture(r.Statement.Architecture)
 	})
+	if err := c.checkOpenRules(all, project.RulesOf(r.Statement.Recipe)); err != nil {
+		return nil, err
+	}
 	if r.again {
 		return c.againGit(ctx, r, withPackages, all)
 	}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/project"
@@ -52,4 +54,17 @@ func (c *Client) earlierRules(ctx context.Context, q attest.Request) (project.Ru
 		}
 	}
 	return project.NewestRules, nil
+}
+
+// checkOpenRules refuses a request while the publisher has the commit built under other rules. To continue
+// that release would ignore --rules, and a second one would compete with it for the names.
+func (c *Client) checkOpenRules(all []earlierRelease, wanted project.Rules) error {
+	for _, e := range all {
+		s := e.status
+		if rules := project.RulesOf(e.request.Recipe); rules != wanted && e.request.Publisher == c.Name && !s.Final && !bus.Reached(s.State, "agreed") {
+			return failure.Advise(failure.Newf(failure.Refused, "this commit has an open release with version %v of the built-in rules", rules),
+				"to replace it, run reprosign withdraw %v --as publisher --only-release --reason 'other rules', then submit with --rules %v --again", s.Release, wanted)
+		}
+	}
+	return nil
 }

@@ -241,9 +241,13 @@ func TestE2ESubmitOfATag(t *testing.T) {
 		if got := rulesOf(release); got != project.NewestRules {
 			t.Errorf("after a failed release, the rules are %v", got)
 		}
+		u.AwaitState(t, release, coordinator.Building)
+		u.submit(t, failure.Refused, "reprosign withdraw "+release.String(), r.Dir, "--rules", "1")
 		u.fail(t, release)
 
 		release = u.submit(t, failure.OK, "is open", r.Dir, "--rules", "1")
+		u.AwaitState(t, release, coordinator.Building)
+		u.submit(t, failure.OK, release.String(), r.Dir)
 		b := harness.Build(t, "1.0", "", "old-1.0.tar.gz")
 		b.Artifacts[0].Kind = "file"
 		u.VoteAll(t, release, b)
@@ -251,6 +255,11 @@ func TestE2ESubmitOfATag(t *testing.T) {
 		if again := u.submit(t, failure.OK, "version 1 of the built-in rules", r.Dir, "--again"); again == release || rulesOf(again) != project.Rules1 {
 			t.Errorf("%v is built again as %v, with rules %v", release, again, rulesOf(again))
 		}
+		// The names stay taken.
+		u.fail(t, u.submit(t, failure.OK, "continuing", r.Dir, "--again"))
+		u.shop.Run(t, failure.OK, "reprosign", "withdraw", release.String(), "--as", "publisher", "--only-release", "--reason", "early")
+		u.AwaitState(t, release, coordinator.Withdrawn)
+		u.submit(t, failure.OK, "version 1 of the built-in rules", r.Dir, "--again")
 	})
 
 	t.Run("refuses a tag that was moved since", func(t *testing.T) {
