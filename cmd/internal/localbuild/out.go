@@ -39,11 +39,11 @@ func (m *machine) warnOfNames(files attest.Artifacts, job backend.Job) {
 		case a.Kind != packaging.File && a.Kind != packaging.Executable: // its metadata was compared with the version
 		case strings.Contains(a.Name, strings.TrimPrefix(job.Version, "v")):
 		case job.Version == noVersion && dottedNumber.MatchString(a.Name): // an untagged project may know its version
-		case outputname.Decided(q, a.Name, a.Kind) == a.Name:
-			m.Progress.Warnf("the name %s lacks the version, so the next release cannot sign other content under it; put $REPROSIGN_VERSION into the name", a.Name)
-			return
 		case likeRelease.MatchString(a.Name):
 			m.Progress.Warnf("%s is named for another version than %s; check the version in the project's files", a.Name, job.Version)
+			return
+		case outputname.Decided(q, a.Name, a.Kind) == a.Name:
+			m.Progress.Warnf("the name %s lacks the version, so the next release cannot sign other content under it; put $REPROSIGN_VERSION into the name", a.Name)
 			return
 		}
 	}

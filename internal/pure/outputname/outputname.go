@@ -22,6 +22,9 @@ var (
 	qualified = regexp.MustCompile(`\A([\w.+-]+)@[\w.+~-]+@[\w-]+@([A-Za-z0-9].*)\z`)
 	// afterVersion matches the rest of a name if it does not continue the version, as .1 does after 1.0.
 	afterVersion = regexp.MustCompile(`\A(\z|[-_.]([A-Za-uw-z]|v[A-Za-z]))`)
+	// anyRelease matches a name that begins with some project and a version with a dot.
+	anyRelease = regexp.MustCompile(`\A(.+?)[-_]v?[0-9]+\.[0-9]`)
+	archive    = regexp.MustCompile(`\.(tar(\.\w+)?|tgz|zip)\z`)
 )
 
 // Decided returns the name under which rebuilders vote on a file of a request. kind is that of
@@ -42,7 +45,7 @@ func Decided(q attest.Request, name, kind string) string {
 func isUnique(q attest.Request, name, kind string) bool {
 	switch kind {
 	case packaging.File, packaging.Executable:
-		return namesRelease(name, q.Source, q.Version)
+		return namesRelease(name, q.Source, q.Version) || namesOtherRelease(name, q.Source, kind)
 	case packaging.Deb, packaging.RPM, packaging.Pacman:
 		return tagpackage.HasVersion(name, q.Source, kind)
 	}
@@ -57,6 +60,19 @@ func namesRelease(name, source, version string) bool {
 		}
 	}
 	return false
+}
+
+// namesOtherRelease reports whether people would take a file for that of another version or project. If it
+// were qualified, hello-1.0.tar.gz could get a second content. hello-ubuntu-22.04.zip names no project.
+func namesOtherRelease(name, source, kind string) bool {
+	m := anyRelease.FindStringSubmatch(name)
+	if m == nil {
+		return false
+	}
+	if strings.HasPrefix(name, source+"-") || strings.HasPrefix(name, source+"_") {
+		return m[1] == source
+	}
+	return kind == packaging.Executable || archive.MatchString(name)
 }
 
 // DecidedSet returns a copy of a sorted set with the names of [Decided]. A derived value follows its
