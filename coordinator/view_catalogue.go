@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
@@ -124,10 +123,10 @@ func Describe(d Disclosed) ([]Package, []DifferingFile) {
 	var packages []Package
 	for _, name := range slices.Sorted(maps.Keys(contents)) {
 		p := Package{File: name, Name: outputname.Short(name), Version: d.Version, Architecture: d.Architecture, Result: ResultUnknown, SHA256: claimed[name]}
-		if named, ok := packaging.ParseFileName(name); ok && !outputname.IsQualified(name) {
+		if named, ok := outputname.Package(name, d.Version); ok {
 			p.Kind = named.Kind
 			p.Name = named.Name
-			p.Version = packaging.FullVersion(named.Version, d.Version)
+			p.Version = named.Version
 			if named.Architecture != "" {
 				p.Architecture = named.Architecture
 			}

@@ -297,8 +297,8 @@ func (t Target) Names(source, version string, files []string) bool {
 	q := t.query
 	fits := func(name, version string) bool { return name == q.Name && (q.Version == "" || version == q.Version) }
 	return q.Name == "" || fits(source, version) || slices.ContainsFunc(files, func(file string) bool {
-		if named, ok := packaging.ParseFileName(file); ok && !outputname.IsQualified(file) {
-			return fits(named.Name, packaging.FullVersion(named.Version, version))
+		if named, ok := outputname.Package(file, version); ok {
+			return fits(named.Name, named.Version)
 		}
 		return fits(outputname.Short(file), version)
 	})

@@ -71,3 +71,21 @@ func FuzzAQualifiedNameTellsItsSourceAndShortName(f *testing.F) {
 		}
 	})
 }
+
+func TestAPackageIsListedAsItIsInstalled(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ file, version, want string }{
+		{"hello_1.2-1_amd64.deb", "3:1.2-1", "hello 3:1.2-1 amd64"},
+		{"hello_2.1.2_amd64.deb", "1.2", "hello 2.1.2 amd64"},
+		{"hello-server_1.2.0-rc1_linux_386.deb", "1.2.0-rc1", "hello-server 1.2.0~rc1 i386"},
+		{"hello_v1.2_amd64.deb", "1.2", "hello 1.2.0 amd64"},
+		{"hello-1.2.0-linux-amd64.pkg.tar.zst", "1.2.0", "hello 1.2.0-1 x86_64"},
+		{"hello_1.2.0_linux_amd64", "1.2.0", ""},
+		{"hello@1.2@amd64@hello_linux_amd64.deb", "1.2", ""},
+	} {
+		p, ok := outputname.Package(c.file, c.version)
+		if got := p.Name + " " + p.Version + " " + p.Architecture; ok != (c.want != "") || ok && got != c.want {
+			t.Errorf("%s: got %q, %t, want %q", c.file, got, ok, c.want)
+		}
+	}
+}

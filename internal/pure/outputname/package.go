@@ -1,0 +1,24 @@
+package outputname
+
+import (
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/pure/tagpackage"
+)
+
+// Package returns the package that people look for a decided file under, or false if its name tells
+// none. version is that of its release.
+func Package(name, version string) (packaging.FileName, bool) {
+	if IsQualified(name) {
+		return packaging.FileName{}, false
+	}
+	named, usual := packaging.ParseFileName(name)
+	if !usual || named.Version == "v"+version || strings.HasSuffix(named.Version, "-linux") {
+		if p, ok := tagpackage.Guess(name, named.Kind, version); ok {
+			return packaging.FileName{Kind: p.Kind, Name: p.Name, Version: p.Version, Architecture: p.Architecture}, true
+		}
+	}
+	named.Version = packaging.FullVersion(named.Version, version)
+	return named, usual
+}
