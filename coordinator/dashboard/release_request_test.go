@@ -44,6 +44,7 @@ func TestPagesSayWhoChoseTheCommit(t *testing.T) {
 				t.Errorf("%s: %+v", source, got)
 			}
 		}
+		wantText(t, h.page(path), from.Subdirectory)
 		for _, page := range []string{h.page(path), h.page("/packages/" + source)} {
 			wantText(t, page, from.Commit, from.Tag, from.Repository, "publisher says")
 			refuseText(t, page, "<i>", `="javascript`)

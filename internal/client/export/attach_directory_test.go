@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/client/export"
 	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/format/derive/derivetest"
@@ -17,12 +19,18 @@ func TestEachFileOfADirectoryThatLacksItsSignatureGetsItOnce(t *testing.T) {
 	t.Parallel()
 	q := request(t, derivetest.New(t), program)
 	dir := filepath.Dir(q.File)
+	if results, _ := export.AttachAll(t.Context(), dir, evidence.Trust{Policy: evidencetest.New(t, evidencetest.Options{Rebuilders: 5}).Envelope}); results != nil {
+		t.Fatalf("under another policy, it signed %v", results)
+	}
 	built := testkit.Must(os.ReadFile(q.File))
 	writeAt(t, q.File, efitest.Program("nobody built this"))
 	for _, want := range [][]string{{rpm}, {program}, nil} {
 		var got []string
 		for _, r := range testkit.Must(export.AttachAll(t.Context(), dir, q.Trust)) {
 			got = append(got, filepath.Base(r.Path))
+			if !r.Trusted {
+				t.Errorf("%s was signed without the trust file", r.Path)
+			}
 		}
 		if !slices.Equal(got, want) {
 			t.Fatalf("signed %q, want %q", got, want)
