@@ -32,7 +32,9 @@ git clone -q . ~/source`)
 	toolchain := testkit.Must(project.Read(t.Context(), os.DirFS(source), project.NewestRules)).Go.Toolchain()
 	harness.Succeed(t, source, []string{"GOTOOLCHAIN=" + toolchain}, "make", "dist")
 
-	signed, own := one.Run(t, "cat dist/SHA256SUMS"), one.Run(t, "cat source/dist/SHA256SUMS")
+	// The signed list leaves out rpm packages, because a signature in them would change them.
+	signed := one.Run(t, "cd dist\nsha256sum *.rpm | sort -k 2 - SHA256SUMS")
+	own := one.Run(t, "cat source/dist/SHA256SUMS")
 	// The one program with cgo also depends on the C compiler, and rebuilders have that of Debian 12.
 	const compiler = "tar -xzOf dist/reprosign-pkcs11_*_amd64.tar.gz --wildcards '*/compiler'"
 	if one.Run(t, compiler) != one.Run(t, "cd source\n"+compiler) {
