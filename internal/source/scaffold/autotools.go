@@ -61,7 +61,6 @@ var autotoolsTools = []tool{
 	{`\b[gn]roff\b`, "groff-base"},
 	{`\bxz\b`, "xz-utils"},
 	{`\bbzip2\b`, "bzip2"},
-	{`dist-lzip`, "lzip"},
 }
 
 var (
@@ -125,11 +124,12 @@ func (d *draft) releaseDist(t *tree, configure string) {
 			d.run("make " + f.automake)
 		}
 		d.install(f.pack)
-		d.releaseArchive(stem + f.ending)
-	}
-	if strings.Contains(options, "dist-lzip") {
+		if f.ending != lzipEnding {
+			d.releaseArchive(stem + f.ending)
+			continue
+		}
 		d.command = slices.Insert(d.command, 0, `export TAR_OPTIONS="--sort=name --mtime=@$SOURCE_DATE_EPOCH"  # normalize cannot read .tar.lz`)
-		d.outputs = append(d.outputs, stem+".tar.lz")
+		d.outputs = append(d.outputs, stem+f.ending)
 	}
 	if d.outputs == nil {
 		d.releaseArchive(stem + ".t*z*")

@@ -2,6 +2,8 @@ package scaffold
 
 import (
 	"fmt"
+	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -75,11 +77,25 @@ func goreleaserFiles(t *tree) []string {
 			files = append(files, name)
 		}
 	}
+	var others []string
+	for _, m := range goreleaserFlag.FindAllStringSubmatch(t.code(append(t.ciFiles(), goScripts(t)...)...), -1) {
+		others = append(others, path.Clean(m[1]))
+	}
 	for _, dir := range []string{".", ".config", ".github"} {
-		files = append(files, slices.DeleteFunc(t.list(dir, "*goreleaser*.y*ml"), func(name string) bool { return slices.Contains(usual, name) })...)
+		others = append(others, t.list(dir, "*goreleaser*.y*ml")...)
+	}
+	for _, name := range append(others, t.list(".goreleaser", "*.y*ml")...) {
+		if t.has(name) && !slices.Contains(files, name) && len(files) < maxGoreleaserFiles {
+			files = append(files, name)
+		}
 	}
 	return files
 }
+
+const maxGoreleaserFiles = 64
+
+// goreleaserFlag matches the configuration that a script or GitHub's action gives to goreleaser.
+var goreleaserFlag = regexp.MustCompile(`(?i:goreleaser|args:\W*release).* (?:--config|-f)[ =]["']?([\w./-]+\.ya?ml)`)
 
 // commentNotes repeats in the file what is left out, for those who review it.
 func (d *draft) commentNotes() {

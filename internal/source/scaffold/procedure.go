@@ -14,11 +14,13 @@ import (
 
 var (
 	// releaseFile matches RELEASING.md and prepare-release, but no source file and no notes of one version.
-	releaseFile  = regexp.MustCompile(`(?i)\A[a-z_.-]*releas[a-z_-]*(\.(sh|bash|py|pl|[cm]?js|md|rst|txt|adoc))?\z`)
+	releaseFile = regexp.MustCompile(`(?i)\A[a-z_.-]*releas[a-z_-]*(\.(sh|bash|py|pl|[cm]?js|md|rst|txt|adoc))?\z`)
+	// distScript matches make-distcheck.sh and mkdist.
+	distScript   = regexp.MustCompile(`\A(make|mk|create|build)?[_-]?(dist(check|rib)?|tarballs?|tgz)(\.(sh|bash))?\z`)
 	releaseNotes = regexp.MustCompile(`(?i)notes|releases|history|(\A|/)(test\w*|vendor)/`)
 	// upload matches the steps of CI that attach files to a release.
 	upload = regexp.MustCompile(`(?m)^(artifacts:|[^#\n]*(\b(gh|glab|hub) release (create|upload)|action-gh-release|upload-release-a|/release-action|` +
-		`upload-rust-binary|action-automatic-releases|provider: *releases|release-cli|cibuildwheel))`)
+		`upload-rust-binary|action-automatic-releases|provider: *releases|release-cli|cibuildwheel|goreleaser))`)
 	// download matches lines that are about the files of others.
 	download = regexp.MustCompile(`(?m)^.*(://|\b(wget|unzip)\b|\btar +-?\w*x|sum +(-c|--check)).*`)
 )
@@ -31,8 +33,8 @@ func (t *tree) ciFiles() []string {
 // releaseFiles returns the text of the scripts and instructions for a release. In the latter, # can be a prompt.
 func (t *tree) releaseFiles() string {
 	var all strings.Builder
-	for _, name := range slices.Concat(t.find("*[Rr]eleas*", "*RELEAS*"), t.list(".github", "*"), t.list(".ci", "*")) {
-		if !releaseFile.MatchString(path.Base(name)) || releaseNotes.MatchString(name) {
+	for _, name := range slices.Concat(t.find("*[Rr]eleas*", "*RELEAS*", "*dist*", "*tarball*", "*tgz*"), t.list(".github", "*"), t.list(".ci", "*")) {
+		if base := path.Base(name); !releaseFile.MatchString(base) && !distScript.MatchString(base) || releaseNotes.MatchString(name) {
 			continue
 		}
 		if info, err := fs.Stat(t.Tree, name); err == nil && info.Size() <= MaxFile { // else it is a program or data
@@ -90,6 +92,7 @@ var products = []struct {
 	{"programs for macOS", regexp.MustCompile(`(?i)\.dmg\b|darwin|(macos|osx)[-_](x86|x64|amd64|arm64|universal)`)},
 	{"programs for Windows", regexp.MustCompile(`(?i)\.(exe|msi|dll)\b|[-_]win(32|64)|windows[-_](x86|x64|amd64|msvc)|GOOS\W+windows`)},
 	{"deb or rpm packages", regexp.MustCompile(`\.(deb|rpm)\b`)},
+	{"the archives of goreleaser", regexp.MustCompile(`goreleaser`)},
 	{"compiled wheels", regexp.MustCompile(`cibuildwheel`)},
 	{"further archives", regexp.MustCompile(`(?i)[-_](docs?|html|manual|vendor(ed)?|bin|amalgamation)([-_]\S*)?\.(tar|tgz|zip)|\.(7z|pyz)\b`)},
 	{"other checksums than SHA-256", regexp.MustCompile(`\b(sha512|sha1|md5|b2)sum\b`)},

@@ -36,3 +36,24 @@ func TestReviewSaysThatCIPublishesPrograms(t *testing.T) {
 	expectFinding(t, scaffold.Review(s, project.Summary{}, ""), "programs for macOS")
 	expectFinding(t, scaffold.Review(s, project.Summary{Chosen: true}, ""), "")
 }
+
+func TestASourceHasTheFormatsOfTheScriptThatPacksIt(t *testing.T) {
+	t.Parallel()
+	tree := files{"CMakeLists.txt": "", "make-dist.sh": "git archive -o $a.zip HEAD\nbzip2 -9 <$a\nlzip -9 <$a", "distance.sh": "a.tar.zst"}
+	expect(t, generated(t, tree, scaffold.Options{Archives: noArchives}), "VERSION.zip", "VERSION.tar.bz2", "VERSION.tar.lz", "!zst")
+}
+
+func TestGoreleaserIsNoticedWhereverItsConfigurationIs(t *testing.T) {
+	t.Parallel()
+	for job, want := range map[string]string{
+		"run: bin/goreleaser --clean --config ./.ci/go.yml": "checksums: SUMS",
+		"args: release -f .ci/go.yml":                       "checksums: SUMS",
+		"run: goreleaser --config $FILE":                    "the archives of goreleaser",
+	} {
+		tree := files{
+			"go.mod": "module example.org/a\n\ngo 1.24.0\n", "main.go": "package main\nfunc main() {}\n",
+			".ci/go.yml": "checksum: {name_template: SUMS}", publishingJob: job,
+		}
+		expect(t, generated(t, tree, scaffold.Options{Archives: noArchives}), want)
+	}
+}

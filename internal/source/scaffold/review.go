@@ -39,7 +39,7 @@ func Review(s Source, rules project.Summary, checkout string) []Finding {
 	}
 	if !rules.Chosen {
 		found = append(found, passedOver(t)...)
-		if text := readProcedure(t).passedOver(); text != "" {
+		if text := readProcedure(t).passedOver(); text != "" && goreleaserFiles(t) == nil {
 			found = append(found, Finding{Text: text, Advice: adviceCommand})
 		}
 	}

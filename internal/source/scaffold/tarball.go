@@ -17,12 +17,15 @@ type sourceFormat struct {
 	sign *regexp.Regexp
 }
 
+const lzipEnding = ".tar.lz"
+
 var sourceFormats = []sourceFormat{
-	{".tar.bz2", "dist-bzip2", `bzip2 --keep "$top.tar"`, "bzip2", regexp.MustCompile(`dist-bzip2|bztar|\.tar\.bz2`)},
+	{".tar.bz2", "dist-bzip2", `bzip2 --keep "$top.tar"`, "bzip2", regexp.MustCompile(`dist-bzip2|bztar|\.tar\.bz2|\bbzip2 (bz2|-[1-9ck]\b|--best)`)},
 	{".tar.xz", "dist-xz", `xz --keep --threads=1 "$top.tar"`, "xz-utils", regexp.MustCompile(`dist-xz|xztar|\.tar\.xz`)},
 	{".tar.zst", "dist-zstd", `zstd -19 --single-thread "$top.tar"`, "zstd", regexp.MustCompile(`dist-zstd|\.tar\.zst`)},
+	{lzipEnding, "dist-lzip", `lzip --keep "$top.tar"`, "lzip", regexp.MustCompile(`dist-lzip|\.tar\.lz\b|\blzip +(lz|-[1-9ck]\b|--best)`)},
 	// Most other zip files have programs for Windows.
-	{".zip", "dist-zip", `tar -xf "$top.tar" && zip -qry "$top.zip" "$top"`, "zip", regexp.MustCompile(`dist-zip|(git archive|meson dist)[^|\n]*\bzip`)},
+	{".zip", "dist-zip", `tar -xf "$top.tar" && zip -qry "$top.zip" "$top"`, "zip", regexp.MustCompile(`dist-zip|(git[ _]archive|meson dist)[^|\n]*\bzip`)},
 }
 
 // archiveSource releases the files of git archive. The built-in rule makes them, since it knows submodules.
