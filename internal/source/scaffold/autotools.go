@@ -104,7 +104,8 @@ func draftAutotools(t *tree) (*draft, error) {
 	if strings.Contains(configure, "GTK_DOC_CHECK") {
 		configuring += " --enable-gtk-doc"
 	}
-	d.run(configuring, "make dist || { make && make dist; }  # some files may require a build")
+	// Without that flag, the second attempt would pack what a failed rule has left, such as an empty file.
+	d.run(configuring, "make dist --eval=.DELETE_ON_ERROR: || { make && make dist; }  # some files may require a build")
 	d.releaseDist(t, file)
 	return d, nil
 }

@@ -96,7 +96,7 @@ func scalar(text string) string {
 
 // requireLock says how to write a lock file that the tree lacks. Libraries often have git ignore it.
 func (d *draft) requireLock(file, command string) {
-	d.notef("the build requires %s; write and commit it first: %s && git add --force %[1]s", file, command)
+	d.notef("the build requires %s; write it now, and commit it later with the build file: %s && git add --force %[1]s", file, command)
 }
 
 // releaseArchive adds an output that is normalized. That happens whatever version the file has, so

@@ -47,6 +47,8 @@ func Inspect(built fs.FS, name, version string) []Finding {
 type contents struct {
 	top   string
 	files map[string]string
+	// empty names a file without content that is usually written from the history.
+	empty string
 }
 
 var unpackers = map[string]func(io.Reader) (io.Reader, error){
@@ -94,6 +96,9 @@ func readContents(built fs.FS, name string) (*contents, error) {
 		if slices.Contains([]string{"package.json", "configure", "Cargo.toml", "PKG-INFO"}, file) {
 			text, err = io.ReadAll(io.LimitReader(content, MaxFile))
 		}
+		if (file == "ChangeLog" || file == "AUTHORS") && header.Typeflag == tar.TypeReg && header.Size == 0 {
+			c.empty = file
+		}
 		if header.Typeflag != tar.TypeDir {
 			c.files[file] = string(text)
 		}
@@ -119,6 +124,13 @@ func (c *contents) check(name, version string) []Finding {
 		_, stated = manifest.identity()
 	}
 	found = append(found, inspectSdist(name, c.files["PKG-INFO"])...)
+	if c.empty != "" {
+		found = append(found, Finding{
+			Text:     name + " has an empty " + c.empty,
+			Advice:   "if a tool writes it from Git, read the output of build --verbose: the build has earlier commits, but not their files",
+			Harmless: true, // many projects commit an empty one for Automake
+		})
+	}
 	if version != "" && stated != "" && !pep440.Equal(stated, version) {
 		found = append(found, otherVersion(name, stated, version))
 	}

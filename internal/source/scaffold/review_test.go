@@ -116,3 +116,11 @@ func packedAs(t *testing.T, name string, members files) fs.FS {
 	testkit.Check(t, errors.Join(w.AddFS(sourceOf(members).Tree), w.Close(), z.Close()))
 	return sourceOf(files{name: packed.String()}).Tree
 }
+
+func TestInspectPointsOutAnEmptyChangeLog(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{"": "empty ChangeLog", "1.2": "[]"} {
+		built := packedAs(t, "a.tar.gz", files{"a/ChangeLog": text})
+		expect(t, fmt.Sprint(scaffold.Inspect(built, "a.tar.gz", "1.2")), want)
+	}
+}
