@@ -73,6 +73,8 @@ AC_OUTPUT
 	m.build("--init").expect(t, failure.Usage, "exists already")
 	m.Tag("v1.1")
 	m.build().expect(t, failure.Failed, `version "1.1" was requested, but found "1.0"`)
+	m.Commit(map[string]string{"Makefile.am": "ChangeLog:\n\tmissing-tool >$@\n"})
+	m.build().expect(t, failure.Failed, "missing-tool")
 }
 
 func TestLongInitGivesTranslationsTheTimeOfTheCommit(t *testing.T) {

@@ -90,6 +90,9 @@ func Run(ctx context.Context, o Options) (_ *Result, err error) {
 	if ctx.Err() != nil {
 		return nil, failure.Newf(failure.Interrupted, "interrupted")
 	}
+	if err == nil && src.guessedVersion && src.target.Tag == "v"+noVersion {
+		o.Progress.Warnf("HEAD has no tag, so the files have the version %s; tag it, or give --version", noVersion)
+	}
 	return result, err
 }
 
