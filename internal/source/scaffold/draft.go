@@ -58,6 +58,12 @@ func (d *draft) encode() []byte {
 	for _, line := range d.more {
 		b.WriteString(line + "\n")
 	}
+	// Those who review the file have not seen the notes.
+	for _, note := range d.notes {
+		if strings.HasPrefix(note, "left out") || strings.Contains(note, " is passed over") {
+			b.WriteString("# " + words.Plain(note) + "\n")
+		}
+	}
 	return b.Bytes()
 }
 

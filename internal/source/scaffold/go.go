@@ -64,7 +64,6 @@ func draftGo(t *tree) (*draft, error) {
 	for _, other := range files[1:] {
 		d.notef("left out: %q; only %q was read", other, files[0])
 	}
-	d.commentNotes()
 	return d, nil
 }
 
@@ -96,12 +95,3 @@ const maxGoreleaserFiles = 64
 
 // goreleaserFlag matches the configuration that a script or GitHub's action gives to goreleaser.
 var goreleaserFlag = regexp.MustCompile(`(?i:goreleaser|args:\W*release).* (?:--config|-f)[ =]["']?([\w./-]+\.ya?ml)`)
-
-// commentNotes repeats in the file what is left out, for those who review it.
-func (d *draft) commentNotes() {
-	for _, note := range d.notes {
-		if strings.HasPrefix(note, "left out") {
-			d.more = append(d.more, "# "+words.Plain(note))
-		}
-	}
-}

@@ -93,7 +93,6 @@ func draftGoFlags(t *tree, module string) (*draft, error) {
 		d.run(fmt.Sprintf(`  go build -trimpath -ldflags "$flags" -o "%s/%s_$end" .%s`, goreleaser.Out, p.Name, strings.TrimSuffix(path.Join("/", p.Dir), "/")))
 	}
 	d.run("done")
-	d.commentNotes()
 	return d, nil
 }
 

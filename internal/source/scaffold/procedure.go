@@ -21,6 +21,8 @@ var (
 	// upload matches the steps of CI that attach files to a release.
 	upload = regexp.MustCompile(`(?m)^(artifacts:|[^#\n]*(\b(gh|glab|hub) release (create|upload)|action-gh-release|upload-release-a|/release-action|` +
 		`upload-rust-binary|action-automatic-releases|provider: *releases|release-cli|cibuildwheel|goreleaser))`)
+	// packing matches the commands that make an archive.
+	packing = regexp.MustCompile(`\bgit archive\b|\btar +(-?[a-zA-Z]*c[a-zA-Z]* |.*( -c|--create))|\bzip +-|\b7za? +a\b|make_archive`)
 	// download matches lines that are about the files of others.
 	download = regexp.MustCompile(`(?m)^.*(://|\b(wget|unzip)\b|\btar +-?\w*x|sum +(-c|--check)).*`)
 )
@@ -30,27 +32,38 @@ func (t *tree) ciFiles() []string {
 	return append(t.list(".github/workflows", "*.y*ml"), ".gitlab-ci.yml", ".circleci/config.yml", ".travis.yml", "appveyor.yml", ".appveyor.yml")
 }
 
-// releaseFiles returns the text of the scripts and instructions for a release. In the latter, # can be a prompt.
-func (t *tree) releaseFiles() string {
-	var all strings.Builder
+// releaseFiles returns the scripts and instructions for a release.
+func (t *tree) releaseFiles() []string {
+	var names []string
 	for _, name := range slices.Concat(t.find("*[Rr]eleas*", "*RELEAS*", "*dist*", "*tarball*", "*tgz*"), t.list(".github", "*"), t.list(".ci", "*")) {
 		if base := path.Base(name); !releaseFile.MatchString(base) && !distScript.MatchString(base) || releaseNotes.MatchString(name) {
 			continue
 		}
 		if info, err := fs.Stat(t.Tree, name); err == nil && info.Size() <= MaxFile { // else it is a program or data
-			all.WriteString(t.text(name) + "\n")
+			names = append(names, name)
 		}
+	}
+	return names
+}
+
+// texts returns the text of some files with their comments. In instructions, # can be a prompt.
+func (t *tree) texts(names []string) string {
+	var all strings.Builder
+	for _, name := range names {
+		all.WriteString(t.text(name) + "\n")
 	}
 	return all.String()
 }
 
 // releaseScripts returns the text of all files that may say how a release is made.
-func (t *tree) releaseScripts() string { return t.code(t.ciFiles()...) + t.releaseFiles() }
+func (t *tree) releaseScripts() string { return t.code(t.ciFiles()...) + t.texts(t.releaseFiles()) }
 
 // procedure is how a project has published so far.
 type procedure struct {
 	// uploads has FILE:LINE for each file of CI that publishes.
 	uploads []string
+	// packer is the first script or instruction that makes an archive by itself, or "".
+	packer string
 	// text has those files, and the scripts and instructions for a release.
 	text string
 }
@@ -65,7 +78,11 @@ func readProcedure(t *tree) procedure {
 			publishing = append(publishing, name)
 		}
 	}
-	p.text = download.ReplaceAllString(t.code(publishing...)+t.releaseFiles(), "")
+	files := t.releaseFiles()
+	if at := slices.IndexFunc(files, func(name string) bool { return packing.MatchString(t.code(name)) }); at >= 0 {
+		p.packer = files[at]
+	}
+	p.text = download.ReplaceAllString(t.code(publishing...)+t.texts(files), "")
 	return p
 }
 
@@ -115,6 +132,9 @@ func (p procedure) passedOver() string {
 // follow takes the checksums from a procedure, and says what else that may publish.
 func (d *draft) follow(p procedure) {
 	d.checksums = cmp.Or(p.checksums(), d.checksums)
+	if p.packer != "" {
+		d.notef("left out: the steps of %q, which packs archives; they may have other files than these, so copy what it does into command", p.packer)
+	}
 	if text := p.passedOver(); text != "" {
 		d.notef("%s; only what you add to command and outputs is rebuilt and signed", text)
 	} else if p.uploads != nil {

@@ -57,3 +57,14 @@ func TestGoreleaserIsNoticedWhereverItsConfigurationIs(t *testing.T) {
 		expect(t, generated(t, tree, scaffold.Options{Archives: noArchives}), want)
 	}
 }
+
+func TestAScriptThatPacksTheReleaseIsNamedInTheBuildFile(t *testing.T) {
+	t.Parallel()
+	for script, want := range map[string]string{
+		"rm -r $a/test\ntar -cJf $a.tar.xz $a":              `# left out: the steps of "release.sh"`,
+		"tar --owner=0 -cf $a.tar $a":                       "# left out",
+		"# git archive\ntar -xf cache.tar\ngit push --tags": "!left out",
+	} {
+		expect(t, generated(t, files{"meson.build": "", "release.sh": script}, scaffold.Options{Archives: noArchives}), want)
+	}
+}
