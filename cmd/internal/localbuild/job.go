@@ -63,7 +63,9 @@ func (m *machine) prepare(ctx context.Context, src *source) (*job, error) {
 	if g.Checked.Dirty {
 		m.Progress.Warnf(notBuilt)
 	}
-	m.warnOfHistory(g.Checked)
+	if src.copy == nil { // else its original has given them
+		m.warnOfHistory(g.Checked)
+	}
 	from := fmt.Sprintf("tag %s, commit %.12s", g.Checked.Tag, g.Checked.Commit)
 	if src.copy != nil {
 		from = "HEAD"

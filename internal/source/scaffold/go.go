@@ -18,7 +18,7 @@ func passedOverGo(t *tree) string {
 	if !t.rules.GoPrograms {
 		return ""
 	}
-	if files := goreleaserFiles(t); files != nil {
+	if files, _ := findGoreleaser(t); files != nil {
 		return files[0] + " is passed over: its platforms, archives and packages are not built, and programs lack the version that it sets"
 	}
 	if file := goVersionScript(t); file != "" {
@@ -36,7 +36,7 @@ func draftGo(t *tree) (*draft, error) {
 		return nil, nil
 	}
 	module := modfile.ModulePath([]byte(t.text("go.mod")))
-	files := goreleaserFiles(t)
+	files, config := findGoreleaser(t)
 	if files == nil {
 		return draftGoFlags(t, module)
 	}
@@ -44,7 +44,7 @@ func draftGo(t *tree) (*draft, error) {
 	for _, file := range t.list(".github/workflows", "*.y*ml") {
 		p.Workflows = append(p.Workflows, t.text(file))
 	}
-	r, err := goreleaser.Translate(t.text(files[0]), p)
+	r, err := goreleaser.Translate(config, p)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", words.Plain(files[0]), err)
 	}
@@ -65,6 +65,26 @@ func draftGo(t *tree) (*draft, error) {
 		d.notef("left out: %q; only %q was read", other, files[0])
 	}
 	return d, nil
+}
+
+// findGoreleaser returns the files that show that a project uses goreleaser, and its configuration.
+// That is empty if CI runs it with its defaults.
+func findGoreleaser(t *tree) (files []string, config string) {
+	if files = goreleaserFiles(t); files != nil {
+		return files, t.text(files[0])
+	}
+	for _, name := range t.ciFiles() {
+		if code := t.code(name); goreleaserRun.MatchString(code) && !goreleaserFlag.MatchString(code) {
+			return []string{name}, ""
+		}
+	}
+	return nil, ""
+}
+
+// usesGoreleaser reports whether the template for Go knows more than the jobs of CI show.
+func usesGoreleaser(t *tree) bool {
+	files, _ := findGoreleaser(t)
+	return t.has("go.mod") && files != nil
 }
 
 // goreleaserFiles returns the configurations, first those that goreleaser finds by itself, in its order.
@@ -94,4 +114,6 @@ func goreleaserFiles(t *tree) []string {
 const maxGoreleaserFiles = 64
 
 // goreleaserFlag matches the configuration that a script or GitHub's action gives to goreleaser.
-var goreleaserFlag = regexp.MustCompile(`(?i:goreleaser|args:\W*release).* (?:--config|-f)[ =]["']?([\w./-]+\.ya?ml)`)
+var goreleaserFlag = regexp.MustCompile(`(?i:goreleaser|args:\W*release).* (?:--config|-f)[ =]["']?([^\s"']+)`)
+
+var goreleaserRun = regexp.MustCompile(`goreleaser-action|goreleaser (release|--clean|--rm-dist)`)

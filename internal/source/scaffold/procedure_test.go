@@ -1,6 +1,7 @@
 package scaffold_test
 
 import (
+	"fmt"
 	"maps"
 	"strings"
 	"testing"
@@ -48,7 +49,7 @@ func TestGoreleaserIsNoticedWhereverItsConfigurationIs(t *testing.T) {
 	for job, want := range map[string]string{
 		"run: bin/goreleaser --clean --config ./.ci/go.yml": "checksums: SUMS",
 		"args: release -f .ci/go.yml":                       "checksums: SUMS",
-		"run: goreleaser --config $FILE":                    "the archives of goreleaser",
+		"uses: goreleaser/goreleaser-action@v6":             "_checksums.txt",
 	} {
 		tree := files{
 			"go.mod": "module example.org/a\n\ngo 1.24.0\n", "main.go": "package main\nfunc main() {}\n",
@@ -67,4 +68,12 @@ func TestAScriptThatPacksTheReleaseIsNamedInTheBuildFile(t *testing.T) {
 	} {
 		expect(t, generated(t, files{"meson.build": "", "release.sh": script}, scaffold.Options{Archives: noArchives}), want)
 	}
+}
+
+// A build file would end the warning.
+func TestTheBuiltInRulesAreNotConfirmedIfCIPublishesMore(t *testing.T) {
+	t.Parallel()
+	s := sourceOf(files{publishingJob: "run: goreleaser release --config $FILE"})
+	_, err := scaffold.Generate(t.Context(), s, scaffold.Options{Archives: noArchives})
+	expect(t, fmt.Sprint(err), "no template suits", "the archives of goreleaser")
 }

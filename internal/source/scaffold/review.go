@@ -38,10 +38,7 @@ func Review(s Source, rules project.Summary, checkout string) []Finding {
 		found = strayBuildFiles(t, checkout)
 	}
 	if !rules.Chosen {
-		found = append(found, passedOver(t)...)
-		if text := readProcedure(t).passedOver(); text != "" && goreleaserFiles(t) == nil {
-			found = append(found, Finding{Text: text, Advice: adviceCommand})
-		}
+		found = slices.Concat(found, passedOver(t), passedOverUpload(t))
 	}
 	found = slices.Concat(found, statedVersion(t), refusedByPythonIndex(t))
 	if t.err != nil && !rules.Chosen {
@@ -71,6 +68,13 @@ func passedOver(t *tree) []Finding {
 		return []Finding{{Text: file + " is passed over: the source tarball is not that of make dist", Advice: adviceCommand}}
 	}
 	return projectBelow(t)
+}
+
+func passedOverUpload(t *tree) []Finding {
+	if text := readProcedure(t).passedOver(); text != "" && !usesGoreleaser(t) {
+		return []Finding{{Text: text, Advice: adviceCommand}}
+	}
+	return nil
 }
 
 // projectBelow finds a project in a subdirectory of a tree that has none at its top.

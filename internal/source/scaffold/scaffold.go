@@ -123,7 +123,7 @@ func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 	if d.kind == pythonKind {
 		d.lockPythonTools(t, p)
 	}
-	if !t.has("go.mod") || goreleaserFiles(t) == nil { // its configuration says more
+	if !usesGoreleaser(t) {
 		d.follow(t.procedure)
 	}
 	d.lookUpNeeds(ctx, o)
@@ -181,7 +181,7 @@ func draftWithoutTemplate(t *tree, only string) (*draft, error) {
 	case only != "" && (only != "go" || !t.has("go.mod")):
 		return nil, failure.Usagef("the commit has nothing to release with %s; commit the project's files, or give --init alone", only)
 	}
-	if found := passedOver(t); len(found) > 0 {
+	if found := append(passedOver(t), passedOverUpload(t)...); len(found) > 0 {
 		return nil, failure.Advise(failure.Usagef("no template suits this project: %s", found[0].Text), adviceCommand)
 	}
 	d := &draft{kind: "built-in rules", more: []string{"tarball: true"}}
