@@ -64,10 +64,11 @@ var autotoolsTools = []tool{
 }
 
 var (
-	definedVersion  = regexp.MustCompile(`m4_define\(\[?\w*(?i:version)\]?,\s*\[?\d+\.\d`)
-	distTarget      = regexp.MustCompile(`(?m)^dist\s*:`)
-	archiveMacro    = regexp.MustCompile(`(?m)(?:^|[\s\[])(AX_\w+)`)
-	automakeOptions = regexp.MustCompile(`AM_INIT_AUTOMAKE(\([^)]*)?|AUTOMAKE_OPTIONS(\\\n|.)*`)
+	definedVersion    = regexp.MustCompile(`m4_define\(\[?\w*(?i:version)\]?,\s*\[?\d+\.\d`)
+	distTarget        = regexp.MustCompile(`(?m)^dist\s*:`)
+	distributedManual = regexp.MustCompile(`(?m)^dist-hook\s*:.*(html|doc|doxy)`)
+	archiveMacro      = regexp.MustCompile(`(?m)(?:^|[\s\[])(AX_\w+)`)
+	automakeOptions   = regexp.MustCompile(`AM_INIT_AUTOMAKE(\([^)]*)?|AUTOMAKE_OPTIONS(\\\n|.)*`)
 )
 
 func draftAutotools(t *tree) (*draft, error) {
@@ -82,6 +83,10 @@ func draftAutotools(t *tree) (*draft, error) {
 	d.install("autoconf", "automake")
 	all := configure + t.code(append(t.find("*.am"), script, "bootstrap.conf", "Makefile.in")...)
 	d.installTools(autotoolsTools, all)
+	// Many projects check for Doxygen, which is large, and few distribute what it writes.
+	if strings.Contains(all, "doxygen") && distributedManual.MatchString(all) {
+		d.install("doxygen")
+	}
 	if lacksArchiveMacro(configure, macros) {
 		d.install("autoconf-archive")
 	}

@@ -77,3 +77,11 @@ func TestTheBuiltInRulesAreNotConfirmedIfCIPublishesMore(t *testing.T) {
 	_, err := scaffold.Generate(t.Context(), s, scaffold.Options{Archives: noArchives})
 	expect(t, fmt.Sprint(err), "no template suits", "the archives of goreleaser")
 }
+
+func TestDoxygenIsInstalledOnlyIfTheTarballHasItsManual(t *testing.T) {
+	t.Parallel()
+	for rule, want := range map[string]string{"dist-hook: html": "doxygen", "all-local: html": "!doxygen"} {
+		tree := files{"configure.ac": "AM_INIT_AUTOMAKE", "Makefile.am": "html:\n\tdoxygen\n" + rule}
+		expect(t, generated(t, tree, scaffold.Options{Archives: noArchives}), want)
+	}
+}
