@@ -28,7 +28,7 @@ func passedOverAutotools(t *tree) string {
 // show the former, and configure often goes on without the latter.
 var autotoolsTools = []tool{
 	{`LT_INIT|A[CM]_PROG_LIBTOOL|libtoolize`, "libtool"},
-	{`LTDL_|LT_LIB_DLLOAD|LT_SYS_MODULE`, "libltdl-dev"},
+	{`LTDL_|LT_LIB_DLLOAD|LT_SYS_(MODULE|SYMBOL|DL)|LT_FUNC_DLSYM`, "libltdl-dev"},
 	{`AC_PROG_CXX|AX_CXX_`, "g++"},
 	{`AC_PROG_F(C|77)\b`, "gfortran"},
 	{`\bPKG_[A-Z]|pkg-config`, "pkgconf"},

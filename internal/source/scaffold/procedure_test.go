@@ -85,3 +85,11 @@ func TestDoxygenIsInstalledOnlyIfTheTarballHasItsManual(t *testing.T) {
 		expect(t, generated(t, tree, scaffold.Options{Archives: noArchives}), want)
 	}
 }
+
+func TestReviewSaysThatFlitsOwnCommandPacksMore(t *testing.T) {
+	t.Parallel()
+	for call, want := range map[string]string{"flit build --setup-py": "[tool.flit.sdist]", "flit build --no-use-vcs": ""} {
+		s := sourceOf(files{"Makefile": "package:\n\t" + call})
+		expectFinding(t, scaffold.Review(s, project.Summary{Python: true}, ""), want)
+	}
+}

@@ -128,3 +128,18 @@ func inspectWheel(name string) []Finding {
 }
 
 const adviceNewerPython = "old build tools do this; reprosign build --init says how to lock newer ones"
+
+var flitCommand = regexp.MustCompile(`\bflit (build|publish)\b.*`)
+
+// passedOverFlit finds a call of flit's own command, which packs other files than its back-end.
+func passedOverFlit(t *tree) string {
+	if !t.rules.Python {
+		return ""
+	}
+	for _, file := range slices.Concat([]string{"Makefile", "tox.ini"}, t.ciFiles(), t.releaseFiles()) {
+		if call := flitCommand.FindString(t.code(file)); call != "" && !strings.Contains(call, "--no-use-vcs") {
+			return "the command flit in " + file + " is passed over: it may pack all committed files, but this sdist has only the package and what [tool.flit.sdist] includes"
+		}
+	}
+	return ""
+}

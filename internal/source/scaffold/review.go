@@ -122,7 +122,7 @@ func passedOverOthers(t *tree) string {
 			return files[0] + " is passed over: the release has no " + s.product
 		}
 	}
-	return ""
+	return passedOverFlit(t)
 }
 
 var releaseNumber = regexp.MustCompile(`\A(\d+(?:\.\d+)*)`)
