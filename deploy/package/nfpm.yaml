@@ -64,3 +64,5 @@ archlinux:
   packager: The reprosign developers <reprosign@users.noreply.github.com>
   scripts:
     postupgrade: deploy/package/postinstall.sh
+rpm:
+  buildhost: reprosign # the default, this machine's name, would change the package

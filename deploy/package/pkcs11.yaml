@@ -35,3 +35,5 @@ overrides:
 
 archlinux:
   packager: The reprosign developers <reprosign@users.noreply.github.com>
+rpm:
+  buildhost: reprosign # the default, this machine's name, would change the package
