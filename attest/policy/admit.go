@@ -46,6 +46,9 @@ const (
 // Admit reports why no release may be opened for a request, which is
 // well-formed and verified. The error says what to change.
 func (p *Policy) Admit(r attest.Request) error {
+	if err := p.requireSigner(); err != nil {
+		return err
+	}
 	suite, err := p.admit(&r)
 	if err != nil {
 		return err

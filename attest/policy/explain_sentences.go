@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -25,7 +26,7 @@ func (p *Policy) Sentences() []string {
 			say("Witness %s is reached at %s.", w.Key.Name(), w.URL)
 		}
 	}
-	say("Releases are opened by %s and decided by %s.", partyNames(p.Coordinators), partyNames(p.Signers))
+	say("Releases are opened by %s and decided by %s.", partyNames(p.Coordinators), cmp.Or(partyNames(p.Signers), "nobody, until a signer has joined"))
 	if !p.LinkKey.IsZero() {
 		say("Signed files get attestations for repro-threshold, by key %v.", p.LinkKey)
 	}

@@ -117,7 +117,7 @@ func (p Policy) checkIndexes(s *Suite) error {
 	}
 	for _, x := range s.Indexes {
 		switch signing := s.IndexCertificates(x.Name); {
-		case len(signing) < 1 || len(signing) > MaxIndexCertificates:
+		case len(signing) < p.leastCertificates() || len(signing) > MaxIndexCertificates:
 			return malformed("index %q is signed by %d certificates, must be one, or two while its key is replaced", x.Name, len(signing))
 		case len(signing) > 1 && signing[0].Fingerprint == signing[1].Fingerprint:
 			return malformed("certificate %s is listed twice for index %q", signing[0].Fingerprint, x.Name)
@@ -230,6 +230,9 @@ func (s *Suite) IndexCertificate(index string) (Certificate, error) {
 // AdmitIndex returns the suite and the index that a publisher asks to have signed,
 // or why that publisher may not. The error says what to change.
 func (p *Policy) AdmitIndex(publisher, suite, index string) (*Suite, *Index, error) {
+	if err := p.requireSigner(); err != nil {
+		return nil, nil, err
+	}
 	s, err := p.Suite(suite)
 	if err != nil {
 		return nil, nil, err

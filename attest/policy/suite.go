@@ -11,7 +11,7 @@ import (
 
 func (p Policy) checkSuites() error {
 	names, fingerprints := map[string]bool{}, map[string]Certificate{}
-	checks := []func(*Suite) error{(*Suite).checkRules, (*Suite).checkGit, (*Suite).checkTimes, p.checkQuorum, p.checkIndexes, p.checkApprovals, p.checkBuildsWith, p.checkSecureBoot}
+	checks := []func(*Suite) error{p.checkRules, (*Suite).checkGit, (*Suite).checkTimes, p.checkQuorum, p.checkIndexes, p.checkApprovals, p.checkBuildsWith, p.checkSecureBoot}
 	for i := range p.Suites {
 		s := &p.Suites[i]
 		if err := attest.CheckName(s.Name); err != nil {
@@ -42,7 +42,7 @@ func (p Policy) checkSuites() error {
 }
 
 // checkRules checks what a suite builds and signs with.
-func (s *Suite) checkRules() error {
+func (p Policy) checkRules(s *Suite) error {
 	if s.Mode != ModeEnforce {
 		return malformed("mode %q, expected %q", clip(string(s.Mode)), ModeEnforce)
 	}
@@ -75,7 +75,7 @@ func (s *Suite) checkRules() error {
 		}
 		artifacts++
 	}
-	return checkCount("artifact certificates", artifacts, 1, MaxCertificates)
+	return checkCount("artifact certificates", artifacts, p.leastCertificates(), MaxCertificates)
 }
 
 func (c Certificate) check() error {
@@ -127,8 +127,10 @@ func (p Policy) checkBuildsWith(s *Suite) error {
 // checkQuorum checks n against m, the distinct operators among the suite's
 // rebuilders. More than half of them must agree, or two sets could both reach n.
 func (p Policy) checkQuorum(s *Suite) error {
-	if err := checkList("rebuilder", s.Rebuilders, attest.CheckName); err != nil {
-		return err
+	if len(p.Rebuilders) > 0 {
+		if err := checkList("rebuilder", s.Rebuilders, attest.CheckName); err != nil {
+			return err
+		}
 	}
 	var members []*Rebuilder
 	for _, name := range s.Rebuilders {
@@ -138,7 +140,7 @@ func (p Policy) checkQuorum(s *Suite) error {
 		}
 		members = append(members, r)
 	}
-	n, m := s.Threshold, operators(members)
+	n, m := s.Threshold, max(1, operators(members)) // without rebuilders, the rules must suit the first
 	if n < 1 || n > m {
 		return malformed("threshold %d of %d operators", n, m)
 	}

@@ -38,6 +38,9 @@ only several people together can use them (docs/operate/hsm.md). To continue aft
 Instead of a NetHSM, --hsm can name gpg-agent, which reaches OpenPGP cards such as a YubiKey, or a PKCS #11 device.
 --certificate then uses a key that the device holds already, in the way of --import-key (docs/operate/other-devices.md).
 
+With --hsm none this machine gets neither signer nor rebuilder, and never has access to the HSM. Both join from their
+own machines with reprosign join, and the first signer creates the signing keys (docs/operate/signer-host.md).
+
 On Debian the policy names Debian's archives, and its services snapshot.debian.org and buildinfos.debian.net. With them,
 published packages are rebuilt in their recorded environments. --snapshots none declines both.
 
@@ -84,7 +87,7 @@ a signing key, flags can correct its address and TLS fingerprint, and the user i
 	flags := cmd.Flags()
 	flags.StringVar(&o.Answers.Name, "name", "", "host name by which the log is known, such as log.example.org")
 	flags.StringVar(&o.Answers.UserID, "user-id", "", "owner of the signing key, as users see it: Name <address>")
-	flags.StringVar(&o.Answers.HSM, "hsm", "", "https URL of a NetHSM, gpg-agent[:SOCKET], a pkcs11: URI, or software for a simulated HSM that protects nothing")
+	flags.StringVar(&o.Answers.HSM, "hsm", "", "https URL of a NetHSM, gpg-agent[:SOCKET], a pkcs11: URI, software for a simulated HSM that protects nothing, or none")
 	flags.StringVar(&o.Answers.Suite, "suite", "", "name of the first suite (default stable)")
 	flags.StringVar(&o.Answers.HSMTrust, "hsm-trust", "", "how to authenticate the NetHSM: sha256: and the digest of its TLS certificate")
 	flags.StringVar(&o.Answers.Address, "address", "", "IP address of this machine for bus and dashboard (default 127.0.0.1, which others cannot reach)")
@@ -212,7 +215,7 @@ func (a *app) printPlan(place setup.Place, o setup.Outcome) {
 
 // printKeyFiles names what the plan lacks, because it depends on what the device holds already.
 func (a *app) printKeyFiles(in setup.Installation, o setup.Outcome) {
-	if len(o.Missing) == 0 {
+	if len(o.Missing) == 0 || !in.HasSigner() {
 		return
 	}
 	a.print("Setting up the HSM would add files here:")
@@ -244,6 +247,10 @@ func (a *app) explainInstallation(in setup.Installation, o setup.Outcome) error 
 	} else {
 		a.print("Installed %s in %s, with the suite %s.", in.Name, in.Public(""), in.Suite)
 	}
+	if !in.HasSigner() {
+		a.explainJoining(in)
+		return nil
+	}
 	if in.HSM == setup.SoftwareHSM {
 		a.warn("the signing key is in a file, %s: whoever reads it can sign anything. For real packages use a NetHSM", shellPath(in.HSMState()))
 	}
@@ -273,6 +280,20 @@ func (a *app) explainInstallation(in setup.Installation, o setup.Outcome) error 
 	}
 	a.print("  %s submit %s --suite %s --wait --out dist", command, shellPath(in.SampleFile()), in.Suite)
 	return nil
+}
+
+// explainJoining says how an installation gets its first signer and rebuilder.
+func (a *app) explainJoining(in setup.Installation) {
+	a.print("")
+	if !in.System() {
+		a.print("Next, start the processes:")
+		a.print("  reprosign run %s", shellPath(in.Dir))
+	}
+	a.print("Nothing is signed until a signer and a rebuilder have joined. Take the invitations to their machines, and run there:")
+	a.print("  reprosign join %s --role signer --name NAME --user-id 'NAME <ADDRESS>' --hsm URL", shellPath(in.Public("invitations/signer.json")))
+	a.print("  reprosign join %s --name NAME", shellPath(in.InvitationFile()))
+	a.print("Then add their requests here:")
+	a.print("  reprosign policy edit --add signer-request.txt --add request.txt --key %s", shellPath(in.AdminKey()))
 }
 
 // explainRepository says how the index is signed, and what its clients need.

@@ -85,11 +85,12 @@ class Policy:
                 self.once("witness", w.name, w.raw)
 
         self.coordinators = self.parties("coordinator", v["coordinators"], ECDSA, 1, 64)
-        self.signers = self.parties("signer", v["signers"], ECDSA, 1, 64)
+        least = 0 if self.insecure else 1
+        self.signers = self.parties("signer", v["signers"], ECDSA, least, 64)
         if "linkKey" in v:
             self.key("link", v["linkKey"], ED25519)
         self.publishers = self.parties("publisher", v["publishers"], ED25519, 0, 1024, ["quota", "sources", "suites"])
-        self.rebuilders = self.parties("rebuilder", v["rebuilders"], ED25519, 1, 128, ["architectures", "operator", "validFrom", "validUntil"])
+        self.rebuilders = self.parties("rebuilder", v["rebuilders"], ED25519, least, 128, ["architectures", "operator", "validFrom", "validUntil"])
         for r in self.rebuilders.values():
             name(r["operator"], "operator")
             words(r["architectures"], "architectures", text)
@@ -112,7 +113,7 @@ class Policy:
 
     def lowest_format(self, v: Object) -> int:
         suites = self.suites.values()
-        if any("signedTagsOnly" in s for s in suites):
+        if any("signedTagsOnly" in s for s in suites) or not self.signers or not self.rebuilders:
             return 4
         if any({"architecture", "publishedAs", "relations"} & set(x) for s in suites for x in s.get("indexes", [])):
             return 3
@@ -167,7 +168,8 @@ class Policy:
             own = words(items(s["secureBoot"], "secureBoot", 1, 2), "secureBoot", lambda f, what: string(f, r"[0-9A-F]{64}", what))
             need(not any(f in other.get("secureBoot", []) for f in own for other in self.suites.values()), "secureBoot: a certificate of another suite")
         signed = []  # indexes, with their certificates
-        for c in items(s["certificates"], "certificates", 1, 8 + 2 * 32 + 2):
+        least = 1 if self.signers else 0
+        for c in items(s["certificates"], "certificates", least, 8 + 2 * 32 + 2):
             shape(c, "certificate", ["fingerprint", "use"], ["index", "shared"])
             f, shared = string(c["fingerprint"], r"[0-9A-F]{40}", "fingerprint"), c.get("shared", False)
             need(type(shared) is bool and c["use"] in ("approved", "artifacts", "index"), "certificate: shared or use")
@@ -180,13 +182,14 @@ class Policy:
             else:
                 need("index" not in c and s["certificates"].count(c) == 1, "certificate: it names an index, or is listed twice")
         uses = [c["use"] for c in s["certificates"]]
-        need(1 <= uses.count("artifacts") <= 8 and uses.count("approved") <= 2, "suite: certificates")
+        need(least <= uses.count("artifacts") <= 8 and uses.count("approved") <= 2, "suite: certificates")
         need("approved" in uses or "approvals" not in s, "suite: rules for approvals, but no certificate")
         kinds = [self.approval_rule(r) for r in items(s.get("approvals", []), "approvals", 0, 2)]
         need(len(set(kinds)) == len(kinds), "suite: two rules for approvals of one kind")
         indexes = [self.index(x) for x in items(s.get("indexes", []), "indexes", 0, 32)]
-        need(sorted(indexes) == sorted({x for x, _ in signed}) and len(set(signed)) == len(signed), "suite: indexes and their certificates")
-        need(all([x for x, _ in signed].count(index) <= 2 for index in indexes), "suite: an index has more than two certificates")
+        need(len(set(indexes)) == len(indexes), "suite: two indexes of one name")
+        need({x for x, _ in signed} <= set(indexes) and len(set(signed)) == len(signed), "suite: indexes and their certificates")
+        need(all(least <= [x for x, _ in signed].count(index) <= 2 for index in indexes), "suite: an index has no certificate, or more than two")
         if "archives" in s:
             need(set(words(s["archives"], "suite: archives", name)) <= set(self.archives), "suite: unknown archive")
         number(s.get("keepPackages", 1), "keepPackages", 1, 366 * 86400)
@@ -194,8 +197,9 @@ class Policy:
         number(s["settle"], "settle", 0, s["deadline"])
         number(s["retries"], "retries", 0, 99)
         number(s.get("maxCheckpointAge", 1), "maxCheckpointAge", 1, 7 * 86400)
-        need(set(words(s["rebuilders"], "rebuilders", name)) <= set(self.rebuilders), "suite: unknown rebuilder")
-        m = len({self.rebuilders[r]["operator"] for r in s["rebuilders"]})
+        if self.rebuilders or s["rebuilders"] != []:
+            need(set(words(s["rebuilders"], "rebuilders", name)) <= set(self.rebuilders), "suite: unknown rebuilder")
+        m = max(1, len({self.rebuilders[r]["operator"] for r in s["rebuilders"]}))
         n = number(s["threshold"], "threshold", 1 if self.insecure else 2, m)
         need(2 * n > m or self.insecure, "suite: threshold is not more than half")
         need(number(s["maxDissent"], "maxDissent", 0, m - n) < n, "suite: maxDissent")

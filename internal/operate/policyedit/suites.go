@@ -66,13 +66,8 @@ func AddSuite(p *policy.Policy, name string, like policy.Suite, publishers []str
 	return nil
 }
 
-// AddIndex adds an index to a suite. The suite then also allows building the packages of such an
-// index; otherwise none of them could ever be covered.
+// AddIndex adds an index to a suite.
 func AddIndex(p *policy.Policy, suite string, x policy.Index, key Signing) error {
-	format, err := indexformat.Lookup(x.Format)
-	if err != nil {
-		return err
-	}
 	c, err := key.entry(p, policy.UseIndex, x.Name)
 	if err != nil {
 		return err
@@ -81,8 +76,18 @@ func AddIndex(p *policy.Policy, suite string, x policy.Index, key Signing) error
 	if err != nil {
 		return err
 	}
-	s.Indexes = append(s.Indexes, x)
 	s.Certificates = append(s.Certificates, c)
+	return DeclareIndex(s, x)
+}
+
+// DeclareIndex is [AddIndex] without the certificate. The suite then also allows building the packages
+// of such an index; otherwise none of them could ever be covered.
+func DeclareIndex(s *policy.Suite, x policy.Index) error {
+	format, err := indexformat.Lookup(x.Format)
+	if err != nil {
+		return err
+	}
+	s.Indexes = append(s.Indexes, x)
 	// A suite that allows the kind has chosen its back-ends for it.
 	if !slices.Contains(s.Kinds, format.PackageKind) {
 		s.Kinds = with(s.Kinds, format.PackageKind)

@@ -26,7 +26,22 @@ const (
 	NetHSM   Kind = "nethsm" // also the software HSM
 	GPGAgent Kind = "gpg_agent"
 	PKCS11   Kind = "pkcs11"
+
+	noDevice Kind = "" // of an installation without a signer
 )
+
+// NoHSM is the value of [Answers].HSM for an installation whose signers and rebuilders join from
+// other machines.
+const NoHSM = "none"
+
+// HasSigner reports whether init installs a signer. It installs a rebuilder only beside one: whoever
+// gives the signer its own machine does not want builds beside the log's key.
+func (a Answers) HasSigner() bool { return a.HSM != NoHSM }
+
+// lacks reports whether init leaves out a process.
+func (a Answers) lacks(process string) bool {
+	return !a.HasSigner() && (process == signerName || process == rebuilderName)
+}
 
 // kinds describes the devices other than the NetHSM.
 var kinds = map[Kind]struct {
@@ -63,6 +78,9 @@ type Attachment struct {
 
 // Kind returns the kind of the installation's device.
 func (a Answers) Kind() Kind {
+	if !a.HasSigner() {
+		return noDevice
+	}
 	scheme, _, _ := strings.Cut(a.HSM, ":")
 	for kind, k := range kinds {
 		if k.scheme == scheme {
@@ -88,6 +106,20 @@ func (i Installer) device(kind Kind) (Device, error) {
 		return nil, fmt.Errorf("this program has no driver for devices of the kind %s", kind)
 	}
 	return d, nil
+}
+
+// identify completes the answers about the device, so that the signer finds and recognizes it.
+func (i Installer) identify(ctx context.Context, place Place, a *Answers) (err error) {
+	switch {
+	case !a.HasSigner():
+	case a.HSM == SoftwareHSM:
+		a.HSMTrust = "insecure-plain-http" // within this machine
+	case a.Kind() == NetHSM:
+		a.HSMTrust, err = i.Driver.Trust(ctx, a.HSM, a.HSMTrust)
+	default:
+		a.HSM, err = i.locate(ctx, place, *a)
+	}
+	return err
 }
 
 // locate returns the answer about a device other than the NetHSM in its complete form.
@@ -124,7 +156,7 @@ func agentOfService(given string) (string, error) {
 
 // attach gives an installation the driver of its device, unless that is a NetHSM.
 func (i Installer) attach(ctx context.Context, in *Installation) (err error) {
-	if in.Kind() == NetHSM {
+	if in.Kind() == NetHSM || !in.HasSigner() {
 		return nil
 	}
 	if in.device, err = i.device(in.Kind()); err != nil {

@@ -35,6 +35,9 @@ func (i Installer) Init(ctx context.Context, o InitOptions) (in Installation, ou
 	if in.Answers, err = i.answers(ctx, in.Place, &o, in.Archives != nil); err != nil {
 		return in, out, err
 	}
+	if err := o.checkNoDevice(in.Answers); err != nil {
+		return in, out, err
+	}
 	if err := in.chooseSealing(o.Seal); err != nil {
 		return in, out, err
 	}
@@ -87,42 +90,13 @@ func (i Installer) install(ctx context.Context, in Installation, key KeyImport) 
 	if err := box.CheckPostgres(ctx, in.DefaultData().Database()); err != nil {
 		return err
 	}
-	old, err := i.readKey(key)
-	if err != nil {
-		return err
-	}
-	defer old.Forget()
-	var hsm HSM
-	defer func() {
-		if hsm != nil {
-			hsm.Close()
-		}
-	}()
-	in.Certify = func(ctx context.Context, k SigningKey) ([]byte, error) {
-		if k.Imported && old == nil {
-			return nil, failure.Usagef("this installation was started with --import-key; give the flag again, or --certificate if the device has the key")
-		}
-		if hsm == nil {
-			prepared, err := i.prepareHSM(ctx, in)
-			if err != nil {
-				return nil, err
-			}
-			hsm = prepared
-		}
-		if k.Imported {
-			if err := old.KeepSubkeys(in.certificateOf(k.ID), i.Hint); err != nil {
-				return nil, err
-			}
-		}
-		return i.provide(ctx, hsm, k, old)
-	}
-	return i.create(ctx, in.Plan(), "reprosign init")
+	return i.withDevice(in, key, func(in Installation) error { return i.create(ctx, in.Plan(), "reprosign init") })
 }
 
 // resume returns the answers for another run of init. Until there is a signing key, flags may
 // correct what was said about the device and the key, because no file depends on that yet.
 func (i Installer) resume(ctx context.Context, place Place, earlier, given Answers, dryRun bool) (a Answers, err error) {
-	if (Installation{Place: place, Answers: earlier}).hasKey() {
+	if !earlier.HasSigner() || (Installation{Place: place, Answers: earlier}).hasKey() {
 		return earlier, earlier.checkFlags(given)
 	}
 	a = earlier

@@ -25,7 +25,7 @@ type Answers struct {
 	Name     string `toml:"name"`      // host name that the log is known by, such as log.example.org
 	UserID   string `toml:"user_id"`   // of the OpenPGP certificate
 	Suite    string `toml:"suite"`     // name of the first suite
-	HSM      string `toml:"hsm"`       // URL of a NetHSM, SoftwareHSM, gpg-agent:SOCKET or a PKCS #11 URI
+	HSM      string `toml:"hsm"`       // URL of a NetHSM, SoftwareHSM, NoHSM, gpg-agent:SOCKET or a PKCS #11 URI
 	HSMTrust string `toml:"hsm_trust"` // how to recognize it
 	Address  string `toml:"address"`   // IP address for the bus and the pages
 
@@ -63,7 +63,7 @@ func (a Answers) Check() error {
 	if err := attest.CheckName(a.Suite); err != nil {
 		return fmt.Errorf("suite: %w", err)
 	}
-	if strings.TrimSpace(a.UserID) == "" {
+	if a.HasSigner() && strings.TrimSpace(a.UserID) == "" {
 		return errors.New("the signing key has no user id; give one such as Example <packages@example.org>")
 	}
 	if address, err := netip.ParseAddr(a.Address); err != nil || address.IsUnspecified() {

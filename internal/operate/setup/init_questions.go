@@ -65,16 +65,7 @@ func (i Installer) answers(ctx context.Context, place Place, o *InitOptions, deb
 	if err := a.Check(); err != nil {
 		return a, failure.New(failure.Usage, err)
 	}
-	switch {
-	case a.HSM == SoftwareHSM:
-		a.HSMTrust = "insecure-plain-http" // within this machine
-		err = nil
-	case a.Kind() == NetHSM:
-		a.HSMTrust, err = i.Driver.Trust(ctx, a.HSM, a.HSMTrust)
-	default:
-		a.HSM, err = i.locate(ctx, place, a)
-	}
-	if err != nil {
+	if err := i.identify(ctx, place, &a); err != nil {
 		return a, err
 	}
 	a.Ports, err = freePorts(ctx, a.Address)
@@ -157,7 +148,7 @@ func (i Installer) askBasics(ctx context.Context, a *Answers) error {
 		{"--suite", "Name of the first suite", &a.Suite, func() string { return firstSuite }},
 	} {
 		switch {
-		case *q.value != "":
+		case *q.value != "", q.value == &a.UserID && !a.HasSigner():
 		case i.Ask == nil:
 			missing = append(missing, q.flag)
 		default:
@@ -177,7 +168,7 @@ func (i Installer) askBasics(ctx context.Context, a *Answers) error {
 
 // askCertificate asks for a key that a device other than the NetHSM holds already.
 func (i Installer) askCertificate(ctx context.Context, a Answers, k *KeyImport) error {
-	if a.Kind() == NetHSM || k.given() {
+	if a.Kind() == NetHSM || !a.HasSigner() || k.given() {
 		return nil
 	}
 	err := i.ask(ctx, &k.Certificate, "File with the certificate of a key in the device, from gpg --export, or none for a new key", answerNone)
@@ -206,7 +197,7 @@ func (i Installer) askRepository(ctx context.Context, a *Answers, k *KeyImport) 
 	if err := ask(&a.PublishedAs, texts.nameQuestion, cmp.Or(a.Index().PublishedAs, "that of the first index")); err != nil {
 		return err
 	}
-	if k.given() || a.Kind() == GPGAgent {
+	if k.given() || a.Kind() == GPGAgent || !a.HasSigner() {
 		return nil
 	}
 	return ask(&k.File, "File with the secret key that your users trust already, from gpg --export-secret-keys", answerNone)

@@ -81,9 +81,7 @@ func (in Installation) Plan() Plan {
 	add(in.Private(publisherName, "publisher.pem"), "your publisher key, which signs requests", private, newKey(attest.Ed25519))
 	add(in.Private(coordinatorName, "opening.pem"), "key of the coordinator", private, newKey(attest.ECDSAP256))
 	add(in.Private(coordinatorName, "log.pem"), "key of the log", private, newKey(attest.Ed25519))
-	add(in.Private(signerName, "statement.pem"), "key of the signer", private, newKey(attest.ECDSAP256))
-	add(in.Private(rebuilderName, "attestation.pem"), "key of the rebuilder", private, newKey(attest.Ed25519))
-	for _, name := range []string{coordinatorName, signerName, rebuilderName, publisherName} {
+	for _, name := range []string{coordinatorName, publisherName} {
 		add(in.Private(name, seedFile), "key of the "+name+" for the bus", private, newSeed)
 	}
 	if !in.Local() {
@@ -97,28 +95,10 @@ func (in Installation) Plan() Plan {
 		})
 	}
 
-	if in.HSM == SoftwareHSM && !in.Sealed {
-		add(in.HSMAdmin(), "passphrase of the HSM's administrator", private, newPassphrase)
-	}
-	if in.Kind() == NetHSM && !in.Sealed {
-		add(in.HSMNamespaceAdmin(), "passphrase of the HSM user who manages the signing keys", private, newPassphrase)
-	}
-	if in.Kind() == NetHSM {
-		add(in.HSMOperator(), "passphrase of the signer in the HSM", private, newPassphrase)
-	}
-	keys := in.Keys()
-	if in.Kind() == GPGAgent && in.IndexKey().Imported {
-		slices.Reverse(keys) // the existing key checks the PIN before that becomes a new key's passphrase
-	}
-	for _, k := range keys {
-		what := "OpenPGP certificate, for everybody who verifies packages"
-		if k != in.FilesKey() {
-			what = "OpenPGP certificate, for the clients of the repository"
-		}
-		add(in.certificateOf(k.ID), what, public, func(ctx context.Context) ([]byte, error) { return in.Certify(ctx, k) })
-	}
-	if in.Kind() != NetHSM { // after the certificates, for which the device has accepted it
-		add(in.HSMOperator(), "PIN of the device, if it needs one", private, func(context.Context) ([]byte, error) { return in.pin() })
+	if in.HasSigner() {
+		add(in.Private(rebuilderName, "attestation.pem"), "key of the rebuilder", private, newKey(attest.Ed25519))
+		add(in.Private(rebuilderName, seedFile), "key of the rebuilder for the bus", private, newSeed)
+		files = slices.Concat(files, in.signerKeys(), in.deviceFiles())
 	}
 
 	add(in.PolicyFile(), "policy, signed by you: who may do what", public, in.policy)
@@ -140,20 +120,21 @@ func (in Installation) Plan() Plan {
 
 func (in Installation) directories() []Directory {
 	list := []Directory{
-		{in.Public(""), publicDir}, {in.Public("certificates"), publicDir}, {in.sampleDir(), publicDir}, {in.Public("private"), privateDir},
+		{in.Public(""), publicDir}, {in.sampleDir(), publicDir}, {in.Public("private"), privateDir},
 	}
-	for _, name := range []string{"admin", "hsm", publisherName, coordinatorName, signerName, rebuilderName} {
+	for _, name := range []string{"admin", publisherName, coordinatorName} {
 		list = append(list, Directory{in.Private(name, ""), privateDir})
 	}
 	if in.System() { // systemd makes the others
 		list = append(list, in.unitDirectories()...)
 	} else {
-		list = append(list, Directory{in.state(""), passableDir}, Directory{in.state(coordinatorName), passableDir}, Directory{in.state(signerName), privateDir})
+		list = append(list, Directory{in.state(""), passableDir}, Directory{in.state(coordinatorName), passableDir})
 	}
-	if in.HSM == SoftwareHSM {
-		list = append(list, Directory{in.state(hsmName), privateDir})
+	if !in.HasSigner() {
+		return list
 	}
-	return append(list, in.rebuilderDirectories()...)
+	list = append(list, Directory{in.Private(rebuilderName, ""), privateDir})
+	return slices.Concat(list, in.signerDirectories(), in.rebuilderDirectories())
 }
 
 // services lists the processes in the order of their start.
@@ -162,10 +143,11 @@ func (in Installation) services() []Service {
 	if in.HSM == SoftwareHSM {
 		list = append(list, Service{hsmName, softHSMUnit, []string{in.own(in.Ports.HSM)}})
 	}
-	return append(list,
+	list = append(list,
 		Service{coordinatorName, "reprosign-coordinator.service", []string{in.at(in.Ports.Bus), in.own(in.Ports.Coordinator)}},
-		Service{signerName, "reprosign-signer.service", []string{in.own(in.Ports.Signer)}},
+		Service{signerName, signerUnit, []string{in.own(in.Ports.Signer)}},
 		Service{dashboardName, "reprosign-dashboard.service", []string{in.at(in.Ports.Dashboard), in.own(in.Ports.Pages)}},
 		Service{rebuilderName, "reprosign-rebuilder@1.service", []string{in.own(in.Ports.Rebuilder)}},
 	)
+	return slices.DeleteFunc(list, func(s Service) bool { return in.lacks(s.Name) })
 }

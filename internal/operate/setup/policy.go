@@ -42,10 +42,6 @@ func (in Installation) policy(context.Context) ([]byte, error) {
 
 // rules is the policy of an installation with one operator. It is always insecure.
 func (in Installation) rules(now attest.Time) (policy.Policy, error) {
-	files, err := readCertificate(in.certificateOf(in.FilesKey().ID))
-	if err != nil {
-		return policy.Policy{}, err
-	}
 	parties := publicKeyReader{place: in.Place}
 	end := now.Add(policyedit.Validity)
 	p := policy.Policy{
@@ -53,19 +49,14 @@ func (in Installation) rules(now attest.Time) (policy.Policy, error) {
 		Admins:       policy.Admins{Keys: []attest.VerifierKey{parties.key("admin", in.Operator()+".pem", in.Operator())}, Threshold: 1},
 		Log:          policy.Log{Origin: in.Name, Key: parties.key(coordinatorName, "log.pem", in.Name), Operator: in.Operator()},
 		Coordinators: []policy.Party{{Key: parties.key(coordinatorName, "opening.pem", coordinatorName), NATS: parties.seed(coordinatorName)}},
-		Signers:      []policy.Party{{Key: parties.key(signerName, "statement.pem", signerName), NATS: parties.seed(signerName)}},
 		Publishers: []policy.Publisher{{
 			Key: parties.key(publisherName, "publisher.pem", publisherName), NATS: parties.seed(publisherName),
-			Quota: quota, Sources: []string{"*"},
-		}},
-		Rebuilders: []policy.Rebuilder{{
-			Key: parties.key(rebuilderName, "attestation.pem", in.Operator()), NATS: parties.seed(rebuilderName),
-			Operator: in.Operator(), Architectures: []string{in.Architecture}, ValidFrom: now, ValidUntil: end,
+			Quota: quota, Sources: []string{"*"}, Suites: []string{in.Suite},
 		}},
 		Archives: in.Archives,
 	}
 	suite := policy.Suite{
-		Mode: policy.ModeEnforce, Threshold: 1, Rebuilders: []string{in.Operator()},
+		Name: in.Suite, Mode: policy.ModeEnforce, Threshold: 1,
 		Settle: settle, Deadline: deadline, Retries: retries, MinIsolation: attest.IsolationUID,
 		// A choice, not a list of all back-ends. Other operators may have tools that this machine lacks.
 		Backends: []string{"debian", "golang"}, Kinds: []string{packaging.Deb, packaging.Executable},
@@ -73,17 +64,42 @@ func (in Installation) rules(now attest.Time) (policy.Policy, error) {
 	for _, a := range in.Archives {
 		suite.Archives = append(suite.Archives, a.Name)
 	}
-	if parties.err != nil {
-		return p, parties.err
+	if in.Repository != "" {
+		if err := policyedit.DeclareIndex(&suite, in.Index()); err != nil {
+			return p, err
+		}
 	}
-	if err := policyedit.AddSuite(&p, in.Suite, suite, []string{publisherName}, policyedit.Signing{Fingerprint: files.Fingerprint()}); err != nil || in.Repository == "" {
-		return p, err
+	if in.HasSigner() {
+		p.Signers = []policy.Party{{Key: parties.key(signerName, "statement.pem", signerName), NATS: parties.seed(signerName)}}
+		p.Rebuilders = []policy.Rebuilder{{
+			Key: parties.key(rebuilderName, "attestation.pem", in.Operator()), NATS: parties.seed(rebuilderName),
+			Operator: in.Operator(), Architectures: []string{in.Architecture}, ValidFrom: now, ValidUntil: end,
+		}}
+		suite.Rebuilders = []string{in.Operator()}
+		var err error
+		if suite.Certificates, err = in.certificates(); err != nil {
+			return p, err
+		}
+	}
+	p.Suites = []policy.Suite{suite}
+	return p, parties.err
+}
+
+// certificates returns the policy's entries for the first suite and its index.
+func (in Installation) certificates() ([]policy.Certificate, error) {
+	files, err := readCertificate(in.certificateOf(in.FilesKey().ID))
+	if err != nil {
+		return nil, err
+	}
+	all := []policy.Certificate{{Fingerprint: files.Fingerprint(), Use: policy.UseArtifacts, Shared: in.OneKey()}}
+	if in.Repository == "" {
+		return all, nil
 	}
 	index, err := readCertificate(in.certificateOf(in.IndexKey().ID))
-	if err == nil {
-		err = policyedit.AddIndex(&p, in.Suite, in.Index(), policyedit.Signing{Fingerprint: index.Fingerprint(), Shared: in.OneKey()})
+	if err != nil {
+		return nil, err
 	}
-	return p, err
+	return append(all, policy.Certificate{Fingerprint: index.Fingerprint(), Use: policy.UseIndex, Index: in.Index().Name, Shared: in.OneKey()}), nil
 }
 
 // publicKeyReader reads the public halves of private keys and keeps the first error.

@@ -83,6 +83,9 @@ func (a Answers) IndexKey() SigningKey {
 
 // Keys returns the keys that the HSM gets.
 func (a Answers) Keys() []SigningKey {
+	if !a.HasSigner() {
+		return nil
+	}
 	if a.Repository == "" || a.OneKey() {
 		return []SigningKey{a.FilesKey()}
 	}

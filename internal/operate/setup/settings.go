@@ -3,6 +3,7 @@ package setup
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/reprosign/reprosign/internal/base/config"
@@ -40,9 +41,10 @@ func (in Installation) parts() []part {
 	d := in.DashboardSettings()
 	r := in.RebuilderSettings(in.Operator(), in.BusURL(), in.busCertificate(), in.Tools)
 	r.Sources.FileRoots = []string{in.sampleDir()}
-	return []part{
+	all := []part{
 		in.coordinator(), in.part(signerName, s.Listen, s), in.part(dashboardName, d.Metrics, d), in.rebuilder(r, in.own(in.Ports.Rebuilder)),
 	}
+	return slices.DeleteFunc(all, func(p part) bool { return in.lacks(p.name) })
 }
 
 // part returns the process of the program reprosign-NAME.
@@ -85,6 +87,7 @@ func (in Installation) SignerSettings() settings.Signer {
 		s.GPGAgent = settings.GPGAgent{Socket: in.location(), PIN: secret}
 	case PKCS11:
 		s.PKCS11 = settings.PKCS11{URI: in.location(), PIN: secret}
+	case noDevice:
 	}
 	for _, k := range in.Keys() {
 		s.Certificates = append(s.Certificates, settings.Certificate{File: in.certificateOf(k.ID), Key: in.keyID(k)})
