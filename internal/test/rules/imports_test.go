@@ -32,6 +32,7 @@ type layer struct {
 // the last layer that contains it. docs/develop/layout.md has the picture.
 var layers = []layer{
 	{dirs: []string{"attest", "internal/pure"}},
+	{dirs: []string{"deploy"}}, // embeds the files that operators copy
 	{dirs: []string{"internal/base"}},
 	{dirs: []string{"internal/format"}},
 	{dirs: []string{"internal/keys"}},
@@ -49,7 +50,7 @@ var layers = []layer{
 	// These implement the parties' interfaces. Only cmd connects them.
 	{dirs: []string{"coordinator/anchor", "coordinator/dashboard", "coordinator/sequencer", "coordinator/store", "coordinator/webhook"}, apart: true},
 	{dirs: []string{"signer/gpgagent", "signer/nethsm", "signer/pkcs11", "signer/softkey"}, apart: true},
-	{dirs: []string{"cmd", "deploy", "docs"}},
+	{dirs: []string{"cmd", "deploy/package", "docs"}},
 }
 
 // owners lists the only packages, apart from tests, that may import a library.
@@ -63,7 +64,7 @@ var owners = map[string][]string{
 	"github.com/anchore/go-lzo":            {"attest/repoindex/internal/compression"},
 	"github.com/cloudflare/circl":          {"internal/keys/sealed"},
 	"github.com/hiddeco/sshsig":            {"internal/source/gitsource"},
-	"github.com/jackc/pgx/v5":              {"coordinator/store"},
+	"github.com/jackc/pgx/v5":              {"coordinator/store", "internal/operate/pgserver"},
 	"github.com/miekg/pkcs11":              {"cmd/reprosign-pkcs11"},
 	"github.com/moby/go-archive":           {"internal/source/image"}, // it has no limits and keeps privileges
 	"github.com/nats-io/nats-server/v2":    {"internal/operate/box/natsbox"},

@@ -1,0 +1,32 @@
+package config
+
+import (
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+
+	"github.com/reprosign/reprosign/internal/base/userfile"
+)
+
+// maxAuthority is the largest size of a file with certificate authorities, in bytes. That of a
+// distribution fits.
+const maxAuthority = 256 << 10
+
+// ReadAuthority returns the certificates in a PEM file. It leaves out all else, such as a private
+// key, so the result can be given to others.
+func ReadAuthority(path string) ([]byte, error) {
+	data, err := userfile.ReadFile(path, maxAuthority)
+	if err != nil {
+		return nil, err
+	}
+	var certificates []byte
+	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type == "CERTIFICATE" {
+			certificates = append(certificates, pem.EncodeToMemory(block)...)
+		}
+	}
+	if !x509.NewCertPool().AppendCertsFromPEM(certificates) {
+		return nil, fmt.Errorf("%s contains no certificate in PEM format", path)
+	}
+	return certificates, nil
+}

@@ -1,0 +1,87 @@
+package pgserver
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// Admin is the login of a superuser, or of a role with CREATEROLE and CREATEDB.
+type Admin struct {
+	Address Address
+	CA      []byte // PEM; empty without TLS
+
+	user, password string
+	firstDatabase  string // to connect to while ours does not exist
+	caFile         string
+}
+
+// adminKeywords are all that an admin's connection string may have. The processes would not get
+// others, and then connect in another way than the admin expects. The last two are ignored.
+var adminKeywords = []string{"host", "port", "dbname", "user", "password", "sslmode", "sslrootcert", "connect_timeout", "target_session_attrs"}
+
+// ReadAdmin reads a secret file with a connection string, of at most [config.MaxSecret] bytes.
+func ReadAdmin(file string) (Admin, error) {
+	text, err := config.ReadSecretFile(file)
+	if err != nil {
+		return Admin{}, err
+	}
+	a, err := parseAdmin(string(text))
+	if err == nil && a.Address.TLS() {
+		err = a.readCA()
+	}
+	if err != nil {
+		return Admin{}, failure.Usagef("%s: %w", file, err)
+	}
+	return a, nil
+}
+
+func parseAdmin(text string) (Admin, error) {
+	v, err := parseKeywords(text)
+	if err != nil {
+		return Admin{}, err
+	}
+	for name := range v {
+		if !slices.Contains(adminKeywords, name) {
+			return Admin{}, fmt.Errorf("the connection string may only have %s", strings.Join(adminKeywords, ", "))
+		}
+	}
+	if v["host"] == "" || v["user"] == "" {
+		return Admin{}, errForm
+	}
+	a := Admin{
+		Address: Address{Host: v["host"], Port: cmp.Or(v["port"], "5432"), SSLMode: cmp.Or(v["sslmode"], "verify-full")},
+		user:    v["user"], password: v["password"], firstDatabase: cmp.Or(v["dbname"], "postgres"), caFile: v["sslrootcert"],
+	}
+	if v["sslmode"] == "" && a.caFile == "" && a.Address.Local() {
+		a.Address.SSLMode = noTLS
+	}
+	return a, a.Address.Check()
+}
+
+func (a *Admin) readCA() (err error) {
+	if a.caFile == "" {
+		return errors.New("sslrootcert must name the file with the server's certificate authority")
+	}
+	if a.caFile, err = filepath.Abs(a.caFile); err != nil {
+		return err
+	}
+	a.CA, err = config.ReadAuthority(a.caFile)
+	return err
+}
+
+// Owner returns how PostgreSQL's own programs connect as the owner of the tables: a connection
+// string without a secret, and the content of a passfile.
+func (a Admin) Owner() (dsn string, passfile []byte) {
+	return a.actingAs(owner), Passfile(a.user, a.password)
+}
+
+func (a Admin) actingAs(role string) string {
+	return a.Address.dsn(database, a.user, a.caFile) + writable + keyword("options", "-c role="+role)
+}

@@ -1,0 +1,96 @@
+package pgserver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// oldestMajor is the oldest version of PostgreSQL on which the migrations run.
+const oldestMajor = 15
+
+// ErrOccupied says that a server has roles or tables that this installation did not create.
+var ErrOccupied = errors.New("the PostgreSQL server holds another installation")
+
+// survey is what a server has.
+type survey struct {
+	major     int
+	mayCreate bool     // the admin may create roles and databases
+	roles     []string // of those that the scripts create
+	mark      string   // of the installation that has created them
+	usable    bool     // the database, if there is one, is the admin's and has our encoding
+}
+
+func (a Admin) survey(ctx context.Context) (s survey, err error) {
+	roles := []string{owner, CoordinatorLogin, DashboardLogin, "reprosign_coordinator", "reprosign_dashboard"}
+	err = a.at(a.firstDatabase).session(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+		return conn.QueryRow(ctx, `
+			SELECT current_setting('server_version_num')::int / 10000, r.rolsuper OR r.rolcreaterole AND r.rolcreatedb,
+			       ARRAY(SELECT rolname::text FROM pg_roles WHERE rolname = ANY ($1) ORDER BY 1),
+			       COALESCE(shobj_description(to_regrole($2), 'pg_authid'), ''),
+			       COALESCE(pg_has_role(d.datdba, 'USAGE') AND pg_encoding_to_char(d.encoding) = 'UTF8', true)
+			  FROM pg_roles r LEFT JOIN pg_database d ON d.datname = $3
+			 WHERE r.rolname = current_user`, roles, owner, database).Scan(&s.major, &s.mayCreate, &s.roles, &s.mark, &s.usable)
+	})
+	return s, err
+}
+
+// Check reports why [Admin.Create] would refuse. It changes nothing. The error may be [ErrOccupied].
+func (a Admin) Check(ctx context.Context, p Passwords) error {
+	if err := a.at(a.firstDatabase).try(ctx); err != nil {
+		return err
+	}
+	_, err := a.check(ctx, p)
+	return err
+}
+
+func (a Admin) check(ctx context.Context, p Passwords) (survey, error) {
+	s, err := a.survey(ctx)
+	switch {
+	case err != nil:
+		return s, err
+	case s.major < oldestMajor:
+		return s, fmt.Errorf("the server runs PostgreSQL %d; reprosign requires %d or newer", s.major, oldestMajor)
+	case !s.mayCreate:
+		return s, failure.Advise(fmt.Errorf("user %s may not create roles and databases", a.user), "name a superuser, or a user with CREATEROLE and CREATEDB")
+	case s.mark == p.mark():
+		return s, nil
+	case len(s.roles) > 0:
+		return s, failure.Advise(fmt.Errorf("%w: it has the roles %s", ErrOccupied, strings.Join(s.roles, ", ")),
+			"use another server; to add a coordinator to that installation, use reprosign invite --role coordinator; if nobody needs it any more, drop its database and these roles")
+	case !s.usable:
+		return s, failure.Advise(fmt.Errorf("the server has a database %s that does not belong to %s, or whose encoding is not UTF8", database, a.user), "rename it, or use another server")
+	}
+	filled, err := a.HasTables(ctx)
+	if filled {
+		err = failure.Advise(fmt.Errorf("%w: its database %s has tables", ErrOccupied, database), "rename that database, or use another server")
+	}
+	return s, err
+}
+
+// HasTables reports whether the database exists and has any table.
+func (a Admin) HasTables(ctx context.Context) (found bool, err error) {
+	err = a.at(database).session(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+		return conn.QueryRow(ctx, `SELECT EXISTS (SELECT FROM pg_stat_user_tables)`).Scan(&found)
+	})
+	if codeOf(err) == codeNoDatabase {
+		return false, nil
+	}
+	return found, err
+}
+
+// LosesCommits reports whether the address names standbys, and the server waits for none.
+func (a Admin) LosesCommits(ctx context.Context) (loses bool, err error) {
+	if len(a.Address.servers()) == 1 {
+		return false, nil
+	}
+	err = a.at(a.firstDatabase).session(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+		return conn.QueryRow(ctx, `SELECT current_setting('synchronous_standby_names') = '' OR current_setting('synchronous_commit') IN ('off', 'local')`).Scan(&loses)
+	})
+	return loses, err
+}

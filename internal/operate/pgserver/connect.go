@@ -1,0 +1,132 @@
+package pgserver
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+const (
+	connectTimeout = 5 * time.Second
+	sessionTimeout = time.Minute
+)
+
+// SQLSTATE codes.
+const (
+	codeNotAdmitted   = "28000"
+	codeWrongPassword = "28P01"
+	codeNoDatabase    = "3D000"
+	codeStarting      = "57P03"
+)
+
+// login is all that a connection needs.
+type login struct {
+	Address
+
+	ca                       []byte
+	database, user, password string
+}
+
+func (a Admin) at(db string) login { return login{a.Address, a.CA, db, a.user, a.password} }
+
+// session works with the server that accepts writes.
+func (l login) session(ctx context.Context, work func(context.Context, *pgx.Conn) error) error {
+	return l.connect(ctx, writable, work)
+}
+
+// try logs in to every server, so that a mistake does not wait for a failover to show. It skips
+// those that are down.
+func (l login) try(ctx context.Context) error {
+	for _, s := range l.servers() {
+		l.Address = s
+		err := l.connect(ctx, "", ping)
+		if _, down := errors.AsType[net.Error](err); err != nil && !down && codeOf(err) != codeStarting {
+			return err
+		}
+	}
+	return nil
+}
+
+func ping(ctx context.Context, conn *pgx.Conn) error { return conn.Ping(ctx) }
+
+func (l login) connect(ctx context.Context, keywords string, work func(context.Context, *pgx.Conn) error) error {
+	config, err := l.config(keywords)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, sessionTimeout)
+	defer cancel()
+	conn, err := pgx.ConnectConfig(ctx, config)
+	if err != nil {
+		return l.explain(err)
+	}
+	defer func() { _ = conn.Close(ctx) }() // all work is committed
+	err = work(ctx, conn)
+	if pgconn.Timeout(err) {
+		return failure.Advise(err, "PostgreSQL commits nothing while its synchronous standby is down")
+	}
+	return err
+}
+
+func (l login) config(keywords string) (*pgx.ConnConfig, error) {
+	config, err := pgx.ParseConfig(l.dsn(l.database, l.user, "") + keywords)
+	if err != nil {
+		return nil, err
+	}
+	config.Password = l.password
+	config.ConnectTimeout = connectTimeout
+	// The authority of an invitation is in no file yet.
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(l.ca)
+	for _, server := range append([]*pgconn.FallbackConfig{{TLSConfig: config.TLSConfig}}, config.Fallbacks...) {
+		if server.TLSConfig != nil {
+			server.TLSConfig.RootCAs = roots
+		}
+	}
+	return config, nil
+}
+
+// explain adds advice to the error of a connection.
+func (l login) explain(err error) error {
+	if failed, ok := errors.AsType[*pgconn.ConnectError](err); ok {
+		err = failed.Unwrap()
+	}
+	err = fmt.Errorf("connecting to PostgreSQL: %w", err)
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
+		return failure.Advise(err, "sslrootcert must have the authority that issued the certificates of all servers")
+	}
+	switch codeOf(err) {
+	case codeWrongPassword:
+		return failure.Advise(err, "check user and password")
+	case codeNotAdmitted:
+		return failure.Advise(err, "pg_hba.conf of each server must admit this user from this machine; see docs/operate/database.md")
+	case codeNoDatabase:
+		return failure.Advise(err, "check host and dbname")
+	}
+	return failure.Advise(err, "check that %s is right, and that one server there accepts writes", l.Host)
+}
+
+func codeOf(err error) string {
+	if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return refused.Code
+	}
+	return ""
+}
+
+// CheckLogins reports whether the processes of this machine can connect. The authority is in PEM.
+func (a Address) CheckLogins(ctx context.Context, ca []byte, p Passwords) error {
+	for user, password := range p.byLogin() {
+		if err := (login{a, ca, database, user, password}).session(ctx, ping); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,70 @@
+package pgserver
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/deploy/postgresql"
+)
+
+// Create creates the roles and an empty database. Store the passwords first: only with the same
+// ones can it be called again. It never changes the password of a role that exists.
+func (a Admin) Create(ctx context.Context, p Passwords) error {
+	s, err := a.check(ctx, p)
+	if err != nil {
+		return err
+	}
+	return a.at(a.firstDatabase).session(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+		if len(s.roles) == 0 {
+			if err := pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error { return createRoles(ctx, tx.Conn(), p) }); err != nil {
+				return fmt.Errorf("creating the roles: %w", err)
+			}
+		}
+		// The admin of a managed server may have created the empty database.
+		if err := runScript(ctx, conn, postgresql.Database+"ALTER DATABASE "+database+" OWNER TO "+owner+";"); err != nil {
+			return fmt.Errorf("creating the database: %w", err)
+		}
+		return nil
+	})
+}
+
+func createRoles(ctx context.Context, conn *pgx.Conn, p Passwords) error {
+	// The first statement fails if another installation has come since the check. An admin who is
+	// no superuser needs the second to act as the owner.
+	script := fmt.Sprintf("CREATE ROLE %[1]s NOLOGIN; GRANT %[1]s TO CURRENT_USER; COMMENT ON ROLE %[1]s IS '%[2]s';\n", owner, p.mark())
+	script += postgresql.Roles
+	for user, password := range p.byLogin() {
+		v, err := verifier(password)
+		if err != nil {
+			return err
+		}
+		script += fmt.Sprintf("ALTER ROLE %s PASSWORD '%s';", user, v)
+	}
+	return runScript(ctx, conn, script)
+}
+
+// What our scripts use of psql's language.
+var (
+	ignoredLine = regexp.MustCompile(`(?m)^(--|\\set ).*`)
+	statement   = regexp.MustCompile(`([^;\\]+)(;|\\gexec)`)
+)
+
+// runScript runs a script as psql does.
+func runScript(ctx context.Context, conn *pgx.Conn, script string) error {
+	for _, m := range statement.FindAllStringSubmatch(ignoredLine.ReplaceAllString(script, ""), -1) {
+		rows, _ := conn.Query(ctx, m[1], pgx.QueryExecModeExec) // the rows have the error
+		generated, err := pgx.CollectRows(rows, pgx.RowTo[string])
+		if err != nil {
+			return err
+		}
+		for _, sql := range generated { // only statements with \gexec return rows
+			if _, err := conn.Exec(ctx, sql); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,35 @@
+package pgserver
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/internal/base/process"
+)
+
+// Migrate creates the tables, or brings them to the version of the installed coordinator, which has
+// the migrations. What that program waits for, or why it fails, goes to log.
+func (a Admin) Migrate(ctx context.Context, log io.Writer) error {
+	program, err := process.Beside("reprosign-coordinator")
+	if err != nil {
+		return err
+	}
+	// New tables must belong to whoever has the others. In a database that was set up by hand,
+	// that can be anybody.
+	var role string
+	err = a.at(database).session(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+		return conn.QueryRow(ctx, `SELECT COALESCE((SELECT pg_get_userbyid(nspowner) FROM pg_namespace WHERE nspname = 'reprosign'), $1)`, owner).Scan(&role)
+	})
+	if err != nil {
+		return err
+	}
+	dsn := strings.NewReader(a.actingAs(role) + keyword("password", a.password))
+	if err := process.Run(ctx, process.Streams{Stdin: dsn, Stderr: log}, program, "migrate", "--owner", "/dev/stdin"); err != nil {
+		return fmt.Errorf("migrating the database: %w", err)
+	}
+	return nil
+}
