@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -9,92 +11,173 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
+// joinFlags are the flags of reprosign join.
+type joinFlags struct {
+	setup.JoinOptions
+
+	witness  bool
+	identity identityFlags
+	hsm      hsmFlags
+}
+
 func (a *app) joinCommand() *cobra.Command {
-	var o setup.JoinOptions
+	f := joinFlags{hsm: hsmFlags{quiet: true}}
 	var output string
 	cmd := &cobra.Command{
 		Use:   "join INVITATION --name NAME",
-		Short: "Install a rebuilder or a witness on this machine that joins an existing installation",
-		Long: `Install a rebuilder or a witness on this machine that joins an existing installation. An admin gives you the file
-INVITATION, which reprosign init wrote there as invitation.json: the policy that you will trust, and the address of the
-message bus.
+		Short: "Install a rebuilder, or another part of an existing installation, on this machine",
+		Long: `Install a part of an existing installation on this machine: a rebuilder, unless --role names another. An admin gives you
+the file INVITATION for that role, from reprosign init or reprosign invite. It has the policy that you will trust, and the
+address of the message bus. Several roles can share a machine.
 
-The command creates keys, settings and services as reprosign init does, and a request. Send the request to the admin, who
-adds it to the policy with reprosign policy edit --add. Confirm its checksum over another channel, such as a phone call.
-A rebuilder can connect as soon as the new policy is in force; until then it keeps retrying. A witness must run before.
+The command creates keys, settings and services as reprosign init does. If the policy must name you, it also writes a
+request. Send that to the admin, who adds it with reprosign policy edit --add. Confirm its checksum over another channel,
+such as a phone call. Services wait until the new policy is in force. A witness must run before.
 
-Run it again to see the request again; then only --dir is needed. With a newer invitation, a rebuilder takes over the new
-address of the bus. With a newer signed policy or trust file, a witness also cosigns the log under its new key or name.
-After a restore it stops cosigning the log that has ended.`,
+Run it again to see the request again; then only --role and --dir are needed. With a newer invitation, the machine takes
+over new addresses and certificates. With a newer signed policy or trust file, a witness also cosigns the log under its
+new key or name. After a restore it stops cosigning the log that has ended.`,
 		Example: `  reprosign join invitation.json --name gamma
   reprosign join invitation.json --name gamma --admin --dir ./reprosign
   reprosign join invitation.json --name gamma --admin-key ~/.ssh/reprosign-admin.pub
-  reprosign join invitation.json --witness --name witness.example.net --url https://witness.example.net
+  reprosign join invitation.json --role witness --name witness.example.net --url https://witness.example.net
+  reprosign join publisher.json --role publisher --name ci
+  reprosign join signer2.age --role signer --name signer2 --identity /etc/ssh/ssh_host_ed25519_key
   reprosign join policy-7.json --dir ./witness`,
 		Args: cobra.ExactArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
-			o.Invitation = args[0]
-			return a.withResult(output, func() (any, error) {
-				j, err := a.installer(hsmFlags{}).Join(ctx, o)
-				if err != nil {
-					return nil, err
-				}
-				switch {
-				case o.DryRun:
-					a.printPlan(j.Place, j.Outcome)
-				case len(j.Changed) > 0:
-					a.explainUpdated(j)
-				default:
-					a.explainJoined(j)
-				}
-				return planDocumentOf(j.Outcome), nil
-			})
-		}),
 	}
-	f := cmd.Flags()
-	f.StringVar(&o.Name, "name", "", "your name as an operator, such as gamma: lower-case letters, digits and hyphens; for a witness, a host name")
-	f.BoolVar(&o.Admin, "admin", false, "also create an admin key, which signs policies")
-	f.StringVar(&o.Key, "key", "", "OpenSSH public key file of the rebuilder's key in ssh-agent; no key file is created for it")
-	f.StringVar(&o.AdminKey, "admin-key", "", "OpenSSH public key file of your admin key in ssh-agent; implies --admin")
-	f.BoolVar(&o.Witness, "witness", false, "install a witness of the log instead of a rebuilder")
-	f.StringVar(&o.Listen, "listen", "", "IP address and port of the witness (default port 8081 of the address that reaches the bus; with --url, of 127.0.0.1)")
-	f.StringVar(&o.URL, "url", "", "URL at which coordinators reach the witness, such as that of a TLS proxy (default http:// and --listen)")
-	f.StringVar(&o.Operator, "operator", "", "who runs the witness; use your rebuilder's name if you have one (default example for witness.example.net)")
-	f.StringVar(&o.Dir, "dir", "", "directory for everything (default as for reprosign init)")
-	f.BoolVar(&o.DryRun, "dry-run", false, "show what would be created, and create nothing")
+	cmd.RunE = a.do(func(ctx context.Context, args []string) error {
+		f.Invitation = args[0]
+		return a.withResult(output, func() (any, error) {
+			if err := a.prepareJoin(ctx, cmd, &f); err != nil {
+				return nil, err
+			}
+			j, err := a.installer(f.hsm).Join(ctx, f.JoinOptions)
+			if err != nil {
+				return nil, err
+			}
+			if f.DryRun {
+				a.printPlan(j.Place, j.Outcome)
+			} else {
+				a.explainJoined(j)
+			}
+			return planDocumentOf(j.Outcome), nil
+		})
+	})
+	f.define(cmd)
 	outputFlag(cmd, &output, "text", "json")
-	cmd.MarkFlagsMutuallyExclusive("admin", "witness")
 	return cmd
+}
+
+func (f *joinFlags) define(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringVar(&f.Role, "role", "", "what to install: "+strings.Join(setup.JoinRoles(), ", ")+" (default rebuilder)")
+	complete(cmd, "role", setup.JoinRoles()...)
+	flags.BoolVar(&f.witness, "witness", false, "the same as --role witness")
+	cmd.MarkFlagsMutuallyExclusive("role", "witness")
+	flags.StringVar(&f.Name, "name", "", "your name in the policy, such as gamma: lower-case letters, digits and hyphens; for a witness or a bus, a host name")
+	flags.StringVar(&f.Dir, "dir", "", "directory for everything (default as for reprosign init)")
+	flags.BoolVar(&f.DryRun, "dry-run", false, "show what would be created, and create nothing")
+	roleFlags(cmd, func(*cobra.Command) {
+		flags.BoolVar(&f.Admin, "admin", false, "also create an admin key, which signs policies")
+		flags.StringVar(&f.AdminKey, "admin-key", "", "OpenSSH public key file of your admin key in ssh-agent; implies --admin")
+	}, "rebuilder")
+	roleFlags(cmd, func(*cobra.Command) {
+		flags.StringVar(&f.Key, "key", "", "OpenSSH public key file of its key in ssh-agent; no key file is created for it")
+	}, "publisher", "rebuilder")
+	roleFlags(cmd, func(*cobra.Command) {
+		flags.StringVar(&f.Listen, "listen", "", "IP address and port (default port 8081 of the address that reaches the bus; with --url, of 127.0.0.1)")
+		flags.StringVar(&f.URL, "url", "", "URL at which coordinators reach it, such as that of a TLS proxy (default http:// and --listen)")
+		flags.StringVar(&f.Operator, "operator", "", "who runs it; use your rebuilder's name if you have one (default example for witness.example.net)")
+	}, "witness")
+	roleFlags(cmd, func(*cobra.Command) {
+		flags.StringVar(&f.Address, "address", "", "host name or IP address at which others reach this machine")
+	}, "coordinator")
+	roleFlags(cmd, f.identity.define, "coordinator", "signer")
+	roleFlags(cmd, f.defineBus, "bus")
+	roleFlags(cmd, f.defineCoordinator, "coordinator")
+	roleFlags(cmd, f.defineMonitor, "monitor")
+	roleFlags(cmd, f.defineSigner, "signer")
+}
+
+// prepareJoin checks the flags against the role, and reads the keys that they name.
+func (a *app) prepareJoin(ctx context.Context, cmd *cobra.Command, f *joinFlags) (err error) {
+	if f.witness {
+		f.Role = "witness"
+	}
+	f.Role = f.ChosenRole()
+	if err := cmp.Or(oneOf("role", f.Role, setup.JoinRoles()...), checkRoleFlags(cmd, f.Role)); err != nil {
+		return err
+	}
+	if f.identity.file != "" {
+		if f.Identity, err = f.identity.read(ctx); err != nil {
+			return err
+		}
+	}
+	return a.prepareSigner(f)
 }
 
 // explainJoined says what the operator has to do next.
 func (a *app) explainJoined(j setup.Joined) {
+	if len(j.Changed) > 0 {
+		a.explainUpdated(j)
+		if len(j.Outcome.Missing) == 0 {
+			return
+		}
+	}
 	a.print("")
 	a.print("You trust policy %d of the admins %s, with digest %v.", j.Trusted.Serial, words.Names(j.Trusted.Admins.Keys), j.Trusted.Digest)
-	a.print("")
-	a.print("Send %s to an admin. It is this line:", shellPath(j.RequestFile))
-	a.print("%s", j.Line)
-	a.print("Its checksum is %s.", j.Checksum)
-	if j.Request.Witness() {
+	if j.RequestFile != "" {
+		a.print("")
+		a.print("Send %s to an admin. It is this line:", shellPath(j.RequestFile))
+		a.print("%s", j.Line)
+		a.print("Its checksum is %s.", j.Checksum)
+	}
+	a.explainStart(j)
+	switch j.Role {
+	case "bus":
+		a.explainJoinedBus(j)
+	case "coordinator":
+		a.explainJoinedCoordinator(j)
+	case "monitor":
+		a.explainJoinedMonitor(j)
+	case "rebuilder":
+		a.explainJoinedAdmin(j)
+	case "signer":
+		a.explainJoinedSigner(j)
+	case "witness":
 		a.hint("the coordinator must be able to reach %s; never restore the witness's state from a backup", j.Request.URL)
 	}
-	if !j.System() {
-		a.print("")
-		if j.Request.Witness() {
-			a.print("Start the witness before the admins add it, and leave it running:")
-		} else {
-			a.print("Start the rebuilder. It works as soon as the admins have added you:")
-		}
-		a.print("  reprosign run %s", shellPath(j.Dir))
+}
+
+// explainStart says how to start the processes, unless systemd has done that.
+func (a *app) explainStart(j setup.Joined) {
+	if j.System() || len(j.Outcome.Services) == 0 {
+		return
 	}
-	if j.AdminKey != "" {
-		edit, key := "reprosign --config "+shellPath(j.Settings)+" policy edit", shellPath(j.AdminKey)
-		a.print("")
-		a.print("When an admin sends you a policy to sign, such as the one that adds you:")
-		a.print("  %s policy-%d.json --key %s", edit, j.Trusted.Serial+1, key)
-		a.print("Once you are in the policy, you can also propose changes, such as its yearly renewal:")
-		a.print("  %s --renew --key %s", edit, key)
+	a.print("")
+	switch {
+	case j.Request.Witness():
+		a.print("Start the witness before the admins add it, and leave it running:")
+	case j.RequestFile != "":
+		a.print("Start the %s. It works as soon as the admins have added you:", j.Role)
+	default:
+		a.print("Start the %s:", j.Role)
 	}
+	a.print("  reprosign run %s", shellPath(j.Dir))
+}
+
+func (a *app) explainJoinedAdmin(j setup.Joined) {
+	if j.Request.Admin == nil {
+		return
+	}
+	key, settings := j.AdminFiles()
+	edit := "reprosign --config " + shellPath(settings) + " policy edit"
+	a.print("")
+	a.print("When an admin sends you a policy to sign, such as the one that adds you:")
+	a.print("  %s policy-%d.json --key %s", edit, j.Trusted.Serial+1, shellPath(key))
+	a.print("Once you are in the policy, you can also propose changes, such as its yearly renewal:")
+	a.print("  %s --renew --key %s", edit, shellPath(key))
 }
 
 // explainUpdated says what a newer invitation or policy has changed.
@@ -103,44 +186,17 @@ func (a *app) explainUpdated(j setup.Joined) {
 	if j.Request.Witness() {
 		a.print("After a restart the witness cosigns the log of policy %d, %v, and no log that a restore has ended.", j.Trusted.Serial, j.Trusted.Log.Key)
 	}
-	service := j.Outcome.Services[0]
-	if j.System() {
-		a.print("Restart the %s:", service.Name)
-		a.print("  systemctl restart %s", service.Unit)
-	} else {
-		a.print("Stop the %s if it runs, and start it again:", service.Name)
+	var units []string
+	for _, s := range j.Outcome.Services {
+		units = append(units, s.Unit)
+	}
+	switch {
+	case len(units) == 0:
+	case j.System():
+		a.print("Restart the %s, and any other service whose settings have changed:", j.Role)
+		a.print("  systemctl restart %s", strings.Join(units, " "))
+	default:
+		a.print("Stop the %s if it runs, and start it again:", j.Role)
 		a.print("  reprosign run %s", shellPath(j.Dir))
 	}
-}
-
-func (a *app) inviteCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "invite",
-		Short: "Print an invitation for another operator",
-		Long: `Print an invitation for another operator, who uses it with reprosign join: the newest policy, and the address and
-certificate of the message bus as in your own settings. Send it over a channel that nobody else can tamper with.
-
-reprosign init and reprosign address write one too. Write a new one when the bus has moved to a server of its own.`,
-		Example: `  reprosign invite >invitation.json`,
-		Args:    cobra.NoArgs,
-		RunE: a.do(func(ctx context.Context, _ []string) error {
-			conn, err := a.connect(ctx)
-			if err != nil {
-				return err
-			}
-			defer conn.Close()
-			newest, err := a.newestPolicy(ctx, conn)
-			if err != nil {
-				return err
-			}
-			data, err := setup.Invite(newest.Envelope, a.settings.NATS.URL, a.settings.NATS.CA)
-			if err != nil {
-				return err
-			}
-			_, err = a.stdout.Write(data)
-			return err
-		}),
-	}
-	a.addSettingFlags(cmd, append(busSettings, "trust")...)
-	return cmd
 }

@@ -138,10 +138,14 @@ func (k *identityFlags) define(cmd *cobra.Command) {
 	secretFileFlag(cmd, &k.passphraseFile, "passphrase-file", "`file` of mode 0600, or pipe, with the passphrase of the SSH key (default: ask at the terminal)")
 }
 
-func (k *identityFlags) decryptShare(ctx context.Context, f *sealed.File) (holder string, line []byte, err error) {
-	key, err := sealed.ReadPrivateKey(k.file, func() ([]byte, error) {
+func (k *identityFlags) read(ctx context.Context) (*sealed.PrivateKey, error) {
+	return sealed.ReadPrivateKey(k.file, func() ([]byte, error) {
 		return readPassphrase(ctx, k.passphraseFile, "--passphrase-file", "Passphrase of "+k.file, false)
 	})
+}
+
+func (k *identityFlags) decryptShare(ctx context.Context, f *sealed.File) (holder string, line []byte, err error) {
+	key, err := k.read(ctx)
 	if err != nil {
 		return "", nil, err
 	}

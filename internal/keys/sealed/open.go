@@ -91,7 +91,7 @@ func (c *collection) read(path string) {
 	switch {
 	case bytes.HasPrefix(text, []byte(formatName)):
 		c.bad = append(c.bad, fmt.Errorf("%s: a sealed file, not a share", path))
-	case isEncrypted(text):
+	case IsEncrypted(text):
 		c.bad = append(c.bad, fmt.Errorf("%s: still encrypted; decrypt it with age -d", path))
 	case !bytes.Contains(text, []byte(sharePrefix)):
 		c.add(path, text) // one complaint, not one for each line

@@ -52,13 +52,25 @@ func ReadPrivateKey(path string, passphrase func() ([]byte, error)) (*PrivateKey
 	return key, nil
 }
 
+// Decrypt returns the content of what [Holder.Encrypt] made.
+func (k *PrivateKey) Decrypt(armored []byte) ([]byte, error) {
+	plain, err := decrypt(armored, k.identities...)
+	if _, ok := errors.AsType[*age.NoIdentityMatchError](err); ok {
+		return nil, errors.New("it is encrypted to another key")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("it is damaged: %w", err)
+	}
+	return plain, nil
+}
+
 func (k *PrivateKey) belongsTo(h Holder) bool {
 	return slices.ContainsFunc(k.public, func(key string) bool { return slices.Contains(h.Keys, key) })
 }
 
 func parsePrivateKey(data []byte, passphrase func() ([]byte, error)) (*PrivateKey, error) {
 	switch text := bytes.TrimSpace(data); {
-	case isEncrypted(text):
+	case IsEncrypted(text):
 		return nil, failure.Advise(failure.Usagef("it is encrypted with age"), "decrypt it into a pipe: --identity <(age -d KEY)")
 	case bytes.HasPrefix(text, []byte("-----BEGIN")):
 		return parseSSHKey(text, passphrase)
@@ -129,7 +141,7 @@ func parseSSHKey(text []byte, passphrase func() ([]byte, error)) (*PrivateKey, e
 	return &PrivateKey{[]age.Identity{identity}, []string{sshLine(signer.PublicKey())}}, nil
 }
 
-// isEncrypted reports whether data is an age file, armored or not.
-func isEncrypted(data []byte) bool {
+// IsEncrypted reports whether data is an age file, armored or not.
+func IsEncrypted(data []byte) bool {
 	return bytes.HasPrefix(data, []byte(armor.Header)) || bytes.HasPrefix(data, []byte("age-encryption.org/"))
 }

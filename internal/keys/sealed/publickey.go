@@ -54,14 +54,14 @@ func ReadHolder(name, keyFile string, warn func(format string, args ...any)) (Ho
 		return Holder{}, failure.New(failure.Usage, err)
 	}
 	// A missing plugin, or keys that age does not mix, are found before anyone has given a share.
-	if _, err := h.encrypt(nil); err != nil {
+	if _, err := h.Encrypt(nil); err != nil {
 		return Holder{}, failure.Usagef("encrypting to the keys of %s in %s: %w", name, keyFile, err)
 	}
 	return h, nil
 }
 
-// encrypt returns an armored age file that each of the holder's keys decrypts.
-func (h Holder) encrypt(plain []byte) ([]byte, error) {
+// Encrypt returns an armored age file that each of the holder's keys decrypts.
+func (h Holder) Encrypt(plain []byte) ([]byte, error) {
 	var recipients []age.Recipient
 	for _, key := range h.Keys {
 		r, err := recipient(key)

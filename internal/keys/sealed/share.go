@@ -143,7 +143,7 @@ func (f *File) split(key group.Scalar) error {
 	for i, h := range f.Holders {
 		shares[i].fingerprint = fingerprint
 		line := append(shares[i].line(), '\n')
-		encrypted, err := h.encrypt(line)
+		encrypted, err := h.Encrypt(line)
 		clear(line)
 		if err != nil {
 			return fmt.Errorf("encrypting the share of %s: %w", h.Name, err)

@@ -65,7 +65,8 @@ func (i Installer) ChangeAddress(ctx context.Context, o AddressOptions) (Moved, 
 	if err := m.checkPorts(ctx); err != nil {
 		return Moved{}, err
 	}
-	if m.System() {
+	err = makeDirectory(Directory{m.Public(invitationsDir), publicDir})
+	if err == nil && m.System() {
 		err = makeDirectory(Directory{m.dropIns(), publicDir})
 	}
 	if err == nil {
@@ -298,14 +299,21 @@ func (m *move) invite() error {
 	if _, invited, err := readInvitation(m.InvitationFile()); err == nil && invited.Serial > newest.Serial {
 		newest = invited
 	}
-	var data []byte
+	i := Invitation{Bus: m.Bus, CA: string(m.certificate), Policy: newest.Envelope} // the certificate is not written yet
 	if m.certificate == nil {
-		data, err = Invite(newest.Envelope, m.Bus, m.ca)
-	} else { // it is not written yet
-		data, err = Invitation{Bus: m.Bus, CA: string(m.certificate), Policy: newest.Envelope}.encode()
+		if i, err = NewInvitation(newest.Envelope, m.Bus, m.ca); err != nil {
+			return err
+		}
 	}
-	m.files = append(m.files, content{Path: m.InvitationFile(), Data: data, Mode: public})
-	return err
+	i.Dashboard = m.coordinator.get("public_url")
+	for _, role := range openRoles {
+		data, err := i.EncodeFor(role)
+		if err != nil {
+			return err
+		}
+		m.files = append(m.files, content{Path: m.InvitationFor(role), Data: data, Mode: public})
+	}
+	return nil
 }
 
 // record changes the answers. They come last: until then they have the former address.

@@ -53,7 +53,7 @@ func (in Installation) PolicyFile() string { return in.Public(policyFile) }
 func (in Installation) PublisherSettings() string { return in.Public(commandSettings) }
 
 // InvitationFile returns the file that other operators join with.
-func (in Installation) InvitationFile() string { return in.Public("invitation.json") }
+func (in Installation) InvitationFile() string { return in.InvitationFor(rebuilderName) }
 
 // HSMState returns the file in which the software HSM keeps its keys.
 func (in Installation) HSMState() string { return in.state(hsmName, "keys.json") }
@@ -102,7 +102,7 @@ func (in Installation) Plan() Plan {
 	}
 
 	add(in.PolicyFile(), "policy, signed by you: who may do what", public, in.policy)
-	add(in.InvitationFile(), "invitation for other operators", public, in.invitation)
+	files = append(files, in.invitations()...)
 	parts := in.parts()
 	for n, p := range parts {
 		// Made anew, because the ids of keys may depend on their certificates.
@@ -121,6 +121,7 @@ func (in Installation) Plan() Plan {
 func (in Installation) directories() []Directory {
 	list := []Directory{
 		{in.Public(""), publicDir}, {in.sampleDir(), publicDir}, {in.Public("private"), privateDir},
+		{in.Public(invitationsDir), publicDir},
 	}
 	for _, name := range []string{"admin", publisherName, coordinatorName} {
 		list = append(list, Directory{in.Private(name, ""), privateDir})

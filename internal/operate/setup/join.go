@@ -3,35 +3,49 @@ package setup
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"io/fs"
-	"os"
-	"strings"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/base/process"
+	"github.com/reprosign/reprosign/internal/keys/sealed"
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// JoinOptions are what a person says about a new rebuilder or witness.
+// JoinOptions are what a person says about a machine that joins an installation.
 type JoinOptions struct {
 	// Invitation is a file. For a witness it may also be a signed policy or a trust file.
 	Invitation string
-	Name       string // may be empty if the party has joined already
-	Admin      bool
-	Dir        string // as in [InitOptions]
+	Identity   *sealed.PrivateKey // decrypts an invitation with secrets
+	Role       string             // one of [JoinRoles]; see [JoinOptions.ChosenRole]
+	Name       string             // may be empty if the party has joined already
+	Dir        string             // as in [InitOptions]
 	DryRun     bool
+
+	Admin bool
 	// Key and AdminKey are files with OpenSSH public keys, for keys that are in ssh-agent. AdminKey
 	// implies Admin.
 	Key, AdminKey string
 
-	Witness bool
 	// Listen is the witness's address, HOST:PORT. URL is where coordinators reach it, if that is
 	// a proxy. Operator is who runs it. All have defaults.
 	Listen, URL, Operator string
+
+	Address string // at which others reach this machine
+
+	Bus         BusOptions
+	Coordinator CoordinatorOptions
+	Monitor     MonitorOptions
+	Signer      SignerOptions
+}
+
+// ChosenRole returns Role. The default is rebuilder, but a witness that has joined needs no options.
+func (o JoinOptions) ChosenRole() string {
+	if place, err := placeOf(o.Dir); err == nil && o.Role+o.Name == "" && place.hasOnlyWitness() {
+		return witnessName
+	}
+	return cmp.Or(o.Role, rebuilderName)
 }
 
 // Joined is the result of [Installer.Join].
@@ -39,147 +53,157 @@ type Joined struct {
 	Place
 	Outcome Outcome
 
-	Trusted *policy.Version // the policy of the invitation
+	Role     string
+	Trusted  *policy.Version // the policy of the invitation
+	Settings string          // the role's main settings file
 	// The rest is empty after a dry run.
 
-	RequestFile string
+	RequestFile string // empty for a role that the policy does not name
 	Request     policydiff.JoinRequest
 	// Line is the request as the admins need it, and Checksum is for confirming it over another channel.
 	Line, Checksum string
-	// AdminKey and Settings are the files that an admin gives to the commands. Others have none.
-	AdminKey, Settings string
-	// Changed are the files that a newer invitation or policy has changed. The process must be restarted.
+	// Changed are the files that a newer invitation or policy has changed. The processes must be restarted.
 	Changed []string
 }
 
-// Join creates an installation with one rebuilder or one witness, or completes one that was
-// interrupted. Under systemd it also starts the service.
+// AdminFiles returns the key and the settings that an operator who joined as an admin gives to the commands.
+func (j Joined) AdminFiles() (key, settings string) {
+	return Operator{Place: j.Place, Name: j.Request.Key.Name()}.AdminKey(), j.Public(commandSettings)
+}
+
+// Join installs one role of an installation on this machine, or completes one that was interrupted.
+// Under systemd it also starts the services.
 //
-// If the party has joined already, a rebuilder takes over the address of the bus from the
-// invitation, and a witness the key of the log.
+// If the role is installed already, it takes over the addresses in the invitation, and a witness
+// the key of the log.
 func (i Installer) Join(ctx context.Context, o JoinOptions) (Joined, error) {
+	o.Role = o.ChosenRole()
+	o.Admin = o.Admin || o.AdminKey != ""
+	r, err := roleOf(o.Role)
+	if err != nil {
+		return Joined{}, err
+	}
 	place, err := placeOf(o.Dir)
 	if err != nil {
 		return Joined{}, err
 	}
-	o.Admin = o.Admin || o.AdminKey != ""
-	if o.Witness || o.Name == "" && place.hasOnlyWitness() {
-		if o.Key+o.AdminKey != "" {
-			return Joined{}, failure.Usagef("--key and --admin-key are not for a witness, whose key must be in a file")
-		}
+	if o.Role == witnessName {
 		return i.joinWitness(ctx, place, o)
 	}
-	if o.Listen+o.URL+o.Operator != "" {
-		return Joined{}, failure.Usagef("--listen, --url and --operator require --witness")
+	g := guest{Place: place, installer: i, options: o}
+	if err := g.admit(r); err != nil {
+		return Joined{}, err
 	}
-	return i.joinRebuilder(ctx, place, o)
-}
-
-func (i Installer) joinRebuilder(ctx context.Context, place Place, o JoinOptions) (Joined, error) {
-	op, j, err := planRebuilder(ctx, place, o)
-	if err != nil || o.DryRun {
-		return j, err
-	}
-	if _, err := j.Trusted.Rebuilder(op.Name); err == nil && len(j.Outcome.Missing) == len(j.Outcome.Files) {
-		i.Warn("the policy has a rebuilder %s already; if its keys were lost or stolen, ask an admin for --replace-key, otherwise join under another name", op.Name)
-	}
-	if err := checkInstalled(place, j.Outcome.Plan); err != nil {
-		return j, err
-	}
-	if err := i.complete(ctx, &j, op.RequestFile()); err != nil {
-		return j, err
-	}
-	if j.Changed, err = op.follow(j.Trusted, j.Request.Key); err != nil || j.Request.Admin == nil {
-		return j, err
-	}
-	// Earlier versions wrote no settings for an admin.
-	j.AdminKey = op.AdminKey()
-	j.Settings = op.Public(commandSettings)
-	return j, i.create(ctx, Plan{Files: []File{op.adminSettings()}}, "reprosign join")
-}
-
-// planRebuilder checks the options and looks at this machine. It creates nothing.
-func planRebuilder(ctx context.Context, place Place, o JoinOptions) (op Operator, j Joined, err error) {
-	op = Operator{Place: place, Admin: o.Admin}
-	j = Joined{Place: place}
-	if _, err := os.Lstat(place.Public(AnswersFile)); err == nil {
-		return op, j, failure.Advise(failure.Usagef("%s contains a full installation, which has a rebuilder", place.Public("")), "choose another directory with --dir")
-	}
-	if !place.System() && place.hasOnlyWitness() {
-		return op, j, failure.Advise(failure.Usagef("%s contains a witness", place.Dir), "give --witness, or choose another directory with --dir")
-	}
-	earlier, err := earlierRequest(op.RequestFile(), o)
+	m, err := r.plan(ctx, g)
 	if err != nil {
-		return op, j, err
+		return Joined{}, err
 	}
-	op.Name = cmp.Or(o.Name, earlier.Key.Name())
-	op.Admin = o.Admin || earlier.Admin != nil
-	if err := attest.CheckName(op.Name); err != nil {
-		return op, j, failure.Usagef("--name: %w", err)
+	if m.close != nil {
+		defer m.close()
 	}
-	if err := op.useAgent(o); err != nil {
-		return op, j, err
-	}
-	if op.Invitation, j.Trusted, err = readInvitation(o.Invitation); err != nil {
-		return op, j, err
-	}
-	if op.Tools, err = findTools(); err != nil {
-		return op, j, err
-	}
-	if op.Port, err = freePort(ctx, loopback, DefaultPorts.Rebuilder); err != nil {
-		return op, j, err
-	}
-	j.Outcome.Plan = op.Plan()
-	j.Outcome.Missing, err = j.Outcome.Plan.Missing()
-	return op, j, err
+	return g.join(ctx, m)
 }
 
-// earlierRequest returns the request of an earlier call, which is empty if there was none. It
-// refuses options that contradict it.
-func earlierRequest(file string, o JoinOptions) (policydiff.JoinRequest, error) {
-	r, _, err := readRequest(file)
-	switch {
-	case errors.Is(err, fs.ErrNotExist) && o.Name == "":
-		return r, failure.Advise(failure.Usagef("--name is required: it is your name in the policy"), "if you have joined already, name your directory with --dir")
-	case errors.Is(err, fs.ErrNotExist):
-		return r, nil
-	case err != nil:
-		return r, err
-	case o.Name != "" && o.Name != r.Key.Name():
-		return r, failure.Advise(fmt.Errorf("you have joined as %s, not as %s", r.Key.Name(), o.Name), "use the same --name, or another --dir")
-	case o.Admin && r.Admin == nil:
-		return r, failure.Advise(failure.Usagef("you have joined without --admin"),
-			"create a key with reprosign keygen --role admin, and ask an admin to add it with reprosign policy edit")
+// admit reads the invitation and an earlier request, and checks that they fit the place and the options.
+func (g *guest) admit(r role) (err error) {
+	o := &g.options
+	if !g.System() && g.hasOnlyWitness() {
+		return failure.Advise(failure.Usagef("%s contains a witness", g.Dir), "give --witness, or choose another directory with --dir")
 	}
-	return r, nil
-}
-
-func readRequest(file string) (policydiff.JoinRequest, string, error) {
-	line, err := userfile.ReadFile(file, policydiff.MaxJoinRequest)
-	if err != nil {
-		return policydiff.JoinRequest{}, "", err
-	}
-	r, err := policydiff.ParseJoinRequest(line)
-	if err != nil {
-		return r, "", fmt.Errorf("%s: %w", file, err)
-	}
-	return r, strings.TrimSpace(string(line)), nil
-}
-
-// complete creates what is missing, starts the service under systemd, and reads the request.
-func (i Installer) complete(ctx context.Context, j *Joined, request string) (err error) {
-	if err := i.create(ctx, j.Outcome.Plan, "reprosign join"); err != nil {
+	if g.invitation, g.trusted, err = o.readInvitation(); err != nil {
 		return err
 	}
-	if j.System() {
-		if err := i.startServices(ctx, j.Outcome.Plan); err != nil {
+	if r.party {
+		if g.earlier, err = earlierRequest(g.requestOf(o.Role), *o); err != nil {
+			return err
+		}
+		o.Name = cmp.Or(o.Name, g.earlier.Key.Name())
+		if err := attest.CheckName(o.Name); err != nil {
+			return failure.Usagef("--name: %w", err)
+		}
+	}
+	return g.checkSameInstallation()
+}
+
+func (g guest) join(ctx context.Context, m member) (j Joined, err error) {
+	j = Joined{Place: g.Place, Role: g.options.Role, Trusted: g.trusted, Settings: m.settings}
+	j.Outcome.Plan = g.plan(m)
+	moved, err := g.followBus(m.settings)
+	if err != nil {
+		return j, err
+	}
+	if j.Outcome.Missing, err = j.Outcome.Plan.Missing(); err != nil || g.options.DryRun {
+		return j, err
+	}
+	if err := g.checkMachine(m); err != nil {
+		return j, err
+	}
+	if err := g.installer.create(ctx, j.Outcome.Plan, "reprosign join"); err != nil {
+		return j, err
+	}
+	if j.Changed, err = g.update(ctx, m, moved); err != nil {
+		return j, err
+	}
+	if m.request != nil {
+		if err := j.readRequest(g.requestOf(j.Role)); err != nil {
+			return j, err
+		}
+	}
+	if !g.System() {
+		return j, g.addProcesses(m.processes)
+	}
+	if len(m.Services) == 0 {
+		return j, nil
+	}
+	return j, g.installer.startServices(ctx, j.Outcome.Plan)
+}
+
+// plan adds to the plan of a role what all roles have.
+func (g guest) plan(m member) Plan {
+	directories := []Directory{{g.Public(""), publicDir}, {g.Public("private"), privateDir}, {g.Private(g.options.Role, ""), privateDir}}
+	files := []File{{g.Public(policyFile), "policy that you trust", public, func(context.Context) ([]byte, error) { return encodePolicy(g.invitation.Policy) }}}
+	if file := g.caFile(); file != "" {
+		files = append(files, File{file, "TLS certificate of the bus", public, func(context.Context) ([]byte, error) { return []byte(g.invitation.CA), nil }})
+	}
+	if !g.System() && len(m.processes) > 0 {
+		directories = append(directories, Directory{g.state(""), passableDir})
+		files = append(files, File{g.Public(ProcessesFile), "processes that reprosign run starts", public, func(context.Context) ([]byte, error) {
+			return encodeProcesses(m.processes)
+		}})
+	}
+	files = append(files, m.Files...)
+	if m.request != nil {
+		files = append(files, g.requestFile(m.request))
+	}
+	return Plan{Directories: slices.Concat(directories, m.Directories), Files: files, Services: m.Services}
+}
+
+// checkMachine returns an error if the machine lacks a program or a unit of the role.
+func (g guest) checkMachine(m member) error {
+	for _, p := range m.processes {
+		if p.Program == "reprosign" { // it runs now
+			continue
+		}
+		if _, err := process.Beside(p.Program); err != nil {
 			return err
 		}
 	}
-	j.RequestFile = request
-	if j.Request, j.Line, err = readRequest(request); err != nil {
-		return err
+	if g.System() {
+		return checkUnits(m.Plan)
 	}
-	j.Checksum, err = j.Request.Checksum()
-	return err
+	return nil
+}
+
+// update writes what the invitation changes in existing files, and returns those that differed.
+func (g guest) update(ctx context.Context, m member, moved []content) ([]string, error) {
+	changed, err := rewrite(moved...)
+	if err != nil || m.update == nil {
+		return changed, err
+	}
+	files, err := m.update(ctx)
+	if err != nil {
+		return changed, err
+	}
+	more, err := rewrite(files...)
+	return append(changed, slices.DeleteFunc(more, func(file string) bool { return slices.Contains(changed, file) })...), err
 }

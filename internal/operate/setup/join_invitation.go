@@ -2,51 +2,49 @@ package setup
 
 import (
 	"bytes"
-	"context"
+	"cmp"
 	"errors"
 	"fmt"
-	"os"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/keys/sealed"
 )
 
-// Invitation is what an operator needs to join: one file, which an admin hands over. It holds no
-// secret, but whoever changes it on the way could lead the new operator to another policy.
+// Invitation is what a machine needs to join: one file, which an admin hands over. Whoever changes
+// it on the way could lead that machine to another policy, also if it is encrypted.
 type Invitation struct {
-	Bus    string           `json:"bus"`         // URL
+	Bus    string           `json:"bus"`         // URLs, separated by commas
 	CA     string           `json:"ca,omitzero"` // certificate of the bus, PEM
-	Policy *attest.Envelope `json:"policy"`      // which the new operator pins
+	Policy *attest.Envelope `json:"policy"`      // which the machine pins
 	Schema string           `json:"schema"`
+
+	// Invitations for rebuilders and witnesses have none of the rest, which released programs refuse.
+
+	Role      string `json:"role,omitzero"`
+	Dashboard string `json:"dashboard,omitzero"` // URL
+
+	// An invitation with one of these is written only encrypted.
+
+	Coordinator *coordinatorSecrets `json:"coordinator,omitzero"`
+	Signer      *signerSecrets      `json:"signer,omitzero"`
 }
 
 const (
 	invitationSchema = "reprosign/invitation/v1"
 	// maxInvitation is the largest size of an invitation, in bytes.
-	maxInvitation = 1 << 20
+	maxInvitation = 8 << 20
 )
 
-func (in Installation) invitation(context.Context) ([]byte, error) {
-	pinned, err := config.LoadPolicy(in.PolicyFile())
-	if err != nil {
-		return nil, err
+// forRole returns the invitation as a role gets it.
+func (i Invitation) forRole(role string) Invitation {
+	if role == rebuilderName || role == witnessName {
+		return Invitation{Bus: i.Bus, CA: i.CA, Policy: i.Policy}
 	}
-	return Invite(pinned.Newest().Envelope, in.BusURL(), in.busCertificate())
-}
-
-// Invite writes an invitation. The file ca holds the certificate of the bus; it may be empty.
-func Invite(p *attest.Envelope, bus, ca string) ([]byte, error) {
-	i := Invitation{Bus: bus, Policy: p}
-	if ca != "" {
-		certificate, err := os.ReadFile(ca)
-		if err != nil {
-			return nil, fmt.Errorf("reading the certificate of the bus: %w", err)
-		}
-		i.CA = string(certificate)
-	}
-	return i.encode()
+	i.Role = role
+	return i
 }
 
 func (i Invitation) encode() ([]byte, error) {
@@ -61,12 +59,36 @@ func encodePolicy(e *attest.Envelope) ([]byte, error) {
 	return append(data, '\n'), err
 }
 
-var errNoInvitation = errors.New("not an invitation; expected the file invitation.json that reprosign init writes")
+var errNoInvitation = errors.New("not an invitation; expected the file invitation.json that reprosign init writes, or the output of reprosign invite")
+
+// readInvitation reads the invitation of the options, and refuses one for another role.
+func (o JoinOptions) readInvitation() (Invitation, *policy.Version, error) {
+	i, trusted, err := openInvitation(o.Invitation, o.Identity)
+	if err == nil && i.Role != i.forRole(o.Role).Role {
+		err = failure.Advise(failure.Usagef("%s invites a %s, not a %s", o.Invitation, cmp.Or(i.Role, "rebuilder or witness"), o.Role),
+			"nothing was changed; correct --role, or ask an admin for the output of reprosign invite --role %s", o.Role)
+	}
+	return i, trusted, err
+}
 
 func readInvitation(file string) (Invitation, *policy.Version, error) {
+	return openInvitation(file, nil)
+}
+
+func openInvitation(file string, identity *sealed.PrivateKey) (Invitation, *policy.Version, error) {
 	data, err := userfile.ReadFile(file, maxInvitation)
 	if err != nil {
 		return Invitation{}, nil, err
+	}
+	if sealed.IsEncrypted(data) {
+		const advice = "nothing was changed; give --identity with the private half of the key that reprosign invite got with --to"
+		if identity == nil {
+			return Invitation{}, nil, failure.Advise(failure.Usagef("%s is encrypted", file), advice)
+		}
+		if data, err = identity.Decrypt(data); err != nil {
+			return Invitation{}, nil, failure.Advise(failure.Usagef("%s: %w", file, err), advice)
+		}
+		defer clear(data)
 	}
 	i, trusted, err := parseInvitation(data)
 	if err != nil {
@@ -81,6 +103,9 @@ func parseInvitation(data []byte) (Invitation, *policy.Version, error) {
 	var i Invitation
 	if err := attest.UnmarshalStrict(bytes.TrimSpace(data), maxInvitation, &i); err != nil || i.Schema != invitationSchema || i.Policy == nil || i.Bus == "" {
 		return i, nil, errors.Join(errNoInvitation, err)
+	}
+	if _, known := roles()[i.Role]; !known && i.Role != "" {
+		return i, nil, failure.Advise(fmt.Errorf("the invitation is for the unknown role %.40q", i.Role), "install a newer reprosign")
 	}
 	chain, err := policy.Pin(i.Policy)
 	if err != nil {

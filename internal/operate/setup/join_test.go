@@ -21,12 +21,16 @@ func TestARebuilderFollowsOnlyItsOwnInstallationToANewAddress(t *testing.T) {
 	in, foreign := installed(t), installed(t)
 	op := Operator{Place: Place{Dir: filepath.Join(t.TempDir(), "gamma")}, Tools: in.Tools, Name: "gamma", Admin: true}
 	follow := func(from Installation) (changed []string, err error) {
-		var invited *policy.Version
-		op.Invitation, invited, err = readInvitation(from.InvitationFile())
+		g := guest{Place: op.Place, options: JoinOptions{Invitation: from.InvitationFile(), Role: rebuilderName, Name: op.Name}}
+		if err := g.admit(roles()[rebuilderName]); err != nil {
+			return nil, err
+		}
+		op.Bus = g.invitation.Bus
+		_, err = g.plan(op.member()).Make(t.Context())
 		testkit.Check(t, err)
-		_, err = op.Plan().Make(t.Context())
+		files, err := g.followBus(op.rebuilderFile())
 		testkit.Check(t, err)
-		return op.follow(invited, attest.VerifierKey{})
+		return rewrite(files...)
 	}
 	if changed, err := follow(in); changed != nil || err != nil {
 		t.Errorf("the first invitation: %q, %v", changed, err)
@@ -70,7 +74,7 @@ func TestAWitnessLearnsTheNextLogOnlyFromItsOwnAdmins(t *testing.T) {
 	t.Parallel()
 	in, dir := installed(t), filepath.Join(t.TempDir(), "witness")
 	installer := quiet(new([]string))
-	j, err := installer.Join(t.Context(), JoinOptions{Invitation: in.InvitationFile(), Dir: dir, Witness: true, Name: "w.example.net", URL: "https://w.example.net/"})
+	j, err := installer.Join(t.Context(), JoinOptions{Invitation: in.InvitationFile(), Dir: dir, Role: witnessName, Name: "w.example.net", URL: "https://w.example.net/"})
 	testkit.Check(t, err)
 	if r := j.Request; !r.Witness() || r.Operator != "example" || r.URL != "https://w.example.net" {
 		t.Errorf("the request is %s", j.Line)

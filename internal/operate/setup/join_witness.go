@@ -59,8 +59,8 @@ func (p Place) hasOnlyWitness() bool {
 }
 
 func (i Installer) joinWitness(ctx context.Context, place Place, o JoinOptions) (Joined, error) {
-	j := Joined{Place: place}
-	offered, bus, err := readOffer(o.Invitation)
+	j := Joined{Place: place, Role: witnessName, Settings: place.Public(witnessSettings)}
+	offered, bus, err := readOffer(o)
 	if err != nil {
 		return j, err
 	}
@@ -88,17 +88,22 @@ func (i Installer) joinWitness(ctx context.Context, place Place, o JoinOptions) 
 			return j, err
 		}
 	}
-	if err := i.complete(ctx, &j, w.witnessFile(requestFile)); err != nil {
+	if err := i.create(ctx, j.Outcome.Plan, "reprosign join"); err != nil {
 		return j, err
 	}
-	j.Trusted, j.Changed, err = w.follow(offered)
-	return j, err
+	if j.Trusted, j.Changed, err = w.follow(offered); err != nil {
+		return j, err
+	}
+	if err := j.readRequest(w.witnessFile(requestFile)); err != nil || !place.System() {
+		return j, err
+	}
+	return j, i.startServices(ctx, j.Outcome.Plan)
 }
 
 // readOffer reads the policies in an invitation, a signed policy or a trust file. Only an
 // invitation has the URL of a bus.
-func readOffer(file string) (offered *policy.Chain, bus string, err error) {
-	i, _, err := readInvitation(file)
+func readOffer(o JoinOptions) (offered *policy.Chain, bus string, err error) {
+	i, _, err := o.readInvitation()
 	if err == nil {
 		offered, err = policy.Pin(i.Policy)
 		return offered, i.Bus, err
@@ -106,7 +111,7 @@ func readOffer(file string) (offered *policy.Chain, bus string, err error) {
 	if !errors.Is(err, errNoInvitation) {
 		return nil, "", err
 	}
-	offered, err = config.LoadPolicy(file)
+	offered, err = config.LoadPolicy(o.Invitation)
 	return offered, "", failure.Advise(err, "give an invitation, a policy that enough admins have signed, or a trust file")
 }
 
@@ -150,7 +155,7 @@ func planWitness(ctx context.Context, place Place, o JoinOptions, bus string) (w
 
 func checkWitnessPlace(p Place) error {
 	switch {
-	case !p.System() && (osfile.NameExists(p.Public(AnswersFile)) || osfile.NameExists(p.Private(rebuilderName, ""))):
+	case !p.System() && (osfile.NameExists(p.Public(AnswersFile)) || osfile.NameExists(p.Public(policyFile)) && !osfile.NameExists(p.Private(witnessName, ""))):
 		return failure.Advise(failure.Usagef("%s contains another installation", p.Dir), "choose a new directory for the witness with --dir")
 	case osfile.NameExists(p.witnessKey()) && !osfile.NameExists(p.witnessFile(policyFile)):
 		return failure.Advise(failure.Usagef("%s has a witness that reprosign join did not create", p.Public("")),
@@ -195,7 +200,8 @@ func (w *cosigner) chooseAddresses(ctx context.Context, bus string) error {
 // addressTowards returns the IP address from which this machine would connect to a URL, or "".
 // Nothing is sent there.
 func addressTowards(ctx context.Context, target string) string {
-	u, err := url.Parse(target)
+	first, _, _ := strings.Cut(target, ",") // a bus may have several servers
+	u, err := url.Parse(first)
 	if err != nil || u.Host == "" {
 		return ""
 	}
@@ -259,7 +265,7 @@ func (w cosigner) request(context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return policydiff.JoinRequest{Key: key.VerifierKey, Operator: w.operator, URL: cmp.Or(w.url, "http://"+w.listen)}.Encode()
+	return policydiff.JoinRequest{Key: key.VerifierKey, Operator: w.operator, URL: cmp.Or(w.url, "http://"+w.listen)}.To(&w.trusted.Policy).Encode()
 }
 
 // follow verifies that the offered policies follow from the witness's own, and has it cosign the

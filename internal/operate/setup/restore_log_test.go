@@ -30,7 +30,7 @@ func TestAWitnessLeavesTheLogThatARestoreHasEndedAndRefusesARival(t *testing.T) 
 		testkit.Check(t, err)
 		file := filepath.Join(t.TempDir(), policyFile)
 		testkit.Check(t, os.WriteFile(file, data, public))
-		_, err = quiet(new([]string)).Join(t.Context(), JoinOptions{Invitation: file, Dir: dir, Witness: true, Name: "w.example.net", URL: "https://w.example.net"})
+		_, err = quiet(new([]string)).Join(t.Context(), JoinOptions{Invitation: file, Dir: dir, Role: witnessName, Name: "w.example.net", URL: "https://w.example.net"})
 		return err
 	}
 	cosignsOnly := func(key string) {

@@ -2,6 +2,7 @@ package policydiff
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"reflect"
@@ -18,15 +19,73 @@ type JoinRequest struct {
 	// Admin is the operator's key for signing policies, if there is one.
 	Admin         *attest.VerifierKey `json:"admin,omitzero"`
 	Architectures []string            `json:"architectures,omitzero"`
-	Key           attest.VerifierKey  `json:"key"` // of the rebuilder or witness, with its name
-	NATS          string              `json:"nats,omitzero"`
-	Operator      string              `json:"operator"`
-	Schema        string              `json:"schema"`
+	// Installation is [InstallationOf] the policy in the invitation. Older requests lack it.
+	Installation []string           `json:"installation,omitzero"`
+	Key          attest.VerifierKey `json:"key"` // of the party, with its name
+	NATS         string             `json:"nats,omitzero"`
+	Operator     string             `json:"operator,omitzero"` // of a rebuilder or witness
+	// Role is empty for rebuilders and witnesses, whose requests released programs must read.
+	Role   string `json:"role,omitzero"`
+	Schema string `json:"schema"`
 	// URL is where coordinators reach a witness, which has no admin, architectures or nkey.
 	URL string `json:"url,omitzero"`
 }
 
-// Witness reports whether the request is for a witness rather than a rebuilder.
+// The roles that a request can ask for.
+const (
+	RoleCoordinator = "coordinator"
+	RolePublisher   = "publisher"
+	RoleRebuilder   = "rebuilder"
+	RoleSigner      = "signer"
+	RoleWitness     = "witness"
+)
+
+// Asks returns the role that the request asks for.
+func (r JoinRequest) Asks() string {
+	if r.Witness() {
+		return RoleWitness
+	}
+	return cmp.Or(r.Role, RoleRebuilder)
+}
+
+// InstallationOf returns the keys by which an installation is recognized. Its name would not do:
+// a restore changes it, and a trial installation may have the same.
+func InstallationOf(p *policy.Policy) []string {
+	keys := []string{p.Log.Key.String()}
+	for _, c := range p.Coordinators {
+		keys = append(keys, c.Key.String())
+	}
+	return keys
+}
+
+// To returns the request for the installation that has a policy. It names that installation
+// unless its admins may have a program that refuses the member.
+func (r JoinRequest) To(p *policy.Policy) JoinRequest {
+	const knowsInstallation = 4 // the format of policies that came with the member
+	if r.Role != "" || p.Format() >= knowsInstallation {
+		r.Installation = InstallationOf(p)
+	}
+	return r
+}
+
+// IsFor reports whether the request names the installation that has a policy, or names none.
+func (r JoinRequest) IsFor(p *policy.Policy) bool {
+	return r.Installation == nil || slices.ContainsFunc(InstallationOf(p), func(key string) bool { return slices.Contains(r.Installation, key) })
+}
+
+// fitsRole reports whether the request has the members of its role, and no others.
+func (r JoinRequest) fitsRole() bool {
+	ofRebuilder := r.Admin != nil || r.Architectures != nil
+	switch r.Role {
+	case "":
+		return r.Witness() != (ofRebuilder || r.NATS != "") && r.Witness() == (r.URL != "")
+	case RoleCoordinator, RolePublisher, RoleSigner:
+		return !r.Witness() && !ofRebuilder && r.Operator+r.URL == "" && r.NATS != "" && r.Installation != nil
+	}
+	return false
+}
+
+// Witness reports whether the request is for a witness.
 func (r JoinRequest) Witness() bool { return r.Key.Algorithm().Cosigns() }
 
 const (
@@ -49,9 +108,8 @@ func ParseJoinRequest(data []byte) (JoinRequest, error) {
 	if err == nil && r.Schema != requestSchema {
 		err = fmt.Errorf("schema %.40q, expected %s", r.Schema, requestSchema)
 	}
-	ofRebuilder := r.Admin != nil || r.Architectures != nil || r.NATS != ""
-	if err == nil && (r.Witness() == ofRebuilder || r.Witness() != (r.URL != "")) {
-		err = errors.New("its members are neither those of a rebuilder nor those of a witness")
+	if err == nil && !r.fitsRole() {
+		err = fmt.Errorf("its members are not those of the role %.40q", r.Asks())
 	}
 	if err != nil {
 		return r, errors.Join(errors.New("not a request to join; expected the file request.txt that reprosign join writes"), err)
@@ -61,6 +119,7 @@ func ParseJoinRequest(data []byte) (JoinRequest, error) {
 
 // Checksum returns 20 digits in groups, which two people can compare on the telephone.
 func (r JoinRequest) Checksum() (string, error) {
+	r.Installation = nil // further admins compute the checksum from the policy, which does not keep this
 	data, err := r.Encode()
 	if err != nil {
 		return "", err

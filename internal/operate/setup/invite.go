@@ -1,0 +1,128 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/keys/sealed"
+)
+
+// invitationsDir has the invitations for the roles other than rebuilder and witness.
+const invitationsDir = "invitations"
+
+// NewInvitation returns an invitation to a bus. The file ca holds its certificate; it may be empty.
+func NewInvitation(p *attest.Envelope, bus, ca string) (Invitation, error) {
+	i := Invitation{Bus: bus, Policy: p}
+	if ca != "" {
+		certificate, err := os.ReadFile(ca)
+		if err != nil {
+			return i, fmt.Errorf("reading the certificate of the bus: %w", err)
+		}
+		i.CA = string(certificate)
+	}
+	return i, nil
+}
+
+// EncodeFor returns the file that invites to one of [JoinRoles].
+func (i Invitation) EncodeFor(role string) ([]byte, error) { return i.forRole(role).encode() }
+
+// InvitationFor returns the file with which a machine joins in a role.
+func (p Place) InvitationFor(role string) string {
+	if role == rebuilderName || role == witnessName {
+		return p.Public("invitation.json")
+	}
+	return p.Public(filepath.Join(invitationsDir, role+".json"))
+}
+
+// openRoles are those that can join without secrets. Witnesses use the invitation of rebuilders.
+var openRoles = []string{rebuilderName, busName, monitorName, publisherName, signerName}
+
+// invitations returns the files for [openRoles].
+func (in Installation) invitations() (files []File) {
+	for _, role := range openRoles {
+		what := "invitation for a " + role
+		if role == rebuilderName {
+			what = "invitation for other operators"
+		}
+		files = append(files, File{in.InvitationFor(role), what, public, func(context.Context) ([]byte, error) { return in.invitation(role) }})
+	}
+	return files
+}
+
+func (in Installation) invitation(role string) ([]byte, error) {
+	pinned, err := config.LoadPolicy(in.PolicyFile())
+	if err != nil {
+		return nil, err
+	}
+	i, err := NewInvitation(pinned.Newest().Envelope, in.BusURL(), in.busCertificate())
+	if err != nil {
+		return nil, err
+	}
+	i.Dashboard = in.PagesURL()
+	return i.EncodeFor(role)
+}
+
+// InviteOptions are what a person says about an invitation with secrets.
+type InviteOptions struct {
+	Role string
+	To   string // file with a public key of age or SSH
+	Dir  string // as in [InitOptions]
+}
+
+// InviteReplica returns an encrypted invitation for a second machine in a role that this one has,
+// with the same bus and pinned policy. It needs no bus, so it works before the policy names either.
+func (i Installer) InviteReplica(ctx context.Context, o InviteOptions) ([]byte, error) {
+	r, err := roleOf(o.Role)
+	if err != nil {
+		return nil, err
+	}
+	if r.secrets == nil {
+		return nil, failure.Usagef("--to is only for signers and coordinators; the invitation for a %s has no secret", o.Role)
+	}
+	to, err := sealed.ReadHolder(o.Role, o.To, i.Warn)
+	if err != nil {
+		return nil, err
+	}
+	place, err := Locate(o.Dir)
+	if err != nil {
+		return nil, err
+	}
+	invitation, err := place.invitationLike(o.Role)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.secrets(ctx, i, place, &invitation); err != nil {
+		return nil, err
+	}
+	plain, err := invitation.EncodeFor(o.Role)
+	if err != nil {
+		return nil, err
+	}
+	defer clear(plain)
+	return to.Encrypt(plain)
+}
+
+// invitationLike returns an invitation with what the settings of a role in this place say.
+func (p Place) invitationLike(role string) (Invitation, error) {
+	f, err := readSettings(p.Public(role + ".toml"))
+	if errors.Is(err, fs.ErrNotExist) {
+		err = failure.Advise(failure.Usagef("%s contains no %s", p.Public(""), role), "run this command on the machine of a %s, or name its directory with --dir", role)
+	}
+	if err != nil {
+		return Invitation{}, err
+	}
+	pinned, err := config.LoadPolicy(f.get("policy"))
+	if err != nil {
+		return Invitation{}, err
+	}
+	i, err := NewInvitation(pinned.Newest().Envelope, f.get("nats.url"), f.get("nats.ca"))
+	i.Dashboard = f.get("public_url")
+	return i, err
+}

@@ -1,0 +1,110 @@
+package setup
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"slices"
+
+	"github.com/pelletier/go-toml/v2"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/status/policydiff"
+)
+
+// checkSameInstallation guards against a mistaken file: all roles in a place belong to one
+// installation. No signature covers the address in an invitation, so only the channel that it
+// came over can vouch for it.
+func (g guest) checkSameInstallation() error {
+	if !osfile.NameExists(g.Public(policyFile)) {
+		return nil
+	}
+	pinned, err := config.LoadPolicy(g.Public(policyFile))
+	if err != nil {
+		return err
+	}
+	known := append(machineKeys(pinned.Newest()), g.earlier.Key.String())
+	if slices.ContainsFunc(machineKeys(g.trusted), func(key string) bool { return slices.Contains(known, key) }) {
+		return nil
+	}
+	return failure.Advise(failure.Usagef("the invitation is of another installation than the one in %s", g.Public("")),
+		"nothing was changed; to join that one too, choose a new directory with --dir")
+}
+
+// machineKeys returns keys of which some outlast a change of the policy. Those of people are
+// not among them, because a person may use one key in several installations.
+func machineKeys(p *policy.Version) []string {
+	keys := policydiff.InstallationOf(&p.Policy)
+	for _, s := range p.Signers {
+		keys = append(keys, s.Key.String())
+	}
+	for _, r := range p.Rebuilders {
+		keys = append(keys, r.Key.String())
+	}
+	return keys
+}
+
+// followBus returns the files that take over the bus of the invitation, for all roles in the place
+// that have the same bus as the settings own. The pinned policy stays: newer ones come over the bus.
+func (g guest) followBus(own string) ([]content, error) {
+	clients, err := g.readExisting(append(g.busClients(), "coordinator.toml", publisherSettings))
+	clients = slices.DeleteFunc(clients, func(f *settingsFile) bool { return f.get("nats.url") == "" })
+	if err != nil || len(clients) == 0 || g.invitation.Bus == "" {
+		return nil, err
+	}
+	// The settings that tell the former address are written last, so that an interrupted call continues.
+	last := len(clients) - 1
+	if i := slices.IndexFunc(clients, func(f *settingsFile) bool { return f.path == own }); i >= 0 {
+		clients[i], clients[last] = clients[last], clients[i]
+	}
+	former := clients[last].get("nats.url")
+	if ca, _ := os.ReadFile(clients[last].get("nats.ca")); former == g.invitation.Bus && string(ca) == g.invitation.CA {
+		return nil, nil
+	}
+	if osfile.NameExists(g.Public(AnswersFile)) {
+		return nil, failure.Advise(failure.Usagef("the invitation has another address or certificate of the bus than the installation in %s", g.Public("")),
+			"nothing was changed; reprosign invite --role %s prints a current one", g.options.Role)
+	}
+	var files []content
+	if g.caFile() != "" {
+		files = append(files, content{Path: g.caFile(), Data: []byte(g.invitation.CA), Mode: public})
+	}
+	for _, f := range clients {
+		if f.get("nats.url") != former {
+			continue
+		}
+		f.set("nats.url", g.invitation.Bus)
+		if f.set("nats.ca", g.caFile()); f.err != nil {
+			return nil, f.err
+		}
+		files = append(files, f.content())
+	}
+	return files, nil
+}
+
+// addProcesses appends to [ProcessesFile], which another role may have written, those that it lacks.
+func (p Place) addProcesses(list []Process) error {
+	text, err := userfile.ReadFile(p.Public(ProcessesFile), maxSettings)
+	if len(list) == 0 || errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	present, err := ReadProcesses(p.Dir)
+	list = slices.DeleteFunc(slices.Clone(list), func(a Process) bool {
+		return slices.ContainsFunc(present, func(b Process) bool { return a.Name == b.Name })
+	})
+	if err != nil || len(list) == 0 {
+		return err
+	}
+	more, err := toml.Marshal(processesDocument{list})
+	if err != nil {
+		return err
+	}
+	return Rewrite(content{Path: p.Public(ProcessesFile), Data: slices.Concat(text, []byte("\n"), more), Mode: public})
+}

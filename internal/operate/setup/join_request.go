@@ -1,0 +1,73 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/status/policydiff"
+)
+
+// requestOf returns the file with a party's request to the admins.
+func (p Place) requestOf(role string) string {
+	if role == rebuilderName {
+		return p.Public(requestFile)
+	}
+	return p.Public(role + "-" + requestFile)
+}
+
+func (g guest) requestFile(request func() (policydiff.JoinRequest, error)) File {
+	return File{g.requestOf(g.options.Role), "your request to the admins", public, func(context.Context) ([]byte, error) {
+		r, err := request()
+		if err != nil {
+			return nil, err
+		}
+		r.Role = g.invitation.Role
+		return r.To(&g.trusted.Policy).Encode()
+	}}
+}
+
+func (j *Joined) readRequest(file string) (err error) {
+	j.RequestFile = file
+	if j.Request, j.Line, err = readRequest(file); err != nil {
+		return err
+	}
+	j.Checksum, err = j.Request.Checksum()
+	return err
+}
+
+// earlierRequest returns the request of an earlier call, which is empty if there was none. It
+// refuses options that contradict it.
+func earlierRequest(file string, o JoinOptions) (policydiff.JoinRequest, error) {
+	r, _, err := readRequest(file)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && o.Name == "":
+		return r, failure.Advise(failure.Usagef("--name is required: it is your name in the policy"), "if you have joined already, name your directory with --dir")
+	case errors.Is(err, fs.ErrNotExist):
+		return r, nil
+	case err != nil:
+		return r, err
+	case o.Name != "" && o.Name != r.Key.Name():
+		return r, failure.Advise(fmt.Errorf("you have joined as %s, not as %s", r.Key.Name(), o.Name), "use the same --name, or another --dir")
+	case o.Admin && r.Admin == nil:
+		return r, failure.Advise(failure.Usagef("you have joined without --admin"),
+			"create a key with reprosign keygen --role admin, and ask an admin to add it with reprosign policy edit")
+	}
+	return r, nil
+}
+
+func readRequest(file string) (policydiff.JoinRequest, string, error) {
+	line, err := userfile.ReadFile(file, policydiff.MaxJoinRequest)
+	if err != nil {
+		return policydiff.JoinRequest{}, "", err
+	}
+	r, err := policydiff.ParseJoinRequest(line)
+	if err != nil {
+		return r, "", fmt.Errorf("%s: %w", file, err)
+	}
+	return r, strings.TrimSpace(string(line)), nil
+}
