@@ -91,8 +91,8 @@ type Config struct {
 	// Drain is how long running builds may go on after the agent was told to
 	// stop; what is not done then is cut off, and built again later.
 	Drain time.Duration
-	// Patience is how long the agent waits for a pushed receipt before it
-	// asks. Zero means DefaultPatience.
+	// Patience is the longest pause between two questions for policies and
+	// missing receipts. Zero means DefaultPatience.
 	Patience time.Duration
 	// Retry is how long the agent waits after a fault of its machine before it
 	// tries to build the release again. It doubles each time, up to half an
@@ -114,7 +114,7 @@ type Config struct {
 	Log         *slog.Logger // nil discards
 }
 
-// DefaultPatience is how long an agent waits for a receipt before it asks for one.
+// DefaultPatience is the longest that an agent waits before it asks for a receipt again.
 const DefaultPatience = 30 * time.Second
 
 // DefaultExplainPause is how often an agent asks which files of its builds are wanted.

@@ -56,10 +56,11 @@ func (a *Agent) receive(e *attest.Envelope) error {
 }
 
 // chase learns of new policies, asks what became of statements without receipt
-// and sends again what the coordinator does not know: at start, and then every
-// time that patience ends.
+// and sends again what the coordinator does not know: at start, and then after
+// each [Agent.rest].
 func (a *Agent) chase(ctx context.Context) error {
 	quiet := time.Duration(0) // what is owed at the start is owed now
+	pauses := retry.Pauses{First: min(receiptDue, a.Patience), Longest: a.Patience}
 	for {
 		// First the policy: it may name a new coordinator, whose receipts count.
 		if err := a.refresh(ctx); err != nil && ctx.Err() == nil {
@@ -71,11 +72,25 @@ func (a *Agent) chase(ctx context.Context) error {
 			a.Log.WarnContext(ctx, "requesting receipts or resending statements failed, retrying", slog.Any("reason", err))
 		}
 		a.metrics.unacknowledged.Set(float64(len(a.Spool.Pending(0))))
-		if err := retry.Sleep(ctx, a.Patience); err != nil {
+		if err := a.rest(ctx, &pauses); err != nil {
 			return err
 		}
-		quiet = a.Patience
+		quiet = pauses.First
 	}
+}
+
+// receiptDue is the age at which a statement without receipt may have been lost by the bus.
+const receiptDue = 3 * time.Second
+
+// rest waits until a receipt is overdue, or patience ends. The pauses grow as long as one is
+// overdue, so that a coordinator that is only behind does not get everything many times.
+func (a *Agent) rest(ctx context.Context, pauses *retry.Pauses) error {
+	for begun := time.Now(); time.Since(begun) < a.Patience; pauses.Reset() {
+		if err := pauses.Wait(ctx); err != nil || len(a.Spool.Pending(pauses.First)) > 0 {
+			return err
+		}
+	}
+	return ctx.Err()
 }
 
 // chaseOnce is one round over the statements that have waited for at least quiet.

@@ -80,6 +80,10 @@ func serve(ctx context.Context, s settings.Coordinator) error {
 			return err
 		}
 		defer conn.Close()
+		// It may have waited for the policy that adds it.
+		if err := recallPolicies(ctx, trust, w); err != nil {
+			return err
+		}
 		return work(ctx, p, s, trust, box, w, conn, ready)
 	})
 }
@@ -99,7 +103,7 @@ func work(ctx context.Context, p *program.Program, s settings.Coordinator, trust
 		return err
 	}
 	defer r.Close()
-	err = conn.EnsureStreams(ctx, bus.StreamOptions{Replicas: s.NATS.Replicas, MaxAge: time.Duration(s.NATS.MaxAge), MaxUnread: s.NATS.MaxUnread})
+	err = conn.EnsureStreams(ctx, streamOptions(s))
 	if err != nil {
 		return err
 	}
@@ -136,6 +140,7 @@ func work(ctx context.Context, p *program.Program, s settings.Coordinator, trust
 	group.Go(func() error { return box.supervisePostgres(ctx, p.Log) })
 	group.Go(func() error { return seq.Run(ctx) })
 	group.Go(func() error { return domain.Run(ctx) })
+	group.Go(func() error { return keepStreams(ctx, s, trust, w, conn) })
 	group.Go(func() error { return examiner.Run(ctx) })
 	group.Go(func() error { return publishRevocations(ctx, conn, w, p.Log) })
 	group.Go(func() error { return anchoring(ctx) })

@@ -16,6 +16,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/base/sshagent"
@@ -24,6 +25,10 @@ import (
 const (
 	// connectTimeout bounds one attempt to connect, with its handshakes.
 	connectTimeout = 5 * time.Second
+	// failoverTimeout replaces it if there are other addresses to try.
+	failoverTimeout = 3 * time.Second
+	// admissionWait is the pause between attempts of a party that is not added yet.
+	admissionWait = 2 * time.Second
 	// reconnectWait is the pause between attempts after a connection was lost;
 	// NATS adds jitter.
 	reconnectWait = 500 * time.Millisecond
@@ -34,6 +39,11 @@ const (
 	// maxAsync bounds the unacknowledged messages of one call to publish.
 	maxAsync = 256
 )
+
+// ErrNotAdded says that the bus does not know a party's key.
+var ErrNotAdded = nats.ErrAuthorization
+
+var errNotConnected = errors.New("not connected")
 
 // Config says where the bus is and who is calling.
 type Config struct {
@@ -50,6 +60,13 @@ type Config struct {
 	// Waiting, if not nil, is told why a question is repeated, or an index is not signed yet. It
 	// may be called concurrently, and again with the same reason.
 	Waiting func(reason string)
+
+	// Connecting, if not nil, makes [Connect] wait also for the policy that adds the party, as a
+	// service does. It is told why each attempt has failed.
+	Connecting func(reason error)
+	// Metrics, if not nil, gets the metrics before the first attempt, so that an alarm also sees
+	// a party that never connects.
+	Metrics prometheus.Registerer
 }
 
 // Conn is a party's connection. It reconnects for ever; calls made meanwhile
@@ -61,6 +78,8 @@ type Conn struct {
 	retries retryPolicy
 	nc      *nats.Conn
 	js      jetstream.JetStream
+	links   linkDialer
+	down    atomic.Pointer[error] // why there is no connection
 	denials denials
 	metrics *metrics
 	closed  chan struct{}
@@ -70,7 +89,7 @@ type Conn struct {
 
 // Connect connects and proves the identity by its nkey. While the server is
 // away it tries again until ctx ends, unless cfg.Once is set; a key that the server does not know is an
-// error at once, of KindDenied.
+// error at once, of KindDenied, unless cfg.Connecting is set.
 func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 	if err := cfg.Identity.Check(); err != nil {
 		return nil, err
@@ -89,11 +108,18 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 		metrics: newMetrics(),
 		closed:  make(chan struct{}),
 	}
+	c.setDown(errNotConnected)
 	options := append(c.options(), nats.Nkey(seed.Public(), c.signer(seed)))
 	if cfg.CAFile != "" {
 		options = append(options, nats.RootCAs(cfg.CAFile))
 	}
-	if err := c.dial(ctx, cfg, seed.Public(), options); err != nil {
+	if strings.Contains(cfg.URL, ",") {
+		options = append(options, nats.Timeout(failoverTimeout))
+	}
+	if cfg.Metrics != nil {
+		cfg.Metrics.MustRegister(c.Collectors()...)
+	}
+	if err := c.dial(ctx, cfg, seed.Public(), append(options, c.watchLinks)); err != nil {
 		return nil, err
 	}
 	c.js, err = jetstream.NewWithAPIPrefix(c.nc, c.id.api(),
@@ -102,7 +128,8 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 		c.Close()
 		return nil, fmt.Errorf("preparing JetStream: %w", err)
 	}
-	c.metrics.connected.Set(1)
+	go c.ping()
+	go c.leaveIsolated()
 	return c, nil
 }
 
@@ -150,19 +177,19 @@ func (c *Conn) options() []nats.Option {
 		nats.IgnoreAuthErrorAbort(),
 		nats.ErrorHandler(c.asyncError),
 		nats.DisconnectErrHandler(func(_ *nats.Conn, err error) {
-			c.metrics.connected.Set(0)
+			c.setDown(errNotConnected)
 			c.retries.disconnected()
 			if err != nil {
 				c.log.Warn("nats connection lost", slog.Any("error", err))
 			}
 		}),
 		nats.ReconnectHandler(func(nc *nats.Conn) {
-			c.metrics.connected.Set(1)
+			c.setDown(nil)
 			c.metrics.reconnects.Inc()
 			c.log.Info("nats connection restored", slog.String("url", nc.ConnectedUrl()))
 		}),
 		nats.ClosedHandler(func(*nats.Conn) {
-			c.metrics.connected.Set(0)
+			c.setDown(errNotConnected)
 			close(c.closed)
 		}),
 	}
@@ -172,13 +199,26 @@ func (c *Conn) options() []nats.Option {
 func (c *Conn) dial(ctx context.Context, cfg Config, public string, options []nats.Option) error {
 	addresses := cfg.URL
 	waiting := false
+	refused := false
 	for {
 		nc, err := nats.Connect(addresses, options...)
 		if err == nil {
 			c.nc = nc
+			c.setDown(nil)
 			return nil
 		}
-		if errors.Is(err, nats.ErrAuthorization) {
+		if errors.Is(err, ErrNotAdded) && cfg.Connecting != nil {
+			cfg.Connecting(c.notAdded())
+			if !refused {
+				c.log.WarnContext(ctx, "waiting to be added", slog.Any("reason", c.notAdded()), slog.String("nkey", public))
+				refused = true
+			}
+			if err := retry.Sleep(ctx, admissionWait); err != nil {
+				return err
+			}
+			continue
+		}
+		if errors.Is(err, ErrNotAdded) {
 			return wrapf(err, KindDenied, "NATS at %s does not know the nkey %s of %s; the policy must name it, and the server must have loaded the configuration for that policy", addresses, public, c.id)
 		}
 		if cfg.Once && errors.Is(err, sshagent.ErrUnavailable) {
@@ -188,6 +228,9 @@ func (c *Conn) dial(ctx context.Context, cfg Config, public string, options []na
 			return wrapf(err, KindUnavailable, "connecting to NATS at %s", addresses)
 		}
 		c.retries.notify(fmt.Sprintf("connecting to NATS at %s: %v", addresses, err))
+		if cfg.Connecting != nil {
+			cfg.Connecting(fmt.Errorf("%w to %s: %w", errNotConnected, addresses, err))
+		}
 		if !waiting {
 			c.log.WarnContext(ctx, "nats unavailable, waiting for it", slog.String("url", addresses), slog.Any("error", err))
 			waiting = true
@@ -196,6 +239,10 @@ func (c *Conn) dial(ctx context.Context, cfg Config, public string, options []na
 			return wrapf(context.Cause(ctx), KindUnavailable, "connecting to NATS at %s: %v", addresses, err)
 		}
 	}
+}
+
+func (c *Conn) notAdded() error {
+	return wrapf(ErrNotAdded, KindDenied, "%s is not added yet, or was removed; it gets in when the admins add its request with reprosign policy edit --add", c.id)
 }
 
 // isUnreachable tells a server that is not there yet from one that will never do.
@@ -215,6 +262,11 @@ func (c *Conn) asyncError(_ *nats.Conn, sub *nats.Subscription, err error) {
 		c.metrics.violations.Inc()
 		c.denials.report(err)
 		c.log.Error("nats refused a subject", slog.Any("error", err))
+	case errors.Is(err, ErrNotAdded): // at each attempt to reconnect
+		if !errors.Is(c.Down(), ErrNotAdded) {
+			c.log.Warn("waiting to be added", slog.Any("reason", c.notAdded()))
+		}
+		c.setDown(c.notAdded())
 	case errors.Is(err, nats.ErrSlowConsumer):
 		// JetStream sends again what was dropped here, after AckWait.
 		c.metrics.slow.Inc()
@@ -227,8 +279,21 @@ func (c *Conn) asyncError(_ *nats.Conn, sub *nats.Subscription, err error) {
 // Identity returns who is connected.
 func (c *Conn) Identity() Identity { return c.id }
 
-// Connected reports whether there is a connection now: a health check.
-func (c *Conn) Connected() bool { return c.nc.IsConnected() }
+// Connected reports whether there is a connection now.
+func (c *Conn) Connected() bool { return c.Down() == nil }
+
+// Down says why there is no connection, or returns nil. It does not ask the library, which
+// blocks while it tries a silent server.
+func (c *Conn) Down() error { return *c.down.Load() }
+
+func (c *Conn) setDown(reason error) {
+	c.down.Store(&reason)
+	if reason == nil {
+		c.metrics.connected.Set(1)
+	} else {
+		c.metrics.connected.Set(0)
+	}
+}
 
 // Close sends what is still buffered, for at most two seconds, and ends the
 // connection. Closing again does nothing.

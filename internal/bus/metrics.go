@@ -35,7 +35,7 @@ func newMetrics() *metrics {
 		violations:   set.Counter("permission_violations_total", "Subjects that the NATS server refused to this party."),
 		reconnects:   set.Counter("reconnects_total", "Connections to NATS that were restored."),
 		slow:         set.Counter("slow_consumer_total", "Times that messages were dropped because this process read too slowly."),
-		connected:    set.Gauge("connected", "1 while there is a connection to NATS."),
+		connected:    set.Gauge("connected", "1 while a NATS server admits this party and answers."),
 	}
 }
 

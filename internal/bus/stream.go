@@ -14,7 +14,11 @@ import (
 const (
 	// AckWait is how long a message may be worked on before JetStream delivers
 	// it again; whoever needs longer extends it well before.
-	AckWait = 30 * time.Second
+	// A task that is lost with a server is late by as much. It must outlast the
+	// election that follows, or running builds would be handed out again.
+	AckWait = 20 * time.Second
+	// voteAckWait replaces it for votes, which may come twice at no cost.
+	voteAckWait = 8 * time.Second
 
 	// maxPending bounds the votes that are delivered and not yet acknowledged,
 	// over all coordinators.
@@ -102,7 +106,7 @@ func (c *Conn) EnsureStreams(ctx context.Context, o StreamOptions) error {
 	}
 	c.events.Store(&events)
 	return c.awaitJetStream(ctx, func(ctx context.Context) error {
-		return c.ensureConsumer(ctx, StreamVotes, jetstream.ConsumerConfig{Durable: votesConsumer, MaxAckPending: maxPending})
+		return c.ensureConsumer(ctx, StreamVotes, jetstream.ConsumerConfig{Durable: votesConsumer, MaxAckPending: maxPending, AckWait: voteAckWait})
 	})
 }
 
@@ -169,7 +173,7 @@ func (c *Conn) EnsureRebuilder(ctx context.Context, name string) error {
 func (c *Conn) ensureConsumer(ctx context.Context, stream string, cfg jetstream.ConsumerConfig) error {
 	cfg.AckPolicy = jetstream.AckExplicitPolicy
 	cfg.DeliverPolicy = jetstream.DeliverAllPolicy
-	cfg.AckWait = AckWait
+	cfg.AckWait = cmp.Or(cfg.AckWait, AckWait)
 	cfg.MaxDeliver = noLimit
 	guarded, done := c.guard(ctx, publishing, c.id.api())
 	defer done()

@@ -14,7 +14,11 @@ import (
 
 const (
 	// lookupTimeout bounds one question for a consumer.
-	lookupTimeout = 10 * time.Second
+	lookupTimeout = 5 * time.Second
+	// pullExpiry is how long a server sends messages to a reader that has fallen silent.
+	pullExpiry = 5 * time.Second
+	// pullHeartbeat is how often a server confirms that it has a reader's request.
+	pullHeartbeat = time.Second
 	// minBackoff and maxBackoff bound the pause before something is tried again.
 	// It doubles in between and stays well below AckWait.
 	minBackoff = 100 * time.Millisecond
@@ -54,6 +58,14 @@ func (c *Conn) consume(ctx context.Context, stream, name string, read func(conte
 		return c.classify(ctx, err, "reading consumer %s of stream %s", name, stream)
 	}
 	return nil
+}
+
+// pull asks for a consumer's messages, and again when two heartbeats are missing: a new leader, a
+// reload or a loss of storage drops the request without a word. That is no error, because on a
+// slow link the heartbeats may only be late, behind the very message that is awaited.
+func pull(consumer jetstream.Consumer, limits ...jetstream.PullMessagesOpt) (jetstream.MessagesContext, error) {
+	return consumer.Messages(append(limits,
+		jetstream.PullExpiry(pullExpiry), jetstream.PullHeartbeat(pullHeartbeat), jetstream.WithMessagesErrOnMissingHeartbeat(false))...)
 }
 
 // lookup finds a consumer without asking for its stream, which a party outside

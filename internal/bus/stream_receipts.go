@@ -21,7 +21,7 @@ const receiptsAhead = 64
 // for statements of the others, and asks for its own with [Conn.AskReceipts].
 func (c *Conn) Receipts(ctx context.Context, rebuilder string, handle func(*attest.Envelope) error) error {
 	return c.consume(ctx, StreamReceipts, receiptsConsumer(rebuilder), func(ctx context.Context, consumer jetstream.Consumer) error {
-		receipts, err := consumer.Messages(jetstream.PullMaxMessages(receiptsAhead))
+		receipts, err := pull(consumer, jetstream.PullMaxMessages(receiptsAhead))
 		if err != nil {
 			return err
 		}

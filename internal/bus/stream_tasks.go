@@ -12,11 +12,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// How long one request for a task stays at the server: of [Conn.Tasks], and of [Conn.TakeTask].
-const (
-	pullWait = 30 * time.Second
-	takeWait = 250 * time.Millisecond
-)
+// takeWait is how long the request of [Conn.TakeTask] stays at the server.
+const takeWait = 250 * time.Millisecond
 
 // TaskMessage is a task with the promises that go with its delivery. Exactly
 // one of Done and Later ends it; without either it is delivered again, maybe to
@@ -57,12 +54,9 @@ func (c *Conn) Tasks(ctx context.Context, rebuilder string, slots int, handle fu
 				return ctx.Err()
 			}
 			m, err := nextTask(ctx, consumer)
-			if err != nil || m == nil {
+			if err != nil {
 				<-free
-				if err != nil {
-					return err
-				}
-				continue
+				return err
 			}
 			running.Go(func() {
 				defer func() { <-free }()
@@ -74,20 +68,14 @@ func (c *Conn) Tasks(ctx context.Context, rebuilder string, slots int, handle fu
 	})
 }
 
-// nextTask waits for a task. It returns nil when there was none for pullWait.
+// nextTask waits for a task, and fetches none ahead.
 func nextTask(ctx context.Context, consumer jetstream.Consumer) (jetstream.Msg, error) {
-	pull, cancel := context.WithTimeout(ctx, pullWait)
-	defer cancel()
-	m, err := consumer.Next(jetstream.FetchContext(pull))
-	switch {
-	case err == nil:
-		return m, nil
-	case ctx.Err() != nil:
-		return nil, ctx.Err()
-	case errors.Is(err, nats.ErrTimeout), errors.Is(err, context.DeadlineExceeded), errors.Is(err, jetstream.ErrNoMessages):
-		return nil, nil
+	tasks, err := pull(consumer, jetstream.StopAfter(1))
+	if err != nil {
+		return nil, err
 	}
-	return nil, err
+	defer tasks.Stop()
+	return tasks.Next(jetstream.NextContext(ctx))
 }
 
 // readTask returns nil for a message that holds no task.

@@ -41,7 +41,7 @@ type Message struct {
 // and go on.
 func (c *Conn) Votes(ctx context.Context, batch int, handle func(context.Context, []Message) error) error {
 	return c.consume(ctx, StreamVotes, votesConsumer, func(ctx context.Context, consumer jetstream.Consumer) error {
-		votes, err := consumer.Messages(jetstream.PullMaxMessagesWithBytesLimit(2*batch, maxBatchBytes))
+		votes, err := pull(consumer, jetstream.PullMaxMessagesWithBytesLimit(2*batch, maxBatchBytes))
 		if err != nil {
 			return err
 		}
@@ -152,7 +152,7 @@ func (c *Conn) storeVotes(ctx context.Context, votes []jetstream.Msg, handle fun
 			break
 		}
 		if ctx.Err() != nil {
-			return // not acknowledged: they come again after AckWait
+			return // not acknowledged: they come again after voteAckWait
 		}
 		c.log.WarnContext(ctx, "storing votes failed, retrying", slog.Int("votes", len(votes)), slog.Any("error", err))
 		if pauses.Wait(ctx) != nil {

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -137,6 +138,16 @@ func pingWatchdog(ctx context.Context, o Options, h *checks) {
 		}
 	}
 }
+
+// AwaitPeople tells systemd that the process has started, and waits for a step that somebody has
+// yet to take. Neither systemctl nor the boot should wait for that. /readyz stays as it is.
+func AwaitPeople(logger *slog.Logger, reason error) {
+	line, _, _ := strings.Cut(reason.Error(), "\n")
+	notify(logger, daemon.SdNotifyReady+"\nSTATUS="+line)
+}
+
+// ClearStatus removes the reason of [AwaitPeople] from systemctl status.
+func ClearStatus(logger *slog.Logger) { notify(logger, "STATUS=") }
 
 // notify tells systemd; without systemd it does nothing.
 func notify(logger *slog.Logger, state string) {

@@ -90,24 +90,26 @@ func (p *Program) alive(ctx context.Context) error {
 }
 
 // Bus adds a readiness check for the connection to the message bus. It returns the
-// function that connects, as the named party. The caller closes the connection.
+// function that connects, as the named party, and waits until that is added. The caller closes the connection.
 func (p *Program) Bus(role bus.Role, name string) (connect func(context.Context, settings.Bus) (*bus.Conn, error)) {
 	met := p.Expect("nats")
 	return func(ctx context.Context, s settings.Bus) (*bus.Conn, error) {
 		conn, err := bus.Connect(ctx, bus.Config{
 			URL: s.URL, CAFile: s.CA, SeedFile: s.Seed, Logger: p.Log,
-			Identity: bus.Identity{Role: role, Name: name},
+			Identity: bus.Identity{Role: role, Name: name}, Metrics: p.registry,
+			Connecting: func(reason error) {
+				met(func(context.Context) error { return reason })
+				// A separate bus is set up after its first coordinator.
+				if errors.Is(reason, bus.ErrNotAdded) || role == bus.RoleCoordinator {
+					observe.AwaitPeople(p.Log, reason)
+				}
+			},
 		})
 		if err != nil {
 			return nil, err
 		}
-		p.Measure(conn)
-		met(func(context.Context) error {
-			if !conn.Connected() {
-				return errors.New("not connected")
-			}
-			return nil
-		})
+		met(func(context.Context) error { return conn.Down() })
+		observe.ClearStatus(p.Log)
 		return conn, nil
 	}
 }

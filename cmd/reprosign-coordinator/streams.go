@@ -1,0 +1,30 @@
+package main
+
+import (
+	"context"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/service/settings"
+)
+
+func streamOptions(s settings.Coordinator) bus.StreamOptions {
+	return bus.StreamOptions{Replicas: s.NATS.Replicas, MaxAge: time.Duration(s.NATS.MaxAge), MaxUnread: s.NATS.MaxUnread}
+}
+
+// keepStreams restores what the bus loses from policy and database, until ctx ends.
+func keepStreams(ctx context.Context, s settings.Coordinator, trust *policy.Chain, w *store.Writer, conn *bus.Conn) error {
+	return conn.KeepStreams(ctx, streamOptions(s), func(ctx context.Context, age time.Duration) error {
+		if err := w.TasksLost(ctx, age); err != nil {
+			return err
+		}
+		for _, r := range trust.Newest().Rebuilders {
+			if err := conn.EnsureRebuilder(ctx, r.Key.Name()); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}

@@ -1,0 +1,126 @@
+package bus
+
+import (
+	"fmt"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go"
+)
+
+// A frozen or unreachable server closes nothing, so only its silence shows the fault. The library
+// counts unanswered pings, but on a slow link these wait behind a large message, and its timer
+// waits for a blocked write. So we count bytes: whatever arrives is a sign of life, and whatever
+// we have sent excuses some silence.
+const (
+	pingPause  = time.Second
+	maxSilence = 5 * time.Second
+	// slowUpload is the rate of a slow link, in bytes a second.
+	slowUpload = 16 << 10
+	// maxUpload bounds the silence that an upload excuses. By then its request has failed anyway.
+	maxUpload = 20 * time.Second
+)
+
+var errSilent = fmt.Errorf("the server has been silent for more than %v", maxSilence)
+
+// link is a network connection that closes itself when the server is silent.
+type link struct {
+	net.Conn
+
+	unconfirmed atomic.Int64 // bytes that may still be on their way
+	quiet       atomic.Int64 // ticks of watch since the last read
+	silent      atomic.Bool
+	closed      atomic.Bool
+}
+
+// Read implements [net.Conn].
+func (l *link) Read(p []byte) (int, error) {
+	n, err := l.Conn.Read(p)
+	l.quiet.Store(0)
+	if err != nil && l.silent.Load() {
+		err = &net.OpError{Op: "read", Net: "tcp", Addr: l.RemoteAddr(), Err: errSilent}
+	}
+	return n, err
+}
+
+// Write implements [net.Conn].
+func (l *link) Write(p []byte) (int, error) {
+	l.unconfirmed.Add(int64(len(p)))
+	return l.Conn.Write(p)
+}
+
+// Close implements [net.Conn].
+func (l *link) Close() error {
+	l.closed.Store(true)
+	return l.Conn.Close()
+}
+
+// watch runs until the link is closed. It counts ticks and reads no clock, so that it does not
+// blame the server for a time in which this process was stopped.
+func (l *link) watch(longestUpload time.Duration) {
+	for range time.Tick(pingPause) {
+		if l.closed.Load() {
+			return
+		}
+		upload := time.Duration(l.unconfirmed.Load()/slowUpload) * time.Second
+		if time.Duration(l.quiet.Add(1))*pingPause > maxSilence+min(upload, longestUpload) {
+			l.silent.Store(true)
+			_ = l.Close() // the library then connects to the next server
+		}
+	}
+}
+
+// linkDialer makes the links of one [Conn].
+type linkDialer struct {
+	next          nats.CustomDialer
+	longestUpload time.Duration
+	newest        atomic.Pointer[link]
+}
+
+// Dial implements [nats.CustomDialer].
+func (d *linkDialer) Dial(network, address string) (net.Conn, error) {
+	conn, err := d.next.Dial(network, address)
+	if err != nil {
+		return nil, err
+	}
+	l := &link{Conn: conn}
+	d.newest.Store(l)
+	go l.watch(d.longestUpload)
+	return l, nil
+}
+
+// watchLinks is the last [nats.Option]: it wraps the dialer that the others have chosen.
+func (c *Conn) watchLinks(o *nats.Options) error {
+	c.links.next = o.CustomDialer
+	if c.links.next == nil {
+		c.links.next = &net.Dialer{Timeout: o.Timeout}
+	}
+	if c.id.outside() { // the house is near the bus, and all others wait for it
+		c.links.longestUpload = maxUpload
+	}
+	o.CustomDialer = &c.links
+	return nil
+}
+
+// ping gives the server something to answer, until the connection is closed. An answer confirms
+// all that was written before.
+func (c *Conn) ping() {
+	for c.pause(pingPause) {
+		l := c.links.newest.Load()
+		written := l.unconfirmed.Load()
+		if c.Connected() && c.nc.FlushTimeout(maxSilence) == nil {
+			l.unconfirmed.Add(-written)
+		}
+	}
+}
+
+// pause waits, and reports whether the connection is still open.
+func (c *Conn) pause(d time.Duration) bool {
+	select {
+	case <-c.closed:
+		return false
+	case <-time.After(d):
+		return true
+	}
+}

@@ -1,0 +1,90 @@
+package bus
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/reprosign/reprosign/internal/base/retry"
+)
+
+// keepPause is the time between two looks at the streams.
+const keepPause = 2 * time.Second
+
+// KeepStreams creates the streams again whenever the bus has lost them, until ctx ends.
+//
+// refill must restore the rebuilders' consumers, and the tasks that are older than their stream,
+// whose age it gets. It is called for streams that this call has not seen before, until it
+// succeeds. That includes the first ones: whoever created them may have crashed just then.
+func (c *Conn) KeepStreams(ctx context.Context, o StreamOptions, refill func(ctx context.Context, age time.Duration) error) error {
+	k := streamKeeper{conn: c, options: o, refill: refill}
+	for failing := false; ; {
+		err := k.look(ctx)
+		if err != nil && !failing && ctx.Err() == nil {
+			c.log.WarnContext(ctx, "checking the streams failed, retrying", slog.Any("reason", err))
+		}
+		failing = err != nil
+		if err := retry.Sleep(ctx, keepPause); err != nil {
+			return err
+		}
+	}
+}
+
+type streamKeeper struct {
+	conn    *Conn
+	options StreamOptions
+	refill  func(context.Context, time.Duration) error
+	filled  map[string]time.Time // when the streams of the last refill were created
+}
+
+func (k *streamKeeper) look(ctx context.Context) error {
+	created, age, err := k.survey(ctx)
+	if errors.Is(err, jetstream.ErrStreamNotFound) || errors.Is(err, jetstream.ErrConsumerNotFound) {
+		k.conn.log.WarnContext(ctx, "the bus has lost data, restoring streams and tasks", slog.Any("reason", err))
+		k.filled = nil
+		if err := k.conn.EnsureStreams(ctx, k.options); err != nil {
+			return err
+		}
+		created, age, err = k.survey(ctx)
+	}
+	if err != nil || maps.EqualFunc(created, k.filled, time.Time.Equal) {
+		return err
+	}
+	if err := k.refill(ctx, age); err != nil {
+		return err
+	}
+	k.filled = created
+	return nil
+}
+
+// survey returns when each stream was created, and the age of that of the tasks. Both are by the
+// clock of the bus, which need not agree with ours.
+func (k *streamKeeper) survey(ctx context.Context) (created map[string]time.Time, age time.Duration, err error) {
+	created = map[string]time.Time{}
+	for _, name := range []string{StreamVotes, StreamReceipts, StreamTasks} {
+		info, err := k.conn.streamInfo(ctx, name)
+		if err != nil {
+			return nil, 0, err
+		}
+		created[name] = info.Created
+		if name == StreamTasks {
+			age = info.TimeStamp.Sub(info.Created)
+		}
+	}
+	_, err = k.conn.lookup(ctx, StreamVotes, votesConsumer)
+	return created, age, err
+}
+
+func (c *Conn) streamInfo(ctx context.Context, name string) (*jetstream.StreamInfo, error) {
+	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
+	defer cancel()
+	stream, err := c.js.Stream(ctx, name)
+	if err != nil {
+		return nil, c.classify(ctx, err, "reading stream %s", name)
+	}
+	return stream.CachedInfo(), nil
+}
