@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/url"
 	"path/filepath"
+	"strings"
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator/store"
@@ -117,7 +118,7 @@ func (l *localServices) openBus(ctx context.Context, s settings.Coordinator, p *
 		return nil
 	}
 	l.log = log
-	l.options = bus.ServerOptions{Listen: s.NATS.Listen, StoreDir: filepath.Join(s.State, "nats")}
+	l.options = bus.ServerOptions{Listen: s.NATS.Listen, WebSocket: s.NATS.WebSocket, StoreDir: filepath.Join(s.State, "nats")}
 	if s.NATS.Certificate != "" {
 		file, err := config.SecretFile(s.NATS.Certificate)
 		if err != nil {
@@ -133,7 +134,11 @@ func (l *localServices) openBus(ctx context.Context, s settings.Coordinator, p *
 	if err != nil {
 		return err
 	}
-	l.natsURL, l.admitted = l.nats.ClientURL(), p.Policy
+	l.admitted = p.Policy
+	l.natsURL = l.nats.ClientURL()
+	if strings.HasPrefix(s.NATS.Listen, ":") { // no certificate is for 0.0.0.0
+		l.natsURL = strings.Replace(l.natsURL, "0.0.0.0", "127.0.0.1", 1)
+	}
 	return writeSetting(s.State, "nats.url", l.natsURL)
 }
 
@@ -152,7 +157,7 @@ func (l *localServices) admit(ctx context.Context, p *policy.Version) error {
 	if running, err := bus.ServerConfig(&l.admitted, l.options); err == nil && running == text {
 		return nil // a restart would interrupt every client
 	}
-	address, err := url.Parse(l.natsURL) // the port may have been chosen at the first start
+	address, err := url.Parse(l.nats.ClientURL()) // the port may have been chosen at the first start
 	if err != nil {
 		return fmt.Errorf("address of the bus: %w", err)
 	}

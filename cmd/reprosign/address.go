@@ -12,10 +12,13 @@ import (
 func (a *app) addressCommand() *cobra.Command {
 	var o setup.AddressOptions
 	cmd := &cobra.Command{
-		Use:   "address IP",
+		Use:   "address HOST",
 		Short: "Change the address of an installation that reprosign init created",
-		Long: `Change the IP address at which message bus and dashboard listen, for example to open a trial to other operators, or
-after a restore on another machine. The bus uses TLS unless the address is a loopback address.
+		Long: `Change the host name or IP address of message bus and dashboard, for example to open a trial to other operators, or
+after a restore on another machine. With a host name they listen on all addresses of this machine. The bus uses TLS unless
+the address is a loopback address.
+
+With --websocket :443 the bus also admits those who can only use that port, directly or through a proxy.
 
 The command changes the address in the settings of all processes, and leaves their other lines as they are. It creates
 the TLS certificate of the bus, or renews one that ends within 90 days, and writes a new invitation. It restarts nothing,
@@ -23,6 +26,7 @@ but says what to restart and what to tell other operators.
 
 Run it again after an interruption: it continues.`,
 		Example: `  reprosign address 192.0.2.1 --dir ./reprosign
+  reprosign address log.example.org --websocket :443
   reprosign address 127.0.0.1`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
@@ -36,6 +40,7 @@ Run it again after an interruption: it continues.`,
 		}),
 	}
 	cmd.Flags().StringVar(&o.Dir, "dir", "", "directory of the installation (default that of --config, or as for reprosign init)")
+	cmd.Flags().StringVar(&o.WebSocket, "websocket", "", "second address of the bus, for WebSocket with TLS: :PORT, IP:PORT or none (default as before)")
 	return cmd
 }
 
@@ -55,6 +60,9 @@ func (a *app) explainMoved(m setup.Moved) {
 	a.printChanged(m.Changed)
 	if m.Bus != "" {
 		a.print("The bus is at %s.", m.Bus)
+	}
+	if m.WebSocket != "" {
+		a.print("It accepts WebSocket at %s.", m.WebSocket)
 	}
 	if m.Dashboard != "" {
 		a.print("The dashboard is at %s.", m.Dashboard)

@@ -90,7 +90,7 @@ a signing key, flags can correct its address and TLS fingerprint, and the user i
 	flags.StringVar(&o.Answers.HSM, "hsm", "", "https URL of a NetHSM, gpg-agent[:SOCKET], a pkcs11: URI, software for a simulated HSM that protects nothing, or none")
 	flags.StringVar(&o.Answers.Suite, "suite", "", "name of the first suite (default stable)")
 	flags.StringVar(&o.Answers.HSMTrust, "hsm-trust", "", "how to authenticate the NetHSM: sha256: and the digest of its TLS certificate")
-	flags.StringVar(&o.Answers.Address, "address", "", "IP address of this machine for bus and dashboard (default 127.0.0.1, which others cannot reach)")
+	flags.StringVar(&o.Answers.Address, "address", "", "host name or IP address of this machine for bus and dashboard (default 127.0.0.1, which others cannot reach)")
 	keyTypeFlag(cmd, &o.Answers.KeyType)
 	hsm.deviceFlags(cmd)
 	hsm.holders.define(cmd)

@@ -110,6 +110,9 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 	}
 	c.setDown(errNotConnected)
 	options := append(c.options(), nats.Nkey(seed.Public(), c.signer(seed)))
+	if c.id.outside() { // the proxy of a coordinator is for witnesses and webhooks
+		options = append(options, proxyOptions(cfg.URL)...)
+	}
 	if cfg.CAFile != "" {
 		options = append(options, nats.RootCAs(cfg.CAFile))
 	}

@@ -9,25 +9,40 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
+// ErrUntrusted says that the certificate authority does not vouch for the bus.
+var ErrUntrusted = errors.New("the certificate of the bus is not trusted")
+
 // Probe reports whether a NATS server answers at one address. It needs no key. It fails if
 // something answers that no party could use, such as a server whose certificate the authorities in
 // ca (PEM) have not issued.
 func Probe(address string, ca []byte) (answers bool, err error) {
-	options := []nats.Option{nats.Timeout(connectTimeout), nats.NoReconnect()}
+	if err := probe(address, ca); !isUnreachable(err) {
+		return true, err
+	}
+	return false, nil
+}
+
+func probe(address string, ca []byte, options ...nats.Option) error {
+	options = append(options, nats.Timeout(connectTimeout), nats.NoReconnect())
 	if len(ca) > 0 {
 		roots := x509.NewCertPool()
-		roots.AppendCertsFromPEM(ca)
+		if !roots.AppendCertsFromPEM(ca) {
+			return fmt.Errorf("%w: the authority is not a PEM certificate", ErrUntrusted)
+		}
 		options = append(options, nats.Secure(&tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}))
 	}
 	nc, err := nats.Connect(address, options...)
+	certificate, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	switch {
 	case err == nil:
 		nc.Close()
-		return true, nil
-	case errors.Is(err, nats.ErrAuthorization):
-		return true, nil
-	case isUnreachable(err):
-		return false, nil
+		return nil
+	case errors.Is(err, nats.ErrAuthorization): // that is asked after TLS
+		return nil
+	case untrusted:
+		err = fmt.Errorf("%w: %w", ErrUntrusted, certificate.Err)
+	case errors.Is(err, nats.ErrSecureConnWanted):
+		err = fmt.Errorf("%w: the server has no TLS", ErrUntrusted)
 	}
-	return true, fmt.Errorf("connecting to NATS at %s: %w", address, err)
+	return fmt.Errorf("connecting to NATS at %s: %w", address, err)
 }

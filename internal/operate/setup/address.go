@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/pem"
@@ -25,7 +26,9 @@ import (
 // AddressOptions name an installation and its new address.
 type AddressOptions struct {
 	Dir     string // as in [InitOptions]
-	Address string // an IP address of this machine
+	Address string // a host name or an IP address of this machine
+	// WebSocket is where the bus also listens for WebSocket, [IP]:PORT, or "none". Empty changes nothing.
+	WebSocket string
 }
 
 // Moved is the result of [Installer.ChangeAddress].
@@ -34,6 +37,7 @@ type Moved struct {
 
 	Changed   []string // files; none if an earlier call has done everything
 	Bus       string   // URL; empty if the bus has a server of its own
+	WebSocket string   // where it also listens; empty if it does not
 	Dashboard string   // URL; empty if it does not listen at the address
 	Units     []string // of systemd, to restart
 }
@@ -55,14 +59,14 @@ func (i Installer) ChangeAddress(ctx context.Context, o AddressOptions) (Moved, 
 	if err != nil {
 		return Moved{}, err
 	}
-	if err := tryListen(ctx, m.at(0)); err != nil {
-		return Moved{}, failure.Advise(failure.Usagef("%s is not an address of this machine: %w", m.Address, err), "ip address lists them; nothing was changed")
+	if err := tryListen(ctx, m.listenAt(0)); err != nil {
+		return Moved{}, failure.Advise(failure.Usagef("%s is not an address of this machine: %w", m.Address, err), "ip address lists them; behind NAT, give a host name; nothing was changed")
 	}
 	m.warn = i.Warn
 	if err := m.plan(); err != nil {
 		return Moved{}, failure.Advise(err, "nothing was changed")
 	}
-	if err := m.checkPorts(ctx); err != nil {
+	if err := cmp.Or(m.checkPorts(ctx), m.checkWebSocket(ctx)); err != nil {
 		return Moved{}, err
 	}
 	err = makeDirectory(Directory{m.Public(invitationsDir), publicDir})
@@ -83,19 +87,24 @@ type move struct {
 	coordinator *settingsFile
 	// former are the hosts that stand for the installation. An interrupted move has left its
 	// address in the coordinator's settings, which are therefore written before the others.
-	former      []string
-	listeners   []string // addresses at which no process of the installation listens yet
-	ca          string   // file with the certificate of the bus; empty without TLS
-	certificate []byte   // its content, unless the operator provides it
-	files       []content
+	former          []string
+	listeners       []string // addresses at which no process of the installation listens yet
+	formerWebSocket string
+	localBus        string // URL for the processes of this machine
+	ca              string // file with the certificate of the bus; empty without TLS
+	certificate     []byte // its content, unless the operator provides it
+	files           []content
 }
 
 func beginMove(o AddressOptions) (m *move, err error) {
-	address, err := netip.ParseAddr(o.Address)
-	if err != nil || address.IsUnspecified() || address.IsMulticast() || address.Zone() != "" {
-		return nil, failure.Advise(failure.Usagef("%q is not a specific IP address", o.Address), "give one of this machine, without a port; ip address lists them")
+	address := o.Address
+	if ip, err := netip.ParseAddr(address); err == nil {
+		address = ip.Unmap().String()
 	}
-	m = &move{}
+	if err := checkAddress(address); err != nil {
+		return nil, failure.Advise(failure.New(failure.Usage, err), "give one of this machine, without a port; ip address lists them")
+	}
+	m = &move{Moved: Moved{WebSocket: o.WebSocket}}
 	if m.Place, err = placeOf(o.Dir); err == nil {
 		m.Answers, err = readAnswers(m.Place)
 	}
@@ -109,9 +118,12 @@ func beginMove(o AddressOptions) (m *move, err error) {
 	if m.coordinator, err = readSettings(m.coordinatorSettings()); err != nil {
 		return nil, failure.Advise(err, "if reprosign init was interrupted, run it again first")
 	}
-	m.former = []string{m.Address, address.Unmap().String()}
+	m.former = []string{m.Address, listenHost(m.Address), address, listenHost(address)}
 	if host, _, err := net.SplitHostPort(m.coordinator.get("nats.listen")); err == nil && m.ownBus() {
 		m.former = append(m.former, host)
+	}
+	if key, err := os.ReadFile(m.busKey()); err == nil && madeForBus(key) != nil {
+		m.former = append(m.former, madeForBus(key).DNSNames...) // a listener does not tell the name
 	}
 	if m.Local() {
 		m.former = append(m.former, "localhost")
@@ -122,13 +134,13 @@ func beginMove(o AddressOptions) (m *move, err error) {
 		}
 		m.Units = slices.DeleteFunc(m.Units, func(unit string) bool { return unit == softHSMUnit })
 	}
-	m.Address = address.Unmap().String()
+	m.Address = address
 	return m, nil
 }
 
 // plan collects the files in the order in which they must be written.
 func (m *move) plan() error {
-	for _, step := range []func() error{m.moveBus, m.moveOthers, m.invite, m.record} {
+	for _, step := range []func() error{m.moveWebSocket, m.moveBus, m.moveOthers, m.invite, m.record} {
 		if err := step(); err != nil {
 			return err
 		}
@@ -146,7 +158,7 @@ func (m *move) ownBus() bool { return m.coordinator.get("nats.url") == "" }
 // moveBus changes the coordinator's settings, and makes the TLS key of the bus.
 func (m *move) moveBus() error {
 	c := m.coordinator
-	m.moveURL(c, "public_url", "")
+	m.moveURL(c, "public_url")
 	if !m.ownBus() {
 		m.warn("the bus has a server of its own, %s, and keeps its address", c.get("nats.url"))
 		return m.keep(c)
@@ -154,22 +166,28 @@ func (m *move) moveBus() error {
 	if c.get("nats.listen") == "" {
 		c.set("nats.listen", net.JoinHostPort(m.former[0], strconv.Itoa(DefaultPorts.Bus)))
 	}
-	listen := m.moveListener(c, "nats.listen")
-	if listen == "" {
-		return fmt.Errorf("%s: nats.listen is %q, expected HOST:PORT", c.path, c.get("nats.listen"))
-	}
-	m.Bus = "tls://" + listen
 	key, err := os.ReadFile(m.busKey())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("reading the TLS key of the bus: %w", err)
 	}
 	ours := m.secret(coordinatorName, "bus.pem", "bus")
-	switch named := c.get("nats.certificate"); {
-	case named != "" && (named != ours || key != nil && madeForBus(key) == nil):
-		m.warn("the bus keeps your own TLS certificate, %s; it must be valid for %s", named, m.Address)
+	named := c.get("nats.certificate")
+	provided := named != "" && (named != ours || key != nil && madeForBus(key) == nil)
+	host := listenHost(m.Address)
+	if provided {
+		host = m.Address // the coordinator connects where it listens, and that certificate is not for loopback
+	}
+	port := m.moveListener(c, "nats.listen", host)
+	if port == "" {
+		return fmt.Errorf("%s: nats.listen is %q, expected HOST:PORT", c.path, c.get("nats.listen"))
+	}
+	scheme := "tls://"
+	switch {
+	case provided:
+		m.warn("the bus keeps your own TLS certificate, %s; it must be valid for %s, and that must be an address of this machine", named, m.Address)
 		m.ca = c.get("nats.ca")
 	case m.Local():
-		m.Bus = "nats://" + listen
+		scheme = "nats://"
 		c.set("nats.certificate", "")
 	default:
 		if err := m.certify(key); err != nil {
@@ -178,6 +196,8 @@ func (m *move) moveBus() error {
 		c.set("nats.certificate", ours)
 	}
 	c.set("nats.ca", m.ca)
+	m.Bus = scheme + net.JoinHostPort(m.Address, port)
+	m.localBus = scheme + net.JoinHostPort(cmp.Or(host, loopback), port)
 	return m.keep(c)
 }
 
@@ -228,12 +248,13 @@ func (m *move) moveOthers() error {
 	}
 	for _, f := range files {
 		if filepath.Base(f.path) == "dashboard.toml" {
-			if listen := m.moveListener(f, "listen"); listen != "" {
-				m.Dashboard = "http://" + listen
+			if port := m.moveListener(f, "listen", listenHost(m.Address)); port != "" {
+				m.Dashboard = "http://" + net.JoinHostPort(m.Address, port)
 			}
 		}
-		m.moveURL(f, "dashboard", "")
-		if scheme, _, _ := strings.Cut(m.Bus, "://"); m.ownBus() && m.moveURL(f, "nats.url", scheme) {
+		m.moveURL(f, "dashboard")
+		if m.ownBus() && m.usesBus(f) {
+			f.set("nats.url", m.localBus)
 			f.set("nats.ca", m.ca)
 		}
 		if err := m.keep(f); err != nil {
@@ -243,34 +264,42 @@ func (m *move) moveOthers() error {
 	return nil
 }
 
-// moveListener changes the host in a setting HOST:PORT, and returns the new value. It returns ""
+// usesBus reports whether a file has a former address of the coordinator's bus.
+func (m *move) usesBus(f *settingsFile) bool {
+	u, err := url.Parse(f.get("nats.url"))
+	if err != nil || u.Host == "" {
+		return false
+	}
+	return u.Hostname() == loopback && slices.Contains(m.former, "") || m.isFormer(f, "nats.url", u.Hostname())
+}
+
+// moveListener changes the host in a setting HOST:PORT, and returns the port. It returns ""
 // if the setting is not about the installation's address.
-func (m *move) moveListener(f *settingsFile, name string) string {
-	host, port, err := net.SplitHostPort(f.get(name))
-	if err != nil || !m.isFormer(f, name, host) {
+func (m *move) moveListener(f *settingsFile, name, to string) string {
+	from, port, err := net.SplitHostPort(f.get(name))
+	if err != nil || !m.isFormer(f, name, from) {
 		return ""
 	}
-	listen := net.JoinHostPort(m.Address, port)
-	if host != m.Address && host != "localhost" && host != "" && !net.ParseIP(host).IsUnspecified() {
+	listen := net.JoinHostPort(to, port)
+	if !mayOverlap(from, to) {
 		m.listeners = append(m.listeners, listen)
 	}
 	f.set(name, listen)
-	return listen
+	return port
 }
 
-// moveURL changes the host in a URL, and its scheme unless that is empty. It reports whether the
-// setting is about the installation's address.
-func (m *move) moveURL(f *settingsFile, name, scheme string) bool {
-	u, err := url.Parse(f.get(name))
-	if err != nil || u.Host == "" || !m.isFormer(f, name, u.Hostname()) {
-		return false
+// mayOverlap reports whether a listener on one host may occupy its port on the other too.
+func mayOverlap(a, b string) bool {
+	vague := func(host string) bool { return net.ParseIP(host) == nil || net.ParseIP(host).IsUnspecified() }
+	return a == b || vague(a) || vague(b)
+}
+
+// moveURL changes the host in a URL that has the installation's address.
+func (m *move) moveURL(f *settingsFile, name string) {
+	if u, err := url.Parse(f.get(name)); err == nil && u.Host != "" && m.isFormer(f, name, u.Hostname()) {
+		u.Host = strings.TrimSuffix(net.JoinHostPort(m.Address, u.Port()), ":")
+		f.set(name, u.String())
 	}
-	u.Host = strings.TrimSuffix(net.JoinHostPort(m.Address, u.Port()), ":")
-	if scheme != "" {
-		u.Scheme = scheme
-	}
-	f.set(name, u.String())
-	return true
 }
 
 func (m *move) isFormer(f *settingsFile, name, host string) bool {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"os"
 	"strconv"
 	"strings"
@@ -27,7 +26,7 @@ type Answers struct {
 	Suite    string `toml:"suite"`     // name of the first suite
 	HSM      string `toml:"hsm"`       // URL of a NetHSM, SoftwareHSM, NoHSM, gpg-agent:SOCKET or a PKCS #11 URI
 	HSMTrust string `toml:"hsm_trust"` // how to recognize it
-	Address  string `toml:"address"`   // IP address for the bus and the pages
+	Address  string `toml:"address"`   // host name or IP address for the bus and the pages
 
 	Repository  string `toml:"repository,omitempty"`   // format of the suite's index; empty if it has none
 	Rule        string `toml:"rule,omitempty"`         // of the index; empty means [firstRule]
@@ -66,8 +65,8 @@ func (a Answers) Check() error {
 	if a.HasSigner() && strings.TrimSpace(a.UserID) == "" {
 		return errors.New("the signing key has no user id; give one such as Example <packages@example.org>")
 	}
-	if address, err := netip.ParseAddr(a.Address); err != nil || address.IsUnspecified() {
-		return fmt.Errorf("address %q is not a specific IP address of this machine", a.Address)
+	if err := checkAddress(a.Address); err != nil {
+		return err
 	}
 	if a.Kind() == NetHSM && a.HSM != SoftwareHSM && !strings.HasPrefix(a.HSM, "https://") {
 		return fmt.Errorf("HSM %q is neither the https URL of a NetHSM nor the word %s, nor gpg-agent or a pkcs11: URI", a.HSM, SoftwareHSM)
@@ -82,10 +81,7 @@ func (a Answers) Check() error {
 func (a Answers) Operator() string { return policyedit.OperatorOf(a.Name) }
 
 // Local reports whether only this machine can reach the installation.
-func (a Answers) Local() bool {
-	address, err := netip.ParseAddr(a.Address)
-	return err == nil && address.IsLoopback()
-}
+func (a Answers) Local() bool { return isLocal(a.Address) }
 
 // own returns an address that other machines cannot reach.
 func (a Answers) own(port int) string {

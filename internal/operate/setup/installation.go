@@ -145,9 +145,9 @@ func (in Installation) services() []Service {
 		list = append(list, Service{hsmName, softHSMUnit, []string{in.own(in.Ports.HSM)}})
 	}
 	list = append(list,
-		Service{coordinatorName, "reprosign-coordinator.service", []string{in.at(in.Ports.Bus), in.own(in.Ports.Coordinator)}},
+		Service{coordinatorName, "reprosign-coordinator.service", []string{in.listenAt(in.Ports.Bus), in.own(in.Ports.Coordinator)}},
 		Service{signerName, signerUnit, []string{in.own(in.Ports.Signer)}},
-		Service{dashboardName, "reprosign-dashboard.service", []string{in.at(in.Ports.Dashboard), in.own(in.Ports.Pages)}},
+		Service{dashboardName, "reprosign-dashboard.service", []string{in.listenAt(in.Ports.Dashboard), in.own(in.Ports.Pages)}},
 		Service{rebuilderName, "reprosign-rebuilder@1.service", []string{in.own(in.Ports.Rebuilder)}},
 	)
 	return slices.DeleteFunc(list, func(s Service) bool { return in.lacks(s.Name) })

@@ -18,6 +18,9 @@ func Locate(dir string) (Place, error) {
 	if filepath.Clean(dir) == SystemSettings {
 		return Place{}, nil
 	}
+	if p, ok := instanceAt(dir); ok {
+		return p, nil
+	}
 	return placeOf(dir)
 }
 

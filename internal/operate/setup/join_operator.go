@@ -63,7 +63,7 @@ func (o Operator) member() member {
 			{o.Private(rebuilderName, seedFile), "key of the rebuilder for the bus", private, newSeed},
 			{p.file, "settings of " + p.program, public, p.encode},
 		},
-		Services: []Service{{rebuilderName, "reprosign-rebuilder@1.service", []string{p.health}}},
+		Services: []Service{{rebuilderName, o.RebuilderUnit(), []string{p.health}}},
 	}
 	if o.Admin {
 		plan.Directories = append(plan.Directories, Directory{o.Private("admin", ""), privateDir})

@@ -62,7 +62,7 @@ const (
 	busSubject       = "message bus of reprosign"
 )
 
-// NewBusKey makes a TLS key for the message bus and its certificate for an IP address, in one
+// NewBusKey makes a TLS key for the message bus and its certificate for an address, in one
 // file. Clients get the certificate with the invitation, so no authority is needed.
 func NewBusKey(address string) ([]byte, error) {
 	key, err := config.GenerateKey(attest.ECDSAP256)
@@ -78,7 +78,10 @@ func NewBusKey(address string) ([]byte, error) {
 		SerialNumber: serial, Subject: pkix.Name{CommonName: busSubject},
 		NotBefore: now.Add(-time.Hour), NotAfter: now.Add(busLife),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
-		IPAddresses: []net.IP{net.ParseIP(address)},
+		IPAddresses: []net.IP{net.ParseIP(localHost(address))},
+	}
+	if isHostName(address) {
+		template.DNSNames = []string{address}
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {

@@ -17,6 +17,8 @@ type Place struct {
 	// Dir holds everything, as an absolute path. If it is empty, files are where the systemd
 	// units expect them: in /etc/reprosign and /var/lib.
 	Dir string
+	// Instance, if Dir is empty, names a further installation for which this machine runs a rebuilder.
+	Instance string
 }
 
 // SystemSettings is where the units read their settings.
@@ -27,6 +29,9 @@ func (p Place) System() bool { return p.Dir == "" }
 
 // Public returns the path of a file without secrets.
 func (p Place) Public(name string) string {
+	if p.Instance != "" {
+		return filepath.Join(instanceSettings, p.Instance, name)
+	}
 	if p.System() {
 		return filepath.Join(SystemSettings, name)
 	}

@@ -45,11 +45,11 @@ func freePort(ctx context.Context, address string, usual int, taken ...int) (int
 		if slices.Contains(taken, port) {
 			continue
 		}
-		switch err := tryListen(ctx, net.JoinHostPort(address, strconv.Itoa(port))); {
+		switch err := tryListen(ctx, net.JoinHostPort(listenHost(address), strconv.Itoa(port))); {
 		case err == nil:
 			return port, nil
 		case errors.Is(err, syscall.EADDRNOTAVAIL):
-			return 0, fmt.Errorf("%s is not an address of this machine; give one of its own with --address", address)
+			return 0, fmt.Errorf("%s is not an address of this machine; give one of its own, or a host name, with --address", address)
 		case !errors.Is(err, syscall.EADDRINUSE):
 			return 0, fmt.Errorf("looking for a free port: %w", err)
 		}

@@ -8,6 +8,9 @@ import (
 
 // rebuilderState returns a directory of the rebuilder.
 func (p Place) rebuilderState(name string) string {
+	if p.Instance != "" {
+		return filepath.Join(instanceState, p.Instance, name)
+	}
 	if p.System() { // the unit's instance is 1
 		return p.state(rebuilderName, "1", name)
 	}
@@ -22,8 +25,16 @@ func (p Place) rebuilderDirectories() []Directory {
 	return []Directory{{p.state(rebuilderName), passableDir}, {p.rebuilderState("work"), passableDir}, {p.rebuilderState("cache"), passableDir}}
 }
 
+// RebuilderUnit returns the systemd unit of the rebuilder.
+func (p Place) RebuilderUnit() string {
+	if p.Instance != "" {
+		return "reprosign-rebuilder-for@" + p.Instance + ".service"
+	}
+	return "reprosign-rebuilder@1.service"
+}
+
 func (p Place) rebuilderFile() string {
-	if p.System() {
+	if p.System() && p.Instance == "" {
 		return p.Public("rebuilder-1.toml")
 	}
 	return p.Public("rebuilder.toml")

@@ -243,7 +243,7 @@ func chownAll(dir, name string) error {
 
 // HasAddress reports whether the address of the installation is one of this machine.
 func (in Installation) HasAddress(ctx context.Context) bool {
-	return !errors.Is(tryListen(ctx, in.at(0)), syscall.EADDRNOTAVAIL)
+	return !errors.Is(tryListen(ctx, in.listenAt(0)), syscall.EADDRNOTAVAIL)
 }
 
 // Start enables and starts the services of an installation under systemd, and further units.

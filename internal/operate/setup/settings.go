@@ -39,7 +39,7 @@ func (p part) encode(context.Context) ([]byte, error) {
 func (in Installation) parts() []part {
 	s := in.SignerSettings()
 	d := in.DashboardSettings()
-	r := in.RebuilderSettings(in.Operator(), in.BusURL(), in.busCertificate(), in.Tools)
+	r := in.RebuilderSettings(in.Operator(), in.localBusURL(), in.busCertificate(), in.Tools)
 	r.Sources.FileRoots = []string{in.sampleDir()}
 	all := []part{
 		in.coordinator(), in.part(signerName, s.Listen, s), in.part(dashboardName, d.Metrics, d), in.rebuilder(r, in.own(in.Ports.Rebuilder)),
@@ -66,7 +66,7 @@ func (in Installation) CoordinatorSettings() settings.Coordinator {
 		PublicURL:  in.PagesURL(),
 	}
 	s.NATS.Bus = settings.Bus{Seed: in.secret(coordinatorName, seedFile, "nats"), CA: in.busCertificate()}
-	s.NATS.Listen = in.at(in.Ports.Bus)
+	s.NATS.Listen = in.listenAt(in.Ports.Bus)
 	if !in.Local() {
 		s.NATS.Certificate = in.secret(coordinatorName, "bus.pem", "bus")
 	}
@@ -78,7 +78,7 @@ func (in Installation) SignerSettings() settings.Signer {
 	s := settings.Signer{
 		Name: signerName, Policy: in.PolicyFile(), State: in.state(signerName), Listen: in.own(in.Ports.Signer),
 		Key:  in.secret(signerName, "statement.pem", "statement"),
-		NATS: settings.Bus{URL: in.BusURL(), Seed: in.secret(signerName, seedFile, "nats"), CA: in.busCertificate()},
+		NATS: settings.Bus{URL: in.localBusURL(), Seed: in.secret(signerName, seedFile, "nats"), CA: in.busCertificate()},
 	}
 	switch secret := in.secret(signerName, "passphrase", "passphrase"); in.Kind() {
 	case NetHSM:
@@ -106,7 +106,7 @@ func (in Installation) Signer() *Signer {
 
 // DashboardSettings returns what init writes to dashboard.toml.
 func (in Installation) DashboardSettings() settings.Dashboard {
-	s := settings.Dashboard{Listen: in.at(in.Ports.Dashboard), Metrics: in.own(in.Ports.Pages)}
+	s := settings.Dashboard{Listen: in.listenAt(in.Ports.Dashboard), Metrics: in.own(in.Ports.Pages)}
 	if in.System() {
 		s.Database.DSN = readerDSN
 	} else {
@@ -118,7 +118,7 @@ func (in Installation) DashboardSettings() settings.Dashboard {
 // publisher is the settings of the person who submits packages.
 func (in Installation) publisher() part {
 	s := settings.CLI{Name: publisherName, Key: in.Private(publisherName, "publisher.pem")}
-	return in.cli(s, publisherName, in.BusURL(), in.busCertificate())
+	return in.cli(s, publisherName, in.localBusURL(), in.busCertificate())
 }
 
 // cli completes the settings of the command reprosign, which connects with the seed of a party.

@@ -22,6 +22,7 @@ type Coordinator struct {
 		MaxAge      config.Duration `toml:"max_age" help:"how long tasks, votes and receipts are kept on the bus"`
 		MaxUnread   int             `toml:"max_unread" help:"votes of one rebuilder that may wait for a coordinator"`
 		Listen      string          `toml:"listen" help:"address of the bus that is started here"`
+		WebSocket   string          `toml:"websocket" help:"second address of that bus, for WebSocket; empty means none"`
 		Certificate string          `toml:"certificate" help:"file with the TLS key and certificate of that bus"`
 	} `toml:"nats"`
 	Anchor         Anchor           `toml:"anchor"`

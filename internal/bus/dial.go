@@ -1,0 +1,80 @@
+package bus
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/reprosign/reprosign/internal/base/proxy"
+)
+
+// proxyTimeout bounds the wait for a tunnel. A proxy must first resolve the name and connect.
+const proxyTimeout = 5 * time.Second
+
+// servers returns the URLs in a list of addresses. It leaves out what is none.
+func servers(addresses string) (all []*url.URL) {
+	for address := range strings.SplitSeq(addresses, ",") {
+		if u, err := url.Parse(strings.TrimSpace(address)); err == nil && u.Host != "" {
+			all = append(all, u)
+		}
+	}
+	return all
+}
+
+// proxyOptions lead a connection with TLS through the proxy of the environment, if it names one.
+func proxyOptions(addresses string) []nats.Option {
+	all := servers(addresses)
+	proxied := func(u *url.URL) bool { return (u.Scheme == "tls" || u.Scheme == "wss") && proxy.For(u.Host) != nil }
+	if !slices.ContainsFunc(all, proxied) {
+		return nil
+	}
+	// Only the proxy may be able to resolve names, and its rules and NO_PROXY are about names.
+	return []nats.Option{nats.SkipHostLookup(), nats.SetCustomDialer(proxyDialer{proxyFor: proxy.For, greets: all[0].Scheme != "wss"})}
+}
+
+// proxyDialer tries the proxy and then the direct way: many machines have a proxy for their
+// downloads that does not lead to the bus.
+type proxyDialer struct {
+	proxyFor func(address string) *url.URL
+	greets   bool // the server speaks first, as it does without WebSocket
+}
+
+// Dial implements [nats.CustomDialer]. If both ways fail, the error is the proxy's.
+func (d proxyDialer) Dial(network, address string) (net.Conn, error) {
+	ctx := context.Background() // the library has none
+	direct := net.Dialer{Timeout: connectTimeout}
+	via := d.proxyFor(address)
+	if via == nil {
+		return direct.DialContext(ctx, network, address)
+	}
+	conn, err := d.tunnel(ctx, via, address)
+	if err == nil {
+		return conn, nil
+	}
+	if conn, directErr := direct.DialContext(ctx, network, address); directErr == nil {
+		return conn, nil
+	}
+	return nil, &net.OpError{Op: "dial", Err: err}
+}
+
+func (d proxyDialer) tunnel(ctx context.Context, via *url.URL, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, proxyTimeout)
+	defer cancel()
+	t, err := proxy.Dial(ctx, via, address)
+	if err != nil {
+		return nil, err
+	}
+	// A proxy that inspects TLS accepts every tunnel, and then waits for the client to speak.
+	if d.greets {
+		if err := t.AwaitGreeting(ctx); err != nil {
+			return nil, fmt.Errorf("waiting for %s behind the proxy %s: %w", address, via.Host, err)
+		}
+	}
+	return t, nil
+}

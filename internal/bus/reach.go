@@ -1,0 +1,69 @@
+package bus
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/httpclient"
+)
+
+// Reach returns the addresses at which this machine reaches a bus: the given ones, or else those
+// of [OverHTTPS]. It needs no key. ca has PEM certificates; empty means the system's.
+//
+// The error is about the given addresses. It may wrap [ErrUntrusted], and errors of package proxy.
+func Reach(ctx context.Context, addresses string, ca []byte) (string, error) {
+	if err := checkURL(addresses); err != nil {
+		return "", err
+	}
+	err := probeAny(ctx, addresses, ca)
+	if err == nil {
+		return addresses, nil
+	}
+	if web := OverHTTPS(addresses); web != "" && !errors.Is(err, ErrUntrusted) {
+		webErr := probeAny(ctx, web, ca)
+		if webErr == nil {
+			return web, nil
+		}
+		// Not wrapped: a web server with another certificate may have that port.
+		err = errors.Join(err, errors.New(webErr.Error()))
+	}
+	return "", err
+}
+
+// OverHTTPS returns the addresses for WebSocket on port 443 of the same servers. It returns ""
+// unless they are on other machines and have tls:// addresses.
+func OverHTTPS(addresses string) string {
+	var web []string
+	for _, u := range servers(addresses) {
+		if u.Scheme != "tls" || httpclient.IsLoopback(u) {
+			return ""
+		}
+		web = append(web, "wss://"+net.JoinHostPort(u.Hostname(), "443"))
+	}
+	return strings.Join(slices.Compact(web), ",")
+}
+
+// probeAny asks all servers at once, and succeeds with the first that answers.
+func probeAny(ctx context.Context, addresses string, ca []byte) error {
+	all := strings.Split(addresses, ",")
+	results := make(chan error, len(all))
+	for _, address := range all {
+		go func() { results <- probe(address, ca, proxyOptions(address)...) }() // it ends by its time-outs
+	}
+	var errs []error
+	for range all {
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case err := <-results:
+			if err == nil {
+				return nil
+			}
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,79 @@
+package setup
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"net/url"
+	"regexp"
+	"strconv"
+)
+
+// maxHostName is the limit of DNS, in bytes.
+const maxHostName = 253
+
+// hostNamePattern requires a letter at the start of the last label, so that a mistyped IP address is no name.
+var hostNamePattern = regexp.MustCompile(`^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z]([a-z0-9-]{0,61}[a-z0-9])?$`)
+
+func isHostName(address string) bool {
+	return len(address) <= maxHostName && hostNamePattern.MatchString(address)
+}
+
+// checkAddress says why others cannot know a machine by an address.
+func checkAddress(address string) error {
+	ip, err := netip.ParseAddr(address)
+	if isHostName(address) || err == nil && !ip.IsUnspecified() && !ip.IsMulticast() && ip.Zone() == "" {
+		return nil
+	}
+	return fmt.Errorf("address %q is not a specific IP address or a host name in lower case", address)
+}
+
+// isLocal reports whether only this machine can use an address.
+func isLocal(address string) bool {
+	return address == "localhost" || net.ParseIP(address).IsLoopback()
+}
+
+// listenHost returns where a server listens that others reach at an address. For a host name that
+// is "", which means everywhere. What the name resolves to here says nothing: Debian gives a machine's
+// own name 127.0.1.1, and behind NAT it has the router's address.
+func listenHost(address string) string {
+	if isHostName(address) && !isLocal(address) {
+		return ""
+	}
+	return address
+}
+
+// localHost returns where the processes of the same machine reach that server.
+func localHost(address string) string {
+	if listenHost(address) == "" {
+		return loopback
+	}
+	return address
+}
+
+// listenAt returns the address of a listener that others reach at [Answers.at].
+func (a Answers) listenAt(port int) string {
+	return net.JoinHostPort(listenHost(a.Address), strconv.Itoa(port))
+}
+
+// localBusURL is [Answers.BusURL] for the processes of this machine.
+func (a Answers) localBusURL() string {
+	if listenHost(a.Address) == "" {
+		return "tls://" + a.own(a.Ports.Bus)
+	}
+	return a.BusURL()
+}
+
+// PublicBus returns the URL of the bus for other machines, given the one in this machine's settings.
+func (p Place) PublicBus(local string) string {
+	a, err := readAnswers(p)
+	if err != nil {
+		return local // only init writes another one
+	}
+	u, err := url.Parse(local)
+	if err != nil || u.Port() == "" || u.Hostname() != localHost(a.Address) {
+		return local
+	}
+	u.Host = net.JoinHostPort(a.Address, u.Port())
+	return u.String()
+}

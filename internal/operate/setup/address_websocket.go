@@ -1,0 +1,94 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"path/filepath"
+	"strconv"
+	"syscall"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+)
+
+// firstFreePort is the first one that a process without privileges may listen on.
+const firstFreePort = 1024
+
+const lowPortDropIn = `# The bus listens for WebSocket on a port below 1024. In a user namespace the capability would not count.
+[Service]
+PrivateUsers=no
+CapabilityBoundingSet=CAP_NET_BIND_SERVICE
+AmbientCapabilities=CAP_NET_BIND_SERVICE
+`
+
+// moveWebSocket sets the second listener of the bus. It follows the address if it had the former one.
+func (m *move) moveWebSocket() error {
+	const name = "nats.websocket"
+	m.formerWebSocket = m.coordinator.get(name)
+	switch {
+	case m.WebSocket == answerNone, m.WebSocket == "" && (m.Local() || !m.ownBus()):
+		m.WebSocket = ""
+	case !m.ownBus():
+		return failure.Usagef("--websocket is for the coordinator's own bus, and this installation has a separate one")
+	case m.Local():
+		return failure.Usagef("--websocket requires TLS, which the bus does not have at the loopback address %s", m.Address)
+	case m.WebSocket == "":
+		m.WebSocket = m.formerWebSocket
+		if host, port, _ := net.SplitHostPort(m.WebSocket); host == m.former[0] {
+			m.WebSocket = net.JoinHostPort(listenHost(m.Address), port)
+		}
+	}
+	m.coordinator.set(name, m.WebSocket)
+	if m.WebSocket == "" {
+		m.permitLowPorts(false)
+		return nil
+	}
+	host, port, ok := splitListener(m.WebSocket)
+	if !ok || isHostName(host) {
+		return failure.Usagef("--websocket is %q, expected :443, an IP address with a port, or none", m.WebSocket)
+	}
+	if port == m.Ports.Bus || port == m.Ports.Dashboard {
+		return failure.Usagef("--websocket: bus or dashboard have port %d already", port)
+	}
+	m.permitLowPorts(port < firstFreePort)
+	return nil
+}
+
+// permitLowPorts gives the coordinator's unit that privilege, or takes it away.
+func (m *move) permitLowPorts(permit bool) {
+	file := filepath.Join(m.dropIns(), "websocket.conf")
+	switch {
+	case !m.System():
+	case permit:
+		m.files = append(m.files, content{Path: file, Data: []byte(lowPortDropIn), Mode: public})
+	case osfile.NameExists(file):
+		m.files = append(m.files, content{Path: file, Data: []byte("# The bus needs no port below 1024.\n"), Mode: public})
+	}
+}
+
+// checkWebSocket refuses a listener with which the coordinator could not start.
+func (m *move) checkWebSocket(ctx context.Context) error {
+	if m.WebSocket == "" {
+		return nil
+	}
+	from, formerPort, _ := splitListener(m.formerWebSocket)
+	to, port, _ := splitListener(m.WebSocket)
+	err := tryListen(ctx, m.WebSocket)
+	if err == nil || errors.Is(err, syscall.EADDRINUSE) && port == formerPort && mayOverlap(from, to) {
+		return nil
+	}
+	return failure.Advise(fmt.Errorf("the bus cannot accept WebSocket: %w", err),
+		`nothing was changed; if a web server has port 443, or you are not root, see docs/start/add-operators.md, "Port 443"`)
+}
+
+// splitListener reads HOST:PORT, where the host is an IP address, a name or empty.
+func splitListener(address string) (host string, port int, ok bool) {
+	host, text, err := net.SplitHostPort(address)
+	if err != nil {
+		return "", 0, false
+	}
+	number, err := strconv.ParseUint(text, 10, 16)
+	return host, int(number), err == nil && number != 0 && (host == "" || isHostName(host) || net.ParseIP(host) != nil)
+}
