@@ -74,14 +74,15 @@ func NewGuide(t *testing.T, names ...string) *Guide {
 	command("ip -n @hub link add hub type bridge")
 	command("ip -n @hub link set hub up")
 	for i, name := range names {
+		m := g.Machines[name]
+		m.Namespace = prefix + name
+		m.Address = fmt.Sprint("192.0.2.", i+1)
 		add(name)
 		command(fmt.Sprintf("ip -n @hub link add to-%s type veth peer name eth0 netns @%s", name, name))
 		command(fmt.Sprintf("ip -n @hub link set to-%s master hub up", name))
-		command(fmt.Sprintf("ip -n @%s addr add 192.0.2.%d/24 dev eth0", name, i+1))
+		command(fmt.Sprintf("ip -n @%s addr add %s/24 dev eth0", name, m.Address))
 		command("ip -n @" + name + " link set eth0 up")
 		command("ip -n @" + name + " link set lo up")
-		m := g.Machines[name]
-		m.Namespace = prefix + name
 		t.Cleanup(func() { m.Interrupt(t) }) // before its network is gone
 	}
 	return g
@@ -91,6 +92,9 @@ func NewGuide(t *testing.T, names ...string) *Guide {
 func (g *Guide) Said() string {
 	var out strings.Builder
 	for name, m := range g.Machines {
+		if m.host != nil {
+			fmt.Fprintf(&out, "--- host %s\n%s", name, m.Journal(10))
+		}
 		for _, log := range m.Logs[max(0, len(m.Logs)-2):] {
 			data, err := os.ReadFile(log)
 			lines := strings.Split(string(data), "\n")

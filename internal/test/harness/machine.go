@@ -21,10 +21,13 @@ type Machine struct {
 	Guide     *Guide
 	Name      string
 	Namespace string      // empty if it uses the network of the host
+	Address   string      // in that namespace
 	Running   []*exec.Cmd // in the foreground of a terminal: reprosign run, nats-server
 	Logs      []string
 	Env       []string
 	Mounts    string // further commands that prepare each shell, one a line
+
+	host *host // nil unless [NewHosts] made it
 }
 
 // Command prepares a script for a shell on the machine.
@@ -40,13 +43,18 @@ cd
 	// No test may contact Debian's services. A later flag in the script can still name others.
 	connected := strings.ReplaceAll(script, "reprosign init", "reprosign init --snapshots none")
 	c := exec.Command("unshare", "-m", "sh", "-ec", mounts+connected)
-	host := os.Environ() // it may name a proxy
-	if m.Namespace != "" {
+	inherited := os.Environ() // it may name a proxy
+	switch {
+	case m.host != nil:
+		c = exec.Command("nsenter", "--all", "--target="+m.host.init, "sh", "-ec", "cd\n"+script)
+		inherited = nil
+	case m.Namespace != "":
 		// Without the keys of Debian's archives, which nobody here could reach, builds use what is installed.
 		mounts += "mount -t tmpfs none /usr/share/keyrings\n"
-		c, host = exec.Command("ip", "netns", "exec", m.Namespace, "unshare", "-m", "sh", "-ec", mounts+script), nil
+		c = exec.Command("ip", "netns", "exec", m.Namespace, "unshare", "-m", "sh", "-ec", mounts+script)
+		inherited = nil
 	}
-	c.Env = slices.Concat(host, []string{"PATH=" + m.Guide.Dir + "/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/home", "LC_ALL=C.UTF-8"}, m.Env)
+	c.Env = slices.Concat(inherited, []string{"PATH=" + m.Guide.Dir + "/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/home", "LC_ALL=C.UTF-8"}, m.Env)
 	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	return c
 }

@@ -19,9 +19,12 @@ const NoDebugger = "-ldflags=-w"
 
 // Each runs once: Go needs a second to find that the programs are up to date.
 var (
-	linkPlain  = sync.OnceValues(func() (string, error) { return link("bin/.test", "go", "build") })
+	linkPlain  = sync.OnceValues(func() (string, error) { return link("bin/.test", testkit.Path("cmd/..."), "go", "build") })
 	linkRacing = sync.OnceValues(func() (string, error) {
-		return link("bin/.test-race", "env", "CGO_ENABLED=1", "go", "build", "-race", "-gcflags="+ownBuildFlag("-gcflags"))
+		return link("bin/.test-race", testkit.Path("cmd/..."), "env", "CGO_ENABLED=1", "go", "build", "-race", "-gcflags="+ownBuildFlag("-gcflags"))
+	})
+	linkNATS = sync.OnceValues(func() (string, error) {
+		return link("bin/.test-nats", "github.com/nats-io/nats-server/v2", "go", "build")
 	})
 )
 
@@ -37,11 +40,11 @@ func ownBuildFlag(name string) string {
 	return ""
 }
 
-// link builds all programs into a directory of the tree, and returns its path with a final slash.
+// link builds programs into a directory of the tree, and returns its path with a final slash.
 // It is kept between runs, because Go links a program again only if its source has changed.
-func link(name string, build ...string) (string, error) {
+func link(name, packages string, build ...string) (string, error) {
 	dir := testkit.Path(name) + "/"
-	return dir, locked(append(build, NoDebugger, "-o", dir, testkit.Path("cmd/..."))...)
+	return dir, locked(append(build, NoDebugger, "-o", dir, packages)...)
 }
 
 // locked runs a command that uses the directory of [link], which several test processes share.
@@ -83,6 +86,12 @@ func BuildRacingPrograms(t *testing.T, dir string) {
 func BuildPrograms(t *testing.T, dir string) {
 	t.Helper()
 	copyPrograms(t, linkPlain, ".", dir)
+}
+
+// BuildNATS builds the makers' nats-server into a directory.
+func BuildNATS(t *testing.T, dir string) {
+	t.Helper()
+	copyPrograms(t, linkNATS, ".", dir)
 }
 
 // Succeed runs a command with further variables and returns what it printed on standard output.
