@@ -41,6 +41,10 @@ Instead of a NetHSM, --hsm can name gpg-agent, which reaches OpenPGP cards such 
 With --hsm none this machine gets neither signer nor rebuilder, and never has access to the HSM. Both join from their
 own machines with reprosign join, and the first signer creates the signing keys (docs/operate/signer-host.md).
 
+With --database the command creates roles, database and tables on your PostgreSQL server (docs/operate/database.md). It
+does not store the admin's password. With --bus the processes use one NATS server, or a cluster of at least three. These
+need not run yet: reprosign join --role bus sets them up.
+
 On Debian the policy names Debian's archives, and its services snapshot.debian.org and buildinfos.debian.net. With them,
 published packages are rebuilt in their recorded environments. --snapshots none declines both.
 
@@ -53,6 +57,7 @@ a signing key, flags can correct its address and TLS fingerprint, and the user i
   reprosign init --name log.example.org --user-id 'Example <packages@example.org>' --hsm https://192.168.1.1
   gpg --export-secret-keys FINGERPRINT | reprosign init --name log.example.org --user-id Example --hsm software --repository apt --import-key /dev/stdin
   gpg --export FINGERPRINT | reprosign init --name log.example.org --hsm gpg-agent --certificate /dev/stdin
+  reprosign init --name log.example.org --hsm none --database admin.dsn --bus tls://bus.example.org:4222 --bus-ca ca.pem
   reprosign init --name test --user-id Test --hsm software --dir ./reprosign --dry-run`,
 		Args: cobra.NoArgs,
 		RunE: a.do(func(ctx context.Context, _ []string) error {
@@ -91,6 +96,8 @@ a signing key, flags can correct its address and TLS fingerprint, and the user i
 	flags.StringVar(&o.Answers.Suite, "suite", "", "name of the first suite (default stable)")
 	flags.StringVar(&o.Answers.HSMTrust, "hsm-trust", "", "how to authenticate the NetHSM: sha256: and the digest of its TLS certificate")
 	flags.StringVar(&o.Answers.Address, "address", "", "host name or IP address of this machine for bus and dashboard (default 127.0.0.1, which others cannot reach)")
+	secretFileFlag(cmd, &o.Database, "database", databaseHelp+" (default: the coordinator runs its own)")
+	busFlags(cmd, &o.Answers.Bus, &o.BusCA)
 	keyTypeFlag(cmd, &o.Answers.KeyType)
 	hsm.deviceFlags(cmd)
 	hsm.holders.define(cmd)
@@ -107,6 +114,14 @@ a signing key, flags can correct its address and TLS fingerprint, and the user i
 	flags.BoolVar(&o.DryRun, "dry-run", false, "show what would be created, and create nothing")
 	outputFlag(cmd, &output, "text", "json")
 	return cmd
+}
+
+const databaseHelp = "file with the connection string of an admin of your PostgreSQL server"
+
+// busFlags defines the flags that name separate servers for the message bus.
+func busFlags(cmd *cobra.Command, urls, ca *string) {
+	cmd.Flags().StringVar(urls, "bus", "", "URLs of separate NATS servers, such as tls://bus1.example.org:4222, with commas between them")
+	cmd.Flags().StringVar(ca, "bus-ca", "", "file with the certificate authority of these servers")
 }
 
 // serviceFlags defines the flags that name services for Debian's archives.

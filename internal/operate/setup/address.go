@@ -215,8 +215,7 @@ func (m *move) certify(key []byte) (err error) {
 	m.ca = m.busCertificate()
 	m.files = append(m.files, content{Path: m.busKey(), Data: key, Mode: private}, content{Path: m.ca, Data: m.certificate, Mode: public})
 	if m.System() {
-		text := "# The TLS key of the bus, for other machines.\n[Service]\nLoadCredential=bus:" + m.busKey() + "\n"
-		m.files = append(m.files, content{Path: filepath.Join(m.dropIns(), busDropIn), Data: []byte(text), Mode: public})
+		m.files = append(m.files, m.busKeyDropIn())
 	}
 	return nil
 }

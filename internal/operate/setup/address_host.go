@@ -58,7 +58,7 @@ func (a Answers) listenAt(port int) string {
 
 // localBusURL is [Answers.BusURL] for the processes of this machine.
 func (a Answers) localBusURL() string {
-	if listenHost(a.Address) == "" {
+	if a.OwnBus() && listenHost(a.Address) == "" {
 		return "tls://" + a.own(a.Ports.Bus)
 	}
 	return a.BusURL()
@@ -67,7 +67,7 @@ func (a Answers) localBusURL() string {
 // PublicBus returns the URL of the bus for other machines, given the one in this machine's settings.
 func (p Place) PublicBus(local string) string {
 	a, err := readAnswers(p)
-	if err != nil {
+	if err != nil || !a.OwnBus() {
 		return local // only init writes another one
 	}
 	u, err := url.Parse(local)

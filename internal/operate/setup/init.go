@@ -8,6 +8,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/operate/box"
+	"github.com/reprosign/reprosign/internal/operate/pgserver"
 )
 
 // InitOptions are what a person says about a new [Installation].
@@ -18,6 +19,11 @@ type InitOptions struct {
 	Seal    bool   // the driver has holders for the NetHSM's passphrases
 	PIN     bool   // the devices have a file with a PIN
 	DryRun  bool
+
+	Database string // file with the connection string of a separate server's admin
+	BusCA    string // file with the certificate authority of a separate bus
+
+	admin pgserver.Admin // read from Database
 }
 
 // Init creates an installation with all processes, or completes one that was interrupted. It asks
@@ -29,7 +35,7 @@ func (i Installer) Init(ctx context.Context, o InitOptions) (in Installation, ou
 	if in.Tools, err = findTools(); err != nil {
 		return in, out, err
 	}
-	if err := o.Import.readCertificate(); err != nil {
+	if err := cmp.Or(o.Import.readCertificate(), o.readServers()); err != nil {
 		return in, out, err
 	}
 	if in.Answers, err = i.answers(ctx, in.Place, &o, in.Archives != nil); err != nil {
@@ -53,15 +59,15 @@ func (i Installer) Init(ctx context.Context, o InitOptions) (in Installation, ou
 		return in, out, err
 	}
 	out.Plan = in.Plan()
-	if out.Missing, err = out.Plan.Missing(); err != nil || o.DryRun {
+	if out.Missing, err = out.Plan.Missing(); err != nil {
 		return in, out, err
 	}
 	if len(out.Missing) > 0 {
-		if err := i.install(ctx, in, o.Import); err != nil {
+		if err := i.install(ctx, in, o); err != nil {
 			return in, out, err
 		}
 	}
-	if in.System() {
+	if in.System() && !o.DryRun {
 		err = i.Start(ctx, in, in.HSMTimers()...)
 	}
 	return in, out, err
@@ -83,14 +89,25 @@ func (in *Installation) chooseSealing(holders bool) error {
 }
 
 // install creates the files that are missing. The HSM is prepared only if a certificate is among them.
-func (i Installer) install(ctx context.Context, in Installation, key KeyImport) error {
+// A dry run only checks the separate servers.
+func (i Installer) install(ctx context.Context, in Installation, o InitOptions) error {
+	if err := i.planServers(ctx, &in, o); err != nil || o.DryRun {
+		return failure.Advise(err, "nothing was changed")
+	}
 	if err := checkInstalled(in.Place, in.Plan()); err != nil {
 		return err
 	}
-	if err := box.CheckPostgres(ctx, in.DefaultData().Database()); err != nil {
-		return err
+	if in.OwnDatabase() {
+		if err := box.CheckPostgres(ctx, in.DefaultData().Database()); err != nil {
+			return err
+		}
 	}
-	return i.withDevice(in, key, func(in Installation) error { return i.create(ctx, in.Plan(), "reprosign init") })
+	return i.withDevice(in, o.Import, func(in Installation) error {
+		plan := in.Plan()
+		// The server comes last, so that an installation that is given up does not occupy it.
+		plan.BeforeLast = func(ctx context.Context) error { return i.createDatabase(ctx, in, o.admin) }
+		return i.create(ctx, plan, "reprosign init")
+	})
 }
 
 // resume returns the answers for another run of init. Until there is a signing key, flags may

@@ -13,6 +13,8 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/operate/pgserver"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 )
 
@@ -35,6 +37,9 @@ type Answers struct {
 	Shared      bool   `toml:"shared,omitempty"`       // one key signs files and index
 
 	KeyType KeyType `toml:"key_type,omitempty"` // of the keys that the HSM creates
+
+	Bus      string           `toml:"bus,omitempty"`      // URLs of separate NATS servers, with commas between them
+	Database pgserver.Address `toml:"database,omitempty"` // of a separate PostgreSQL
 
 	Services DebianServices `toml:"debian,omitempty"`
 
@@ -95,6 +100,9 @@ func (a Answers) at(port int) string { return net.JoinHostPort(a.Address, strcon
 
 // BusURL returns the address of the message bus. Other machines reach it with TLS only.
 func (a Answers) BusURL() string {
+	if !a.OwnBus() {
+		return a.Bus
+	}
 	if a.Local() {
 		return "nats://" + a.at(a.Ports.Bus)
 	}
@@ -146,4 +154,15 @@ func readAnswers(place Place) (Answers, error) {
 		return a, fmt.Errorf("%s: %w", file, err)
 	}
 	return a, nil
+}
+
+// editAnswers returns the answers' file after a change, or nothing if init did not create the place.
+func (p Place) editAnswers(change func(*Answers)) ([]content, error) {
+	a, err := readAnswers(p)
+	if err != nil {
+		return nil, osfile.IgnoreMissing(err)
+	}
+	change(&a)
+	data, err := a.Encode()
+	return []content{{Path: p.Public(AnswersFile), Data: data, Mode: public}}, err
 }

@@ -117,7 +117,7 @@ func (a Answers) checkFlags(given Answers) error {
 				"omit the flag; reprosign index add and reprosign index rule change a running installation")
 		}
 	}
-	return nil
+	return a.checkServerFlags(given)
 }
 
 // ask asks for a value that no flag has set. Enter alone leaves it empty; usual says what that means.

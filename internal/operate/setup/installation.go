@@ -27,7 +27,7 @@ const (
 	commandSettings = "config.toml"
 )
 
-// Installation is an installation with all processes on one machine, by one operator.
+// Installation is the machine of a coordinator. Its [Answers] say which other parts it has.
 type Installation struct {
 	Place
 	Answers
@@ -41,6 +41,10 @@ type Installation struct {
 	// These are set while init works with a device other than the NetHSM.
 	device Device
 	pin    func() ([]byte, error)
+
+	// These are set while the files for separate servers are created.
+	access databaseAccess
+	busCA  []byte
 }
 
 // AdminKey returns the file with the key that signs policies.
@@ -62,7 +66,7 @@ func (in Installation) busKey() string { return in.Private(coordinatorName, "bus
 
 // busCertificate is empty if no other machine can reach the bus, which then has no TLS.
 func (in Installation) busCertificate() string {
-	if in.Local() {
+	if !in.busTLS() {
 		return ""
 	}
 	return in.Public("bus.pem")
@@ -84,16 +88,7 @@ func (in Installation) Plan() Plan {
 	for _, name := range []string{coordinatorName, publisherName} {
 		add(in.Private(name, seedFile), "key of the "+name+" for the bus", private, newSeed)
 	}
-	if !in.Local() {
-		add(in.busKey(), "TLS key of the bus", private, func(context.Context) ([]byte, error) { return NewBusKey(in.Address) })
-		add(in.busCertificate(), "TLS certificate of the bus", public, func(context.Context) ([]byte, error) {
-			data, err := os.ReadFile(in.busKey())
-			if err != nil {
-				return nil, err
-			}
-			return BusCertificate(data)
-		})
-	}
+	files = slices.Concat(files, in.busFiles(), in.databaseFiles())
 
 	if in.HasSigner() {
 		add(in.Private(rebuilderName, "attestation.pem"), "key of the rebuilder", private, newKey(attest.Ed25519))
@@ -118,6 +113,32 @@ func (in Installation) Plan() Plan {
 	return Plan{Directories: in.directories(), Files: files, Services: in.services()}
 }
 
+func (in Installation) busFiles() []File {
+	switch {
+	case !in.busTLS():
+		return nil
+	case !in.OwnBus():
+		return []File{{in.busCertificate(), "certificate authority of the bus", public, fixed(in.busCA)}}
+	}
+	return []File{
+		{in.busKey(), "TLS key of the bus", private, func(context.Context) ([]byte, error) { return NewBusKey(in.Address) }},
+		{in.busCertificate(), "TLS certificate of the bus", public, func(context.Context) ([]byte, error) {
+			data, err := os.ReadFile(in.busKey())
+			if err != nil {
+				return nil, err
+			}
+			return BusCertificate(data)
+		}},
+	}
+}
+
+func (in Installation) databaseFiles() []File {
+	if in.OwnDatabase() {
+		return nil
+	}
+	return databaseAccess{in.Database, in.access.CA, in.access.Passwords}.files(in.Place)
+}
+
 func (in Installation) directories() []Directory {
 	list := []Directory{
 		{in.Public(""), publicDir}, {in.sampleDir(), publicDir}, {in.Public("private"), privateDir},
@@ -125,6 +146,9 @@ func (in Installation) directories() []Directory {
 	}
 	for _, name := range []string{"admin", publisherName, coordinatorName} {
 		list = append(list, Directory{in.Private(name, ""), privateDir})
+	}
+	if !in.OwnDatabase() {
+		list = append(list, Directory{in.Private(dashboardName, ""), privateDir})
 	}
 	if in.System() { // systemd makes the others
 		list = append(list, in.unitDirectories()...)
@@ -144,8 +168,12 @@ func (in Installation) services() []Service {
 	if in.HSM == SoftwareHSM {
 		list = append(list, Service{hsmName, softHSMUnit, []string{in.own(in.Ports.HSM)}})
 	}
+	coordinator := []string{in.own(in.Ports.Coordinator)}
+	if in.OwnBus() {
+		coordinator = slices.Insert(coordinator, 0, in.listenAt(in.Ports.Bus))
+	}
 	list = append(list,
-		Service{coordinatorName, "reprosign-coordinator.service", []string{in.listenAt(in.Ports.Bus), in.own(in.Ports.Coordinator)}},
+		Service{coordinatorName, "reprosign-coordinator.service", coordinator},
 		Service{signerName, signerUnit, []string{in.own(in.Ports.Signer)}},
 		Service{dashboardName, "reprosign-dashboard.service", []string{in.listenAt(in.Ports.Dashboard), in.own(in.Ports.Pages)}},
 		Service{rebuilderName, "reprosign-rebuilder@1.service", []string{in.own(in.Ports.Rebuilder)}},

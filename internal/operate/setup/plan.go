@@ -47,6 +47,24 @@ func (f File) create(ctx context.Context) error {
 	return nil
 }
 
+// fixed returns a [File].Make for content that is known already.
+func fixed[T string | []byte](data T) func(context.Context) ([]byte, error) {
+	return func(context.Context) ([]byte, error) { return []byte(data), nil }
+}
+
+// contentsOf makes files in memory, for [rewrite].
+func contentsOf(ctx context.Context, files []File) ([]content, error) {
+	list := make([]content, len(files))
+	for i, f := range files {
+		data, err := f.Make(ctx)
+		if err != nil {
+			return nil, err
+		}
+		list[i] = content{Path: f.Path, Data: data, Mode: f.Mode}
+	}
+	return list, nil
+}
+
 // Directory is one directory of an installation.
 type Directory struct {
 	Path string
@@ -74,6 +92,8 @@ type Plan struct {
 	Directories []Directory
 	Files       []File // in the order in which they are made; the last one completes the installation
 	Services    []Service
+	// BeforeLast, if set, does work outside this machine, without which the installation is not complete.
+	BeforeLast func(ctx context.Context) error
 }
 
 // Missing returns the files that are still to be made. There are none as soon as the last one
@@ -104,6 +124,11 @@ func (p Plan) Make(ctx context.Context) ([]File, error) {
 		return nil, err
 	}
 	for i, f := range missing {
+		if i == len(missing)-1 && p.BeforeLast != nil {
+			if err := p.BeforeLast(ctx); err != nil {
+				return missing[:i], err
+			}
+		}
 		if err := f.create(ctx); err != nil {
 			return missing[:i], err
 		}

@@ -66,6 +66,14 @@ func (in Installation) CoordinatorSettings() settings.Coordinator {
 		PublicURL:  in.PagesURL(),
 	}
 	s.NATS.Bus = settings.Bus{Seed: in.secret(coordinatorName, seedFile, "nats"), CA: in.busCertificate()}
+	if !in.OwnDatabase() {
+		s.Database.DSN = in.dsn(in.Database, coordinatorName)
+	}
+	if !in.OwnBus() {
+		s.NATS.URL = in.Bus
+		s.NATS.Replicas = in.busReplicas()
+		return s
+	}
 	s.NATS.Listen = in.listenAt(in.Ports.Bus)
 	if !in.Local() {
 		s.NATS.Certificate = in.secret(coordinatorName, "bus.pem", "bus")
@@ -107,9 +115,12 @@ func (in Installation) Signer() *Signer {
 // DashboardSettings returns what init writes to dashboard.toml.
 func (in Installation) DashboardSettings() settings.Dashboard {
 	s := settings.Dashboard{Listen: in.listenAt(in.Ports.Dashboard), Metrics: in.own(in.Ports.Pages)}
-	if in.System() {
+	switch {
+	case !in.OwnDatabase():
+		s.Database.DSN = in.dsn(in.Database, dashboardName)
+	case in.System():
 		s.Database.DSN = readerDSN
-	} else {
+	default:
 		s.Database.DSNFile = in.dashboardDSN()
 	}
 	return s

@@ -210,7 +210,7 @@ func TestAnswersThatCannotBeUsedAreRefused(t *testing.T) {
 
 func TestNoSecretKeyIsReadOnAMachineThatLacksAProgram(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
-	err := Installer{}.install(t.Context(), newInstallation(t), KeyImport{File: "missing.key"})
+	err := Installer{}.install(t.Context(), newInstallation(t), InitOptions{Import: KeyImport{File: "missing.key"}})
 	if err == nil || !strings.Contains(err.Error(), "install all programs of reprosign") {
 		t.Errorf("got %v", err)
 	}

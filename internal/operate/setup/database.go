@@ -1,0 +1,141 @@
+package setup
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"os"
+
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/operate/pgserver"
+)
+
+// passfile is the name of the file, and of the credential, with a process's password for the database.
+const passfile = "pgpass"
+
+// databaseAccess is what coordinator and dashboard need to use a separate database.
+type databaseAccess struct {
+	Address   pgserver.Address   `json:"address"`
+	CA        string             `json:"ca,omitzero"` // PEM
+	Passwords pgserver.Passwords `json:"passwords"`
+}
+
+// OwnDatabase reports whether the coordinator runs a private PostgreSQL.
+func (a Answers) OwnDatabase() bool { return a.Database == pgserver.Address{} }
+
+func (p Place) databaseCA() string { return p.Public("database-ca.pem") }
+
+// dsn returns the setting database.dsn of the coordinator or the dashboard.
+func (p Place) dsn(at pgserver.Address, process string) string {
+	login := pgserver.CoordinatorLogin
+	if process == dashboardName {
+		login = pgserver.DashboardLogin
+	}
+	file := p.Private(process, passfile)
+	if p.System() {
+		file = "/run/credentials/reprosign-" + process + ".service/" + passfile
+	}
+	return at.DSN(login, p.databaseCA(), file)
+}
+
+// DatabasePasswords reads the passwords for a separate database. Those without a file are empty.
+func (p Place) DatabasePasswords() (pgserver.Passwords, error) {
+	coordinator, coordinatorErr := pgserver.ReadPassword(p.Private(coordinatorName, passfile), pgserver.CoordinatorLogin)
+	dashboard, dashboardErr := pgserver.ReadPassword(p.Private(dashboardName, passfile), pgserver.DashboardLogin)
+	return pgserver.Passwords{Coordinator: coordinator, Dashboard: dashboard},
+		errors.Join(osfile.IgnoreMissing(coordinatorErr), osfile.IgnoreMissing(dashboardErr))
+}
+
+// planDatabase checks that an admin's server can hold the installation, and changes nothing. Stored
+// passwords are kept: they prove that the roles of an interrupted run are ours.
+func (p Place) planDatabase(ctx context.Context, admin pgserver.Admin) (databaseAccess, error) {
+	stored, err := p.DatabasePasswords()
+	if err != nil {
+		return databaseAccess{}, err
+	}
+	passwords := pgserver.NewPasswords()
+	passwords.Coordinator = cmp.Or(stored.Coordinator, passwords.Coordinator)
+	passwords.Dashboard = cmp.Or(stored.Dashboard, passwords.Dashboard)
+	return databaseAccess{admin.Address, string(admin.CA), passwords}, admin.Check(ctx, passwords)
+}
+
+func (d databaseAccess) check(ctx context.Context) error {
+	return d.Address.CheckLogins(ctx, []byte(d.CA), d.Passwords)
+}
+
+// create creates the roles and the empty database.
+func (d databaseAccess) create(ctx context.Context, admin pgserver.Admin) error {
+	if err := admin.Create(ctx, d.Passwords); err != nil {
+		return err
+	}
+	return d.check(ctx)
+}
+
+func (d databaseAccess) files(p Place) []File {
+	files := []File{
+		{p.Private(coordinatorName, passfile), "password of the coordinator for the database", private, fixed(pgserver.Passfile(pgserver.CoordinatorLogin, d.Passwords.Coordinator))},
+		{p.Private(dashboardName, passfile), "password of the dashboard for the database", private, fixed(pgserver.Passfile(pgserver.DashboardLogin, d.Passwords.Dashboard))},
+	}
+	if d.Address.TLS() {
+		files = append(files, File{p.databaseCA(), "certificate authority of the database", public, fixed(d.CA)})
+	}
+	return files
+}
+
+// UseDatabase makes the coordinator and the dashboard of a place use an admin's server, and creates
+// the roles and an empty database there. It can be called again.
+func (p Place) UseDatabase(ctx context.Context, admin pgserver.Admin) error {
+	access, err := p.planDatabase(ctx, admin)
+	if err != nil {
+		return err
+	}
+	if _, err := p.switchDatabase(ctx, access); err != nil {
+		return err
+	}
+	return access.create(ctx, admin)
+}
+
+// switchDatabase changes the files of a place, and returns those that differed.
+func (p Place) switchDatabase(ctx context.Context, d databaseAccess) ([]string, error) {
+	files, err := contentsOf(ctx, d.files(p))
+	if err != nil {
+		return nil, err
+	}
+	for _, process := range []string{coordinatorName, dashboardName} {
+		if err := makeDirectory(Directory{p.Private(process, ""), privateDir}); err != nil {
+			return nil, err
+		}
+		found, err := p.readExisting([]string{process + ".toml"})
+		if err != nil {
+			return nil, err
+		}
+		for _, f := range found {
+			if f.setDSN(p.dsn(d.Address, process)); f.err != nil {
+				return nil, f.err
+			}
+			files = append(files, f.content())
+		}
+	}
+	answers, err := p.editAnswers(func(a *Answers) { a.Database = d.Address })
+	if err != nil {
+		return nil, err
+	}
+	if p.System() {
+		for _, f := range ownDatabaseDropIns() {
+			if err := osfile.IgnoreMissing(os.Remove(f.Path)); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return rewrite(append(files, answers...)...)
+}
+
+// setDSN names a separate database in settings that may be for a private one.
+func (f *settingsFile) setDSN(dsn string) {
+	if !bytes.Contains(f.text, []byte("[database]")) && f.get("database.dsn")+f.get("database.dsn_file") == "" {
+		f.parse(append(f.text, "\n[database]\ndsn = ''\n"...))
+	}
+	f.set("database.dsn", dsn)
+	f.set("database.dsn_file", "")
+}

@@ -1,0 +1,70 @@
+package setup
+
+import (
+	"context"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/operate/pgserver"
+)
+
+// readServers completes the answers about a separate database and bus.
+func (o *InitOptions) readServers() (err error) {
+	if o.BusCA != "" && o.Answers.OwnBus() {
+		return failure.Usagef("--bus-ca requires --bus")
+	}
+	if err := o.Answers.checkBus(); err != nil || o.Database == "" {
+		return failure.New(failure.Usage, err)
+	}
+	o.admin, err = pgserver.ReadAdmin(o.Database)
+	o.Answers.Database = o.admin.Address
+	return err
+}
+
+// checkServerFlags refuses flags that name other servers than an installation has.
+func (a Answers) checkServerFlags(given Answers) error {
+	if !given.OwnBus() && given.Bus != a.Bus {
+		return failure.Advise(failure.Usagef("--bus is %s, but this installation has %s", given.Bus, a.BusURL()), "reprosign address --bus changes it")
+	}
+	if !given.OwnDatabase() && given.Database != a.Database {
+		return failure.Advise(failure.Usagef("--database names other servers than this installation has"),
+			"reprosign backup and reprosign restore --database move a database")
+	}
+	return nil
+}
+
+// planServers checks the separate servers of an installation, and gives it access to them. It
+// changes nothing.
+func (i Installer) planServers(ctx context.Context, in *Installation, o InitOptions) (err error) {
+	if !in.OwnBus() && !osfile.NameExists(in.busCertificate()) {
+		if in.busCA, err = in.readBusCA(o.BusCA); err != nil {
+			return err
+		}
+	}
+	if in.OwnDatabase() {
+		return nil
+	}
+	if o.Database == "" {
+		return failure.Usagef("this installation was started with --database; give the flag again")
+	}
+	if in.access, err = in.planDatabase(ctx, o.admin); err != nil {
+		return err
+	}
+	loses, err := o.admin.LosesCommits(ctx)
+	if loses {
+		i.Warn("PostgreSQL waits for no standby, so a failover can lose entries and end the log; set synchronous_standby_names, and synchronous_commit = on")
+	}
+	return err
+}
+
+// createDatabase creates the roles, the database and the tables on a separate server.
+func (i Installer) createDatabase(ctx context.Context, in Installation, admin pgserver.Admin) error {
+	if in.OwnDatabase() {
+		return nil
+	}
+	i.Hint("creating the database on %s", in.Database.Host)
+	if err := in.access.create(ctx, admin); err != nil {
+		return err
+	}
+	return admin.Migrate(ctx, i.Output)
+}

@@ -1,0 +1,88 @@
+package setup
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+)
+
+const softHSMUnit = "reprosign-softhsm.service"
+
+// dropIn is the name of the file that changes a unit.
+const dropIn = "one-machine.conf"
+
+// The units of the package are for an installation with a separate database. These changes let the
+// coordinator run PostgreSQL.
+const coordinatorDropIn = `# The coordinator runs its own PostgreSQL.
+[Service]
+LoadCredential=
+LoadCredential=opening:/etc/reprosign/private/coordinator/opening.pem
+LoadCredential=log:/etc/reprosign/private/coordinator/log.pem
+LoadCredential=nats:/etc/reprosign/private/coordinator/nats.seed
+# PostgreSQL compiles queries, and sets limits of its processes.
+MemoryDenyWriteExecute=no
+SystemCallFilter=@resources
+# Only the coordinator gets the stop signal. It then stops PostgreSQL.
+KillMode=mixed
+`
+
+// softHSMText is the unit of the software HSM; the package has none, because nobody should need it for long.
+const softHSMText = `# A simulated HSM. It protects nothing: its keys are in a file.
+[Unit]
+Description=reprosign: simulated NetHSM, which protects nothing
+
+[Service]
+ExecStart=/usr/bin/%s %s
+Restart=on-failure
+RestartSec=5
+DynamicUser=yes
+StateDirectory=reprosign-softhsm
+StateDirectoryMode=0700
+UMask=0077
+NoNewPrivileges=yes
+CapabilityBoundingSet=
+ProtectSystem=strict
+ProtectHome=yes
+PrivateDevices=yes
+RestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX
+
+[Install]
+WantedBy=multi-user.target
+`
+
+func (in Installation) unitDirectories() []Directory {
+	return []Directory{
+		{filepath.Join(unitPath, "reprosign-coordinator.service.d"), publicDir},
+		{filepath.Join(unitPath, "reprosign-dashboard.service.d"), publicDir},
+	}
+}
+
+// units returns what systemd needs beside the units of the package.
+func (in Installation) units() []File {
+	var files []File
+	if in.OwnDatabase() {
+		files = ownDatabaseDropIns()
+	}
+	if in.OwnBus() && in.busTLS() {
+		key := in.busKeyDropIn()
+		files = append(files, File{key.Path, "systemd drop-in", key.Mode, fixed(key.Data)})
+	}
+	if in.HSM == SoftwareHSM {
+		unit := fmt.Sprintf(softHSMText, softHSMProgram, strings.Join(in.softHSMArgs(), " "))
+		files = append(files, File{filepath.Join(unitPath, softHSMUnit), "unit of the software HSM", public, fixed(unit)})
+	}
+	return files
+}
+
+func ownDatabaseDropIns() []File {
+	return []File{
+		{filepath.Join(unitPath, "reprosign-coordinator.service.d", dropIn), "systemd drop-in", public, fixed(coordinatorDropIn)},
+		{readerDropInFile, "systemd drop-in", public, fixed(readerDropIn)},
+		{dashboardDropInFile, "systemd drop-in", public, fixed(dashboardDropIn)},
+	}
+}
+
+func (in Installation) busKeyDropIn() content {
+	text := "# The TLS key of the bus, for other machines.\n[Service]\nLoadCredential=bus:" + in.busKey() + "\n"
+	return content{Path: filepath.Join(unitPath, "reprosign-coordinator.service.d", busDropIn), Data: []byte(text), Mode: public}
+}
