@@ -52,6 +52,9 @@ func (p *Policy) Sentences() []string {
 		say("Rebuilder %s of operator %s builds %s; its key is valid from %v until %v.",
 			r.Key.Name(), r.Operator, strings.Join(r.Architectures, ", "), r.ValidFrom, r.ValidUntil)
 	}
+	for _, m := range p.Monitors {
+		say("Monitor %s reports its alarms to the coordinators.", m.Name)
+	}
 	for _, s := range p.Stolen {
 		say("Key %v is stolen: it does not count in decisions from log entry %d on.", s.Key, s.Since)
 	}

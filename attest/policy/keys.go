@@ -96,7 +96,7 @@ func (p Policy) checkKeys() error {
 			return err
 		}
 	}
-	return nil
+	return p.checkMonitors(once)
 }
 
 // The form of a public user nkey: base32 of prefix, Ed25519 key and CRC-16.

@@ -15,7 +15,7 @@ const (
 	MaxAdmins = attest.MaxSignatures
 	// MaxApprovers bounds the approvers who are no admins.
 	MaxApprovers = 256
-	// MaxParties bounds the coordinators, and the signers.
+	// MaxParties bounds the coordinators, the signers, and the monitors.
 	MaxParties    = 64
 	MaxPublishers = 1024
 	MaxRebuilders = 128

@@ -33,6 +33,7 @@ type Policy struct {
 	Issued       attest.Time          `json:"issued"`
 	LinkKey      attest.VerifierKey   `json:"linkKey,omitzero"` // Ed25519; signers attest files with it for rebuilderd's clients
 	Log          Log                  `json:"log"`
+	Monitors     []Monitor            `json:"monitors,omitzero"`
 	Previous     attest.Digest        `json:"previous,omitzero"` // digest of the policy before; zero for the first
 	Publishers   []Publisher          `json:"publishers"`
 	Rebuilders   []Rebuilder          `json:"rebuilders"`

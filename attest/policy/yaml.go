@@ -30,6 +30,7 @@ type document struct {
 	LinkKey      attest.VerifierKey   `json:"link_key,omitzero"`
 	Publishers   []Publisher          `json:"publishers"`
 	Rebuilders   []rebuilderDocument  `json:"rebuilders"`
+	Monitors     []Monitor            `json:"monitors,omitzero"`
 	Stolen       []stolenDocument     `json:"stolen,omitzero"`
 	Archives     []archiveDocument    `json:"archives,omitzero"`
 	SLSA         bool                 `json:"slsa_properties,omitzero"`
@@ -231,7 +232,7 @@ func ParseYAML(data []byte) (Policy, error) {
 	p := Policy{
 		Admins: d.Admins, Approvers: d.Approvers, Coordinators: d.Coordinators, Expires: d.Expires, Insecure: d.Insecure, Issued: d.Issued,
 		Log: d.Log, Previous: d.Previous, Publishers: d.Publishers, Serial: d.Serial, Signers: d.Signers,
-		LinkKey: d.LinkKey, SLSAProperties: d.SLSA, Witnesses: d.Witnesses,
+		LinkKey: d.LinkKey, Monitors: d.Monitors, SLSAProperties: d.SLSA, Witnesses: d.Witnesses,
 	}
 	for _, r := range d.Rebuilders {
 		p.Rebuilders = append(p.Rebuilders, Rebuilder{
@@ -270,7 +271,7 @@ func (p Policy) YAML() ([]byte, error) {
 	d := document{
 		Serial: p.Serial, Previous: p.Previous, Issued: p.Issued, Expires: p.Expires, Insecure: p.Insecure,
 		Admins: p.Admins, Approvers: p.Approvers, Log: p.Log, Witnesses: p.Witnesses, Coordinators: p.Coordinators, Signers: p.Signers, Publishers: p.Publishers,
-		LinkKey: p.LinkKey, SLSA: p.SLSAProperties,
+		LinkKey: p.LinkKey, Monitors: p.Monitors, SLSA: p.SLSAProperties,
 	}
 	for _, r := range p.Rebuilders {
 		d.Rebuilders = append(d.Rebuilders, rebuilderDocument{

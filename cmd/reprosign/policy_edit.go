@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/process"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 	"github.com/reprosign/reprosign/internal/operate/setup"
+	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
 // editFlags are the changes that policy edit makes without an editor.
@@ -78,7 +79,7 @@ whose signatures are missing. Send them the file: with FILE the command shows wh
 If there are no settings, those of the directory in which reprosign init or reprosign join created the key are used.
 
 When operators or witnesses are added or removed, more than half of them must agree from then on. A policy stays marked as
-insecure only as long as its rules require it.
+insecure only as long as its rules require it. A new publisher may request every source and index of all suites.
 
 --stolen declares that a key of this or an earlier policy does not count from an entry of the log on. A rebuilder, admin,
 approver or witness who still has that key is removed, unless --replace-key or --replace-approver gives a new one.
@@ -161,11 +162,15 @@ func (e *editFlags) define(cmd *cobra.Command) {
 	const several = "; may be given several times"
 	f, o := cmd.Flags(), &e.operators
 	f.BoolVar(&e.renew, "renew", false, "change only the dates")
-	f.StringArrayVar(&o.Add, "add", nil, "request of a rebuilder or witness that joins, as reprosign join writes it"+several)
-	f.StringArrayVar(&o.ReplaceKey, "replace-key", nil, "request with new keys of a rebuilder or witness that is in the policy"+several)
+	f.StringArrayVar(&o.Add, "add", nil, "request of a party that joins in any role, as reprosign join writes it"+several)
+	f.StringArrayVar(&o.ReplaceKey, "replace-key", nil, "request with new keys of a party that is in the policy"+several)
 	f.StringArrayVar(&o.RemoveRebuilders, "remove-rebuilder", nil, "name of a rebuilder to remove"+several)
 	f.StringArrayVar(&o.RemoveAdmins, "remove-admin", nil, "name of an admin to remove"+several)
 	f.StringArrayVar(&o.RemoveWitnesses, "remove-witness", nil, "name of a witness to remove"+several)
+	f.StringArrayVar(&o.RemoveCoordinators, "remove-coordinator", nil, "name of a coordinator to remove"+several)
+	f.StringArrayVar(&o.RemoveSigners, "remove-signer", nil, "name of a signer to remove"+several)
+	f.StringArrayVar(&o.RemovePublishers, "remove-publisher", nil, "name of a publisher to remove"+several)
+	f.StringArrayVar(&o.RemoveMonitors, "remove-monitor", nil, "name of a monitor to remove"+several)
 	f.StringArrayVar(&o.AddApprovers, "approver", nil, "public key of a new approver, as reprosign keygen prints it, or a file with it"+several)
 	f.StringArrayVar(&o.ReplaceApprovers, "replace-approver", nil, "new public key of an approver who is in the policy, or a file with it"+several)
 	f.StringArrayVar(&o.RemoveApprovers, "remove-approver", nil, "name of an approver to remove"+several)
@@ -196,15 +201,22 @@ func (a *app) changeOf(ctx context.Context, e editFlags, next policyedit.Proposa
 	if e.isZero() {
 		return func(p *policy.Policy) error { return a.editor(ctx).Edit(ctx, p) }, nil
 	}
-	e.operators.Show = func(operator, checksum string) {
-		a.print("Request of %s, checksum %s. Confirm the checksum with %[1]s over another channel, such as a phone call.", operator, checksum)
-	}
+	e.operators.Show = a.showRequest
 	e.rotation.Signer, e.rotation.Warn = a.signerFile(signerFlags{}), a.warn
 	if e.theft.Since > 0 {
 		a.print("A stolen key still counts for all entries of the log before entry %d, also for those that are not written yet.", e.theft.Since)
 	}
 	known, err := next.Known()
 	return policyedit.All(e.theft.Change(e.operators, known), e.approvals.Apply, e.rotation.Apply, e.git.Apply, e.services.Apply, e.derived.Apply), err
+}
+
+// showRequest names the role, because the sender of a request chooses it.
+func (a *app) showRequest(r policydiff.JoinRequest, checksum string) {
+	role := r.Asks()
+	if r.Admin != nil {
+		role += " and admin"
+	}
+	a.print("Request of %s as %s, checksum %s. Confirm role and checksum with %[1]s over another channel, such as a phone call.", r.Party(), role, checksum)
 }
 
 // editor returns the person's text editor.

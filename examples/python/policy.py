@@ -54,7 +54,7 @@ class Policy:
              f"install the version of it that comes with a reprosign that reads policy format {later}, CHANGELOG.md says which")
         v = shape(v, "policy", [
             "admins", "coordinators", "expires", "issued", "log", "publishers", "rebuilders", "serial", "signers", "suites",
-        ], ["approvers", "archives", "format", "insecure", "linkKey", "previous", "slsaProperties", "stolen", "witnesses"])
+        ], ["approvers", "archives", "format", "insecure", "linkKey", "monitors", "previous", "slsaProperties", "stolen", "witnesses"])
         self.serial = number(v["serial"], "policy: serial", 1)
         self.previous = digest(v["previous"]) if "previous" in v else None
         need((self.serial == 1) == (self.previous is None), "policy: only policy 1 has none before it")
@@ -89,6 +89,10 @@ class Policy:
         self.signers = self.parties("signer", v["signers"], ECDSA, least, 64)
         if "linkKey" in v:
             self.key("link", v["linkKey"], ED25519)
+        if "monitors" in v:
+            for m in items(v["monitors"], "monitors", 1, 64):
+                shape(m, "monitor", ["name", "nats"])
+                self.once("nats monitor", name(m["name"]), nkey(m["nats"]))
         self.publishers = self.parties("publisher", v["publishers"], ED25519, 0, 1024, ["quota", "sources", "suites"])
         self.rebuilders = self.parties("rebuilder", v["rebuilders"], ED25519, least, 128, ["architectures", "operator", "validFrom", "validUntil"])
         for r in self.rebuilders.values():
@@ -113,7 +117,7 @@ class Policy:
 
     def lowest_format(self, v: Object) -> int:
         suites = self.suites.values()
-        if any("signedTagsOnly" in s for s in suites) or not self.signers or not self.rebuilders:
+        if "monitors" in v or any("signedTagsOnly" in s for s in suites) or not self.signers or not self.rebuilders:
             return 4
         if any({"architecture", "publishedAs", "relations"} & set(x) for s in suites for x in s.get("indexes", [])):
             return 3

@@ -59,6 +59,8 @@ func PermissionsOf(id Identity) Permissions {
 	case RolePublisher:
 		p.Publish = []string{submitSubject(id.Name), subjectPolicy, subjectStatus, subjectWithdraw}
 		p.Subscribe = append(p.Subscribe, "event.>")
+	case RoleMonitor:
+		p.Publish = []string{monitorSubject(id.Name)}
 	}
 	return p
 }
@@ -84,6 +86,7 @@ const (
 	RoleSigner      Role = "signer"
 	RoleRebuilder   Role = "rebuilder"
 	RolePublisher   Role = "publisher"
+	RoleMonitor     Role = "monitor"
 )
 
 // Identity is a party on the bus. Name is the name of its key in the policy.
@@ -98,7 +101,7 @@ func (id Identity) String() string { return string(id.Role) + " " + id.Name }
 // Check reports why the identity cannot be on the bus.
 func (id Identity) Check() error {
 	switch id.Role {
-	case RoleCoordinator, RoleSigner, RoleRebuilder, RolePublisher:
+	case RoleCoordinator, RoleSigner, RoleRebuilder, RolePublisher, RoleMonitor:
 	default:
 		return fmt.Errorf("bus identity: unknown role %q", id.Role)
 	}
@@ -124,7 +127,7 @@ func (id Identity) account() string {
 }
 
 // outside reports whether the party has an account of its own.
-func (id Identity) outside() bool { return id.Role == RoleRebuilder || id.Role == RolePublisher }
+func (id Identity) outside() bool { return id.Role != RoleCoordinator && id.Role != RoleSigner }
 
 // api is the prefix of the JetStream API for the party. The server answers
 // $JS.API itself in every account, so the house's is imported under another name.

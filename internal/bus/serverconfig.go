@@ -81,6 +81,9 @@ func membersOf(p *policy.Policy) ([]member, error) {
 	for _, b := range p.Publishers {
 		all = append(all, member{Identity{RolePublisher, b.Key.Name()}, b.NATS})
 	}
+	for _, m := range p.Monitors {
+		all = append(all, member{Identity{RoleMonitor, m.Name}, m.NATS})
+	}
 	var members []member
 	names := map[Identity]bool{}
 	keys := map[string]Identity{}

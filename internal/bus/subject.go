@@ -38,6 +38,7 @@ func voteSubject(rebuilder string) string        { return "vote." + rebuilder }
 func receiptSubject(rebuilder string) string     { return "receipt." + rebuilder }
 func eventSubject(suite, state string) string    { return "event." + suite + "." + state }
 func submitSubject(publisher string) string      { return "api.v1.submit." + publisher }
+func monitorSubject(monitor string) string       { return "api.v1.monitor." + monitor }
 func receiptsSubject(rebuilder string) string    { return "api.v1.receipts." + rebuilder }
 func complainSubject(rebuilder string) string    { return "api.v1.complain." + rebuilder }
 func explainSubject(rebuilder string) string     { return "api.v1.explain." + rebuilder }

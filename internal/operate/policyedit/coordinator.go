@@ -28,6 +28,9 @@ func parties(p policy.Policy) (all [][2]string) {
 	for _, b := range p.Publishers {
 		all = append(all, [2]string{b.Key.Name(), b.NATS})
 	}
+	for _, m := range p.Monitors {
+		all = append(all, [2]string{m.Name, m.NATS})
+	}
 	return all
 }
 

@@ -12,10 +12,12 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// Operators is a change of who rebuilds, who witnesses, who administers and who approves.
+// Operators is a change of who takes part in an installation.
 type Operators struct {
 	Add, ReplaceKey                                 []string // files with requests, as reprosign join writes them
 	RemoveRebuilders, RemoveAdmins, RemoveWitnesses []string // names
+	RemoveCoordinators, RemoveSigners               []string // names
+	RemovePublishers, RemoveMonitors                []string // names
 	AddApprovers, ReplaceApprovers                  []string // for [ReadApprover]
 	RemoveApprovers                                 []string // names
 	// Threshold is the number of operators that must agree, in every suite. If it is 0, a suite
@@ -26,13 +28,36 @@ type Operators struct {
 	LogOperator string
 
 	// Show gets each request that is read, so that a person can confirm its checksum.
-	Show func(operator, checksum string)
+	Show func(r policydiff.JoinRequest, checksum string)
+}
+
+// step is one kind of change, with the files or names that it is made for.
+type step struct {
+	args  []string
+	apply func(*policy.Policy, string) error
+}
+
+// steps begins with the removals, so that a name can be given to another party in one change.
+func (o Operators) steps() []step {
+	return []step{
+		{o.RemoveCoordinators, removeParty(policydiff.RoleCoordinator)},
+		{o.RemoveMonitors, removeParty(policydiff.RoleMonitor)},
+		{o.RemovePublishers, removeParty(policydiff.RolePublisher)},
+		{o.RemoveRebuilders, removeParty(policydiff.RoleRebuilder)},
+		{o.RemoveSigners, removeParty(policydiff.RoleSigner)},
+		{o.RemoveWitnesses, removeParty(policydiff.RoleWitness)},
+		{o.RemoveAdmins, removeAdmin},
+		{o.RemoveApprovers, removeApprover},
+		{o.ReplaceKey, o.withRequest(replaceParty)},
+		{o.ReplaceApprovers, replaceApprover},
+		{o.Add, o.withRequest(addParty)},
+		{o.AddApprovers, addApprover},
+	}
 }
 
 // IsZero reports whether nothing is to be changed.
 func (o Operators) IsZero() bool {
-	names := slices.Concat(o.Add, o.ReplaceKey, o.RemoveRebuilders, o.RemoveAdmins, o.RemoveWitnesses, o.AddApprovers, o.ReplaceApprovers, o.RemoveApprovers)
-	return len(names) == 0 && o.Threshold == 0 && o.WitnessQuorum == 0 && o.LogOperator == ""
+	return !slices.ContainsFunc(o.steps(), func(s step) bool { return len(s.args) > 0 }) && o.Threshold == 0 && o.WitnessQuorum == 0 && o.LogOperator == ""
 }
 
 // Apply is a [Change]. It also adjusts the thresholds, and removes the mark insecure if the
@@ -46,24 +71,16 @@ func (o Operators) Apply(p *policy.Policy) error {
 		majorities[i] = p.Suites[i].Threshold == majority(p.Operators(&p.Suites[i]))
 	}
 	witnessMajority := p.Witnesses.IsZero() || p.Witnesses.Quorum == majority(len(p.Witnesses.Keys))
-	for _, step := range []struct {
-		args  []string
-		apply func(*policy.Policy, string) error
-	}{
-		{o.RemoveRebuilders, removeRebuilder},
-		{o.RemoveAdmins, removeAdmin},
-		{o.RemoveWitnesses, removeWitness},
-		{o.RemoveApprovers, removeApprover},
-		{o.ReplaceKey, o.replaceKey},
-		{o.ReplaceApprovers, replaceApprover},
-		{o.Add, o.add},
-		{o.AddApprovers, addApprover},
-	} {
+	for _, step := range o.steps() {
 		for _, arg := range step.args {
 			if err := step.apply(p, arg); err != nil {
 				return err
 			}
 		}
+	}
+	if o.RemovePublishers != nil && len(p.Publishers) == 0 {
+		return failure.Advise(failure.Usagef("--remove-publisher: without a publisher nobody could submit the next policy"),
+			"let another one join with reprosign join --role publisher, and give its request with --add")
 	}
 	for i := range p.Suites {
 		s := &p.Suites[i]
@@ -98,87 +115,28 @@ func tighten(p *policy.Policy) {
 	}
 }
 
-// request reads a request and shows its checksum.
-func (o Operators) request(file string) (policydiff.JoinRequest, error) {
-	data, err := userfile.ReadFile(file, policydiff.MaxJoinRequest)
-	if err != nil {
-		return policydiff.JoinRequest{}, err
-	}
-	r, err := policydiff.ParseJoinRequest(data)
-	if err != nil {
-		return r, fmt.Errorf("%s: %w", file, err)
-	}
-	checksum, err := r.Checksum()
-	if err != nil {
-		return r, err
-	}
-	o.Show(r.Key.Name(), checksum)
-	return r, nil
-}
-
-// add adds the witness of a request. Or it adds its rebuilder to all suites, and its operator to
-// the admins if the request says so.
-func (o Operators) add(p *policy.Policy, file string) error {
-	r, err := o.request(file)
-	if err != nil {
-		return err
-	}
-	if r.Witness() {
-		return addWitness(p, r)
-	}
-	name := r.Key.Name()
-	if indexOf(rebuilderKeys(p), name) >= 0 {
-		return failure.Advise(failure.Usagef("the policy has a rebuilder %s already", name),
-			"to give it new keys, use --replace-key; another operator needs another name")
-	}
-	p.Rebuilders = append(p.Rebuilders, policy.Rebuilder{
-		Architectures: r.Architectures, Key: r.Key, NATS: r.NATS, Operator: r.Operator, ValidFrom: p.Issued, ValidUntil: p.Expires,
-	})
-	for i := range p.Suites {
-		p.Suites[i].Rebuilders = append(p.Suites[i].Rebuilders, name)
-	}
-	if r.Admin != nil {
-		p.Admins.Keys = append(p.Admins.Keys, *r.Admin)
-	}
-	return nil
-}
-
-// replaceKey gives a rebuilder or a witness the keys of a request. The old key no longer counts.
-func (o Operators) replaceKey(p *policy.Policy, file string) error {
-	r, err := o.request(file)
-	if err != nil {
-		return err
-	}
-	if r.Witness() {
-		return replaceWitness(p, r)
-	}
-	i := indexOf(rebuilderKeys(p), r.Key.Name())
-	if i < 0 {
-		return failure.Advise(failure.Usagef("the policy has no rebuilder %s; it has %s", r.Key.Name(), words.Names(rebuilderKeys(p))), "to add it, use --add")
-	}
-	old := &p.Rebuilders[i]
-	old.Key = r.Key
-	old.NATS = r.NATS
-	old.ValidFrom = p.Issued
-	old.ValidUntil = p.Expires
-	if r.Admin != nil {
-		if j := indexOf(p.Admins.Keys, r.Admin.Name()); j >= 0 {
-			p.Admins.Keys[j] = *r.Admin
+// withRequest returns a step that reads the request in a file, shows its checksum, and applies it.
+func (o Operators) withRequest(apply func(*policy.Policy, policydiff.JoinRequest) error) func(*policy.Policy, string) error {
+	return func(p *policy.Policy, file string) error {
+		data, err := userfile.ReadFile(file, policydiff.MaxJoinRequest)
+		if err != nil {
+			return err
 		}
+		r, err := policydiff.ParseJoinRequest(data)
+		if err != nil {
+			return fmt.Errorf("%s: %w", file, err)
+		}
+		if !r.IsFor(p) {
+			return failure.Advise(failure.Usagef("%s is a request to another installation than this %s", file, p.Log.Origin),
+				"nothing was changed; send its operator the output of reprosign invite --role %s, to join with", r.Asks())
+		}
+		checksum, err := r.Checksum()
+		if err != nil {
+			return err
+		}
+		o.Show(r, checksum)
+		return apply(p, r)
 	}
-	return nil
-}
-
-func removeRebuilder(p *policy.Policy, name string) error {
-	i := indexOf(rebuilderKeys(p), name)
-	if i < 0 {
-		return failure.Usagef("--remove-rebuilder: the policy has no rebuilder %q; it has %s", name, words.Names(rebuilderKeys(p)))
-	}
-	p.Rebuilders = slices.Delete(p.Rebuilders, i, i+1)
-	for i := range p.Suites {
-		p.Suites[i].Rebuilders = slices.DeleteFunc(p.Suites[i].Rebuilders, func(other string) bool { return other == name })
-	}
-	return nil
 }
 
 func removeAdmin(p *policy.Policy, name string) error {

@@ -121,7 +121,7 @@ func (o *Operators) remove(h holder) error {
 		*names = append(*names, h.key.Name())
 		return nil
 	}
-	first := "reprosign policy edit, without flags"
+	first := "reprosign join --role " + h.role + " and reprosign policy edit --replace-key"
 	if h.role == "log" {
 		first = "reprosign log end"
 	}

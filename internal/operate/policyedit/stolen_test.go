@@ -43,7 +43,7 @@ func writeRequest(t *testing.T, r policydiff.JoinRequest) []string {
 }
 
 func operators(o policyedit.Operators) policyedit.Operators {
-	o.Show = func(_, _ string) {}
+	o.Show = func(policydiff.JoinRequest, string) {}
 	return o
 }
 

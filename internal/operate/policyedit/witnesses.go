@@ -2,13 +2,10 @@ package policyedit
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
@@ -20,36 +17,6 @@ func OperatorOf(host string) string {
 
 func witnessOf(r policydiff.JoinRequest) policy.Witness {
 	return policy.Witness{Key: r.Key, Operator: r.Operator, URL: r.URL}
-}
-
-func addWitness(p *policy.Policy, r policydiff.JoinRequest) error {
-	if indexOf(witnessKeys(p), r.Key.Name()) >= 0 {
-		return failure.Advise(failure.Usagef("the policy has a witness %s already", r.Key.Name()), "to give it a new key or address, use --replace-key")
-	}
-	p.Witnesses.Keys = append(p.Witnesses.Keys, witnessOf(r))
-	return nil
-}
-
-func replaceWitness(p *policy.Policy, r policydiff.JoinRequest) error {
-	i := indexOf(witnessKeys(p), r.Key.Name())
-	if i < 0 {
-		return failure.Advise(unknownWitness(p, "--replace-key", r.Key.Name()), "to add it, use --add")
-	}
-	p.Witnesses.Keys[i] = witnessOf(r)
-	return nil
-}
-
-func removeWitness(p *policy.Policy, name string) error {
-	i := indexOf(witnessKeys(p), name)
-	if i < 0 {
-		return unknownWitness(p, "--remove-witness", name)
-	}
-	p.Witnesses.Keys = slices.Delete(p.Witnesses.Keys, i, i+1)
-	return nil
-}
-
-func unknownWitness(p *policy.Policy, flag, name string) error {
-	return failure.Usagef("%s: the policy has no witness %q; it has %s", flag, name, cmp.Or(words.Names(witnessKeys(p)), "none"))
 }
 
 // setQuorum adjusts the witnesses' quorum to their number, and names the log's operator, whom a

@@ -117,7 +117,7 @@ func (g *guest) admit(r role) (err error) {
 		if g.earlier, err = earlierRequest(g.requestOf(o.Role), *o); err != nil {
 			return err
 		}
-		o.Name = cmp.Or(o.Name, g.earlier.Key.Name())
+		o.Name = cmp.Or(o.Name, g.earlier.Party())
 		if err := attest.CheckName(o.Name); err != nil {
 			return failure.Usagef("--name: %w", err)
 		}

@@ -51,8 +51,8 @@ func earlierRequest(file string, o JoinOptions) (policydiff.JoinRequest, error) 
 		return r, nil
 	case err != nil:
 		return r, err
-	case o.Name != "" && o.Name != r.Key.Name():
-		return r, failure.Advise(fmt.Errorf("you have joined as %s, not as %s", r.Key.Name(), o.Name), "use the same --name, or another --dir")
+	case o.Name != "" && o.Name != r.Party():
+		return r, failure.Advise(fmt.Errorf("you have joined as %s, not as %s", r.Party(), o.Name), "use the same --name, or another --dir")
 	case o.Admin && r.Admin == nil:
 		return r, failure.Advise(failure.Usagef("you have joined without --admin"),
 			"create a key with reprosign keygen --role admin, and ask an admin to add it with reprosign policy edit")

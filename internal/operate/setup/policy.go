@@ -14,7 +14,6 @@ import (
 
 // The rules of the first suite. Admins change them with `reprosign policy edit`.
 const (
-	quota    = 100
 	settle   = policy.Seconds(10 * 60)
 	deadline = policy.Seconds(24 * 60 * 60)
 	retries  = 3
@@ -51,7 +50,7 @@ func (in Installation) rules(now attest.Time) (policy.Policy, error) {
 		Coordinators: []policy.Party{{Key: parties.key(coordinatorName, "opening.pem", coordinatorName), NATS: parties.seed(coordinatorName)}},
 		Publishers: []policy.Publisher{{
 			Key: parties.key(publisherName, "publisher.pem", publisherName), NATS: parties.seed(publisherName),
-			Quota: quota, Sources: []string{"*"}, Suites: []string{in.Suite},
+			Quota: policyedit.Quota, Sources: []string{"*"}, Suites: []string{in.Suite},
 		}},
 		Archives: in.Archives,
 	}

@@ -4,6 +4,7 @@ import "github.com/reprosign/reprosign/internal/base/config"
 
 // Monitor is monitor.toml.
 type Monitor struct {
+	Name    string          `toml:"name" help:"name in the policy, of a monitor that reports its alarms over the bus"`
 	State   string          `toml:"state" help:"directory for the state of the monitor"`
 	Trust   string          `toml:"trust" help:"trust file for logs without one of their own"`
 	Every   config.Duration `toml:"every" help:"time between two checks of a log"`
@@ -19,6 +20,7 @@ type Monitor struct {
 		Expiry      config.Duration `toml:"expiry" help:"how long before a policy or key expires to raise an alarm"`
 		Stale       config.Duration `toml:"stale" help:"how old a checkpoint may be; 0s means as in the policy"`
 	} `toml:"patience"`
+	NATS Bus          `toml:"nats"` // optional
 	Logs []WatchedLog `toml:"logs"` // only in the file: a list of tables has no flag
 	Log  Log          `toml:"log"`
 }

@@ -119,7 +119,7 @@ func directions() map[string][2]bool {
 		{true, true}: `LinkKey Stolen[].Key Log.Key Log.Operator Log.Origin Admins.Keys[] Witnesses.Keys[].Key Witnesses.Keys[].Operator
 			Coordinators[].Key Coordinators[].NATS Signers[].Key Signers[].NATS Publishers[].Key Publishers[].NATS
 			Rebuilders[].Key Rebuilders[].NATS Rebuilders[].Operator Archives[].Format Archives[].Name Archives[].Release Archives[].Snapshots
-			Archives[].Buildinfo
+			Archives[].Buildinfo Monitors Monitors[].Name Monitors[].NATS
 			Approvers[] Suites[].Approvals[].Kind Suites[].Tags[].Source Suites[].Tags[].Keys[]
 			Suites[].Mode Suites[].Name Suites[].Certificates[].Fingerprint Suites[].Certificates[].Index Suites[].Certificates[].Use
 			Suites[].Indexes[].Architecture Suites[].Indexes[].Format Suites[].Indexes[].Name Suites[].Indexes[].PublishedAs`,

@@ -21,7 +21,8 @@ type JoinRequest struct {
 	Architectures []string            `json:"architectures,omitzero"`
 	// Installation is [InstallationOf] the policy in the invitation. Older requests lack it.
 	Installation []string           `json:"installation,omitzero"`
-	Key          attest.VerifierKey `json:"key"` // of the party, with its name
+	Key          attest.VerifierKey `json:"key,omitzero"`  // of the party, with its name
+	Name         string             `json:"name,omitzero"` // of a monitor, which has no key
 	NATS         string             `json:"nats,omitzero"`
 	Operator     string             `json:"operator,omitzero"` // of a rebuilder or witness
 	// Role is empty for rebuilders and witnesses, whose requests released programs must read.
@@ -34,6 +35,7 @@ type JoinRequest struct {
 // The roles that a request can ask for.
 const (
 	RoleCoordinator = "coordinator"
+	RoleMonitor     = "monitor"
 	RolePublisher   = "publisher"
 	RoleRebuilder   = "rebuilder"
 	RoleSigner      = "signer"
@@ -47,6 +49,9 @@ func (r JoinRequest) Asks() string {
 	}
 	return cmp.Or(r.Role, RoleRebuilder)
 }
+
+// Party returns the name that the request asks for.
+func (r JoinRequest) Party() string { return cmp.Or(r.Name, r.Key.Name()) }
 
 // InstallationOf returns the keys by which an installation is recognized. Its name would not do:
 // a restore changes it, and a trial installation may have the same.
@@ -76,10 +81,13 @@ func (r JoinRequest) IsFor(p *policy.Policy) bool {
 // fitsRole reports whether the request has the members of its role, and no others.
 func (r JoinRequest) fitsRole() bool {
 	ofRebuilder := r.Admin != nil || r.Architectures != nil
+	if monitor := r.Role == RoleMonitor; monitor != r.Key.IsZero() || monitor != (r.Name != "") || monitor && attest.CheckName(r.Name) != nil {
+		return false
+	}
 	switch r.Role {
 	case "":
 		return r.Witness() != (ofRebuilder || r.NATS != "") && r.Witness() == (r.URL != "")
-	case RoleCoordinator, RolePublisher, RoleSigner:
+	case RoleCoordinator, RoleMonitor, RolePublisher, RoleSigner:
 		return !r.Witness() && !ofRebuilder && r.Operator+r.URL == "" && r.NATS != "" && r.Installation != nil
 	}
 	return false
@@ -142,13 +150,13 @@ func checksum(data []byte) string {
 
 // request is [comparison.joins] for a group whose member m changes, if that is its key.
 func (c *comparison) request(group reflect.Value, m member) []string {
-	if m.Name != "Key" {
+	if m.Name != "Key" && m.id != "Monitor.NATS" {
 		return nil
 	}
 	return c.joins(group)
 }
 
-// joins returns the checksum that reprosign join printed for a rebuilder or a witness, if v is
+// joins returns the checksum that reprosign join printed for a party, if v is
 // one. Only the first admin has the request, so it is put together again from the policy.
 func (c *comparison) joins(v reflect.Value) (lines []string) {
 	say := func(what string, request JoinRequest) {
@@ -158,6 +166,9 @@ func (c *comparison) joins(v reflect.Value) (lines []string) {
 	}
 	if w, ok := v.Interface().(policy.Witness); ok && w.URL != "" {
 		say("request of reprosign join --witness", JoinRequest{Key: w.Key, Operator: w.Operator, URL: w.URL})
+	}
+	if r, ok := c.roleRequest(v.Interface()); ok {
+		say("request of reprosign join --role "+r.Role, r)
 	}
 	r, ok := v.Interface().(policy.Rebuilder)
 	if !ok {
@@ -175,6 +186,22 @@ func (c *comparison) joins(v reflect.Value) (lines []string) {
 		say("request of reprosign join", with(nil))
 	}
 	return lines
+}
+
+// roleRequest returns the request of a party other than a rebuilder or witness.
+func (c *comparison) roleRequest(party any) (JoinRequest, bool) {
+	switch p := party.(type) {
+	case policy.Monitor:
+		return JoinRequest{Role: RoleMonitor, Name: p.Name, NATS: p.NATS}, true
+	case policy.Publisher:
+		return JoinRequest{Role: RolePublisher, Key: p.Key, NATS: p.NATS}, true
+	case policy.Party:
+		if slices.ContainsFunc(c.after.Signers, func(s policy.Party) bool { return s.NATS == p.NATS }) {
+			return JoinRequest{Role: RoleSigner, Key: p.Key, NATS: p.NATS}, true
+		}
+		return JoinRequest{Role: RoleCoordinator, Key: p.Key, NATS: p.NATS}, true
+	}
+	return JoinRequest{}, false
 }
 
 func adminOf(p *policy.Policy, name string) *attest.VerifierKey {

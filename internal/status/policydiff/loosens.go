@@ -76,6 +76,8 @@ func (e edit) loosens() bool {
 		"Suite.Approvals", "Suite.Archives", "Suite.Backends", "Suite.Certificates", "Suite.Images", "Suite.Indexes", "Suite.Kinds", "Suite.Rebuilders", "TagRule.Keys",
 		"Suite.SecureBoot", "Index.Also", "Index.Publishers", "Index.Unchecked":
 		return e.kind == added || e.kind == replaced
+	case "Policy.Monitors": // a new one gets on the bus, and the alarms of a removed one are no longer shown
+		return e.kind != reordered
 	case "Policy.Stolen":
 		return e.kind == removed
 	case "Witnesses.Keys": // the first witnesses are a new condition, later ones a new way to meet it

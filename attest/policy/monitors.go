@@ -1,0 +1,37 @@
+package policy
+
+import (
+	"fmt"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// Monitor may report its alarms to the coordinators. It signs nothing and no verdict depends on it,
+// so it has only a key for NATS. A monitor that only reads the log need not be in the policy.
+type Monitor struct {
+	Name string `json:"name"`
+	NATS string `json:"nats"`
+}
+
+// checkMonitors checks the monitors, and has once check that nobody else holds their keys.
+func (p Policy) checkMonitors(once func(key attest.Digest, holder string) error) error {
+	if p.Monitors == nil {
+		return nil
+	}
+	if err := checkCount("monitors", len(p.Monitors), 1, MaxParties); err != nil {
+		return err
+	}
+	var names []string
+	for _, m := range p.Monitors {
+		who := fmt.Sprintf("monitor %q", clip(m.Name))
+		key, err := parseNKey(m.NATS)
+		if err != nil {
+			return fmt.Errorf("%s: %w", who, err)
+		}
+		if err := once(key, "the NATS connection of "+who); err != nil {
+			return err
+		}
+		names = append(names, m.Name)
+	}
+	return checkList("monitor", names, attest.CheckName)
+}

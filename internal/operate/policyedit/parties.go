@@ -1,0 +1,158 @@
+package policyedit
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/status/policydiff"
+)
+
+// Quota is how many releases a new publisher may have open at one time.
+const Quota = 100
+
+// namesOf returns the names of those who have a role, in the order of the policy's list.
+func namesOf(p *policy.Policy, role string) (names []string) {
+	if role == policydiff.RoleMonitor {
+		for _, m := range p.Monitors {
+			names = append(names, m.Name)
+		}
+	}
+	for _, h := range holders(p) {
+		if h.role == role {
+			names = append(names, h.key.Name())
+		}
+	}
+	return names
+}
+
+// findParty returns the index of a party, which a flag names, in the list of its role.
+func findParty(p *policy.Policy, flag, role, name string) (int, error) {
+	names := namesOf(p, role)
+	if i := slices.Index(names, name); i >= 0 {
+		return i, nil
+	}
+	return 0, failure.Usagef("%s: the policy has no %s %q; it has %s", flag, role, name, cmp.Or(strings.Join(names, ", "), "none"))
+}
+
+// addParty gives the party of a request the role that it asks for.
+func addParty(p *policy.Policy, r policydiff.JoinRequest) error {
+	if slices.Contains(namesOf(p, r.Asks()), r.Party()) {
+		return failure.Advise(failure.Usagef("the policy has a %s %s already", r.Asks(), r.Party()),
+			"to give it new keys, use --replace-key; another %s needs another name", r.Asks())
+	}
+	switch r.Asks() {
+	case policydiff.RoleCoordinator:
+		p.Coordinators = append(p.Coordinators, policy.Party{Key: r.Key, NATS: r.NATS})
+	case policydiff.RoleMonitor:
+		p.Monitors = append(p.Monitors, policy.Monitor{Name: r.Name, NATS: r.NATS})
+	case policydiff.RolePublisher:
+		addPublisher(p, r)
+	case policydiff.RoleRebuilder:
+		addRebuilder(p, r)
+	case policydiff.RoleSigner:
+		p.Signers = append(p.Signers, policy.Party{Key: r.Key, NATS: r.NATS})
+	case policydiff.RoleWitness:
+		p.Witnesses.Keys = append(p.Witnesses.Keys, witnessOf(r))
+	}
+	return nil
+}
+
+// addPublisher lets a publisher request every source and index of all suites.
+func addPublisher(p *policy.Policy, r policydiff.JoinRequest) {
+	b := policy.Publisher{Key: r.Key, NATS: r.NATS, Quota: Quota, Sources: []string{"*"}}
+	for i := range p.Suites {
+		s := &p.Suites[i]
+		b.Suites = append(b.Suites, s.Name)
+		for j := range s.Indexes {
+			s.Indexes[j].Publishers = append(s.Indexes[j].Publishers, r.Party())
+		}
+	}
+	p.Publishers = append(p.Publishers, b)
+}
+
+// addRebuilder adds a rebuilder to all suites, and its operator to the admins if the request says so.
+func addRebuilder(p *policy.Policy, r policydiff.JoinRequest) {
+	p.Rebuilders = append(p.Rebuilders, policy.Rebuilder{
+		Architectures: r.Architectures, Key: r.Key, NATS: r.NATS, Operator: r.Operator, ValidFrom: p.Issued, ValidUntil: p.Expires,
+	})
+	for i := range p.Suites {
+		p.Suites[i].Rebuilders = append(p.Suites[i].Rebuilders, r.Party())
+	}
+	if r.Admin != nil {
+		p.Admins.Keys = append(p.Admins.Keys, *r.Admin)
+	}
+}
+
+// replaceParty gives a party the keys of a request. Its rights stay, and the old keys no longer count.
+func replaceParty(p *policy.Policy, r policydiff.JoinRequest) error {
+	i, err := findParty(p, "--replace-key", r.Asks(), r.Party())
+	if err != nil {
+		return failure.Advise(err, "to add it, use --add")
+	}
+	switch r.Asks() {
+	case policydiff.RoleCoordinator:
+		p.Coordinators[i] = policy.Party{Key: r.Key, NATS: r.NATS}
+	case policydiff.RoleMonitor:
+		p.Monitors[i].NATS = r.NATS
+	case policydiff.RolePublisher:
+		p.Publishers[i].Key = r.Key
+		p.Publishers[i].NATS = r.NATS
+	case policydiff.RoleRebuilder:
+		replaceRebuilder(p, &p.Rebuilders[i], r)
+	case policydiff.RoleSigner:
+		p.Signers[i] = policy.Party{Key: r.Key, NATS: r.NATS}
+	case policydiff.RoleWitness:
+		p.Witnesses.Keys[i] = witnessOf(r)
+	}
+	return nil
+}
+
+func replaceRebuilder(p *policy.Policy, old *policy.Rebuilder, r policydiff.JoinRequest) {
+	old.Key = r.Key
+	old.NATS = r.NATS
+	old.ValidFrom = p.Issued
+	old.ValidUntil = p.Expires
+	if r.Admin != nil {
+		if i := indexOf(p.Admins.Keys, r.Admin.Name()); i >= 0 {
+			p.Admins.Keys[i] = *r.Admin
+		}
+	}
+}
+
+// removeParty returns what removes a party of a role, also from the suites and indexes that name it.
+func removeParty(role string) func(*policy.Policy, string) error {
+	return func(p *policy.Policy, name string) error {
+		i, err := findParty(p, "--remove-"+role, role, name)
+		if err != nil {
+			return err
+		}
+		named := func(other string) bool { return other == name }
+		switch role {
+		case policydiff.RoleCoordinator:
+			p.Coordinators = slices.Delete(p.Coordinators, i, i+1)
+		case policydiff.RoleMonitor:
+			p.Monitors = slices.Concat(p.Monitors[:i], p.Monitors[i+1:]) // nil without any, as a policy requires
+		case policydiff.RolePublisher:
+			p.Publishers = slices.Delete(p.Publishers, i, i+1)
+			for j := range p.Suites {
+				indexes := p.Suites[j].Indexes
+				for k := range indexes {
+					indexes[k].Publishers = slices.DeleteFunc(indexes[k].Publishers, named)
+				}
+			}
+		case policydiff.RoleRebuilder:
+			p.Rebuilders = slices.Delete(p.Rebuilders, i, i+1)
+			for j := range p.Suites {
+				p.Suites[j].Rebuilders = slices.DeleteFunc(p.Suites[j].Rebuilders, named)
+			}
+		case policydiff.RoleSigner:
+			p.Signers = slices.Delete(p.Signers, i, i+1)
+		case policydiff.RoleWitness:
+			p.Witnesses.Keys = slices.Delete(p.Witnesses.Keys, i, i+1)
+		}
+		return nil
+	}
+}
