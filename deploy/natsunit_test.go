@@ -16,6 +16,17 @@ func TestSystemdAcceptsTheUnitOfTheBus(t *testing.T) {
 	analyze(t, "security", "--offline=yes", "--no-pager", "--threshold=15", path)
 }
 
+const natsServer = "reprosign-nats.service"
+
+func TestSystemdAcceptsTheUnitOfAJoinedServer(t *testing.T) {
+	path := filepath.Join(t.TempDir(), natsServer)
+	write(t, path, strings.Replace(read(t, "systemd", natsServer), "ExecStart=nats-server", "ExecStart=/bin/true", 1))
+	if said := verify(t, path); said != "" {
+		t.Errorf("systemd-analyze verify:\n%s", said)
+	}
+	analyze(t, "security", "--offline=yes", "--no-pager", "--threshold=18", path)
+}
+
 func TestUnitOfTheBusFitsItsConfiguration(t *testing.T) {
 	u := parseUnit(t, read(t, "nats/nats-server.service"))
 	configuration := read(t, "nats/nats-server.conf")

@@ -19,6 +19,7 @@ import (
 // and a backup reads the files of several users.
 var exposed = map[string]string{
 	backingUp:                       "25",
+	"reprosign-bus.service":         "15",
 	"reprosign-coordinator.service": "15",
 	"reprosign-dashboard.service":   "15",
 	"reprosign-monitor.service":     "15",
@@ -31,7 +32,7 @@ var exposed = map[string]string{
 }
 
 // commands are the units whose program is a command of another one.
-var commands = map[string]string{"reprosign-monitor": "reprosign log monitor", "reprosign-witness": "reprosign witness"}
+var commands = map[string]string{"reprosign-bus": "reprosign bus", "reprosign-monitor": "reprosign log monitor", "reprosign-witness": "reprosign witness"}
 
 // Units that are no daemons: they end by themselves. Somebody starts the first, timers the others.
 const (
@@ -168,7 +169,7 @@ func analyze(t *testing.T, arguments ...string) string {
 
 func TestEveryDaemonHasAUnitOfItsOwnThatFitsIt(t *testing.T) {
 	users := declaredUsers(t)
-	taken := map[string]string{program(backingUpHSM): backingUpHSM}
+	taken := map[string]string{program(backingUpHSM): backingUpHSM, program(natsServer): natsServer}
 	for name := range exposed {
 		if name == migration || name == importing || name == backingUp || name == backingUpHSM {
 			continue

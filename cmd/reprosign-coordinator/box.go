@@ -146,16 +146,13 @@ func (l *localServices) openBus(ctx context.Context, s settings.Coordinator, p *
 // and nobody else. If they have changed, the server is started anew: a reload
 // compares accounts while their clients change them (nats-server 2.15.2).
 func (l *localServices) admit(ctx context.Context, p *policy.Version) error {
-	if l.nats == nil {
-		return nil // its operator runs reprosign nats-config
+	// A separate bus follows by itself, and a needless restart would interrupt every client.
+	if l.nats == nil || bus.SameParties(&l.admitted, &p.Policy) {
+		return nil
 	}
 	text, err := bus.ServerConfig(&p.Policy, l.options)
 	if err != nil {
 		return err
-	}
-	l.admitted.Serial = p.Serial // it is only in a comment
-	if running, err := bus.ServerConfig(&l.admitted, l.options); err == nil && running == text {
-		return nil // a restart would interrupt every client
 	}
 	address, err := url.Parse(l.nats.ClientURL()) // the port may have been chosen at the first start
 	if err != nil {

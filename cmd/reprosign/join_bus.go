@@ -6,6 +6,18 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-func (*joinFlags) defineBus(*cobra.Command) {}
+func (f *joinFlags) defineBus(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.Bus.Certificate, "tls-cert", "", "file with this host's new or renewed TLS certificate (PEM); leave it out for a NATS server that you run yourself")
+	cmd.Flags().StringVar(&f.Bus.Key, "tls-key", "", "file with the key of that certificate (PEM)")
+	cmd.MarkFlagsRequiredTogether("tls-cert", "tls-key")
+}
 
-func (*app) explainJoinedBus(setup.Joined) {}
+func (a *app) explainJoinedBus(j setup.Joined) {
+	if j.RunsNATS() {
+		return
+	}
+	a.print("")
+	a.print("Replace the accounts and users in the configuration of your NATS server by this line, and restart the server:")
+	a.print("  include %q", "../.."+j.BusAccounts())
+	a.hint("NATS reads that path from the directory of its configuration, here /etc/nats")
+}

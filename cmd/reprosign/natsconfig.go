@@ -18,7 +18,7 @@ func (a *app) natsConfigCommand() *cobra.Command {
 		Use:   "nats-config POLICY",
 		Short: "Print the NATS configuration for the parties of a policy",
 		Long: `Print the configuration of the NATS server for the parties of a policy, in YAML or signed: their nkeys, and what
-each party may publish and receive. After a new policy, write the configuration again and reload the server.
+each party may publish and receive. It is for one policy only; with reprosign join --role bus, a server follows by itself.
 
 --accounts-only prints only the accounts, to be included in the configuration of a cluster. That configuration
 must set max_payload to at least 4 MiB + 4 KiB and must have a jetstream block.`,

@@ -11,7 +11,7 @@ if [ "${1-}" != purge ]; then
 	exit 0
 fi
 rm -rf /run/reprosign
-for process in coordinator dashboard monitor rebuilder signer softhsm witness; do
+for process in bus coordinator dashboard monitor nats rebuilder signer softhsm witness; do
 	rm -rf "/var/lib/reprosign-$process"
 done
 # The links of `systemctl enable`.
@@ -22,7 +22,7 @@ fi
 if [ -d /var/lib/reprosign-hsm-backup ]; then
 	chown -hR 0:0 /var/lib/reprosign-hsm-backup
 fi
-for user in coordinator dashboard hsm-backup monitor rebuilder-1 signer witness; do
+for user in bus coordinator dashboard hsm-backup monitor nats rebuilder-1 signer witness; do
 	# dpkg may have removed the package with userdel by now.
 	if getent passwd "reprosign-$user" && command -v userdel; then
 		userdel "reprosign-$user"

@@ -110,7 +110,7 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 	}
 	c.setDown(errNotConnected)
 	options := append(c.options(), nats.Nkey(seed.Public(), c.signer(seed)))
-	if c.id.outside() { // the proxy of a coordinator is for witnesses and webhooks
+	if c.id.outside() && c.id.Role != RoleBus { // the proxy of a coordinator is for witnesses and webhooks
 		options = append(options, proxyOptions(cfg.URL)...)
 	}
 	if cfg.CAFile != "" {
@@ -118,6 +118,9 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 	}
 	if strings.Contains(cfg.URL, ",") {
 		options = append(options, nats.Timeout(failoverTimeout))
+	}
+	if c.id.Role == RoleBus { // only its own server knows its key
+		options = append(options, nats.IgnoreDiscoveredServers())
 	}
 	if cfg.Metrics != nil {
 		cfg.Metrics.MustRegister(c.Collectors()...)
@@ -245,6 +248,9 @@ func (c *Conn) dial(ctx context.Context, cfg Config, public string, options []na
 }
 
 func (c *Conn) notAdded() error {
+	if c.id.Role == RoleBus {
+		return wrapf(ErrNotAdded, KindDenied, "the server has not loaded accounts.conf of this host; include it in the configuration of NATS, and restart NATS")
+	}
 	return wrapf(ErrNotAdded, KindDenied, "%s is not added yet, or was removed; it gets in when the admins add its request with reprosign policy edit --add", c.id)
 }
 

@@ -1,12 +1,15 @@
 package bus
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
 // A frozen or unreachable server closes nothing, so only its silence shows the fault. The library
@@ -31,7 +34,7 @@ type link struct {
 	unconfirmed atomic.Int64 // bytes that may still be on their way
 	quiet       atomic.Int64 // ticks of watch since the last read
 	silent      atomic.Bool
-	closed      atomic.Bool
+	stop        context.CancelFunc // ends watch
 }
 
 // Read implements [net.Conn].
@@ -52,17 +55,14 @@ func (l *link) Write(p []byte) (int, error) {
 
 // Close implements [net.Conn].
 func (l *link) Close() error {
-	l.closed.Store(true)
+	l.stop()
 	return l.Conn.Close()
 }
 
 // watch runs until the link is closed. It counts ticks and reads no clock, so that it does not
 // blame the server for a time in which this process was stopped.
-func (l *link) watch(longestUpload time.Duration) {
-	for range time.Tick(pingPause) {
-		if l.closed.Load() {
-			return
-		}
+func (l *link) watch(ctx context.Context, longestUpload time.Duration) {
+	for retry.Sleep(ctx, pingPause) == nil {
 		upload := time.Duration(l.unconfirmed.Load()/slowUpload) * time.Second
 		if time.Duration(l.quiet.Add(1))*pingPause > maxSilence+min(upload, longestUpload) {
 			l.silent.Store(true)
@@ -84,9 +84,10 @@ func (d *linkDialer) Dial(network, address string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &link{Conn: conn}
+	ctx, stop := context.WithCancel(context.Background())
+	l := &link{Conn: conn, stop: stop}
 	d.newest.Store(l)
-	go l.watch(d.longestUpload)
+	go l.watch(ctx, d.longestUpload)
 	return l, nil
 }
 

@@ -17,8 +17,8 @@ import (
 // proxyTimeout bounds the wait for a tunnel. A proxy must first resolve the name and connect.
 const proxyTimeout = 5 * time.Second
 
-// servers returns the URLs in a list of addresses. It leaves out what is none.
-func servers(addresses string) (all []*url.URL) {
+// Servers returns the URLs in a list of addresses. It leaves out what is none.
+func Servers(addresses string) (all []*url.URL) {
 	for address := range strings.SplitSeq(addresses, ",") {
 		if u, err := url.Parse(strings.TrimSpace(address)); err == nil && u.Host != "" {
 			all = append(all, u)
@@ -29,7 +29,7 @@ func servers(addresses string) (all []*url.URL) {
 
 // proxyOptions lead a connection with TLS through the proxy of the environment, if it names one.
 func proxyOptions(addresses string) []nats.Option {
-	all := servers(addresses)
+	all := Servers(addresses)
 	proxied := func(u *url.URL) bool { return (u.Scheme == "tls" || u.Scheme == "wss") && proxy.For(u.Host) != nil }
 	if !slices.ContainsFunc(all, proxied) {
 		return nil

@@ -59,6 +59,13 @@ func PermissionsOf(id Identity) Permissions {
 	case RolePublisher:
 		p.Publish = []string{submitSubject(id.Name), subjectPolicy, subjectStatus, subjectWithdraw}
 		p.Subscribe = append(p.Subscribe, "event.>")
+	case RoleBus:
+		if id == Reloader {
+			p.Publish = []string{reloadSubject("*")}
+			break
+		}
+		p.Publish = []string{subjectPolicy, subjectHosts, id.inbox() + ".>"}
+		p.Subscribe = append(p.Subscribe, subjectHosts)
 	case RoleMonitor:
 		p.Publish = []string{monitorSubject(id.Name)}
 	}
@@ -86,6 +93,7 @@ const (
 	RoleSigner      Role = "signer"
 	RoleRebuilder   Role = "rebuilder"
 	RolePublisher   Role = "publisher"
+	RoleBus         Role = "bus" // see [Follower] and [Reloader]
 	RoleMonitor     Role = "monitor"
 )
 
@@ -101,7 +109,7 @@ func (id Identity) String() string { return string(id.Role) + " " + id.Name }
 // Check reports why the identity cannot be on the bus.
 func (id Identity) Check() error {
 	switch id.Role {
-	case RoleCoordinator, RoleSigner, RoleRebuilder, RolePublisher, RoleMonitor:
+	case RoleCoordinator, RoleSigner, RoleRebuilder, RolePublisher, RoleBus, RoleMonitor:
 	default:
 		return fmt.Errorf("bus identity: unknown role %q", id.Role)
 	}

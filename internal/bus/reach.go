@@ -37,7 +37,7 @@ func Reach(ctx context.Context, addresses string, ca []byte) (string, error) {
 // unless they are on other machines and have tls:// addresses.
 func OverHTTPS(addresses string) string {
 	var web []string
-	for _, u := range servers(addresses) {
+	for _, u := range Servers(addresses) {
 		if u.Scheme != "tls" || httpclient.IsLoopback(u) {
 			return ""
 		}

@@ -16,6 +16,8 @@ import (
 // maxPayload is the max_payload of the server: a full message and its headers.
 const maxPayload = MaxMessage + 4<<10
 
+const serverPingPause = 2 * time.Second
+
 // ServerOptions are the parts of a NATS configuration that no policy decides.
 type ServerOptions struct {
 	// AccountsOnly leaves out everything but the accounts: a file for an
@@ -30,6 +32,8 @@ type ServerOptions struct {
 	SyncInterval time.Duration
 	// TLSCert and TLSKey are PEM files; empty means no TLS.
 	TLSCert, TLSKey string
+	// Follower and Reloader are the public nkeys of a host that follows the policy, or empty.
+	Follower, Reloader string
 }
 
 // member is a party of a policy with its public nkey.
@@ -53,6 +57,10 @@ func ServerConfig(p *policy.Policy, o ServerOptions) (string, error) {
 		w.server(o)
 	}
 	w.open("accounts")
+	if o.Follower != "" {
+		members = append(members, member{Follower, o.Follower})
+		w.system(member{Reloader, o.Reloader})
+	}
 	w.house(members)
 	for _, m := range members {
 		if m.outside() {
@@ -64,6 +72,13 @@ func ServerConfig(p *policy.Policy, o ServerOptions) (string, error) {
 		return "", fmt.Errorf("writing the NATS configuration: %w", w.err)
 	}
 	return w.text.String(), nil
+}
+
+// SameParties reports whether two policies have the same accounts.
+func SameParties(a, b *policy.Policy) bool {
+	ofA, errA := membersOf(a)
+	ofB, errB := membersOf(b)
+	return errA == nil && errB == nil && slices.Equal(ofA, ofB)
 }
 
 // membersOf lists the parties that have a key for NATS, in the order of the policy.
@@ -146,6 +161,9 @@ func (w *configWriter) server(o ServerOptions) {
 	listen := cmp.Or(o.Listen, "127.0.0.1:4222")
 	w.line("listen: %s", w.quoted(listen))
 	w.line("max_payload: %d", maxPayload)
+	// A client cannot answer in the middle of a message, so it gets the time of a slow upload.
+	w.line("ping_interval: %s", w.quoted(serverPingPause.String()))
+	w.line("ping_max: %d", maxUpload/serverPingPause)
 	w.open("jetstream")
 	if o.StoreDir != "" {
 		w.line("store_dir: %s", w.quoted(o.StoreDir))
@@ -208,7 +226,7 @@ func (w *configWriter) house(members []member) {
 		if !m.outside() {
 			continue
 		}
-		for _, subject := range PermissionsOf(m.Identity).Publish {
+		for _, subject := range importedServices(m.Identity) {
 			grant("service", houseSubject(subject), m.account())
 		}
 		for _, subject := range importedStreams(m.Identity) {
@@ -233,7 +251,7 @@ func (w *configWriter) account(m member) {
 	w.user(m)
 	w.line("]")
 	w.line("imports: [")
-	for _, subject := range PermissionsOf(m.Identity).Publish {
+	for _, subject := range importedServices(m.Identity) {
 		to := ""
 		if house := houseSubject(subject); house != subject {
 			to = fmt.Sprintf(`, to: "%s"`, subject)
@@ -243,6 +261,15 @@ func (w *configWriter) account(m member) {
 	for _, subject := range importedStreams(m.Identity) {
 		w.line(`  { stream: { account: %s, subject: "%s" } }`, houseAccount, subject)
 	}
+	w.line("]")
+	w.close()
+}
+
+// system adds a user to the account in which NATS takes commands.
+func (w *configWriter) system(m member) {
+	w.open(systemAccount)
+	w.line("users: [")
+	w.user(m)
 	w.line("]")
 	w.close()
 }
@@ -281,8 +308,18 @@ func houseSubject(subject string) string {
 	return subject
 }
 
-// importedStreams are the subjects of the house that a party outside may subscribe to:
-// all but its inbox, whose messages come as answers to its requests.
+// importedServices are the subjects of the house that a party outside may publish to.
+func importedServices(id Identity) []string {
+	return slices.DeleteFunc(PermissionsOf(id).Publish, id.owns)
+}
+
+// importedStreams are the subjects of the house that a party outside may subscribe to.
 func importedStreams(id Identity) []string {
-	return slices.DeleteFunc(PermissionsOf(id).Subscribe, func(s string) bool { return strings.HasPrefix(s, id.inbox()) })
+	return slices.DeleteFunc(PermissionsOf(id).Subscribe, id.owns)
+}
+
+// owns reports whether a subject stays in the party's account. Its inbox needs no import, because
+// the messages come as answers to its requests.
+func (id Identity) owns(subject string) bool {
+	return subject == subjectHosts || strings.HasPrefix(subject, id.inbox())
 }

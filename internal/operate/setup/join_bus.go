@@ -1,11 +1,176 @@
 package setup
 
 import (
+	"cmp"
 	"context"
-	"errors"
+	"net"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/operate/bushost"
+	"github.com/reprosign/reprosign/internal/service/settings"
+)
+
+const (
+	busSettings    = "bus.toml"
+	reloadSeedFile = "reload.seed"
+	// busMetricsPort is far from [DefaultPorts], as [witnessMetricsPort] is.
+	busMetricsPort = 9522
 )
 
 // BusOptions are the [JoinOptions] that only this role has.
-type BusOptions struct{}
+type BusOptions struct {
+	// Certificate and Key are PEM files. If a host never got them, its operator runs the server.
+	Certificate, Key string
+}
 
-func planBus(context.Context, guest) (member, error) { return member{}, errors.ErrUnsupported }
+// BusAccounts returns the file that the NATS server of a bus host includes.
+func (p Place) BusAccounts() string { return p.state(busName, bushost.AccountsFile) }
+
+// busHost is a machine with one of the invitation's NATS servers.
+type busHost struct {
+	guest
+
+	own    *url.URL
+	others []*url.URL
+	health string
+	joined bool // before this call
+}
+
+func planBus(ctx context.Context, g guest) (member, error) {
+	h := busHost{guest: g, joined: osfile.NameExists(g.Public(busSettings))}
+	if err := h.findAddresses(ctx); err != nil {
+		return member{}, err
+	}
+	m := h.follower()
+	var server []content
+	var err error
+	if g.options.Bus.Certificate != "" || g.RunsNATS() {
+		server, err = h.addServer(ctx, &m)
+	} else if !h.joined {
+		err = h.checkExistingServer(ctx)
+	}
+	m.update = func(context.Context) ([]content, error) {
+		files, err := h.followInvitation()
+		return append(files, server...), err
+	}
+	return m, err
+}
+
+// findAddresses finds this host among those of the invitation.
+func (h *busHost) findAddresses(ctx context.Context) error {
+	name := h.options.Name
+	if h.joined {
+		f, err := readSettings(h.Public(busSettings))
+		if err != nil {
+			return err
+		}
+		h.health = f.get("listen")
+		name = cmp.Or(name, f.get("nats.url"))
+	}
+	all := bus.Servers(h.invitation.Bus)
+	for _, u := range all {
+		if name == "" || strings.EqualFold(name, u.Hostname()) || name == u.Host || name == u.String() {
+			h.own = u
+		} else {
+			h.others = append(h.others, u)
+		}
+	}
+	if len(h.others) != len(all)-1 {
+		return failure.Advise(failure.Usagef("--name must name one server of the invitation: %s", h.invitation.Bus),
+			"nothing was changed; give its host name, with the port if several servers share it")
+	}
+	if h.joined {
+		return nil
+	}
+	// Servers that share a machine must not get the same port.
+	port, err := freePort(ctx, loopback, busMetricsPort+10*slices.Index(all, h.own))
+	h.health = net.JoinHostPort(loopback, strconv.Itoa(port))
+	return err
+}
+
+// follower returns what every bus host has.
+func (h busHost) follower() member {
+	p := part{
+		name: busName, program: "reprosign bus", file: h.Public(busSettings), example: busSettings,
+		settings: settings.BusHost{
+			Policy: h.Public(policyFile), State: h.state(busName), Listen: h.health, ReloadSeed: h.secret(busName, reloadSeedFile, "reload"),
+			NATS: settings.Bus{URL: h.own.String(), Seed: h.secret(busName, seedFile, "nats"), CA: h.caFile()},
+		},
+	}
+	return member{
+		Plan: Plan{
+			Directories: []Directory{{h.state(busName), publicDir}},
+			Files: []File{
+				{h.Private(busName, seedFile), "key that asks for policies", private, newSeed},
+				{h.Private(busName, reloadSeedFile), "key that reloads the server", private, newSeed},
+				{h.BusAccounts(), "accounts of the parties", public, h.accounts},
+				{p.file, "settings of " + p.program, public, p.encode},
+			},
+			Services: []Service{{busName, "reprosign-bus.service", []string{h.health}}},
+		},
+		processes: []Process{{Name: busName, Program: "reprosign", Args: []string{busName, "--config", p.file}, Health: h.health}},
+		settings:  p.file,
+	}
+}
+
+func (h busHost) accounts(context.Context) ([]byte, error) {
+	o, err := bushost.AccountsFor(h.Private(busName, seedFile), h.Private(busName, reloadSeedFile))
+	if err != nil {
+		return nil, err
+	}
+	text, err := bus.ServerConfig(&h.trusted.Policy, o)
+	return []byte(text), err
+}
+
+// followInvitation returns the follower's files. Unlike the parties, it has only one of the addresses.
+func (h busHost) followInvitation() ([]content, error) {
+	f, err := readSettings(h.Public(busSettings))
+	if err != nil {
+		return nil, err
+	}
+	f.set("nats.url", h.own.String())
+	f.set("nats.ca", h.caFile())
+	if h.caFile() == "" {
+		return []content{f.content()}, f.err
+	}
+	return []content{{Path: h.caFile(), Data: []byte(h.invitation.CA), Mode: public}, f.content()}, f.err
+}
+
+// checkExistingServer notices a forgotten certificate.
+func (h busHost) checkExistingServer(ctx context.Context) error {
+	if tryListen(ctx, h.listen(portOf(h.own))) == nil {
+		return failure.Advise(failure.Usagef("no server listens on port %d of this machine", portOf(h.own)),
+			"nothing was changed; give --tls-cert and --tls-key to install one, or start your own first")
+	}
+	return nil
+}
+
+// listen returns the address for a port. A host's name may lead to an address that is not its own,
+// as behind NAT, so that is every address, unless the name is only for this machine.
+func (h busHost) listen(port int) string {
+	host := h.own.Hostname()
+	if !h.local() {
+		host = "0.0.0.0" // which includes IPv6
+	}
+	return net.JoinHostPort(host, strconv.Itoa(port))
+}
+
+func (h busHost) local() bool {
+	return h.own.Hostname() == "localhost" || net.ParseIP(h.own.Hostname()).IsLoopback()
+}
+
+func portOf(server *url.URL) int {
+	if port, err := strconv.Atoi(server.Port()); err == nil {
+		return port
+	}
+	if server.Scheme == "wss" {
+		return httpsPort
+	}
+	return DefaultPorts.Bus
+}

@@ -32,7 +32,7 @@ const processesHeader = `# What "reprosign run" starts, in this order. Remove a 
 // Process is one of an installation's processes without systemd.
 type Process struct {
 	Name    string   `toml:"name"`    // before each line of its log
-	Program string   `toml:"program"` // a program of reprosign
+	Program string   `toml:"program"` // a program of reprosign, or nats-server
 	Args    []string `toml:"args"`
 	Health  string   `toml:"health,omitempty"` // address of its health checks
 }
@@ -103,7 +103,7 @@ func ReadProcesses(dir string) ([]Process, error) {
 		return nil, fmt.Errorf("reading %s: %w", file, err)
 	}
 	for _, p := range d.Processes {
-		if p.Name == "" || !strings.HasPrefix(p.Program+"-", "reprosign-") || strings.Contains(p.Program, "/") {
+		if p.Name == "" || p.Program != natsProgram && !strings.HasPrefix(p.Program+"-", "reprosign-") || strings.Contains(p.Program, "/") {
 			return nil, fmt.Errorf("reading %s: process %q runs %q; only the programs of reprosign can be run", file, p.Name, p.Program)
 		}
 	}

@@ -1,0 +1,88 @@
+// Package bushost keeps the accounts of a separate NATS server as the newest policy requires.
+// [Run] runs beside each server. It needs no privilege on its machine: it writes a file without
+// secrets, which the server includes, and asks for the reload over the bus.
+package bushost
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"path/filepath"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/settings"
+)
+
+// The files in the state directory.
+const (
+	AccountsFile = "accounts.conf"
+	policyFile   = "policy.json"
+)
+
+// Defaults returns the default settings.
+func Defaults() settings.BusHost { return settings.BusHost{Log: settings.DefaultLog} }
+
+// Run follows the policy until ctx ends.
+func Run(ctx context.Context, s settings.BusHost) error {
+	if s.Policy == "" || s.State == "" || s.ReloadSeed == "" || s.NATS.URL == "" || s.NATS.Seed == "" {
+		return &program.UsageError{Err: errors.New("the settings policy, state, reload_seed, nats.url and nats.seed are required; reprosign join --role bus writes them")}
+	}
+	p, err := program.New(s.Log, s.Listen)
+	if err != nil {
+		return err
+	}
+	f := &follower{state: s.State, log: p.Log}
+	if f.trust, err = recall(s); err != nil {
+		return err
+	}
+	if f.accounts, err = AccountsFor(s.NATS.Seed, s.ReloadSeed); err != nil {
+		return err
+	}
+	// The server cannot start without its accounts.
+	if err := f.store(f.trust.Newest()); err != nil {
+		return err
+	}
+	connect := p.Bus(bus.Follower.Role, bus.Follower.Name)
+	report := p.Expect("policy")
+	return p.Run(ctx, func(ctx context.Context, ready func()) (err error) {
+		if f.conn, err = connect(ctx, s.NATS); err != nil {
+			return err
+		}
+		defer f.conn.Close()
+		if f.reloader, err = bus.Connect(ctx, bus.Config{URL: s.NATS.URL, CAFile: s.NATS.CA, SeedFile: s.ReloadSeed, Identity: bus.Reloader}); err != nil {
+			return err
+		}
+		defer f.reloader.Close()
+		return f.run(ctx, func(fault error) {
+			report(func(context.Context) error { return fault })
+			ready()
+		})
+	})
+}
+
+// AccountsFor returns the options for [AccountsFile] of a host with these seed files.
+func AccountsFor(followerSeed, reloaderSeed string) (bus.ServerOptions, error) {
+	follower, err := bus.LoadSeed(followerSeed)
+	if err != nil {
+		return bus.ServerOptions{}, err
+	}
+	reloader, err := bus.LoadSeed(reloaderSeed)
+	return bus.ServerOptions{AccountsOnly: true, Follower: follower.Public(), Reloader: reloader.Public()}, err
+}
+
+// recall returns the pinned policy, or a later one that was verified before a restart. So a
+// removed party stays out, also while no coordinator answers.
+func recall(s settings.BusHost) (*policy.Chain, error) {
+	pinned, err := config.LoadPolicy(s.Policy)
+	if err != nil {
+		return nil, err
+	}
+	learned, err := config.LoadPolicy(filepath.Join(s.State, policyFile))
+	if errors.Is(err, fs.ErrNotExist) || err == nil && learned.Newest().Serial <= pinned.Newest().Serial {
+		return pinned, nil
+	}
+	return learned, err
+}

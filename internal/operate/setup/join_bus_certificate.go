@@ -1,0 +1,60 @@
+package setup
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+)
+
+// maxServerPEM is the largest size of a file with a server's certificates or key, in bytes.
+const maxServerPEM = 1 << 20
+
+// serverKey returns the content of [Place.natsKey]: that of the options, or else the installed one.
+// Both are checked, because the invitation may have another name or CA now.
+func (h busHost) serverKey() ([]byte, error) {
+	file := cmp.Or(h.options.Bus.Certificate, h.natsKey())
+	chain, err := userfile.ReadFile(file, maxServerPEM)
+	if err != nil {
+		return nil, err
+	}
+	key, err := userfile.ReadFile(cmp.Or(h.options.Bus.Key, h.natsKey()), maxServerPEM)
+	if err != nil {
+		return nil, err
+	}
+	if !bytes.Equal(chain, key) {
+		key = slices.Concat(chain, []byte("\n"), key)
+	}
+	if err := h.checkServerKey(key); err != nil {
+		return nil, failure.Advise(failure.Usagef("%s: %w", file, err),
+			"nothing was changed; give --tls-cert with a certificate for %s from the CA in the invitation, followed by any intermediate ones, and --tls-key with its key", h.own.Hostname())
+	}
+	return key, nil
+}
+
+// checkServerKey does what the parties and the other servers will do.
+func (h busHost) checkServerKey(both []byte) error {
+	pair, err := tls.X509KeyPair(both, both)
+	if err != nil {
+		return err
+	}
+	o := x509.VerifyOptions{DNSName: h.own.Hostname(), Intermediates: x509.NewCertPool()}
+	o.Intermediates.AppendCertsFromPEM(both)
+	if h.invitation.CA != "" {
+		o.Roots = x509.NewCertPool()
+		o.Roots.AppendCertsFromPEM([]byte(h.invitation.CA))
+	}
+	if _, err := pair.Leaf.Verify(o); err != nil || len(h.others) == 0 {
+		return err
+	}
+	o.KeyUsages = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
+	if _, err := pair.Leaf.Verify(o); err != nil {
+		return fmt.Errorf("the servers of a cluster connect to one another, which requires the extended key usage clientAuth: %w", err)
+	}
+	return nil
+}
