@@ -7,7 +7,7 @@ import (
 
 // Over returns a source over HTTP with a transport of the test's own.
 func Over(base string, t http.RoundTripper) Source {
-	return &web{base: base, client: &http.Client{Transport: t}, pause: firstPause}
+	return &web{bases: []string{base}, client: &http.Client{Transport: t}, pause: firstPause}
 }
 
 // Hasten makes a source over HTTP try again at once.

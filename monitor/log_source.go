@@ -10,7 +10,9 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/reprosign/reprosign/internal/base/httpclient"
@@ -52,7 +54,8 @@ type Source interface {
 	String() string
 }
 
-// Open returns the source at a URL (http or https) or in a directory.
+// Open returns the source at a URL (http or https) or in a directory. Several URLs, separated by
+// commas, are servers with the same files: the source stays with one until that does not answer.
 func Open(where string) (Source, error) {
 	if !strings.Contains(where, "://") {
 		info, err := os.Stat(where)
@@ -64,14 +67,21 @@ func Open(where string) (Source, error) {
 		}
 		return directory(where), nil
 	}
-	base, err := url.Parse(where)
-	if err != nil {
-		return nil, errors.New("opening log: the address is not a valid URL") // err quotes it, and whatever secret is in it
+	bases := strings.Split(where, ",")
+	if slices.ContainsFunc(bases, func(s string) bool { return !strings.Contains(s, "://") }) {
+		bases = []string{where} // the comma is part of a path
 	}
-	if base.Scheme != "http" && base.Scheme != "https" || base.Host == "" || base.RawQuery != "" || base.Fragment != "" || base.User != nil {
-		return nil, fmt.Errorf("opening log: invalid URL %s, expected http or https with only a host and a path", base.Redacted())
+	for i, text := range bases {
+		base, err := url.Parse(text)
+		if err != nil {
+			return nil, errors.New("opening log: the address is not a valid URL") // err quotes it, and whatever secret is in it
+		}
+		if base.Scheme != "http" && base.Scheme != "https" || base.Host == "" || base.RawQuery != "" || base.Fragment != "" || base.User != nil {
+			return nil, fmt.Errorf("opening log: invalid URL %s, expected http or https with only a host and a path", base.Redacted())
+		}
+		bases[i] = strings.TrimSuffix(text, "/")
 	}
-	return &web{base: strings.TrimSuffix(where, "/"), client: newClient(), pause: firstPause}, nil
+	return &web{bases: bases, client: newClient(), pause: firstPause}, nil
 }
 
 // newClient returns a client that asks the named host and nobody else: where a
@@ -85,31 +95,37 @@ func newClient() *http.Client {
 
 // web is a log over HTTP.
 type web struct {
-	base   string
-	client *http.Client
-	pause  time.Duration // before the second attempt
+	bases   []string
+	current atomic.Int64 // index of the one that is asked
+	client  *http.Client
+	pause   time.Duration // before the second attempt
 }
 
 var _ Source = (*web)(nil)
 
 // String implements Source.
-func (w *web) String() string { return w.base }
+func (w *web) String() string { return strings.Join(w.bases, ",") }
 
 // Get implements Source. What fails for a moment is tried again.
 func (w *web) Get(ctx context.Context, path string, limit int64) ([]byte, error) {
 	pauses := retry.Pauses{First: w.pause, Longest: requestTime}
 	for attempt := 1; ; attempt++ {
-		data, err := w.get(ctx, path, limit)
-		if !errors.Is(err, ErrUnreachable) || attempt == attempts || pauses.Wait(ctx) != nil {
+		asked := w.current.Load()
+		data, err := w.get(ctx, w.bases[asked]+"/"+path, limit)
+		if !errors.Is(err, ErrUnreachable) {
+			return data, err
+		}
+		// Of the requests that fail together, only one moves on.
+		w.current.CompareAndSwap(asked, (asked+1)%int64(len(w.bases)))
+		if attempt == attempts || pauses.Wait(ctx) != nil {
 			return data, err
 		}
 	}
 }
 
-func (w *web) get(ctx context.Context, path string, limit int64) ([]byte, error) {
+func (w *web) get(ctx context.Context, at string, limit int64) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTime)
 	defer cancel()
-	at := w.base + "/" + path
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, at, http.NoBody)
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", at, err)

@@ -30,6 +30,11 @@ encrypted to a key of the new machine, such as its SSH host key. Without --to, i
 		if err := cmp.Or(oneOf("role", o.Role, setup.JoinRoles()...), checkRoleFlags(cmd, o.Role)); err != nil {
 			return err
 		}
+		// Beside an identity on the bus, --role is a part of that identity, as for other commands.
+		if a.settingFlags.Changed("name") && cmd.Flags().Changed("role") && (o.Role == "publisher" || o.Role == "rebuilder") {
+			a.settings.Role = o.Role
+			o.Role = "rebuilder"
+		}
 		var data []byte
 		if o.To == "" {
 			data, err = a.currentInvitation(ctx, o.Role)
@@ -43,7 +48,7 @@ encrypted to a key of the new machine, such as its SSH host key. Without --to, i
 		_, err = a.stdout.Write(data)
 		return err
 	})
-	cmd.Flags().StringVar(&o.Role, "role", "rebuilder", "role of the machine that is invited, as for reprosign join")
+	cmd.Flags().StringVar(&o.Role, "role", "rebuilder", "role of the machine that is invited, as for reprosign join; with --name, publisher or rebuilder is your own role on the bus")
 	complete(cmd, "role", setup.JoinRoles()...)
 	roleFlags(cmd, func(cmd *cobra.Command) {
 		cmd.Flags().StringVar(&o.To, "to", "", "`file` with the new machine's public key of age or SSH, to which secrets are encrypted")

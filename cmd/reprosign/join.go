@@ -141,6 +141,8 @@ func (a *app) explainJoined(j setup.Joined) {
 		a.explainJoinedCoordinator(j)
 	case "monitor":
 		a.explainJoinedMonitor(j)
+	case "publisher":
+		a.explainJoinedPublisher(j)
 	case "rebuilder":
 		a.explainJoinedAdmin(j)
 	case "signer":
@@ -159,12 +161,24 @@ func (a *app) explainStart(j setup.Joined) {
 	switch {
 	case j.Request.Witness():
 		a.print("Start the witness before the admins add it, and leave it running:")
-	case j.RequestFile != "":
+	case j.RequestFile != "" && j.Role != "monitor":
 		a.print("Start the %s. It works as soon as the admins have added you:", j.Role)
 	default:
 		a.print("Start the %s:", j.Role)
 	}
 	a.print("  reprosign run %s", shellPath(j.Dir))
+}
+
+func (a *app) explainJoinedPublisher(j setup.Joined) {
+	a.print("")
+	a.print("When the admins have added you, try it:")
+	if j.Settings != systemConfig {
+		a.print("  export REPROSIGN_CONFIG=%s", words.Shell(j.Settings))
+	}
+	a.print("  reprosign list")
+	if j.Trusted.Insecure {
+		a.hint("policy %d is insecure, and so your results say; once that has changed, run this command again with a new invitation", j.Trusted.Serial)
+	}
 }
 
 func (a *app) explainJoinedAdmin(j setup.Joined) {

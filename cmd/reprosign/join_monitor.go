@@ -6,6 +6,13 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-func (*joinFlags) defineMonitor(*cobra.Command) {}
+func (f *joinFlags) defineMonitor(cmd *cobra.Command) {
+	o := &f.Monitor
+	cmd.Flags().StringSliceVar(&o.Dashboards, "dashboard", nil, "`URLs` of dashboards besides that of the invitation, separated by commas; it reads whichever answers")
+	cmd.Flags().StringSliceVar(&o.HSMCounts, "hsm-count", nil, "`URLs` of the metrics of all signers, separated by commas, to compare the HSM's count with the log")
+	secretFileFlag(cmd, &o.Webhook, "webhook", "`file` of mode 0600 with the URL to which alarms are posted (default none)")
+}
 
-func (*app) explainJoinedMonitor(setup.Joined) {}
+func (a *app) explainJoinedMonitor(setup.Joined) {
+	a.hint("the monitor checks the log from its start; once the admins have added it, reprosign doctor shows its alarms on every machine")
+}

@@ -149,6 +149,16 @@ func monitorConfig(s settings.Monitor) (monitor.Config, error) {
 	return c, nil
 }
 
+// namedSource keeps its name, under which the monitor remembers a log, when its URL changes.
+type namedSource struct {
+	monitor.Source
+
+	name string
+}
+
+// String implements [monitor.Source].
+func (s namedSource) String() string { return s.name }
+
 func watched(l settings.WatchedLog) (monitor.Watched, error) {
 	var w monitor.Watched
 	if l.MaxSerial < 0 {
@@ -164,6 +174,9 @@ func watched(l settings.WatchedLog) (monitor.Watched, error) {
 	}
 	if w.Source, err = monitor.Open(l.URL); err != nil {
 		return w, failure.New(failure.Usage, err)
+	}
+	if l.Name != "" {
+		w.Source = namedSource{w.Source, l.Name}
 	}
 	if l.HSMCount != "" {
 		if w.Device, err = monitor.Open(strings.TrimSuffix(l.HSMCount, "/metrics")); err != nil {

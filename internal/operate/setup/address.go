@@ -367,7 +367,7 @@ func (m *move) checkPorts(ctx context.Context) error {
 // busClients returns the names of the settings files that may have a table [nats] with a URL.
 func (p Place) busClients() []string {
 	agents, _ := fs.Glob(os.DirFS(p.Public("")), "rebuilder*.toml") // the pattern is valid
-	return append([]string{SignerFile, commandSettings}, agents...)
+	return append([]string{SignerFile, commandSettings, publisherSettings, monitorSettings}, agents...)
 }
 
 // readExisting reads those of the settings files that exist.

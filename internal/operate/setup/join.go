@@ -8,6 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/process"
 	"github.com/reprosign/reprosign/internal/keys/sealed"
 	"github.com/reprosign/reprosign/internal/status/policydiff"
@@ -114,6 +115,9 @@ func (g *guest) admit(r role) (err error) {
 		return err
 	}
 	if r.party {
+		if !osfile.NameExists(g.requestOf(o.Role)) {
+			o.Name = cmp.Or(o.Name, r.name)
+		}
 		if g.earlier, err = earlierRequest(g.requestOf(o.Role), *o); err != nil {
 			return err
 		}

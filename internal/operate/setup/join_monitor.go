@@ -1,11 +1,171 @@
 package setup
 
 import (
+	"bytes"
+	"cmp"
 	"context"
-	"errors"
+	"net"
+	"net/url"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/service/settings"
+	"github.com/reprosign/reprosign/internal/status/policydiff"
+	"github.com/reprosign/reprosign/monitor"
 )
 
-// MonitorOptions are the [JoinOptions] that only this role has.
-type MonitorOptions struct{}
+const (
+	monitorSettings = "monitor.toml"
+	monitorUnit     = "reprosign-monitor.service"
+	// monitorPort is for metrics. Like [witnessMetricsPort], it is far from those that other roles choose.
+	monitorPort = 9569
+)
 
-func planMonitor(context.Context, guest) (member, error) { return member{}, errors.ErrUnsupported }
+// MonitorOptions are the [JoinOptions] of a monitor. Empty ones leave its settings as they are.
+type MonitorOptions struct {
+	Dashboards []string // URLs, besides that of the invitation
+	HSMCounts  []string // URLs of the signers' metrics
+	Webhook    string   // file with the URL to which alarms are posted
+}
+
+// watcher is the installation of a monitor.
+type watcher struct {
+	guest
+
+	dashboards []string
+	hsmCount   string
+	webhook    []byte
+}
+
+func planMonitor(ctx context.Context, g guest) (m member, err error) {
+	if osfile.NameExists(g.Public(monitorSettings)) && !osfile.NameExists(g.Private(monitorName, seedFile)) {
+		return m, failure.Advise(failure.Usagef("%s has a monitor that reprosign join did not create", g.Public("")), "choose a directory for a second one with --dir")
+	}
+	o := g.options.Monitor
+	w := watcher{guest: g, dashboards: union(o.Dashboards, commaList(g.invitation.Dashboard)), hsmCount: strings.Join(o.HSMCounts, ",")}
+	if len(w.dashboards) == 0 && !osfile.NameExists(g.Public(monitorSettings)) {
+		return m, failure.Usagef("the invitation names no dashboard, where a monitor reads the log; give --dashboard URL")
+	}
+	if err := cmp.Or(checkSources("--dashboard", w.dashboards), checkSources("--hsm-count", o.HSMCounts)); err != nil {
+		return m, err
+	}
+	if w.webhook, err = readWebhook(o.Webhook); err != nil {
+		return m, err
+	}
+	port, err := freePort(ctx, loopback, monitorPort)
+	if err != nil {
+		return m, err
+	}
+	return w.member(net.JoinHostPort(loopback, strconv.Itoa(port))), nil
+}
+
+func commaList(list string) []string {
+	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' })
+}
+
+// union returns a, and then what only b has.
+func union(a, b []string) []string {
+	return slices.Concat(a, slices.DeleteFunc(slices.Clone(b), func(s string) bool { return slices.Contains(a, s) }))
+}
+
+func checkSources(flag string, urls []string) error {
+	for _, u := range urls {
+		if _, err := monitor.Open(u); err != nil || !strings.Contains(u, "://") {
+			return failure.Usagef("%s requires URLs that begin with http:// or https://, without user or query", flag)
+		}
+	}
+	return nil
+}
+
+// readWebhook returns the content of a file with a URL. Errors do not quote it: it may hold a secret.
+func readWebhook(file string) ([]byte, error) {
+	if file == "" {
+		return nil, nil
+	}
+	if strings.Contains(file, "://") {
+		return nil, failure.Usagef("--webhook requires a file of mode 0600 with the URL, because others can see arguments")
+	}
+	data, err := config.ReadSecretFile(file)
+	if err != nil {
+		return nil, failure.Usagef("--webhook: %w", err)
+	}
+	if u, err := url.Parse(string(bytes.TrimSpace(data))); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+		return nil, failure.Usagef("--webhook: %s contains no http or https URL", file)
+	}
+	return data, nil
+}
+
+func (w watcher) webhookFile() string { return w.Private(monitorName, "webhook") }
+
+func (w watcher) member(metrics string) member {
+	p := part{name: monitorName, program: "reprosign log monitor", file: w.Public(monitorSettings), example: monitorSettings, settings: settings.Monitor{
+		Name: w.options.Name, State: w.state(monitorName), Trust: w.Public(policyFile), Metrics: metrics, HSMCount: w.hsmCount,
+		Webhook: w.secret(monitorName, "webhook", "webhook"),
+		NATS:    settings.Bus{URL: w.invitation.Bus, Seed: w.secret(monitorName, seedFile, "nats"), CA: w.caFile()},
+		Logs:    []settings.WatchedLog{{Name: w.trusted.Log.Origin, URL: strings.Join(w.dashboards, ",")}},
+	}}
+	plan := Plan{
+		Files: []File{
+			{w.Private(monitorName, seedFile), "key of the monitor for the bus", private, newSeed},
+			// The unit does not start without this file.
+			{w.webhookFile(), "URL to which alarms are posted, if any", private, func(context.Context) ([]byte, error) { return w.webhook, nil }},
+			{p.file, "settings of " + p.program, public, p.encode},
+		},
+		Services: []Service{{monitorName, monitorUnit, []string{metrics}}},
+	}
+	if w.System() {
+		dir := filepath.Join(unitPath, monitorUnit+".d")
+		plan.Directories = []Directory{{dir, publicDir}}
+		plan.Files = append(plan.Files, File{filepath.Join(dir, "bus.conf"), "systemd drop-in", public, func(context.Context) ([]byte, error) {
+			return []byte("# The monitor reports its alarms over the bus.\n[Service]\nLoadCredential=nats:" + w.Private(monitorName, seedFile) + "\n"), nil
+		}})
+	}
+	return member{
+		Plan: plan, settings: p.file, request: w.request, update: w.update,
+		processes: []Process{{Name: monitorName, Program: "reprosign", Args: []string{"log", monitorName, "--config", p.file}, Health: metrics}},
+	}
+}
+
+func (w watcher) request() (policydiff.JoinRequest, error) {
+	nkey, err := publicSeed(w.Private(monitorName, seedFile))
+	return policydiff.JoinRequest{Name: w.options.Name, NATS: nkey}, err
+}
+
+func (w watcher) update(context.Context) ([]content, error) {
+	f, err := readSettings(w.Public(monitorSettings))
+	if err != nil {
+		return nil, err
+	}
+	// The operator may have added other logs after ours.
+	if i := slices.IndexFunc(f.values, func(s setting) bool { return s.name == "logs.url" }); i >= 0 {
+		old := f.values[i]
+		if list := strings.Join(w.dashboardsAfter(commaList(old.value)), ","); list != old.value {
+			f.splice(old.start, old.end, "", list)
+		}
+	}
+	if w.hsmCount != "" {
+		f.set("hsm_count", w.hsmCount)
+	}
+	files := []content{f.content()}
+	if w.webhook != nil {
+		files = append(files, content{Path: w.webhookFile(), Data: w.webhook, Mode: private})
+	}
+	return files, f.err
+}
+
+// dashboardsAfter returns the dashboards that replace those of the settings. An invitation knows
+// only one coordinator's, so without the option it adds to them.
+func (w watcher) dashboardsAfter(before []string) []string {
+	if w.options.Monitor.Dashboards != nil {
+		return w.dashboards
+	}
+	if all := union(w.dashboards, before); len(all) > len(before) {
+		return all
+	}
+	return before
+}

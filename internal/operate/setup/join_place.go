@@ -51,7 +51,7 @@ func machineKeys(p *policy.Version) []string {
 // followBus returns the files that take over the bus of the invitation, for all roles in the place
 // that have the same bus as the settings own. The pinned policy stays: newer ones come over the bus.
 func (g guest) followBus(own string) ([]content, error) {
-	clients, err := g.readExisting(append(g.busClients(), "coordinator.toml", publisherSettings))
+	clients, err := g.readExisting(append(g.busClients(), "coordinator.toml"))
 	clients = slices.DeleteFunc(clients, func(f *settingsFile) bool { return f.get("nats.url") == "" })
 	if err != nil || len(clients) == 0 || g.invitation.Bus == "" {
 		return nil, err

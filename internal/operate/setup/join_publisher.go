@@ -2,9 +2,65 @@ package setup
 
 import (
 	"context"
-	"errors"
+
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/service/settings"
+	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
+// publisherSettings is for a publisher on a machine whose [commandSettings] are another party's.
 const publisherSettings = "publisher.toml"
 
-func planPublisher(context.Context, guest) (member, error) { return member{}, errors.ErrUnsupported }
+// planPublisher sets no dashboard: the commands then need only the bus, which may be all that a
+// CI job reaches, and which outlasts any one coordinator.
+func planPublisher(_ context.Context, g guest) (member, error) {
+	if osfile.NameExists(g.Public(AnswersFile)) {
+		return member{}, failure.Advise(failure.Usagef("%s contains a full installation, which has a publisher", g.Public("")), "choose another directory with --dir")
+	}
+	name := g.options.Name
+	key := g.Private(publisherName, "publisher.pem")
+	held, err := agentKey("--key", g.options.Key, key)
+	if err != nil {
+		return member{}, err
+	}
+	p := g.cli(settings.CLI{Name: name, Key: key}, publisherName, g.invitation.Bus, g.caFile())
+	existing, err := g.readExisting([]string{commandSettings})
+	if err != nil {
+		return member{}, err
+	}
+	if len(existing) > 0 && (existing[0].get("name") != name || existing[0].get("role") == rebuilderName) {
+		p.file = g.Public(publisherSettings)
+	}
+	return member{
+		Plan: Plan{Files: []File{
+			keyFile(key, "your publisher key, which signs requests", held),
+			{g.Private(publisherName, seedFile), "key of the publisher for the bus", private, newSeed},
+			{p.file, "your settings for the reprosign command", public, p.encode},
+		}},
+		settings: p.file,
+		request: func() (policydiff.JoinRequest, error) {
+			keys := publicKeyReader{place: g.Place}
+			r := policydiff.JoinRequest{Key: keys.key(publisherName, "publisher.pem", name), NATS: keys.seed(publisherName)}
+			return r, keys.err
+		},
+		update: g.newerPin,
+	}, nil
+}
+
+// newerPin returns the policy of the invitation as the pinned one, if it follows from that.
+// Services learn new policies by themselves, but a publisher's verdicts rest on this file: they
+// say insecure as long as it does, and know only its stolen keys.
+func (g guest) newerPin(context.Context) ([]content, error) {
+	pinned, err := config.LoadPolicy(g.Public(policyFile))
+	if err != nil || pinned.Newest().Serial >= g.trusted.Serial {
+		return nil, err
+	}
+	if err := pinned.Add(g.invitation.Policy); err != nil {
+		g.installer.Warn("you still trust policy %d: %v; replace %s with the admins' newest trust.json", pinned.Newest().Serial, err, g.Public(policyFile))
+		return nil, nil
+	}
+	data, err := encodePolicy(g.invitation.Policy)
+	return []content{{Path: g.Public(policyFile), Data: data, Mode: public}}, err
+}

@@ -31,10 +31,23 @@ func (g guest) requestFile(request func() (policydiff.JoinRequest, error)) File 
 	}}
 }
 
+// readRequest reads the party's request. If the installation has changed all keys by which the
+// request names it, it gets those of the invitation. Its checksum stays.
 func (j *Joined) readRequest(file string) (err error) {
 	j.RequestFile = file
 	if j.Request, j.Line, err = readRequest(file); err != nil {
 		return err
+	}
+	if !j.Request.IsFor(&j.Trusted.Policy) {
+		j.Request.Installation = policydiff.InstallationOf(&j.Trusted.Policy)
+		line, err := j.Request.Encode()
+		if err != nil {
+			return err
+		}
+		if err := Rewrite(content{Path: file, Data: line, Mode: public}); err != nil {
+			return err
+		}
+		j.Line = strings.TrimSpace(string(line))
 	}
 	j.Checksum, err = j.Request.Checksum()
 	return err

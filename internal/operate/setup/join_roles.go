@@ -26,13 +26,14 @@ type role struct {
 	secrets func(ctx context.Context, i Installer, p Place, to *Invitation) error
 	// party says that the policy names those who have this role, so they send a request.
 	party bool
+	name  string // of a party that gives none; if empty, it must
 }
 
 func roles() map[string]role {
 	return map[string]role{
 		busName:         {plan: planBus},
 		coordinatorName: {plan: planCoordinator, secrets: inviteCoordinator, party: true},
-		monitorName:     {plan: planMonitor},
+		monitorName:     {plan: planMonitor, party: true, name: monitorName},
 		publisherName:   {plan: planPublisher, party: true},
 		rebuilderName:   {plan: planRebuilder, party: true},
 		signerName:      {plan: planSigner, secrets: inviteSigner, party: true},
