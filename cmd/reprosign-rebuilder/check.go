@@ -155,7 +155,7 @@ func workingMirror(ctx context.Context, a policy.Archive) (string, error) {
 }
 
 func checkURL(ctx context.Context, url string) error {
-	client := httpclient.New(httpclient.Options{Proxy: true, Redirects: true, Timeout: program.CheckTime})
+	client := httpclient.New(httpclient.Options{Proxy: true, Redirects: true, Upgrade: true, DialTimeout: program.CheckTime / 2, Timeout: program.CheckTime})
 	request, err := http.NewRequestWithContext(ctx, http.MethodHead, url, http.NoBody)
 	if err != nil {
 		return err

@@ -94,7 +94,7 @@ setting url in the table [nats], for example, is the variable REPROSIGN_NATS_URL
 		a.policyCommand(), a.suiteCommand(), a.inviteCommand(), a.keygenCommand(), a.secureBootCommand(), a.approvalsCommand(),
 		a.approveCommand(), a.signCommand())
 	section(root, "For operators of machines:",
-		a.runCommand(), a.joinCommand(), a.doctorCommand(), a.backupCommand(), a.restoreCommand(), a.upgradeCommand(),
+		a.runCommand(), a.joinCommand(), a.leaveCommand(), a.doctorCommand(), a.backupCommand(), a.restoreCommand(), a.upgradeCommand(),
 		a.addressCommand(), a.busCommand(), a.natsConfigCommand(), a.witnessCommand())
 	section(root, "For those who hold the HSM and its secrets:",
 		a.hsmCommand(), a.signerCommand(), a.sealCommand(), a.unsealCommand(), a.shareCommand())

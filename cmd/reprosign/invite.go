@@ -70,7 +70,7 @@ func (a *app) currentInvitation(ctx context.Context, role string) ([]byte, error
 	if err != nil {
 		return nil, err
 	}
-	i, err := setup.NewInvitation(newest.Envelope, a.settings.NATS.URL, a.settings.NATS.CA)
+	i, err := setup.NewInvitation(newest.Envelope, setup.Place{Dir: a.installationDir("")}.PublicBus(a.settings.NATS.URL), a.settings.NATS.CA)
 	if err != nil {
 		return nil, err
 	}

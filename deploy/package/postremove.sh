@@ -11,7 +11,7 @@ if [ "${1-}" != purge ]; then
 	exit 0
 fi
 rm -rf /run/reprosign
-for process in bus coordinator dashboard monitor nats rebuilder signer softhsm witness; do
+for process in bus coordinator dashboard monitor nats rebuilder rebuilders signer softhsm witness; do
 	rm -rf "/var/lib/reprosign-$process"
 done
 # The links of `systemctl enable`.

@@ -18,12 +18,13 @@ func Reach(ctx context.Context, addresses string, ca []byte) (string, error) {
 	if err := checkURL(addresses); err != nil {
 		return "", err
 	}
-	err := probeAny(ctx, addresses, ca)
+	ask := func(address string) error { return probe(address, ca, proxyOptions(address)...) }
+	err := probeAny(ctx, addresses, ask)
 	if err == nil {
 		return addresses, nil
 	}
 	if web := OverHTTPS(addresses); web != "" && !errors.Is(err, ErrUntrusted) {
-		webErr := probeAny(ctx, web, ca)
+		webErr := probeAny(ctx, web, ask)
 		if webErr == nil {
 			return web, nil
 		}
@@ -31,6 +32,15 @@ func Reach(ctx context.Context, addresses string, ca []byte) (string, error) {
 		err = errors.Join(err, errors.New(webErr.Error()))
 	}
 	return "", err
+}
+
+// CheckTrust is [Reach] for parties that connect only directly. It fails only with [ErrUntrusted].
+func CheckTrust(ctx context.Context, addresses string, ca []byte) error {
+	err := probeAny(ctx, addresses, func(address string) error { return probe(address, ca) })
+	if errors.Is(err, ErrUntrusted) {
+		return err
+	}
+	return nil
 }
 
 // OverHTTPS returns the addresses for WebSocket on port 443 of the same servers. It returns ""
@@ -47,11 +57,11 @@ func OverHTTPS(addresses string) string {
 }
 
 // probeAny asks all servers at once, and succeeds with the first that answers.
-func probeAny(ctx context.Context, addresses string, ca []byte) error {
+func probeAny(ctx context.Context, addresses string, ask func(address string) error) error {
 	all := strings.Split(addresses, ",")
 	results := make(chan error, len(all))
 	for _, address := range all {
-		go func() { results <- probe(address, ca, proxyOptions(address)...) }() // it ends by its time-outs
+		go func() { results <- ask(address) }() // it ends by its time-outs
 	}
 	var errs []error
 	for range all {

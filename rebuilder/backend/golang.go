@@ -13,7 +13,9 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/fetch"
+	"github.com/reprosign/reprosign/internal/base/proxy"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
@@ -114,7 +116,18 @@ func goos(job Job) string {
 const fetchPath = "/fetch"
 
 // golangFetch only lists what it would do (-n): to do so go must load every package, and downloads its module.
-const golangFetch = `go=$1; shift; exec "$go" install -n -trimpath -buildvcs=false "$@"`
+const golangFetch = `set -a; . "$REPROSIGN_PROXY"; set +a; go=$1; shift; exec "$go" install -n -trimpath -buildvcs=false "$@"`
+
+// proxyFile in fetchPath has the variables of the proxy. Only the build's user can reach that directory.
+const proxyFile = "proxy.env"
+
+// proxy returns the rebuilder's own, unless the configuration has an environment for fetching.
+func (g golang) proxy() proxy.Variables {
+	if len(g.cfg.Env) > 0 {
+		return nil
+	}
+	return proxy.Current()
+}
 
 func (g golang) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) {
 	dir, err := site.Slot.Dir("fetch", sandbox.BuildWrites)
@@ -125,6 +138,11 @@ func (g golang) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) 
 	if err != nil {
 		return nil, err
 	}
+	// A proxy's password would be public in the arguments of the sandbox. The file is gone before the build.
+	if err := durable.Install(filepath.Join(dir, proxyFile), g.proxy().Encode(), 0o644); err != nil {
+		return nil, err
+	}
+	defer func() { _ = os.Remove(filepath.Join(dir, proxyFile)) }()
 	var said strings.Builder
 	adapt := func(spec *sandbox.Spec) {
 		spec.Network = true
@@ -140,6 +158,7 @@ func (g golang) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) 
 		at := func(p string) string { return site.Slot.Path(spec.Mounts, p) }
 		spec.Env = g.env(job, at(fetchPath))
 		spec.Env["GOPROXY"], spec.Env["GOSUMDB"] = g.cfg.Proxy, g.cfg.SumDB
+		spec.Env["REPROSIGN_PROXY"] = at(path.Join(fetchPath, proxyFile))
 		maps.Copy(spec.Env, g.cfg.Env)
 	}
 	result, err := site.run(ctx, &said, golangFetch, g.args(job), adapt)

@@ -24,7 +24,7 @@ var (
 )
 
 // defaultHTTP needs no timeout for requests, since each attempt has its own.
-var defaultHTTP = httpclient.New(httpclient.Options{Proxy: true, Redirects: true, DialTimeout: connectTimeout, IdleTimeout: time.Minute})
+var defaultHTTP = httpclient.New(httpclient.Options{Proxy: true, Redirects: true, Upgrade: true, DialTimeout: connectTimeout, IdleTimeout: time.Minute})
 
 // attempt downloads one URL once.
 func (c Client) attempt(ctx context.Context, from string, limit int64, use func(string, io.Reader) error) error {

@@ -18,6 +18,7 @@ import (
 type Options struct {
 	Proxy     bool        // use the proxies that the environment names
 	Redirects bool        // follow redirects, instead of returning them as the response
+	Upgrade   bool        // use https for a host that cannot be reached at port 80
 	RawBody   bool        // neither ask for compression nor undo it
 	HTTP1     bool        // do not offer HTTP/2
 	TLS       *tls.Config // nil trusts the system's authorities
@@ -50,6 +51,9 @@ func New(o Options) *http.Client {
 		transport.Proxy = http.ProxyFromEnvironment
 	}
 	client := &http.Client{Transport: transport, Timeout: o.Timeout}
+	if o.Upgrade {
+		client.Transport = &upgrader{next: transport}
+	}
 	if !o.Redirects {
 		client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	}

@@ -28,6 +28,7 @@ type Kept struct {
 	Name    string // before each line of its log
 	Program string
 	Args    []string
+	Env     []string // added to the environment
 	// Health is the address of its health checks, if it has any. Keep does not use it.
 	Health string
 }
@@ -86,7 +87,7 @@ func (k Kept) keep(ctx context.Context, log *prefixWriter) {
 
 // once runs the program until it ends or ctx does, and says how it ended.
 func (k Kept) once(ctx context.Context, log *prefixWriter) string {
-	p, err := Start(Command{Program: k.Program, Args: k.Args, Stdout: log, Stderr: log})
+	p, err := Start(Command{Program: k.Program, Args: k.Args, Env: k.Env, Stdout: log, Stderr: log})
 	if err != nil {
 		return err.Error()
 	}

@@ -122,7 +122,7 @@ func (p Place) invitationLike(role string) (Invitation, error) {
 	if err != nil {
 		return Invitation{}, err
 	}
-	i, err := NewInvitation(pinned.Newest().Envelope, f.get("nats.url"), f.get("nats.ca"))
+	i, err := NewInvitation(pinned.Newest().Envelope, p.PublicBus(f.get("nats.url")), f.get("nats.ca"))
 	i.Dashboard = f.get("public_url")
 	return i, err
 }

@@ -88,11 +88,17 @@ func (i Installer) Join(ctx context.Context, o JoinOptions) (Joined, error) {
 	if err != nil {
 		return Joined{}, err
 	}
+	if instance, ok := instanceAt(o.Dir); ok && o.Role == rebuilderName {
+		place = instance
+	}
 	if o.Role == witnessName {
 		return i.joinWitness(ctx, place, o)
 	}
 	g := guest{Place: place, installer: i, options: o}
 	if err := g.admit(r); err != nil {
+		return Joined{}, err
+	}
+	if err := g.reach(ctx); err != nil {
 		return Joined{}, err
 	}
 	m, err := r.plan(ctx, g)
@@ -113,6 +119,11 @@ func (g *guest) admit(r role) (err error) {
 	}
 	if g.invitation, g.trusted, err = o.readInvitation(); err != nil {
 		return err
+	}
+	if o.Role == rebuilderName && g.Place == (Place{}) {
+		if g.Place, err = g.placeOfRebuilder(); err != nil {
+			return err
+		}
 	}
 	if r.party {
 		if !osfile.NameExists(g.requestOf(o.Role)) {
@@ -146,6 +157,9 @@ func (g guest) join(ctx context.Context, m member) (j Joined, err error) {
 		return j, err
 	}
 	if j.Changed, err = g.update(ctx, m, moved); err != nil {
+		return j, err
+	}
+	if err := g.keepProxy(&j); err != nil {
 		return j, err
 	}
 	if m.request != nil {

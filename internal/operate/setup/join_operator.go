@@ -20,6 +20,7 @@ type Operator struct {
 	Name    string // of the rebuilder, and of its operator
 	Admin   bool   // whether the operator also signs policies
 	Port    int    // for health checks, on this machine only
+	UIDBase int    // of builds; 0 means the default
 	Bus, CA string // URL, and the file with its certificate
 
 	heldKey, heldAdminKey *sshagent.Key // nil unless the key is in ssh-agent
@@ -39,11 +40,14 @@ func planRebuilder(ctx context.Context, g guest) (m member, err error) {
 	if o.Tools, err = findTools(); err != nil {
 		return m, err
 	}
-	if o.Port, err = freePort(ctx, loopback, DefaultPorts.Rebuilder); err != nil {
+	if err := o.chooseResources(ctx); err != nil {
 		return m, err
 	}
 	if _, err := g.trusted.Rebuilder(o.Name); err == nil && !osfile.NameExists(o.Private(rebuilderName, "")) {
 		g.installer.Warn("the policy has a rebuilder %s already; if its keys were lost or stolen, ask an admin for --replace-key, otherwise join under another name", o.Name)
+	}
+	if o.Instance != "" {
+		g.installer.Hint("the rebuilder for %s is the service %s, with its own keys in %s", o.Instance, o.RebuilderUnit(), o.Public(""))
 	}
 	m = o.member()
 	if o.Admin { // earlier versions wrote no settings for an admin
@@ -55,7 +59,9 @@ func planRebuilder(ctx context.Context, g guest) (m member, err error) {
 }
 
 func (o Operator) member() member {
-	p := o.rebuilder(o.RebuilderSettings(o.Name, o.Bus, o.CA, o.Tools), net.JoinHostPort(loopback, strconv.Itoa(o.Port)))
+	s := o.RebuilderSettings(o.Name, o.Bus, o.CA, o.Tools)
+	s.Sandbox.UIDBase = o.UIDBase
+	p := o.rebuilder(s, net.JoinHostPort(loopback, strconv.Itoa(o.Port)))
 	plan := Plan{
 		Directories: o.rebuilderDirectories(),
 		Files: []File{

@@ -20,28 +20,49 @@ import (
 // installation. No signature covers the address in an invitation, so only the channel that it
 // came over can vouch for it.
 func (g guest) checkSameInstallation() error {
-	if !osfile.NameExists(g.Public(policyFile)) {
-		return nil
-	}
-	pinned, err := config.LoadPolicy(g.Public(policyFile))
-	if err != nil {
+	if foreign, err := g.isForeign(g.trusted); err != nil || !foreign {
 		return err
-	}
-	known := append(machineKeys(pinned.Newest()), g.earlier.Key.String())
-	if slices.ContainsFunc(machineKeys(g.trusted), func(key string) bool { return slices.Contains(known, key) }) {
-		return nil
 	}
 	return failure.Advise(failure.Usagef("the invitation is of another installation than the one in %s", g.Public("")),
 		"nothing was changed; to join that one too, choose a new directory with --dir")
 }
 
-// machineKeys returns keys of which some outlast a change of the policy. Those of people are
-// not among them, because a person may use one key in several installations.
-func machineKeys(p *policy.Version) []string {
+// isForeign reports whether a place belongs to another installation than a policy does.
+func (p Place) isForeign(invited *policy.Version) (bool, error) {
+	file := p.Public(policyFile)
+	if f, err := readSettings(p.rebuilderFile()); err == nil && !osfile.NameExists(file) {
+		file = f.get("policy") // it was set up by hand
+	}
+	if !osfile.NameExists(file) {
+		return false, nil
+	}
+	pinned, err := config.LoadPolicy(file)
+	if err != nil {
+		return false, err
+	}
+	if overlap(houseKeys(pinned.Newest()), houseKeys(invited)) {
+		return false, nil
+	}
+	// All of those may have been replaced. A rebuilder alone says nothing, nor does an admin:
+	// either may use one key in several installations.
+	own, _, _ := readRequest(p.requestOf(rebuilderName)) // empty if there is none
+	return !overlap(append(rebuilderKeys(pinned.Newest()), own.Key.String()), rebuilderKeys(invited)) || pinned.Add(invited.Envelope) != nil, nil
+}
+
+func overlap(a, b []string) bool {
+	return slices.ContainsFunc(a, func(key string) bool { return slices.Contains(b, key) })
+}
+
+// houseKeys returns the keys that serve only one installation.
+func houseKeys(p *policy.Version) []string {
 	keys := policydiff.InstallationOf(&p.Policy)
 	for _, s := range p.Signers {
 		keys = append(keys, s.Key.String())
 	}
+	return keys
+}
+
+func rebuilderKeys(p *policy.Version) (keys []string) {
 	for _, r := range p.Rebuilders {
 		keys = append(keys, r.Key.String())
 	}

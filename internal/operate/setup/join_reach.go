@@ -1,8 +1,10 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
@@ -10,31 +12,88 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-const adviceWebSocket = "if this machine may only use port 443, ask the admins to open it: docs/start/add-operators.md, \"Port 443\""
+const (
+	adviceInvitation = "nothing was changed; ask an admin for a current invitation"
+	adviceWebSocket  = "if this machine may only use port 443, ask the admins to open it: docs/start/add-operators.md, \"Port 443\""
+)
 
-// reachBus returns the URL at which this machine reaches the bus of an invitation. It refuses what
-// waiting would not cure. A bus that is away is only a warning, because it may be set up later.
-func (i Installer) reachBus(ctx context.Context, url, ca string) (string, error) {
-	reached, err := bus.Reach(ctx, url, []byte(ca))
-	refusal, proxied := errors.AsType[*proxy.Error](err)
-	switch {
-	case ctx.Err() != nil:
-		return "", context.Cause(ctx)
-	case err == nil:
-		if reached != url {
-			i.Hint("this machine does not reach %s, so it uses %s", url, reached)
+// reach sets the URL in the invitation to the one at which this machine reaches the bus. It refuses
+// what waiting would not cure. A bus that is away is no error, because it may be set up later.
+func (g *guest) reach(ctx context.Context) error {
+	if a, err := readAnswers(g.Place); err == nil && a.BusURL() == g.invitation.Bus {
+		g.invitation.Bus = a.localBusURL()
+	}
+	switch g.options.Role {
+	case busName:
+		return nil
+	case coordinatorName, signerName: // they connect directly
+		return failure.Advise(bus.CheckTrust(ctx, g.invitation.Bus, []byte(g.invitation.CA)), adviceInvitation)
+	default:
+		return g.reachFromOutside(ctx)
+	}
+}
+
+func (g *guest) reachFromOutside(ctx context.Context) error {
+	if err := proxy.Adopt(g.ProxyFile(g.options.Role)); err != nil {
+		return err
+	}
+	invited := g.invitation.Bus
+	reached, err := bus.Reach(ctx, invited, []byte(g.invitation.CA))
+	if err == nil {
+		if reached != invited {
+			g.installer.Hint("this machine does not reach %s, so it uses %s", invited, reached)
 		}
-		return reached, nil
+		g.invitation.Bus = reached
+		return nil
+	}
+	if err := cmp.Or(context.Cause(ctx), lasting(err)); err != nil {
+		return err
+	}
+	g.installer.Warn("the bus does not answer now: %s", strings.ReplaceAll(err.Error(), "\n", "; "))
+	switch web := bus.OverHTTPS(invited); {
+	case web == "":
+	case g.hasBus(web): // an earlier call has found that way
+		g.invitation.Bus = web
+	default:
+		g.installer.Hint("behind a proxy, run this command again with HTTPS_PROXY; %s", adviceWebSocket)
+	}
+	return nil
+}
+
+// lasting returns an error of [bus.Reach] with advice, or nil if the bus may only be away.
+func lasting(err error) error {
+	switch refusal, proxied := errors.AsType[*proxy.Error](err); {
 	case errors.Is(err, bus.ErrUntrusted):
-		return "", failure.Advise(err, "nothing was changed; ask an admin for a current invitation")
+		return failure.Advise(err, adviceInvitation)
 	case errors.Is(err, proxy.ErrUnusable), proxied && (refusal.Status == 0 || refusal.WantsLogin()):
-		return "", failure.Advise(err, "nothing was changed; check HTTPS_PROXY")
+		return failure.Advise(err, "nothing was changed; check HTTPS_PROXY")
 	case proxied && !refusal.TargetAway():
-		return "", failure.Advise(err, "nothing was changed; have the proxy allow the bus; %s", adviceWebSocket)
+		return failure.Advise(err, "nothing was changed; have the proxy allow the bus; %s", adviceWebSocket)
+	default:
+		return nil
 	}
-	i.Warn("the bus does not answer now: %s", strings.ReplaceAll(err.Error(), "\n", "; "))
-	if bus.OverHTTPS(url) != "" {
-		i.Hint("behind a proxy, run this command again with HTTPS_PROXY; %s", adviceWebSocket)
+}
+
+// hasBus reports whether some settings in the place have this URL of the bus.
+func (p Place) hasBus(url string) bool {
+	files, _ := p.readExisting(append(p.busClients(), publisherSettings)) // followBus reports the error
+	return slices.ContainsFunc(files, func(f *settingsFile) bool { return f.get("nats.url") == url })
+}
+
+// ProxyFile returns the file with the proxy of a process. Its unit and reprosign run read it.
+func (p Place) ProxyFile(process string) string { return p.Private(process, "proxy.env") }
+
+// keepProxy stores the proxy of this command for a service that connects from outside.
+func (g guest) keepProxy(j *Joined) error {
+	variables := proxy.Current()
+	if variables == nil || j.Role != rebuilderName && j.Role != monitorName {
+		return nil
 	}
-	return url, nil
+	changed, err := rewrite(content{Path: g.ProxyFile(j.Role), Data: variables.Encode(), Mode: private})
+	if len(j.Outcome.Missing) == 0 {
+		j.Changed = append(j.Changed, changed...)
+	} else if err == nil {
+		g.installer.Hint("the %s keeps your proxy, in %s", j.Role, g.ProxyFile(j.Role))
+	}
+	return err
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/process"
+	"github.com/reprosign/reprosign/internal/base/proxy"
 	"github.com/reprosign/reprosign/internal/operate/box"
 )
 
@@ -152,7 +153,11 @@ func Programs(ctx context.Context, dir string, names []string) ([]process.Kept, 
 		if err != nil {
 			return nil, err
 		}
-		programs = append(programs, process.Kept{Name: p.Name, Program: path, Args: p.Args, Health: p.Health})
+		env, err := proxy.Stored(Place{Dir: dir}.ProxyFile(p.Name))
+		if err != nil {
+			return nil, err
+		}
+		programs = append(programs, process.Kept{Name: p.Name, Program: path, Args: p.Args, Env: env, Health: p.Health})
 	}
 	return programs, nil
 }

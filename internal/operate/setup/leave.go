@@ -1,0 +1,99 @@
+package setup
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/process"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/base/workdir"
+)
+
+// Departure is what ends the work of this machine's rebuilder for an installation.
+type Departure struct {
+	Units []string // to stop and disable
+	Paths []string // to delete, in this order
+	// AdminKeys is a directory that stays, or "". The policy may be unable to change without them.
+	AdminKeys string
+}
+
+// PlanDeparture looks for the rebuilder that has joined an installation as a service. It changes nothing.
+func PlanDeparture(installation string) (Departure, error) {
+	var names []string
+	for _, p := range append(Instances(), Place{}) {
+		if p.Instance == "" && !osfile.NameExists(p.requestOf(rebuilderName)) {
+			continue
+		}
+		if p.InstallationName() == installation {
+			return p.departure()
+		}
+		names = append(names, p.InstallationName())
+	}
+	err := failure.Usagef("no rebuilder of this machine has joined %s as a service", installation)
+	if names == nil {
+		return Departure{}, failure.Advise(err, "if you joined with --dir, stop the rebuilder and delete that directory")
+	}
+	return Departure{}, failure.Advise(err, "name %s", words.Or(names))
+}
+
+// InstallationName returns what this machine calls the installation of a place, or "" if it has none.
+func (p Place) InstallationName() string {
+	pinned, err := config.LoadPolicy(p.Public(policyFile))
+	if err != nil || p.Instance != "" {
+		return p.Instance
+	}
+	return instanceName(pinned.Newest().Log.Origin)
+}
+
+func (p Place) departure() (Departure, error) {
+	d := Departure{Units: []string{p.RebuilderUnit()}, Paths: []string{p.rebuilderState(""), p.Private(rebuilderName, "")}}
+	if osfile.NameExists(p.Private("admin", "")) {
+		d.AdminKeys = p.Private("admin", "")
+	}
+	names, _ := fs.Glob(os.DirFS(p.Public("")), "*.toml") // the pattern is valid
+	files, err := p.readExisting(names)
+	if err != nil {
+		return d, err
+	}
+	shared := []string{p.Public("bus.pem"), p.Public(policyFile)}
+	for _, f := range files {
+		switch number, further := strings.CutPrefix(strings.TrimSuffix(f.path, ".toml"), p.Public("rebuilder-")); {
+		case f.path == p.rebuilderFile(), f.get("role") == rebuilderName:
+			d.Paths = append(d.Paths, f.path)
+		case further && f.get("policy") == p.Public(policyFile): // another process with the same keys
+			d.Units = append(d.Units, "reprosign-rebuilder@"+number+".service")
+			d.Paths = append(d.Paths, p.state(rebuilderName, number), f.path)
+		case f.path != p.Public(witnessSettings): // another role; a witness has its own policy
+			shared = nil
+		}
+	}
+	// Request and policy come last: by them an interrupted call finds the rest.
+	d.Paths = slices.Concat(d.Paths, []string{p.requestOf(rebuilderName)}, shared)
+	if p.Instance != "" && d.AdminKeys == "" {
+		d.Paths = append(d.Paths, p.Public(""))
+	}
+	d.Paths = slices.DeleteFunc(d.Paths, func(path string) bool { return !osfile.NameExists(path) })
+	return d, nil
+}
+
+// Leave stops a rebuilder, and deletes its keys, settings and state.
+func (i Installer) Leave(ctx context.Context, d Departure) error {
+	i.Hint("stopping the rebuilder, which may first finish its builds")
+	streams := process.Streams{Stdout: i.Output, Stderr: i.Output}
+	if err := process.Run(ctx, streams, "systemctl", append([]string{"disable", "--now"}, d.Units...)...); err != nil {
+		return failure.Advise(err, "nothing was deleted; run this command as root")
+	}
+	for _, path := range d.Paths {
+		if err := workdir.Remove(path); err != nil {
+			return failure.Advise(fmt.Errorf("deleting %s: %w", path, err), "run this command again, and it continues")
+		}
+	}
+	return nil
+}
