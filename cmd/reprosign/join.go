@@ -92,7 +92,7 @@ func (f *joinFlags) define(cmd *cobra.Command) {
 	}, "witness")
 	roleFlags(cmd, func(*cobra.Command) {
 		flags.StringVar(&f.Address, "address", "", "host name or IP address at which others reach this machine")
-	}, "coordinator")
+	}, "coordinator", "witness")
 	roleFlags(cmd, f.identity.define, "coordinator", "signer")
 	roleFlags(cmd, f.defineBus, "bus")
 	roleFlags(cmd, f.defineCoordinator, "coordinator")

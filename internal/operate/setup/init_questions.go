@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
@@ -30,6 +31,10 @@ func (i Installer) answers(ctx context.Context, place Place, o *InitOptions, deb
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
 		return a, err
+	}
+	if osfile.NameExists(place.requestOf(rebuilderName)) { // init would take over its keys and its policy
+		return a, failure.Advise(failure.Usagef("%s has the rebuilder for %s", place.Public(""), place.InstallationName()),
+			"nothing was changed; choose another directory with --dir, or leave that installation and join it again after init")
 	}
 	if held := o.Import.held; held != nil {
 		a.UserID = cmp.Or(a.UserID, held.Certificate().UserIDs()[0])

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"net/url"
 	"os"
 	"strconv"
@@ -79,7 +78,7 @@ func (i Installer) joinWitness(ctx context.Context, place Place, o JoinOptions) 
 			return j, err
 		}
 	}
-	if len(j.Outcome.Missing) == 0 && o.URL+o.Operator != "" {
+	if len(j.Outcome.Missing) == 0 && o.URL+o.Address+o.Operator != "" {
 		request, err := w.request(ctx)
 		if err == nil {
 			_, err = rewrite(content{Path: w.witnessFile(requestFile), Data: request, Mode: public})
@@ -137,6 +136,11 @@ func planWitness(ctx context.Context, place Place, o JoinOptions, bus string) (w
 			return w, failure.Usagef("--url: %w", err)
 		}
 	}
+	if o.Address != "" {
+		if err := w.beKnownAt(ctx, o); err != nil {
+			return w, err
+		}
+	}
 	if !osfile.NameExists(place.Public(witnessSettings)) {
 		return w, w.chooseAddresses(ctx, bus)
 	}
@@ -164,6 +168,29 @@ func checkWitnessPlace(p Place) error {
 	return nil
 }
 
+// beKnownAt derives the URL from the address in the options, and the listener if there is none yet.
+func (w *cosigner) beKnownAt(ctx context.Context, o JoinOptions) error {
+	if o.URL != "" {
+		return failure.Usagef("give either --address or --url")
+	}
+	if err := checkAddress(o.Address); err != nil {
+		return failure.New(failure.Usage, err)
+	}
+	if f, err := readSettings(w.Public(witnessSettings)); err == nil {
+		w.listen = f.get("listen")
+	}
+	if w.listen == "" {
+		port, err := freePort(ctx, o.Address, witnessPort)
+		if err != nil {
+			return err
+		}
+		w.listen = net.JoinHostPort(listenHost(o.Address), strconv.Itoa(port))
+	}
+	_, port, _ := net.SplitHostPort(w.listen) // chooseAddresses checks it
+	w.url = "http://" + net.JoinHostPort(o.Address, port)
+	return nil
+}
+
 // chooseAddresses checks or chooses where a new witness listens. Without a proxy, the default
 // is the address from which this machine reaches the installation.
 func (w *cosigner) chooseAddresses(ctx context.Context, bus string) error {
@@ -172,7 +199,7 @@ func (w *cosigner) chooseAddresses(ctx context.Context, bus string) error {
 		host := loopback
 		if w.url == "" {
 			if host = addressTowards(ctx, bus); host == "" {
-				return failure.Usagef("the witness's address is not known; give --listen IP:PORT, or --url with the address of a proxy")
+				return failure.Usagef("the witness's address is not known; give --address HOST, or --url with the address of a proxy")
 			}
 		}
 		port, err := freePort(ctx, host, witnessPort)
@@ -181,18 +208,18 @@ func (w *cosigner) chooseAddresses(ctx context.Context, bus string) error {
 		}
 		w.listen = net.JoinHostPort(host, strconv.Itoa(port))
 	}
-	listen, err := netip.ParseAddrPort(w.listen)
-	if err != nil || listen.Port() == 0 {
-		return failure.Usagef("--listen is %q, expected an IP address and a port, such as 192.0.2.2:%d", w.listen, witnessPort)
+	host, port, ok := splitListener(w.listen)
+	if !ok || isHostName(host) && !isLocal(host) {
+		return failure.Usagef("--listen is %q, expected an IP address and a port, such as 192.0.2.2:%d; --address takes a host name", w.listen, witnessPort)
 	}
-	if listen.Addr().IsUnspecified() && w.url == "" {
-		return failure.Usagef("--listen %s requires --url, where coordinators reach the witness", w.listen)
+	if (host == "" || net.ParseIP(host).IsUnspecified()) && w.url == "" {
+		return failure.Usagef("--listen %s requires --url or --address, where coordinators reach the witness", w.listen)
 	}
 	if err := tryListen(ctx, w.listen); given && err != nil {
 		return failure.Usagef("--listen: %w", err)
 	}
 	// The ports keep their distance, so that two witnesses of a machine do not get the same one.
-	port, err := freePort(ctx, loopback, int(listen.Port()+witnessMetricsPort-witnessPort))
+	port, err := freePort(ctx, loopback, int(uint16(port+witnessMetricsPort-witnessPort)))
 	w.metrics = net.JoinHostPort(loopback, strconv.Itoa(port))
 	return err
 }
