@@ -176,7 +176,7 @@ func (a *app) tryPolicy(ctx context.Context, file, output string) error {
 // hintSeparateBus says nothing where the coordinator is known to run the bus itself.
 func (a *app) hintSeparateBus() {
 	if settings, _ := a.configFile(); setup.DirOfSettings(settings) == "" {
-		a.hint("if the bus is a separate server and parties changed, nats-config prints its new configuration")
+		a.hint("a separate bus follows by itself if its hosts have run reprosign join --role bus")
 	}
 }
 

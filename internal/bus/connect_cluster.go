@@ -51,7 +51,15 @@ func (c *Conn) leaveIsolated() {
 
 // withoutCoordinator sends an empty request, which a coordinator refuses without any work.
 func (c *Conn) withoutCoordinator() bool {
-	_, err := c.nc.Request(subjectPolicy, nil, isolationTimeout)
+	subject := subjectLog
+	switch c.id.Role {
+	case RolePublisher:
+		subject = subjectPolicy
+	case RoleMonitor:
+		subject = monitorSubject(c.id.Name)
+	default:
+	}
+	_, err := c.nc.Request(subject, nil, isolationTimeout)
 	return errors.Is(err, nats.ErrNoResponders)
 }
 
