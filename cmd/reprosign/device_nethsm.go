@@ -29,6 +29,31 @@ type hsmFlags struct {
 	quiet               bool // the steps on a NetHSM are not printed
 }
 
+// firstKeyFlags defines the flags with which init and join prepare a device and its first keys.
+func (f *hsmFlags) firstKeyFlags(cmd *cobra.Command, a *setup.Answers, old *setup.KeyImport) {
+	flags := cmd.Flags()
+	flags.StringVar(&a.UserID, "user-id", "", "owner of the signing key, as users see it: Name <address>")
+	flags.StringVar(&a.HSMTrust, "hsm-trust", "", "how to authenticate the NetHSM: sha256: and the digest of its TLS certificate")
+	flags.BoolVar(&a.Shared, "shared", false, "let one key sign both files and index; for pacman, --import-key includes this")
+	keyTypeFlag(cmd, &a.KeyType)
+	f.deviceFlags(cmd)
+	f.holders.define(cmd)
+	f.shares.define(cmd)
+	secretFileFlag(cmd, &f.pin, "hsm-pin", "file with the PIN or passphrase for gpg-agent or PKCS #11 (default: ask at the terminal)")
+	importFlags(cmd, old)
+	heldKeyFlag(cmd, old)
+}
+
+// readHolders reads the holders' keys now, so that a mistake is found before anything is created.
+func (a *app) readHolders(f *hsmFlags) error {
+	if !f.holders.given() {
+		return nil
+	}
+	group, err := a.holderGroup(f.holders, sealed.Group{})
+	f.group = &group
+	return err
+}
+
 // deviceFlags defines the flags for the NetHSM's own administrator.
 func (f *hsmFlags) deviceFlags(cmd *cobra.Command) {
 	f.adminFlag(cmd)
@@ -109,6 +134,16 @@ func (n netHSM) Trust(ctx context.Context, url, given string) (string, error) {
 
 // CheckID implements [setup.Driver].
 func (netHSM) CheckID(id string) error { return key.CheckID(id) }
+
+// CheckLogin implements [setup.Driver].
+func (n netHSM) CheckLogin(ctx context.Context, s *setup.Signer, passphrase []byte) error {
+	d, err := n.open(s)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	return d.CheckLogin(ctx, passphrase)
+}
 
 // Prepare implements [setup.Driver].
 func (n netHSM) Prepare(ctx context.Context, in setup.Installation) (setup.HSM, error) {

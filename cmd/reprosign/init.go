@@ -10,7 +10,6 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/prompt"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/keys/sealed"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
@@ -62,13 +61,10 @@ a signing key, flags can correct its address and TLS fingerprint, and the user i
 		Args: cobra.NoArgs,
 		RunE: a.do(func(ctx context.Context, _ []string) error {
 			return a.withResult(output, func() (any, error) {
-				if o.Seal = hsm.holders.given(); o.Seal { // a mistake is found before anything is created
-					group, err := a.holderGroup(hsm.holders, sealed.Group{})
-					if err != nil {
-						return nil, err
-					}
-					hsm.group = &group
+				if err := a.readHolders(&hsm); err != nil {
+					return nil, err
 				}
+				o.Seal = hsm.holders.given()
 				o.PIN = hsm.pin != ""
 				installer := a.installer(hsm)
 				installer.Created = func([]setup.File) {} // --dry-run and -o json list them
@@ -91,25 +87,16 @@ a signing key, flags can correct its address and TLS fingerprint, and the user i
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&o.Answers.Name, "name", "", "host name by which the log is known, such as log.example.org")
-	flags.StringVar(&o.Answers.UserID, "user-id", "", "owner of the signing key, as users see it: Name <address>")
 	flags.StringVar(&o.Answers.HSM, "hsm", "", "https URL of a NetHSM, gpg-agent[:SOCKET], a pkcs11: URI, software for a simulated HSM that protects nothing, or none")
 	flags.StringVar(&o.Answers.Suite, "suite", "", "name of the first suite (default stable)")
-	flags.StringVar(&o.Answers.HSMTrust, "hsm-trust", "", "how to authenticate the NetHSM: sha256: and the digest of its TLS certificate")
 	flags.StringVar(&o.Answers.Address, "address", "", "host name or IP address of this machine for bus and dashboard (default 127.0.0.1, which others cannot reach)")
 	secretFileFlag(cmd, &o.Database, "database", databaseHelp+" (default: the coordinator runs its own)")
 	busFlags(cmd, &o.Answers.Bus, &o.BusCA)
-	keyTypeFlag(cmd, &o.Answers.KeyType)
-	hsm.deviceFlags(cmd)
-	hsm.holders.define(cmd)
-	hsm.shares.define(cmd)
-	secretFileFlag(cmd, &hsm.pin, "hsm-pin", "file with the PIN or passphrase for gpg-agent or PKCS #11 (default: ask at the terminal)")
+	hsm.firstKeyFlags(cmd, &o.Answers, &o.Import)
 	flags.StringVar(&o.Answers.Repository, "repository", "", "sign the index of a repository too: "+setup.RepositoryChoices()+" (default none)")
 	flags.StringVar(&o.Answers.Rule, "rule", "", ruleHelp)
 	flags.StringVar(&o.Answers.PublishedAs, "published-as", "", publishedAsHelp+" (default for pacman the suite's name)")
-	flags.BoolVar(&o.Answers.Shared, "shared", false, "let one key sign both files and index; for pacman, --import-key includes this")
 	serviceFlags(cmd, &o.Answers.Services, " (default debian)")
-	importFlags(cmd, &o.Import)
-	heldKeyFlag(cmd, &o.Import)
 	flags.StringVar(&o.Dir, "dir", "", "directory for everything (default /etc/reprosign and systemd services for root, otherwise ./reprosign)")
 	flags.BoolVar(&o.DryRun, "dry-run", false, "show what would be created, and create nothing")
 	outputFlag(cmd, &output, "text", "json")
@@ -266,9 +253,7 @@ func (a *app) explainInstallation(in setup.Installation, o setup.Outcome) error 
 		a.explainJoining(in)
 		return nil
 	}
-	if in.HSM == setup.SoftwareHSM {
-		a.warn("the signing key is in a file, %s: whoever reads it can sign anything. For real packages use a NetHSM", shellPath(in.HSMState()))
-	}
+	a.warnOfSoftHSM(in)
 	a.warn("you are the only operator, so nobody checks your builds, and every result says insecure; see docs/start/add-operators.md")
 	a.warn("your admin key is on the same machine as the signer: move %s to a separate machine", shellPath(in.AdminKey()))
 	a.warn("the log has no witnesses, so nobody would notice if it were rewritten")
@@ -309,6 +294,12 @@ func (a *app) explainJoining(in setup.Installation) {
 	a.print("  reprosign join %s --name NAME", shellPath(in.InvitationFile()))
 	a.print("Then add their requests here:")
 	a.print("  reprosign policy edit --add signer-request.txt --add request.txt --key %s", shellPath(in.AdminKey()))
+}
+
+func (a *app) warnOfSoftHSM(in setup.Installation) {
+	if in.HSM == setup.SoftwareHSM {
+		a.warn("the signing key is in a file, %s: whoever reads it can sign anything. For real packages use a NetHSM", shellPath(in.HSMState()))
+	}
 }
 
 // explainRepository says how the index is signed, and what its clients need.

@@ -6,12 +6,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
 func (a *app) inviteCommand() *cobra.Command {
 	var o setup.InviteOptions
-	hsm := hsmFlags{quiet: true}
 	cmd := &cobra.Command{
 		Use:   "invite",
 		Short: "Print an invitation for another machine or operator",
@@ -35,12 +35,15 @@ encrypted to a key of the new machine, such as its SSH host key. Without --to, i
 			a.settings.Role = o.Role
 			o.Role = "rebuilder"
 		}
+		if o.Move && o.To == "" {
+			return failure.Usagef("--move hands over secrets, so it requires --to")
+		}
 		var data []byte
 		if o.To == "" {
 			data, err = a.currentInvitation(ctx, o.Role)
 		} else {
 			o.Dir = cmp.Or(o.Dir, setup.DirOfSettings(a.config))
-			data, err = a.installer(hsm).InviteReplica(ctx, o)
+			data, err = a.installer(hsmFlags{}).InviteReplica(ctx, o)
 		}
 		if err != nil {
 			return err
@@ -54,7 +57,9 @@ encrypted to a key of the new machine, such as its SSH host key. Without --to, i
 		cmd.Flags().StringVar(&o.To, "to", "", "`file` with the new machine's public key of age or SSH, to which secrets are encrypted")
 		cmd.Flags().StringVar(&o.Dir, "dir", "", "directory that has those secrets (default as for reprosign init)")
 	}, "coordinator", "signer")
-	roleFlags(cmd, hsm.shares.define, "signer")
+	roleFlags(cmd, func(cmd *cobra.Command) {
+		cmd.Flags().BoolVar(&o.Move, "move", false, "the new signer replaces this one, so it also gets the passphrases that administer the HSM")
+	}, "signer")
 	a.addSettingFlags(cmd, "name", "nats-url", "nats-seed", "nats-ca", "nats-patience", "trust", "dashboard")
 	return cmd
 }

@@ -86,7 +86,10 @@ func (f *joinFlags) define(cmd *cobra.Command) {
 		flags.StringVar(&f.Key, "key", "", "OpenSSH public key file of its key in ssh-agent; no key file is created for it")
 	}, "publisher", "rebuilder")
 	roleFlags(cmd, func(*cobra.Command) {
-		flags.StringVar(&f.Listen, "listen", "", "IP address and port (default port 8081 of the address that reaches the bus; with --url, of 127.0.0.1)")
+		flags.StringVar(&f.Listen, "listen", "", "IP address and port of a signer's metrics (default 127.0.0.1:9465), or of a witness "+
+			"(default port 8081 of the address that reaches the bus; with --url, of 127.0.0.1)")
+	}, "signer", "witness")
+	roleFlags(cmd, func(*cobra.Command) {
 		flags.StringVar(&f.URL, "url", "", "URL at which coordinators reach it, such as that of a TLS proxy (default http:// and --listen)")
 		flags.StringVar(&f.Operator, "operator", "", "who runs it; use your rebuilder's name if you have one (default example for witness.example.net)")
 	}, "witness")

@@ -6,9 +6,27 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-func (*joinFlags) defineSigner(*cobra.Command) {}
-
-func (*app) explainJoinedSigner(setup.Joined) {}
+func (f *joinFlags) defineSigner(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.Signer.Answers.HSM, "hsm", "", "https URL of a NetHSM, gpg-agent[:SOCKET], a pkcs11: URI, or software for a simulated HSM that protects nothing")
+	f.hsm.firstKeyFlags(cmd, &f.Signer.Answers, &f.Signer.Import)
+}
 
 // prepareSigner reads what the flags of a signer name.
-func (*app) prepareSigner(*joinFlags) error { return nil }
+func (a *app) prepareSigner(f *joinFlags) error {
+	f.Signer.Seal = f.hsm.holders.given()
+	f.Signer.PIN = f.hsm.pin != ""
+	return a.readHolders(&f.hsm)
+}
+
+// explainJoinedSigner says what is weak about a first signer's keys, and what their users need.
+func (a *app) explainJoinedSigner(j setup.Joined) {
+	in, first := j.FirstSigner()
+	if !first {
+		return
+	}
+	a.warnOfSoftHSM(in)
+	if r, err := in.FirstRepository(); err == nil { // the suite may have no index
+		a.print("")
+		a.explainClients(r)
+	}
+}

@@ -13,7 +13,7 @@ import (
 )
 
 func (a *app) signerCommand() *cobra.Command {
-	return group("signer", "Prepare the HSM and add signing keys, on the signer's machine", a.signerPrepareCommand(), a.signerAddKeyCommand())
+	return group("signer", "Prepare the HSM and add signing keys, on the signer's machine", a.signerPrepareCommand(), a.signerAddKeyCommand(), a.signerRemoveCommand())
 }
 
 // signerFlags say where the signer's settings are, and who may add keys to its HSM.

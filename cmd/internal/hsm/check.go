@@ -47,7 +47,9 @@ func (d *Device) Check(ctx context.Context, asAdmin bool) (Report, error) {
 	if err := c.device(ctx); err != nil {
 		return Report{}, err
 	}
-	c.backups()
+	if d.Settings.Administers() {
+		c.backups()
+	}
 	return c.report, nil
 }
 

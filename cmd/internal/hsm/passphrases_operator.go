@@ -57,6 +57,24 @@ func (d *Device) tryOperator(ctx context.Context, passphrase string) error {
 	return err
 }
 
+// CheckLogin fails if the device refuses what the signer's file is to contain, or has another TLS
+// key. If it cannot tell now, that is only a warning: the signer waits for it.
+func (d *Device) CheckLogin(ctx context.Context, saved []byte) error {
+	possible := secrettext.ForNetHSM(saved)
+	if current, next := nethsm.SplitChanging(string(secrettext.Whole(saved))); next != "" {
+		possible = []string{current, next}
+	}
+	_, err := tryEach(ctx, possible, key.ErrUnauthorized, func(passphrase string) error { return d.tryOperator(ctx, passphrase) })
+	if errors.Is(err, key.ErrUnavailable) || errors.Is(err, key.ErrLocked) {
+		d.access.Warn("this signer cannot sign until it can use the HSM at %s: %v", d.Settings.NetHSM.URL, err)
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("logging in to the HSM as %s: %w", d.Wanted.Operator, err)
+	}
+	return nil
+}
+
 // readOperatorFile asks the device if the file can be read in several ways. Like the signer, it tries two.
 func (d *Device) readOperatorFile(ctx context.Context, file string) (current, next string, err error) {
 	saved, err := config.ReadPassphraseFile(file)

@@ -22,7 +22,8 @@ import (
 )
 
 const (
-	fileName = "lost-names.json"
+	// FileName is that of the file in a signer's state directory.
+	FileName = "lost-names.json"
 	// fileMode lets the signer's user read what root has written. The names are public.
 	fileMode = 0o644
 	maxFile  = 256 << 20 // bytes; more than a million names
@@ -60,7 +61,7 @@ type Set struct {
 
 // Read returns the names in a signer's state directory. Most have none.
 func Read(directory string) (Set, error) {
-	path := filepath.Join(directory, fileName)
+	path := filepath.Join(directory, FileName)
 	var names []Name
 	data, err := userfile.ReadFile(path, maxFile)
 	if err == nil {
@@ -91,7 +92,7 @@ func Add(directory string, names []Name) error {
 	if len(data) > maxFile {
 		return fmt.Errorf("%d lost names take %d bytes, at most %d allowed; restore a newer backup", len(s.all), len(data), maxFile)
 	}
-	return durable.Replace(filepath.Join(directory, fileName), data, fileMode)
+	return durable.Replace(filepath.Join(directory, FileName), data, fileMode)
 }
 
 func (s *Set) add(names []Name) {

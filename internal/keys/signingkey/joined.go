@@ -12,8 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
-// joinedEnding follows the fingerprint of a primary key in the name of the file with all its subkeys.
-const joinedEnding = ".all.asc"
+// JoinedEnding follows the fingerprint of a primary key in the name of the file with all its subkeys.
+const JoinedEnding = ".all.asc"
 
 // KeepSubkeys stores the other subkeys that keyrings have for the certificate's primary key. It
 // returns the file if it has changed, and otherwise "". Nothing is removed from that file.
@@ -21,7 +21,7 @@ const joinedEnding = ".all.asc"
 // They get a file beside the certificate's. That one must have only the key that signs: people give
 // it to apt or make it a tag key, and those accept every subkey in it.
 func (c Certificate) KeepSubkeys(keyrings ...[]byte) (changed string, err error) {
-	file := filepath.Join(filepath.Dir(c.File), c.primary()+joinedEnding)
+	file := filepath.Join(filepath.Dir(c.File), c.primary()+JoinedEnding)
 	before, err := userfile.ReadFile(file, openpgp.MaxPublishedFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("reading the other subkeys: %w", err)

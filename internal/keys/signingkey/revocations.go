@@ -22,7 +22,7 @@ func Revocations(keys []Key, state State) openpgp.Revocations {
 	}
 	for _, k := range keys {
 		files = append(files, k.File)
-		files = append(files, filesIn(filepath.Dir(k.File), joinedEnding)...)
+		files = append(files, filesIn(filepath.Dir(k.File), JoinedEnding)...)
 	}
 	slices.Sort(files)
 	var all openpgp.Revocations

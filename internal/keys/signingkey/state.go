@@ -25,7 +25,8 @@ type State string
 var ErrNoState = errors.New("the signer's state directory is not here")
 
 const (
-	recordFile = "key-signatures.jsonl"
+	// RecordFile is the name of the file that [State.Record] writes.
+	RecordFile = "key-signatures.jsonl"
 	// maxRecord bounds that file, in bytes. A line has about 100.
 	maxRecord = 4 << 20
 	usedDir   = "certificates"
@@ -70,7 +71,7 @@ func (s State) write(r record) error {
 
 func (s State) append(line []byte) error {
 	// Root may write here, in a directory of the signer's user, who must be able to read the file.
-	f, err := os.OpenFile(s.path(recordFile), os.O_RDWR|os.O_CREATE|os.O_APPEND|syscall.O_NOFOLLOW, public)
+	f, err := os.OpenFile(s.path(RecordFile), os.O_RDWR|os.O_CREATE|os.O_APPEND|syscall.O_NOFOLLOW, public)
 	if err != nil {
 		return err
 	}
@@ -99,7 +100,7 @@ func (s State) append(line []byte) error {
 
 // records returns the lines of the record that are not damaged.
 func (s State) records() ([]record, error) {
-	data, err := userfile.ReadFile(s.path(recordFile), maxRecord)
+	data, err := userfile.ReadFile(s.path(RecordFile), maxRecord)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("reading the recorded signatures: %w", err)
 	}

@@ -54,6 +54,7 @@ func addParty(p *policy.Policy, r policydiff.JoinRequest) error {
 		addRebuilder(p, r)
 	case policydiff.RoleSigner:
 		p.Signers = append(p.Signers, policy.Party{Key: r.Key, NATS: r.NATS})
+		return takeCertificates(p, r)
 	case policydiff.RoleWitness:
 		p.Witnesses.Keys = append(p.Witnesses.Keys, witnessOf(r))
 	}
@@ -104,6 +105,7 @@ func replaceParty(p *policy.Policy, r policydiff.JoinRequest) error {
 		replaceRebuilder(p, &p.Rebuilders[i], r)
 	case policydiff.RoleSigner:
 		p.Signers[i] = policy.Party{Key: r.Key, NATS: r.NATS}
+		return takeCertificates(p, r)
 	case policydiff.RoleWitness:
 		p.Witnesses.Keys[i] = witnessOf(r)
 	}

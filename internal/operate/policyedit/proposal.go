@@ -163,8 +163,10 @@ func (p Proposal) successor(at attest.Time, change Change) (policy.Policy, error
 			r.ValidUntil = max(r.ValidUntil, next.Expires)
 		}
 	}
-	err = change(&next)
-	return next, err
+	if err := change(&next); err != nil {
+		return next, err
+	}
+	return next, checkProgress(&p.Current.Policy, &next)
 }
 
 func (p Proposal) valid(at attest.Time, change Change) (policy.Policy, error) {

@@ -34,13 +34,16 @@ const (
 // other machines.
 const NoHSM = "none"
 
-// HasSigner reports whether init installs a signer. It installs a rebuilder only beside one: whoever
-// gives the signer its own machine does not want builds beside the log's key.
+// HasSigner reports whether the machine of init has a signer.
 func (a Answers) HasSigner() bool { return a.HSM != NoHSM }
+
+// HasRebuilder reports whether it has a rebuilder. init installs one only beside a signer: whoever
+// gives that its own machine does not want builds beside the log's key.
+func (a Answers) HasRebuilder() bool { return a.HasSigner() || a.Rebuilder }
 
 // lacks reports whether init leaves out a process.
 func (a Answers) lacks(process string) bool {
-	return !a.HasSigner() && (process == signerName || process == rebuilderName)
+	return process == signerName && !a.HasSigner() || process == rebuilderName && !a.HasRebuilder()
 }
 
 // kinds describes the devices other than the NetHSM.
@@ -152,6 +155,18 @@ func agentOfService(given string) (string, error) {
 		}
 	}
 	return socket, err
+}
+
+// chooseAccess decides how the device of an installation is opened. Holders and withPIN say that
+// the person has named holders of shares, or a file with a PIN.
+func (i Installer) chooseAccess(ctx context.Context, in *Installation, holders, withPIN bool) error {
+	if err := in.chooseSealing(holders); err != nil {
+		return err
+	}
+	if err := i.attach(ctx, in); err != nil || !withPIN {
+		return err
+	}
+	return in.checkGivenPIN()
 }
 
 // attach gives an installation the driver of its device, unless that is a NetHSM.

@@ -31,6 +31,9 @@ type Driver interface {
 	Prepare(context.Context, Installation) (HSM, error)
 	// Open opens the prepared device of a signer.
 	Open(context.Context, *Signer) (HSM, error)
+	// CheckLogin fails if the device of a signer refuses the content of a file with its passphrase,
+	// or is another device. It only warns if there is no answer.
+	CheckLogin(ctx context.Context, s *Signer, passphrase []byte) error
 }
 
 // HSM is a device that is open for new keys. Its methods can be called again after an interruption.
@@ -274,4 +277,4 @@ func (r revocable) Certify(ctx context.Context, k SigningKey, lifetime time.Dura
 }
 
 // Revocation returns the file with the revocation certificate of a key that the HSM has created.
-func (p Place) Revocation(id string) string { return p.Private("revocations", id+".asc") }
+func (p Place) Revocation(id string) string { return p.Private(revocationsDir, id+".asc") }

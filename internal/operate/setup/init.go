@@ -44,16 +44,8 @@ func (i Installer) Init(ctx context.Context, o InitOptions) (in Installation, ou
 	if err := o.checkNoDevice(in.Answers); err != nil {
 		return in, out, err
 	}
-	if err := in.chooseSealing(o.Seal); err != nil {
+	if err := i.chooseAccess(ctx, &in, o.Seal, o.PIN); err != nil {
 		return in, out, err
-	}
-	if err := i.attach(ctx, &in); err != nil {
-		return in, out, err
-	}
-	if o.PIN {
-		if err := in.checkGivenPIN(); err != nil {
-			return in, out, err
-		}
 	}
 	if _, err := in.Services.addTo(in.Archives, keyrings); err != nil {
 		return in, out, err
@@ -102,20 +94,32 @@ func (i Installer) install(ctx context.Context, in Installation, o InitOptions) 
 			return err
 		}
 	}
-	return i.withDevice(in, o.Import, func(in Installation) error {
-		plan := in.Plan()
-		// The server comes last, so that an installation that is given up does not occupy it.
-		plan.BeforeLast = func(ctx context.Context) error { return i.createDatabase(ctx, in, o.admin) }
-		return i.create(ctx, plan, "reprosign init")
-	})
+	c, err := i.newCertifier(in, o.Import)
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	in.Certify = c.certify
+	plan := in.Plan()
+	// The server comes last, so that an installation that is given up does not occupy it.
+	plan.BeforeLast = func(ctx context.Context) error { return i.createDatabase(ctx, in, o.admin) }
+	return i.create(ctx, plan, "reprosign init")
 }
 
 // resume returns the answers for another run of init. Until there is a signing key, flags may
 // correct what was said about the device and the key, because no file depends on that yet.
 func (i Installer) resume(ctx context.Context, place Place, earlier, given Answers, dryRun bool) (a Answers, err error) {
-	if !earlier.HasSigner() || (Installation{Place: place, Answers: earlier}).hasKey() {
+	if !earlier.HasSigner() || osfile.NameExists(place.Public(policyFile)) || (Installation{Place: place, Answers: earlier}).hasKey() {
 		return earlier, earlier.checkFlags(given)
 	}
+	if a, err = i.correct(ctx, place, earlier, given); err != nil || a == earlier || dryRun {
+		return a, err
+	}
+	return a, a.save(place.Public(AnswersFile))
+}
+
+// correct returns the earlier answers with what flags say now about the device and the key.
+func (i Installer) correct(ctx context.Context, place Place, earlier, given Answers) (a Answers, err error) {
 	a = earlier
 	a.UserID = cmp.Or(given.UserID, a.UserID)
 	a.KeyType = cmp.Or(given.KeyType, a.KeyType)
@@ -136,19 +140,12 @@ func (i Installer) resume(ctx context.Context, place Place, earlier, given Answe
 	if err != nil {
 		return a, err
 	}
-	if err := cmp.Or(failure.New(failure.Usage, a.Check()), a.checkFlags(given)); err != nil || a == earlier || dryRun {
-		return a, err
-	}
-	data, err := a.Encode()
-	if err != nil {
-		return a, err
-	}
-	return a, Rewrite(content{Path: place.Public(AnswersFile), Data: data, Mode: public})
+	return a, cmp.Or(failure.New(failure.Usage, a.Check()), a.checkFlags(given))
 }
 
 // hasKey reports whether a file of the installation belongs to a key in the device.
 func (in Installation) hasKey() bool {
-	return osfile.NameExists(in.PolicyFile()) || slices.ContainsFunc(in.Keys(), func(k SigningKey) bool {
+	return slices.ContainsFunc(in.Keys(), func(k SigningKey) bool {
 		return osfile.NameExists(in.certificateOf(k.ID)) || osfile.NameExists(in.Revocation(k.ID))
 	})
 }

@@ -38,6 +38,8 @@ type Answers struct {
 
 	KeyType KeyType `toml:"key_type,omitempty"` // of the keys that the HSM creates
 
+	Rebuilder bool `toml:"rebuilder,omitempty"` // it has stayed when the signer moved away
+
 	Bus      string           `toml:"bus,omitempty"`      // URLs of separate NATS servers, with commas between them
 	Database pgserver.Address `toml:"database,omitempty"` // of a separate PostgreSQL
 
@@ -133,6 +135,14 @@ func (a Answers) Encode() ([]byte, error) {
 	return append([]byte(answersHeader), data...), err
 }
 
+func (a Answers) save(file string) error {
+	data, err := a.Encode()
+	if err != nil {
+		return err
+	}
+	return Rewrite(content{Path: file, Data: data, Mode: public})
+}
+
 // parseAnswers reads what Encode wrote.
 func parseAnswers(data []byte) (Answers, error) {
 	var a Answers
@@ -143,8 +153,9 @@ func parseAnswers(data []byte) (Answers, error) {
 }
 
 // readAnswers reads the answers of an installation. If it has none, the error is [fs.ErrNotExist].
-func readAnswers(place Place) (Answers, error) {
-	file := place.Public(AnswersFile)
+func readAnswers(place Place) (Answers, error) { return readAnswersFile(place.Public(AnswersFile)) }
+
+func readAnswersFile(file string) (Answers, error) {
 	data, err := os.ReadFile(file)
 	if err != nil {
 		return Answers{}, fmt.Errorf("reading the earlier answers: %w", err)

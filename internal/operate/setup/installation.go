@@ -60,7 +60,7 @@ func (in Installation) PublisherSettings() string { return in.Public(commandSett
 func (in Installation) InvitationFile() string { return in.InvitationFor(rebuilderName) }
 
 // HSMState returns the file in which the software HSM keeps its keys.
-func (in Installation) HSMState() string { return in.state(hsmName, "keys.json") }
+func (p Place) HSMState() string { return p.state(hsmName, "keys.json") }
 
 func (in Installation) busKey() string { return in.Private(coordinatorName, "bus.pem") }
 
@@ -90,9 +90,11 @@ func (in Installation) Plan() Plan {
 	}
 	files = slices.Concat(files, in.busFiles(), in.databaseFiles())
 
-	if in.HasSigner() {
+	if in.HasRebuilder() {
 		add(in.Private(rebuilderName, "attestation.pem"), "key of the rebuilder", private, newKey(attest.Ed25519))
 		add(in.Private(rebuilderName, seedFile), "key of the rebuilder for the bus", private, newSeed)
+	}
+	if in.HasSigner() {
 		files = slices.Concat(files, in.signerKeys(), in.deviceFiles())
 	}
 
@@ -155,11 +157,14 @@ func (in Installation) directories() []Directory {
 	} else {
 		list = append(list, Directory{in.state(""), passableDir}, Directory{in.state(coordinatorName), passableDir})
 	}
-	if !in.HasSigner() {
+	if in.HasSigner() {
+		list = append(list, in.signerDirectories(in.HSM == SoftwareHSM)...)
+	}
+	if !in.HasRebuilder() {
 		return list
 	}
 	list = append(list, Directory{in.Private(rebuilderName, ""), privateDir})
-	return slices.Concat(list, in.signerDirectories(), in.rebuilderDirectories())
+	return append(list, in.rebuilderDirectories()...)
 }
 
 // services lists the processes in the order of their start.

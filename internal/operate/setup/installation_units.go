@@ -68,8 +68,7 @@ func (in Installation) units() []File {
 		files = append(files, File{key.Path, "systemd drop-in", key.Mode, fixed(key.Data)})
 	}
 	if in.HSM == SoftwareHSM {
-		unit := fmt.Sprintf(softHSMText, softHSMProgram, strings.Join(in.softHSMArgs(), " "))
-		files = append(files, File{filepath.Join(unitPath, softHSMUnit), "unit of the software HSM", public, fixed(unit)})
+		files = append(files, softHSMUnitFile(in.softHSMArgs()))
 	}
 	return files
 }
@@ -85,4 +84,9 @@ func ownDatabaseDropIns() []File {
 func (in Installation) busKeyDropIn() content {
 	text := "# The TLS key of the bus, for other machines.\n[Service]\nLoadCredential=bus:" + in.busKey() + "\n"
 	return content{Path: filepath.Join(unitPath, "reprosign-coordinator.service.d", busDropIn), Data: []byte(text), Mode: public}
+}
+
+func softHSMUnitFile(args []string) File {
+	unit := fmt.Sprintf(softHSMText, softHSMProgram, strings.Join(args, " "))
+	return File{filepath.Join(unitPath, softHSMUnit), "unit of the software HSM", public, fixed(unit)}
 }

@@ -73,6 +73,7 @@ func (in Installation) invitation(role string) ([]byte, error) {
 type InviteOptions struct {
 	Role string
 	To   string // file with a public key of age or SSH
+	Move bool   // the invited signer is to replace this one
 	Dir  string // as in [InitOptions]
 }
 
@@ -85,6 +86,9 @@ func (i Installer) InviteReplica(ctx context.Context, o InviteOptions) ([]byte, 
 	}
 	if r.secrets == nil {
 		return nil, failure.Usagef("--to is only for signers and coordinators; the invitation for a %s has no secret", o.Role)
+	}
+	if o.Move {
+		r.secrets = inviteSuccessor
 	}
 	to, err := sealed.ReadHolder(o.Role, o.To, i.Warn)
 	if err != nil {
@@ -106,7 +110,11 @@ func (i Installer) InviteReplica(ctx context.Context, o InviteOptions) ([]byte, 
 		return nil, err
 	}
 	defer clear(plain)
-	return to.Encrypt(plain)
+	encrypted, err := to.Encrypt(plain)
+	if len(encrypted) > maxInvitation {
+		return nil, fmt.Errorf("the invitation would have %d bytes, at most %d are allowed", len(encrypted), maxInvitation)
+	}
+	return encrypted, err
 }
 
 // invitationLike returns an invitation with what the settings of a role in this place say.

@@ -1,16 +1,108 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"io/fs"
+	"net"
+	"net/netip"
+	"strconv"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/service/settings"
+	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// SignerOptions are the [JoinOptions] that only this role has.
-type SignerOptions struct{}
+// planSigner plans the first signer of an installation, which prepares the device, or a further
+// one, whose invitation gives access to that device.
+func planSigner(ctx context.Context, g guest) (member, error) {
+	s, err := g.signerSettings(ctx)
+	switch {
+	case err != nil:
+		return member{}, err
+	case g.invitation.Signer != nil:
+		return g.planFurtherSigner(ctx, s)
+	case osfile.NameExists(s.file) && !osfile.NameExists(g.Public(signerAnswersFile)): // only the bus may be new
+		return g.signerMember(s, s.simulatesHSM(), s.backsUpHSM()), g.options.Signer.checkUnused()
+	}
+	return g.planFirstSigner(ctx, s)
+}
 
-func planSigner(context.Context, guest) (member, error) { return member{}, errors.ErrUnsupported }
+// signerSettings returns those of the signer that has joined here, or new ones without a device.
+func (g guest) signerSettings(ctx context.Context) (*Signer, error) {
+	o := g.options
+	s, err := ReadSigner(g.Public(SignerFile))
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return g.newSignerSettings(ctx)
+	case err != nil:
+		return nil, err
+	case s.Name != o.Name:
+		return nil, failure.Advise(failure.Usagef("%s has the signer %s already", g.Public(""), s.Name), "join on another machine, or choose another directory with --dir")
+	case cmp.Or(o.Listen, s.Listen) != s.Listen:
+		return nil, failure.Advise(failure.Usagef("this signer listens at %s", s.Listen), "omit --listen, or change listen in %s", s.file)
+	}
+	return s, nil
+}
 
-// signerSecrets is what a further signer cannot make itself.
-type signerSecrets struct{}
+func (g guest) newSignerSettings(ctx context.Context) (s *Signer, err error) {
+	s = &Signer{file: g.Public(SignerFile), Signer: settings.Signer{
+		Name: g.options.Name, Policy: g.Public(policyFile), State: g.state(signerName), Listen: g.options.Listen,
+		Key:  g.secret(signerName, statementFile, "statement"),
+		NATS: settings.Bus{URL: g.invitation.Bus, Seed: g.secret(signerName, seedFile, "nats"), CA: g.caFile()},
+	}}
+	if s.Listen == "" {
+		s.Listen, err = freeLoopback(ctx, DefaultPorts.Signer)
+		return s, err
+	}
+	if listen, err := netip.ParseAddrPort(s.Listen); err != nil || listen.Port() == 0 {
+		return nil, failure.Usagef("--listen is %q, expected an IP address and a port, such as 192.0.2.2:%d", s.Listen, DefaultPorts.Signer)
+	}
+	if err := tryListen(ctx, s.Listen); err != nil {
+		return nil, failure.Usagef("--listen: %w", err)
+	}
+	return s, nil
+}
 
-func inviteSigner(context.Context, Installer, Place, *Invitation) error { return errors.ErrUnsupported }
+// freeLoopback returns an address that other machines cannot reach, with the usual port if that is free.
+func freeLoopback(ctx context.Context, usual int) (string, error) {
+	port, err := freePort(ctx, loopback, usual)
+	return net.JoinHostPort(loopback, strconv.Itoa(port)), err
+}
+
+// signerMember returns what every signer installs, but for its settings and the files of its device.
+// The machine may also run the software HSM, or make the backups of a real one.
+func (g guest) signerMember(s *Signer, simulates, backsUp bool) member {
+	m := member{settings: s.file, request: g.signerRequest}
+	m.Directories = append(g.signerDirectories(simulates), Directory{s.State, privateDir})
+	m.Files = g.signerKeys()
+	if simulates {
+		address := strings.TrimPrefix(s.NetHSM.URL, "http://")
+		args := g.softHSMArgsAt(address)
+		m.Services = []Service{{hsmName, softHSMUnit, []string{address}}}
+		m.processes = []Process{{Name: hsmName, Program: softHSMProgram, Args: args}}
+		if g.System() {
+			m.Files = append(m.Files, softHSMUnitFile(args))
+		}
+	}
+	m.Services = append(m.Services, Service{signerName, signerUnit, []string{s.Listen}})
+	m.processes = append(m.processes, g.part(signerName, s.Listen, nil).process())
+	if backsUp && !simulates && g.System() {
+		m.Services = append(m.Services, Service{Name: "hsm-backup", Unit: hsmBackupTimer})
+	}
+	return m
+}
+
+func (g guest) signerRequest() (policydiff.JoinRequest, error) {
+	keys := publicKeyReader{place: g.Place}
+	r := policydiff.JoinRequest{Key: keys.key(signerName, statementFile, g.options.Name), NATS: keys.seed(signerName)}
+	return r, keys.err
+}
+
+// encode returns the content of the signer's settings file.
+func (s *Signer) encode(ctx context.Context) ([]byte, error) {
+	return s.Place().part(signerName, s.Listen, s.Signer).encode(ctx)
+}

@@ -70,4 +70,6 @@ func withComment(userID, comment string) string {
 }
 
 // certificateOf returns the file with the certificate of a key in the HSM.
-func (p Place) certificateOf(id string) string { return p.Public("certificates/" + id + ".asc") }
+func (p Place) certificateOf(id string) string { return p.certificateFile(id + ".asc") }
+
+func (p Place) certificateFile(name string) string { return p.Public("certificates/" + name) }

@@ -69,7 +69,7 @@ func (in Installation) rules(now attest.Time) (policy.Policy, error) {
 		}
 	}
 	if in.HasSigner() {
-		p.Signers = []policy.Party{{Key: parties.key(signerName, "statement.pem", signerName), NATS: parties.seed(signerName)}}
+		p.Signers = []policy.Party{{Key: parties.key(signerName, statementFile, signerName), NATS: parties.seed(signerName)}}
 		p.Rebuilders = []policy.Rebuilder{{
 			Key: parties.key(rebuilderName, "attestation.pem", in.Operator()), NATS: parties.seed(rebuilderName),
 			Operator: in.Operator(), Architectures: []string{in.Architecture}, ValidFrom: now, ValidUntil: end,

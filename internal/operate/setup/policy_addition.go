@@ -110,7 +110,10 @@ func (i Installer) AddIndex(ctx context.Context, a Addition, suite string, x pol
 			return Added{}, failure.Advise(failure.Usagef("policy %d has %s already, with other settings than the flags", current.Serial, it.what),
 				"change its rule with reprosign index rule, and other settings with reprosign policy edit")
 		}
-		c, _ := s.IndexCertificate(x.Name) // each index of a valid policy has one
+		c, err := s.IndexCertificate(x.Name)
+		if err != nil {
+			return Added{}, failure.Advise(err, "the first signer creates it when it joins")
+		}
 		x = *existing
 		it.present = []string{c.Fingerprint}
 	}
@@ -208,11 +211,14 @@ func (i Installer) add(ctx context.Context, a Addition, it item) (Added, error) 
 		return Added{}, err
 	}
 	if n := len(a.Proposal.Current.Signers); n > 1 {
-		i.Warn("the policy has %d signers; each needs %s in a table [[certificate]] of its settings", n, c.File)
+		i.Warn("the policy has %d signers; %s", n, shareKeysAdvice)
 	}
 	result, err := a.Proposal.Apply(ctx, change(c))
 	return Added{Result: result, Certificate: c}, err
 }
+
+// shareKeysAdvice says how a change of the keys reaches further signers.
+const shareKeysAdvice = "the others get a new key when they join again, with the output of reprosign invite --role signer --to KEY from the one that has it"
 
 // wouldCreate is what a dry run says of a key that does not exist yet.
 const wouldCreate = "the signer would get the new key %s; a placeholder stands for its fingerprint"

@@ -40,7 +40,7 @@ func (i Installer) EnableSecureBoot(ctx context.Context, a Addition, suite strin
 		return a.Proposal.InForce(fmt.Sprintf("certificate %s for Secure Boot in suite %s", fingerprint, s.Name)), nil
 	}
 	if n := len(a.Proposal.Current.Signers); n > 1 {
-		i.Warn("the policy has %d signers; each needs the certificate in a table [[secure_boot]] of its settings", n)
+		i.Warn("the policy has %d signers; %s", n, shareKeysAdvice)
 	}
 	result, err := a.Proposal.Apply(ctx, addSecureBoot(s, fingerprint))
 	if a.Proposal.DryRun {

@@ -85,9 +85,24 @@ func (in Installation) CoordinatorSettings() settings.Coordinator {
 func (in Installation) SignerSettings() settings.Signer {
 	s := settings.Signer{
 		Name: signerName, Policy: in.PolicyFile(), State: in.state(signerName), Listen: in.own(in.Ports.Signer),
-		Key:  in.secret(signerName, "statement.pem", "statement"),
+		Key:  in.secret(signerName, statementFile, "statement"),
 		NATS: settings.Bus{URL: in.localBusURL(), Seed: in.secret(signerName, seedFile, "nats"), CA: in.busCertificate()},
 	}
+	in.setDevice(&s)
+	return s
+}
+
+// setDevice sets the tables of the device and its first keys.
+func (in Installation) setDevice(s *settings.Signer) {
+	in.setTable(s)
+	s.Certificates = nil
+	for _, k := range in.Keys() {
+		s.Certificates = append(s.Certificates, settings.Certificate{File: in.certificateOf(k.ID), Key: in.keyID(k)})
+	}
+}
+
+// setTable sets the table of the device.
+func (in Installation) setTable(s *settings.Signer) {
 	switch secret := in.secret(signerName, "passphrase", "passphrase"); in.Kind() {
 	case NetHSM:
 		s.NetHSM = in.netHSM(secret)
@@ -97,10 +112,6 @@ func (in Installation) SignerSettings() settings.Signer {
 		s.PKCS11 = settings.PKCS11{URI: in.location(), PIN: secret}
 	case noDevice:
 	}
-	for _, k := range in.Keys() {
-		s.Certificates = append(s.Certificates, settings.Certificate{File: in.certificateOf(k.ID), Key: in.keyID(k)})
-	}
-	return s
 }
 
 func (in Installation) netHSM(passphrase string) settings.NetHSM {
@@ -129,6 +140,9 @@ func (in Installation) DashboardSettings() settings.Dashboard {
 // publisher is the settings of the person who submits packages.
 func (in Installation) publisher() part {
 	s := settings.CLI{Name: publisherName, Key: in.Private(publisherName, "publisher.pem")}
+	if !in.HasSigner() { // the certificates come from there
+		s.Dashboard = in.PagesURL()
+	}
 	return in.cli(s, publisherName, in.localBusURL(), in.busCertificate())
 }
 

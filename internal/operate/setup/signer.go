@@ -15,6 +15,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/keys/hsmbackup"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/service/settings"
@@ -75,6 +76,33 @@ func (s *Signer) here() (bool, error) {
 		return false, fmt.Errorf("looking for the signer's passphrase: %w; run this as the user who installed the signer", err)
 	}
 	return true, nil
+}
+
+// Administers is false for a signer that has joined beside another one, which changes their
+// NetHSM and backs it up.
+func (s *Signer) Administers() bool {
+	return !osfile.NameExists(s.Place().requestOf(signerName)) || s.hasAdminSecrets()
+}
+
+func (s *Signer) hasAdminSecrets() bool {
+	return s.backsUpHSM() || s.simulatesHSM() || slices.ContainsFunc(s.Place().HSMAdminFiles(), osfile.NameExists)
+}
+
+func (s *Signer) backsUpHSM() bool { return osfile.NameExists(s.Place().HSMBackupUser()) }
+
+func (s *Signer) simulatesHSM() bool { return osfile.NameExists(s.dataPlace().HSMState()) }
+
+// dataPlace is [Signer.Place] for the paths of data, which are elsewhere under systemd.
+func (s *Signer) dataPlace() Place {
+	if p := s.Place(); p.Dir != SystemSettings {
+		return p
+	}
+	return Place{}
+}
+
+// answer returns the signer's device as [Answers].HSM names it.
+func (s *Signer) answer() string {
+	return kinds[s.Kind()].prefix + cmp.Or(s.GPGAgent.Socket, s.PKCS11.URI, s.NetHSM.URL)
 }
 
 // KeyState returns the signer's state directory.
@@ -220,13 +248,7 @@ func (s *Signer) appendTable(name string, entry settings.KeyFile) error {
 }
 
 // HSMBackups returns the directory with the backups of the signer's NetHSM.
-func (s *Signer) HSMBackups() hsmbackup.Dir {
-	p := s.Place()
-	if p.Dir == SystemSettings {
-		p = Place{}
-	}
-	return p.DefaultData().HSMBackups
-}
+func (s *Signer) HSMBackups() hsmbackup.Dir { return s.dataPlace().DefaultData().HSMBackups }
 
 // DeviceReplaced reports whether the file of the settings has another nethsm.url or nethsm.trust by now.
 func (s *Signer) DeviceReplaced() bool {

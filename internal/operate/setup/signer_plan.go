@@ -6,14 +6,21 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
 )
 
-const signerUnit = "reprosign-signer.service"
+const (
+	signerUnit     = "reprosign-signer.service"
+	hsmBackupTimer = "reprosign-hsm-backup.timer"
+
+	statementFile  = "statement.pem"
+	revocationsDir = "revocations"
+)
 
 // signerKeys returns the keys that each signer has for itself.
 func (p Place) signerKeys() []File {
 	return []File{
-		{p.Private(signerName, "statement.pem"), "key of the signer", private, newKey(attest.ECDSAP256)},
+		{p.Private(signerName, statementFile), "key of the signer", private, newKey(attest.ECDSAP256)},
 		{p.Private(signerName, seedFile), "key of the signer for the bus", private, newSeed},
 	}
 }
@@ -47,51 +54,55 @@ func (in Installation) deviceFiles() []File {
 	return files
 }
 
-// signerDirectories returns those of the signer and its device.
-func (in Installation) signerDirectories() []Directory {
-	list := []Directory{{in.Public("certificates"), publicDir}, {in.Private("hsm", ""), privateDir}, {in.Private(signerName, ""), privateDir}}
-	if !in.System() {
-		list = append(list, Directory{in.state(signerName), privateDir})
+// signerDirectories returns those of the signer and its device, which may be the software HSM.
+func (p Place) signerDirectories(software bool) []Directory {
+	list := []Directory{{p.certificateFile(""), publicDir}, {p.Private("hsm", ""), privateDir}, {p.Private(signerName, ""), privateDir}}
+	if !p.System() {
+		list = append(list, Directory{p.state(signerName), privateDir})
 	}
-	if in.HSM == SoftwareHSM {
-		list = append(list, Directory{in.state(hsmName), privateDir})
+	if software {
+		list = append(list, Directory{p.state(hsmName), privateDir})
 	}
 	return list
 }
 
-// withDevice calls create with an installation that can certify keys. The device is prepared only
-// when the first certificate is needed.
-func (i Installer) withDevice(in Installation, key KeyImport, create func(Installation) error) error {
+// certifier creates the first keys of an installation. It prepares the device only when one is needed.
+type certifier struct {
+	installer Installer
+	in        Installation
+	old       *signingkey.Existing // the key to import, or nil
+	hsm       HSM                  // nil until it is prepared
+}
+
+// newCertifier reads the key to import. Call close after use.
+func (i Installer) newCertifier(in Installation, key KeyImport) (*certifier, error) {
 	old, err := i.readKey(key)
-	if err != nil {
-		return err
+	return &certifier{installer: i, in: in, old: old}, err
+}
+
+// certify is an [Installation].Certify.
+func (c *certifier) certify(ctx context.Context, k SigningKey) (certificate []byte, err error) {
+	if k.Imported && c.old == nil {
+		return nil, failure.Usagef("this installation was started with --import-key; give the flag again, or --certificate if the device has the key")
 	}
-	defer old.Forget()
-	var hsm HSM
-	defer func() {
-		if hsm != nil {
-			hsm.Close()
+	if c.hsm == nil {
+		if c.hsm, err = c.installer.prepareHSM(ctx, c.in); err != nil {
+			return nil, err
 		}
-	}()
-	in.Certify = func(ctx context.Context, k SigningKey) ([]byte, error) {
-		if k.Imported && old == nil {
-			return nil, failure.Usagef("this installation was started with --import-key; give the flag again, or --certificate if the device has the key")
-		}
-		if hsm == nil {
-			prepared, err := i.prepareHSM(ctx, in)
-			if err != nil {
-				return nil, err
-			}
-			hsm = prepared
-		}
-		if k.Imported {
-			if err := old.KeepSubkeys(in.certificateOf(k.ID), i.Hint); err != nil {
-				return nil, err
-			}
-		}
-		return i.provide(ctx, hsm, k, old)
 	}
-	return create(in)
+	if k.Imported {
+		if err := c.old.KeepSubkeys(c.in.certificateOf(k.ID), c.installer.Hint); err != nil {
+			return nil, err
+		}
+	}
+	return c.installer.provide(ctx, c.hsm, k, c.old)
+}
+
+func (c *certifier) close() {
+	if c.hsm != nil {
+		c.hsm.Close()
+	}
+	c.old.Forget()
 }
 
 // checkNoDevice refuses the flags that are for a signer if init installs none.

@@ -71,7 +71,7 @@ func (in Installation) HSMTimers() []string {
 	if in.HSM == SoftwareHSM || !osfile.NameExists(in.HSMBackupUser()) {
 		return nil
 	}
-	return []string{"reprosign-hsm-backup.timer"}
+	return []string{hsmBackupTimer}
 }
 
 // ErrNoService says that the signer is not the systemd service of this machine.
@@ -82,7 +82,7 @@ func (s *Signer) Restart(ctx context.Context) error {
 	if s.Place().Dir != SystemSettings || !osfile.NameExists(systemdRuns) {
 		return ErrNoService
 	}
-	return process.Run(ctx, process.Streams{}, "systemctl", "try-restart", "--no-block", "reprosign-signer.service")
+	return process.Run(ctx, process.Streams{}, "systemctl", "try-restart", "--no-block", signerUnit)
 }
 
 // unitPath is where an administrator's units and changes to units are.

@@ -19,6 +19,8 @@ type JoinRequest struct {
 	// Admin is the operator's key for signing policies, if there is one.
 	Admin         *attest.VerifierKey `json:"admin,omitzero"`
 	Architectures []string            `json:"architectures,omitzero"`
+	// Certificates are those that the first signer has created, for the first suite and its index.
+	Certificates []policy.Certificate `json:"certificates,omitzero"`
 	// Installation is [InstallationOf] the policy in the invitation. Older requests lack it.
 	Installation []string           `json:"installation,omitzero"`
 	Key          attest.VerifierKey `json:"key,omitzero"`  // of the party, with its name
@@ -80,6 +82,9 @@ func (r JoinRequest) IsFor(p *policy.Policy) bool {
 
 // fitsRole reports whether the request has the members of its role, and no others.
 func (r JoinRequest) fitsRole() bool {
+	if r.Certificates != nil && r.Role != RoleSigner {
+		return false
+	}
 	ofRebuilder := r.Admin != nil || r.Architectures != nil
 	if monitor := r.Role == RoleMonitor; monitor != r.Key.IsZero() || monitor != (r.Name != "") || monitor && attest.CheckName(r.Name) != nil {
 		return false
@@ -169,6 +174,12 @@ func (c *comparison) joins(v reflect.Value) (lines []string) {
 	}
 	if r, ok := c.roleRequest(v.Interface()); ok {
 		say("request of reprosign join --role "+r.Role, r)
+		if r.Role == RoleSigner && len(c.before.Signers) == 0 { // the policy does not say which one has created the keys
+			r.Certificates = slices.DeleteFunc(slices.Clone(c.after.Suites[0].Certificates), func(x policy.Certificate) bool {
+				return slices.Contains(c.before.Suites[0].Certificates, x)
+			})
+			say("or as the first signer, with the new certificates", r)
+		}
 	}
 	r, ok := v.Interface().(policy.Rebuilder)
 	if !ok {

@@ -1,0 +1,76 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprosign/reprosign/internal/operate/setup"
+)
+
+func (a *app) signerRemoveCommand() *cobra.Command {
+	var dryRun, yes bool
+	cmd := &cobra.Command{
+		Use:   "remove",
+		Short: "Delete a signer that has moved to another machine",
+		Long: `Delete the signer beside your settings, with its keys, its state and all passphrases of the HSM. Certificates and the
+HSM's encrypted backups stay. Under systemd the command stops the signer's services.
+
+It refuses until reprosign invite --role signer --move has handed everything over, and the policy no longer names this
+signer. See the new one sign first (docs/operate/signer-host.md). Run it again after an interruption: it continues.`,
+		Example: `  reprosign signer remove --dry-run`,
+		Args:    cobra.NoArgs,
+	}
+	cmd.RunE = a.do(func(ctx context.Context, _ []string) error {
+		r, err := a.planSignerRemoval(ctx)
+		if err != nil {
+			return err
+		}
+		if len(r.Paths) == 0 {
+			a.print("Nothing to do: %s has no signer.", r.Public(""))
+			return nil
+		}
+		a.print("To be deleted:")
+		for _, path := range r.Paths {
+			a.print("  %s", path)
+		}
+		if dryRun {
+			return nil
+		}
+		if !yes && a.interactive() {
+			if sure, err := confirm(ctx, "Has the new signer joined with the last invitation, and signed?", "no"); !sure {
+				return cmp.Or(err, errors.New("nothing was deleted"))
+			}
+		}
+		if err := a.installer(hsmFlags{}).RemoveSigner(ctx, r); err != nil {
+			return err
+		}
+		a.print("The signer is removed.")
+		a.warn("earlier backups of this machine still have its passphrases; replace them on the new signer (docs/operate/signer-host.md)")
+		return nil
+	})
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be deleted, and delete nothing")
+	cmd.Flags().BoolVar(&yes, "yes", false, "delete without asking; without a terminal, the command never asks")
+	a.addSettingFlags(cmd, append(busSettings, "trust")...)
+	return cmd
+}
+
+func (a *app) planSignerRemoval(ctx context.Context) (setup.SignerRemoval, error) {
+	conn, err := a.connect(ctx)
+	if err != nil {
+		return setup.SignerRemoval{}, err
+	}
+	defer conn.Close()
+	newest, err := a.newestPolicy(ctx, conn)
+	if err != nil {
+		return setup.SignerRemoval{}, err
+	}
+	// Not [app.signerFile], which may be of another installation than this policy.
+	own, err := a.configFile()
+	if err != nil {
+		return setup.SignerRemoval{}, err
+	}
+	return setup.PlanSignerRemoval(own, newest)
+}

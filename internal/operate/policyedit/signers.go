@@ -1,0 +1,45 @@
+package policyedit
+
+import (
+	"slices"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/status/policydiff"
+)
+
+// takeCertificates gives the first suite the certificates that its first signer has created.
+// Other requests have none.
+func takeCertificates(p *policy.Policy, r policydiff.JoinRequest) error {
+	s := &p.Suites[0]
+	known := func(c policy.Certificate) bool { return Uses(p, c.Fingerprint) > 0 }
+	switch {
+	case len(r.Certificates) == 0 || slices.ContainsFunc(r.Certificates, known):
+	case signsFiles(s):
+		return failure.Advise(failure.Usagef("signer %s has created other signing keys than suite %s has", r.Key.Name(), s.Name),
+			"all signers use the same keys; let it join anew, with the output of reprosign invite --role signer --to KEY from a signer that has them")
+	default:
+		s.Certificates = append(s.Certificates, r.Certificates...)
+	}
+	return nil
+}
+
+func signsFiles(s *policy.Suite) bool {
+	return slices.ContainsFunc(s.Certificates, func(c policy.Certificate) bool { return c.Use == policy.UseArtifacts })
+}
+
+// checkProgress refuses a change that takes an installation back to having no signer or no rebuilder,
+// which an insecure policy permits only so that the first can join.
+func checkProgress(before, after *policy.Policy) error {
+	const advice = "nothing was written; add its successor in the same command, with --add"
+	switch {
+	case len(before.Signers) > 0 && len(after.Signers) == 0:
+		return failure.Advise(failure.Usagef("the changed policy is not valid: it has lost its last signer"), advice)
+	case len(before.Rebuilders) > 0 && len(after.Rebuilders) == 0:
+		return failure.Advise(failure.Usagef("the changed policy is not valid: it has lost its last rebuilder"), advice)
+	case len(before.Signers) == 0 && len(after.Signers) > 0 && len(after.Suites) > 0 && !signsFiles(&after.Suites[0]):
+		return failure.Advise(failure.Usagef("suite %s has no signing key yet", after.Suites[0].Name),
+			"nothing was written; also give --add with the request of the first signer, which names the keys")
+	}
+	return nil
+}

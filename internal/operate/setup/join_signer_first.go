@@ -1,0 +1,142 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/status/policydiff"
+)
+
+// signerAnswersFile has the [Answers] of a first signer, so that an interrupted join cannot go on
+// with another device or other keys.
+const signerAnswersFile = "signer-answers.toml"
+
+// SignerOptions are the [JoinOptions] that only this role has. They are as in [InitOptions].
+type SignerOptions struct {
+	Answers   Answers // only those about the device and the keys
+	Import    KeyImport
+	Seal, PIN bool
+}
+
+// checkUnused refuses options for a signer that takes device and keys from another.
+func (o SignerOptions) checkUnused() error {
+	if o == (SignerOptions{}) {
+		return nil
+	}
+	return failure.Advise(failure.Usagef("only the first signer takes flags for the device and its keys"), "omit them: this one uses what the first has set up")
+}
+
+// planFirstSigner plans what init does about the device, for the suite and the index of the policy.
+func (g guest) planFirstSigner(ctx context.Context, s *Signer) (member, error) {
+	i := g.installer
+	o := g.options.Signer
+	if err := o.Import.readCertificate(); err != nil {
+		return member{}, err
+	}
+	answers, err := g.signerAnswers(ctx, o)
+	if err != nil {
+		return member{}, err
+	}
+	in := Installation{Place: g.Place, Answers: answers}
+	if err := i.chooseAccess(ctx, &in, o.Seal, o.PIN); err != nil {
+		return member{}, err
+	}
+	in.setDevice(&s.Signer)
+	m := g.signerMember(s, in.HSM == SoftwareHSM, in.Kind() == NetHSM)
+	if !g.options.DryRun && !osfile.NameExists(s.file) {
+		c, err := i.newCertifier(in, o.Import)
+		if err != nil {
+			return member{}, err
+		}
+		m.close = c.close
+		in.Certify = func(ctx context.Context, k SigningKey) ([]byte, error) {
+			// Flags may have corrected them. From now on they are fixed.
+			if err := answers.save(g.Public(signerAnswersFile)); err != nil {
+				return nil, err
+			}
+			return c.certify(ctx, k)
+		}
+	}
+	m.Files = append(m.Files, File{g.Public(signerAnswersFile), "your answers", public, func(context.Context) ([]byte, error) { return answers.Encode() }})
+	m.Files = append(m.Files, in.deviceFiles()...)
+	m.Files = append(m.Files, File{s.file, "settings of reprosign-signer", public, func(ctx context.Context) ([]byte, error) {
+		in.setDevice(&s.Signer) // again, because the ids of keys may depend on their certificates
+		return s.encode(ctx)
+	}})
+	m.request = func() (policydiff.JoinRequest, error) {
+		r, err := g.signerRequest()
+		if err == nil {
+			r.Certificates, err = in.certificates()
+		}
+		return r, err
+	}
+	return m, nil
+}
+
+// signerAnswers returns what was decided about the device and its keys, earlier or now.
+func (g guest) signerAnswers(ctx context.Context, o SignerOptions) (Answers, error) {
+	a := o.Answers
+	a.Imported = o.Import.given()
+	earlier, err := readAnswersFile(g.Public(signerAnswersFile))
+	switch {
+	case err == nil && (Installation{Place: g.Place, Answers: earlier}).hasKey():
+		return earlier, earlier.checkFlags(a)
+	case err == nil:
+		return g.installer.correct(ctx, g.Place, earlier, a)
+	case !errors.Is(err, fs.ErrNotExist):
+		return a, err
+	}
+	if err := a.takeSuite(&g.trusted.Policy); err != nil {
+		return a, err
+	}
+	if held := o.Import.held; held != nil {
+		a.UserID = cmp.Or(a.UserID, held.Certificate().UserIDs()[0])
+	}
+	if a.HSM == "" || !a.HasSigner() || a.UserID == "" {
+		return a, failure.Advise(failure.Usagef("the first signer creates the signing keys, so it requires --hsm with a device, and --user-id"), furtherSignerAdvice)
+	}
+	a.Address = loopback
+	if err := a.Check(); err != nil {
+		return a, failure.New(failure.Usage, err)
+	}
+	if err := g.installer.identify(ctx, g.Place, &a); err != nil {
+		return a, err
+	}
+	a.Ports.HSM, err = freePort(ctx, loopback, DefaultPorts.HSM)
+	return a, err
+}
+
+const furtherSignerAdvice = "a further signer joins with the output of reprosign invite --role signer --to KEY, from the first one's machine"
+
+// takeSuite sets the answers that init has got about the suite, as far as its keys depend on them.
+func (a *Answers) takeSuite(p *policy.Policy) error {
+	s := &p.Suites[0]
+	if len(fileKeys(s)) > 0 {
+		return failure.Advise(failure.Usagef("the installation has its signing keys already, and this invitation gives no access to their device"), furtherSignerAdvice)
+	}
+	a.Name = p.Log.Origin
+	a.Suite = s.Name
+	for _, x := range s.Indexes {
+		if len(s.IndexCertificates(x.Name)) > 0 {
+			continue
+		}
+		if a.Repository != "" || x.Name != string(x.Format) {
+			return failure.Advise(failure.Usagef("index %s of suite %s is not the one of reprosign init, so the first signer cannot create its key", x.Name, s.Name),
+				"remove it from the policy, and add it later with reprosign index add")
+		}
+		a.Repository = x.Name
+		a.PublishedAs = x.PublishedAs
+	}
+	return nil
+}
+
+// FirstSigner returns what a signer has set up. It is false unless the signer was the installation's first.
+func (j Joined) FirstSigner() (Installation, bool) {
+	a, err := readAnswersFile(j.Public(signerAnswersFile))
+	return Installation{Place: j.Place, Answers: a}, err == nil
+}

@@ -1,0 +1,181 @@
+package setup
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"maps"
+	"path/filepath"
+	"reflect"
+	"slices"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/service/settings"
+)
+
+// planFurtherSigner plans a signer that uses the device of the one that has invited it. If it has
+// joined already, it takes over what has changed there.
+func (g guest) planFurtherSigner(ctx context.Context, s *Signer) (member, error) {
+	x := g.invitation.Signer
+	files, err := g.invitedFiles(s)
+	if err != nil {
+		return member{}, err
+	}
+	if osfile.NameExists(s.file) && s.hasAdminSecrets() {
+		if files, err = x.restOfMove(s, files); err != nil {
+			return member{}, err
+		}
+	}
+	if err := g.takeDevice(ctx, s); err != nil {
+		return member{}, err
+	}
+	g.takeKeys(&s.Signer)
+	m := g.signerMember(s, x.has(softHSMItem), x.has(backupUserItem))
+	if x.has(linkKeyItem) && g.System() {
+		dir := filepath.Join(unitPath, signerUnit+".d")
+		text := "[Service]\nLoadCredential=link:" + g.Private(signerName, linkKeyItem) + "\n"
+		m.Directories = append(m.Directories, Directory{dir, publicDir})
+		files = append(files, File{filepath.Join(dir, "credential-link.conf"), "systemd drop-in", public, fixed(text)})
+	}
+	for _, f := range files {
+		if f.Secret() {
+			m.Directories = append(m.Directories, Directory{filepath.Dir(f.Path), privateDir})
+		}
+	}
+	m.Files = slices.Concat(m.Files, files, []File{{s.file, "settings of reprosign-signer", public, s.encode}})
+	m.update = func(ctx context.Context) ([]content, error) {
+		stored, err := ReadSigner(s.file)
+		if err := cmp.Or(err, m.MakeDirectories()); err != nil {
+			return nil, err
+		}
+		s.NATS = stored.NATS // the invitation may just have changed it
+		if !reflect.DeepEqual(s.Signer, stored.Signer) {
+			files = slices.Insert(files, 0, File{Path: s.file, Mode: public, Make: s.encode})
+		}
+		return contentsOf(ctx, files)
+	}
+	return m, nil
+}
+
+// restOfMove returns the files that a signer lacks which administers its NetHSM. It refuses to change
+// the others, or the keys: they may be newer than the invitation, and exist nowhere else.
+func (x *signerSecrets) restOfMove(s *Signer, files []File) ([]File, error) {
+	own, err := s.Place().readSignerSecrets(true)
+	if err != nil {
+		return nil, err
+	}
+	same := x.Move && slices.Equal(own.Keys, x.Keys) && (own.HSM == x.HSM || x.has(softHSMItem))
+	for name, data := range own.lasting().Items {
+		same = same && bytes.Equal(data, x.Items[name])
+	}
+	if !same {
+		return nil, failure.Advise(failure.Usagef("signer %s administers the HSM, so it takes no keys or passphrases from another", s.Name),
+			"nothing was changed; run reprosign invite here, and reprosign join on the other signer")
+	}
+	return slices.DeleteFunc(files, func(f File) bool { return osfile.NameExists(f.Path) }), nil
+}
+
+// invitedFiles returns the files of the invitation at their places.
+func (g guest) invitedFiles(s *Signer) ([]File, error) {
+	x := g.invitation.Signer
+	if err := x.check(); err != nil {
+		return nil, failure.Usagef("%s: %w", g.options.Invitation, err)
+	}
+	var files []File
+	for _, name := range slices.Sorted(maps.Keys(x.Certificates)) {
+		file := g.certificateFile(name)
+		if err := checkNotOlder(file, x.Certificates[name]); err != nil {
+			return nil, err
+		}
+		files = append(files, File{file, "certificate of a signing key", public, fixed(x.Certificates[name])})
+	}
+	for _, name := range slices.Sorted(maps.Keys(x.Revocations)) {
+		files = append(files, File{g.Private(revocationsDir, name), "revocation certificate", private, fixed(x.Revocations[name])})
+	}
+	for _, it := range g.signerItems(s.State) {
+		if x.has(it.name) {
+			files = append(files, File{it.path, it.what, it.mode, fixed(x.Items[it.name])})
+		}
+	}
+	return files, nil
+}
+
+// checkNotOlder refuses to undo the extension or revocation of an OpenPGP certificate.
+func checkNotOlder(file string, offered []byte) error {
+	own, err := signingkey.Read(file)
+	if err != nil {
+		return nil //nolint:nilerr // it is missing, damaged, or of another kind
+	}
+	next, err := signingkey.Parse(file, offered)
+	if err == nil && next.Fingerprint() == own.Fingerprint() && !next.Revoked() {
+		if err := next.Published.CheckReplaces(own.Published); err != nil {
+			return failure.Advise(failure.Usagef("the invitation has an older version of %s: %w", file, err),
+				"nothing was changed; make a new invitation, after reprosign-signer key merge with this file if only this signer has the change")
+		}
+	}
+	return nil
+}
+
+// takeDevice sets the device of the invitation, and checks that this machine can use it.
+func (g guest) takeDevice(ctx context.Context, s *Signer) (err error) {
+	x := g.invitation.Signer
+	o := g.options.Signer
+	device := Answers{HSM: x.HSM}
+	secret := g.secret(signerName, "passphrase", "passphrase")
+	if osfile.NameExists(s.file) && s.Kind() != device.Kind() {
+		return failure.Advise(failure.Usagef("the invitation has another kind of device than signer %s", s.Name), "let a new signer join with it")
+	}
+	if kind := device.Kind(); kind != NetHSM {
+		// A socket or a module may be in another place on each machine.
+		if o.Answers.Kind() == kind {
+			device.HSM = o.Answers.HSM
+			o.Answers.HSM = ""
+		} else if s.Kind() == kind {
+			device.HSM = s.answer()
+		}
+		if err := o.checkUnused(); err != nil {
+			return err
+		}
+		device.HSM, err = g.installer.locate(ctx, g.Place, device)
+		Installation{Place: g.Place, Answers: device}.setTable(&s.Signer)
+		return failure.Advise(err, "if the device is in another place on this machine, name that with --hsm")
+	}
+	if err := o.checkUnused(); err != nil {
+		return err
+	}
+	if x.has(softHSMItem) && s.simulatesHSM() && s.NetHSM.URL != "" { // it keeps its port
+		return nil
+	}
+	s.NetHSM = settings.NetHSM{URL: x.HSM, Trust: x.Trust, User: x.User, Tag: x.Tag, Boot: x.Boot, Passphrase: secret, Workers: s.NetHSM.Workers}
+	if x.has(softHSMItem) {
+		address, err := freeLoopback(ctx, DefaultPorts.HSM)
+		s.NetHSM.URL = "http://" + address
+		return err
+	}
+	return failure.Advise(g.installer.Driver.CheckLogin(ctx, s, x.Items[passphraseItem]), "nothing was changed; the invitation may be outdated, so make a new one")
+}
+
+// takeKeys sets the keys of the invitation.
+func (g guest) takeKeys(s *settings.Signer) {
+	x := g.invitation.Signer
+	for _, held := range s.Certificates {
+		if !slices.ContainsFunc(x.Keys, func(k invitedKey) bool { return k.ID == held.Key }) {
+			g.installer.Warn("the invitation does not have key %s, so this signer will not use it any more", held.Key)
+		}
+	}
+	s.Certificates = nil
+	s.SecureBoot = nil
+	for _, k := range x.Keys {
+		if file := g.certificateFile(k.File); k.SecureBoot {
+			s.SecureBoot = append(s.SecureBoot, settings.KeyFile{File: file, Key: k.ID})
+		} else {
+			s.Certificates = append(s.Certificates, settings.Certificate{File: file, Key: k.ID})
+		}
+	}
+	s.NextLog = cmp.Or(x.NextLog, s.NextLog)
+	if x.has(linkKeyItem) {
+		s.LinkKey = g.secret(signerName, linkKeyItem, "link")
+	}
+}

@@ -1,0 +1,189 @@
+package setup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/format/lostnames"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
+)
+
+// signerSecrets is what a further signer cannot make itself.
+type signerSecrets struct {
+	HSM string `json:"hsm"` // as in [Answers], but a URL for the software HSM
+	// These are as in the table [nethsm].
+	Trust string `json:"trust,omitzero"`
+	User  string `json:"user,omitzero"`
+	Tag   string `json:"tag,omitzero"`
+	Boot  string `json:"boot,omitzero"`
+
+	Move         bool         `json:"move,omitzero"`
+	NextLog      string       `json:"nextLog,omitzero"`
+	Keys         []invitedKey `json:"keys"`
+	Certificates namedFiles   `json:"certificates"`
+	Revocations  namedFiles   `json:"revocations"` // only in a move
+	Items        namedFiles   `json:"items"`       // see [Place.signerItems]
+}
+
+// invitedKey is a key in the device, and the name of its certificate's file.
+type invitedKey struct {
+	ID         string `json:"id"`
+	File       string `json:"file"`
+	SecureBoot bool   `json:"secureBoot,omitzero"`
+}
+
+// signerItem is a file that an invitation carries if the inviting signer has it.
+type signerItem struct {
+	name, path, what string
+	mode             fs.FileMode
+	onlyMoved        bool // signing does not need it
+}
+
+// The items that code asks for.
+const (
+	passphraseItem = "passphrase"
+	linkKeyItem    = "link.pem"
+	recordItem     = "record"
+	softHSMItem    = "softhsm"
+	backupUserItem = "backup-user"
+)
+
+// signerItems returns the items of a signer with a state directory. Those in that directory are
+// public, because root writes them for the signer's user.
+func (p Place) signerItems(state string) []signerItem {
+	return []signerItem{
+		{passphraseItem, p.HSMOperator(), "passphrase or PIN of the signer in the device", private, false},
+		{linkKeyItem, p.Private(signerName, linkKeyItem), "link key", private, false},
+		{"device-id", p.HSMDeviceID(), "id of the HSM", public, false},
+		{"sealed", p.HSMSecrets(), "sealed passphrases, with which their holders unlock the HSM", private, false},
+		{"lost-names", filepath.Join(state, lostnames.FileName), "names that a restore has lost", public, false},
+		{recordItem, filepath.Join(state, signingkey.RecordFile), "record of signatures outside the log", public, true},
+		{softHSMItem, p.HSMState(), "keys of the software HSM", private, true},
+		{"admin", p.HSMAdmin(), "passphrase of the HSM's administrator", private, true},
+		{"namespace-admin", p.HSMNamespaceAdmin(), "passphrase of the HSM user who manages the signing keys", private, true},
+		{"backup", p.HSMBackupPassphrase(), "passphrase of the HSM's backups", private, true},
+		{backupUserItem, p.HSMBackupUser(), "passphrase of the HSM user who makes backups", private, true},
+	}
+}
+
+func (x *signerSecrets) has(item string) bool {
+	_, found := x.Items[item]
+	return found
+}
+
+// check refuses secrets that are incomplete, or name files outside their directories.
+func (x *signerSecrets) check() error {
+	if x.HSM == "" || x.HSM == NoHSM || !x.has(passphraseItem) || len(x.Keys) == 0 {
+		return errors.New("it lacks the device, its passphrase or its keys")
+	}
+	for _, name := range slices.AppendSeq(slices.Collect(maps.Keys(x.Certificates)), maps.Keys(x.Revocations)) {
+		if !filepath.IsLocal(name) || name == "." || strings.ContainsAny(name, "/\x00") {
+			return fmt.Errorf("%.80q is not the name of a file", name)
+		}
+	}
+	for _, k := range x.Keys {
+		if x.Certificates[k.File] == nil {
+			return fmt.Errorf("it lacks the certificate of key %.80q", k.ID)
+		}
+	}
+	return nil
+}
+
+func inviteSigner(_ context.Context, _ Installer, p Place, to *Invitation) (err error) {
+	to.Signer, err = p.readSignerSecrets(false)
+	return err
+}
+
+// readSignerSecrets reads what a signer needs to sign. For a move it adds what administers the device.
+func (p Place) readSignerSecrets(move bool) (*signerSecrets, error) {
+	s, err := ReadSigner(p.Public(SignerFile))
+	if err != nil {
+		return nil, err
+	}
+	if osfile.NameExists(p.HSMRotating()) {
+		return nil, failure.Advise(errors.New("a rotation of the HSM's passphrases is unfinished"), "run reprosign hsm rotate first")
+	}
+	x := &signerSecrets{
+		HSM: s.answer(), Trust: s.NetHSM.Trust, User: s.NetHSM.User, Tag: s.NetHSM.Tag, Boot: s.NetHSM.Boot, NextLog: s.NextLog, Move: move,
+		Certificates: namedFiles{}, Revocations: namedFiles{}, Items: namedFiles{},
+	}
+	if err := x.readKeys(s.Uses()); err != nil {
+		return nil, err
+	}
+	for _, it := range p.signerItems(s.State) {
+		if move || !it.onlyMoved {
+			if err := x.readItem(s, it); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if move {
+		err = x.Revocations.readAll(p.Private(revocationsDir, ""), "")
+	}
+	return x, err
+}
+
+func (x *signerSecrets) readKeys(uses signingkey.Uses) error {
+	for n, k := range slices.Concat(uses.OpenPGP, uses.SecureBoot) {
+		name := filepath.Base(k.File)
+		x.Keys = append(x.Keys, invitedKey{ID: k.ID, File: name, SecureBoot: n >= len(uses.OpenPGP)})
+		if err := errors.Join(x.Certificates.read(name, k.File), x.Certificates.readAll(filepath.Dir(k.File), signingkey.JoinedEnding)); err != nil {
+			return fmt.Errorf("reading the certificate of key %s: %w", k.ID, err)
+		}
+	}
+	return nil
+}
+
+// readItem reads an item. Only those that the settings name must exist.
+func (x *signerSecrets) readItem(s *Signer, it signerItem) error {
+	switch {
+	case it.name == passphraseItem && s.OperatorPassphrase() == "": // the device needs none
+		x.Items[it.name] = []byte{}
+		return nil
+	case it.name == passphraseItem:
+		it.path = s.OperatorPassphrase()
+	case it.name != linkKeyItem || s.LinkKey == "":
+		return osfile.IgnoreMissing(x.Items.read(it.name, it.path))
+	case !strings.HasPrefix(s.LinkKey, "credential:"):
+		it.path = s.LinkKey
+	}
+	return failure.Advise(x.Items.read(it.name, it.path),
+		"run this as the user who installed the signer; decrypt an encrypted credential first (docs/operate/signer-host.md)")
+}
+
+// namedFiles are the contents of files by their names.
+type namedFiles map[string][]byte
+
+func (f namedFiles) read(name, path string) error {
+	data, err := userfile.ReadFile(path, maxInvitation)
+	if err != nil {
+		return err
+	}
+	if other, taken := f[name]; taken && !bytes.Equal(other, data) {
+		return fmt.Errorf("%s has the same name as a file in another directory; rename one", path)
+	}
+	f[name] = data
+	return nil
+}
+
+// readAll reads the files with an ending in a directory, which need not exist.
+func (f namedFiles) readAll(dir, ending string) error {
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		if err == nil && strings.HasSuffix(e.Name(), ending) {
+			err = f.read(e.Name(), filepath.Join(dir, e.Name()))
+		}
+	}
+	return osfile.IgnoreMissing(err)
+}

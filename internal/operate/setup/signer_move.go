@@ -1,0 +1,192 @@
+package setup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/process"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// A signer moves in three steps, so that no mistake loses the only copy of a secret: it invites its
+// successor with all that it has, the admins replace it in the policy, and then it is removed.
+
+// handedOverFile has the [signerSecrets.digest] of the last invitation for a move.
+func (p Place) handedOverFile() string { return p.Private(signerName, "handed-over") }
+
+// removingFile exists from the first deletion of a signer's files until the last.
+func (p Place) removingFile() string { return p.Public("signer-removal-unfinished") }
+
+// inviteSuccessor is [inviteSigner] for a move.
+func inviteSuccessor(_ context.Context, _ Installer, p Place, to *Invitation) (err error) {
+	if to.Signer, err = p.readSignerSecrets(true); err != nil {
+		return err
+	}
+	digest, err := to.Signer.digest()
+	if err != nil {
+		return err
+	}
+	if err := makeDirectory(Directory{p.Private(signerName, ""), privateDir}); err != nil {
+		return err
+	}
+	return Rewrite(content{Path: p.handedOverFile(), Data: digest, Mode: private})
+}
+
+// lasting returns the secrets without what signatures change.
+func (x *signerSecrets) lasting() signerSecrets {
+	rest := *x
+	rest.Items = maps.Clone(x.Items)
+	delete(rest.Items, softHSMItem)
+	delete(rest.Items, recordItem)
+	return rest
+}
+
+func (x *signerSecrets) digest() ([]byte, error) {
+	data, err := attest.MarshalCanonical(x.lasting())
+	defer clear(data)
+	return fmt.Appendln(nil, attest.SHA256(data)), err
+}
+
+// SignerRemoval is the removal of a signer that has moved to another machine.
+type SignerRemoval struct {
+	Place
+
+	Paths []string // the files and directories to delete; none if there is no signer
+}
+
+// PlanSignerRemoval checks that the signer beside a settings file has a successor under the newest
+// policy, which has got all its secrets. It changes nothing.
+func PlanSignerRemoval(settings string, newest *policy.Version) (r SignerRemoval, err error) {
+	if r.Place, err = Locate(filepath.Dir(settings)); err != nil {
+		return r, err
+	}
+	if !osfile.NameExists(r.removingFile()) {
+		s, err := ReadSigner(r.Public(SignerFile))
+		if err != nil {
+			return r, osfile.IgnoreMissing(err)
+		}
+		if err := r.checkReplaced(s, newest); err != nil {
+			return r, err
+		}
+	}
+	paths := []string{
+		r.Private(signerName, ""), r.Private("hsm", ""), filepath.Dir(r.HSMBackupUser()), r.Private(revocationsDir, ""), r.HSMDeviceID(),
+		r.state(signerName), r.state(hsmName), r.requestOf(signerName), r.Public(signerAnswersFile), r.Public(SignerFile), r.removingFile(),
+	}
+	if r.System() { // the state of a unit with DynamicUser is a link to this directory
+		paths = slices.Insert(paths, 0, filepath.Join(unitPath, softHSMUnit), "/var/lib/private/reprosign-"+hsmName)
+	}
+	r.Paths = slices.DeleteFunc(paths, func(path string) bool { return !osfile.NameExists(path) })
+	return r, nil
+}
+
+func (r SignerRemoval) checkReplaced(s *Signer, newest *policy.Version) error {
+	x, err := r.readSignerSecrets(true)
+	if err != nil {
+		return err
+	}
+	digest, err := x.digest()
+	if err != nil {
+		return err
+	}
+	if given, _ := os.ReadFile(r.handedOverFile()); !bytes.Equal(given, digest) {
+		return failure.Advise(failure.Usagef("signer %s has keys or passphrases that no successor has got", s.Name),
+			"nothing was changed; run reprosign invite --role signer --move --to KEY, and let a new signer join with that")
+	}
+	if _, err := newest.SignerKey(s.Name); err == nil || len(newest.Signers) == 0 {
+		return failure.Advise(failure.Usagef("policy %d has not replaced signer %s", newest.Serial, s.Name),
+			"nothing was changed; first run reprosign policy edit --add signer-request.txt --remove-signer %s", s.Name)
+	}
+	if file := s.OperatorPassphrase(); file != "" && file != r.HSMOperator() {
+		return failure.Advise(failure.Usagef("the signer's passphrase is in %s, which reprosign did not create and does not delete", file),
+			"nothing was changed; move it to %s, and name that in %s", r.HSMOperator(), s.file)
+	}
+	return nil
+}
+
+// RemoveSigner deletes a signer's files, and keeps it from being started again. Under systemd it
+// stops the services. It can be called again after an interruption.
+func (i Installer) RemoveSigner(ctx context.Context, r SignerRemoval) error {
+	files, err := r.withoutSigner()
+	if err != nil {
+		return err
+	}
+	if _, err := rewrite(append(files, content{Path: r.removingFile(), Mode: public})...); err != nil {
+		return err
+	}
+	if r.System() {
+		args := []string{"disable", "--now", signerUnit, hsmBackupTimer}
+		if osfile.NameExists(filepath.Join(unitPath, softHSMUnit)) {
+			args = append(args, softHSMUnit)
+		}
+		if err := process.Run(ctx, process.Streams{Stdout: i.Output, Stderr: i.Output}, "systemctl", args...); err != nil {
+			return err
+		}
+	}
+	for _, path := range append(r.Paths, r.removingFile()) {
+		if err := os.RemoveAll(path); err != nil {
+			return fmt.Errorf("removing the signer: %w", err)
+		}
+	}
+	return nil
+}
+
+// withoutSigner returns the files that name the signer, as they are without it.
+func (p Place) withoutSigner() ([]content, error) {
+	dashboard := ""
+	files, err := p.editAnswers(func(a *Answers) {
+		a.Rebuilder = a.HasRebuilder()
+		a.HSM = NoHSM
+		a.HSMTrust = ""
+		dashboard = a.PagesURL()
+	})
+	if err != nil {
+		return nil, err
+	}
+	// Later certificates come from there. Settings that cannot be edited only cost a flag.
+	if cli, err := readSettings(p.Public(commandSettings)); err == nil && cli.get("dashboard") == "" {
+		cli.set("dashboard", dashboard)
+		files = append(files, cli.content())
+	}
+	if p.System() {
+		return files, nil
+	}
+	all, err := ReadProcesses(p.Dir)
+	if err != nil {
+		return nil, err
+	}
+	var others []Process
+	var running error
+	for _, one := range all {
+		if one.Name != signerName && one.Name != hsmName {
+			others = append(others, one)
+		} else if err := durable.CheckUnlocked(one.lockFile(p.Dir)); errors.Is(err, durable.ErrInUse) {
+			running = fmt.Errorf("the %s still runs", one.Name)
+		}
+	}
+	if running != nil {
+		return nil, failure.Advise(running, "nothing was changed; stop reprosign run, and start only the others: %s", runOnly(p.Dir, others))
+	}
+	data, err := encodeProcesses(others)
+	return append(files, content{Path: p.Public(ProcessesFile), Data: data, Mode: public}), err
+}
+
+// runOnly returns the command that starts some processes of the installation in a directory.
+func runOnly(dir string, list []Process) string {
+	command := []string{"reprosign", "run", dir}
+	for _, p := range list {
+		command = append(command, p.Name)
+	}
+	return words.Shell(command...)
+}
