@@ -3,7 +3,6 @@ package coordinator
 import (
 	"cmp"
 	"context"
-	"crypto/x509"
 	"log/slog"
 	"slices"
 	"sync"
@@ -16,21 +15,12 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-const (
-	// examinePause is the time between two examinations while nobody asks.
-	examinePause = 5 * time.Second
-	// signerGrace is how long no signer may answer until the coordinator is not ready. Signers
-	// are restarted, and scripts start them when the coordinator is ready.
-	signerGrace = time.Minute
-	// busGrace is the same for the bus, which may be restarted for a new policy.
-	busGrace = 15 * time.Second
-)
-
 // ExaminerConfig is what an [Examiner] needs.
 type ExaminerConfig struct {
 	// Trust is the chain that the [Coordinator] extends.
 	Trust     *policy.Chain
 	Key       attest.VerifierKey // the opening key
+	Instance  health.Instance
 	Sequencer interface {
 		Findings() []health.Finding
 		// Compare halts the log if a checkpoint proves that the database is an old copy.
@@ -38,8 +28,9 @@ type ExaminerConfig struct {
 	}
 	Bus interface {
 		SignerHealth(ctx context.Context) (bus.Health, error)
-		CheckStreams(ctx context.Context) error
-		ServerCertificate() *x509.Certificate
+		Connected() bool
+		CheckStreams(ctx context.Context) (behind []string, err error)
+		Servers(ctx context.Context) []health.Server
 	}
 	Reader interface {
 		StuckReader
@@ -54,6 +45,10 @@ type ExaminerConfig struct {
 		Signing(ctx context.Context) (int, error)
 		// Unsignable describes at most limit logged releases whose signatures keep failing or were refused.
 		Unsignable(ctx context.Context, limit int) (Stuck, error)
+		Waits(ctx context.Context, longer time.Duration) ([]health.Wait, error)
+		NoteReport(ctx context.Context, r health.Report) error
+		Reports(ctx context.Context) ([]health.Report, error)
+		Servers(ctx context.Context) []health.Server
 	}
 	// Directories are those whose disks must not be full, by what is stored there.
 	Directories map[string]string
@@ -65,73 +60,70 @@ type ExaminerConfig struct {
 type Examiner struct {
 	config  ExaminerConfig
 	others  *health.Recent
-	started time.Time
+	servers *servers
 
 	// Only the checks of others use these.
-	answered time.Time        // when a signer did last, or the examiner was made
-	signer   []health.Finding // its last answer
-	stored   time.Time        // when the bus had its streams last, or the examiner was made
+	answered time.Time          // when a signer did last, or the examiner was made
+	signer   []health.Finding   // its last answer
+	stored   time.Time          // when the bus had its streams last, or the examiner was made
+	read     time.Time          // when the reports were read last
+	idle     map[owed]time.Time // since when each rebuilder has built nothing
 }
 
-// NewExaminer returns an examiner. Call [Examiner.Run] for the dashboard's sake.
+// NewExaminer returns an examiner. Call [Examiner.Run] as long as it is used.
 func NewExaminer(c ExaminerConfig) *Examiner {
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	now := time.Now()
-	e := &Examiner{config: c, started: now, answered: now, stored: now}
-	e.others = health.NewRecent(func(ctx context.Context) []health.Finding {
-		// Side by side, so that one that hangs does not make the others fail.
-		var signer, streams, work []health.Finding
-		var all sync.WaitGroup
-		all.Go(func() { signer = e.examineSigner(ctx) })
-		all.Go(func() { streams = e.examineStreams(ctx) })
-		all.Go(func() { work = e.examineWork(ctx) })
-		all.Wait()
-		return slices.Concat(signer, streams, work)
-	})
+	e := &Examiner{config: c, servers: &servers{interrupted: now}, answered: now, stored: now}
+	e.others = health.NewRecent(e.examineOthers)
 	return e
 }
 
-// Findings returns the findings of coordinator and signer, within two seconds.
+// Findings returns those about the whole installation, within two seconds. What stops this
+// coordinator is [health.Stopped], also if another one works.
 func (e *Examiner) Findings(ctx context.Context) []health.Finding {
 	others := e.others.Findings(ctx) // first, since the signer's checkpoint can halt the log
-	now := time.Now()
-	newest := e.config.Trust.Newest()
-	own := slices.Concat(health.OfPolicy(&newest.Policy, now), health.OfOwnKey("coordinator", e.config.Key, newest.CoordinatorKey))
-	for what, dir := range e.config.Directories {
-		own = append(own, health.OfDisk(what, dir))
-	}
-	if e.config.Store.DiskFull() {
-		own = append(own, health.FullDisk(health.DatabaseDisk, "PostgreSQL says so"))
-	}
-	if c := e.config.Bus.ServerCertificate(); c != nil {
-		own = append(own, health.OfBusCertificate(c, now))
-	}
-	return health.Merge(own, e.config.Sequencer.Findings(), others)
+	return health.Merge(e.ownFindings(), others)
 }
 
-func (e *Examiner) examineSigner(ctx context.Context) []health.Finding {
-	h, err := e.config.Bus.SignerHealth(ctx)
-	switch {
-	case bus.KindOf(err) == bus.KindInvalid:
-		e.answered, e.signer = time.Now(), nil
-		return []health.Finding{{
-			Level: health.Warning, Topic: health.Signer, Text: "the signer is an older version, which does not report when its certificates expire", Advice: "upgrade it",
-		}}
-	case err != nil:
-		away := health.Finding{
-			Level: health.Problem, Topic: health.Signer, Text: "no signer answers", Detail: err.Error(),
-			Advice: "start the signer; if it runs, its /readyz says what it waits for",
-		}
-		if time.Since(e.answered) > signerGrace {
-			away.Level = health.Stopped
-		}
-		// Certificates end whether or not their signer answers.
-		return append(slices.DeleteFunc(slices.Clone(e.signer), func(f health.Finding) bool { return f.Ends.IsZero() }), away)
+// publicFindings returns what those are told to whom it is the same which coordinator works.
+func (e *Examiner) publicFindings(ctx context.Context) []health.Finding {
+	findings := e.Findings(ctx)
+	if health.ReplicaWorks(findings, health.RoleCoordinator) {
+		health.Tolerate(findings, health.RoleCoordinator)
 	}
-	e.compare(ctx, "the signer", h.Checkpoint)
-	// The coordinator has a new policy first, and judges it itself.
-	e.answered, e.signer = time.Now(), slices.DeleteFunc(h.Findings, health.Finding.FromPolicy)
-	return e.signer
+	return health.WithoutDetails(findings)
+}
+
+// ownFindings returns what this process knows without asking anybody.
+func (e *Examiner) ownFindings() []health.Finding {
+	newest := e.config.Trust.Newest()
+	findings := slices.Concat(
+		health.OfPolicy(&newest.Policy, time.Now()), health.OfOwnKey("coordinator", e.config.Key, newest.CoordinatorKey),
+		e.config.Sequencer.Findings(), e.busFindings(), e.databaseFindings(),
+	)
+	for what, dir := range e.config.Directories {
+		findings = append(findings, health.OfDisk(what, dir))
+	}
+	if e.config.Store.DiskFull() {
+		findings = append(findings, health.FullDisk(health.DatabaseDisk, "PostgreSQL says so"))
+	}
+	return findings
+}
+
+// examineOthers asks side by side, so that one that hangs does not make the others fail.
+func (e *Examiner) examineOthers(ctx context.Context) []health.Finding {
+	var streams, parties []health.Finding
+	var all sync.WaitGroup
+	all.Go(func() { streams = e.examineStreams(ctx) })
+	reports := e.readReports(ctx)
+	all.Go(func() { parties = e.examineParties(ctx, reports) })
+	work, err := e.examineWork(ctx, reports)
+	if err != nil {
+		work = []health.Finding{{Level: health.Problem, Topic: health.Releases, Text: "releases and rebuilders cannot be read from the database", Detail: err.Error()}}
+	}
+	all.Wait()
+	return slices.Concat(streams, parties, work)
 }
 
 func (e *Examiner) compare(ctx context.Context, who string, checkpoint []byte) {
@@ -143,41 +135,61 @@ func (e *Examiner) compare(ctx context.Context, who string, checkpoint []byte) {
 	}
 }
 
-func (e *Examiner) examineStreams(ctx context.Context) []health.Finding {
-	err := e.config.Bus.CheckStreams(ctx)
-	if err == nil {
-		e.stored = time.Now()
-	}
-	if err == nil || time.Since(e.stored) < busGrace {
-		return nil
-	}
-	return []health.Finding{{
-		Level: health.Stopped, Topic: health.Bus, Text: "the bus cannot store tasks and votes", Detail: err.Error(),
-		Advice: "check the NATS server and its disk, then restart it and the coordinator",
-	}}
-}
-
-// Run keeps the dashboard's findings up to date, and logs those that change, until ctx ends.
+// Run examines the servers, reports to the other coordinators and keeps the dashboard's findings up
+// to date, until ctx ends.
 func (e *Examiner) Run(ctx context.Context) error {
-	var before []health.Finding
-	for {
-		public := slices.DeleteFunc(health.WithoutDetails(e.Findings(ctx)), func(f health.Finding) bool { return !f.ForEverybody() })
-		for _, f := range public {
-			if !slices.Contains(before, f) {
-				e.config.Log.WarnContext(ctx, "the installation needs attention", slog.String("finding", f.Text), slog.String("advice", f.Advice))
+	var published []health.Finding
+	var all sync.WaitGroup
+	// Each has its own pace: a silent server must not make this coordinator seem silent.
+	for _, step := range []func(){
+		func() { e.servers.noteBus(e.config.Bus.Servers(ctx)) },
+		func() { e.servers.noteDatabase(e.config.Store.Servers(ctx)) },
+		func() { e.report(ctx) },
+		func() { published = e.publish(ctx, published) },
+	} {
+		all.Go(func() {
+			step()
+			for retry.Sleep(ctx, health.ReportPause) == nil {
+				step()
 			}
-		}
-		before = public
-		if err := e.config.Store.PublishFindings(ctx, public); err != nil && ctx.Err() == nil {
-			e.config.Log.DebugContext(ctx, "storing the findings for the dashboard failed", slog.Any("reason", err))
-		}
-		if err := retry.Sleep(ctx, examinePause); err != nil {
-			return err
-		}
+		})
+	}
+	all.Wait()
+	return ctx.Err()
+}
+
+// report tells the other coordinators that this one runs, and what is wrong with it.
+func (e *Examiner) report(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, health.ReportPause)
+	defer cancel()
+	own := slices.DeleteFunc(e.ownFindings(), func(f health.Finding) bool {
+		// If the report arrives, the database works again, and what failed with it will soon.
+		passing := f.Topic == health.Database || f.Topic == health.Coordinator && e.servers.wereInterrupted()
+		return f.Role != health.RoleCoordinator || passing
+	})
+	r := health.Report{Role: health.RoleCoordinator, Name: e.config.Key.Name(), Instance: e.config.Instance, Findings: health.WithoutDetails(own)}
+	if err := e.config.Store.NoteReport(ctx, r); err != nil {
+		e.config.Log.DebugContext(ctx, "storing the coordinator's report failed", slog.Any("reason", err))
 	}
 }
 
-// Answering returns api with the answer to [bus.Conn.Health].
+// publish stores and returns the findings for the dashboard. It logs those that are new.
+func (e *Examiner) publish(ctx context.Context, before []health.Finding) []health.Finding {
+	ctx, cancel := context.WithTimeout(ctx, health.ReportPause)
+	defer cancel()
+	public := slices.DeleteFunc(e.publicFindings(ctx), func(f health.Finding) bool { return !f.ForEverybody() })
+	for _, f := range public {
+		if !slices.Contains(before, f) {
+			e.config.Log.WarnContext(ctx, "the installation needs attention", slog.String("finding", f.Text), slog.String("advice", f.Advice))
+		}
+	}
+	if err := e.config.Store.PublishFindings(ctx, public); err != nil {
+		e.config.Log.DebugContext(ctx, "storing the findings for the dashboard failed", slog.Any("reason", err))
+	}
+	return public
+}
+
+// Answering returns api with the answers to [bus.Conn.Health] and [bus.Conn.Report].
 func (e *Examiner) Answering(api bus.Coordinator) bus.Coordinator { return examined{api, e} }
 
 type examined struct {
@@ -189,5 +201,24 @@ type examined struct {
 // Health implements [bus.HealthAPI].
 func (x examined) Health(ctx context.Context, q bus.HealthRequest) bus.Health {
 	x.examiner.compare(ctx, "a rebuilder", q.Checkpoint)
-	return bus.Health{Findings: health.WithoutDetails(x.examiner.Findings(ctx))}
+	return bus.Health{Findings: x.examiner.publicFindings(ctx)}
+}
+
+// Report implements [bus.ReportAPI].
+func (x examined) Report(ctx context.Context, from bus.Identity, r bus.Report) *bus.Error {
+	e := x.examiner
+	role := health.Role(from.Role)
+	if !slices.Contains(namesOf(&e.config.Trust.Newest().Policy, role), from.Name) {
+		return bus.Errorf(bus.KindDenied, "the policy does not name %s", from)
+	}
+	// A report that is stored late would say that its sender was alive then.
+	ctx, cancel := context.WithTimeout(ctx, health.ReportPause)
+	defer cancel()
+	e.compare(ctx, "the "+string(role), r.Checkpoint)
+	err := e.config.Store.NoteReport(ctx, health.Report{Role: role, Name: from.Name, Instance: r.Instance, Findings: health.WithoutDetails(r.Findings)})
+	if err != nil {
+		e.config.Log.DebugContext(ctx, "storing a report failed", slog.Any("reason", err))
+		return bus.Errorf(bus.KindUnavailable, "the report could not be stored; try again")
+	}
+	return nil
 }

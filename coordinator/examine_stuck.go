@@ -54,11 +54,7 @@ func FindStuck(ctx context.Context, r StuckReader, p *policy.Policy, work map[st
 	if err != nil || len(open) == 0 {
 		return Stuck{}, err
 	}
-	ids := make([]attest.Digest, len(open))
-	for i, release := range open {
-		ids[i] = release.Release
-	}
-	votes, err := r.VotesOf(ctx, ids)
+	votes, err := r.VotesOf(ctx, releaseIDs(open))
 	if err != nil {
 		return Stuck{}, err
 	}
@@ -89,6 +85,14 @@ func FindStuck(ctx context.Context, r StuckReader, p *policy.Policy, work map[st
 func (v *View) Stuck(work map[string]WorkView, now attest.Time) (stuck bool, absent []string) {
 	expected, absent := prospects(Listed{Release: v.Release, Opened: v.Opened}, v.Votes, work, now)
 	return v.State == Building && expected < v.Threshold, absent
+}
+
+func releaseIDs(releases []Listed) []attest.Digest {
+	ids := make([]attest.Digest, len(releases))
+	for i, r := range releases {
+		ids[i] = r.Release
+	}
+	return ids
 }
 
 // oldestAndNewest returns open releases, and whether there may be others.

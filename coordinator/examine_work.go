@@ -11,65 +11,99 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// examineWork reports on rebuilders, their agents and open releases.
-func (e *Examiner) examineWork(ctx context.Context) []health.Finding {
-	p, now := &e.config.Trust.Newest().Policy, attest.At(time.Now())
+// examineWork reports on rebuilders, and on all that is not signed yet.
+func (e *Examiner) examineWork(ctx context.Context, reports health.Reports) ([]health.Finding, error) {
+	p := &e.config.Trust.Newest().Policy
+	now := attest.At(time.Now())
 	work, err := e.config.Reader.Work(ctx)
-	var counts map[string]map[State]int
-	var stuck, unsigned Stuck
-	var signing int
-	if err == nil {
-		counts, err = e.config.Reader.Counts(ctx)
-	}
-	if err == nil {
-		signing, err = e.config.Store.Signing(ctx)
-	}
-	if err == nil {
-		stuck, err = FindStuck(ctx, e.config.Reader, p, work, now)
-	}
-	if err == nil {
-		unsigned, err = e.config.Store.Unsignable(ctx, stuckListed)
-	}
 	if err != nil {
-		return []health.Finding{{Level: health.Problem, Topic: health.Releases, Text: "releases and rebuilders cannot be read from the database", Detail: err.Error()}}
+		return nil, err
 	}
-	findings := health.OfRebuilders(p, func(rebuilder string) bool { return work[rebuilder].Online(now) }, now.Time())
-	for i := range p.Rebuilders {
-		name := p.Rebuilders[i].Key.Name()
-		for _, a := range work[name].Agents {
-			findings = append(findings, ofAgent(name, a, work[name].Online(now), now))
-		}
+	idle, err := e.examineIdle(ctx, reports, work, now)
+	if err != nil {
+		return nil, err
 	}
-	for i := range findings {
-		if f := &findings[i]; f.Level.AtLeast(health.Warning) && f.Topic != health.RebuilderKey && time.Since(e.started) < bus.WorkingPause {
-			f.Level, f.Advice = health.Note, "the coordinator has just started, and may not have heard from them yet"
-		}
+	stuck, err := e.examineStuck(ctx, p, work, now)
+	if err != nil {
+		return nil, err
 	}
-	findings = append(findings, waitingReleases(counts, signing))
+	waits, err := e.examineWaits(ctx)
+	return slices.Concat(ofRebuilders(p, reports, work, now), idle, stuck, waits), err
+}
+
+func (e *Examiner) examineStuck(ctx context.Context, p *policy.Policy, work map[string]WorkView, now attest.Time) ([]health.Finding, error) {
+	stuck, err := FindStuck(ctx, e.config.Reader, p, work, now)
+	if err != nil {
+		return nil, err
+	}
+	unsigned, err := e.config.Store.Unsignable(ctx, stuckListed)
 	stuck.Releases = slices.Concat(unsigned.Releases, stuck.Releases)
 	stuck.Count += unsigned.Count
-	if stuck.Count > 0 {
-		findings = append(findings, ofStuck(stuck))
+	if err != nil || stuck.Count == 0 {
+		return nil, err
+	}
+	return []health.Finding{ofStuck(stuck)}, nil
+}
+
+func (e *Examiner) examineWaits(ctx context.Context) ([]health.Finding, error) {
+	counts, err := e.config.Reader.Counts(ctx)
+	if err != nil {
+		return nil, err
+	}
+	signing, err := e.config.Store.Signing(ctx)
+	if err != nil {
+		return nil, err
+	}
+	findings := []health.Finding{waitingReleases(counts, signing)}
+	waits, err := e.config.Store.Waits(ctx, health.LongWait)
+	for _, w := range waits {
+		findings = append(findings, w.Finding())
+	}
+	return findings, err
+}
+
+// ofRebuilders reports on the processes of each rebuilder, and whether each suite has enough.
+func ofRebuilders(p *policy.Policy, reports health.Reports, work map[string]WorkView, now attest.Time) []health.Finding {
+	var findings []health.Finding
+	online := map[string]bool{}
+	for i := range p.Rebuilders {
+		name := p.Rebuilders[i].Key.Name()
+		frequent := reports.Of(health.RoleRebuilder, name)
+		status := func(a AgentView) AgentStatus {
+			if slices.ContainsFunc(frequent, func(r health.Report) bool { return r.ID == a.Name && r.Silent() }) {
+				return AgentMissing
+			}
+			return a.Status(now)
+		}
+		online[name] = slices.ContainsFunc(work[name].Agents, func(a AgentView) bool { return status(a).Online() })
+		for _, a := range work[name].Agents {
+			findings = append(findings, ofAgent(name, a, status(a), online[name], now))
+		}
+	}
+	findings = append(findings, health.OfRebuilders(p, func(name string) bool { return online[name] }, now.Time())...)
+	for i, f := range findings {
+		if f.Topic != health.RebuilderKey {
+			findings[i] = reports.Excuse(f)
+		}
 	}
 	return findings
 }
 
 // ofAgent reports on one agent. online says whether its rebuilder has any that works.
-func ofAgent(rebuilder string, a AgentView, online bool, now attest.Time) health.Finding {
-	f := health.Finding{Level: health.OK, Topic: health.Agent, Name: rebuilder + "/" + a.Name}
+func ofAgent(rebuilder string, a AgentView, status AgentStatus, online bool, now attest.Time) health.Finding {
+	f := health.Finding{Level: health.OK, Topic: health.Agent, Name: rebuilder + "/" + a.Name, Role: health.RoleRebuilder, Party: rebuilder}
 	ago := policy.Seconds(now-min(now, a.Seen)).String() + " ago"
 	said := "was last seen " + ago
-	switch a.Status(now) {
+	switch status {
 	case AgentRunning:
 	case AgentScheduled:
 		said += fmt.Sprintf(", and runs again at %v", a.Next)
 	case AgentStopped:
 		f.Level, said = health.Note, "was stopped "+ago
-		if !online && now >= a.Seen.Add(MissingAfter) {
+		if !online && now >= a.Seen.Add(health.SilentAfter) {
 			f.Level, f.Advice = health.Warning, "ask its operator to start it"
 		}
 	case AgentWrongKey:

@@ -20,7 +20,7 @@ func TestAnAgentWithAWrongKeyIsNotOnlineAndEverybodyIsTold(t *testing.T) {
 	const now = 1000
 	a := AgentView{Name: "a", Seen: now, WrongKey: true}
 	work := map[string]WorkView{"alpha": {Agents: []AgentView{a}}}
-	if f := ofAgent("alpha", a, false, now); work["alpha"].Online(now) || !f.ForEverybody() || !strings.Contains(f.Text, "its key is not") {
+	if f := ofAgent("alpha", a, a.Status(now), false, now); work["alpha"].Online(now) || !f.ForEverybody() || !strings.Contains(f.Text, "its key is not") {
 		t.Errorf("it is online, or the finding is %+v", f)
 	}
 	if said := Absence([]string{"alpha"}, work, now); said != "alpha is running with the policy's key" {

@@ -440,7 +440,8 @@ CREATE TABLE reprosign.agents (
     version text,
     slots integer,
     free_bytes bigint,
-    stopped boolean DEFAULT false NOT NULL
+    stopped boolean DEFAULT false NOT NULL,
+    frequent boolean DEFAULT false NOT NULL
 )
 WITH (fillfactor='50');
 ALTER TABLE ONLY reprosign.agents
@@ -2542,6 +2543,20 @@ CREATE VIEW reprosign.files_of_withdrawals AS
      JOIN reprosign.artifacts a ON (((a.release)::bytea = (o.id)::bytea)))
   WHERE (NOT (s.said ? 'onlyRelease'::text));
 GRANT SELECT ON TABLE reprosign.files_of_withdrawals TO reprosign_coordinator;
+
+CREATE TABLE reprosign.health_reports (
+    role text NOT NULL,
+    name text NOT NULL,
+    instance text NOT NULL,
+    host text NOT NULL,
+    findings jsonb NOT NULL,
+    first_at timestamp with time zone DEFAULT now() NOT NULL,
+    seen_at timestamp with time zone DEFAULT now() NOT NULL
+)
+WITH (fillfactor='50');
+ALTER TABLE ONLY reprosign.health_reports
+    ADD CONSTRAINT health_reports_pkey PRIMARY KEY (role, name, instance);
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE reprosign.health_reports TO reprosign_coordinator;
 
 CREATE TABLE reprosign.index_files (
     sha256 reprosign.sha256_digest NOT NULL,

@@ -96,8 +96,9 @@ type pending struct {
 type alarmRecord struct {
 	Alarm
 
-	Stands bool `json:"stands"` // its condition holds
-	Told   bool `json:"told"`   // the webhook took it
+	Stands   bool `json:"stands"`            // its condition holds
+	Told     bool `json:"told"`              // the webhook took it
+	Happened bool `json:"happened,omitzero"` // it has no condition that could end
 }
 
 // stateDir is the directory of one log.

@@ -179,7 +179,7 @@ func (w *watch) standsAs(a Alarm) {
 
 func (w *watch) note(a Alarm, stands bool) {
 	a.Log, a.At = w.Source.String(), w.time()
-	w.state.Alarms = append(w.state.Alarms, alarmRecord{Alarm: a, Stands: stands})
+	w.state.Alarms = append(w.state.Alarms, alarmRecord{Alarm: a, Stands: stands, Happened: !stands})
 	w.found.Raised = append(w.found.Raised, a)
 	say := w.logger.Warn
 	if a.Kind.Announces() {

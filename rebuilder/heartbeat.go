@@ -58,7 +58,7 @@ func (a *Agent) heartbeats(ctx context.Context, name string) (stop func()) {
 	sending, abort := context.WithCancel(context.WithoutCancel(ctx))
 	running, cancel := context.WithCancel(sending)
 	send := func(stopped bool) error {
-		state := &bus.AgentState{Version: a.Version, Slots: a.Slots, FreeBytes: a.freeBytes(), Stopped: stopped}
+		state := &bus.AgentState{Version: a.Version, Slots: a.Slots, FreeBytes: a.freeBytes(), Stopped: stopped, Frequent: true}
 		state.WrongKey = !stopped && a.CheckKey(running) != nil
 		err := bus.ExplainClient{Conn: conn, Rebuilder: a.Name}.Heartbeat(sending, bus.Working{Agent: name, Releases: a.inWork(), State: state})
 		if err != nil {
@@ -68,14 +68,12 @@ func (a *Agent) heartbeats(ctx context.Context, name string) (stop func()) {
 	}
 	var sender sync.WaitGroup
 	sender.Go(func() {
-		pauses := retry.Pauses{First: time.Second, Longest: bus.WorkingPause}
 		for running.Err() == nil {
-			if send(false) != nil {
-				a.awaitChange(running, pauses.Next()) // the coordinator may be starting
-				continue
+			pause := retry.Jitter(health.ReportPause - time.Second)
+			if bus.KindOf(send(false)) == bus.KindUnavailable {
+				pause = 0 // the coordinator may be starting, or another one answers
 			}
-			pauses.Reset()
-			a.awaitChange(running, retry.Jitter(bus.WorkingPause-time.Second))
+			a.awaitChange(running, pause)
 		}
 		_ = send(true) // without it, the agent is reported as missing later
 	})

@@ -123,7 +123,8 @@ func work(ctx context.Context, p *program.Program, s settings.Coordinator, trust
 		return err
 	}
 	examiner := coordinator.NewExaminer(coordinator.ExaminerConfig{
-		Trust: trust, Key: openingKey.VerifierKey, Sequencer: seq, Bus: conn, Reader: r, Store: w, Directories: dataDirectories(s), Log: p.Log,
+		Trust: trust, Key: openingKey.VerifierKey, Instance: health.ThisInstance(s.Listen),
+		Sequencer: seq, Bus: conn, Reader: r, Store: w, Directories: dataDirectories(s), Log: p.Log,
 	})
 	p.Diagnose(examiner.Findings)
 	p.Measure(domain, seq)

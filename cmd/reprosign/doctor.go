@@ -24,11 +24,12 @@ func (a *app) doctorCommand() *cobra.Command {
 		Use:   "doctor [DIRECTORY]",
 		Short: "Say what is wrong or ends soon, and what to do",
 		Long: `Say what is wrong with an installation or ends within 90 days, and what to do. The command checks processes,
-policy, certificates, log, witnesses, disks, the signing device, rebuilders and the last backups. It changes nothing.
+servers of bus and database, policy, certificates, log, witnesses, monitors, disks, the signing device, rebuilders,
+whatever waits, and the last backups. It names the party that is at fault, and changes nothing.
 
 Without DIRECTORY it examines the installation that your settings file belongs to, or else that in /etc/reprosign or
 ./reprosign. With systemd, run it as root. If processes are down, it reads their files. On the machine of a
-publisher or of another operator, it asks the coordinator over the bus.
+signer, a rebuilder or a publisher, it also asks a coordinator over the bus.
 
 The exit status is 0 if nothing is wrong, 7 if there are only warnings, and 1 if something does not work.
 Notes, such as the one about a software HSM, do not count.`,
@@ -68,6 +69,9 @@ func (a *app) doctorOptions(args []string) doctor.Options {
 		if o.Dir == "" && doctor.IsInstallation(dir) {
 			o.Dir = dir
 		}
+	}
+	if o.Dir == setup.SystemSettings || o.Dir == "" && o.Connect == nil {
+		o.Further = setup.Instances()
 	}
 	return o
 }

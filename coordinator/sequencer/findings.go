@@ -50,6 +50,10 @@ func (s *Sequencer) examineLog(err error) health.Finding {
 	case errors.As(err, &lacks):
 		f.Text, f.Advice = "the log is "+lacks.what, "start or repair these witnesses; signing then continues by itself"
 	default:
+		// Another coordinator may be able to.
+		f.Topic = health.Coordinator
+		f.Name = "log"
+		f.Role = health.RoleCoordinator
 		f.Text, f.Detail = "the log cannot be written", err.Error()
 		f.Advice = "check the database and its disk; the coordinator's log has the cause"
 	}
@@ -82,7 +86,7 @@ func (w *witness) finding() health.Finding {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	name := w.key.Name()
-	f := health.Finding{Level: health.Problem, Topic: health.Witness, Name: name}
+	f := health.Finding{Level: health.Problem, Topic: health.Witness, Name: name, Role: health.RoleWitness, Party: name}
 	var c *contradiction
 	switch {
 	case w.url == "":

@@ -25,8 +25,8 @@ func (w *Writer) NoteWork(ctx context.Context, rebuilder string, work bus.Workin
 			if s.WrongKey {
 				slots = 0 // it can use none, and no other agent has none
 			}
-			exec(b, `UPDATE agents SET version = $3, slots = $4, free_bytes = $5, stopped = $6 WHERE rebuilder = $1 AND agent = $2`,
-				rebuilder, work.Agent, s.Version, slots, s.FreeBytes, s.Stopped)
+			exec(b, `UPDATE agents SET version = $3, slots = $4, free_bytes = $5, stopped = $6, frequent = $7 WHERE rebuilder = $1 AND agent = $2`,
+				rebuilder, work.Agent, s.Version, slots, s.FreeBytes, s.Stopped, s.Frequent)
 		}
 		exec(b, `
 			DELETE FROM agents a

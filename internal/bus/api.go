@@ -68,9 +68,14 @@ func (c *Conn) ServeAPI(ctx context.Context, api API) error {
 			respond(MaxRequest, func(ctx context.Context, _ string, q StatusRequest) StatusReply { return q.Dispatch(ctx, api) },
 				func(r StatusReply) *Error { return r.Error })),
 		serve("policy", subjectPolicy, maxRequests,
-			respond(MaxRequest, func(ctx context.Context, _ string, q PolicyRequest) PolicyReply { return api.Policies(ctx, q) },
+			respond(MaxRequest, func(ctx context.Context, _ string, q PolicyRequest) PolicyReply { return q.dispatch(ctx, api) },
 				func(r PolicyReply) *Error { return r.Error })),
 		receipts,
+		serve("monitor", monitorSubject("*"), 1, // one at a time leaves the database to others
+			respond(maxMonitorReport, func(ctx context.Context, monitor string, r Report) ReportReply {
+				return ReportReply{Error: r.dispatch(ctx, api, Identity{RoleMonitor, monitor})}
+			},
+				func(r ReportReply) *Error { return r.Error })),
 		serve("withdraw", subjectWithdraw, maxRequests,
 			respond(MaxRequest, func(ctx context.Context, _ string, q WithdrawRequest) WithdrawReply { return q.Dispatch(ctx, api) },
 				func(r WithdrawReply) *Error { return r.Error })),

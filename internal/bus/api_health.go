@@ -2,7 +2,6 @@ package bus
 
 import (
 	"context"
-	"crypto/x509"
 	"time"
 
 	"github.com/reprosign/reprosign/attest/translog"
@@ -46,6 +45,10 @@ func (q HealthRequest) dispatch(ctx context.Context, api StatusAPI) (*Health, *E
 
 // Health asks a coordinator once. Older ones refuse with [KindInvalid].
 func (c *Conn) Health(ctx context.Context, q HealthRequest) (Health, error) {
+	if c.id.Role == RoleSigner { // which may not ask for the status of anything
+		r, err := askOnce[PolicyReply](ctx, c, subjectPolicy, healthTimeout, PolicyRequest{Health: &q})
+		return healthOf(r.Health, replyError(err, r.Error))
+	}
 	r, err := askOnce[StatusReply](ctx, c, subjectStatus, healthTimeout, StatusRequest{Health: &q})
 	return healthOf(r.Health, replyError(err, r.Error))
 }
@@ -76,29 +79,4 @@ func (r healthSigner) Decide(ctx context.Context, q DecideRequest) DecideReply {
 	}
 	h := r.report(ctx)
 	return DecideReply{Health: &h}
-}
-
-// ServerCertificate returns the TLS certificate of the server; nil without a connection or TLS.
-func (c *Conn) ServerCertificate() *x509.Certificate {
-	state, err := c.nc.TLSConnectionState()
-	if err != nil || len(state.PeerCertificates) == 0 {
-		return nil
-	}
-	return state.PeerCertificates[0]
-}
-
-// CheckStreams reports why the server cannot store tasks or votes: it has lost the streams or
-// its cluster's majority, or has turned JetStream off, as it does when its disk is full. Only
-// coordinators may ask.
-func (c *Conn) CheckStreams(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
-	defer cancel()
-	ctx, done := c.guard(ctx, publishing, c.id.api())
-	defer done()
-	for _, name := range []string{StreamTasks, StreamVotes} {
-		if _, err := c.js.Stream(ctx, name); err != nil {
-			return c.classify(ctx, err, "reading stream %s", name)
-		}
-	}
-	return nil
 }

@@ -24,6 +24,7 @@ type AgentState struct {
 	FreeBytes int64  `json:"freeBytes"`         // on the fullest of its disks
 	Stopped   bool   `json:"stopped,omitzero"`  // this is its last heartbeat
 	WrongKey  bool   `json:"wrongKey,omitzero"` // the policy has another key for its rebuilder, so it builds nothing
+	Frequent  bool   `json:"frequent,omitzero"` // it sends one every health.ReportPause
 }
 
 // ScheduledAgent is the name of every agent that runs on a schedule. Such an agent may have no
@@ -58,11 +59,18 @@ func (w *Working) check() *Error {
 }
 
 // Heartbeat reports that an agent is running, and what it builds. Send one at least every
-// [WorkingPause]. A coordinator that refuses the agent's state gets the heartbeat without it.
+// [WorkingPause]. An older coordinator gets the heartbeat without the members that it refuses.
 func (c ExplainClient) Heartbeat(ctx context.Context, w Working) error {
-	_, err := c.Conn.Explain(ctx, c.Rebuilder, ExplainRequest{Working: &w})
-	if KindOf(err) == KindInvalid && w.State != nil {
-		return c.Heartbeat(ctx, Working{Agent: w.Agent, Releases: w.Releases})
+	attempt, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	_, err := c.Conn.Explain(attempt, c.Rebuilder, ExplainRequest{Working: &w})
+	if KindOf(err) != KindInvalid || w.State == nil {
+		return err
 	}
-	return err
+	older := Working{Agent: w.Agent, Releases: w.Releases}
+	if w.State.Frequent {
+		older.State = new(*w.State)
+		older.State.Frequent = false
+	}
+	return c.Heartbeat(ctx, older)
 }

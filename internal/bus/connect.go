@@ -80,6 +80,7 @@ type Conn struct {
 	js      jetstream.JetStream
 	links   linkDialer
 	down    atomic.Pointer[error] // why there is no connection
+	prober  prober
 	denials denials
 	metrics *metrics
 	closed  chan struct{}
@@ -105,6 +106,7 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 		id:      cfg.Identity,
 		log:     cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
 		retries: retryPolicy{timeout: cfg.Patience, waiting: cfg.Waiting, lost: make(chan struct{})},
+		prober:  prober{addresses: cfg.URL, caFile: cfg.CAFile, seed: seed},
 		metrics: newMetrics(),
 		closed:  make(chan struct{}),
 	}

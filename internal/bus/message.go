@@ -295,12 +295,16 @@ type SignatureStatus struct {
 // PolicyRequest asks for the policies after a serial, oldest first.
 type PolicyRequest struct {
 	After uint64 `json:"after"`
+	// A signer may send one of these instead. They share this subject because it may use it everywhere.
+	Report *Report        `json:"report,omitzero"`
+	Health *HealthRequest `json:"health,omitzero"`
 }
 
 // PolicyReply holds signed policies, as many as fit.
 type PolicyReply struct {
 	Policies []*attest.Envelope `json:"policies"`
-	More     bool               `json:"more,omitzero"` // ask again, after the last one's serial
+	More     bool               `json:"more,omitzero"`   // ask again, after the last one's serial
+	Health   *Health            `json:"health,omitzero"` // if it was asked for
 	Error    *Error             `json:"error,omitzero"`
 }
 

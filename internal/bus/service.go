@@ -137,7 +137,7 @@ func (e *endpoint) answerable(reply string) bool {
 func fromOutside(reply string) bool { return strings.HasPrefix(reply, "_R_.") }
 
 func (s *service) answer(e endpoint, r request, data []byte) {
-	ctx, cancel := context.WithTimeout(s.ctx, e.time)
+	ctx, cancel := context.WithTimeout(context.WithValue(s.ctx, replyKey{}, r.reply), e.time)
 	defer cancel()
 	value, problem := s.callRecovering(ctx, e, r.subject, data)
 	var options []json.Options

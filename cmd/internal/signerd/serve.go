@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/signer"
@@ -100,6 +101,7 @@ func Serve(ctx context.Context, s settings.Signer, from config.Source) error {
 			p.Diagnose(examiner.Findings)
 			group.Go(func() error { return logCopy.Run(ctx) })
 			group.Go(func() error { return promises.Watch(ctx) })
+			group.Go(func() error { return conn.KeepReporting(ctx, health.ThisInstance(s.Listen), examiner.report) })
 			answering := bus.WithRevocations(bus.WithHealth(waiting, examiner.report), examiner.revocations)
 			group.Go(func() error { return conn.ServeSigner(ctx, answering) })
 		})

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"path"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -43,6 +44,13 @@ func RunMonitor(ctx context.Context, s settings.Monitor) error {
 			return err
 		}
 		p.Measure(m)
+		ctx, cancel := context.WithCancel(ctx)
+		var reporting sync.WaitGroup
+		defer reporting.Wait()
+		defer cancel()
+		if s.NATS.URL != "" {
+			reporting.Go(func() { reportAlarms(ctx, s, p.Log) })
+		}
 		ready()
 		return errors.Join(m.Run(ctx), m.Close())
 	})

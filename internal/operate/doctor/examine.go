@@ -5,23 +5,26 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/service/health"
-	"github.com/reprosign/reprosign/internal/service/program"
 )
 
 // Options say what [Examine] looks at.
 type Options struct {
 	// Dir is the directory with the settings of this machine's processes; empty if it has none.
 	Dir string
+	// Further are the places of this machine's rebuilders for further installations.
+	Further []setup.Place
 	// Run is the command that starts them if they are not systemd's, as it is typed in a shell.
 	Run string
-	// Connect, if not nil, connects to the bus with the person's own settings. It is used if this
-	// machine has neither a coordinator nor a rebuilder.
+	// Connect, if not nil, connects to the bus with the person's own settings. It is used if no
+	// process of this machine can ask or tell.
 	Connect func(context.Context) (*bus.Conn, error)
 	// Trust is the person's trust file, if there is one. It is read if there is no Dir and no
 	// coordinator answers.
@@ -31,6 +34,33 @@ type Options struct {
 // Examine returns what is well, wrong or ends soon, sorted by topic. It fails only if there is
 // nothing to examine.
 func Examine(ctx context.Context, o Options) ([]health.Finding, error) {
+	further := make([][]health.Finding, len(o.Further))
+	var all sync.WaitGroup
+	for i, place := range o.Further {
+		all.Go(func() { further[i] = examineFurther(ctx, place) })
+	}
+	findings, err := examineOne(ctx, o)
+	all.Wait()
+	return append(findings, slices.Concat(further...)...), err
+}
+
+// examineFurther returns findings that name their installation.
+func examineFurther(ctx context.Context, place setup.Place) []health.Finding {
+	findings, err := examineOne(ctx, Options{Dir: place.Public("")})
+	if err != nil {
+		findings = []health.Finding{{Level: health.Problem, Topic: health.Process, Name: rebuilder, Text: "the settings cannot be read", Detail: err.Error()}}
+	}
+	for i, f := range findings {
+		findings[i].Name = place.Instance + "/" + f.Name
+		findings[i].Text = place.Instance + ": " + f.Text
+	}
+	return findings
+}
+
+func examineOne(ctx context.Context, o Options) ([]health.Finding, error) {
+	if o.Dir == "" && o.Connect == nil && len(o.Further) > 0 {
+		return nil, nil
+	}
 	if o.Dir == "" {
 		return examineClient(ctx, o)
 	}
@@ -41,17 +71,37 @@ func Examine(ctx context.Context, o Options) ([]health.Finding, error) {
 	if len(in.parts) == 0 {
 		return nil, failure.Usagef("%s contains no installation: it has no settings such as coordinator.toml or rebuilder.toml", o.Dir)
 	}
-	findings := in.examineProcesses(ctx, o.Run)
-	if _, here := in.find(coordinator); !here {
-		if p, ok := in.find(rebuilder); ok {
-			o.Connect = func(ctx context.Context) (*bus.Conn, error) { return in.connect(ctx, p) }
-		}
-		if o.Connect != nil {
-			findings = append(findings, askCoordinator(ctx, o.Connect)...)
-		}
+	return in.examine(ctx, o), nil
+}
+
+func (in installation) examine(ctx context.Context, o Options) []health.Finding {
+	findings, answers := in.examineProcesses(ctx, o.Run)
+	var others []health.Finding
+	switch p, here := in.find(coordinator); {
+	case !here:
+		others = in.askOthers(ctx, o.Connect)
+	case p.nats.URL != "" && stops(findings, health.RoleCoordinator):
+		// A separate bus may have other coordinators, and only they know whether signing goes on.
+		health.Tolerate(findings, health.RoleCoordinator)
+		others = in.askOthers(ctx, o.Connect)
+	}
+	findings = append(findings, others...)
+	if in.signerHasMoved(answers, findings) {
+		in, findings = in.withoutSigner(findings)
 	}
 	now := time.Now()
-	return health.Merge(in.examineDevice(ctx, now), findings, in.examineFiles(findings, now)), nil
+	findings = slices.Concat(in.examineDevice(ctx, now), findings, in.examineFiles(findings, now))
+	// A signer that does not get onto the bus cannot know whether there are others.
+	cutOff := len(others) > 0 && !reports(others, health.Coordinator)
+	if health.ReplicaWorks(findings, health.RoleSigner) || cutOff {
+		health.Tolerate(findings, health.RoleSigner)
+	}
+	return health.Merge(findings)
+}
+
+// stops reports whether a process of a role cannot work.
+func stops(findings []health.Finding, role health.Role) bool {
+	return slices.ContainsFunc(findings, func(f health.Finding) bool { return f.Role == role && f.Level == health.Stopped })
 }
 
 func examineClient(ctx context.Context, o Options) ([]health.Finding, error) {
@@ -69,8 +119,7 @@ func examineClient(ctx context.Context, o Options) ([]health.Finding, error) {
 }
 
 // examineProcesses asks each process for its findings.
-func (in installation) examineProcesses(ctx context.Context, run string) []health.Finding {
-	var findings []health.Finding
+func (in installation) examineProcesses(ctx context.Context, run string) (findings []health.Finding, answers []answer) {
 	var services []service
 	for _, p := range in.parts {
 		f := health.Finding{Topic: health.Process, Name: p.name}
@@ -92,23 +141,24 @@ func (in installation) examineProcesses(ctx context.Context, run string) []healt
 		}
 		findings = append(findings, f)
 	}
-	answers := askAll(ctx, services)
+	answers = askAll(ctx, services)
 	if len(answers) > 0 && !slices.ContainsFunc(answers, answer.listens) {
-		return append(findings, in.notRunning(run))
+		return append(findings, in.notRunning(run)), answers
 	}
 	// The signer's own findings before the coordinator's, which has them without details.
 	for _, a := range slices.Backward(answers) {
 		findings = append(findings, a.findings()...)
 	}
-	return findings
+	return findings, answers
 }
 
 func (in installation) notRunning(run string) health.Finding {
-	f := health.Finding{Level: health.Problem, Topic: health.Process, Text: "no process of the installation runs"}
+	f := health.Finding{Level: health.Problem, Topic: health.Process, Text: "no process of the installation runs on this machine"}
 	var units []string
 	for _, p := range in.parts {
 		units = append(units, p.unit)
-		if p.vital() {
+		if p.vital() && f.Level != health.Stopped {
+			f = f.About(p.role(), p.party)
 			f.Level = health.Stopped
 		}
 	}
@@ -117,47 +167,6 @@ func (in installation) notRunning(run string) health.Finding {
 		f.Advice = "start them with `systemctl start " + strings.Join(units, " ") + "`; `journalctl -n 50 -u 'reprosign-*'` says why they ended"
 	}
 	return f
-}
-
-// connect connects to the bus as a rebuilder.
-func (in installation) connect(ctx context.Context, p part) (*bus.Conn, error) {
-	s := p.rebuilder
-	if strings.HasPrefix(s.NATS.Seed, "credential:") { // only its unit has these
-		s.NATS.Seed = in.Private(rebuilder, "nats.seed")
-	}
-	return bus.Connect(ctx, bus.Config{
-		URL: s.NATS.URL, CAFile: s.NATS.CA, SeedFile: s.NATS.Seed, Once: true, Identity: bus.Identity{Role: bus.RoleRebuilder, Name: s.Name},
-	})
-}
-
-// askCoordinator returns the findings of a coordinator on another machine.
-func askCoordinator(ctx context.Context, connect func(context.Context) (*bus.Conn, error)) []health.Finding {
-	ctx, cancel := context.WithTimeout(ctx, program.CheckTime)
-	defer cancel()
-	f := health.Finding{Level: health.Problem, Topic: health.Process, Name: coordinator}
-	conn, err := connect(ctx)
-	if err != nil {
-		f.Text = "connecting to the bus failed"
-		f.Detail = err.Error()
-		f.Advice = "see docs/operate/troubleshooting.md, \"The bus does not work\""
-		return []health.Finding{f}
-	}
-	defer conn.Close()
-	h, err := conn.Health(ctx, bus.HealthRequest{})
-	switch {
-	case bus.KindOf(err) == bus.KindInvalid:
-		f.Level = health.Note
-		f.Text = "the coordinator is an older version, which reports nothing"
-	case err != nil:
-		f.Level = health.Stopped
-		f.Text = "no coordinator answers"
-		f.Detail = err.Error()
-		f.Advice = "ask its operator to run `reprosign doctor`"
-	default:
-		f.Level = health.OK
-		f.Text = "the coordinator answers"
-	}
-	return append(h.Findings, f)
 }
 
 // reports says whether there is a finding about a topic.

@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/client/logwatch"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/operate/backup"
 	"github.com/reprosign/reprosign/internal/operate/box"
@@ -29,6 +30,9 @@ func (in installation) examineFiles(known []health.Finding, now time.Time) []hea
 	findings := in.examineDisks()
 	if p, here := in.find(coordinator); here && p.coordinator.State != "" {
 		findings = append(findings, in.examineState(p.coordinator.State, now)...)
+	}
+	if p, here := in.find(monitor); here {
+		findings = append(findings, logwatch.Findings(p.monitor, now)...)
 	}
 	if !reports(known, health.BusCertificate) {
 		findings = append(findings, in.examineBusCertificate(now)...)
@@ -69,9 +73,9 @@ func (in installation) examineDisks() []health.Finding {
 		case p.coordinator.State != "":
 			findings = append(findings, health.OfDisk(health.DatabaseDisk, filepath.Join(p.coordinator.State, "postgresql")))
 		case p.signer.State != "":
-			findings = append(findings, health.OfDisk(health.SignerDisk, p.signer.State))
+			findings = append(findings, health.OfDisk(health.SignerDisk, p.signer.State).About(health.RoleSigner, p.party))
 		case p.rebuilder.Spool != "":
-			f := health.OfDisk(health.SpoolDisk, p.rebuilder.Spool)
+			f := health.OfDisk(health.SpoolDisk, p.rebuilder.Spool).About(health.RoleRebuilder, p.party)
 			if f.Level == health.Stopped { // other rebuilders may be enough
 				f.Level = health.Problem
 			}
@@ -101,13 +105,13 @@ func (in installation) examineState(state string, now time.Time) []health.Findin
 // that is the bus's own.
 func (in installation) examineBusCertificate(now time.Time) []health.Finding {
 	for _, p := range in.parts {
-		if p.ca == "" {
+		if p.nats.CA == "" {
 			continue
 		}
-		data, _ := userfile.ReadFile(p.ca, maxSettings) // the process reports a file that is missing
+		data, _ := userfile.ReadFile(p.nats.CA, maxSettings) // the process reports a file that is missing
 		if block, rest := pem.Decode(data); block != nil && len(rest) == 0 {
 			if c, err := x509.ParseCertificate(block.Bytes); err == nil {
-				return []health.Finding{health.OfBusCertificate(c, now)}
+				return []health.Finding{health.OfTLSCertificate(health.RoleBus, "the certificate by which this machine trusts the bus", c, now)}
 			}
 		}
 	}

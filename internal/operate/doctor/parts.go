@@ -28,6 +28,7 @@ const (
 	rebuilder   = "rebuilder"
 	witness     = "witness"
 	monitor     = "monitor"
+	busHost     = "bus"
 )
 
 // part is a process of the installation.
@@ -40,7 +41,9 @@ type part struct {
 	unreadable error  // why there are no settings
 
 	// From its settings; empty if its kind has none such.
-	policy, ca  string
+	policy      string
+	nats        settings.Bus
+	monitor     settings.Monitor
 	coordinator settings.Coordinator
 	signer      setup.Signer
 	rebuilder   settings.Rebuilder
@@ -54,14 +57,17 @@ func (p *part) readSettings() error {
 	}
 	var (
 		d settings.Dashboard
+		b settings.BusHost
 		w settings.Witness
-		m settings.Monitor
 	)
-	byKind := map[string]any{coordinator: &p.coordinator, signer: &p.signer.Signer, rebuilder: &p.rebuilder, dashboard: &d, witness: &w, monitor: &m}
+	byKind := map[string]any{
+		coordinator: &p.coordinator, signer: &p.signer.Signer, rebuilder: &p.rebuilder, dashboard: &d, witness: &w, monitor: &p.monitor, busHost: &b,
+	}
 	err = toml.Unmarshal(data, byKind[p.kind])
-	p.address = cmp.Or(p.coordinator.Listen, p.signer.Listen, p.rebuilder.Listen, d.Metrics, w.Metrics, m.Metrics)
+	p.address = cmp.Or(p.coordinator.Listen, p.signer.Listen, p.rebuilder.Listen, b.Listen, d.Metrics, w.Metrics, p.monitor.Metrics)
 	p.policy = cmp.Or(p.coordinator.Policy, p.signer.Policy, p.rebuilder.Policy)
-	p.ca = cmp.Or(p.coordinator.NATS.CA, p.signer.NATS.CA, p.rebuilder.NATS.CA)
+	p.party = cmp.Or(p.coordinator.Name, p.signer.Name, p.rebuilder.Name, w.Name, p.monitor.Name)
+	p.nats = cmp.Or(p.coordinator.NATS.Bus, p.signer.NATS, p.rebuilder.NATS, p.monitor.NATS)
 	return err
 }
 
@@ -86,7 +92,10 @@ func readInstallation(dir string) (installation, error) {
 		return installation{}, err
 	}
 	var in installation
-	if dir != setup.SystemSettings {
+	system := append(setup.Instances(), setup.Place{})
+	if i := slices.IndexFunc(system, func(p setup.Place) bool { return p.Public("") == dir }); i >= 0 {
+		in.Place = system[i]
+	} else {
 		in.Dir = dir
 	}
 	entries, err := os.ReadDir(dir)
@@ -109,7 +118,7 @@ func readInstallation(dir string) (installation, error) {
 			return slices.ContainsFunc(p.Args, func(arg string) bool { return filepath.Base(arg) == e.Name() })
 		}
 		switch i := slices.IndexFunc(started, isStarted); {
-		case !isSettings, !slices.Contains([]string{coordinator, signer, dashboard, rebuilder, witness, monitor}, kind):
+		case !isSettings, !slices.Contains([]string{coordinator, signer, dashboard, rebuilder, witness, monitor, busHost}, kind):
 		case started == nil && (instance == "" || kind == rebuilder):
 			in.parts = append(in.parts, in.readPart(name, kind, instance))
 		case i >= 0:
@@ -127,7 +136,9 @@ func (in installation) readPart(name, kind, instance string) part {
 	p.start = "the output of `reprosign run` says why it does not start"
 	if in.System() {
 		p.unit = "reprosign-" + kind
-		if kind == rebuilder {
+		if in.Instance != "" {
+			p.unit = in.RebuilderUnit()
+		} else if kind == rebuilder {
 			p.unit += "@" + cmp.Or(instance, "1")
 		}
 		p.start = fmt.Sprintf("run `systemctl start %s`; if it fails, `journalctl -n 50 -u %[1]s` says why", p.unit)

@@ -15,6 +15,7 @@ import (
 // service is a process that serves health checks.
 type service struct {
 	name    string
+	party   string // its name in the policy, if known
 	address string // of its health checks
 	start   string // advice if it does not run
 	absent  bool   // it was not started, so an answer at its address would be another's
@@ -22,6 +23,14 @@ type service struct {
 
 // vital reports whether nothing is signed without the service.
 func (s service) vital() bool { return s.name == coordinator || s.name == signer }
+
+// role returns none for a process that is no party of its own.
+func (s service) role() health.Role {
+	if kind, _, _ := strings.Cut(s.name, "-"); kind != dashboard {
+		return health.Role(kind)
+	}
+	return ""
+}
 
 // answer is what a service said, or why it did not.
 type answer struct {
@@ -48,7 +57,7 @@ func askAll(ctx context.Context, services []service) []answer {
 
 // findings returns those of the service, and one about the process itself.
 func (a answer) findings() []health.Finding {
-	f := health.Finding{Level: health.Problem, Topic: health.Process, Name: a.name}
+	f := health.Finding{Level: health.Problem, Topic: health.Process, Name: a.name, Role: a.role(), Party: a.party}
 	if a.vital() {
 		f.Level = health.Stopped
 	}
@@ -70,11 +79,15 @@ func (a answer) findings() []health.Finding {
 		f.Advice = a.start
 	case !a.state.Started, len(a.state.Failing) > 0 && !explained:
 		f.Text = "process " + a.name + " is not ready"
+		f.Party = "" // it may wait for another
 		f.Detail = strings.Join(a.state.Failing, "; ")
 		f.Advice = "its log says what it waits for; see docs/operate/troubleshooting.md"
 	default:
 		f.Level = health.OK
 		f.Text = "process " + a.name + " runs"
+	}
+	if a.name == signer {
+		return append(health.Attribute(a.state.Findings, health.RoleSigner, a.party), f)
 	}
 	return append(slices.Clone(a.state.Findings), f)
 }

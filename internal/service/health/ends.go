@@ -74,12 +74,17 @@ func OfPolicy(p *policy.Policy, now time.Time) []Finding {
 // FromPolicy reports whether [OfPolicy] makes findings of this topic.
 func (f Finding) FromPolicy() bool { return f.Topic == Policy || f.Topic == RebuilderKey }
 
-// OfBusCertificate reports the end of the TLS certificate of the message bus. Certificates with a
+// OfTLSCertificate reports the end of a certificate of the bus or the database. Certificates with a
 // short life are renewed by programs, so the warning begins no earlier than in its last quarter.
-func OfBusCertificate(c *x509.Certificate, now time.Time) Finding {
-	return Expiry{
-		Topic: BusCertificate, What: "the TLS certificate of the bus", Ends: attest.At(c.NotAfter),
-		Notice: min(Notice, c.NotAfter.Sub(c.NotBefore)/4), After: Stopped,
-		Advice: "nobody can connect after its end; replace it, on a single machine with `reprosign address ADDRESS`",
-	}.At(now)
+// The end itself stops nothing: connections outlast it, and other servers have other certificates.
+func OfTLSCertificate(of Role, what string, c *x509.Certificate, now time.Time) Finding {
+	e := Expiry{
+		Topic: DatabaseCertificate, What: what, Ends: attest.At(c.NotAfter), Notice: min(Notice, c.NotAfter.Sub(c.NotBefore)/4), After: Problem,
+		Advice: "nobody can connect after its end; replace it, and reload PostgreSQL",
+	}
+	if of == RoleBus {
+		e.Topic = BusCertificate
+		e.Advice = "nobody can connect after its end; replace it (docs/operate/troubleshooting.md), on a single machine with `reprosign address ADDRESS`"
+	}
+	return e.At(now)
 }

@@ -41,27 +41,35 @@ type Topic string
 
 // The topics.
 const (
-	Process        Topic = "process"
-	Policy         Topic = "policy"
-	Certificate    Topic = "certificate"
-	RebuilderKey   Topic = "rebuilder-key"
-	OwnKey         Topic = "key"
-	BusCertificate Topic = "bus-certificate"
-	Log            Topic = "log"
-	Witness        Topic = "witness"
-	Bus            Topic = "bus"
-	Disk           Topic = "disk"
-	Signer         Topic = "signer"
-	Device         Topic = "device"
-	Rebuilders     Topic = "rebuilders"
-	Agent          Topic = "agent"
-	Releases       Topic = "releases"
-	Backup         Topic = "backup"
-	Security       Topic = "security"
+	Process             Topic = "process"
+	Policy              Topic = "policy"
+	Certificate         Topic = "certificate"
+	RebuilderKey        Topic = "rebuilder-key"
+	OwnKey              Topic = "key"
+	BusCertificate      Topic = "bus-certificate"
+	DatabaseCertificate Topic = "database-certificate"
+	Database            Topic = "database"
+	Coordinator         Topic = "coordinator"
+	Monitor             Topic = "monitor"
+	Alarm               Topic = "alarm"
+	Log                 Topic = "log"
+	Witness             Topic = "witness"
+	Bus                 Topic = "bus"
+	Disk                Topic = "disk"
+	Signer              Topic = "signer"
+	Device              Topic = "device"
+	Rebuilders          Topic = "rebuilders"
+	Agent               Topic = "agent"
+	Releases            Topic = "releases"
+	Backup              Topic = "backup"
+	Security            Topic = "security"
 )
 
 // topics are in the order of [Merge].
-var topics = []Topic{Process, Log, Witness, Policy, Certificate, RebuilderKey, OwnKey, BusCertificate, Signer, Device, Bus, Disk, Rebuilders, Agent, Releases, Backup, Security}
+var topics = []Topic{
+	Process, Coordinator, Log, Witness, Monitor, Alarm, Policy, Certificate, RebuilderKey, OwnKey, BusCertificate, DatabaseCertificate,
+	Signer, Device, Bus, Database, Disk, Rebuilders, Agent, Releases, Backup, Security,
+}
 
 // Finding is the result of one check. It contains no secret.
 type Finding struct {
@@ -74,6 +82,10 @@ type Finding struct {
 	Advice string `json:"advice,omitzero"`
 	// Detail may name paths and addresses, and is only for the machine's operator.
 	Detail string `json:"detail,omitzero"`
+	// Role and Party say whom the finding is about: a name in the policy, or a host. What only
+	// follows from another's fault has no party. Like Detail, they do not leave the machine.
+	Role  Role   `json:"role,omitzero"`
+	Party string `json:"party,omitzero"`
 	// Ends is when the thing expires, if it does.
 	Ends attest.Time `json:"ends,omitzero"`
 }
@@ -104,6 +116,8 @@ func WithoutDetails(findings []Finding) []Finding {
 	public := slices.Clone(findings)
 	for i := range public {
 		public[i].Detail = ""
+		public[i].Role = ""
+		public[i].Party = ""
 	}
 	return public
 }
@@ -140,7 +154,8 @@ func OfOwnKey(role string, own attest.VerifierKey, lookup func(name string) (att
 		return nil
 	}
 	return []Finding{{
-		Level: Stopped, Topic: OwnKey, Name: role, Text: "the " + role + " has a key that the newest policy does not name",
+		Level: Stopped, Topic: OwnKey, Name: role, Role: Role(role), Party: own.Name(),
+		Text:   "the " + role + " has a key that the newest policy does not name",
 		Advice: "restart it with the key that the policy names, or have an admin add its key with `reprosign policy edit`",
 	}}
 }

@@ -69,9 +69,9 @@ func TestAShortLivedCertificateOfTheBusWarnsOnlyInItsLastQuarter(t *testing.T) {
 	for _, test := range []struct {
 		life, left time.Duration
 		want       health.Level
-	}{{7300 * day, 91 * day, health.OK}, {7300 * day, 89 * day, health.Warning}, {90 * day, 30 * day, health.OK}, {90 * day, 20 * day, health.Warning}, {90 * day, -day, health.Stopped}} {
+	}{{7300 * day, 91 * day, health.OK}, {7300 * day, 89 * day, health.Warning}, {90 * day, 30 * day, health.OK}, {90 * day, 20 * day, health.Warning}, {90 * day, -day, health.Problem}} {
 		end := now.Add(test.left)
-		if f := health.OfBusCertificate(&x509.Certificate{NotBefore: end.Add(-test.life), NotAfter: end}, now); f.Level != test.want {
+		if f := health.OfTLSCertificate(health.RoleBus, "it", &x509.Certificate{NotBefore: end.Add(-test.life), NotAfter: end}, now); f.Level != test.want {
 			t.Errorf("%+v: %+v", test, f)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/go-json-experiment/json"
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/reprosign/reprosign/internal/service/health"
@@ -15,10 +16,14 @@ import (
 func (w *Writer) PublishFindings(ctx context.Context, findings []health.Finding) error {
 	const doing = "storing findings"
 	data, err := json.Marshal(findings)
-	if err == nil {
-		_, err = w.pool.Exec(ctx, `UPDATE findings SET list = $1 WHERE list <> $1`, data)
+	if err != nil {
+		return wrap(doing, err)
 	}
-	return wrap(doing, err)
+	// It must not wait for a standby whose absence it reports.
+	return w.mark(ctx, doing, func(tx pgx.Tx) error {
+		_, err := tx.Exec(ctx, `UPDATE findings SET list = $1 WHERE list <> $1`, data)
+		return err
+	})
 }
 
 // Findings returns what [Writer.PublishFindings] stored last.

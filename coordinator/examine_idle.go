@@ -1,0 +1,66 @@
+package coordinator
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/service/health"
+)
+
+// owed is a vote that a release waits for.
+type owed struct {
+	rebuilder string
+	release   attest.Digest
+}
+
+// examineIdle reports rebuilders that run and build nothing, although a release has waited for them
+// for a while. Their task or vote was lost, or they refuse the task.
+func (e *Examiner) examineIdle(ctx context.Context, reports health.Reports, work map[string]WorkView, now attest.Time) ([]health.Finding, error) {
+	before := e.idle
+	e.idle = map[owed]time.Time{}
+	open, err := e.config.Reader.NextDeadlines(ctx, stuckExamined)
+	if err != nil || len(open) == 0 || reports.Interrupted {
+		return nil, err
+	}
+	votes, err := e.config.Reader.VotesOf(ctx, releaseIDs(open))
+	if err != nil {
+		return nil, err
+	}
+	var findings []health.Finding
+	for _, r := range open {
+		for _, v := range votes[r.Release] {
+			if v.View != policy.ViewPending || !work[v.Rebuilder].isIdle(now) {
+				continue
+			}
+			vote := owed{v.Rebuilder, r.Release}
+			since, known := before[vote]
+			if !known {
+				since = time.Now()
+			}
+			e.idle[vote] = since
+			if time.Since(since) >= health.LongWait {
+				findings = append(findings, ofIdle(v.Rebuilder, r))
+			}
+		}
+	}
+	return findings, nil
+}
+
+// isIdle reports whether a rebuilder has just said that it builds nothing.
+func (w WorkView) isIdle(now attest.Time) bool {
+	return len(w.Building) == 0 && slices.ContainsFunc(w.Agents, func(a AgentView) bool {
+		return a.Status(now) == AgentRunning && now < a.Seen.Add(health.LongWait)
+	})
+}
+
+func ofIdle(rebuilder string, r Listed) health.Finding {
+	return health.Finding{
+		Level: health.Warning, Topic: health.Agent, Name: rebuilder + "/", Role: health.RoleRebuilder, Party: rebuilder,
+		Text:   fmt.Sprintf("rebuilder %s builds nothing, although %s %s (release %s) waits for it", rebuilder, r.Source, r.Version, r.Release.Short()),
+		Advice: "ask its operator what its log says about the release; if nothing, the bus has not delivered the task",
+	}
+}

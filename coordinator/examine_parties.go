@@ -1,0 +1,105 @@
+package coordinator
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/service/health"
+)
+
+// signerGrace is how long no signer may answer until the coordinator is not ready. Signers
+// are restarted, and scripts start them when the coordinator is ready.
+const signerGrace = time.Minute
+
+// namesOf returns the parties of a role that send reports.
+func namesOf(p *policy.Policy, role health.Role) (names []string) {
+	if role == health.RoleMonitor {
+		for _, m := range p.Monitors {
+			names = append(names, m.Name)
+		}
+	}
+	parties := map[health.Role][]policy.Party{health.RoleCoordinator: p.Coordinators, health.RoleSigner: p.Signers}
+	for _, party := range parties[role] {
+		names = append(names, party.Key.Name())
+	}
+	return names
+}
+
+// readReports returns none if the database fails, which has its own finding.
+func (e *Examiner) readReports(ctx context.Context) health.Reports {
+	ctx, cancel := context.WithTimeout(ctx, health.ProbeTimeout)
+	defer cancel()
+	all, err := e.config.Store.Reports(ctx)
+	suspended := time.Since(e.read) > health.SilentAfter-health.ReportPause
+	if err != nil || suspended {
+		e.servers.interrupt()
+	}
+	e.read = time.Now()
+	return health.Reports{All: all, Interrupted: e.servers.wereInterrupted()}
+}
+
+// examineParties reports on monitors, coordinators and signers.
+func (e *Examiner) examineParties(ctx context.Context, reports health.Reports) []health.Finding {
+	p := &e.config.Trust.Newest().Policy
+	findings := reports.OfReplicas(health.RoleMonitor, namesOf(p, health.RoleMonitor))
+	if names := namesOf(p, health.RoleCoordinator); reports.Replicated(health.RoleCoordinator, names) {
+		findings = append(findings, reports.OfReplicas(health.RoleCoordinator, names)...)
+	}
+	return append(findings, e.examineSigners(ctx, reports, namesOf(p, health.RoleSigner))...)
+}
+
+func (e *Examiner) examineSigners(ctx context.Context, reports health.Reports, names []string) []health.Finding {
+	switch {
+	case len(names) == 0:
+		return []health.Finding{{
+			Level: e.withoutSigner(), Topic: health.Signer, Text: "the policy has no signer yet",
+			Advice: "run `reprosign join invitations/signer.json --role signer` on the signer's machine; an admin adds its request with `reprosign policy edit --add FILE`",
+		}}
+	case !reports.Replicated(health.RoleSigner, names): // its answer is newer than its report
+		findings, answered := e.askSigner(ctx)
+		if !answered && reports.Interrupted {
+			return findings
+		}
+		return health.Attribute(findings, health.RoleSigner, names[0])
+	case len(reports.Current(health.RoleSigner, names...)) == 0: // older versions send none
+		findings, _ := e.askSigner(ctx)
+		return slices.Concat(findings, reports.OfReplicas(health.RoleSigner, names))
+	}
+	e.answered = time.Now()
+	return reports.OfReplicas(health.RoleSigner, names)
+}
+
+func (e *Examiner) withoutSigner() health.Level {
+	if time.Since(e.answered) > signerGrace {
+		return health.Stopped
+	}
+	return health.Problem
+}
+
+// askSigner returns the findings of any one signer.
+func (e *Examiner) askSigner(ctx context.Context) (findings []health.Finding, answered bool) {
+	h, err := e.config.Bus.SignerHealth(ctx)
+	if bus.KindOf(err) == bus.KindInvalid {
+		h.Findings = []health.Finding{{
+			Level: health.Warning, Topic: health.Signer, Text: "the signer is an older version, which does not report when its certificates expire", Advice: "upgrade it",
+		}}
+	} else if err != nil {
+		// Certificates end whether or not their signer answers.
+		findings = slices.DeleteFunc(slices.Clone(e.signer), func(f health.Finding) bool { return f.Ends.IsZero() })
+		if !e.config.Bus.Connected() {
+			return findings, false // the question has not reached it
+		}
+		return append(findings, health.Finding{
+			Level: e.withoutSigner(), Topic: health.Signer, Text: "no signer answers", Detail: err.Error(),
+			Advice: "start the signer; if it runs, `reprosign doctor` on its machine says what it waits for",
+		}), false
+	}
+	e.compare(ctx, "the signer", h.Checkpoint)
+	e.answered = time.Now()
+	// The coordinator has a new policy first, and judges it itself.
+	e.signer = slices.DeleteFunc(h.Findings, health.Finding.FromPolicy)
+	return e.signer, true
+}

@@ -1,0 +1,90 @@
+package coordinator
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/service/health"
+)
+
+// busGrace is how long the streams may be away until that is reported. The bus may be restarted for
+// a new policy, or elect a leader.
+const busGrace = 15 * time.Second
+
+// servers is what an [Examiner] knows of bus and database.
+type servers struct {
+	mu       sync.Mutex
+	bus      []health.Server
+	database []health.Server
+	// interrupted is when reports of other parties could last have been lost on their way.
+	interrupted time.Time
+}
+
+func (s *servers) interrupt() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.interrupted = time.Now()
+}
+
+func (s *servers) wereInterrupted() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return time.Since(s.interrupted) < health.SilentAfter
+}
+
+func (s *servers) noteBus(found []health.Server) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i, before := range s.bus {
+		if before.Works() && !found[i].Works() { // its clients have to find another
+			s.interrupted = time.Now()
+		}
+	}
+	s.bus = found
+}
+
+func (s *servers) noteDatabase(found []health.Server) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !slices.ContainsFunc(found, func(s health.Server) bool { return s.Primary && !s.Unconfirmed }) {
+		s.interrupted = time.Now()
+	}
+	s.database = found
+}
+
+func (e *Examiner) busFindings() []health.Finding {
+	e.servers.mu.Lock()
+	defer e.servers.mu.Unlock()
+	return health.OfBus(e.servers.bus, e.config.Bus.Connected(), e.config.Key.Name(), time.Now())
+}
+
+func (e *Examiner) databaseFindings() []health.Finding {
+	e.servers.mu.Lock()
+	defer e.servers.mu.Unlock()
+	return health.OfDatabase(e.servers.database, e.config.Key.Name(), time.Now())
+}
+
+func (e *Examiner) examineStreams(ctx context.Context) []health.Finding {
+	behind, err := e.config.Bus.CheckStreams(ctx)
+	bus := e.busFindings()
+	if err != nil {
+		e.servers.interrupt()
+		if time.Since(e.stored) < busGrace || health.Worst(bus) == health.Stopped {
+			return nil
+		}
+		return []health.Finding{{
+			Level: health.Stopped, Topic: health.Bus, Name: "streams", Text: "the bus cannot store tasks and votes", Detail: err.Error(),
+			Advice: "start most of its servers, and restart one whose disk was full; lost streams then come back by themselves",
+		}}
+	}
+	e.stored = time.Now()
+	if len(behind) == 0 || health.Worst(bus).AtLeast(health.Problem) || e.servers.wereInterrupted() {
+		return nil
+	}
+	return []health.Finding{{
+		Level: health.Problem, Topic: health.Bus, Name: "streams", Role: health.RoleBus, Party: behind[0], Detail: behind[0],
+		Text: "a server of the bus does not keep its copy of the streams", Advice: "check its disk, and its connections to the other servers",
+	}}
+}

@@ -1,0 +1,65 @@
+package store
+
+import (
+	"context"
+	"crypto/tls"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/reprosign/reprosign/internal/service/health"
+)
+
+// Servers examines each server of the connection string, with a new connection.
+func (w *Writer) Servers(ctx context.Context) []health.Server {
+	return health.Probe(ctx, eachServer(w.pool.Config().ConnConfig), probeServer)
+}
+
+// eachServer splits the settings of a connection into those for one server each.
+func eachServer(all *pgx.ConnConfig) []*pgx.ConnConfig {
+	var each []*pgx.ConnConfig
+	first := &pgconn.FallbackConfig{Host: all.Host, Port: all.Port, TLSConfig: all.TLSConfig}
+	for _, way := range append([]*pgconn.FallbackConfig{first}, all.Fallbacks...) {
+		// With sslmode=prefer there are two ways to each server.
+		if i := slices.IndexFunc(each, func(c *pgx.ConnConfig) bool { return c.Host == way.Host && c.Port == way.Port }); i >= 0 {
+			each[i].Fallbacks = append(each[i].Fallbacks, way)
+			continue
+		}
+		c := all.Copy()
+		c.Host = way.Host
+		c.Port = way.Port
+		c.TLSConfig = way.TLSConfig
+		c.Fallbacks = nil
+		c.ValidateConnect = nil
+		// These would close the connections of the pool.
+		c.Tracer = nil
+		c.OnPgError = nil
+		each = append(each, c)
+	}
+	return each
+}
+
+func probeServer(ctx context.Context, config *pgx.ConnConfig) health.Server {
+	s := health.Server{Host: config.Host}
+	conn, err := pgx.ConnectConfig(ctx, config)
+	if err != nil {
+		s.Err = classify(err)
+		return s
+	}
+	defer conn.Close(ctx) //nolint:errcheck // nothing was stored
+	if secured, ok := conn.PgConn().Conn().(*tls.Conn); ok {
+		s.Certificate = health.FirstToEnd(secured.ConnectionState())
+	}
+	s.Err = conn.QueryRow(ctx, `SELECT current_setting('transaction_read_only') = 'off'`).Scan(&s.Primary)
+	if !s.Primary {
+		return s
+	}
+	// This role may not read pg_stat_replication, which also lists a frozen standby for a minute.
+	_, err = conn.Exec(ctx, awaitStandby)
+	_, cancelled := conn.PgConn().CustomData()[waitCancelled]
+	if s.Unconfirmed = cancelled || pgconn.Timeout(err); !s.Unconfirmed {
+		s.Err = err
+	}
+	return s
+}

@@ -1,0 +1,40 @@
+package store
+
+import (
+	"context"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/internal/service/health"
+)
+
+// Waits describes what has waited longer than a time, for each step of a release, an index or an
+// approval. It leaves out builds, which may take long, and what [Writer.Unsignable] reports.
+func (w *Writer) Waits(ctx context.Context, longer time.Duration) ([]health.Wait, error) {
+	rows, err := w.pool.Query(ctx, `
+		WITH waiting (kind, step, since, release, name, reason) AS (
+			SELECT 'release', 'its next attempt', GREATEST(q.stored_at, p.next_at,
+			       (SELECT max(r.ended_at) FROM openings o JOIN releases r ON r.id = o.id WHERE o.request = p.request)),
+			       NULL::bytea, q.source || ' ' || q.version, ''
+			  FROM request_progress p JOIN requests q ON q.digest = p.request WHERE p.wanted
+			UNION ALL
+			SELECT 'release', 'its votes to be counted', due_at, id, NULL, NULL FROM releases WHERE due_at < now()
+			UNION ALL
+			SELECT 'release', 'a decision', closed_at, id, NULL, NULL FROM releases WHERE claimable_at IS NOT NULL
+			UNION ALL
+			SELECT 'release', 'the log', r.decided_at, r.id, NULL, NULL FROM listing l JOIN releases r ON r.id = l.id WHERE l.state = 'agreed'
+			UNION ALL
+			SELECT 'release', 'signatures', logged_at, id, NULL, NULL FROM releases
+			 WHERE id IN (SELECT release FROM signing_jobs WHERE state = 'open' GROUP BY release HAVING max(attempts) <= 1)
+			UNION ALL
+			SELECT 'index', 'signatures', waits_since, NULL, index || ' of suite ' || suite, reason FROM index_progress WHERE state = 'waiting'
+			UNION ALL
+			SELECT 'approval', 'a signature', waits_since, NULL, left(encode(approval, 'hex'), 12), reason FROM approval_progress WHERE state = 'waiting')
+		SELECT w.kind, w.step, w.count, COALESCE(w.name, r.source || ' ' || r.version), COALESCE(w.reason, r.reason), now() - w.since
+		  FROM (SELECT DISTINCT ON (kind, step) *, count(*) OVER (PARTITION BY kind, step)
+		          FROM waiting WHERE since <= now() - $1::interval ORDER BY kind, step, since) w
+		  LEFT JOIN LATERAL (SELECT source, version, reason FROM public_face.releases WHERE id = w.release LIMIT 1) r ON true`, longer)
+	waits, err := collect(rows, err, pgx.RowToStructByPos[health.Wait])
+	return waits, wrap("looking for long waits", err)
+}

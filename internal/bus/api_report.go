@@ -1,0 +1,122 @@
+package bus
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/base/retry"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/service/health"
+)
+
+const (
+	// maxFindings bounds the findings of a signer's report, which has one for each certificate.
+	maxFindings = 1024
+	// maxMonitorReport bounds a monitor's report, in bytes.
+	maxMonitorReport = 32 << 10
+	// maxHost bounds the name of a host, in bytes.
+	maxHost = 255
+
+	// reportTimeout bounds the wait for the answer to a report or a heartbeat. Several attempts fit
+	// into [health.SilentAfter], because one may go to a coordinator that hangs.
+	reportTimeout = 3 * time.Second
+)
+
+// Report is what a signer or a monitor says of itself. Coordinators cannot ask for it: any one of
+// the signers would answer, and never a sick one.
+type Report struct {
+	Health
+
+	Instance health.Instance `json:"instance"`
+}
+
+// ReportReply answers a monitor's [Report].
+type ReportReply struct {
+	Error *Error `json:"error,omitzero"`
+}
+
+// ReportAPI is what an [API] implements to take the reports of [Conn.Report].
+type ReportAPI interface {
+	Report(ctx context.Context, from Identity, r Report) *Error
+}
+
+func (r Report) dispatch(ctx context.Context, api API, from Identity) *Error {
+	taking, ok := api.(ReportAPI)
+	switch {
+	case !ok:
+		return Errorf(KindInvalid, "this coordinator takes no reports")
+	case len(r.Findings) > maxFindings, len(r.Checkpoint) > translog.MaxCheckpoint:
+		return Errorf(KindInvalid, "report has more than %d findings, or a checkpoint of more than %d bytes", maxFindings, translog.MaxCheckpoint)
+	case attest.CheckName(r.Instance.ID) != nil, len(r.Instance.Host) > maxHost, !isPlain(r.Instance.Host):
+		return Errorf(KindInvalid, "report has an invalid instance")
+	case slices.ContainsFunc(r.Findings, func(f health.Finding) bool { return !mayReport(from.Role, f) }):
+		return Errorf(KindInvalid, "report has a finding that a %s must not send", from.Role)
+	}
+	return taking.Report(ctx, from, r)
+}
+
+// mayReport keeps a monitor, which is an outsider, from putting words on the dashboard or making
+// coordinators unready.
+func mayReport(role Role, f health.Finding) bool {
+	if role != RoleSigner && (f.Topic != health.Alarm || f.Level == health.Stopped || !f.Ends.IsZero()) {
+		return false
+	}
+	return f.Level.AtLeast(health.OK) && isPlain(f.Name+f.Text+f.Advice)
+}
+
+func isPlain(text string) bool { return text == words.Plain(text) }
+
+// replyKey is the key of a request's reply subject in the context of its handler.
+type replyKey struct{}
+
+// askingSigner returns the signer that has sent a request. Outsiders cannot pose as one, because
+// the server replaces their reply subjects.
+func askingSigner(ctx context.Context) (Identity, bool) {
+	reply, _ := ctx.Value(replyKey{}).(string)
+	inbox, _, _ := strings.Cut(reply, ".")
+	name, ok := strings.CutPrefix(inbox, Identity{Role: RoleSigner}.inbox())
+	return Identity{RoleSigner, name}, ok
+}
+
+// dispatch calls the method of api that the request is for.
+func (q PolicyRequest) dispatch(ctx context.Context, api API) (r PolicyReply) {
+	switch signer, isSigner := askingSigner(ctx); {
+	case q.Report == nil && q.Health == nil:
+		r = api.Policies(ctx, q)
+	case !isSigner:
+		r.Error = Errorf(KindDenied, "only a signer may send report or health on %s", subjectPolicy)
+	case q.Report != nil:
+		r.Error = q.Report.dispatch(ctx, api, signer)
+	default:
+		r.Health, r.Error = q.Health.dispatch(ctx, api)
+	}
+	return r
+}
+
+// Report sends the report of a signer or a monitor once. Older coordinators refuse that of a signer
+// with [KindInvalid].
+func (c *Conn) Report(ctx context.Context, r Report) error {
+	if c.id.Role == RoleSigner {
+		reply, err := askOnce[PolicyReply](ctx, c, subjectPolicy, reportTimeout, PolicyRequest{Report: &r})
+		return replyError(err, reply.Error)
+	}
+	reply, err := askOnce[ReportReply](ctx, c, monitorSubject(c.id.Name), reportTimeout, r)
+	return replyError(err, reply.Error)
+}
+
+// KeepReporting sends what examine returns, until ctx ends. Failures show at the coordinators as silence.
+func (c *Conn) KeepReporting(ctx context.Context, instance health.Instance, examine func(context.Context) Health) error {
+	for {
+		pause := health.ReportPause
+		if !c.Connected() || KindOf(c.Report(ctx, Report{Health: examine(ctx), Instance: instance})) == KindUnavailable {
+			pause = time.Second
+		}
+		if err := retry.Sleep(ctx, pause); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,82 @@
+package logwatch
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/base/retry"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/service/health"
+	"github.com/reprosign/reprosign/internal/service/settings"
+	"github.com/reprosign/reprosign/monitor"
+)
+
+// shownFor is how long an alarm about something that happened is a finding. Nothing else ends it.
+var shownFor = map[health.Level]time.Duration{health.Warning: 24 * time.Hour, health.Problem: 7 * 24 * time.Hour}
+
+// Findings returns the alarms of a monitor, the newest of each kind. The monitor need not run.
+func Findings(s settings.Monitor, now time.Time) []health.Finding {
+	var findings []health.Finding
+	for _, l := range s.Logs {
+		found, err := findingsOf(s.State, l, now)
+		if err != nil {
+			found = []health.Finding{{Level: health.Problem, Topic: health.Alarm, Text: "the monitor's alarms cannot be read", Detail: err.Error()}}
+		}
+		findings = append(findings, found...)
+	}
+	return health.Merge(findings)
+}
+
+func findingsOf(state string, l settings.WatchedLog, now time.Time) ([]health.Finding, error) {
+	source, err := monitor.Open(l.URL)
+	if err != nil {
+		return nil, err
+	}
+	standing, happened, err := monitor.StoredAlarms(state, source)
+	happened = slices.DeleteFunc(happened, func(a monitor.Alarm) bool { return now.Sub(a.At.Time()) > shownFor[levelOf(a.Kind)] })
+	var findings []health.Finding
+	for _, a := range slices.Backward(slices.Concat(happened, standing)) {
+		if !a.Kind.Announces() {
+			findings = append(findings, health.Finding{
+				Level: levelOf(a.Kind), Topic: health.Alarm, Name: string(a.Kind),
+				Text: fmt.Sprintf("the alarm %s was raised at %v", a.Kind, a.At), Detail: a.Log + ": " + a.What, Advice: a.Kind.Next(),
+			})
+		}
+	}
+	return findings, err
+}
+
+// levelOf returns a warning for what ends soon, or may be what the admins intended.
+func levelOf(kind monitor.Kind) health.Level {
+	switch kind {
+	case monitor.PolicyExpires, monitor.KeyExpires, monitor.ExemptionEnds, monitor.LooserIndex, monitor.NextLog, monitor.UnexpectedPolicy:
+		return health.Warning
+	default:
+		return health.Problem
+	}
+}
+
+// reportAlarms tells the installation that has invited a monitor of its alarms, until ctx ends.
+// Whatever that bus does, it must not stop the monitor.
+func reportAlarms(ctx context.Context, s settings.Monitor, log *slog.Logger) {
+	s.Logs = s.Logs[:1] // the others are not its business
+	config := bus.Config{
+		URL: s.NATS.URL, CAFile: s.NATS.CA, SeedFile: s.NATS.Seed, Identity: bus.Identity{Role: bus.RoleMonitor, Name: s.Name},
+		Logger: log, Connecting: func(error) {},
+	}
+	conn, err := bus.Connect(ctx, config)
+	for err != nil {
+		log.WarnContext(ctx, "alarms are not reported to the coordinators", slog.Any("reason", err))
+		if retry.Sleep(ctx, time.Minute) != nil {
+			return
+		}
+		conn, err = bus.Connect(ctx, config)
+	}
+	defer conn.Close()
+	_ = conn.KeepReporting(ctx, health.ThisInstance(s.Metrics), func(context.Context) bus.Health { // ends only with ctx
+		return bus.Health{Findings: health.WithoutDetails(Findings(s, time.Now()))}
+	})
+}

@@ -1,0 +1,84 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/service/health"
+	"github.com/reprosign/reprosign/internal/service/program"
+)
+
+// connector connects to the bus.
+type connector = func(context.Context) (*bus.Conn, error)
+
+// askOthers returns what the bus and a coordinator say. own connects with the person's settings, and may be nil.
+func (in installation) askOthers(ctx context.Context, own connector) []health.Finding {
+	for _, kind := range []string{rebuilder, signer, monitor} {
+		p, here := in.find(kind)
+		if strings.HasPrefix(p.nats.Seed, "credential:") { // only its unit has these
+			p.nats.Seed = in.Private(kind, "nats.seed")
+		}
+		if here && p.nats.URL != "" && osfile.NameExists(p.nats.Seed) { // an encrypted credential has no such file
+			return askAs(ctx, p)
+		}
+	}
+	if own == nil {
+		return nil
+	}
+	return askCoordinator(ctx, own)
+}
+
+// askAs connects as a process of this machine.
+func askAs(ctx context.Context, p part) []health.Finding {
+	findings := askCoordinator(ctx, func(ctx context.Context) (*bus.Conn, error) {
+		return bus.Connect(ctx, bus.Config{
+			URL: p.nats.URL, CAFile: p.nats.CA, SeedFile: p.nats.Seed, Once: true, Identity: bus.Identity{Role: bus.Role(p.kind), Name: p.party},
+		})
+	})
+	if i := slices.Index(findings, notAdded); i >= 0 {
+		findings[i] = notAdded.About(health.Role(p.kind), p.party)
+	}
+	return findings
+}
+
+var notAdded = health.Finding{
+	Level: health.Problem, Topic: health.OwnKey, Name: "bus", Text: "this party is not added yet, or was removed: the bus does not know its key",
+	Advice: "send the request that `reprosign join` wrote to the admins, who add it with `reprosign policy edit --add FILE`",
+}
+
+// askCoordinator returns the findings of a coordinator on another machine.
+func askCoordinator(ctx context.Context, connect connector) []health.Finding {
+	ctx, cancel := context.WithTimeout(ctx, program.CheckTime)
+	defer cancel()
+	conn, err := connect(ctx)
+	if errors.Is(err, bus.ErrNotAdded) {
+		return []health.Finding{notAdded}
+	}
+	if err != nil {
+		return []health.Finding{{
+			Level: health.Problem, Topic: health.Bus, Name: "connection", Text: "connecting to the bus failed", Detail: err.Error(),
+			Advice: "see docs/operate/troubleshooting.md, \"The bus does not work\"",
+		}}
+	}
+	defer conn.Close()
+	if conn.Identity().Role == bus.RoleMonitor { // it may ask nothing
+		return []health.Finding{{Level: health.OK, Topic: health.Bus, Text: "the bus answers"}}
+	}
+	h, err := conn.Health(ctx, bus.HealthRequest{})
+	f := health.Finding{Level: health.OK, Topic: health.Coordinator, Text: "the coordinator answers"}
+	switch {
+	case bus.KindOf(err) == bus.KindInvalid:
+		f.Level = health.Note
+		f.Text = "the coordinator is an older version, which reports nothing"
+	case err != nil:
+		f.Level = health.Stopped
+		f.Text = "no coordinator answers"
+		f.Detail = err.Error()
+		f.Advice = "run `reprosign doctor` on its machine, or ask its operator to"
+	}
+	return append(h.Findings, f)
+}

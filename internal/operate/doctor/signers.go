@@ -1,0 +1,38 @@
+package doctor
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"slices"
+
+	"github.com/reprosign/reprosign/internal/service/health"
+)
+
+// loneSignerWorks reports whether the only signer has just answered a coordinator.
+func loneSignerWorks(findings []health.Finding) bool {
+	replicas := slices.ContainsFunc(findings, func(f health.Finding) bool { return f.Topic == health.Signer && f.Name != "" })
+	return !replicas && slices.ContainsFunc(findings, func(f health.Finding) bool { return f.Topic == health.Signer && f.Level == health.OK })
+}
+
+// signerHasMoved reports whether this machine has only the settings of a signer that runs
+// elsewhere: it does not run here, and either answers nevertheless or has taken its keys along.
+func (in installation) signerHasMoved(answers []answer, findings []health.Finding) bool {
+	p, here := in.find(signer)
+	if !here || !slices.ContainsFunc(answers, func(a answer) bool { return a.name == signer && !a.listens() }) {
+		return false
+	}
+	_, noKeys := os.Stat(in.Private(signer, ""))
+	_, noState := os.Stat(p.signer.State)
+	return loneSignerWorks(findings) || reports(findings, health.Signer) && errors.Is(noKeys, fs.ErrNotExist) && errors.Is(noState, fs.ErrNotExist)
+}
+
+// withoutSigner replaces the finding that the signer does not run here, and keeps its files from being examined.
+func (in installation) withoutSigner(findings []health.Finding) (installation, []health.Finding) {
+	in.parts = slices.DeleteFunc(slices.Clone(in.parts), func(p part) bool { return p.kind == signer })
+	findings = slices.DeleteFunc(findings, func(f health.Finding) bool { return f.Topic == health.Process && f.Role == health.RoleSigner })
+	return in, append(findings, health.Finding{
+		Level: health.Note, Topic: health.Signer, Name: "moved", Text: "this machine still has the settings of a signer that was moved",
+		Advice: "see docs/operate/several-machines.md",
+	})
+}

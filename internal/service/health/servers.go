@@ -1,0 +1,154 @@
+package health
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+)
+
+// ProbeTimeout bounds one attempt to connect to a server and ask it.
+const ProbeTimeout = 4 * time.Second
+
+// Server is what a new connection shows of one server of the bus or the database. An old
+// connection says nothing about the other servers, or about a certificate that was renewed since.
+type Server struct {
+	Host        string
+	Err         error             // why it cannot be used
+	Certificate *x509.Certificate // see FirstToEnd
+
+	// Of the database:
+	Primary     bool // it accepts writes
+	Unconfirmed bool // its commits wait for a synchronous standby
+}
+
+// Works reports whether the server could be used.
+func (s Server) Works() bool { return s.Err == nil }
+
+// Probe examines servers side by side. One that fails gets a second attempt, since a lost packet
+// or a busy moment is no fault.
+func Probe[T any](ctx context.Context, targets []T, probe func(context.Context, T) Server) []Server {
+	attempt := func(target T) Server {
+		ctx, cancel := context.WithTimeout(ctx, ProbeTimeout)
+		defer cancel()
+		return probe(ctx, target)
+	}
+	servers := make([]Server, len(targets))
+	var all sync.WaitGroup
+	for i, target := range targets {
+		all.Go(func() {
+			if servers[i] = attempt(target); !servers[i].Works() || servers[i].Unconfirmed {
+				servers[i] = attempt(target)
+			}
+		})
+	}
+	all.Wait()
+	return servers
+}
+
+// FirstToEnd returns the one that expires first of a server's certificate and its authorities.
+func FirstToEnd(state tls.ConnectionState) *x509.Certificate {
+	byEnd := func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }
+	var ends []*x509.Certificate
+	for _, chain := range state.VerifiedChains {
+		ends = append(ends, slices.MinFunc(chain, byEnd))
+	}
+	switch {
+	case len(ends) > 0:
+		return slices.MaxFunc(ends, byEnd) // one valid chain is enough
+	case len(state.PeerCertificates) > 0:
+		return state.PeerCertificates[0]
+	}
+	return nil
+}
+
+// OfBus reports on the servers of the bus, as a coordinator has found them.
+// If its old connection still works, nothing is stopped.
+func OfBus(servers []Server, connected bool, coordinator string, now time.Time) []Finding {
+	if !connected && !slices.ContainsFunc(servers, Server.Works) {
+		return unreachable(RoleBus, servers, coordinator, now)
+	}
+	return ofServers(RoleBus, servers, now)
+}
+
+// OfDatabase reports on the servers of the database, as a coordinator has found them.
+func OfDatabase(servers []Server, coordinator string, now time.Time) []Finding {
+	if !slices.ContainsFunc(servers, Server.Works) {
+		return unreachable(RoleDatabase, servers, coordinator, now)
+	}
+	findings := ofServers(RoleDatabase, servers, now)
+	primaries := slices.DeleteFunc(slices.Clone(servers), func(s Server) bool { return !s.Primary })
+	standbys := slices.DeleteFunc(slices.Clone(servers), func(s Server) bool { return s.Primary })
+	f := Finding{Level: Stopped, Topic: Database, Name: "writes"}
+	switch {
+	case len(primaries) == 0:
+		f.Text = "no server of the database accepts writes"
+		f.Advice = "start the primary, or promote its synchronous standby"
+	case len(primaries) > 1:
+		f.Level = Problem
+		f.Text = "several servers of the database accept writes"
+		f.Detail = primaries[0].Host + ", " + primaries[1].Host
+		f.Advice = "stop the former primary at once, or the log may fork"
+	case primaries[0].Unconfirmed:
+		f.Text = "the database waits for its synchronous standby"
+		f.Advice = "start the standby, and check pg_stat_replication on the primary; signing then continues by itself"
+		if len(standbys) == 1 {
+			f = f.About(RoleDatabase, standbys[0].Host)
+			f.Detail = standbys[0].Host
+		}
+	default:
+		return findings
+	}
+	return append(findings, f)
+}
+
+// unreachable reports that a coordinator can use none of the servers.
+func unreachable(role Role, servers []Server, coordinator string, now time.Time) []Finding {
+	f := Finding{
+		Level: Stopped, Topic: Topic(role), Name: "connection", Role: RoleCoordinator, Text: "the coordinator cannot connect to the " + string(role),
+		Advice: "check that it runs, its TLS certificate, and the network of the coordinator's machine",
+	}
+	switch len(servers) {
+	case 0: // not examined yet
+		return nil
+	case 1:
+		return append(ofServers(role, servers, now), f)
+	}
+	f.Party = coordinator // several servers hardly fail all at once
+	f.Detail = servers[0].Err.Error()
+	return []Finding{f}
+}
+
+// ofServers numbers the servers in the order of the settings, because their hosts are not public.
+func ofServers(role Role, servers []Server, now time.Time) []Finding {
+	var findings []Finding
+	for i, s := range servers {
+		f := Finding{Level: OK, Topic: Topic(role), Role: role, Party: s.Host}
+		what := "the " + string(role)
+		if len(servers) > 1 {
+			f.Name = strconv.Itoa(i + 1)
+			what = "server " + f.Name + " of " + what
+		}
+		f.Text = what + " answers"
+		if !s.Works() {
+			f.Level = Problem
+			f.Text = what + " is unavailable"
+			f.Detail = fmt.Sprintf("%s: %v", s.Host, s.Err)
+			f.Advice = "check its machine, its service and the network"
+		}
+		findings = append(findings, f)
+		if s.Certificate != nil {
+			end := OfTLSCertificate(role, "the TLS certificate of "+what, s.Certificate, now).About(role, s.Host)
+			end.Name = f.Name
+			if end.Level != OK {
+				end.Detail = fmt.Sprintf("%s: %v", s.Host, s.Certificate.Subject)
+			}
+			findings = append(findings, end)
+		}
+	}
+	return findings
+}

@@ -1,0 +1,39 @@
+package health
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// LongWait is from when on a wait for a step that takes a moment is reported.
+const LongWait = time.Minute
+
+// Wait describes all that has waited too long for one step.
+type Wait struct {
+	Kind  string // release, index or approval
+	For   string // the step, as an object of "wait for"
+	Count int
+
+	// Of the one that has waited longest:
+	Name   string
+	Reason string // public; may be empty
+	Age    time.Duration
+}
+
+// Finding reports the wait whatever its cause is, so it blames nobody.
+func (w Wait) Finding() Finding {
+	f := Finding{
+		Level: Warning, Topic: Releases, Name: w.Kind + " waits for " + w.For,
+		Text:   fmt.Sprintf("%s %s has waited %v for %s", w.Kind, words.Plain(w.Name), w.Age.Round(time.Second), w.For),
+		Advice: "fix the other findings first; if there are none, the coordinator's log has the cause",
+	}
+	if w.Count > 1 {
+		f.Text += fmt.Sprintf(" (and %d more)", w.Count-1)
+	}
+	if w.Reason != "" {
+		f.Text += ": " + words.Plain(w.Reason)
+	}
+	return f
+}

@@ -1,0 +1,21 @@
+package monitor
+
+import "github.com/reprosign/reprosign/attest"
+
+// StoredAlarms reads the alarms about a log from a monitor's directory, oldest first: those whose
+// condition held at the last pass, and those about things that happened. The monitor may be running.
+func StoredAlarms(dir string, log Source) (standing, happened []Alarm, err error) {
+	memory := stateDir{dir: memoryDir(dir, "", attest.SHA256([]byte(log.String())))}
+	s, err := memory.load(attest.Digest{})
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, a := range s.Alarms {
+		if a.Stands {
+			standing = append(standing, a.Alarm)
+		} else if a.Happened {
+			happened = append(happened, a.Alarm)
+		}
+	}
+	return standing, happened, nil
+}
