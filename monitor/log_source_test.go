@@ -148,3 +148,26 @@ func TestAddressesThatAreNoLogAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestOfSeveralServersTheSourceStaysWithOneThatAnswers(t *testing.T) {
+	var sick, failed atomic.Int64
+	var urls []string
+	for n := range int64(2) {
+		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			if sick.Load() == n {
+				failed.Add(1)
+				w.WriteHeader(http.StatusServiceUnavailable)
+			}
+		}))
+		t.Cleanup(s.Close)
+		urls = append(urls, s.URL)
+	}
+	source := testkit.Must(monitor.Open(strings.Join(urls, ",")))
+	monitor.Hasten(source)
+	for _, n := range []int64{0, 0, 1, 1} {
+		sick.Store(n)
+		if _, err := source.Get(t.Context(), "checkpoint", 1); err != nil || failed.Load() != n+1 {
+			t.Errorf("server %d is sick: %d failed requests, %v", n, failed.Load(), err)
+		}
+	}
+}

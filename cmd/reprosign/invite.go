@@ -42,7 +42,7 @@ encrypted to a key of the new machine, such as its SSH host key. Without --to, i
 		if o.To == "" {
 			data, err = a.currentInvitation(ctx, o.Role)
 		} else {
-			o.Dir = cmp.Or(o.Dir, setup.DirOfSettings(a.config))
+			o.Dir = a.installationDir(o.Dir)
 			data, err = a.installer(hsmFlags{}).InviteReplica(ctx, o)
 		}
 		if err != nil {
@@ -75,10 +75,14 @@ func (a *app) currentInvitation(ctx context.Context, role string) ([]byte, error
 	if err != nil {
 		return nil, err
 	}
-	i, err := setup.NewInvitation(newest.Envelope, setup.Place{Dir: a.installationDir("")}.PublicBus(a.settings.NATS.URL), a.settings.NATS.CA)
+	place := setup.Place{Dir: a.installationDir("")}
+	i, err := setup.NewInvitation(newest.Envelope, place.PublicBus(a.settings.NATS.URL), a.settings.NATS.CA)
 	if err != nil {
 		return nil, err
 	}
-	i.Dashboard = a.settings.Dashboard
+	i.Dashboard = cmp.Or(place.PublicDashboard(), a.settings.Dashboard)
+	if a.settingFlags.Changed("dashboard") {
+		i.Dashboard = a.settings.Dashboard
+	}
 	return i.EncodeFor(role)
 }

@@ -1,5 +1,5 @@
 // Package setup makes small installations of reprosign: all processes of one operator on one
-// machine, or one rebuilder or witness that joins an installation of others.
+// machine, or one of the [JoinRoles] on a machine that joins an installation.
 //
 // An installation is a [Plan]: a list of files that depend only on the files before them.
 // [Plan.Make] makes those that are missing and never changes one that is there. So it can be

@@ -41,6 +41,15 @@ func (p Place) InvitationFor(role string) string {
 	return p.Public(filepath.Join(invitationsDir, role+".json"))
 }
 
+// PublicDashboard returns the URL that a coordinator in this place gives out, or "" if there is none.
+func (p Place) PublicDashboard() string {
+	f, err := readSettings(p.Public("coordinator.toml"))
+	if err != nil {
+		return ""
+	}
+	return f.get("public_url")
+}
+
 // openRoles are those that can join without secrets. Witnesses use the invitation of rebuilders.
 var openRoles = []string{rebuilderName, busName, monitorName, publisherName, signerName}
 

@@ -102,13 +102,18 @@ func readWebhook(file string) ([]byte, error) {
 
 func (w watcher) webhookFile() string { return w.Private(monitorName, "webhook") }
 
+func (w watcher) webhookSetting() string { return w.secret(monitorName, "webhook", "webhook") }
+
 func (w watcher) member(metrics string) member {
-	p := part{name: monitorName, program: "reprosign log monitor", file: w.Public(monitorSettings), example: monitorSettings, settings: settings.Monitor{
+	s := settings.Monitor{
 		Name: w.options.Name, State: w.state(monitorName), Trust: w.Public(policyFile), Metrics: metrics, HSMCount: w.hsmCount,
-		Webhook: w.secret(monitorName, "webhook", "webhook"),
-		NATS:    settings.Bus{URL: w.invitation.Bus, Seed: w.secret(monitorName, seedFile, "nats"), CA: w.caFile()},
-		Logs:    []settings.WatchedLog{{Name: w.trusted.Log.Origin, URL: strings.Join(w.dashboards, ",")}},
-	}}
+		NATS: settings.Bus{URL: w.invitation.Bus, Seed: w.secret(monitorName, seedFile, "nats"), CA: w.caFile()},
+		Logs: []settings.WatchedLog{{Name: w.trusted.Log.Origin, URL: strings.Join(w.dashboards, ",")}},
+	}
+	if w.webhook != nil {
+		s.Webhook = w.webhookSetting()
+	}
+	p := part{name: monitorName, program: "reprosign log monitor", file: w.Public(monitorSettings), example: monitorSettings, settings: s}
 	plan := Plan{
 		Files: []File{
 			{w.Private(monitorName, seedFile), "key of the monitor for the bus", private, newSeed},
@@ -151,11 +156,12 @@ func (w watcher) update(context.Context) ([]content, error) {
 	if w.hsmCount != "" {
 		f.set("hsm_count", w.hsmCount)
 	}
-	files := []content{f.content()}
+	var files []content
 	if w.webhook != nil {
+		f.set("webhook", w.webhookSetting())
 		files = append(files, content{Path: w.webhookFile(), Data: w.webhook, Mode: private})
 	}
-	return files, f.err
+	return append(files, f.content()), f.err
 }
 
 // dashboardsAfter returns the dashboards that replace those of the settings. An invitation knows

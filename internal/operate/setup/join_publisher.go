@@ -1,7 +1,9 @@
 package setup
 
 import (
+	"bytes"
 	"context"
+	"os"
 
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
@@ -57,8 +59,11 @@ func (g guest) newerPin(context.Context) ([]content, error) {
 	if err != nil || pinned.Newest().Serial >= g.trusted.Serial {
 		return nil, err
 	}
-	if err := pinned.Add(g.invitation.Policy); err != nil {
-		g.installer.Warn("you still trust policy %d: %v; replace %s with the admins' newest trust.json", pinned.Newest().Serial, err, g.Public(policyFile))
+	// A trust file that a person has put there may say more than its policy, such as whose cosignatures count.
+	own := pinned.Newest()
+	written, _ := encodePolicy(own.Envelope) // it was just decoded
+	if text, _ := os.ReadFile(g.Public(policyFile)); !bytes.Equal(text, written) || pinned.Add(g.invitation.Policy) != nil {
+		g.installer.Warn("you still trust policy %d, which the invitation cannot replace; copy the admins' newest trust.json to %s", own.Serial, g.Public(policyFile))
 		return nil, nil
 	}
 	data, err := encodePolicy(g.invitation.Policy)

@@ -35,3 +35,23 @@ func TestARequestArrivesAsItWasSentOrIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestARebuilderNamesTheInstallationOnlyIfItsAdminsCanReadThat(t *testing.T) {
+	p := evidencetest.New(t, evidencetest.Options{}).Version.Policy
+	released := JoinRequest{}.To(&p)
+	p.Suites[0].SignedTagsOnly = true
+	if later := (JoinRequest{}).To(&p); released.Installation != nil || later.Installation == nil {
+		t.Errorf("%q before format 4, %q with it", released.Installation, later.Installation)
+	}
+}
+
+func FuzzARequestHasANameAndAChecksumOrIsRefused(f *testing.F) {
+	f.Add([]byte(`{"installation":["log"],"name":"inner","nats":"U","role":"monitor","schema":"reprosign/join/v1"}`))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		if r, err := ParseJoinRequest(data); err == nil {
+			if _, err := r.Checksum(); err != nil || r.Party() == "" {
+				t.Errorf("%+v: %v", r, err)
+			}
+		}
+	})
+}
