@@ -6,19 +6,23 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
 func (a *app) addressCommand() *cobra.Command {
 	var o setup.AddressOptions
 	cmd := &cobra.Command{
-		Use:   "address HOST",
+		Use:   "address {HOST | --bus URLS}",
 		Short: "Change the address of an installation that reprosign init created",
 		Long: `Change the host name or IP address of message bus and dashboard, for example to open a trial to other operators, or
 after a restore on another machine. With a host name they listen on all addresses of this machine. The bus uses TLS unless
 the address is a loopback address.
 
 With --websocket :443 the bus also admits those who can only use that port, directly or through a proxy.
+
+With --bus in place of HOST, the bus moves to separate NATS servers: one, or a cluster of at least three. These need not
+run yet. The same command changes the list of servers, or their certificate authority.
 
 The command changes the address in the settings of all processes, and leaves their other lines as they are. It creates
 the TLS certificate of the bus, or renews one that ends within 90 days, and writes a new invitation. It restarts nothing,
@@ -27,11 +31,21 @@ but says what to restart and what to tell other operators.
 Run it again after an interruption: it continues.`,
 		Example: `  reprosign address 192.0.2.1 --dir ./reprosign
   reprosign address log.example.org --websocket :443
+  reprosign address --bus tls://bus.example.org:4222 --bus-ca ca.pem
   reprosign address 127.0.0.1`,
-		Args: cobra.ExactArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
-			o.Address, o.Dir = args[0], a.installationDir(o.Dir)
-			m, err := a.installer(hsmFlags{}).ChangeAddress(ctx, o)
+		Args: cobra.MaximumNArgs(1),
+		RunE: a.do(func(ctx context.Context, args []string) (err error) {
+			o.Dir = a.installationDir(o.Dir)
+			var m setup.Moved
+			switch {
+			case len(args) == 1 && o.Bus+o.BusCA == "":
+				o.Address = args[0]
+				m, err = a.installer(hsmFlags{}).ChangeAddress(ctx, o)
+			case len(args) == 0 && o.Bus != "" && o.WebSocket == "":
+				m, err = a.installer(hsmFlags{}).MoveBus(o)
+			default:
+				err = failure.Usagef("give either HOST, perhaps with --websocket, or --bus with --bus-ca")
+			}
 			if err != nil {
 				return err
 			}
@@ -41,6 +55,7 @@ Run it again after an interruption: it continues.`,
 	}
 	cmd.Flags().StringVar(&o.Dir, "dir", "", "directory of the installation (default that of --config, or as for reprosign init)")
 	cmd.Flags().StringVar(&o.WebSocket, "websocket", "", "second address of the bus, for WebSocket with TLS: :PORT, IP:PORT or none (default as before)")
+	busFlags(cmd, &o.Bus, &o.BusCA)
 	return cmd
 }
 
@@ -55,7 +70,11 @@ func (a *app) installationDir(named string) string {
 
 func (a *app) explainMoved(m setup.Moved) {
 	if len(m.Changed) == 0 {
-		a.print("Nothing to change: the settings have the address %s.", m.Address)
+		address := m.Address
+		if m.Bus != "" && !m.OwnBus() {
+			address = m.Bus
+		}
+		a.print("Nothing to change: the settings have the address %s.", address)
 	}
 	a.printChanged(m.Changed)
 	if m.Bus != "" {
@@ -67,6 +86,9 @@ func (a *app) explainMoved(m setup.Moved) {
 	if m.Dashboard != "" {
 		a.print("The dashboard is at %s.", m.Dashboard)
 	}
+	if m.Bus != "" {
+		a.explainBusServers(m.Installation)
+	}
 	a.print("")
 	if m.System() {
 		a.print("Restart the services:")
@@ -77,7 +99,7 @@ func (a *app) explainMoved(m setup.Moved) {
 	}
 	switch {
 	case m.Bus == "": // it has not moved
-	case m.Local():
+	case m.Local() && m.OwnBus():
 		a.hint("other machines cannot reach this address, so their rebuilders cannot vote")
 	default:
 		a.print("")

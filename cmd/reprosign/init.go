@@ -79,7 +79,7 @@ a signing key, flags can correct its address and TLS fingerprint, and the user i
 					a.printPlan(in.Place, outcome)
 					a.printKeyFiles(in, outcome)
 				} else {
-					err = a.explainInstallation(in, outcome)
+					err = a.explainInstallation(in, outcome, o.Database)
 				}
 				return planDocumentOf(outcome), err
 			})
@@ -240,86 +240,4 @@ func (a *app) printFiles(files []setup.File) {
 		}
 		a.print("  %s: %s%s", f.Path, f.What, secret)
 	}
-}
-
-// explainInstallation prints the result, what is weak, and what to type next.
-func (a *app) explainInstallation(in setup.Installation, o setup.Outcome) error {
-	if len(o.Missing) == 0 {
-		a.print("Nothing to do: everything is installed in %s.", in.Public(""))
-	} else {
-		a.print("Installed %s in %s, with the suite %s.", in.Name, in.Public(""), in.Suite)
-	}
-	if !in.HasSigner() {
-		a.explainJoining(in)
-		return nil
-	}
-	a.warnOfSoftHSM(in)
-	a.warn("you are the only operator, so nobody checks your builds, and every result says insecure; see docs/start/add-operators.md")
-	a.warn("your admin key is on the same machine as the signer: move %s to a separate machine", shellPath(in.AdminKey()))
-	a.warn("the log has no witnesses, so nobody would notice if it were rewritten")
-	if !in.Debian && len(in.Archives) == 0 && in.Go == "" {
-		a.warn("this machine has neither the tools for Debian packages nor Go; install build-essential or Go to build packages")
-	}
-	command := "reprosign"
-	if !in.System() {
-		command += " --config " + shellPath(in.PublisherSettings())
-	}
-	if in.Repository != "" {
-		a.print("")
-		if err := a.explainRepository(in, command); err != nil {
-			return err
-		}
-	}
-	a.print("")
-	if in.System() {
-		a.print("Next, sign the sample package, and see it at %s:", in.PagesURL())
-	} else {
-		a.print("Next, start the processes:")
-		a.print("  reprosign run %s", shellPath(in.Dir))
-		a.print("In a second terminal, sign the sample package, and see it at %s:", in.PagesURL())
-	}
-	a.print("  %s submit %s --suite %s --wait --out dist", command, shellPath(in.SampleFile()), in.Suite)
-	return nil
-}
-
-// explainJoining says how an installation gets its first signer and rebuilder.
-func (a *app) explainJoining(in setup.Installation) {
-	a.print("")
-	if !in.System() {
-		a.print("Next, start the processes:")
-		a.print("  reprosign run %s", shellPath(in.Dir))
-	}
-	a.print("Nothing is signed until a signer and a rebuilder have joined. Take the invitations to their machines, and run there:")
-	a.print("  reprosign join %s --role signer --name NAME --user-id 'NAME <ADDRESS>' --hsm URL", shellPath(in.Public("invitations/signer.json")))
-	a.print("  reprosign join %s --name NAME", shellPath(in.InvitationFile()))
-	a.print("Then add their requests here:")
-	a.print("  reprosign policy edit --add signer-request.txt --add request.txt --key %s", shellPath(in.AdminKey()))
-}
-
-func (a *app) warnOfSoftHSM(in setup.Installation) {
-	if in.HSM == setup.SoftwareHSM {
-		a.warn("the signing key is in a file, %s: whoever reads it can sign anything. For real packages use a NetHSM", shellPath(in.HSMState()))
-	}
-}
-
-// explainRepository says how the index is signed, and what its clients need.
-func (a *app) explainRepository(in setup.Installation, command string) error {
-	r, err := in.FirstRepository()
-	if err != nil {
-		return err
-	}
-	a.print("To publish signed packages in a new repository:")
-	a.print("  %s publish DIRECTORY PACKAGE…", command)
-	a.print("To have the index of an existing one signed (docs/guides/move-a-repository.md):")
-	if !in.System() {
-		a.print("  export REPROSIGN_CONFIG=%s", words.Shell(in.PublisherSettings()))
-	}
-	for _, line := range r.HookUsage {
-		a.print("  %s", line)
-	}
-	a.explainClients(r)
-	if in.OneKey() {
-		a.warn("one key signs both packages and index, so clients cannot tell from the key what a signature is for; every verdict says so")
-	}
-	return nil
 }

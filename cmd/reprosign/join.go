@@ -98,7 +98,6 @@ func (f *joinFlags) define(cmd *cobra.Command) {
 	}, "coordinator", "witness")
 	roleFlags(cmd, f.identity.define, "coordinator", "signer")
 	roleFlags(cmd, f.defineBus, "bus")
-	roleFlags(cmd, f.defineCoordinator, "coordinator")
 	roleFlags(cmd, f.defineMonitor, "monitor")
 	roleFlags(cmd, f.defineSigner, "signer")
 }
@@ -140,8 +139,6 @@ func (a *app) explainJoined(j setup.Joined) {
 	switch j.Role {
 	case "bus":
 		a.explainJoinedBus(j)
-	case "coordinator":
-		a.explainJoinedCoordinator(j)
 	case "monitor":
 		a.explainJoinedMonitor(j)
 	case "publisher":

@@ -1,31 +1,64 @@
 package main
 
 import (
+	"context"
+
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/internal/operate/pgserver"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/service/program"
 )
 
 func (a *app) upgradeCommand() *cobra.Command {
-	return &cobra.Command{
+	var database string
+	cmd := &cobra.Command{
 		Use:   "upgrade",
-		Short: "Update the services that an earlier version of init created",
+		Short: "Update the services or the database that an earlier version created",
 		Long: `Update the systemd services that an earlier version of reprosign init created: the dashboard gets its own user.
-The package runs this command when it is upgraded. Run it as root if you installed the programs in another way.`,
-		Example: "  reprosign upgrade",
-		Args:    program.NoArguments,
-		RunE: func(*cobra.Command, []string) error {
-			a.argsParsed = true
-			changed, err := setup.SeparateDashboard()
-			if err != nil || len(changed) == 0 {
+The package runs this command when it is upgraded. Run it as root if you installed the programs in another way.
+
+With --database, bring the tables on a separate PostgreSQL server to this version instead. Run that once, on any machine
+that has the new programs and reaches the server. Coordinators and dashboards that wait for it then continue. Running
+it again changes nothing.`,
+		Example: `  reprosign upgrade
+  reprosign upgrade --database admin.dsn`,
+		Args: program.NoArguments,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := checkSecretFiles(cmd); err != nil {
 				return err
 			}
-			for _, file := range changed {
-				a.printStep("ok", "updated "+file)
+			a.argsParsed = true
+			if cmd.Flags().Changed("database") {
+				return a.upgradeDatabase(cmd.Context(), database)
 			}
-			a.hint("to apply this: systemctl daemon-reload && systemctl try-restart reprosign-coordinator reprosign-dashboard")
-			return nil
+			return a.upgradeServices()
 		},
 	}
+	secretFileFlag(cmd, &database, "database", databaseHelp)
+	return cmd
+}
+
+func (a *app) upgradeDatabase(ctx context.Context, file string) error {
+	admin, err := pgserver.ReadAdmin(file)
+	if err != nil {
+		return err
+	}
+	if err := admin.Migrate(ctx, a.stderr); err != nil {
+		return err
+	}
+	a.printStep("ok", "the database on "+admin.Address.Host+" is up to date")
+	return nil
+}
+
+func (a *app) upgradeServices() error {
+	changed, err := setup.SeparateDashboard()
+	if err != nil || len(changed) == 0 {
+		return err
+	}
+	for _, file := range changed {
+		a.printStep("ok", "updated "+file)
+	}
+	a.hint("to apply this: systemctl daemon-reload && systemctl try-restart reprosign-coordinator reprosign-dashboard")
+	return nil
 }

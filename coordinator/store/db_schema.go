@@ -108,5 +108,6 @@ func (r *Reader) checkSchema(ctx context.Context) error {
 }
 
 func schemaOld(found string, needed int64) error {
-	return fmt.Errorf("%w: it is %s, this program needs version %d; as the owner of the schema, run `reprosign-coordinator migrate --owner FILE`", ErrSchemaOld, found, needed)
+	return fmt.Errorf("%w: it is %s, this program needs version %d; run `reprosign upgrade --database FILE`, "+
+		"or as the owner of the schema, run `reprosign-coordinator migrate --owner FILE`", ErrSchemaOld, found, needed)
 }

@@ -33,7 +33,7 @@ func ReadAdmin(file string) (Admin, error) {
 		return Admin{}, err
 	}
 	a, err := parseAdmin(string(text))
-	if err == nil && a.Address.TLS() {
+	if err == nil {
 		err = a.readCA()
 	}
 	if err != nil {
@@ -52,6 +52,24 @@ func parseAdmin(text string) (Admin, error) {
 			return Admin{}, fmt.Errorf("the connection string may only have %s", strings.Join(adminKeywords, ", "))
 		}
 	}
+	return adminOf(v)
+}
+
+// ReadAddress returns the servers that the connection string of a process names, and their
+// certificate authority.
+func ReadAddress(dsn string) (Address, []byte, error) {
+	v, err := parseKeywords(dsn)
+	if err != nil {
+		return Address{}, nil, err
+	}
+	a, err := adminOf(v)
+	if err == nil {
+		err = a.readCA()
+	}
+	return a.Address, a.CA, err
+}
+
+func adminOf(v map[string]string) (Admin, error) {
 	if v["host"] == "" || v["user"] == "" {
 		return Admin{}, errForm
 	}
@@ -66,6 +84,9 @@ func parseAdmin(text string) (Admin, error) {
 }
 
 func (a *Admin) readCA() (err error) {
+	if !a.Address.TLS() {
+		return nil
+	}
 	if a.caFile == "" {
 		return errors.New("sslrootcert must name the file with the server's certificate authority")
 	}

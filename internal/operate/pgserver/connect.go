@@ -123,6 +123,9 @@ func codeOf(err error) string {
 
 // CheckLogins reports whether the processes of this machine can connect. The authority is in PEM.
 func (a Address) CheckLogins(ctx context.Context, ca []byte, p Passwords) error {
+	if err := a.Check(); err != nil {
+		return err
+	}
 	for user, password := range p.byLogin() {
 		if err := (login{a, ca, database, user, password}).session(ctx, ping); err != nil {
 			return err

@@ -29,6 +29,9 @@ type AddressOptions struct {
 	Address string // a host name or an IP address of this machine
 	// WebSocket is where the bus also listens for WebSocket, [IP]:PORT, or "none". Empty changes nothing.
 	WebSocket string
+
+	// Bus and BusCA are for [Installer.MoveBus]: the URLs of the servers, and the file with their authority.
+	Bus, BusCA string
 }
 
 // Moved is the result of [Installer.ChangeAddress].
@@ -36,7 +39,7 @@ type Moved struct {
 	Installation // with the new address
 
 	Changed   []string // files; none if an earlier call has done everything
-	Bus       string   // URL; empty if the bus has a server of its own
+	Bus       string   // URL; empty if the bus has not moved
 	WebSocket string   // where it also listens; empty if it does not
 	Dashboard string   // URL; empty if it does not listen at the address
 	Units     []string // of systemd, to restart
@@ -69,7 +72,11 @@ func (i Installer) ChangeAddress(ctx context.Context, o AddressOptions) (Moved, 
 	if err := cmp.Or(m.checkPorts(ctx), m.checkWebSocket(ctx)); err != nil {
 		return Moved{}, err
 	}
-	err = makeDirectory(Directory{m.Public(invitationsDir), publicDir})
+	return m.write()
+}
+
+func (m *move) write() (Moved, error) {
+	err := makeDirectory(Directory{m.Public(invitationsDir), publicDir})
 	if err == nil && m.System() {
 		err = makeDirectory(Directory{m.dropIns(), publicDir})
 	}
@@ -96,16 +103,10 @@ type move struct {
 	files           []content
 }
 
-func beginMove(o AddressOptions) (m *move, err error) {
-	address := o.Address
-	if ip, err := netip.ParseAddr(address); err == nil {
-		address = ip.Unmap().String()
-	}
-	if err := checkAddress(address); err != nil {
-		return nil, failure.Advise(failure.New(failure.Usage, err), "give one of this machine, without a port; ip address lists them")
-	}
-	m = &move{Moved: Moved{WebSocket: o.WebSocket}}
-	if m.Place, err = placeOf(o.Dir); err == nil {
+// openMove reads the installation in a directory.
+func openMove(dir string) (m *move, err error) {
+	m = &move{}
+	if m.Place, err = placeOf(dir); err == nil {
 		m.Answers, err = readAnswers(m.Place)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
@@ -118,6 +119,27 @@ func beginMove(o AddressOptions) (m *move, err error) {
 	if m.coordinator, err = readSettings(m.coordinatorSettings()); err != nil {
 		return nil, failure.Advise(err, "if reprosign init was interrupted, run it again first")
 	}
+	if m.System() {
+		for _, s := range m.services() {
+			m.Units = append(m.Units, s.Unit)
+		}
+		m.Units = slices.DeleteFunc(m.Units, func(unit string) bool { return unit == softHSMUnit })
+	}
+	return m, nil
+}
+
+func beginMove(o AddressOptions) (m *move, err error) {
+	address := o.Address
+	if ip, err := netip.ParseAddr(address); err == nil {
+		address = ip.Unmap().String()
+	}
+	if err := checkAddress(address); err != nil {
+		return nil, failure.Advise(failure.New(failure.Usage, err), "give one of this machine, without a port; ip address lists them")
+	}
+	if m, err = openMove(o.Dir); err != nil {
+		return nil, err
+	}
+	m.WebSocket = o.WebSocket
 	m.former = []string{m.Address, listenHost(m.Address), address, listenHost(address)}
 	if host, _, err := net.SplitHostPort(m.coordinator.get("nats.listen")); err == nil && m.ownBus() {
 		m.former = append(m.former, host)
@@ -127,12 +149,6 @@ func beginMove(o AddressOptions) (m *move, err error) {
 	}
 	if m.Local() {
 		m.former = append(m.former, "localhost")
-	}
-	if m.System() {
-		for _, s := range m.services() {
-			m.Units = append(m.Units, s.Unit)
-		}
-		m.Units = slices.DeleteFunc(m.Units, func(unit string) bool { return unit == softHSMUnit })
 	}
 	m.Address = address
 	return m, nil
@@ -316,7 +332,7 @@ func (m *move) keep(f *settingsFile) error {
 
 // invite renews the invitation, with the newer one of its own policy and the pinned one.
 func (m *move) invite() error {
-	if !m.ownBus() {
+	if m.Bus == "" {
 		return nil
 	}
 	pinned, err := config.LoadPolicy(m.coordinator.get("policy"))
@@ -351,6 +367,7 @@ func (m *move) record() error {
 		return err
 	}
 	f.set("address", m.Address)
+	f.set("bus", m.Answers.Bus)
 	return m.keep(f)
 }
 

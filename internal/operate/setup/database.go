@@ -90,45 +90,46 @@ func (p Place) UseDatabase(ctx context.Context, admin pgserver.Admin) error {
 	if err != nil {
 		return err
 	}
-	if _, err := p.switchDatabase(ctx, access); err != nil {
+	if err := p.switchDatabase(ctx, access); err != nil {
 		return err
 	}
 	return access.create(ctx, admin)
 }
 
-// switchDatabase changes the files of a place, and returns those that differed.
-func (p Place) switchDatabase(ctx context.Context, d databaseAccess) ([]string, error) {
+// switchDatabase changes the files of a place.
+func (p Place) switchDatabase(ctx context.Context, d databaseAccess) error {
 	files, err := contentsOf(ctx, d.files(p))
 	if err != nil {
-		return nil, err
+		return err
 	}
 	for _, process := range []string{coordinatorName, dashboardName} {
 		if err := makeDirectory(Directory{p.Private(process, ""), privateDir}); err != nil {
-			return nil, err
+			return err
 		}
 		found, err := p.readExisting([]string{process + ".toml"})
 		if err != nil {
-			return nil, err
+			return err
 		}
 		for _, f := range found {
 			if f.setDSN(p.dsn(d.Address, process)); f.err != nil {
-				return nil, f.err
+				return f.err
 			}
 			files = append(files, f.content())
 		}
 	}
 	answers, err := p.editAnswers(func(a *Answers) { a.Database = d.Address })
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if p.System() {
 		for _, f := range ownDatabaseDropIns() {
 			if err := osfile.IgnoreMissing(os.Remove(f.Path)); err != nil {
-				return nil, err
+				return err
 			}
 		}
 	}
-	return rewrite(append(files, answers...)...)
+	_, err = rewrite(append(files, answers...)...)
+	return err
 }
 
 // setDSN names a separate database in settings that may be for a private one.

@@ -83,12 +83,8 @@ func (in Installation) Plan() Plan {
 
 	add(in.AdminKey(), "your admin key, which signs policies", private, newKey(attest.Ed25519))
 	add(in.Private(publisherName, "publisher.pem"), "your publisher key, which signs requests", private, newKey(attest.Ed25519))
-	add(in.Private(coordinatorName, "opening.pem"), "key of the coordinator", private, newKey(attest.ECDSAP256))
-	add(in.Private(coordinatorName, "log.pem"), "key of the log", private, newKey(attest.Ed25519))
-	for _, name := range []string{coordinatorName, publisherName} {
-		add(in.Private(name, seedFile), "key of the "+name+" for the bus", private, newSeed)
-	}
-	files = slices.Concat(files, in.busFiles(), in.databaseFiles())
+	add(in.Private(publisherName, seedFile), "key of the publisher for the bus", private, newSeed)
+	files = slices.Concat(files, in.coordinatorKeys(newKey(attest.Ed25519)), in.busFiles(), in.databaseFiles())
 
 	if in.HasRebuilder() {
 		add(in.Private(rebuilderName, "attestation.pem"), "key of the rebuilder", private, newKey(attest.Ed25519))
@@ -113,6 +109,14 @@ func (in Installation) Plan() Plan {
 	}
 	add(in.PublisherSettings(), "your settings for the reprosign command", public, in.publisher().encode)
 	return Plan{Directories: in.directories(), Files: files, Services: in.services()}
+}
+
+func (p Place) coordinatorKeys(logKey func(context.Context) ([]byte, error)) []File {
+	return []File{
+		{p.Private(coordinatorName, "opening.pem"), "key of the coordinator", private, newKey(attest.ECDSAP256)},
+		{p.Private(coordinatorName, "log.pem"), "key of the log", private, logKey},
+		{p.Private(coordinatorName, seedFile), "key of the coordinator for the bus", private, newSeed},
+	}
 }
 
 func (in Installation) busFiles() []File {

@@ -35,10 +35,9 @@ type JoinOptions struct {
 
 	Address string // at which others reach this machine
 
-	Bus         BusOptions
-	Coordinator CoordinatorOptions
-	Monitor     MonitorOptions
-	Signer      SignerOptions
+	Bus     BusOptions
+	Monitor MonitorOptions
+	Signer  SignerOptions
 }
 
 // ChosenRole returns Role. The default is rebuilder, but a witness that has joined needs no options.

@@ -1,18 +1,172 @@
 package setup
 
 import (
+	"cmp"
 	"context"
-	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/pelletier/go-toml/v2"
+
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/service/settings"
+	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// CoordinatorOptions are the [JoinOptions] that only this role has.
-type CoordinatorOptions struct{}
+// furtherCoordinator is a coordinator that joins, with its dashboard. It has keys of its own, and
+// shares database, bus and the log's key.
+type furtherCoordinator struct {
+	guest
 
-func planCoordinator(context.Context, guest) (member, error) { return member{}, errors.ErrUnsupported }
+	secrets coordinatorSecrets // empty if the invitation only tells a new address of the bus
+	layout  Installation       // what init would install here
+}
 
-// coordinatorSecrets is what a further coordinator cannot make itself.
-type coordinatorSecrets struct{}
+func planCoordinator(ctx context.Context, g guest) (m member, err error) {
+	c := furtherCoordinator{guest: g}
+	if err := c.checkPlace(); err != nil {
+		return m, err
+	}
+	if err := c.takeSecrets(ctx); err != nil {
+		return m, failure.Advise(err, "nothing was changed")
+	}
+	a := Answers{HSM: NoHSM, Address: cmp.Or(g.options.Address, loopback), Bus: g.invitation.Bus, Database: c.secrets.Database.Address}
+	if err := checkAddress(a.Address); err != nil {
+		return m, failure.New(failure.Usage, err)
+	}
+	if a.Ports, err = freePorts(ctx, a.Address); err != nil {
+		return m, err
+	}
+	c.layout = Installation{Place: g.Place, Answers: a}
+	return c.member()
+}
 
-func inviteCoordinator(context.Context, Installer, Place, *Invitation) error {
-	return errors.ErrUnsupported
+func (c furtherCoordinator) settingsFile() string { return c.Public("coordinator.toml") }
+
+// checkPlace refuses a place with another coordinator. That of an interrupted run has our name.
+func (c furtherCoordinator) checkPlace() error {
+	f, err := readSettings(c.settingsFile())
+	if osfile.NameExists(c.Public(AnswersFile)) || err == nil && f.get("name") != c.options.Name {
+		return failure.Advise(failure.Usagef("%s contains a coordinator already", c.Public("")), "join on another machine, or choose another directory with --dir")
+	}
+	return osfile.IgnoreMissing(err)
+}
+
+func (c *furtherCoordinator) takeSecrets(ctx context.Context) error {
+	switch {
+	case c.invitation.Coordinator != nil:
+		c.secrets = *c.invitation.Coordinator
+		return c.secrets.Database.check(ctx)
+	case osfile.NameExists(c.requestOf(coordinatorName)):
+		return nil
+	}
+	return failure.Advise(failure.Usagef("the invitation lacks the log's key and the access to the database"),
+		"on a coordinator, run reprosign invite --role coordinator --to FILE, with a public key of this machine")
+}
+
+func (c furtherCoordinator) member() (member, error) {
+	s, err := c.settings()
+	if err != nil {
+		return member{}, err
+	}
+	m := member{settings: c.settingsFile(), request: c.request, update: c.update}
+	m.Services = c.layout.services()
+	m.Directories = []Directory{{c.Private(dashboardName, ""), privateDir}}
+	if !c.System() {
+		m.Directories = append(m.Directories, Directory{c.state(coordinatorName), privateDir})
+	}
+	m.Files = append(c.coordinatorKeys(fixed(c.secrets.LogKey)), c.secrets.Database.files(c.Place)...)
+	for _, p := range []part{c.part(coordinatorName, s.Listen, s), c.layout.dashboard()} {
+		m.Files = append(m.Files, File{p.file, "settings of " + p.program, public, p.encode})
+		m.processes = append(m.processes, p.process())
+	}
+	return m, nil
+}
+
+// settings returns those of the inviting coordinator, with this machine's name, files and addresses.
+func (c furtherCoordinator) settings() (s settings.Coordinator, err error) {
+	if err := toml.Unmarshal([]byte(c.secrets.Settings), &s); err != nil {
+		return s, fmt.Errorf("settings in the invitation: %w", err)
+	}
+	own := c.layout.CoordinatorSettings()
+	s.Name = c.options.Name
+	s.Policy = own.Policy
+	s.OpeningKey = own.OpeningKey
+	s.LogKey = own.LogKey
+	s.State = own.State
+	s.Listen = own.Listen
+	s.Database = own.Database
+	s.NATS.Bus = own.NATS.Bus
+	s.NATS.CA = c.caFile()
+	s.Anchor = settings.Anchor{}
+	s.Webhooks = nil
+	if c.options.Address != "" && !isProxy(s.PublicURL) {
+		s.PublicURL = own.PublicURL
+	}
+	return s, nil
+}
+
+// isProxy reports whether a URL is not that of a dashboard itself, which has no TLS.
+func isProxy(url string) bool { return strings.HasPrefix(url, "https://") }
+
+func (c furtherCoordinator) request() (policydiff.JoinRequest, error) {
+	keys := publicKeyReader{place: c.Place}
+	r := policydiff.JoinRequest{Key: keys.key(coordinatorName, "opening.pem", c.options.Name), NATS: keys.seed(coordinatorName)}
+	return r, keys.err
+}
+
+// update follows a new --address, a database that has moved, and the next log after a restore.
+func (c furtherCoordinator) update(ctx context.Context) ([]content, error) {
+	coordinator, err := readSettings(c.settingsFile())
+	if err != nil {
+		return nil, err
+	}
+	dashboard, err := readSettings(c.layout.dashboard().file)
+	if err != nil {
+		return nil, err
+	}
+	c.followAddress(coordinator, dashboard)
+	var access, log []content
+	if c.invitation.Coordinator != nil {
+		coordinator.setDSN(c.dsn(c.secrets.Database.Address, coordinatorName))
+		dashboard.setDSN(c.dsn(c.secrets.Database.Address, dashboardName))
+		if access, err = contentsOf(ctx, c.secrets.Database.files(c.Place)); err != nil {
+			return nil, err
+		}
+		if log, err = c.followLog(coordinator); err != nil {
+			return nil, err
+		}
+	}
+	return slices.Concat(access, []content{coordinator.content(), dashboard.content()}, log), cmp.Or(coordinator.err, dashboard.err)
+}
+
+func (c furtherCoordinator) followAddress(coordinator, dashboard *settingsFile) {
+	_, port, err := net.SplitHostPort(dashboard.get("listen"))
+	if err != nil || c.options.Address == "" {
+		return
+	}
+	dashboard.set("listen", net.JoinHostPort(listenHost(c.options.Address), port))
+	if !isProxy(coordinator.get("public_url")) {
+		coordinator.set("public_url", "http://"+net.JoinHostPort(c.options.Address, port))
+	}
+}
+
+// followLog takes the log's key only with a newer policy, so that an old invitation cannot undo a
+// change of that key. The policy comes last: until then an interrupted run is repeated.
+func (c furtherCoordinator) followLog(coordinator *settingsFile) ([]content, error) {
+	pinned, err := config.LoadPolicy(c.layout.PolicyFile())
+	if err != nil || c.trusted.Serial <= pinned.Newest().Serial {
+		return nil, err
+	}
+	coordinator.set("log_key", c.layout.CoordinatorSettings().LogKey)
+	coordinator.set("next_log_key", "")
+	signed, err := encodePolicy(c.invitation.Policy)
+	return []content{
+		{Path: c.Private(coordinatorName, "log.pem"), Data: []byte(c.secrets.LogKey), Mode: private},
+		{Path: c.layout.PolicyFile(), Data: signed, Mode: public},
+	}, err
 }

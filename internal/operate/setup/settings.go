@@ -38,11 +38,10 @@ func (p part) encode(context.Context) ([]byte, error) {
 // parts are the processes that have settings.
 func (in Installation) parts() []part {
 	s := in.SignerSettings()
-	d := in.DashboardSettings()
 	r := in.RebuilderSettings(in.Operator(), in.localBusURL(), in.busCertificate(), in.Tools)
 	r.Sources.FileRoots = []string{in.sampleDir()}
 	all := []part{
-		in.coordinator(), in.part(signerName, s.Listen, s), in.part(dashboardName, d.Metrics, d), in.rebuilder(r, in.own(in.Ports.Rebuilder)),
+		in.coordinator(), in.part(signerName, s.Listen, s), in.dashboard(), in.rebuilder(r, in.own(in.Ports.Rebuilder)),
 	}
 	return slices.DeleteFunc(all, func(p part) bool { return in.lacks(p.name) })
 }
@@ -121,6 +120,11 @@ func (in Installation) netHSM(passphrase string) settings.NetHSM {
 // Signer returns what the settings of the installation's signer will say about its NetHSM, without the keys.
 func (in Installation) Signer() *Signer {
 	return &Signer{Signer: settings.Signer{State: in.state(signerName), NetHSM: in.netHSM(in.HSMOperator())}, file: in.Public(SignerFile)}
+}
+
+func (in Installation) dashboard() part {
+	s := in.DashboardSettings()
+	return in.part(dashboardName, s.Metrics, s)
 }
 
 // DashboardSettings returns what init writes to dashboard.toml.

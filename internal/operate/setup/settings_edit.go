@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -18,7 +19,7 @@ import (
 // maxSettings is the largest size of a settings file that is edited, in bytes.
 const maxSettings = 1 << 20
 
-// settingsFile edits strings in a TOML file. Everything else stays as its operator wrote it,
+// settingsFile edits strings and integers in a TOML file. Everything else stays as its operator wrote it,
 // comments too. The first error of an edit is kept in err.
 type settingsFile struct {
 	path   string
@@ -27,7 +28,7 @@ type settingsFile struct {
 	err    error
 }
 
-// setting is a string in a settings file. A list has one for each item.
+// setting is a string or an integer in a settings file. A list has one for each item.
 type setting struct {
 	name, value string // the name has dots: nats.url
 	start, end  int    // of the value in the text, with its quotes
@@ -78,7 +79,7 @@ func (f *settingsFile) collect(pair *unstable.Node, section []string, inline boo
 	key, prefix := f.keyOf(pair)
 	key = slices.Concat(section, key)
 	add := func(n *unstable.Node) {
-		if n.Kind == unstable.String {
+		if n.Kind == unstable.String || n.Kind == unstable.Integer {
 			start := int(n.Raw.Offset)
 			f.values = append(f.values, setting{strings.Join(key, "."), string(n.Data), start, start + int(n.Raw.Length), prefix, inline})
 		}
@@ -129,6 +130,14 @@ func (f *settingsFile) set(name, value string) {
 		f.splice(s.start, s.end, "", value)
 	default:
 		f.insert(name, value)
+	}
+}
+
+// setNumber is [settingsFile.set] for an integer.
+func (f *settingsFile) setNumber(name string, n int) {
+	f.set(name, strconv.Itoa(n))
+	if s, found := f.find(name); found {
+		f.parse(slices.Concat(f.text[:s.start], []byte(s.value), f.text[s.end:])) // without the quotes
 	}
 }
 

@@ -1,0 +1,57 @@
+package setup
+
+import (
+	"cmp"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// MoveBus makes an installation of [Installer.Init] use the separate NATS servers that the options
+// name. The messages on the former bus stay behind: coordinators and rebuilders send them again.
+//
+// It restarts nothing. After an interruption it can be called again.
+func (i Installer) MoveBus(o AddressOptions) (Moved, error) {
+	m, err := openMove(o.Dir)
+	if err != nil {
+		return Moved{}, err
+	}
+	m.warn = i.Warn
+	m.Answers.Bus = o.Bus
+	m.Bus = o.Bus
+	if err := m.planServers(o.BusCA); err != nil {
+		return Moved{}, failure.Advise(err, "nothing was changed")
+	}
+	return m.write()
+}
+
+func (m *move) planServers(caFile string) (err error) {
+	if err := m.checkBus(); err != nil {
+		return failure.New(failure.Usage, err)
+	}
+	if m.certificate, err = m.readBusCA(caFile); err != nil {
+		return err
+	}
+	if m.ca = m.busCertificate(); m.ca != "" {
+		m.files = append(m.files, content{Path: m.ca, Data: m.certificate, Mode: public})
+	}
+	clients, err := m.readExisting(m.busClients())
+	if err != nil {
+		return err
+	}
+	m.coordinator.set("nats.url", m.Bus)
+	m.coordinator.setNumber("nats.replicas", m.busReplicas())
+	m.coordinator.set("nats.certificate", "")
+	m.coordinator.set("nats.websocket", "")
+	m.permitLowPorts(false)
+	for _, f := range append(clients, m.coordinator) {
+		if f.get("nats.url") == "" { // it uses no bus
+			continue
+		}
+		f.set("nats.url", m.Bus)
+		f.set("nats.ca", m.ca)
+		if err := m.keep(f); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(m.invite(), m.record())
+}

@@ -1,0 +1,86 @@
+package setup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/operate/pgserver"
+	"github.com/reprosign/reprosign/internal/service/settings"
+)
+
+// coordinatorSecrets is what a further coordinator cannot make itself.
+type coordinatorSecrets struct {
+	Database databaseAccess `json:"database"`
+	LogKey   string         `json:"log_key"` // PEM
+	// Settings are those of the inviting coordinator, in TOML. Coordinators share streams and
+	// witnesses, and must treat them alike.
+	Settings string `json:"settings"`
+}
+
+func inviteCoordinator(_ context.Context, i Installer, p Place, to *Invitation) error {
+	s, err := config.Load(config.Source{File: p.Public("coordinator.toml")}, settings.Coordinator{})
+	if err != nil {
+		return err
+	}
+	if err := checkShareable(s); err != nil {
+		return err
+	}
+	access, err := p.readAccess(s.Database.DSN)
+	if err != nil {
+		return err
+	}
+	key, err := p.readLogKey(s.LogKey)
+	if err != nil {
+		return err
+	}
+	if s.Anchor != (settings.Anchor{}) || slices.ContainsFunc(s.Webhooks, func(w settings.Webhook) bool { return w.URL != "" }) {
+		i.Warn("the invitation has neither [anchor] nor [[webhook]]; unless you set them up there too, they wait while this coordinator is down")
+	}
+	text, err := settings.Encode(s)
+	to.Coordinator = &coordinatorSecrets{Database: access, LogKey: string(key), Settings: string(text)}
+	return err
+}
+
+// checkShareable says why no second coordinator can work beside the one with these settings.
+func checkShareable(s settings.Coordinator) error {
+	switch {
+	case s.Database.DSN == "":
+		return failure.Advise(failure.Usagef("this coordinator runs its own database, which no other can use"),
+			"move it to a separate server first: docs/operate/database.md")
+	case s.NATS.URL == "":
+		return failure.Advise(failure.Usagef("this coordinator runs the bus, so another one could not work without it"),
+			"move it to separate servers first: reprosign address --bus URLS --bus-ca FILE")
+	case s.NextLogKey != "":
+		return failure.Advise(failure.Usagef("the log is changing its key"), "finish that first, and clear next_log_key: docs/operate/next-log.md")
+	}
+	return nil
+}
+
+// readAccess reads what the processes of a place connect to their database with.
+func (p Place) readAccess(dsn string) (databaseAccess, error) {
+	address, ca, err := pgserver.ReadAddress(dsn)
+	if err != nil {
+		return databaseAccess{}, fmt.Errorf("the coordinator's setting database.dsn: %w", err)
+	}
+	passwords, err := p.DatabasePasswords()
+	if err == nil && (passwords.Coordinator == "" || passwords.Dashboard == "") {
+		err = fmt.Errorf("the invitation needs the passwords in %s and %s", p.Private(coordinatorName, passfile), p.Private(dashboardName, passfile))
+	}
+	return databaseAccess{address, string(ca), passwords}, err
+}
+
+// readLogKey returns the key that the setting log_key names, in PEM.
+func (p Place) readLogKey(file string) ([]byte, error) {
+	if credential, found := strings.CutPrefix(file, "credential:"); found { // only the unit gets it
+		file = p.Private(coordinatorName, credential+".pem")
+	}
+	key, err := config.LoadPrivateKey(file)
+	if err != nil {
+		return nil, failure.Advise(err, "the invitation needs the log's key in %s", file)
+	}
+	return encodeKey(key)
+}
