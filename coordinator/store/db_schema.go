@@ -59,7 +59,7 @@ func (r *Reader) Check(ctx context.Context) error {
 
 // errSharedSession reports a pooler that gives every transaction another session.
 var errSharedSession = errors.New("connections to the database share a session: there is a pooler in between that pools transactions; " +
-	"set pool_mode=session for this login (docs/operate/several-machines.md), or connect to PostgreSQL itself")
+	"set pool_mode=session for this login (docs/operate/database.md), or connect to PostgreSQL itself")
 
 // checkSessions reports whether connections have a session each. Else one works with
 // the rights and in the schema of another, locks nothing and hears no notification.

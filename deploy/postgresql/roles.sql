@@ -1,4 +1,5 @@
--- Creates the roles for reprosign. Run it once for each PostgreSQL cluster as a superuser:
+-- Creates the roles for reprosign. `reprosign init --database` runs this script and the next.
+-- Otherwise run it once for each PostgreSQL cluster as a superuser:
 --
 --     psql -f roles.sql postgres
 --
