@@ -167,6 +167,14 @@ type namedSource struct {
 // String implements [monitor.Source].
 func (s namedSource) String() string { return s.name }
 
+func sourceOf(l settings.WatchedLog) (monitor.Source, error) {
+	source, err := monitor.Open(l.URL)
+	if err != nil || l.Name == "" {
+		return source, err
+	}
+	return namedSource{source, l.Name}, nil
+}
+
 func watched(l settings.WatchedLog) (monitor.Watched, error) {
 	var w monitor.Watched
 	if l.MaxSerial < 0 {
@@ -180,11 +188,8 @@ func watched(l settings.WatchedLog) (monitor.Watched, error) {
 	if w.Trust, err = verify.ReadTrust(l.Trust); err != nil {
 		return w, err
 	}
-	if w.Source, err = monitor.Open(l.URL); err != nil {
+	if w.Source, err = sourceOf(l); err != nil {
 		return w, failure.New(failure.Usage, err)
-	}
-	if l.Name != "" {
-		w.Source = namedSource{w.Source, l.Name}
 	}
 	if l.HSMCount != "" {
 		if w.Device, err = monitor.Open(strings.TrimSuffix(l.HSMCount, "/metrics")); err != nil {

@@ -31,7 +31,7 @@ func Findings(s settings.Monitor, now time.Time) []health.Finding {
 }
 
 func findingsOf(state string, l settings.WatchedLog, now time.Time) ([]health.Finding, error) {
-	source, err := monitor.Open(l.URL)
+	source, err := sourceOf(l)
 	if err != nil {
 		return nil, err
 	}

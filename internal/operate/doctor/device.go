@@ -36,6 +36,9 @@ func (in installation) examineDevice(ctx context.Context, now time.Time) []healt
 	if s.Kind() != setup.NetHSM {
 		return slices.Concat(findings, []health.Finding{uncounted(s.Kind())}, health.Attribute(examinePIN(ctx, s.State), health.RoleSigner, p.party))
 	}
+	if !s.Administers() {
+		return findings
+	}
 	backup := health.Merge(examineHSMBackupContent(s), examineHSMBackupSize(s), []health.Finding{ExamineHSMBackup(s, now)})[0]
 	if isSoftware(s.NetHSM.URL) && backup.Level != health.OK { // reprosign backup has its keys
 		backup.Level = health.Note

@@ -33,6 +33,6 @@ func (in installation) withoutSigner(findings []health.Finding) (installation, [
 	findings = slices.DeleteFunc(findings, func(f health.Finding) bool { return f.Topic == health.Process && f.Role == health.RoleSigner })
 	return in, append(findings, health.Finding{
 		Level: health.Note, Topic: health.Signer, Name: "moved", Text: "this machine still has the settings of a signer that was moved",
-		Advice: "see docs/operate/several-machines.md",
+		Advice: "`reprosign signer remove` deletes them",
 	})
 }

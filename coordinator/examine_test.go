@@ -1,0 +1,208 @@
+package coordinator_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/base/retry"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/service/health"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// site stands in for all that an examiner asks, so that minutes pass at once.
+type site struct {
+	coordinator.StuckReader
+
+	mu      sync.Mutex
+	down    string // a server
+	open    []coordinator.Listed
+	reports map[string]health.Report
+	seen    map[string]time.Time
+}
+
+func (*site) Findings() []health.Finding                              { return nil }
+func (*site) Compare(context.Context, string, []byte) error           { return nil }
+func (*site) SignerHealth(context.Context) (bus.Health, error)        { return bus.Health{}, nil }
+func (*site) Connected() bool                                         { return true }
+func (*site) CheckStreams(context.Context) ([]string, error)          { return nil, nil }
+func (*site) PublishFindings(context.Context, []health.Finding) error { return nil }
+func (*site) DiskFull() bool                                          { return false }
+func (*site) Signing(context.Context) (int, error)                    { return 0, nil }
+
+func (*site) Waits(context.Context, time.Duration) ([]health.Wait, error) { return nil, nil }
+
+func (*site) Counts(context.Context) (map[string]map[coordinator.State]int, error) { return nil, nil }
+
+func (*site) Unsignable(context.Context, int) (coordinator.Stuck, error) {
+	return coordinator.Stuck{}, nil
+}
+
+func (*site) VotesOf(context.Context, []attest.Digest, ...string) (map[attest.Digest][]coordinator.VoteView, error) {
+	return map[attest.Digest][]coordinator.VoteView{{}: {{Rebuilder: "rebuilder-1"}, {Rebuilder: "rebuilder-2", View: policy.ViewPending}}}, nil
+}
+
+func (s *site) NextDeadlines(context.Context, int) ([]coordinator.Listed, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.open, nil
+}
+
+func (s *site) Work(context.Context) (map[string]coordinator.WorkView, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	work := map[string]coordinator.WorkView{}
+	for name, at := range s.seen {
+		work[name] = coordinator.WorkView{Agents: []coordinator.AgentView{{Seen: attest.At(at)}}}
+	}
+	return work, nil
+}
+
+func (s *site) NoteReport(_ context.Context, r health.Report) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.reports[r.Name] = r
+	s.seen[r.Name] = time.Now()
+	return nil
+}
+
+func (s *site) Reports(context.Context) ([]health.Report, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := slices.Collect(maps.Values(s.reports))
+	for i, r := range all {
+		all[i].Age = time.Since(s.seen[r.Name])
+	}
+	return all, nil
+}
+
+// cluster is the bus or the database of a site.
+type cluster struct {
+	*site
+
+	hosts []string
+}
+
+func (c cluster) Servers(ctx context.Context) []health.Server {
+	return health.Probe(ctx, c.hosts, func(ctx context.Context, host string) health.Server {
+		c.mu.Lock()
+		down := c.down
+		c.mu.Unlock()
+		if host == down {
+			<-ctx.Done()
+			return health.Server{Host: host, Err: errors.New(host + " is silent")}
+		}
+		return health.Server{Host: host, Primary: host == "db1.internal", Unconfirmed: host == "db1.internal" && down == "db2.internal"}
+	})
+}
+
+// siteFault is what happens to a site, and what must be said about it.
+type siteFault struct {
+	party string
+	// silent have names with this prefix. Their reports are lost for this long.
+	silent   string
+	seconds  int
+	reported []health.Finding // by the party
+	open     []coordinator.Listed
+	within   int // seconds until it is named
+	worst    health.Level
+}
+
+// second lets a second pass, the nth of a fault.
+func (s *site) second(t *testing.T, f siteFault, n int) {
+	s.mu.Lock()
+	s.down = f.party
+	s.open = f.open
+	s.mu.Unlock()
+	for _, name := range []string{"coordinator-2", "signer-1", "signer-2", "rebuilder-1", "rebuilder-2", "rebuilder-3"} {
+		role, _, _ := strings.Cut(name, "-")
+		r := health.Report{Role: health.Role(role), Name: name}
+		if name == f.party {
+			r.Findings = f.reported
+		}
+		if n >= f.seconds || !strings.HasPrefix(name, f.silent) {
+			testkit.Check(t, s.NoteReport(t.Context(), r))
+		}
+	}
+	testkit.Check(t, retry.Sleep(t.Context(), time.Second))
+}
+
+func newSite(t *testing.T) (*site, *coordinator.Examiner) {
+	second := func(role string) policy.Party {
+		return policy.Party{Key: evidencetest.P256Key(t, role, role+"-2").VerifierKey, NATS: evidencetest.NATSUser("second " + role)}
+	}
+	w := evidencetest.New(t, evidencetest.Options{Change: func(p *policy.Policy) {
+		p.Coordinators = append(p.Coordinators, second("coordinator"))
+		p.Signers = append(p.Signers, second("signer"))
+	}})
+	testkit.Check(t, retry.Sleep(t.Context(), time.Until(evidencetest.Issued.Time())))
+	s := &site{reports: map[string]health.Report{}, seen: map[string]time.Time{}}
+	return s, coordinator.NewExaminer(coordinator.ExaminerConfig{
+		Trust: testkit.Must(policy.Pin(w.Envelope)), Key: w.Coordinator.VerifierKey, Sequencer: s, Reader: s,
+		Bus: cluster{s, []string{"bus1.internal", "bus2.internal", "bus3.internal"}}, Store: cluster{s, []string{"db1.internal", "db2.internal"}},
+	})
+}
+
+func blamed(findings []health.Finding) string {
+	parties := map[string]bool{}
+	for _, f := range findings {
+		if f.Party != "" && f.Level.AtLeast(health.Warning) {
+			parties[f.Party] = true
+		}
+	}
+	return strings.Join(slices.Sorted(maps.Keys(parties)), " ")
+}
+
+func TestTheFaultyPartyIsNamedAndNoOther(t *testing.T) {
+	t.Parallel()
+	const lasting = 70
+	synctest.Test(t, func(t *testing.T) {
+		s, e := newSite(t)
+		stop := testkit.Background(t, e.Run)
+		defer stop()
+		public := e.Answering(nil).(bus.HealthAPI)
+		for _, f := range []siteFault{
+			{worst: health.OK},
+			{party: "bus2.internal", seconds: 30, within: 15, worst: health.Problem},
+			{party: "db1.internal", seconds: lasting, within: 15, worst: health.Stopped},
+			{party: "db2.internal", seconds: lasting, within: 15, worst: health.Stopped},
+			{party: "coordinator-2", silent: "coordinator-2", seconds: lasting, within: 30, worst: health.Problem},
+			{party: "signer-1", silent: "signer-1", seconds: lasting, within: 30, worst: health.Problem},
+			{party: "signer-2", reported: []health.Finding{{Level: health.Stopped, Topic: health.Device}}, within: 1, worst: health.Problem},
+			{party: "rebuilder-1", silent: "rebuilder-1", seconds: lasting, within: 30, worst: health.Warning},
+			{party: "rebuilder-2", open: []coordinator.Listed{{}}, within: 65, worst: health.Warning},
+		} {
+			for n := range lasting {
+				s.second(t, f, n)
+				if got := blamed(e.Findings(t.Context())); got != f.party && (got != "" || n >= f.within) {
+					t.Fatalf("second %d of the fault of %q: %q is blamed", n, f.party, got)
+				}
+			}
+			if told := public.Health(t.Context(), bus.HealthRequest{}).Findings; health.Worst(told) != f.worst || strings.Contains(fmt.Sprint(told), ".internal") {
+				t.Errorf("fault of %q: want %s and no host, got %+v", f.party, f.worst, told)
+			}
+			for range 15 {
+				s.second(t, siteFault{}, 0)
+			}
+			if found := e.Findings(t.Context()); health.Worst(found) != health.OK {
+				t.Fatalf("after the fault of %q: %+v", f.party, found)
+			}
+		}
+		stranger := bus.Identity{Role: bus.RoleSigner, Name: "signer-3"}
+		if e.Answering(nil).(bus.ReportAPI).Report(t.Context(), stranger, bus.Report{}) == nil {
+			t.Error("the report of a party that the policy lacks is stored")
+		}
+	})
+}

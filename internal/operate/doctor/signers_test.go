@@ -1,0 +1,27 @@
+package doctor
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+)
+
+func TestASignerThatDoesNotRunHereStopsSigningOnlyIfNoOtherWorks(t *testing.T) {
+	t.Parallel()
+	for coordinatorSays, text := range map[string]string{
+		`{"level":"problem","topic":"signer"}`:            "stopped: process signer does not answer",
+		`{"level":"ok","topic":"signer","name":"second"}`: "problem: process signer does not answer",
+		`{"level":"ok","topic":"signer"}`:                 "note: this machine still has the settings of a signer that was moved",
+	} {
+		said := examine(t, map[string]string{
+			"coordinator.toml":             fmt.Sprintf("listen = %q", answering(t, 200, `{"started":true,"findings":[`+coordinatorSays+`]}`)),
+			"signer.toml":                  fmt.Sprintf("listen = %q", boxtest.Address(t)),
+			"private/signer/statement.pem": "",
+		})
+		if !strings.Contains(said, text) || strings.Contains(said, "stopped:") != strings.HasPrefix(text, "stopped:") {
+			t.Errorf("want %q, got:\n%s", text, said)
+		}
+	}
+}
