@@ -72,7 +72,7 @@ func OfBus(servers []Server, connected bool, coordinator string, now time.Time) 
 	if !connected && !slices.ContainsFunc(servers, Server.Works) {
 		return unreachable(RoleBus, servers, coordinator, now)
 	}
-	return ofServers(RoleBus, servers, now)
+	return OfServers(RoleBus, servers, now)
 }
 
 // OfDatabase reports on the servers of the database, as a coordinator has found them.
@@ -80,7 +80,7 @@ func OfDatabase(servers []Server, coordinator string, now time.Time) []Finding {
 	if !slices.ContainsFunc(servers, Server.Works) {
 		return unreachable(RoleDatabase, servers, coordinator, now)
 	}
-	findings := ofServers(RoleDatabase, servers, now)
+	findings := OfServers(RoleDatabase, servers, now)
 	primaries := slices.DeleteFunc(slices.Clone(servers), func(s Server) bool { return !s.Primary })
 	standbys := slices.DeleteFunc(slices.Clone(servers), func(s Server) bool { return s.Primary })
 	f := Finding{Level: Stopped, Topic: Database, Name: "writes"}
@@ -116,15 +116,16 @@ func unreachable(role Role, servers []Server, coordinator string, now time.Time)
 	case 0: // not examined yet
 		return nil
 	case 1:
-		return append(ofServers(role, servers, now), f)
+		return append(OfServers(role, servers, now), f)
 	}
 	f.Party = coordinator // several servers hardly fail all at once
 	f.Detail = servers[0].Err.Error()
 	return []Finding{f}
 }
 
-// ofServers numbers the servers in the order of the settings, because their hosts are not public.
-func ofServers(role Role, servers []Server, now time.Time) []Finding {
+// OfServers reports on each server and its certificate. It numbers them
+// in the order of the settings, because their hosts are not public.
+func OfServers(role Role, servers []Server, now time.Time) []Finding {
 	var findings []Finding
 	for i, s := range servers {
 		f := Finding{Level: OK, Topic: Topic(role), Role: role, Party: s.Host}
