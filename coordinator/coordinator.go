@@ -60,6 +60,9 @@ type Config struct {
 	// NATS server must know them first. It is called again with the same policy
 	// until it has succeeded and the bus is prepared.
 	OnPolicy func(ctx context.Context, v *policy.Version) error
+	// Unable, if not nil, says at once why this replica should leave work to the others. It then
+	// opens no further attempts, and neither takes nor extends leases.
+	Unable func() error
 	// Dashboard is the public URL of the dashboard, for the links that commands print. It can be empty.
 	Dashboard string
 	// UnsignedAfter and RetryAfter are for tests; zero means [UnsignedAfter] and [RetryAfter].
@@ -94,7 +97,8 @@ type Coordinator struct {
 	reading       *semaphore.Weighted // answers about the log
 	parties       parties
 	deliveries    deliveries
-	dashboard     string // its URL
+	dashboard     string       // its URL
+	unable        func() error // may be nil
 }
 
 // New returns a coordinator. [Coordinator.Prepare] comes next, then
@@ -120,6 +124,7 @@ func New(c Config) (*Coordinator, error) {
 		reading:    semaphore.NewWeighted(readsAtOnce),
 		parties:    parties{onPolicy: c.OnPolicy, first: c.Trust.Newest().Serial},
 		deliveries: newDeliveries(c.Store),
+		unable:     c.Unable,
 	}, nil
 }
 
@@ -145,15 +150,15 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	loops := map[Topic]*loop{
 		TopicPolicy:    {work: c.loadPolicies},
 		TopicTasks:     {work: c.publishTasks},
-		TopicRetry:     {work: c.openNext, due: true},
+		TopicRetry:     {work: c.openNext, due: true, ifAble: true},
 		TopicEvaluate:  {work: c.evaluate, due: true},
-		TopicDecide:    {work: c.decide, due: true},
-		TopicSign:      {work: c.sign, due: true},
+		TopicDecide:    {work: c.decide, due: true, ifAble: true},
+		TopicSign:      {work: c.sign, due: true, ifAble: true},
 		TopicEvents:    {work: c.publishEvents},
 		TopicUnsigned:  {work: c.showUnsigned, due: true}, // time alone makes a decision due
 		TopicReword:    {work: c.reword, due: true},
-		TopicIndex:     {work: c.signIndexes, due: true},
-		TopicApproval:  {work: c.signApproved, due: true},
+		TopicIndex:     {work: c.signIndexes, due: true, ifAble: true},
+		TopicApproval:  {work: c.signApproved, due: true, ifAble: true},
 		TopicCatalogue: {work: c.catalogue, due: true},
 		topicRank:      {work: c.rank, due: true},
 	}
@@ -201,10 +206,11 @@ func (c *Coordinator) Run(ctx context.Context) error {
 // loop does all work of one topic whenever it is woken, or when something
 // falls due that no notification announces.
 type loop struct {
-	topic Topic
-	wake  chan struct{}
-	due   bool
-	work  func(context.Context) error
+	topic  Topic
+	wake   chan struct{}
+	due    bool
+	ifAble bool // a replica that cannot work would take this work away from one that can
+	work   func(context.Context) error
 }
 
 func (l *loop) poke() {
@@ -222,7 +228,11 @@ const (
 	// a deadline set, or a lease taken and left behind, by another replica
 	// since this one looked.
 	longestSleep = 2 * time.Second
+	// unablePause is how late a loop notices that its replica can work again.
+	unablePause = 250 * time.Millisecond
 )
+
+func (c *Coordinator) able() bool { return c.unable == nil || c.unable() == nil }
 
 func (c *Coordinator) run(ctx context.Context, l *loop) error {
 	pauses := retry.Pauses{First: firstPause, Longest: longPause}
@@ -260,6 +270,9 @@ func (c *Coordinator) run(ctx context.Context, l *loop) error {
 
 // once works a topic off and returns how long until the next of it falls due.
 func (c *Coordinator) once(ctx context.Context, l *loop) (time.Duration, error) {
+	if l.ifAble && !c.able() {
+		return unablePause, nil
+	}
 	if err := l.work(ctx); err != nil {
 		return 0, err
 	}

@@ -13,11 +13,12 @@ import (
 )
 
 const (
-	// signLease is how long a crash of the coordinator delays a signature;
-	// whoever works on a job extends its lease well before it ends.
-	signLease = 30 * time.Second
+	// leaseTime is how long a dead or frozen coordinator delays a decision or a signature. One
+	// that works extends its leases every extendPause, so several extensions may fail.
+	leaseTime   = 10 * time.Second
+	extendPause = 2 * time.Second
 
-	longestRetry = 30 * time.Second
+	longestRetry = 10 * time.Second
 )
 
 // job is a leased step towards the signatures of a release, an index or an approval.
@@ -85,13 +86,13 @@ func (c *Coordinator) retryOrRefuse(ctx context.Context, q *queue, j job, why er
 	return j.retry(ctx, "not signed yet: "+why.Error(), now.Add(retry.Jitter(pause)), anew)
 }
 
-// holdLease extends a lease of [signLease] until it is released. The context it
+// holdLease extends a lease of [leaseTime] until it is released. The context it
 // returns ends if the lease is lost, with [ErrFenced] as its cause.
 func (c *Coordinator) holdLease(ctx context.Context, extend func(ctx context.Context, until time.Time) error) (held context.Context, release func()) {
 	held, lose := context.WithCancelCause(ctx)
 	var extending sync.WaitGroup
 	extending.Go(func() {
-		ticker := time.NewTicker(signLease / 3)
+		ticker := time.NewTicker(extendPause)
 		defer ticker.Stop()
 		for {
 			select {
@@ -99,9 +100,12 @@ func (c *Coordinator) holdLease(ctx context.Context, extend func(ctx context.Con
 				return
 			case <-ticker.C:
 			}
+			if !c.able() {
+				continue
+			}
 			now, err := c.store.Now(held)
 			if err == nil {
-				err = extend(held, now.Add(signLease))
+				err = extend(held, now.Add(leaseTime))
 			}
 			if errors.Is(err, ErrFenced) {
 				lose(err)
@@ -117,7 +121,7 @@ func (c *Coordinator) holdLease(ctx context.Context, extend func(ctx context.Con
 // untilStored stores what the signer made. While the database is away it keeps it:
 // asking the signer again would have the device sign a second time.
 func (c *Coordinator) untilStored(ctx context.Context, store func() error) error {
-	pauses := retry.Pauses{First: firstPause, Longest: longPause}
+	pauses := retry.Pauses{First: firstPause, Longest: extendPause}
 	for {
 		err := store()
 		if !errors.Is(err, ErrUnavailable) {

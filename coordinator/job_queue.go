@@ -43,7 +43,7 @@ func workOff[J any](ctx context.Context, q *queue, claim func(ctx context.Contex
 		if err != nil {
 			return err
 		}
-		claimed, err := claim(ctx, room, signLease)
+		claimed, err := claim(ctx, room, leaseTime)
 		q.room.Release(int64(room - len(claimed)))
 		if err != nil || len(claimed) == 0 {
 			return err

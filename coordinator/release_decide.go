@@ -20,9 +20,7 @@ import (
 // Bounds of the talk with the signer.
 const (
 	decideBatch = 256
-	// decideLease is how long a crash of the coordinator delays a decision.
-	decideLease = 30 * time.Second
-	// decideTimeout is for one message; it ends before the lease does.
+	// decideTimeout is for one message.
 	decideTimeout = 20 * time.Second
 	// decideBytes keeps a request for decisions well below bus.MaxMessage.
 	decideBytes = bus.MaxMessage / 2
@@ -38,7 +36,7 @@ func (c *Coordinator) decide(ctx context.Context) error {
 		return err
 	}
 	for {
-		claimed, err := c.store.ClaimUndecided(ctx, decideBatch, decideLease)
+		claimed, err := c.store.ClaimUndecided(ctx, decideBatch, leaseTime)
 		if err != nil || len(claimed) == 0 {
 			return err
 		}
@@ -55,7 +53,9 @@ func (c *Coordinator) decideClaimed(ctx context.Context, claimed []Undecided) er
 	}
 	for len(claimed) > 0 {
 		n := fitting(claimed, encodedSize, decideBytes)
-		results, err := c.askDecisions(ctx, claimed[:n])
+		held, release := c.holdLease(ctx, func(ctx context.Context, until time.Time) error { return c.extendUndecided(ctx, claimed, until) })
+		results, err := c.askDecisions(held, claimed[:n])
+		release()
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -67,6 +67,16 @@ func (c *Coordinator) decideClaimed(ctx context.Context, claimed []Undecided) er
 			return err
 		}
 		claimed = claimed[n:]
+	}
+	return nil
+}
+
+// extendUndecided extends the leases of cases. One that is lost does not concern the others.
+func (c *Coordinator) extendUndecided(ctx context.Context, cases []Undecided, until time.Time) error {
+	for _, u := range cases {
+		if err := c.unlessFenced(c.store.Postpone(ctx, u.Release, u.Fence, "", until)); err != nil {
+			return err
+		}
 	}
 	return nil
 }

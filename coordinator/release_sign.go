@@ -22,9 +22,8 @@ import (
 const (
 	// signAtOnce is as many requests as a signer handles at one time.
 	signAtOnce = 4
-	// signTimeout and perSignature bound the wait for the signer: one that
-	// died with the request in hand must not hold the job for long. The slowest
-	// device makes an RSA signature in well under perSignature.
+	// signTimeout and perSignature bound the wait for a signer that no other can relieve.
+	// The slowest device makes an RSA signature in well under perSignature.
 	signTimeout  = 20 * time.Second
 	perSignature = time.Second
 )

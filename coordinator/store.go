@@ -137,7 +137,7 @@ type Store interface {
 	// Decide stores decisions and their log entries. Those whose fence is old,
 	// or whose release was withdrawn, are left out and their ids returned.
 	Decide(ctx context.Context, d []Decision) (refused []attest.Digest, err error)
-	// Postpone ends a lease without a decision, and shows the reason until the next try.
+	// Postpone moves the end of a lease, and shows the reason until the next try. An empty reason keeps the last one.
 	Postpone(ctx context.Context, release attest.Digest, fence int64, reason string, again time.Time) error
 	// Expire ends a leased release without a decision. With retry, its next attempt follows.
 	Expire(ctx context.Context, release attest.Digest, fence int64, reason string, kind policy.ReasonKind, retry bool) error

@@ -114,6 +114,7 @@ func (s *Signer) ask(ctx context.Context, o order) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.signatures.Add(1)
 	s.metrics.signatures.Inc()
 	if s.promises.Earlier(o.certificate, o.promise.SHA512) {
 		s.metrics.repeated.Inc()

@@ -22,6 +22,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -93,6 +94,7 @@ type Signer struct {
 	now           func() time.Time
 	logger        *slog.Logger
 	metrics       *metrics
+	signatures    atomic.Uint64
 }
 
 // New returns a signer. It returns an error if the device's key is not the one in its
@@ -124,6 +126,9 @@ func New(c Config) (*Signer, error) {
 	}
 	return s, nil
 }
+
+// Signatures returns how many signatures the device has made for this signer.
+func (s *Signer) Signatures() uint64 { return s.signatures.Load() }
 
 // refuse reports why a step gave no result, and returns the reply for it.
 func (s *Signer) refuse(ctx context.Context, step, message string, err error, about ...slog.Attr) bus.SignReply {

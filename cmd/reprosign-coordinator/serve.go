@@ -115,6 +115,7 @@ func work(ctx context.Context, p *program.Program, s settings.Coordinator, trust
 	}
 	domain, err := coordinator.New(coordinator.Config{
 		Store: w, Reader: r, Bus: conn, Prover: seq, Trust: trust, Key: openingKey, Log: p.Log, OnPolicy: onPolicy, Dashboard: s.PublicURL,
+		Unable: conn.Unable,
 	})
 	if err != nil {
 		return err
@@ -139,6 +140,7 @@ func work(ctx context.Context, p *program.Program, s settings.Coordinator, trust
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return box.supervisePostgres(ctx, p.Log) })
+	group.Go(func() error { return conn.WatchAbility(ctx, ability(w, seq, trust, openingKey.VerifierKey)) })
 	group.Go(func() error { return seq.Run(ctx) })
 	group.Go(func() error { return domain.Run(ctx) })
 	group.Go(func() error { return keepStreams(ctx, s, trust, w, conn) })

@@ -32,6 +32,9 @@ const (
 	// patience is how long an entry waits at most whose notification got lost
 	// with the replica that was about to integrate it.
 	patience = 5 * time.Second
+	// secondLook follows a notification sooner: the replica that has integrated the entry may be
+	// cut off from the witnesses.
+	secondLook = time.Second
 
 	firstPause = 100 * time.Millisecond
 	longPause  = 10 * time.Second
@@ -157,6 +160,7 @@ func (s *Sequencer) Run(ctx context.Context) error {
 	defer timer.Stop()
 	pauses := retry.Pauses{First: firstPause, Longest: longPause}
 	for {
+		rest := patience
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -167,6 +171,7 @@ func (s *Sequencer) Run(ctx context.Context) error {
 			if !open {
 				topics = nil // closed because ctx ends
 			}
+			rest = secondLook
 		case <-timer.C:
 		}
 		err := s.Drain(ctx)
@@ -175,7 +180,7 @@ func (s *Sequencer) Run(ctx context.Context) error {
 		}
 		if err == nil {
 			pauses.Reset()
-			timer.Reset(patience)
+			timer.Reset(rest)
 			continue
 		}
 		pause := pauses.Next()
@@ -245,6 +250,11 @@ func (s *Sequencer) Delay() string {
 	return why
 }
 
+const halted = "halted: log forked, the database does not continue what was signed"
+
+// Halted reports whether the last round has found the log forked.
+func (s *Sequencer) Halted() bool { return s.Delay() == halted }
+
 // publish signs the committed tree and stores the checkpoint, unless that is done.
 func (s *Sequencer) publish(ctx context.Context) error {
 	defer s.rounds.Begin("publishing a checkpoint")()
@@ -260,7 +270,6 @@ func (s *Sequencer) publish(ctx context.Context) error {
 		s.delay.Store(lacks.what)
 		return cmp.Or(s.store.Await(ctx, "decided, "+lacks.what), err)
 	case errors.Is(err, coordinator.ErrForked):
-		const halted = "halted: log forked, the database does not continue what was signed"
 		s.delay.Store(halted)
 		err = errors.Join(err, s.store.Await(ctx, "decided, but the log is "+halted))
 	}

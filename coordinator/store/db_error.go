@@ -20,6 +20,7 @@ const (
 	codeSerialization    = "40001"
 	codeDeadlock         = "40P01"
 	codeReadOnly         = "25006" // connected to a standby: a failover is under way
+	codeIdleTransaction  = "25P03" // this process was frozen or stalled
 	codeDiskFull         = "53100"
 	codeLockNotAvailable = "55P03"
 	codeQueryCanceled    = "57014" // by statement_timeout
@@ -60,7 +61,7 @@ func classify(err error) error {
 func unavailable(err error) bool {
 	if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
 		switch refused.Code {
-		case codeSerialization, codeDeadlock, codeReadOnly, codeLockNotAvailable, codeQueryCanceled:
+		case codeSerialization, codeDeadlock, codeReadOnly, codeIdleTransaction, codeLockNotAvailable, codeQueryCanceled:
 			return true
 		}
 		return strings.HasPrefix(refused.Code, classConnection) ||

@@ -19,7 +19,7 @@ const channel = "reprosign"
 // Pauses between attempts to listen again.
 const (
 	firstReconnect   = 50 * time.Millisecond
-	longestReconnect = 5 * time.Second
+	longestReconnect = 2 * time.Second
 )
 
 // topics lists all topics, in no order.

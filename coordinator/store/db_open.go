@@ -32,24 +32,29 @@ const (
 	readerConnections  = 8
 	migrateConnections = 3 // one holds the lock, one works
 
-	// idleTransaction ends a transaction whose process hangs, with its locks.
-	idleTransaction = 30 * time.Second
 )
 
 // How long is waited for a server.
 var (
-	writerTimeouts = timeouts{connect: 5 * time.Second, statement: time.Minute, quiet: 10 * time.Second, life: time.Hour}
+	writerTimeouts = timeouts{
+		connect: 5 * time.Second, statement: time.Minute, quiet: 10 * time.Second, life: time.Hour,
+		silent: 3 * time.Second, abandoned: 8 * time.Second,
+	}
 	// Pages must not show for long what a server knows that the connection string
 	// would not choose any more, as it is a replica by now, or read-only.
-	readerTimeouts = timeouts{connect: 5 * time.Second, statement: 10 * time.Second, quiet: 10 * time.Second, life: time.Minute}
+	readerTimeouts = timeouts{
+		connect: 5 * time.Second, statement: 10 * time.Second, quiet: 10 * time.Second, life: time.Minute,
+		silent: 3 * time.Second, abandoned: 30 * time.Second,
+	}
 	// A migration may write a table anew.
-	ownerTimeouts = timeouts{connect: 5 * time.Second, statement: time.Hour, life: time.Hour}
+	ownerTimeouts = timeouts{connect: 5 * time.Second, statement: time.Hour, life: time.Hour, abandoned: 30 * time.Second}
 )
 
 // Writer is the coordinator's read-write store. It is safe for concurrent use.
 type Writer struct {
-	pool *pgxpool.Pool
-	log  *slog.Logger
+	pool  *pgxpool.Pool
+	watch *watch
+	log   *slog.Logger
 
 	timeouts timeouts
 	diskFull atomic.Int64 // when a transaction last failed for that reason, Unix time
@@ -61,8 +66,8 @@ var (
 	_ coordinator.LogStore = (*Writer)(nil)
 )
 
-// OpenWriter returns a writer on a migrated database. It connects when it is
-// first used, and again whenever a connection is lost; the error is about dsn
+// OpenWriter returns a writer on a migrated database. It connects in the
+// background, and again whenever a connection is lost; the error is about dsn
 // alone. A logger of nil discards.
 func OpenWriter(ctx context.Context, dsn string, logger *slog.Logger) (*Writer, error) {
 	return openWriter(ctx, dsn, logger, writerTimeouts)
@@ -70,18 +75,25 @@ func OpenWriter(ctx context.Context, dsn string, logger *slog.Logger) (*Writer, 
 
 func openWriter(ctx context.Context, dsn string, logger *slog.Logger, p timeouts) (*Writer, error) {
 	logger = cmp.Or(logger, slog.New(slog.DiscardHandler))
-	pool, err := open(ctx, dsn, settings{
+	pool, watch, err := openWatched(ctx, dsn, settings{
 		role: writerRole, searchPath: schema, name: "reprosign-coordinator",
 		connections: writerConnections, timeouts: p, byKey: true,
 	})
 	if err != nil {
 		return nil, err
 	}
-	return &Writer{pool: pool, log: logger, timeouts: p, marks: new(sync.Map)}, nil
+	return &Writer{pool: pool, watch: watch, log: logger, timeouts: p, marks: new(sync.Map)}, nil
 }
 
 // Close ends all connections. It waits for those in use.
-func (w *Writer) Close() { w.pool.Close() }
+func (w *Writer) Close() {
+	w.watch.stop()
+	w.pool.Close()
+}
+
+// Reachable says why no server that can be written to has answered lately. It does not wait, and
+// neither load nor locks make it fail.
+func (w *Writer) Reachable() error { return w.watch.fault() }
 
 // Now returns the database's time.
 func (w *Writer) Now(ctx context.Context) (time.Time, error) {
@@ -94,7 +106,8 @@ type settings struct {
 	role, searchPath, name string
 	connections            int32
 	timeouts               timeouts
-	reads                  bool // and never writes: any server will do
+	dial                   pgconn.DialFunc // nil means [dial]
+	reads                  bool            // and never writes: any server will do
 	// byKey: every query finds its rows by an index. Until the first ANALYZE the
 	// planner takes a table that has just been filled for a small one, or an array
 	// of keys for most of a table, and reads it whole, for every batch again. Nor
@@ -117,6 +130,9 @@ func open(ctx context.Context, dsn string, s settings) (*pgxpool.Pool, error) {
 	conn.Tracer = limits
 	conn.OnNotice = noteCancelledWait
 	conn.DialFunc = dial
+	if s.dial != nil {
+		conn.DialFunc = s.dial
+	}
 	conn.ConnectTimeout = s.timeouts.connect
 	// Not as parameters of the connection, which poolers refuse or drop.
 	conn.AfterConnect = func(ctx context.Context, c *pgconn.PgConn) error {
@@ -156,11 +172,15 @@ func (s *settings) session() string {
 		{"client_min_messages", "warning"}, // see noteCancelledWait
 		{"timezone", "UTC"},
 		{"statement_timeout", fmt.Sprint(s.timeouts.statement.Milliseconds())},
-		{"idle_in_transaction_session_timeout", fmt.Sprint(idleTransaction.Milliseconds())},
+		{"idle_in_transaction_session_timeout", fmt.Sprint(s.timeouts.abandoned.Milliseconds())},
+		// Else the sessions of a machine that is gone take up connections for two hours.
+		{"tcp_keepalives_idle", fmt.Sprint((gone / 3).Seconds())},
+		{"tcp_keepalives_interval", fmt.Sprint((gone / 3).Seconds())},
+		{"tcp_user_timeout", fmt.Sprint(gone.Milliseconds())},
 	}
 	if s.role == "" {
 		// Between two migrations: then another process may have the lock.
-		set = append(set, [2]string{"idle_session_timeout", fmt.Sprint(idleTransaction.Milliseconds())})
+		set = append(set, [2]string{"idle_session_timeout", fmt.Sprint(s.timeouts.abandoned.Milliseconds())})
 	} else {
 		set = append(
 			set,

@@ -20,6 +20,8 @@ type timeouts struct {
 	statement time.Duration // until the server ends a statement
 	quiet     time.Duration // until a connection that only listens is asked whether it still hears
 	life      time.Duration // of a connection
+	silent    time.Duration // until a [watch] looks for another server
+	abandoned time.Duration // until a transaction ends, with its locks, whose process says nothing
 }
 
 // answer bounds a call: what the server ended itself has arrived by then.

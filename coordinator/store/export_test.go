@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/pressly/goose/v3"
 )
 
@@ -18,7 +19,10 @@ func Unmigrate(ctx context.Context, dsn string, version int64) error {
 
 // hasty waits for a server no longer than a test can. With less time to connect, it would pass
 // over a healthy server on a busy machine.
-var hasty = timeouts{connect: 2 * time.Second, statement: time.Second, quiet: 20 * time.Millisecond, life: time.Second}
+var hasty = timeouts{
+	connect: 2 * time.Second, statement: time.Second, quiet: 20 * time.Millisecond, life: time.Second,
+	silent: 2 * time.Second, abandoned: 30 * time.Second,
+}
 
 // OpenHastyWriter, OpenHastyReader and MigrateHastily wait for a server no longer than a test can.
 func OpenHastyWriter(ctx context.Context, dsn string) (*Writer, error) {
@@ -57,3 +61,15 @@ var (
 	Listen  = (*Reader).listen
 	Compare = (*Reader).compare
 )
+
+// OpenWatchfulWriter soon notices a silent server or coordinator. No other time limit ends within a test.
+func OpenWatchfulWriter(ctx context.Context, dsn string) (*Writer, error) {
+	return openWriter(ctx, dsn, nil, timeouts{
+		connect: time.Hour, statement: time.Hour, quiet: time.Hour, life: time.Hour, silent: hasty.silent, abandoned: time.Second,
+	})
+}
+
+// Transaction runs do as the writer runs its own.
+func (w *Writer) Transaction(ctx context.Context, do func(pgx.Tx) error) error {
+	return w.tx(ctx, "testing", do)
+}

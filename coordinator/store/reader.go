@@ -16,30 +16,34 @@ import (
 // applied there, not here. It is safe for concurrent use.
 type Reader struct {
 	pool     *pgxpool.Pool
+	watch    *watch
 	timeouts timeouts
 }
 
 var _ coordinator.StatusReader = (*Reader)(nil)
 
 // OpenReader returns a reader on a migrated database, which may be a replica.
-// It connects when it is first used; the error is about dsn alone.
+// It connects in the background; the error is about dsn alone.
 func OpenReader(ctx context.Context, dsn string) (*Reader, error) {
 	return openReader(ctx, dsn, readerTimeouts)
 }
 
 func openReader(ctx context.Context, dsn string, p timeouts) (*Reader, error) {
-	pool, err := open(ctx, dsn, settings{
+	pool, watch, err := openWatched(ctx, dsn, settings{
 		role: readerRole, searchPath: publicSchema, name: "reprosign-reader",
 		connections: readerConnections, timeouts: p, reads: true,
 	})
 	if err != nil {
 		return nil, err
 	}
-	return &Reader{pool, p}, nil
+	return &Reader{pool, watch, p}, nil
 }
 
 // Close ends all connections. It waits for those in use.
-func (r *Reader) Close() { r.pool.Close() }
+func (r *Reader) Close() {
+	r.watch.stop()
+	r.pool.Close()
+}
 
 const selectView = `
 	SELECT id, request, attempt, attempts, newest, suite, source, version, architecture, publisher, state, final, reason,

@@ -276,12 +276,16 @@ func queueArtifacts(b *pgx.Batch, due []verdict) {
 // isSuperseded holds if there is a newer policy than that of release $1.
 const isSuperseded = `EXISTS (SELECT FROM openings o JOIN policies p ON p.serial > o.policy_serial WHERE o.id = $1)`
 
-// Postpone ends a lease without a decision, until the next try. ErrFenced if it was lost before.
+// Postpone moves the end of a lease. An empty reason keeps the last one. ErrFenced if it was lost before.
 func (w *Writer) Postpone(ctx context.Context, release attest.Digest, fence int64, reason string, again time.Time) error {
-	return w.mark(ctx, "ending the lease of release "+release.Short(), func(tx pgx.Tx) error {
+	if reason != "" {
+		reason = attest.CleanReason(reason)
+	}
+	return w.mark(ctx, "moving the end of the lease of release "+release.Short(), func(tx pgx.Tx) error {
 		return fenced(tx.QueryRow(ctx, `
-			UPDATE releases SET reason = $3, claimable_at = $4 WHERE id = $1 AND fence = $2 AND claimable_at IS NOT NULL RETURNING id`,
-			release[:], fence, attest.CleanReason(reason), again).Scan(nil))
+			UPDATE releases SET reason = COALESCE(NULLIF($3, ''), reason), claimable_at = $4
+			 WHERE id = $1 AND fence = $2 AND claimable_at IS NOT NULL RETURNING id`,
+			release[:], fence, reason, again).Scan(nil))
 	})
 }
 

@@ -12,8 +12,6 @@ import (
 const (
 	// pollSeconds is how long, in seconds, one question waits at the coordinator
 	// when a client waits for longer, and pollSlack bounds the way of the answer.
-	// A coordinator that is killed takes the question with it, and nobody says so:
-	// another one is asked when this time is over.
 	pollSeconds = 10
 	pollSlack   = 5 * time.Second
 )

@@ -206,13 +206,12 @@ func repeat[R any](ctx context.Context, c *Conn, try func() (R, error)) (R, erro
 // request sends a question and waits for the answer. NATS keeps a question until it is connected
 // again, but loses one that is under way, and would let the caller wait for its whole time-out.
 func (c *Conn) request(ctx context.Context, subject string, question []byte) (*nats.Msg, error) {
-	q := &nats.Msg{Subject: subject, Data: question, Header: nats.Header{codesHeader: {"1"}}}
 	lost := c.retries.nextLoss()
 	if !c.nc.IsConnected() {
 		if c.retries.wanted() { // the caller tells the reason, and keeps to its time
 			return nil, errLost
 		}
-		return c.nc.RequestMsgWithContext(ctx, q)
+		return c.requestAble(ctx, subject, question)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -223,7 +222,7 @@ func (c *Conn) request(ctx context.Context, subject string, question []byte) (*n
 		case <-ctx.Done():
 		}
 	}()
-	m, err := c.nc.RequestMsgWithContext(ctx, q)
+	m, err := c.requestAble(ctx, subject, question)
 	if err != nil && errors.Is(context.Cause(ctx), errLost) {
 		return nil, errLost
 	}

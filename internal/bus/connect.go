@@ -82,6 +82,8 @@ type Conn struct {
 	down    atomic.Pointer[error] // why there is no connection
 	prober  prober
 	denials denials
+	replica *replica
+	detour  atomic.Pointer[detour] // one is enough: a party asks either coordinators or signers
 	metrics *metrics
 	closed  chan struct{}
 	once    sync.Once
@@ -107,6 +109,7 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 		log:     cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
 		retries: retryPolicy{timeout: cfg.Patience, waiting: cfg.Waiting, lost: make(chan struct{})},
 		prober:  prober{addresses: cfg.URL, caFile: cfg.CAFile, seed: seed},
+		replica: newReplica(),
 		metrics: newMetrics(),
 		closed:  make(chan struct{}),
 	}

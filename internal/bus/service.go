@@ -13,6 +13,14 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/micro"
+	"golang.org/x/sync/semaphore"
+)
+
+const (
+	// maxBacklog bounds the bytes of the requests that wait for their turn at one endpoint.
+	maxBacklog = 64 << 20
+	// waitingCost is about what a request takes beside its bytes while it waits.
+	waitingCost = 8 << 10
 )
 
 // handler answers one request. A nil error with a reply that holds an Error is
@@ -25,7 +33,7 @@ type endpoint struct {
 	subject string
 	handle  handler
 	// limit bounds a request in bytes, atOnce the requests handled at one time.
-	// Further ones wait in the connection's buffer, so their senders may give up.
+	// Further ones wait, up to maxBacklog, so their senders may give up.
 	limit  int
 	atOnce int
 	// guests, if not zero, bounds the requests of other accounts that are handled
@@ -74,43 +82,67 @@ func (s *service) end() {
 	s.running.Wait()
 }
 
-// receiver returns the function that takes the requests of an endpoint.
+// receiver returns the function that takes the requests of an endpoint. That never waits, so
+// that a busy replica answers probes at once and does not pass for a frozen one.
 func (s *service) receiver(e endpoint) func(subject, reply string, header nats.Header, data []byte) {
-	house := make(chan struct{}, e.atOnce)
-	guests := make(chan struct{}, e.guests)
+	turns := turns{
+		house:   semaphore.NewWeighted(int64(e.atOnce)),
+		guests:  semaphore.NewWeighted(int64(e.guests)),
+		backlog: semaphore.NewWeighted(maxBacklog),
+	}
 	return func(subject, reply string, header nats.Header, data []byte) {
-		s.conn.metrics.count(received, subject, len(data))
 		if !e.answerable(reply) {
 			return
 		}
 		r := request{subject, reply, s.conn.nc.Stats().Reconnects, header.Get(codesHeader) != ""}
-		slots := house
-		if e.guests > 0 && fromOutside(reply) {
-			slots = guests
-			if len(guests) == e.guests { // nobody else fills it
-				s.refuse(r, "too many requests; try again")
-				return
-			}
-		}
-		select {
-		case slots <- struct{}{}:
-		case <-s.ctx.Done():
-		}
-		if s.ctx.Err() != nil {
-			s.refuse(r, stopping)
+		if state := s.conn.replica.screen(header); state != nil {
+			s.publish(r, state)
 			return
 		}
+		s.conn.metrics.count(received, subject, len(data))
+		release := s.conn.replica.hold(header.Get(requestHeader))
 		begun := s.begin(func() {
-			defer func() { <-slots }()
+			defer release()
+			leave, refusal := turns.take(s.ctx, e.guests > 0 && fromOutside(reply), len(data))
+			if refusal != "" {
+				s.refuse(r, refusal)
+				return
+			}
+			defer leave()
 			s.answer(e, r, data)
 		})
 		if !begun {
 			s.refuse(r, stopping)
+			release()
 		}
 	}
 }
 
-const stopping = "service is stopping; try again"
+const (
+	stopping = "service is stopping; try again"
+	tooMany  = "too many requests; try again"
+)
+
+// turns keeps the requests of an endpoint within its bounds.
+type turns struct{ house, guests, backlog *semaphore.Weighted }
+
+// take waits until a request of a size may be handled, or says why it is not.
+func (t turns) take(ctx context.Context, guest bool, size int) (leave func(), refusal string) {
+	cost := int64(size + waitingCost)
+	switch {
+	case ctx.Err() != nil:
+		return nil, stopping
+	case guest && t.guests.TryAcquire(1):
+		return func() { t.guests.Release(1) }, ""
+	case guest, !t.backlog.TryAcquire(cost):
+		return nil, tooMany
+	}
+	defer t.backlog.Release(cost)
+	if t.house.Acquire(ctx, 1) != nil {
+		return nil, stopping
+	}
+	return func() { t.house.Release(1) }, ""
+}
 
 // refuse answers what cannot be handled now: the other side asks again, and
 // does not wait for its time-out first.
@@ -157,23 +189,30 @@ func (s *service) answer(e endpoint, r request, data []byte) {
 }
 
 func (s *service) send(r request, answer []byte, problem *Error) {
+	m := &nats.Msg{Header: nats.Header{}, Data: answer}
+	if problem != nil {
+		m.Header.Set(micro.ErrorCodeHeader, string(problem.Kind))
+		m.Header.Set(micro.ErrorHeader, headerText(problem.Message))
+	}
+	if s.publish(r, m) {
+		s.conn.metrics.count(sent, r.subject, len(answer))
+	}
+}
+
+// publish sends the one message that answers a request, and reports whether it could.
+func (s *service) publish(r request, m *nats.Msg) bool {
 	// The server permits an answer only on the connection that got the request. On another
 	// one it would report a permission violation, for which operators have an alarm.
 	if nc := s.conn.nc; nc.IsReconnecting() || nc.Stats().Reconnects != r.reconnects {
-		return
+		return false
 	}
-	m := &nats.Msg{Subject: r.reply, Data: answer}
-	if problem != nil {
-		m.Header = nats.Header{
-			micro.ErrorCodeHeader: {string(problem.Kind)},
-			micro.ErrorHeader:     {headerText(problem.Message)},
-		}
-	}
-	if err := s.conn.nc.PublishMsg(m); err != nil {
+	m.Subject = r.reply
+	m.Header.Set(replicaHeader, s.conn.replica.name)
+	err := s.conn.nc.PublishMsg(m)
+	if err != nil {
 		s.conn.log.Warn("sending a nats answer failed", slog.String("subject", r.subject), slog.Any("error", err))
-		return
 	}
-	s.conn.metrics.count(sent, r.subject, len(m.Data))
+	return err == nil
 }
 
 // callRecovering calls the handler and turns a panic into an error: one request must

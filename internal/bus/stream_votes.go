@@ -39,7 +39,13 @@ type Message struct {
 // Deferring each vote instead would have all of them go round in the server as
 // long as the database is away. A bad vote is no error: handle must record it
 // and go on.
+//
+// While this replica cannot work ([Conn.WatchAbility]), the votes are left to the others, or wait.
 func (c *Conn) Votes(ctx context.Context, batch int, handle func(context.Context, []Message) error) error {
+	return c.whileAble(ctx, func(ctx context.Context) error { return c.consumeVotes(ctx, batch, handle) })
+}
+
+func (c *Conn) consumeVotes(ctx context.Context, batch int, handle func(context.Context, []Message) error) error {
 	return c.consume(ctx, StreamVotes, votesConsumer, func(ctx context.Context, consumer jetstream.Consumer) error {
 		votes, err := pull(consumer, jetstream.PullMaxMessagesWithBytesLimit(2*batch, maxBatchBytes))
 		if err != nil {
