@@ -207,7 +207,7 @@ func repeat[R any](ctx context.Context, c *Conn, try func() (R, error)) (R, erro
 // again, but loses one that is under way, and would let the caller wait for its whole time-out.
 func (c *Conn) request(ctx context.Context, subject string, question []byte) (*nats.Msg, error) {
 	lost := c.retries.nextLoss()
-	if !c.nc.IsConnected() {
+	if !c.Connected() {
 		if c.retries.wanted() { // the caller tells the reason, and keeps to its time
 			return nil, errLost
 		}

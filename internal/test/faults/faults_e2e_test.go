@@ -396,7 +396,7 @@ func TestE2EAnIndexIsSignedOnceWhoeverIsKilled(t *testing.T) {
 		request := a.RequestIndex(t, x)
 		killed := time.Now()
 		e.kill(t, victim)
-		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience) // a question to somebody who is gone is repeated after a minute
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 		s, err := e.PublisherConn.AwaitIndex(ctx, request)
 		cancel()
 		if err != nil || s.State != bus.IndexSigned {

@@ -122,17 +122,17 @@ func (u *Unit) Started() int {
 func (u *Unit) Restart(t *testing.T) {
 	t.Helper()
 	before := u.Started()
-	u.terminate(t)
+	u.Signal(t, syscall.SIGTERM)
 	testkit.Eventually(t, "the restart of "+u.name, func() bool { return u.Started() != before })
 }
 
-// terminate asks the process to end.
-func (u *Unit) terminate(t *testing.T) {
+// Signal sends a signal to the process, which must run.
+func (u *Unit) Signal(t *testing.T, signal os.Signal) {
 	t.Helper()
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.process == nil {
 		t.Fatalf("%s does not run", u.name)
 	}
-	testkit.Check(t, u.process.Signal(syscall.SIGTERM))
+	testkit.Check(t, u.process.Signal(signal))
 }
