@@ -2830,6 +2830,23 @@ ALTER TABLE ONLY reprosign.webhooks
     ADD CONSTRAINT webhooks_pkey PRIMARY KEY (id);
 GRANT SELECT,INSERT,UPDATE ON TABLE reprosign.webhooks TO reprosign_coordinator;
 
+CREATE TABLE reprosign.witness_pauses (
+    witness text NOT NULL,
+    until timestamp with time zone NOT NULL
+);
+ALTER TABLE ONLY reprosign.witness_pauses
+    ADD CONSTRAINT witness_pauses_pkey PRIMARY KEY (witness);
+GRANT SELECT,INSERT,UPDATE ON TABLE reprosign.witness_pauses TO reprosign_coordinator;
+
+CREATE TABLE reprosign.witness_round (
+    id integer NOT NULL,
+    begun timestamp with time zone NOT NULL,
+    CONSTRAINT witness_round_id_check CHECK ((id = 1))
+);
+ALTER TABLE ONLY reprosign.witness_round
+    ADD CONSTRAINT witness_round_pkey PRIMARY KEY (id);
+GRANT SELECT,INSERT,UPDATE ON TABLE reprosign.witness_round TO reprosign_coordinator;
+
 GRANT USAGE ON SCHEMA public_face TO reprosign_dashboard;
 
 GRANT USAGE ON SCHEMA reprosign TO reprosign_coordinator;

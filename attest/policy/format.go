@@ -29,9 +29,9 @@ var later = []func(*Policy) bool{
 		return p.tiesIndexes() || p.sharesArtifacts() || p.signsAnIndexTwice() || p.Stolen != nil || p.locatesWitnesses() || p.usesGit() ||
 			p.extendsArchives() || p.usesApprovals() || p.usesDerivations()
 	},
-	// 4: suites that release only signed tags; monitors; no signers or no rebuilders.
+	// 4: suites that release only signed tags; monitors; no signers or no rebuilders; the interval between checkpoints.
 	func(p *Policy) bool {
-		return slices.ContainsFunc(p.Suites, func(s Suite) bool { return s.SignedTagsOnly }) || p.incomplete() || p.Monitors != nil
+		return slices.ContainsFunc(p.Suites, func(s Suite) bool { return s.SignedTagsOnly }) || p.incomplete() || p.Monitors != nil || p.CheckpointInterval != 0
 	},
 }
 

@@ -59,6 +59,8 @@ const (
 	// DefaultMaxCheckpointAge is how old a signer's view of the log may be in a
 	// suite that does not say so itself.
 	DefaultMaxCheckpointAge = time.Hour
+	// MaxCheckpointInterval keeps checkpoints more frequent than commands and monitors wait for them.
+	MaxCheckpointInterval = 5 * time.Minute
 	// LongestCheckpointAge bounds what a suite may say.
 	LongestCheckpointAge = 7 * 24 * time.Hour
 	// MaxRetries bounds the attempts after the first.

@@ -24,21 +24,23 @@ import (
 // Policy is one version of the rules. Admins type it as YAML; what is signed
 // is its canonical JSON.
 type Policy struct {
-	Admins       Admins               `json:"admins"`
-	Approvers    []attest.VerifierKey `json:"approvers,omitzero"` // no admins; Ed25519; see [ApprovalRule]
-	Archives     []Archive            `json:"archives,omitzero"`  // from which build environments are made
-	Coordinators []Party              `json:"coordinators"`       // opening keys, ECDSA P-256
-	Expires      attest.Time          `json:"expires"`            // at most a year after Issued; afterwards nothing is signed
-	Insecure     bool                 `json:"insecure,omitzero"`
-	Issued       attest.Time          `json:"issued"`
-	LinkKey      attest.VerifierKey   `json:"linkKey,omitzero"` // Ed25519; signers attest files with it for rebuilderd's clients
-	Log          Log                  `json:"log"`
-	Monitors     []Monitor            `json:"monitors,omitzero"`
-	Previous     attest.Digest        `json:"previous,omitzero"` // digest of the policy before; zero for the first
-	Publishers   []Publisher          `json:"publishers"`
-	Rebuilders   []Rebuilder          `json:"rebuilders"`
-	Serial       uint64               `json:"serial"`  // counts from 1
-	Signers      []Party              `json:"signers"` // statement keys, ECDSA P-256
+	Admins    Admins               `json:"admins"`
+	Approvers []attest.VerifierKey `json:"approvers,omitzero"` // no admins; Ed25519; see [ApprovalRule]
+	Archives  []Archive            `json:"archives,omitzero"`  // from which build environments are made
+	// CheckpointInterval is the least time between two checkpoints that witnesses are asked to cosign.
+	CheckpointInterval Seconds            `json:"checkpointInterval,omitzero"`
+	Coordinators       []Party            `json:"coordinators"` // opening keys, ECDSA P-256
+	Expires            attest.Time        `json:"expires"`      // at most a year after Issued; afterwards nothing is signed
+	Insecure           bool               `json:"insecure,omitzero"`
+	Issued             attest.Time        `json:"issued"`
+	LinkKey            attest.VerifierKey `json:"linkKey,omitzero"` // Ed25519; signers attest files with it for rebuilderd's clients
+	Log                Log                `json:"log"`
+	Monitors           []Monitor          `json:"monitors,omitzero"`
+	Previous           attest.Digest      `json:"previous,omitzero"` // digest of the policy before; zero for the first
+	Publishers         []Publisher        `json:"publishers"`
+	Rebuilders         []Rebuilder        `json:"rebuilders"`
+	Serial             uint64             `json:"serial"`  // counts from 1
+	Signers            []Party            `json:"signers"` // statement keys, ECDSA P-256
 	// SLSAProperties has decisions name verified properties of SLSA 1.2 where they apply.
 	SLSAProperties bool      `json:"slsaProperties,omitzero"`
 	Stolen         []Stolen  `json:"stolen,omitzero"` // keys of earlier policies

@@ -126,6 +126,20 @@ func (p Policy) checkWitnesses() error {
 	if !p.Witnesses.IsZero() && p.Log.Operator == "" {
 		return malformed("log: operator is missing: it is required with witnesses, to identify those that are independent of the log")
 	}
+	return p.checkInterval()
+}
+
+func (p Policy) checkInterval() error {
+	// A release requires up to three checkpoints, and the newest is renewed at a third of its age.
+	const checkpoints = 3
+	longest := MaxCheckpointInterval
+	for _, s := range p.Suites {
+		longest = min(longest, s.CheckpointAge()/checkpoints, s.Deadline.Duration()/checkpoints)
+	}
+	if limit := max(Seconds(longest/time.Second), 0); p.CheckpointInterval < 0 || p.CheckpointInterval > limit {
+		return malformed("checkpoint_interval %v, at most %v allowed, and a third of each suite's deadline and max_checkpoint_age",
+			p.CheckpointInterval, Seconds(MaxCheckpointInterval/time.Second))
+	}
 	return nil
 }
 

@@ -25,6 +25,7 @@ type document struct {
 	Approvers    []attest.VerifierKey `json:"approvers,omitzero"`
 	Log          Log                  `json:"log"`
 	Witnesses    Witnesses            `json:"witnesses,omitzero"`
+	Interval     duration             `json:"checkpoint_interval,omitzero"`
 	Coordinators []Party              `json:"coordinators"`
 	Signers      []Party              `json:"signers"`
 	LinkKey      attest.VerifierKey   `json:"link_key,omitzero"`
@@ -232,7 +233,7 @@ func ParseYAML(data []byte) (Policy, error) {
 	p := Policy{
 		Admins: d.Admins, Approvers: d.Approvers, Coordinators: d.Coordinators, Expires: d.Expires, Insecure: d.Insecure, Issued: d.Issued,
 		Log: d.Log, Previous: d.Previous, Publishers: d.Publishers, Serial: d.Serial, Signers: d.Signers,
-		LinkKey: d.LinkKey, Monitors: d.Monitors, SLSAProperties: d.SLSA, Witnesses: d.Witnesses,
+		LinkKey: d.LinkKey, Monitors: d.Monitors, SLSAProperties: d.SLSA, Witnesses: d.Witnesses, CheckpointInterval: Seconds(d.Interval),
 	}
 	for _, r := range d.Rebuilders {
 		p.Rebuilders = append(p.Rebuilders, Rebuilder{
@@ -271,7 +272,7 @@ func (p Policy) YAML() ([]byte, error) {
 	d := document{
 		Serial: p.Serial, Previous: p.Previous, Issued: p.Issued, Expires: p.Expires, Insecure: p.Insecure,
 		Admins: p.Admins, Approvers: p.Approvers, Log: p.Log, Witnesses: p.Witnesses, Coordinators: p.Coordinators, Signers: p.Signers, Publishers: p.Publishers,
-		LinkKey: p.LinkKey, Monitors: p.Monitors, SLSA: p.SLSAProperties,
+		LinkKey: p.LinkKey, Monitors: p.Monitors, SLSA: p.SLSAProperties, Interval: duration(p.CheckpointInterval),
 	}
 	for _, r := range p.Rebuilders {
 		d.Rebuilders = append(d.Rebuilders, rebuilderDocument{

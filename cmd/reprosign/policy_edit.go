@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"strconv"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -54,6 +55,18 @@ func onOrOff(to **bool) func(string) error {
 		}
 		*to = new(value == "on")
 		return nil
+	}
+}
+
+// seconds returns the parser of a flag that sets a duration of the policy.
+func seconds(to **policy.Seconds) func(string) error {
+	return func(value string) error {
+		d, err := policy.ParseDuration(value)
+		if err == nil && d%time.Second != 0 {
+			return errors.New("must be whole seconds")
+		}
+		*to = new(policy.Seconds(d / time.Second))
+		return err
 	}
 }
 
@@ -178,6 +191,9 @@ func (e *editFlags) define(cmd *cobra.Command) {
 	f.StringArrayVar(&e.approvals.Remove, "remove-approval", nil, "kind, file or tag, that is no longer signed by approval"+several)
 	f.IntVar(&o.Threshold, "threshold", 0, "operators that must agree, in every suite (default more than half, when operators change)")
 	f.IntVar(&o.WitnessQuorum, "witness-quorum", 0, "witnesses that must cosign the log (default more than half, when witnesses change)")
+	f.StringArrayVar(&o.Witnesses, "witness", nil, "KEY,OPERATOR,URL of a public witness to add"+several)
+	f.Func("checkpoint-interval", "least `duration` between two checkpoints that witnesses are asked to cosign, up to 5m; 0s for none", seconds(&o.CheckpointInterval))
+	f.Func("settle", "`duration` from the opening of a release in which it waits for more votes than it needs, in every suite", seconds(&o.Settle))
 	f.StringVar(&o.LogOperator, "log-operator", "", "who runs the log; that operator's witnesses are not independent (default as it is, or example for log.example.org)")
 	f.StringArrayVar(&e.theft.Keys, "stolen", nil, "key that was stolen: NAME, ROLE:NAME or its verifier key"+several)
 	f.StringVar(&e.since, "since", "", "number of the first entry of the log at which the stolen keys do not count")

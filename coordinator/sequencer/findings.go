@@ -12,6 +12,7 @@ import (
 const addressAdvice = "give the witness a url with `reprosign policy edit`, or add a table [[witnesses]] to the coordinator's settings and restart it"
 
 const unknownLogAdvice = "send its operator the newest policy, to run `reprosign join POLICY --dir DIR` and restart it; " +
+	"for a public witness, apply with the log's key; " +
 	"if a restore has ended this log, this installation is an old copy: stop it"
 
 // Findings reports on the log and its witnesses, as of the last round. It does not wait. The
@@ -42,7 +43,7 @@ func (s *Sequencer) examineLog(err error) health.Finding {
 	f := health.Finding{Level: health.Stopped, Topic: health.Log}
 	var lacks *missingError
 	switch {
-	case err == nil:
+	case err == nil, errors.As(err, new(*earlyError)):
 		f.Level, f.Text = health.OK, fmt.Sprintf("log %s has size %d", s.key.Name(), s.signed.Size)
 	case errors.Is(err, coordinator.ErrForked):
 		f = health.Forked("the database does not continue what was signed")
@@ -95,6 +96,9 @@ func (w *witness) finding() health.Finding {
 		f.Text, f.Advice = "witness "+name+" "+c.why, "either the witness is wrong or the database is an old copy; ask its operator"
 	case errors.Is(w.fault, errUnknownLog):
 		f.Text, f.Advice = "witness "+name+" did not cosign: "+w.fault.Error(), unknownLogAdvice
+	case errors.As(w.fault, new(*limitedError)):
+		f.Text = "witness " + name + " " + w.fault.Error()
+		f.Advice = "it is asked again then; if this repeats, raise `reprosign policy edit --checkpoint-interval`, or ask its operator for a higher limit"
 	case w.fault != nil:
 		f.Text, f.Advice = "witness "+name+" did not cosign: "+w.fault.Error(), "ask its operator to check it"
 	default:

@@ -2,6 +2,7 @@ package sequencer_test
 
 import (
 	"errors"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -81,5 +82,36 @@ func TestWitnessesWithoutAnAddressStopTheLogIfTheOthersAreTooFew(t *testing.T) {
 		q := w.open(t, w.writer)
 		_ = q.Drain(t.Context()) // the findings say how it ended
 		wantFinding(t, q, level, "witness witness-1 has no address")
+	}
+}
+
+func blamesAWitness(q *sequencer.Sequencer) bool {
+	return slices.ContainsFunc(q.Findings(), func(f health.Finding) bool { return f.Topic == health.Witness && f.Level != health.OK })
+}
+
+func TestAnIdleLogNoticesThatAWitnessIsBack(t *testing.T) {
+	t.Parallel()
+	w := newWatched(t, 3)
+	q := w.open(t, w.writer)
+	w.servers[0].fault(goneAway)
+	testkit.Eventually(t, "a finding", func() bool { return q.Drain(t.Context()) == nil && blamesAWitness(q) })
+	w.servers[0].fault(nil)
+	testkit.Eventually(t, "its end", func() bool { return q.Drain(t.Context()) == nil && !blamesAWitness(q) })
+}
+
+func TestNoWitnessIsBlamedBecauseAnotherReplicaWasAhead(t *testing.T) {
+	t.Parallel()
+	w := newWatched(t, 2)
+	c, q, o := connect(t, w.dsn), w.open(t, w.writer), w.servers[0]
+	drain(t, q)
+	add(t, c, "first", 1)
+	o.fault(func(rw http.ResponseWriter, r *http.Request) {
+		o.fault(nil)
+		add(t, c, "second", 1)
+		drain(t, w.open(t, w.writer))
+		o.ServeHTTP(rw, r)
+	})
+	if err := q.Drain(t.Context()); err != nil || blamesAWitness(q) {
+		t.Errorf("got %v and %+v", err, q.Findings())
 	}
 }

@@ -34,26 +34,19 @@ func (s *Sequencer) vouched(ctx context.Context, r rule) error {
 	if s.checked || !r.witnessed() {
 		return nil
 	}
+	if err := s.recentFailure(r); err != nil {
+		return err
+	}
 	empty, err := translog.Checkpoint{Origin: r.key.Name(), Root: tlog.Hash(attest.SHA256(nil))}.Sign(r.key)
 	if err != nil {
 		return err
 	}
-	all := s.of(r)
-	answers, asked := s.ask(ctx, r.key.Name(), all, func(ctx context.Context, w *witness) answer {
+	const what = "waiting for witnesses to confirm the size of the log before anything is signed"
+	_, err = s.round(ctx, r, what, r.vouchers(), func(ctx context.Context, w *witness) answer {
 		return answer{err: s.vouches(ctx, w, empty)}
 	})
-	vouching, err := collect(ctx, answers, asked, r.vouchers())
-	if err != nil {
-		return err
-	}
-	if err := s.undisputed(ctx, r, all); err != nil {
-		return err
-	}
-	if len(vouching) < r.vouchers() {
-		return lacking("waiting for witnesses to confirm the size of the log before anything is signed", r.vouchers(), all, vouching)
-	}
-	s.checked = true
-	return nil
+	s.checked = err == nil
+	return err
 }
 
 // vouches asks one witness, and only then reads how large the log is: what
@@ -65,7 +58,7 @@ func (s *Sequencer) vouches(ctx context.Context, w *witness, empty []byte) error
 	}
 	tree, _, err := s.store.Committed(ctx)
 	if err != nil {
-		return err
+		return ownError{err}
 	}
 	if size > tree.Size {
 		return &contradiction{size: size, why: fmt.Sprintf("says that it cosigned size %d, the database has %d", size, tree.Size)}

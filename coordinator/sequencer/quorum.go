@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,6 +25,14 @@ const courtesy = 50 * time.Millisecond
 type missingError struct{ what string }
 
 func (e *missingError) Error() string { return e.what }
+
+// ownError ends an exchange without a fault of the witness.
+type ownError struct{ error }
+
+func (e ownError) Unwrap() error { return e.error }
+
+// errOvertaken says that another replica had a larger tree cosigned first.
+var errOvertaken = errors.New("another coordinator was ahead")
 
 // answer is how an exchange with a witness ended.
 type answer struct {
@@ -70,11 +79,18 @@ func (s *Sequencer) ask(ctx context.Context, origin string, all []*witness, exch
 			defer cancel()
 			a := exchange(ctx, w)
 			a.from = w
+			if errors.As(a.err, new(ownError)) {
+				w.end(time.Now(), nil)
+				s.log.DebugContext(ctx, "witness did not cosign", slog.String("witness", w.key.Name()), slog.Any("reason", a.err))
+				answers <- a
+				return
+			}
 			var c *contradiction
 			if errors.As(a.err, &c) {
 				c.note = w.shown(ctx, origin)
 			}
 			w.end(time.Now(), a.err)
+			s.shareLimit(ctx, w, a.err)
 			s.metrics.answered(ctx, w, a.err)
 			if a.err != nil {
 				s.log.WarnContext(ctx, "witness did not cosign", slog.String("witness", w.key.Name()), slog.Any("reason", a.err))
@@ -86,16 +102,19 @@ func (s *Sequencer) ask(ctx context.Context, origin string, all []*witness, exch
 }
 
 // collect takes answers until as many witnesses as needed have answered well,
-// and a little longer if others are under way. It returns their lines.
+// and a little longer if others are under way. It returns their lines, or the [ownError] for which
+// they are too few.
 func collect(ctx context.Context, answers <-chan answer, pending, enough int) (map[*witness][]byte, error) {
 	lines := map[*witness][]byte{}
 	var up <-chan time.Time
+	var own ownError
 	for ; pending > 0; pending-- {
 		select {
 		case a := <-answers:
 			if a.err == nil {
 				lines[a.from] = a.line
 			}
+			errors.As(a.err, &own)
 		case <-up:
 			return lines, nil
 		case <-ctx.Done():
@@ -107,34 +126,86 @@ func collect(ctx context.Context, answers <-chan answer, pending, enough int) (m
 			up = timer.C
 		}
 	}
+	if len(lines) < enough {
+		return lines, own.error
+	}
 	return lines, nil
+}
+
+// round asks the witnesses, unless that is in vain because too many of them limit requests. It
+// returns the lines of at least needed witnesses. If they are too few, the error is a
+// [missingError] that begins with what.
+func (s *Sequencer) round(ctx context.Context, r rule, what string, needed int, exchange func(context.Context, *witness) answer) (map[*witness][]byte, error) {
+	all := s.of(r)
+	willing, err := s.willing(ctx, all)
+	if err != nil {
+		return nil, err
+	}
+	var lines map[*witness][]byte
+	if willing >= needed {
+		answers, asked := s.ask(ctx, r.key.Name(), all, exchange)
+		if lines, err = collect(ctx, answers, asked, needed); err != nil {
+			return nil, err
+		}
+	}
+	err = s.undisputed(ctx, r, all)
+	if err == nil && len(lines) < needed {
+		err = lacking(what, needed, all, lines)
+	}
+	s.failure = err
+	s.asked = time.Now()
+	return lines, err
 }
 
 // cosigned has a signed checkpoint cosigned by a quorum of the witnesses and
 // returns it with their lines, and when the quorum had cosigned.
 func (s *Sequencer) cosigned(ctx context.Context, r rule, tree coordinator.Tree, signed []byte) ([]byte, attest.Time, error) {
-	c := translog.Checkpoint{Origin: r.key.Name(), Size: tree.Size, Root: tree.Root}
-	all := s.of(r)
-	answers, asked := s.ask(ctx, c.Origin, all, func(ctx context.Context, w *witness) answer {
-		line, err := w.cosign(ctx, c, signed, s.consistency)
-		return answer{line: line, err: err}
-	})
-	lines, err := collect(ctx, answers, asked, r.set.Quorum)
+	if err := s.takeTurn(ctx, r); err != nil {
+		return nil, 0, err
+	}
+	// From here on somebody else has the signature, published or not.
+	s.signed = tree
+	lines, err := s.round(ctx, r, "waiting for cosignatures", r.set.Quorum, s.cosigning(r, tree, signed))
 	if err != nil {
 		return nil, 0, err
 	}
-	if err := s.undisputed(ctx, r, all); err != nil {
-		return nil, 0, err
-	}
 	note := signed
-	for _, w := range all {
+	for _, w := range s.of(r) {
 		note = append(note[:len(note):len(note)], lines[w]...)
 	}
 	at, _, err := r.set.Time(note)
-	if errors.Is(err, translog.ErrNotWitnessed) {
-		return nil, 0, lacking("waiting for cosignatures", r.set.Quorum, all, lines)
-	}
 	return note, at, err
+}
+
+// cosigning returns the exchange that has a signed checkpoint cosigned.
+func (s *Sequencer) cosigning(r rule, tree coordinator.Tree, signed []byte) func(context.Context, *witness) answer {
+	c := translog.Checkpoint{Origin: r.key.Name(), Size: tree.Size, Root: tree.Root}
+	return func(ctx context.Context, w *witness) answer {
+		line, err := w.cosign(ctx, c, signed, s.consistency)
+		if ahead, ok := errors.AsType[*contradiction](err); ok && ahead.size > 0 {
+			if newest, _, err := s.store.Committed(ctx); err == nil && ahead.size <= newest.Size {
+				return answer{err: ownError{errOvertaken}}
+			}
+		}
+		return answer{line: line, err: err}
+	}
+}
+
+// recheck finds out whether witnesses that failed work again, while this replica has nothing to
+// have cosigned. It does not wait for answers.
+func (s *Sequencer) recheck(ctx context.Context, r rule, tree coordinator.Tree) error {
+	failed := slices.DeleteFunc(s.of(r), func(w *witness) bool { return !w.failing() })
+	if len(failed) == 0 || r.interval > 0 { // the next checkpoint will show it
+		return nil
+	}
+	if _, err := s.willing(ctx, failed); err != nil {
+		return err
+	}
+	signed, err := translog.Checkpoint{Origin: r.key.Name(), Size: tree.Size, Root: tree.Root}.Sign(r.key)
+	if err == nil {
+		s.ask(ctx, r.key.Name(), failed, s.cosigning(r, tree, signed))
+	}
+	return err
 }
 
 // renewals is how often the newest checkpoint is cosigned again within the time
@@ -158,7 +229,7 @@ func (s *Sequencer) renew(ctx context.Context, r rule, tree coordinator.Tree) er
 	}
 	_, otherKey := translog.OpenCheckpoint(note, r.key.VerifierKey)
 	if at, _, err := r.set.Time(note); err == nil && otherKey == nil && time.Since(at.Time()) < stale/renewals {
-		return nil
+		return s.recheck(ctx, r, tree)
 	}
 	if err := s.vouched(ctx, r); err != nil {
 		return err

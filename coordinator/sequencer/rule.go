@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
@@ -14,9 +15,10 @@ import (
 // rule is what the newest policy says of the log: who signs checkpoints, and
 // who must have cosigned them before anybody sees them.
 type rule struct {
-	key  attest.SigningKey
-	set  translog.Witnesses
-	urls map[string]string // of the witnesses, by name; empty if one has no address
+	key      attest.SigningKey
+	set      translog.Witnesses
+	urls     map[string]string // of the witnesses, by name; empty if one has no address
+	interval time.Duration     // least time between two checkpoints that they are asked to cosign
 }
 
 func (r rule) witnessed() bool { return r.set.Quorum > 0 }
@@ -55,7 +57,7 @@ func (s *Sequencer) rule(ctx context.Context) (rule, error) {
 		}
 		s.key, s.checked = key, false // its witnesses may know more than we do
 	}
-	r := rule{key: s.key, set: translog.WitnessesOf(newest.Witnesses), urls: map[string]string{}}
+	r := rule{key: s.key, set: translog.WitnessesOf(newest.Witnesses), urls: map[string]string{}, interval: newest.CheckpointInterval.Duration()}
 	for _, w := range newest.Witnesses.Keys {
 		r.urls[w.Key.Name()] = cmp.Or(s.endpoints[w.Key.Name()], w.URL)
 	}

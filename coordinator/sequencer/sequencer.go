@@ -101,6 +101,8 @@ type Sequencer struct {
 	checked   bool                // witnesses vouch for the size of the database
 	recalled  bool                // a stored disproof was looked at
 	witnesses map[string]*witness // by verifier key
+	asked     time.Time           // when the last round of requests to them ended
+	failure   error               // of that round, until any replica has published
 }
 
 // New returns the sequencer of a log under no policy, which nobody witnesses.
@@ -183,6 +185,10 @@ func (s *Sequencer) Run(ctx context.Context) error {
 			timer.Reset(rest)
 			continue
 		}
+		if early, ok := errors.AsType[*earlyError](err); ok {
+			timer.Reset(min(early.wait, patience))
+			continue
+		}
 		pause := pauses.Next()
 		s.report(ctx, err, pause)
 		timer.Reset(pause)
@@ -207,11 +213,15 @@ func (s *Sequencer) report(ctx context.Context, err error, pause time.Duration) 
 
 // Drain integrates all entries that wait and publishes checkpoints over them:
 // one a batch, or, if witnesses have to be asked, one for up to a hundred.
+// It fails if the policy's interval between checkpoints has not passed.
 func (s *Sequencer) Drain(ctx context.Context) error {
 	for {
 		n, err := s.integrate(ctx)
 		if err == nil {
 			err = s.publish(ctx)
+		}
+		if errors.Is(err, errOvertaken) {
+			continue
 		}
 		s.metrics.drained(err)
 		s.examine(err)
@@ -261,14 +271,17 @@ func (s *Sequencer) publish(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	err := s.publishLocked(ctx)
-	var lacks *missingError
+	if errors.Is(err, errOvertaken) {
+		return err
+	}
 	switch {
 	case err == nil:
+		s.failure = nil
 		s.delay.Store("")
 		return nil
-	case errors.As(err, &lacks):
-		s.delay.Store(lacks.what)
-		return cmp.Or(s.store.Await(ctx, "decided, "+lacks.what), err)
+	case errors.As(err, new(*missingError)), errors.As(err, new(*earlyError)):
+		s.delay.Store(err.Error())
+		return cmp.Or(s.store.Await(ctx, "decided, "+err.Error()), err)
 	case errors.Is(err, coordinator.ErrForked):
 		s.delay.Store(halted)
 		err = errors.Join(err, s.store.Await(ctx, "decided, but the log is "+halted))
@@ -314,8 +327,6 @@ func (s *Sequencer) publishLocked(ctx context.Context) error {
 	if !r.witnessed() {
 		err = s.store.Publish(ctx, tree, note)
 	} else {
-		// From here on somebody else has the signature, published or not.
-		s.signed = tree
 		var at attest.Time
 		if note, at, err = s.cosigned(ctx, r, tree, note); err == nil {
 			err = s.store.PublishSeen(ctx, tree, note, s.seen(note, at))

@@ -117,6 +117,42 @@ func (w *witness) end(now time.Time, err error) {
 		return
 	}
 	w.again = now.Add(w.pauses.Next())
+	if limit, ok := errors.AsType[*limitedError](err); ok {
+		w.again = limit.until
+	}
+}
+
+// limit notes that the witness has asked a replica for a pause.
+func (w *witness) limit(until time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if until.Sub(w.again) > time.Second { // otherwise it is the pause that is known here
+		w.again = until
+		w.fault = &limitedError{until}
+	}
+}
+
+// assume takes a witness that has cosigned for us to know the newest published size too.
+func (w *witness) assume(published int64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.fault == nil && w.old > 0 {
+		w.old = max(w.old, published)
+	}
+}
+
+// knows notes the size that the witness says it has cosigned.
+func (w *witness) knows(size int64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.old = size
+}
+
+// failing reports whether the last exchange has failed, and no other has begun.
+func (w *witness) failing() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.fault != nil && !w.busy
 }
 
 // contradicts returns the last exchange's contradiction, or nil.
@@ -158,7 +194,7 @@ func (w *witness) cosign(ctx context.Context, c translog.Checkpoint, signed []by
 	for range exchanges {
 		proof, err := prove(ctx, c.Size, old)
 		if err != nil {
-			return nil, err
+			return nil, ownError{err}
 		}
 		status, body, err := w.post(ctx, translog.AddCheckpoint{Old: old, Proof: proof, Checkpoint: signed})
 		if err != nil {
@@ -179,6 +215,7 @@ func (w *witness) cosign(ctx context.Context, c translog.Checkpoint, signed []by
 				return nil, fmt.Errorf("answers 409 with the size that it was sent")
 			}
 			old = size
+			w.knows(size) // the next request may be over its limit
 		case http.StatusUnprocessableEntity:
 			return nil, &contradiction{size: -1, why: "says that our log does not continue what it cosigned"}
 		default:
@@ -188,12 +225,12 @@ func (w *witness) cosign(ctx context.Context, c translog.Checkpoint, signed []by
 	return nil, errors.New("reports another size at every request")
 }
 
-// errUnknownLog is what the status 404 means in the protocol.
-var errUnknownLog = errors.New("refuses with status 404: it does not know this log")
+// errUnknownLog is what the status 404 means in the protocol, and 403 for the log's key.
+var errUnknownLog = errors.New("it does not know this log")
 
 func refusal(status int) error {
-	if status == http.StatusNotFound {
-		return errUnknownLog
+	if status == http.StatusNotFound || status == http.StatusForbidden {
+		return fmt.Errorf("refuses with status %d: %w", status, errUnknownLog)
 	}
 	return fmt.Errorf("refuses with status %d", status)
 }
@@ -231,9 +268,7 @@ func (w *witness) size(ctx context.Context, empty []byte) (int64, error) {
 	default:
 		return 0, refusal(status)
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.old = size
+	w.knows(size)
 	return size, nil
 }
 
@@ -266,6 +301,9 @@ func (w *witness) do(req *http.Request, limit int64) (int, []byte, error) {
 		return 0, nil, unreachable(err)
 	}
 	defer resp.Body.Close()
+	if err := limitOf(resp); err != nil {
+		return 0, nil, err
+	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, limit+1))
 	if err != nil {
 		return 0, nil, unreachable(err)

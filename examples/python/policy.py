@@ -54,8 +54,9 @@ class Policy:
              f"install the version of it that comes with a reprosign that reads policy format {later}, CHANGELOG.md says which")
         v = shape(v, "policy", [
             "admins", "coordinators", "expires", "issued", "log", "publishers", "rebuilders", "serial", "signers", "suites",
-        ], ["approvers", "archives", "format", "insecure", "linkKey", "monitors", "previous", "slsaProperties", "stolen", "witnesses"])
+        ], ["approvers", "archives", "checkpointInterval", "format", "insecure", "linkKey", "monitors", "previous", "slsaProperties", "stolen", "witnesses"])
         self.serial = number(v["serial"], "policy: serial", 1)
+        self.interval = number(v["checkpointInterval"], "policy: checkpointInterval", 1, 300) if "checkpointInterval" in v else 0
         self.previous = digest(v["previous"]) if "previous" in v else None
         need((self.serial == 1) == (self.previous is None), "policy: only policy 1 has none before it")
         self.insecure: bool = v.get("insecure", False)
@@ -117,7 +118,7 @@ class Policy:
 
     def lowest_format(self, v: Object) -> int:
         suites = self.suites.values()
-        if "monitors" in v or any("signedTagsOnly" in s for s in suites) or not self.signers or not self.rebuilders:
+        if "monitors" in v or any("signedTagsOnly" in s for s in suites) or not self.signers or not self.rebuilders or self.interval:
             return 4
         if any({"architecture", "publishedAs", "relations"} & set(x) for s in suites for x in s.get("indexes", [])):
             return 3
@@ -201,6 +202,7 @@ class Policy:
         number(s["settle"], "settle", 0, s["deadline"])
         number(s["retries"], "retries", 0, 99)
         number(s.get("maxCheckpointAge", 1), "maxCheckpointAge", 1, 7 * 86400)
+        need(3 * self.interval <= min(s["deadline"], s.get("maxCheckpointAge", 3600)), "checkpointInterval is too long for a suite")
         if self.rebuilders or s["rebuilders"] != []:
             need(set(words(s["rebuilders"], "rebuilders", name)) <= set(self.rebuilders), "suite: unknown rebuilder")
         m = max(1, len({self.rebuilders[r]["operator"] for r in s["rebuilders"]}))

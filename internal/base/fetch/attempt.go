@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 	"time"
 
@@ -158,7 +157,7 @@ func (c Client) http() *http.Client {
 func statusError(response *http.Response) error {
 	code := response.StatusCode
 	if code == http.StatusRequestTimeout || code == http.StatusTooManyRequests || code >= http.StatusInternalServerError {
-		return &temporaryError{httpStatus(code), retryAfter(response.Header.Get("Retry-After"))}
+		return &temporaryError{httpStatus(code), min(httpclient.RetryAfter(response), maxRetryAfter)}
 	}
 	return httpStatus(code)
 }
@@ -177,15 +176,4 @@ func (s httpStatus) Error() string {
 // Is implements [errors.Is].
 func (s httpStatus) Is(target error) bool {
 	return target == ErrNotFound && (s == http.StatusNotFound || s == http.StatusGone)
-}
-
-// retryAfter returns the pause that a Retry-After header asks for, in seconds or as a date.
-func retryAfter(header string) time.Duration {
-	if seconds, err := strconv.ParseUint(header, 10, 32); err == nil {
-		return min(time.Duration(seconds)*time.Second, maxRetryAfter)
-	}
-	if date, err := http.ParseTime(header); err == nil {
-		return min(time.Until(date), maxRetryAfter)
-	}
-	return 0
 }

@@ -26,6 +26,10 @@ type Operators struct {
 	// LogOperator is who runs the log. If it is empty and the first witness needs one, it follows
 	// from the log's name.
 	LogOperator string
+	// Witnesses are added without a request, for [ParseWitnesses].
+	Witnesses []string
+	// CheckpointInterval replaces that of the policy, and Settle that of every suite, unless they are nil.
+	CheckpointInterval, Settle *policy.Seconds
 
 	// Show gets each request that is read, so that a person can confirm its checksum.
 	Show func(r policydiff.JoinRequest, checksum string)
@@ -52,12 +56,14 @@ func (o Operators) steps() []step {
 		{o.ReplaceApprovers, replaceApprover},
 		{o.Add, o.withRequest(addParty)},
 		{o.AddApprovers, addApprover},
+		{o.Witnesses, addOutsideWitness},
 	}
 }
 
 // IsZero reports whether nothing is to be changed.
 func (o Operators) IsZero() bool {
-	return !slices.ContainsFunc(o.steps(), func(s step) bool { return len(s.args) > 0 }) && o.Threshold == 0 && o.WitnessQuorum == 0 && o.LogOperator == ""
+	return !slices.ContainsFunc(o.steps(), func(s step) bool { return len(s.args) > 0 }) && o.Threshold == 0 && o.WitnessQuorum == 0 && o.LogOperator == "" &&
+		o.CheckpointInterval == nil && o.Settle == nil
 }
 
 // Apply is a [Change]. It also adjusts the thresholds, and removes the mark insecure if the
@@ -91,9 +97,15 @@ func (o Operators) Apply(p *policy.Policy) error {
 		case majorities[i] || s.Threshold > m:
 			s.Threshold = majority(m)
 		}
+		if o.Settle != nil {
+			s.Settle = *o.Settle
+		}
 		s.MaxDissent = max(0, min(s.MaxDissent, m-s.Threshold, s.Threshold-1))
 	}
 	o.setQuorum(p, witnessMajority)
+	if o.CheckpointInterval != nil {
+		p.CheckpointInterval = *o.CheckpointInterval
+	}
 	tighten(p)
 	return nil
 }

@@ -140,7 +140,7 @@ func parseParty(role, s string) (party, error) {
 	return p, nil
 }
 
-// ParseWitnesses reads the values of the flag --witness: a verifier key, a comma and an operator.
+// ParseWitnesses reads the values of the flag --witness: KEY,OPERATOR or KEY,OPERATOR,URL.
 func ParseWitnesses(list []string, quorum int) (policy.Witnesses, error) {
 	w := policy.Witnesses{Quorum: quorum}
 	for _, s := range list {
@@ -154,7 +154,10 @@ func ParseWitnesses(list []string, quorum int) (policy.Witnesses, error) {
 		case !ok:
 			return w, failure.Usagef("--witness: %s: name its operator after a comma", key.Name())
 		}
-		w.Keys = append(w.Keys, policy.Witness{Key: key, Operator: operator})
+		operator, url, _ := strings.Cut(operator, ",")
+		// Witnesses publish either their prefix or the whole URL of the request.
+		url = strings.TrimSuffix(strings.TrimSuffix(url, "/"), "/add-checkpoint")
+		w.Keys = append(w.Keys, policy.Witness{Key: key, Operator: operator, URL: url})
 	}
 	return w, nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
@@ -17,6 +18,20 @@ func OperatorOf(host string) string {
 
 func witnessOf(r policydiff.JoinRequest) policy.Witness {
 	return policy.Witness{Key: r.Key, Operator: r.Operator, URL: r.URL}
+}
+
+// addOutsideWitness adds one that runs other software, and so has made no request.
+func addOutsideWitness(p *policy.Policy, text string) error {
+	parsed, err := ParseWitnesses([]string{text}, 0)
+	if err != nil {
+		return err
+	}
+	w := parsed.Keys[0]
+	if indexOf(witnessKeys(p), w.Key.Name()) >= 0 {
+		return failure.Advise(failure.Usagef("the policy has a witness %s already", w.Key.Name()), "to replace it, give --remove-witness too")
+	}
+	p.Witnesses.Keys = append(p.Witnesses.Keys, w)
+	return nil
 }
 
 // setQuorum adjusts the witnesses' quorum to their number, and names the log's operator, whom a

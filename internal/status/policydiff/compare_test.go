@@ -105,7 +105,7 @@ func lines(changes []Change) (all []string) {
 func directions() map[string][2]bool {
 	all := map[string][2]bool{}
 	for direction, paths := range map[[2]bool]string{
-		{false, false}: `Serial Previous Issued Expires SLSAProperties Suites[].KeepPackages Witnesses.Keys[].URL`,
+		{false, false}: `Serial Previous Issued Expires CheckpointInterval SLSAProperties Suites[].KeepPackages Witnesses.Keys[].URL`,
 		{false, true}: `Admins.Threshold Stolen Witnesses.Quorum Rebuilders[].ValidFrom
 			Suites[].Approvals[].Threshold Suites[].Tags Suites[].Threshold Suites[].Settle Suites[].MinIsolation Suites[].Indexes[].Rule
 			Suites[].Indexes[].Relations Suites[].SignedTagsOnly`,

@@ -43,7 +43,7 @@ func (e edit) fromTo() string {
 func (e edit) loosens() bool {
 	switch e.member.id {
 	case "Policy.Serial", "Policy.Previous", "Policy.Issued", "Policy.Expires", // they change with every policy
-		"Policy.SLSAProperties", "Suite.KeepPackages", "Witness.URL":
+		"Policy.SLSAProperties", "Suite.KeepPackages", "Witness.URL", "Policy.CheckpointInterval":
 		return false
 	case "Admins.Threshold", "Witnesses.Quorum", "Suite.Threshold", "Suite.Settle", "Rebuilder.ValidFrom":
 		return e.after.Int() < e.before.Int()

@@ -16,7 +16,7 @@ import (
 )
 
 // Guide runs the commands of a page of docs, on machines that are network namespaces. Blocks that
-// begin with "```sh NAME" are for the machine NAME. Rendered Markdown hides that name, so a comment in
+// begin with "```sh NAME" are for [Guide.Each] machine NAME. Rendered Markdown hides that name, so a comment in
 // the first line, such as "# On the server", repeats it for readers.
 type Guide struct {
 	Dir      string // bin, and what the machines have
@@ -135,31 +135,52 @@ func readPage(t *testing.T, page string) string {
 func (g *Guide) Follow(t *testing.T, page string, before func(m *Machine, text string)) (commands int, printed string) {
 	t.Helper()
 	for _, b := range block.FindAllStringSubmatch(readPage(t, page), -1) {
-		m, text := g.Machines[b[1]], b[2]
-		if m == nil && slices.Contains(g.Others, b[1]) {
-			continue
+		name, text := b[1], b[2]
+		machines := g.Each(name)
+		if len(machines) == 0 && !slices.Contains(g.Others, name) {
+			t.Fatalf("%s has commands for the unknown machine %s", page, name)
 		}
-		commands += strings.Count(text, "\n")
-		stays := foreground.FindString(text)
-		if rest, ok := strings.CutPrefix(text, ctrlC); ok {
-			m.Ready(t)
-			m.Interrupt(t)
-			text = rest
-		} else if stays == "" {
-			for _, other := range g.Machines {
-				other.Ready(t)
-			}
-		}
-		before(m, text)
-		printed += m.Run(t, strings.TrimSuffix(text, stays))
-		if variable := exported.FindStringSubmatch(text); variable != nil { // each block has a shell of its own
-			m.Env = append(m.Env, m.Run(t, "printf %s "+variable[1]))
-		}
-		if stays != "" {
-			m.Start(t, strings.TrimSuffix(stays, "\n"))
+		for _, m := range machines {
+			commands += strings.Count(text, "\n") - strings.Count(text, "\\\n")
+			printed += g.runBlock(t, m, text, before)
 		}
 	}
 	return commands, printed
+}
+
+// Each returns the machine of that name, or else the machines NAME1, NAME2 and so on.
+func (g *Guide) Each(name string) []*Machine {
+	if m := g.Machines[name]; m != nil {
+		return []*Machine{m}
+	}
+	var all []*Machine
+	for n := 1; g.Machines[fmt.Sprint(name, n)] != nil; n++ {
+		all = append(all, g.Machines[fmt.Sprint(name, n)])
+	}
+	return all
+}
+
+func (g *Guide) runBlock(t *testing.T, m *Machine, text string, before func(m *Machine, text string)) string {
+	t.Helper()
+	stays := foreground.FindString(text)
+	if rest, ok := strings.CutPrefix(text, ctrlC); ok {
+		m.Ready(t)
+		m.Interrupt(t)
+		text = rest
+	} else if stays == "" {
+		for _, other := range g.Machines {
+			other.Ready(t)
+		}
+	}
+	before(m, text)
+	printed := m.Run(t, strings.TrimSuffix(text, stays))
+	if variable := exported.FindStringSubmatch(text); variable != nil { // each block has a shell of its own
+		m.Env = append(m.Env, m.Run(t, "printf %s "+variable[1]))
+	}
+	if stays != "" {
+		m.Start(t, strings.TrimSuffix(stays, "\n"))
+	}
+	return printed
 }
 
 // ScratchSystem lets one shell install packages: its changes to the system end with it, and apt

@@ -1,0 +1,122 @@
+package sequencer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/base/httpclient"
+)
+
+const (
+	// maxRetryAfter bounds the pause that a witness can ask for, so that one wrong answer does not
+	// stop the log for good.
+	maxRetryAfter = time.Hour
+
+	// headStart is how much longer than the interval a replica waits after its round has failed.
+	// Another one, which may reach the witnesses, then gets the next round.
+	headStart = time.Second
+)
+
+// paceStore is a [Store] through which all replicas together keep to the witnesses' limits.
+type paceStore interface {
+	BeginWitnessRound(ctx context.Context, interval time.Duration) (wait time.Duration, err error)
+	PauseWitness(ctx context.Context, key string, pause time.Duration) error
+	WitnessPauses(ctx context.Context) (map[string]time.Duration, error)
+}
+
+// earlyError says that the policy's interval between checkpoints has not passed. It is no fault.
+type earlyError struct{ interval, wait time.Duration }
+
+func (e *earlyError) Error() string {
+	return fmt.Sprintf("waiting for the next checkpoint: the policy allows one every %v", e.interval)
+}
+
+// limitedError says that a witness wants no requests for a while.
+type limitedError struct{ until time.Time }
+
+func (e *limitedError) Error() string {
+	return "limits requests until " + e.until.UTC().Format("15:04:05 MST")
+}
+
+// limitOf returns the [limitedError] that an answer means, or nil.
+func limitOf(resp *http.Response) error {
+	pause := min(httpclient.RetryAfter(resp), maxRetryAfter)
+	if resp.StatusCode == http.StatusTooManyRequests && pause == 0 {
+		pause = longBackOff
+	}
+	if pause == 0 {
+		return nil
+	}
+	return &limitedError{time.Now().Add(pause)}
+}
+
+// shareLimit tells the other replicas if an exchange has ended with a [limitedError].
+func (s *Sequencer) shareLimit(ctx context.Context, w *witness, result error) {
+	limit, limited := errors.AsType[*limitedError](result)
+	store, shared := s.store.(paceStore)
+	if !limited || !shared {
+		return
+	}
+	if err := store.PauseWitness(ctx, w.key.String(), time.Until(limit.until)); err != nil {
+		s.log.WarnContext(ctx, "other coordinators may ask the witness too early", slog.String("witness", w.key.Name()), slog.Any("reason", err))
+	}
+}
+
+// willing returns how many witnesses have not asked any replica for a pause.
+func (s *Sequencer) willing(ctx context.Context, all []*witness) (int, error) {
+	store, shared := s.store.(paceStore)
+	if !shared {
+		return len(all), nil
+	}
+	pauses, err := store.WitnessPauses(ctx)
+	n := 0
+	for _, w := range all {
+		if left, paused := pauses[w.key.String()]; paused {
+			w.limit(time.Now().Add(left))
+		} else {
+			n++
+		}
+	}
+	return n, err
+}
+
+// recentFailure returns why the last round failed, while it is too early to try again.
+func (s *Sequencer) recentFailure(r rule) error {
+	if r.interval > 0 && time.Since(s.asked) < r.interval+headStart {
+		return s.failure
+	}
+	return nil
+}
+
+// takeTurn returns nil if this replica may have a checkpoint cosigned now.
+func (s *Sequencer) takeTurn(ctx context.Context, r rule) error {
+	if err := s.recentFailure(r); err != nil || r.interval == 0 {
+		return err
+	}
+	store, shared := s.store.(paceStore)
+	if !shared {
+		return errors.New("the policy has a checkpoint_interval, which this store cannot keep")
+	}
+	wait, err := store.BeginWitnessRound(ctx, r.interval)
+	if err != nil {
+		return err
+	}
+	if wait > 0 {
+		return cmp.Or[error](s.failure, &earlyError{r.interval, wait})
+	}
+	// Another replica may have had the last turn. Learning its size from a witness costs a request.
+	last, _, err := s.store.Checkpoint(ctx)
+	if err != nil && !errors.Is(err, coordinator.ErrNotFound) {
+		return err
+	}
+	for _, w := range s.of(r) {
+		w.assume(last.Size)
+	}
+	return nil
+}

@@ -1,0 +1,45 @@
+package store
+
+import (
+	"context"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// BeginWitnessRound returns 0 to one caller in each interval, which may then ask the witnesses.
+// The others get how long to wait.
+func (w *Writer) BeginWitnessRound(ctx context.Context, interval time.Duration) (time.Duration, error) {
+	const what = "checking the time since the last checkpoint"
+	// A round far in the future means that the clock was set back.
+	begun, err := w.pool.Exec(ctx, `
+		INSERT INTO witness_round AS r VALUES (1, now())
+		ON CONFLICT (id) DO UPDATE SET begun = now() WHERE r.begun NOT BETWEEN now() - $1::interval AND now() + $1::interval`, interval)
+	if err != nil || begun.RowsAffected() == 1 {
+		return 0, wrap(what, err)
+	}
+	var wait time.Duration
+	err = w.pool.QueryRow(ctx, `SELECT begun + $1::interval - now() FROM witness_round`, interval).Scan(&wait)
+	return max(wait, time.Millisecond), wrap(what, err)
+}
+
+// PauseWitness stores that the witness with this verifier key wants no requests for a while.
+func (w *Writer) PauseWitness(ctx context.Context, key string, pause time.Duration) error {
+	_, err := w.pool.Exec(ctx, `
+		INSERT INTO witness_pauses VALUES ($1, now() + $2::interval)
+		ON CONFLICT (witness) DO UPDATE SET until = excluded.until`, key, pause)
+	return wrap("storing the pause of a witness", err)
+}
+
+// WitnessPauses returns what is left of the pauses of [Writer.PauseWitness], by verifier key.
+func (w *Writer) WitnessPauses(ctx context.Context) (map[string]time.Duration, error) {
+	var key string
+	var left time.Duration
+	pauses := map[string]time.Duration{}
+	rows, _ := w.pool.Query(ctx, `SELECT witness, until - now() FROM witness_pauses WHERE until > now()`) // rows has the error
+	_, err := pgx.ForEachRow(rows, []any{&key, &left}, func() error {
+		pauses[key] = left
+		return nil
+	})
+	return pauses, wrap("reading the pauses of witnesses", err)
+}
