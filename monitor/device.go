@@ -21,7 +21,7 @@ func (w *watch) device(ctx context.Context) error {
 	if w.Device == nil {
 		return nil
 	}
-	c, err := readCounts(ctx, w.Device)
+	c, err := w.readSigners(ctx)
 	if err != nil {
 		w.miss(fmt.Errorf("the signer's count of signatures: %w", err))
 		w.stands(alarm(DeviceUnreachable, "metrics", "the signer's count of signatures cannot be read: %v", err))

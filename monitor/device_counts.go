@@ -25,11 +25,13 @@ const (
 	// deviceRequests counts the signer's requests by what was asked and answered. Each
 	// one to sign that got no answer may be a signature that only the device knows of.
 	deviceRequests = "reprosign_hsm_requests_total"
-	// deviceRepeated counts signatures that a signer which was killed may have had made before.
+	// deviceRepeated counts signatures that may have been made twice, after a signer was killed or too slow.
 	deviceRepeated = "reprosign_signer_signatures_repeated_total"
 	// deviceRecorded counts signatures that are in no log by design, such as the extension of a
 	// certificate, by key. The signer's commands record them before they ask the device.
 	deviceRecorded = "reprosign_hsm_recorded_signatures"
+	// signerStarted tells when the counters began at zero.
+	signerStarted = "reprosign_signer_start_time_seconds"
 
 	// The members of a [restore].
 	restoreBegun    = "reprosign_hsm_restore_begun_seconds"
@@ -50,6 +52,7 @@ type counts struct {
 	keys      map[string]string // ids in the device, by certificate
 	recorded  map[string]int64  // signatures by id in the device
 	unseen    int64             // signatures that the device may count though the signer never saw them
+	started   int64             // when it began to count those
 	restore   restore
 }
 
@@ -66,7 +69,7 @@ type restore struct {
 // logged adds up the signatures of all certificates that have the same key as this one,
 // because a device counts by key. Recorded signatures count as logged: one that the device
 // never made then stops explaining others, like a logged one that the device forgot.
-func (c counts) logged(certificate string, signed, recorded map[string]int64) int64 {
+func (c *counts) logged(certificate string, signed, recorded map[string]int64) int64 {
 	n := recorded[c.keys[certificate]]
 	for other, key := range c.keys {
 		if key == c.keys[certificate] {
@@ -93,7 +96,7 @@ func parseCounts(data []byte) (counts, error) {
 		return counts{}, fmt.Errorf("parsing the signer's metrics: %w", err)
 	}
 	r := metricsReader{families: families}
-	c := counts{made: map[string]int64{}, keys: map[string]string{}, recorded: r.byKey(deviceRecorded), unseen: r.sum(deviceRepeated)}
+	c := counts{made: map[string]int64{}, keys: map[string]string{}, recorded: r.byKey(deviceRecorded), unseen: r.sum(deviceRepeated), started: r.sum(signerStarted)}
 	for _, m := range families[deviceCount].GetMetric() {
 		certificate := r.certificate(m)
 		c.keys[certificate] = cmp.Or(label(m, "key"), certificate) // earlier signers do not name the key

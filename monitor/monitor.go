@@ -50,6 +50,8 @@ type Watched struct {
 	MaxSerial uint64
 	// Device gives the metrics of the log's signer; nil leaves the count alone.
 	Device Source
+	// FurtherSigners give the metrics of other signers that use the same device.
+	FurtherSigners []Source
 	// Repositories are published indexes to compare with the log.
 	Repositories []Repository
 }

@@ -69,7 +69,8 @@ type state struct {
 	// Complaints were read and not judged yet.
 	Complaints []complaint             `json:"complaints,omitzero"`
 	Alarms     []alarmRecord           `json:"alarms"`
-	Device     map[string]deviceRecord `json:"device,omitzero"` // by certificate
+	Device     map[string]deviceRecord `json:"device,omitzero"`  // by certificate
+	Signers    []signerRecord          `json:"signers,omitzero"` // in the order of the settings
 	// Restoring is since when the device is being restored; zero if it is not.
 	Restoring attest.Time `json:"restoring,omitzero"`
 }

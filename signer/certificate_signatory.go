@@ -35,6 +35,15 @@ func (s *Signer) signatory(fingerprint string) (signatory, error) {
 	return nil, s.unheld(fingerprint)
 }
 
+// Encoded returns a certificate as it comes with its signatures, or nil unless it is held and not revoked.
+func (s *Signer) Encoded(fingerprint string) []byte {
+	held, err := s.signatory(fingerprint)
+	if err != nil {
+		return nil
+	}
+	return held.encoded()
+}
+
 // dedicate notes which kind of certificate has a key, and refuses the other kind.
 func (s *Signer) dedicate(public crypto.PublicKey, fingerprint string) error {
 	k, isRSA := public.(*rsa.PublicKey)

@@ -123,7 +123,7 @@ func (w *indexWarrant) order(index *indexfile.Index) {
 	for _, c := range w.certificates {
 		for _, wanted := range index.Format.Signatures {
 			w.orders = append(w.orders, order{
-				name: "index " + d.Index, certificate: c.fingerprint(), kind: wanted.Kind(), created: d.Decided,
+				name: "index " + d.Index, certificate: c.fingerprint(), kind: wanted.Kind(), created: d.Decided, logged: w.decision.Signed,
 				promise: promise.Promise{SHA512: d.File.SHA512, Decision: promise.Decision{Release: d.Request, Statement: statement}},
 				sign:    func(k crypto.Signer) ([]byte, error) { return wanted.Sign(c.Certificate, k, index.Content, options) },
 			})

@@ -1,6 +1,8 @@
 package signer
 
 import (
+	"time"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/reprosign/reprosign/internal/service/metric"
@@ -20,6 +22,7 @@ type metrics struct {
 
 func newMetrics() *metrics {
 	set := &metric.Set{Subsystem: "signer"}
+	set.Gauge("start_time_seconds", "When this process began to count, Unix time.").Set(float64(time.Now().Unix()))
 	return &metrics{
 		Set:        set,
 		decisions:  set.Counter("decisions_total", "Decisions sealed."),
@@ -27,7 +30,7 @@ func newMetrics() *metrics {
 		asked:      set.Counter("signatures_asked_total", "Signatures that the device was asked for; its own count may not grow faster."),
 		signatures: set.Counter("signatures_total", "Signatures that the device made and that verified."),
 		repeated: set.Counter("signatures_repeated_total",
-			"Signatures that an earlier process of this signer may have had made too, or that were stopped while the device made them: the log does not show them."),
+			"Signatures that another signer, or an earlier process of this one, may have had made too, or that were stopped while the device made them: the log does not show them."),
 		failed: set.Counter("signing_failures_total", "Releases, indexes and approvals that could not be signed because the device failed."),
 	}
 }

@@ -65,9 +65,11 @@ func (s *Signer) releaseWarrant(ctx context.Context, req bus.SignRequest) (*rele
 		return nil, refusal(bus.KindInvalid, "decision or opening missing")
 	}
 	var log *logView
+	var reported bool
 	named := map[attest.Digest512]naming{}
 	err := s.recall(ctx, func(v ledger.View) bool { return v.Size() > req.Proof.Index }, func(v ledger.View) {
 		log = s.viewLog(v, req.Opening, req.Artifacts)
+		reported = v.HasSignatures(req.Opening.Digest(), req.Certificate)
 		for _, a := range req.Artifacts {
 			named[a.SHA512] = s.named(v, req.Certificate, a.SHA512)
 		}
@@ -102,7 +104,7 @@ func (s *Signer) releaseWarrant(ctx context.Context, req bus.SignRequest) (*rele
 	if w.certificate, err = s.signatory(req.Certificate); err != nil {
 		return nil, err
 	}
-	return w, w.choose(req, named)
+	return w, w.choose(req, named, reported)
 }
 
 // decidedCase verifies all that a request for signatures says, under the release's own policy.
@@ -167,8 +169,8 @@ func (v *logView) follows(d attest.Decision, req bus.SignRequest, k *policy.Case
 }
 
 // choose orders the artifacts that are asked for, in the order of the set, each
-// with the decision that its signature names.
-func (w *releaseWarrant) choose(req bus.SignRequest, named map[attest.Digest512]naming) error {
+// with the decision that its signature names. Reported says that the log has these signatures.
+func (w *releaseWarrant) choose(req bus.SignRequest, named map[attest.Digest512]naming, reported bool) error {
 	kind := attest.SignatureKindOf(req.Certificate)
 	for i, a := range req.Artifacts {
 		if !kind.Signs(a.Name) || len(req.Only) > 0 && !slices.Contains(req.Only, a.Name) {
@@ -180,7 +182,7 @@ func (w *releaseWarrant) choose(req bus.SignRequest, named map[attest.Digest512]
 		}
 		w.artifacts = append(w.artifacts, a)
 		w.orders = append(w.orders, order{
-			name: a.Name, certificate: req.Certificate, kind: kind, created: n.decision.At,
+			name: a.Name, certificate: req.Certificate, kind: kind, created: n.decision.At, logged: reported,
 			promise: promise.Promise{SHA512: a.SHA512, Decision: promise.Decision{Release: n.decision.Release, Statement: n.decision.Statement}},
 			sign:    func(k crypto.Signer) ([]byte, error) { return w.certificate.sign(k, a, req.States[i], n.decision) },
 		})

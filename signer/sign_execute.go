@@ -27,6 +27,8 @@ type order struct {
 	// one than the warrant's.
 	promise promise.Promise
 	created attest.Time // of that decision, and so of the signature
+	// logged says that the log reports it already, as after a request that this signer got too late.
+	logged bool
 	// sign makes the signature with the certificate's key. It gives the same bytes each time.
 	sign func(crypto.Signer) ([]byte, error)
 }
@@ -116,7 +118,7 @@ func (s *Signer) ask(ctx context.Context, o order) ([]byte, error) {
 	}
 	s.signatures.Add(1)
 	s.metrics.signatures.Inc()
-	if s.promises.Earlier(o.certificate, o.promise.SHA512) {
+	if o.logged || s.promises.Earlier(o.certificate, o.promise.SHA512) {
 		s.metrics.repeated.Inc()
 	}
 	return signature, nil

@@ -161,6 +161,7 @@ func (b *bench) startSigner(t testing.TB, pinned *attest.Envelope) *signer.Signe
 		Certificates: append([]signer.Certificate{{Certificate: b.Certificate, Key: b.device}}, b.certificates...),
 	})
 	testkit.Check(t, err)
+	memory.Observe(s)
 	return s
 }
 

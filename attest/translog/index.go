@@ -243,6 +243,14 @@ func (x *index) explained(m attest.SignaturesMade) error {
 	return nil
 }
 
+// HasSignatures reports whether the log has signatures by a certificate on the decision about a release.
+func (f *Follower) HasSignatures(release attest.Digest, certificate string) bool {
+	i, opened := f.index.byID[release]
+	word, known := f.index.wordOf[certificate]
+	_, signed := f.index.signatures[signedKey{i, word}]
+	return opened && known && signed
+}
+
 // maxReleases is what the index can number.
 const maxReleases = 1<<32 - 2
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
-	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
@@ -15,7 +14,6 @@ import (
 	"github.com/reprosign/reprosign/coordinator/sequencer"
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/base/config"
-	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/service/program"
@@ -145,7 +143,7 @@ func work(ctx context.Context, p *program.Program, s settings.Coordinator, trust
 	group.Go(func() error { return domain.Run(ctx) })
 	group.Go(func() error { return keepStreams(ctx, s, trust, w, conn) })
 	group.Go(func() error { return examiner.Run(ctx) })
-	group.Go(func() error { return publishRevocations(ctx, conn, w, p.Log) })
+	group.Go(func() error { return certificatePublisher{trust, conn, r, w}.run(ctx, p.Log) })
 	group.Go(func() error { return anchoring(ctx) })
 	group.Go(func() error { return notifying(ctx) })
 	group.Go(func() error { return conn.ServeAPI(ctx, examiner.Answering(domain.API())) })
@@ -165,23 +163,4 @@ func dataDirectories(s settings.Coordinator) map[string]string {
 		all[health.BusDisk] = filepath.Join(s.State, "nats")
 	}
 	return all
-}
-
-// revocationsPause is the time between two questions for the signer's revocations.
-const revocationsPause = 5 * time.Second
-
-// publishRevocations stores the signer's revocations for the dashboard, until ctx ends. It has to
-// ask: certificates come with signatures, and a revoked key makes none.
-func publishRevocations(ctx context.Context, conn *bus.Conn, w *store.Writer, log *slog.Logger) error {
-	for {
-		// The examiner reports a signer that does not answer.
-		if revocations, _ := conn.SignerRevocations(ctx); len(revocations) > 0 {
-			if err := w.AddRevocations(ctx, revocations); err != nil && ctx.Err() == nil {
-				log.WarnContext(ctx, "storing revocations for the dashboard failed", slog.Any("reason", err))
-			}
-		}
-		if err := retry.Sleep(ctx, revocationsPause); err != nil {
-			return err
-		}
-	}
 }

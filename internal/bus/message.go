@@ -48,6 +48,8 @@ type DecideRequest struct {
 	Health bool `json:"health,omitzero"`
 	// Revocations, without cases, asks for those in the signer's files. Older ones refuse the member.
 	Revocations bool `json:"revocations,omitzero"`
+	// Certificate, without cases, asks for the one with this fingerprint. Older ones refuse the member.
+	Certificate string `json:"certificate,omitzero"`
 }
 
 // DecideCase is one release as the coordinator closed it.
@@ -65,6 +67,7 @@ type DecideReply struct {
 	Health  *Health        `json:"health,omitzero"` // if it was asked for
 	// Revocations are binary OpenPGP signatures, if they were asked for.
 	Revocations [][]byte `json:"revocations,omitzero"`
+	Certificate []byte   `json:"certificate,omitzero"` // if it was asked for, and is held
 }
 
 // DecideResult is a sealed decision or the reason why there is none.

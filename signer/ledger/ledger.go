@@ -51,6 +51,7 @@ type Ledger struct {
 	reader    Reader
 	log       *slog.Logger
 	metrics   *metrics
+	observer  Observer // may be nil
 
 	// turn is held by whoever reads or changes what is below it.
 	turn     chan struct{}
@@ -117,6 +118,15 @@ func (l *Ledger) begin(chain *policy.Chain) {
 	l.follower = translog.NewFollower(chain)
 	l.follower.Trust(l.isOwn)
 }
+
+// Observer is told of each valid entry when it is read from the log, not from the ledger's file.
+// It must not call the ledger.
+type Observer interface {
+	NoteEntry(log *translog.Follower, fact *translog.Fact, statement *attest.Envelope)
+}
+
+// Observe sets the observer. Call it before the ledger is used.
+func (l *Ledger) Observe(o Observer) { l.observer = o }
 
 // Close releases the file. What is known is on disk already.
 func (l *Ledger) Close() error { return l.file.close() }

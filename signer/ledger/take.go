@@ -168,6 +168,8 @@ func (l *Ledger) read(ctx context.Context, size int64, entries []translog.Entry)
 		if f.Problem != "" {
 			l.metrics.problems.WithLabelValues(string(f.Kind)).Inc()
 			l.log.WarnContext(ctx, "log entry is invalid and changes nothing", slog.Int64("index", first+int64(i)), slog.Any("kind", f.Kind), slog.String("reason", f.Problem))
+		} else if l.observer != nil {
+			l.observer.NoteEntry(l.follower, f, entries[i].Envelope)
 		}
 		if f.Late != "" {
 			l.log.WarnContext(ctx, "decision was logged after its policy ended, nothing is signed on it", slog.Int64("index", first+int64(i)), slog.String("reason", f.Late))

@@ -87,6 +87,7 @@ func Serve(ctx context.Context, s settings.Signer, from config.Source) error {
 		if err != nil {
 			return err
 		}
+		logCopy.Observe(service)
 		state := signingkey.State(s.State)
 		counts := newDeviceCounts(ctx, device, state, file.deviceReplaced, p.Log)
 		if !deviceHasCount(s) {
@@ -104,7 +105,7 @@ func Serve(ctx context.Context, s settings.Signer, from config.Source) error {
 			group.Go(func() error { return promises.Watch(ctx) })
 			group.Go(func() error { return conn.KeepReporting(ctx, health.ThisInstance(s.Listen), examiner.report) })
 			answering := bus.WithRevocations(bus.WithHealth(waiting, examiner.report), examiner.revocations)
-			group.Go(func() error { return conn.ServeSigner(ctx, answering) })
+			group.Go(func() error { return conn.ServeSigner(ctx, bus.WithCertificates(answering, service.Encoded)) })
 		})
 		group.Go(func() error {
 			err := awaitDevice(ctx, device, s.Certificates[0].Key, p.Log, func(reason error) {

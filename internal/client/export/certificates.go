@@ -180,7 +180,7 @@ func (k *keys) readFound(warn func(string, ...any), files []string) {
 	}
 }
 
-// download takes the certificates that a dashboard has: those that have signed.
+// download takes the certificates that a dashboard has: those that a signer holds or held.
 func (k *keys) download(ctx context.Context, o Options) error {
 	for _, fingerprint := range k.history.fingerprints() {
 		data, err := o.Dashboard.Certificate(ctx, fingerprint)

@@ -191,9 +191,15 @@ func watched(l settings.WatchedLog) (monitor.Watched, error) {
 	if w.Source, err = sourceOf(l); err != nil {
 		return w, failure.New(failure.Usage, err)
 	}
-	if l.HSMCount != "" {
-		if w.Device, err = monitor.Open(strings.TrimSuffix(l.HSMCount, "/metrics")); err != nil {
+	for _, url := range strings.FieldsFunc(l.HSMCount, func(c rune) bool { return c == ',' || c == ' ' }) {
+		signer, err := monitor.Open(strings.TrimSuffix(url, "/metrics"))
+		if err != nil {
 			return w, failure.Usagef("setting hsm_count: %w", err)
+		}
+		if w.Device == nil {
+			w.Device = signer
+		} else {
+			w.FurtherSigners = append(w.FurtherSigners, signer)
 		}
 	}
 	for _, x := range l.Indexes {

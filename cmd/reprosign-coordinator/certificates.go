@@ -1,0 +1,99 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/base/retry"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// certificatesPause is the time between two rounds of questions to the signers.
+const certificatesPause = 5 * time.Second
+
+// certificatePublisher stores the signers' certificates and revocations for the dashboard. Certificates
+// also come with signatures; but users need a key before it signs, and a revoked one signs nothing.
+type certificatePublisher struct {
+	trust  *policy.Chain
+	conn   *bus.Conn
+	reader *store.Reader
+	writer *store.Writer
+}
+
+// run returns when ctx ends.
+func (p certificatePublisher) run(ctx context.Context, log *slog.Logger) error {
+	for {
+		if err := errors.Join(p.revocations(ctx), p.certificates(ctx)); err != nil && ctx.Err() == nil {
+			log.WarnContext(ctx, "storing certificates for the dashboard failed", slog.Any("reason", err))
+		}
+		if err := retry.Sleep(ctx, certificatesPause); err != nil {
+			return err
+		}
+	}
+}
+
+func (p certificatePublisher) revocations(ctx context.Context) error {
+	revocations, _ := p.conn.SignerRevocations(ctx) // the examiner reports a signer that does not answer
+	if len(revocations) == 0 {
+		return nil
+	}
+	return p.writer.AddRevocations(ctx, revocations)
+}
+
+func (p certificatePublisher) certificates(ctx context.Context) error {
+	for _, fingerprint := range fingerprints(&p.trust.Newest().Policy) {
+		offered, err := p.conn.SignerCertificate(ctx, fingerprint)
+		if err != nil {
+			return nil //nolint:nilerr // the examiner reports a signer that does not answer
+		}
+		stored, err := p.reader.Certificate(ctx, fingerprint)
+		if err != nil && !errors.Is(err, coordinator.ErrNotFound) {
+			return err
+		}
+		if supersedes(offered, stored, fingerprint) {
+			if err := p.writer.ReplaceCertificate(ctx, fingerprint, stored, offered); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// fingerprints returns those of all certificates in a policy.
+func fingerprints(p *policy.Policy) (all []string) {
+	for i := range p.Suites {
+		all = append(all, p.Suites[i].SecureBoot...)
+		for _, c := range p.Suites[i].Certificates {
+			all = append(all, c.Fingerprint)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// supersedes reports whether a certificate has the fingerprint, and is a later version than the stored
+// one, which may be nil. One signer may not have got an extension yet.
+func supersedes(offered, stored []byte, fingerprint string) bool {
+	if bytes.Equal(offered, stored) {
+		return false
+	}
+	if attest.IsX509(fingerprint) { // it has only one version
+		return strings.EqualFold(attest.SHA256(offered).String(), fingerprint)
+	}
+	next, err := openpgp.ParsePublished(offered)
+	if err != nil || next.Certificate().Fingerprint() != fingerprint {
+		return false
+	}
+	earlier, err := openpgp.ParsePublished(stored)
+	return err != nil || next.CheckReplaces(earlier) == nil
+}
