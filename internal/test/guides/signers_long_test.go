@@ -1,0 +1,101 @@
+//go:build long
+
+package guides_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+const signerKeys = "for who in first second third signer1 signer2; do age-keygen -o $who.key; age-keygen -y $who.key >$who.pub; done"
+
+// awaitExport waits until trust export on a machine has a text in the file of some key.
+func awaitExport(t *testing.T, m *harness.Machine, text string) {
+	t.Helper()
+	testkit.Await(t, "an exported key with "+text, func() error {
+		out, err := m.Command("reprosign trust export --dir trust\ngrep -r --include='*.txt' '" + text + "' trust").CombinedOutput()
+		if err != nil {
+			return fmt.Errorf("%w: %s", err, out)
+		}
+		return nil
+	})
+}
+
+func TestLongTwoSignersJoinAndEachSignsAlone(t *testing.T) {
+	g := harness.NewGuide(t, "one", "two", "three", "hsm")
+	one, first, second := g.Machines["one"], g.Machines["two"], g.Machines["three"]
+	const dir = "/srv/reprosign"
+	one.Run(t, signerKeys)
+	first.Env = []string{"FINGERPRINT=" + startHSM(t, g.Machines["hsm"], "192.0.2.4")}
+	g.Follow(t, "operate/signer-host.md#let-signers-join", func(_ *harness.Machine, text string) {
+		if strings.Contains(text, "policy edit") {
+			harness.Expect(t, one.In(t, dir, `refused reprosign submit $D/sample/*.dsc --suite stable
+refused reprosign policy edit --add signer2.txt --key $D/private/admin/example.pem`), "no signer yet", "request of the first signer")
+		}
+	})
+	awaitExport(t, one, "index apt of stable")
+	first.In(t, dir, "for who in first third; do reprosign share decrypt $D/private/hsm/secrets.sealed --identity $who.key --out $who.share; done")
+	g.Follow(t, "operate/signer-host.md#pass-on-a-change", func(*harness.Machine, string) {})
+
+	const (
+		invite = "reprosign invite --role signer --to signer2.pub --dir $D >signer2.age\n"
+		join   = "reprosign join signer2.age --role signer --identity signer2.key --dir $D\n"
+		look   = "reprosign log monitor --once --state monitor --trust $D/policy.json --patience-hsm 1ns " +
+			"--hsm-count http://192.0.2.2:9465,http://192.0.2.3:9465 http://192.0.2.1:8080\n"
+	)
+	one.In(t, dir, "unset REPROSIGN_CONFIG\n"+look)
+	first.Run(t, "reprosign hsm setup --new-signer-passphrase --share first.share --share third.share --signer-config "+dir+"/signer.toml")
+	harness.Expect(t, second.In(t, dir, "unset REPROSIGN_CONFIG\nrefused "+join), "may be outdated")
+	until := strings.TrimSpace(first.Run(t, "date -d '+5 years' +%F"))
+	first.In(t, dir, "unset REPROSIGN_CONFIG\nreprosign-signer key extend $D/certificates/stable.asc --until "+until+"\n"+invite)
+	second.In(t, dir, "unset REPROSIGN_CONFIG\n"+join+"reprosign hsm check --signer-config $D/signer.toml")
+	awaitExport(t, one, until)
+
+	one.In(t, dir, `reprosign join $D/invitation.json --name alpha --dir $D
+reprosign policy edit --add $D/request.txt --key $D/private/admin/example.pem
+printf '[sources]\nfile_roots = ["%s"]\n' $D/sample >>$D/rebuilder.toml`)
+	one.Start(t, "reprosign run "+dir+" rebuilder")
+	for n, away := range []*harness.Machine{first, second} {
+		away.Interrupt(t)
+		one.In(t, dir, fmt.Sprintf(`release 1.%d
+publish 1.%[1]d
+echo %[1]d >image%[1]d
+reprosign approve image%[1]d --suite stable --reason test --key $D/private/admin/example.pem --out approval%[1]d.json
+reprosign sign image%[1]d --approval approval%[1]d.json`, n+1))
+		away.Start(t, "reprosign run "+dir)
+		away.Ready(t)
+	}
+	one.In(t, dir, "unset REPROSIGN_CONFIG\n"+look+look+"test ! -e $D/private/signer -a ! -e $D/private/hsm")
+}
+
+func TestLongTheSignerMovesAndLeavesNoSecretBehind(t *testing.T) {
+	g := harness.NewGuide(t, "one", "two")
+	old, next := g.Machines["one"], g.Machines["two"]
+	const dir = "/srv/reprosign"
+	old.Run(t, signerKeys+"\nreprosign init --name log.example.org --user-id Example --hsm software --address 192.0.2.1 --dir "+dir)
+	old.Start(t, "reprosign run "+dir)
+	old.In(t, dir, "cat $D/private/signer/passphrase $D/private/hsm/*admin $D/private/hsm-backup/passphrase >passphrases")
+	_, printed := g.Follow(t, "operate/signer-host.md#move-the-signer", func(_ *harness.Machine, text string) {
+		for step, why := range map[string]string{"--move": "no successor has got", "policy edit": "has not replaced signer"} {
+			if strings.Contains(text, step) {
+				harness.Expect(t, old.In(t, dir, "refused reprosign signer remove"), why)
+			}
+		}
+	})
+	harness.Expect(t, printed, "signed, verified", "The signer is removed")
+	harness.Expect(t, next.Run(t, `reprosign join signer1.age --role signer --identity signer1.key --dir /srv/reprosign
+reprosign signer add-key testing --user-id Testing --signer-config /srv/reprosign/signer.toml
+test -e /srv/reprosign/private/revocations/stable.asc`), "backed up")
+	old.Interrupt(t)
+	old.Start(t, "reprosign run "+dir)
+	harness.Expect(t, old.In(t, dir, `refused grep -rlFf passphrases $D
+test ! -e $D/state/softhsm
+release 1.1
+reprosign doctor
+reprosign init --dir $D
+reprosign signer remove`), "has no signer")
+}
