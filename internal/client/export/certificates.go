@@ -200,7 +200,7 @@ func (k *keys) review(o Options) {
 		for _, fingerprint := range slices.Concat(r.current, r.retired) {
 			c := k.certificates[fingerprint]
 			if c == nil {
-				o.Warn("suite %s: the certificate with signing key %s is missing; give it with --certificate, or --dashboard URL if the key has signed", r.suite, fingerprint)
+				o.Warn("suite %s: the certificate with signing key %s is missing; give it with --certificate, or --dashboard URL", r.suite, fingerprint)
 				continue
 			}
 			switch end, ends := c.Certificate().Expires(); {

@@ -30,7 +30,7 @@ type Operator struct {
 func (o Operator) AdminKey() string { return o.Private("admin", o.Name+".pem") }
 
 func planRebuilder(ctx context.Context, g guest) (m member, err error) {
-	if osfile.NameExists(g.Public(AnswersFile)) {
+	if a, err := readAnswers(g.Place); err == nil && a.HasRebuilder() {
 		return m, failure.Advise(failure.Usagef("%s contains a full installation, which has a rebuilder", g.Public("")), "choose another directory with --dir")
 	}
 	o := Operator{Place: g.Place, Name: g.options.Name, Admin: g.options.Admin || g.earlier.Admin != nil, Bus: g.invitation.Bus, CA: g.caFile()}

@@ -65,7 +65,7 @@ printf '[sources]\nfile_roots = ["%s"]\n' $D/sample >>$D/rebuilder.toml`)
 publish 1.%[1]d
 echo %[1]d >image%[1]d
 reprosign approve image%[1]d --suite stable --reason test --key $D/private/admin/example.pem --out approval%[1]d.json
-reprosign sign image%[1]d --approval approval%[1]d.json`, n+1))
+reprosign sign approval%[1]d.json image%[1]d`, n+1))
 		away.Start(t, "reprosign run "+dir)
 		away.Ready(t)
 	}
