@@ -123,6 +123,17 @@ func TestE2EIndependentReaderAgreesOnEveryChangedValueOfAnIndex(t *testing.T) {
 	x.Decision.Previous = attest.Digest{1}
 	x.Decision.Removed, x.Decision.Barred = []attest.Removed{{Package: attest.Key{1}}, {Package: attest.Key{2}}}, []attest.Key{{3}, {4}}
 	x.Sign(t)
+	bare := testkit.Must(policy.Parse(x.World.Envelope.Payload)) // before any signer or rebuilder has joined
+	bare.Insecure = true
+	bare.Signers = nil
+	bare.Rebuilders = nil
+	for i := range bare.Suites {
+		s := &bare.Suites[i]
+		s.Certificates = nil
+		s.Rebuilders = nil
+		s.Threshold = 1
+		s.MaxDissent = 0
+	}
 	for _, c := range []struct {
 		what string
 		data []byte
@@ -130,6 +141,7 @@ func TestE2EIndependentReaderAgreesOnEveryChangedValueOfAnIndex(t *testing.T) {
 	}{
 		{"policy", x.World.Envelope.Payload, func(data []byte) error { _, err := policy.Parse(data); return err }},
 		{"policy", evidencetest.New(t, everyIndexMember(policy.IndexPacman)).Envelope.Payload, func(data []byte) error { _, err := policy.Parse(data); return err }},
+		{"policy", testkit.Must(bare.Encode()), func(data []byte) error { _, err := policy.Parse(data); return err }},
 		{"index request", x.SealedRequest.Payload, func(data []byte) error { _, err := attest.ParseIndexRequest(data); return err }},
 		{"index decision", x.SealedDecision.Payload, func(data []byte) error { _, err := attest.ParseIndexDecision(data); return err }},
 	} {

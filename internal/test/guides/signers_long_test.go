@@ -4,11 +4,14 @@ package guides_test
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
+	"github.com/reprosign/reprosign/signer/pkcs11/pkcs11test"
 )
 
 const signerKeys = "for who in first second third signer1 signer2; do age-keygen -o $who.key; age-keygen -y $who.key >$who.pub; done"
@@ -70,6 +73,46 @@ reprosign sign approval%[1]d.json image%[1]d`, n+1))
 		away.Ready(t)
 	}
 	one.In(t, dir, "unset REPROSIGN_CONFIG\n"+look+look+"test ! -e $D/private/signer -a ! -e $D/private/hsm")
+}
+
+func TestLongSignersJoinWithEveryKindOfDevice(t *testing.T) {
+	g := harness.NewGuide(t, "one")
+	one := g.Machines["one"]
+	token := pkcs11test.New(t, "signing")
+	testkit.Check(t, os.Symlink(pkcs11test.Program(t), filepath.Join(g.Dir, "bin", "reprosign-pkcs11")))
+	one.Env = []string{"GNUPGHOME=/srv/gpg", "SOFTHSM2_CONF=" + token.Config}
+	one.Run(t, keyring)
+	t.Cleanup(func() { one.Run(t, "gpgconf --kill all") })
+	one.Run(t, signerKeys+`
+umask 077
+echo `+pkcs11test.PIN+` >pin
+gpg --quick-generate-key old@example.org ed25519
+gpg --export old@example.org >old.pgp
+gpg --export-secret-keys old@example.org >old.key
+reprosign init --name log.example.org --hsm none --repository pacman --dir /srv/reprosign`)
+	one.Start(t, "reprosign run /srv/reprosign")
+	for n, flags := range []string{
+		"--hsm software --user-id Example --import-key old.key",
+		"--hsm gpg-agent --certificate old.pgp",
+		"--hsm 'pkcs11:token=signing?module-path=" + token.Module + "' --hsm-pin pin --user-id Example",
+	} {
+		harness.Expect(t, one.In(t, "/srv/reprosign", fmt.Sprintf(`first() { reprosign join $D/invitations/signer.json --role signer --name a --dir a%[1]d %[2]s "$@"; }
+first --dry-run
+test ! -e a%[1]d
+first
+first
+refused first --user-id Other
+reprosign invite --role signer --to signer2.pub --dir a%[1]d >signer2.age
+reprosign join signer2.age --role signer --name b --identity signer2.key --dir b%[1]d
+diff -r a%[1]d/certificates b%[1]d/certificates
+test %[1]d = 0 || reprosign-signer check --config b%[1]d/signer.toml 2>&1 | grep 'stable.asc.* in the device'
+reprosign policy edit --add b%[1]d/signer-request.txt --add a%[1]d/signer-request.txt --dry-run`, n, flags)), "for index pacman", "as the first signer")
+	}
+	harness.Expect(t, one.In(t, "/srv/reprosign", `reprosign policy edit --add a0/signer-request.txt --key $D/private/admin/example.pem
+refused reprosign policy edit --replace-key a2/signer-request.txt --dry-run
+refused reprosign policy edit --remove-signer a --dry-run
+refused reprosign init --name other --hsm none --user-id Example --dir other
+test ! -e other`), "other signing keys", "its last signer", "takes no flags for a device")
 }
 
 func TestLongTheSignerMovesAndLeavesNoSecretBehind(t *testing.T) {
