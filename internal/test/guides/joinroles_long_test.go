@@ -28,6 +28,9 @@ reprosign join monitor.json --role monitor --dashboard http://192.0.2.1:1 --dir 
 	two.Run(t, "timeout 60 sh -c 'until "+ci+"list; do :; done'")
 	harness.Expect(t, two.Run(t, ci+"submit reprosign/sample/reprosign-sample_1.0.dsc --suite stable --wait --timeout 3m --out dist"), "signed, verified")
 	two.Run(t, ci+"publish ./apt dist/*.deb && test -s apt/dists/stable/InRelease")
+	one.Run(t, "reprosign approvals enable --suite stable --files --key "+firstAdmin)
+	two.Run(t, "echo image >image.iso && "+ci+"approve image.iso --suite stable --reason test --out a.json --key "+firstAdmin)
+	two.Run(t, ci+"sign a.json image.iso")
 
 	one.Interrupt(t)
 	two.Interrupt(t)
