@@ -229,10 +229,10 @@ func TestChangesAreJudgedByWhatTheyPermit(t *testing.T) {
 		},
 		"an earlier format": {
 			func(p *policy.Policy) {
-				*p = policy.Policy{LinkKey: p.LinkKey, Suites: []policy.Suite{{Name: "word1", Indexes: p.Suites[0].Indexes}}}
+				*p = policy.Policy{LinkKey: p.LinkKey, Signers: p.Signers, Rebuilders: p.Rebuilders, Suites: []policy.Suite{{Name: "word1", Indexes: p.Suites[0].Indexes}}}
 			},
 			func(p *policy.Policy) {
-				*p = policy.Policy{LinkKey: p.LinkKey, Suites: []policy.Suite{{Name: "word1"}}}
+				*p = policy.Policy{LinkKey: p.LinkKey, Signers: p.Signers, Rebuilders: p.Rebuilders, Suites: []policy.Suite{{Name: "word1"}}}
 			},
 			[]string{"suite word1: index word1 is removed", "format changes from 3 to 2, which all programs must support"},
 		},
