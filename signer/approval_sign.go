@@ -176,7 +176,7 @@ func (s *Signer) stillDecided(v ledger.View, c *approvedCase, state translog.App
 // names, if one was promised.
 func (s *Signer) promisedApproved(v ledger.View, certificate string, a attest.SigningApproval) (d translog.ApprovedState, promised bool, _ error) {
 	p, promised := s.promises.Given(certificate, a.SHA512)
-	if !promised {
+	if !promised || v.Lost(p.Statement) {
 		return d, false, nil
 	}
 	d, there := v.ApprovedDecision(p.Statement)

@@ -15,7 +15,7 @@ import (
 // was never signed, but a coordinator can keep a signature out of the log. So a promise holds the
 // name too.
 func (s *Signer) checkTag(v ledger.View, a attest.SigningApproval, at attest.Time) error {
-	if err := cmp.Or(v.CheckTag(a, at), s.lost.CheckTag(v.Follower, a)); err != nil {
+	if err := cmp.Or(v.CheckTag(a, at), s.lost.CheckTag(v.Follower, a), v.CheckLostTag(a)); err != nil {
 		return err
 	}
 	for _, d := range v.DecisionsOnTag(a) {

@@ -1,6 +1,7 @@
 package signer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -88,7 +89,7 @@ func (s *Signer) viewLog(v ledger.View, opening *attest.Envelope, artifacts atte
 		return m
 	}
 	for _, a := range artifacts {
-		if err := s.lost.CheckName(v.Follower, m.Suite, m.Source, a.Name, a.SHA256); err != nil {
+		if err := cmp.Or(s.lost.CheckName(v.Follower, m.Suite, m.Source, a.Name, a.SHA256), v.CheckLostName(m.Suite, m.Source, a.Name, a.SHA256)); err != nil {
 			m.names = refusal(bus.KindDenied, "%w", err)
 			break
 		}

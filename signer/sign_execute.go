@@ -47,7 +47,11 @@ func (e deviceError) Unwrap() error { return e.error }
 // promises, and returns a signature for each order.
 func (s *Signer) execute(ctx context.Context, w *warrant) ([][]byte, error) {
 	stands := func(v ledger.View) error { return s.stands(v, w) }
-	if err := s.judge(ctx, nil, stands); err != nil {
+	err := s.judge(ctx, nil, func(v ledger.View) error {
+		s.replaceLost(v, w.orders)
+		return stands(v)
+	})
+	if err != nil {
 		return nil, err
 	}
 	if err := s.promise(w); err != nil {

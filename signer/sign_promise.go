@@ -7,7 +7,7 @@ import (
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// notInThisLog ends the refusal of bytes whose promised decision is lost.
+// notInThisLog ends the refusal of bytes whose promised decision is in no log that the signer knows.
 const notInThisLog = "which is not in this log, and another signature over the same bytes is never made; " +
 	"docs/operate/troubleshooting.md, \"The signer keeps another promise\", says what to do"
 
@@ -26,7 +26,7 @@ type naming struct {
 // only while the log has its decision: a signature must name one that all can find.
 func (s *Signer) named(v ledger.View, certificate string, sha512 attest.Digest512) naming {
 	promised, given := s.promises.Given(certificate, sha512)
-	if !given {
+	if !given || v.Lost(promised.Statement) {
 		d, decided := v.FirstDecisionSince(sha512, certificate, s.validFrom(certificate))
 		if !decided {
 			return naming{problem: refusal(bus.KindDenied, "the log has no decision about its bytes that permits a signature by this certificate; "+againAdvice)}
@@ -39,4 +39,14 @@ func (s *Signer) named(v ledger.View, certificate string, sha512 attest.Digest51
 			certificate, promised.Statement, promised.Release, notInThisLog)}
 	}
 	return naming{decision: *r.Decision}
+}
+
+// replaceLost lets orders replace promises whose decisions a restore has lost. No evidence could
+// show such a decision, so their bytes could otherwise never be published again.
+func (s *Signer) replaceLost(v ledger.View, orders []order) {
+	for i, o := range orders {
+		if d, given := s.promises.Given(o.certificate, o.promise.SHA512); given && v.Lost(d.Statement) {
+			orders[i].promise.Replaces = d.Statement
+		}
+	}
 }

@@ -63,6 +63,7 @@ type Ledger struct {
 	note     []byte      // the newest verified checkpoint
 	seen     attest.Time // when its witnesses saw it; zero without witnesses
 	awaited  awaited     // what the log has to show before anybody gets an answer
+	lost     *lost       // nil until the log is read to its end
 
 	haltedMu sync.Mutex
 	halted   error // why nothing goes on
@@ -117,6 +118,7 @@ func Begun(directory string) (bool, error) {
 func (l *Ledger) begin(chain *policy.Chain) {
 	l.follower = translog.NewFollower(chain)
 	l.follower.Trust(l.isOwn)
+	l.lost = nil
 }
 
 // Observer is told of each valid entry when it is read from the log, not from the ledger's file.
@@ -240,6 +242,8 @@ type View struct {
 	// Seen is when the witnesses of the newest policy saw the newest verified
 	// checkpoint, zero if the policy has none.
 	Seen attest.Time
+
+	lost *lost
 }
 
 // Ask calls use with everything that was published before Ask was called. If
@@ -271,7 +275,7 @@ func (l *Ledger) askOnce(ctx context.Context, served *served, ready func(View) b
 	if err := l.advance(ctx, served); err != nil {
 		return 0, false, err
 	}
-	v := View{l.follower, l.seen}
+	v := View{l.follower, l.seen, l.lost}
 	if !ready(v) {
 		return l.follower.Size(), false, nil
 	}

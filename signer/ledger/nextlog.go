@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/format/lostnames"
 )
 
 // verified returns the largest checkpoint that was ever verified, zero if there is none.
@@ -45,11 +46,12 @@ func (l *Ledger) changeLog(ctx context.Context, next *policy.Version) error {
 	ended := l.verified()
 	if next.Log.Origin != l.consent {
 		l.broken = fmt.Errorf("%w: policy %d replaces log %s by %s, which does not continue the %d entries verified here; "+
-			"ask the admins whether they restored a backup, and to repeat lost withdrawals; then set next_log = %q in the signer's settings and restart it",
+			"ask the admins whether they restored a backup, and to repeat lost withdrawals; "+
+			"then stop the signer and run `reprosign restore --in-place --trust policy.json` with their policy, which sets next_log = %q",
 			ErrNextLog, next.Serial, ended.Origin, next.Log.Origin, ended.Size, next.Log.Origin)
 		return l.broken
 	}
-	kept := filepath.Join(l.directory, "ended-"+ended.Origin+".jsonl")
+	kept := filepath.Join(l.directory, lostnames.EndedLog(ended.Origin))
 	if err := l.breakOn(l.keepCopy(kept)); err != nil {
 		return err
 	}

@@ -86,7 +86,9 @@ func (l *Ledger) advance(ctx context.Context, s *served) error {
 // take verifies what was served and reports whether all of it is known now that
 // its checkpoint covers.
 func (l *Ledger) take(ctx context.Context, s *served) (done bool, err error) {
-	done, err = l.verify(ctx, s)
+	if done, err = l.verify(ctx, s); done && err == nil {
+		err = l.findLost()
+	}
 	if errors.Is(err, ErrForked) || errors.Is(err, ErrShrunk) {
 		if next, unknown := l.nextLog(ctx, s.note); unknown != nil {
 			err = unknown

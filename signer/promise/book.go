@@ -42,6 +42,9 @@ type Decision struct {
 type Promise struct {
 	SHA512   attest.Digest512
 	Decision Decision
+	// Replaces is the statement of a decision that was promised for these bytes, and that a
+	// restore has lost. It is zero for a first promise.
+	Replaces attest.Digest
 }
 
 // Config is what a book needs.
@@ -183,17 +186,17 @@ func (b *Book) join(certificate string, promises []Promise) (joined *batch, room
 		return b.open, false, nil
 	}
 	for _, p := range promises {
-		if d, given := b.given(certificate, p.SHA512); given && d != p.Decision {
+		if d, given := b.given(certificate, p.SHA512); given && d != p.Decision && d.Statement != p.Replaces {
 			return nil, false, fmt.Errorf("%w: decision %s about release %s", ErrOther, d.Statement.Short(), d.Release.Short())
 		}
 	}
 	for _, p := range promises {
-		if _, given := b.given(certificate, p.SHA512); given {
+		if d, given := b.given(certificate, p.SHA512); given && d == p.Decision {
 			continue
 		}
 		n := len(b.open.entries)
-		if n == 0 || b.open.entries[n-1].Certificate != certificate || b.open.entries[n-1].decision() != p.Decision {
-			b.open.entries = append(b.open.entries, entry{Certificate: certificate, Release: p.Decision.Release, Statement: p.Decision.Statement})
+		if n == 0 || !b.open.entries[n-1].fits(certificate, p) {
+			b.open.entries = append(b.open.entries, entry{Certificate: certificate, Release: p.Decision.Release, Statement: p.Decision.Statement, Replaces: p.Replaces})
 			b.decisions, n = append(b.decisions, p.Decision), n+1
 		}
 		b.open.entries[n-1].SHA512 = append(b.open.entries[n-1].SHA512, p.SHA512)
@@ -204,6 +207,11 @@ func (b *Book) join(certificate string, promises []Promise) (joined *batch, room
 }
 
 func (e *entry) decision() Decision { return Decision{e.Release, e.Statement} }
+
+// fits reports whether a promise differs from those of the entry only in its bytes.
+func (e *entry) fits(certificate string, p Promise) bool {
+	return e.Certificate == certificate && e.decision() == p.Decision && e.Replaces == p.Replaces
+}
 
 // note makes a promise of the newest decision.
 func (b *Book) note(certificate string, sha512 attest.Digest512) {
@@ -261,7 +269,7 @@ func (b *Book) learn(l line) error {
 	for _, e := range l.Promises {
 		b.decisions = append(b.decisions, e.decision())
 		for _, sha512 := range e.SHA512 {
-			if _, twice := b.given(e.Certificate, sha512); twice {
+			if d, twice := b.given(e.Certificate, sha512); twice && d.Statement != e.Replaces {
 				return fmt.Errorf("it promises for bytes %s what was promised before", sha512)
 			}
 			b.note(e.Certificate, sha512)

@@ -11,6 +11,8 @@
 // Call [Open] first. [Book.Given] returns what was promised before. Call [Book.Give] before
 // each signature, and do not sign if it fails.
 //
+// Only a promise whose decision was lost with a log can be replaced, see [Promise].Replaces.
+//
 // A promise does not permit a signature. Only the log and the policy do.
 //
 // # The file
@@ -22,5 +24,5 @@
 // use the file.
 //
 // If the file of a signer that has worked before is missing, a person has to create an empty
-// one. Never restore an older copy of the file: it lacks promises, and nothing shows that.
+// one. An older copy lacks promises, and the signer then knows of those signatures only by the log.
 package promise

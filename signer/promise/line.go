@@ -11,7 +11,7 @@ const (
 	// MaxBatch bounds the promises of one line, and of one call of [Book.Give].
 	MaxBatch = 1 << 13
 	// maxLine bounds a line of the file, in bytes: each promise may be about
-	// another decision, which with the names of the members takes some 380.
+	// another decision, which with the names of the members takes some 460.
 	maxLine = MaxBatch * 512
 	// maxCertificate bounds the fingerprint of a certificate, in bytes.
 	maxCertificate = 64
@@ -31,6 +31,7 @@ type line struct {
 type entry struct {
 	Certificate string             `json:"certificate"`
 	Release     attest.Digest      `json:"release"`
+	Replaces    attest.Digest      `json:"replaces,omitzero"`
 	SHA512      []attest.Digest512 `json:"sha512"`
 	Statement   attest.Digest      `json:"statement"`
 }

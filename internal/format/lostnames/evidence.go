@@ -78,10 +78,10 @@ func inApproved(data []byte, policies []*policy.Version) ([]Name, error) {
 		return nil, err
 	}
 	d, err := ownDecision(b.Decision, policies, attest.ParseApprovedDecision)
-	if err != nil || d.Approved().Kind != attest.ApprovedTag { // an approved file takes no name
+	if err != nil {
 		return nil, err
 	}
-	return []Name{ofTag(d.Approved())}, nil
+	return OfApproval(d.Approved()), nil
 }
 
 func inIndex(data []byte, policies []*policy.Version, indexFile string) (names []Name, _ error) {

@@ -53,6 +53,18 @@ func ofTag(a attest.SigningApproval) Name {
 	return Name{Suite: a.Suite, Source: a.Source, Name: a.Name, Tag: true, SHA256: a.SHA256}
 }
 
+// OfApproval returns the names that an approval takes: that of a tag, and none of a file.
+func OfApproval(a attest.SigningApproval) []Name {
+	if a.Kind != attest.ApprovedTag {
+		return nil
+	}
+	return []Name{ofTag(a)}
+}
+
+// EndedLog names the signer's copy of a log that has ended, in its state directory. The signer
+// finds further lost names there.
+func EndedLog(origin string) string { return "ended-" + origin + ".jsonl" }
+
 // Set holds lost names. Its zero value has none.
 type Set struct {
 	all   []Name
@@ -70,8 +82,8 @@ func Read(directory string) (Set, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return Set{}, fmt.Errorf("reading the names that a restore has lost: %s: %w; copy the file from a backup", path, err)
 	}
-	s := Set{byKey: map[key][]Name{}}
-	s.add(names)
+	var s Set
+	s.Add(names...)
 	return s, nil
 }
 
@@ -84,7 +96,7 @@ func Add(directory string, names []Name) error {
 	if err != nil {
 		return err
 	}
-	s.add(names)
+	s.Add(names...)
 	data, err := json.Marshal(s.all)
 	if err != nil {
 		return err
@@ -95,7 +107,11 @@ func Add(directory string, names []Name) error {
 	return durable.Replace(filepath.Join(directory, FileName), data, fileMode)
 }
 
-func (s *Set) add(names []Name) {
+// Add adds names that the set does not have yet.
+func (s *Set) Add(names ...Name) {
+	if s.byKey == nil {
+		s.byKey = map[key][]Name{}
+	}
 	for _, n := range names {
 		if k := n.key(); !slices.Contains(s.byKey[k], n) {
 			s.byKey[k] = append(s.byKey[k], n)
