@@ -2851,6 +2851,22 @@ GRANT USAGE ON SCHEMA public_face TO reprosign_dashboard;
 
 GRANT USAGE ON SCHEMA reprosign TO reprosign_coordinator;
 
+GRANT SELECT ON SEQUENCE reprosign.build_files_id_seq TO reprosign_coordinator;
+
+GRANT SELECT ON SEQUENCE reprosign.delivery_copies_id_seq TO reprosign_coordinator;
+
+GRANT SELECT ON SEQUENCE reprosign.events_sequence_seq TO reprosign_coordinator;
+
+GRANT SELECT ON SEQUENCE reprosign.log_leaves_id_seq TO reprosign_coordinator;
+
+GRANT SELECT ON SEQUENCE reprosign.packages_id_seq TO reprosign_coordinator;
+
+GRANT SELECT ON SEQUENCE reprosign.release_changes_sequence_seq TO reprosign_coordinator;
+
+GRANT SELECT ON SEQUENCE reprosign.schema_version_id_seq TO reprosign_coordinator;
+
+GRANT SELECT ON SEQUENCE reprosign.webhook_notices_sequence_seq TO reprosign_coordinator;
+
 ALTER TABLE ONLY reprosign.anchors
     ADD CONSTRAINT anchors_release_fkey FOREIGN KEY (release) REFERENCES reprosign.decisions(release);
 

@@ -92,7 +92,7 @@ func (l *localServices) supervisePostgres(ctx context.Context, log *slog.Logger)
 }
 
 func (l *localServices) startPostgres(ctx context.Context, s settings.Coordinator, log *slog.Logger) error {
-	err := box.CheckBlocked(s.State)
+	err := config.CheckBlocked(s.State)
 	if err != nil {
 		return err
 	}

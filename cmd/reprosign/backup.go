@@ -11,7 +11,6 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/operate/backup"
-	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
 func (a *app) backupCommand() *cobra.Command {
@@ -20,8 +19,8 @@ func (a *app) backupCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
 		Short: "Write an encrypted backup of the installation on this machine",
-		Long: `Write a backup of an installation that reprosign init created: database, settings, keys, the signer's record of signatures,
-the rebuilder's statements, and the newest intact backup of a NetHSM. The installation may be running. Caches, build outputs,
+		Long: `Write a backup of this machine, whatever its role: settings and keys, the coordinator's database (also a separate one), the
+signer's record of signatures, and the newest intact backup of a NetHSM. The installation may be running. Caches, build outputs,
 the published repository and the keys in other devices are not included.
 
 The file is encrypted with age. Create an identity on another machine with age-keygen, and name its public key here or in
@@ -62,14 +61,18 @@ type backupDocument struct {
 // settingsInstallation returns the directory of the settings file if it is an installation, or "".
 func (a *app) settingsInstallation() string {
 	file, err := a.configFile()
-	if err != nil || file == "" || !osfile.Exists(filepath.Join(filepath.Dir(file), setup.AnswersFile)) {
+	if err != nil || file == "" || !osfile.Exists(filepath.Join(filepath.Dir(file), "private")) {
 		return ""
 	}
 	return filepath.Dir(file)
 }
 
 func (a *app) explainBackup(w backup.Written, moved bool) {
-	a.printStep("ok", fmt.Sprintf("wrote %s: %d bytes, log %s with %d entries", w.File, w.Bytes, w.Log, w.Entries))
+	what := "settings and keys"
+	if w.Log != "" {
+		what = fmt.Sprintf("log %s with %d entries", w.Log, w.Entries)
+	}
+	a.printStep("ok", fmt.Sprintf("wrote %s: %d bytes, %s", w.File, w.Bytes, what))
 	if !w.DeviceBackup.IsZero() {
 		a.hint("it contains the HSM's own backup of %s; reprosign hsm backup makes a newer one", w.DeviceBackup.Format(time.RFC3339))
 	} else if w.Device != "" {

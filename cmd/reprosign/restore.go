@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/operate/backup"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
@@ -28,15 +29,20 @@ A backup may be older than the log, so the installation continues in a next log,
 signs the policy for it with the admin key in the backup and those that you name. If they are too few, it writes a draft
 and prints the steps for the admins. The signing keys stay the same, so clients of the repository notice nothing.
 
+A separate database is restored only with --database, into an empty server; a coordinator that is still there keeps its
+files. Without that flag, and on a machine without a coordinator, the files come back and the log goes on. A witness gets a new key.
+
 Name the newest trust file with --trust: otherwise policy changes since the backup are lost. With --evidence the command
 lists what was signed since, and the signer refuses another content for these names.
 
---in-place takes no FILE. It starts a next log in a stopped installation: after an old copy of its files was put back
-("log forked"), after a failed move, or when the admins have signed the draft.
+--in-place takes no FILE. It starts a next log in a stopped installation: after an old copy of its files or database was put back
+("log forked"), after a failed move, or when the admins have signed the draft. On a signer's own machine, it confirms
+the next log of the policy in --trust.
 
 --prepare takes no FILE. It prints the ticket for a move to this machine, after which the same log continues.`,
 		Example: `  reprosign restore reprosign.age --identity identity.txt --trust trust.json --evidence /srv/apt
   reprosign restore reprosign.age --identity identity.txt --dry-run
+  reprosign restore reprosign.age --identity identity.txt --database admin.dsn
   reprosign restore --in-place --dir ./reprosign --key alice.pem
   reprosign restore --prepare --dir ./reprosign`,
 		Args: cobra.MaximumNArgs(1),
@@ -51,7 +57,7 @@ lists what was signed since, and the signer refuses another content for these na
 			}
 			return a.withResult(output, func() (any, error) {
 				if prepare {
-					return a.prepareMove(o.Dir)
+					return a.prepareMove(cmd.Context(), o)
 				}
 				return a.restore(cmd.Context(), args, o)
 			})
@@ -62,6 +68,7 @@ lists what was signed since, and the signer refuses another content for these na
 	flags.StringArrayVar(&o.Keys, "key", nil, "file with the key of an admin, for the next policy; may be given several times")
 	flags.StringArrayVar(&o.Trust, "trust", nil, "trust file or policy that may be newer than the backup; may be given several times")
 	flags.StringArrayVar(&o.Evidence, "evidence", nil, "published repository, directory with evidence, or evidence file; may be given several times")
+	flags.StringVar(&o.Database, "database", "", "file with the connection string of a PostgreSQL superuser, as for init; with --in-place, of the server that has the recovered copy")
 	flags.StringVar(&o.Dir, "dir", "", "directory for everything (default /etc/reprosign and systemd services for root, otherwise ./reprosign)")
 	flags.BoolVar(&o.DryRun, "dry-run", false, "check the backup and this machine, and change nothing")
 	flags.BoolVar(&inPlace, "in-place", false, "start a next log in the stopped installation that is there")
@@ -73,8 +80,8 @@ lists what was signed since, and the signer refuses another content for these na
 	return cmd
 }
 
-func (a *app) prepareMove(dir string) (any, error) {
-	ticket, err := backup.Prepare(dir)
+func (a *app) prepareMove(ctx context.Context, o backup.RestoreOptions) (any, error) {
+	ticket, err := backup.Prepare(ctx, o)
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +105,7 @@ func (a *app) restore(ctx context.Context, args []string, o backup.RestoreOption
 	if err := a.explainRestore(r, o.DryRun); err != nil || o.DryRun {
 		return restoreDocumentOf(r), err
 	}
-	return restoreDocumentOf(r), a.startRestored(ctx, r.Installation)
+	return restoreDocumentOf(r), a.startRestored(ctx, r)
 }
 
 // restoreDocument is the result of a restore, for programs.
@@ -114,7 +121,10 @@ type restoreDocument struct {
 }
 
 func restoreDocumentOf(r backup.Restored) restoreDocument {
-	d := restoreDocument{"reprosign/restore/v1", r.Made.Truncate(time.Second), r.Before.Log.Origin, r.Entries, r.Moved, "", r.Next.File, r.Lost}
+	d := restoreDocument{"reprosign/restore/v1", r.Made.Truncate(time.Second), "", r.Entries, r.Moved, "", r.Next.File, r.Lost}
+	if r.Before != nil {
+		d.Log = r.Before.Log.Origin
+	}
 	if r.Next.File != "" {
 		d.NextLog = r.Next.Log.Key.String()
 	}
@@ -123,7 +133,13 @@ func restoreDocumentOf(r backup.Restored) restoreDocument {
 
 // explainRestore returns an error with the remaining steps if signatures of admins are missing.
 func (a *app) explainRestore(r backup.Restored, dryRun bool) error {
-	what := fmt.Sprintf("log %s with %d entries, policy %d", r.Before.Log.Origin, r.Entries, r.Before.Serial)
+	if r.NewWitness != "" {
+		a.warn("the witness has a new key, because the old one may have cosigned more; send the admins %s, for reprosign policy edit --replace-key", r.NewWitness)
+	}
+	what := "settings and keys"
+	if r.Before != nil {
+		what = fmt.Sprintf("log %s with %d entries, policy %d", r.Before.Log.Origin, r.Entries, r.Before.Serial)
+	}
 	if !r.Made.IsZero() {
 		what = fmt.Sprintf("backup of %s: %s", r.Made.Format(time.RFC3339), what)
 	}
@@ -133,6 +149,13 @@ func (a *app) explainRestore(r backup.Restored, dryRun bool) error {
 		return nil
 	case r.Moved:
 		a.printStep("ok", what+"; it has moved here, the log continues, and nothing is lost")
+		return nil
+	case r.Follows != "":
+		a.printStep("ok", "the signer follows the next log "+r.Follows)
+		return nil
+	case r.Next.File == "":
+		a.printStep("ok", what+"; this machine is restored, and the log goes on")
+		a.hint("never start another copy of it")
 		return nil
 	}
 	a.printStep("ok", what)
@@ -150,6 +173,12 @@ func (a *app) explainRestore(r backup.Restored, dryRun bool) error {
 	if witnesses := r.Next.Witnesses; !witnesses.IsZero() {
 		a.warn("nothing is signed until %d of the witnesses (%s) know the next log: send them %s; each runs reprosign join policy.json --dir DIR and restarts, or replaces the old key in logs by %s",
 			witnesses.Quorum, strings.Join(witnesses.Names(), ", "), shellPath(r.PolicyFile()), r.Next.Log.Key)
+	}
+	if len(r.Next.Signers) > 1 || !r.RunsSigner() {
+		a.warn("signers on other machines may halt: send them %s; each stops, and runs reprosign restore --in-place --trust policy.json", shellPath(r.PolicyFile()))
+	}
+	if len(r.Next.Coordinators) > 1 {
+		a.warn("keep the other coordinators stopped until they have joined again, with a new reprosign invite --role coordinator")
 	}
 	a.hint("when it runs, export and publish new trust files (reprosign trust export), and make a backup")
 	return nil
@@ -175,21 +204,23 @@ func (a *app) explainLoss(r backup.Restored) {
 	a.print("Repeat what was done after entry %d, in this order:", r.Entries)
 	a.print("  1. changes of the policy after policy %d, above all the removal of stolen keys", r.Before.Serial)
 	a.print("  2. withdrawals and exemptions")
-	a.print("  3. new, extended and revoked signing keys: copy the newest certificates to %s", shellPath(r.Public("certificates")))
+	a.print("  3. new, extended and revoked signing keys: give each restored signer the newest files in certificates/")
 	a.print("  4. releases: publish each repository once, and submit the packages that it names")
 }
 
-func (a *app) startRestored(ctx context.Context, in setup.Installation) error {
-	if !in.HasAddress(ctx) {
+func (a *app) startRestored(ctx context.Context, in backup.Restored) error {
+	if in.FromInit() && !in.HasAddress(ctx) {
 		a.warn("%s is not an address of this machine; give it that address, or run reprosign address IP%s", in.Address, dirFlag(in.Place))
 	}
-	if newest, err := in.DefaultData().HSMBackups.Newest(); err == nil && in.HSM != setup.SoftwareHSM {
+	if newest, err := in.DefaultData().HSMBackups.Newest(); err == nil && in.Device() != "" {
 		a.hint("if the HSM is lost too, reprosign hsm restore gives a new one its backup of %s", newest.Time.Format(time.RFC3339))
 	}
 	if in.System() {
-		return a.installer(hsmFlags{}).Start(ctx, in, backup.Timers(in)...)
+		return a.installer(hsmFlags{}).Start(ctx, in.Units)
 	}
-	a.hint("start it: reprosign run %s", shellPath(in.Dir))
+	if osfile.Exists(in.Public(setup.ProcessesFile)) {
+		a.hint("start it: reprosign run %s", shellPath(in.Dir))
+	}
 	return nil
 }
 

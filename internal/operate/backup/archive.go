@@ -15,6 +15,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
 // The top directories of an archive.
@@ -25,6 +26,9 @@ const (
 	deviceArea   = "hsm-backup"
 	signerArea   = "signer"
 	spoolArea    = "spool"
+	witnessArea  = "witness"
+	monitorArea  = "monitor"
+	unitsArea    = "systemd"
 )
 
 const (
@@ -48,11 +52,13 @@ type manifest struct {
 	Schema string    `json:"schema"`
 	Time   time.Time `json:"time"`         // when the backup began
 	Dir    string    `json:"dir,omitzero"` // of the installation; empty under systemd
-	// Postgres is the major version that wrote the dump; zero if the coordinator had never run.
+	// Postgres is the major version that wrote the dump; zero if there is none.
 	Postgres int                `json:"postgres,omitzero"`
 	Entries  int64              `json:"entries"`         // the log has at least so many
 	Policies []*attest.Envelope `json:"policies"`        // oldest first
 	MoveTo   string             `json:"moveTo,omitzero"` // the ticket, as an age recipient
+	// Units were enabled. Without any, the backup has no drop-ins either.
+	Units []string `json:"units,omitempty"`
 }
 
 // archiveWriter writes the files of a backup.
@@ -126,7 +132,8 @@ func splitName(name string) (area, path string, err error) {
 	}
 	area, path, _ = strings.Cut(name, "/")
 	if len(name) > maxName || !fs.ValidPath(path) || path == "." || strings.ContainsRune(path, 0) ||
-		!slices.Contains([]string{databaseArea, settingsArea, hsmArea, deviceArea, signerArea, spoolArea}, area) ||
+		!slices.Contains([]string{databaseArea, settingsArea, hsmArea, deviceArea, signerArea, spoolArea, witnessArea, monitorArea, unitsArea}, area) ||
+		area == unitsArea && !setup.IsUnitFile(path) ||
 		area == settingsArea && omittedSetting(path) {
 		return "", "", fmt.Errorf("file name %.200q is not allowed in a backup", name)
 	}
@@ -215,7 +222,8 @@ func (r *archiveReader) manifest() (m manifest, err error) {
 	if m.Schema != schema {
 		return m, fmt.Errorf("the backup has format %.50q, expected %s; install the version of reprosign that wrote it, or a newer one", m.Schema, schema)
 	}
-	if (m.Postgres > 0) != (r.pieces > 0) || m.Dir != "" && !filepath.IsAbs(m.Dir) {
+	foreign := slices.ContainsFunc(m.Units, func(unit string) bool { return !setup.IsUnit(unit) })
+	if foreign || (m.Postgres > 0) != (r.pieces > 0) || m.Dir != "" && !filepath.IsAbs(m.Dir) {
 		return m, fmt.Errorf("%w: %s does not match its content", errDamaged, manifestName)
 	}
 	if _, err := r.tar.Next(); !errors.Is(err, io.EOF) {

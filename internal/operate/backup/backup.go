@@ -18,6 +18,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
@@ -57,7 +58,7 @@ type Options struct {
 type Written struct {
 	Record
 
-	Log     string `json:"log"`     // origin
+	Log     string `json:"log"`     // origin; empty on a machine without a coordinator
 	Entries int64  `json:"entries"` // the backup has at least so many of the log
 	Bytes   int64  `json:"bytes"`
 	// Device is the address of an HSM whose keys are not in the backup.
@@ -78,11 +79,11 @@ func Write(ctx context.Context, o Options) (w Written, err error) {
 		return w, err
 	}
 	defer lock.Close()
-	if b.database, err = openDatabase(ctx, b.in.Data.Database()); err != nil {
+	if b.database, err = openDatabase(ctx, b.in); err != nil {
 		return w, err
 	}
 	defer func() { err = errors.Join(err, b.database.close()) }()
-	if err := b.guardMove(); err != nil {
+	if err := b.guardMove(ctx); err != nil {
 		return w, err
 	}
 	w.Time = b.manifest.Time.Truncate(time.Second)
@@ -90,14 +91,12 @@ func Write(ctx context.Context, o Options) (w Written, err error) {
 	if w.Bytes, err = b.target.write(func(file io.Writer) error { return b.encrypt(ctx, file, recipients) }); err != nil {
 		return w, failure.Advise(fmt.Errorf("writing the backup %s: %w", w.File, err), "earlier backups are unchanged; run the command again")
 	}
-	w.Log = b.policies.Newest().Log.Origin
+	if b.policies != nil {
+		w.Log = b.policies.Newest().Log.Origin
+	}
 	w.Entries = b.manifest.Entries
-	if b.in.HSM != setup.SoftwareHSM {
-		w.Device = b.in.HSM
+	if w.Device = b.in.Device(); w.Device != "" {
 		w.DeviceBackup = b.device.Time
-		if s, err := setup.ReadSigner(b.in.Public(setup.SignerFile)); err == nil && s.Kind() == setup.NetHSM {
-			w.Device = s.NetHSM.URL // it may have been replaced
-		}
 	}
 	return w, errors.Join(w.store(b.in.Data), b.target.prune(o.Keep))
 }
@@ -117,7 +116,7 @@ type writer struct {
 
 // check refuses bad options before anything changes.
 func (b *writer) check() ([]age.Recipient, error) {
-	place, err := setup.Locate(b.Dir)
+	place, err := locate(b.Dir)
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +124,10 @@ func (b *writer) check() ([]age.Recipient, error) {
 		return nil, err
 	}
 	b.manifest.Dir = place.Dir
-	if _, err := os.ReadDir(b.in.Private("", "")); err != nil {
+	if place.System() {
+		b.manifest.Units = setup.EnabledUnits()
+	}
+	if _, err := os.ReadDir(b.in.Private("", "")); osfile.IgnoreMissing(err) != nil {
 		return nil, failure.Advise(fmt.Errorf("reading the keys: %w", err), "run the command as the user who installed reprosign")
 	}
 	if b.target, err = targetOf(b.Options, place, b.manifest.Time); err != nil {
@@ -134,7 +136,7 @@ func (b *writer) check() ([]age.Recipient, error) {
 	for _, file := range b.in.Outside {
 		b.Warn("%s is not in the backup, because it is outside %s; move it there, or keep a copy", file, place.Public(""))
 	}
-	if _, err := os.Stat(place.HSMBackupDue()); err == nil && b.in.HSM != setup.SoftwareHSM {
+	if _, err := os.Stat(place.HSMBackupDue()); err == nil && b.in.Device() != "" {
 		b.Warn("the last change of the HSM is in none of its backups; run reprosign hsm backup, and then this command again")
 	}
 	return b.recipients(place)
@@ -142,21 +144,18 @@ func (b *writer) check() ([]age.Recipient, error) {
 
 // guardMove blocks an installation that moves, before anything is read: an interrupted command
 // must not leave both a backup that continues the log and an installation that does.
-func (b *writer) guardMove() error {
-	moved := fmt.Sprintf("this installation has moved (ticket %s) and does not start again; if the move failed, run %s", b.MoveTo, inPlaceCommand(b.in.Place))
-	if err := box.CheckBlocked(b.in.Data.Coordinator); err != nil && err.Error() != moved {
+func (b *writer) guardMove(ctx context.Context) error {
+	moved := movedReason + fmt.Sprintf(" (ticket %s) and does not start again; if the move failed, run %s", b.MoveTo, inPlaceCommand(b.in.Place))
+	if err := checkBlocked(b.in); err != nil && err.Error() != moved {
 		return err
 	}
 	if b.MoveTo == "" {
 		return nil
 	}
-	if err := checkStopped(b.in, b.database); err != nil {
+	if err := checkStopped(ctx, b.in, b.database, "witness", "monitor", "bus"); err != nil {
 		return err
 	}
-	if err := os.MkdirAll(b.in.Data.Coordinator, privateDir); err != nil { // it may never have run
-		return err
-	}
-	return box.Block(b.in.Data.Coordinator, moved)
+	return b.in.Block(moved)
 }
 
 func (b *writer) encrypt(ctx context.Context, file io.Writer, recipients []age.Recipient) error {
@@ -191,14 +190,19 @@ func (b *writer) encrypt(ctx context.Context, file io.Writer, recipients []age.R
 }
 
 func (b *writer) addDatabase(ctx context.Context, archive archiveWriter) (err error) {
+	if !b.in.RunsCoordinator() {
+		return nil
+	}
 	if b.manifest.Entries, err = b.database.entries(ctx); err != nil {
 		return err
 	}
-	if cluster := b.database.cluster; cluster != nil {
-		b.manifest.Postgres = cluster.Major()
+	if b.manifest.Postgres, err = b.database.major(ctx); err != nil {
+		return err
+	}
+	if b.manifest.Postgres > 0 {
 		dump := &pieces{archiveWriter: archive}
 		// If the disk is full, pg_dump only sees a closed pipe. The flush then has the cause.
-		if err := errors.Join(cluster.Dump(ctx, databaseName, dump), dump.flush()); err != nil {
+		if err := errors.Join(b.database.dump(ctx, dump), dump.flush()); err != nil {
 			return err
 		}
 	}
@@ -218,24 +222,34 @@ type area struct {
 
 // areas returns them in the order that the package comment explains.
 func (b *writer) areas() []area {
-	return []area{
+	moves := b.MoveTo != ""
+	// Only a private database is sure to be restored with the files, and so to be of their age.
+	whole := b.in.PrivateDatabase()
+	list := []area{
 		{settingsArea, b.in.Public(""), omittedSetting},
 		{hsmArea, b.in.Data.HSM, func(string) bool { return false }},
 		{signerArea, b.in.Data.Signer, func(name string) bool {
-			return strings.HasSuffix(name, endedSuffix) || b.MoveTo == "" && slices.Contains(ledgerFiles, name)
+			return strings.HasSuffix(name, endedSuffix) || whole && !moves && slices.Contains(ledgerFiles, name)
 		}},
 		{spoolArea, b.in.Data.Spool, func(name string) bool {
-			return slices.Contains([]string{"lock", "out", "evidence", "log"}, path.Base(name))
+			return !whole && !moves || slices.Contains([]string{"lock", "out", "evidence", "log"}, path.Base(name))
 		}},
+		{witnessArea, b.in.Data.Witness, func(string) bool { return !moves }},
+		{monitorArea, b.in.Data.Monitor, func(string) bool { return !moves }},
 		{deviceArea, string(b.in.Data.HSMBackups), func(name string) bool {
 			return name != "." && !slices.Contains(b.device.Files(), filepath.Join(string(b.in.Data.HSMBackups), name))
 		}},
 	}
+	if len(b.manifest.Units) > 0 {
+		list = append(list, area{unitsArea, setup.UnitDirectory, func(name string) bool { return name != "." && !setup.IsUnitFile(name) }})
+	}
+	return list
 }
 
 // omittedSetting reports whether a path below the directory of the settings is in no backup.
 func omittedSetting(name string) bool {
-	return slices.ContainsFunc([]string{"state/", workDir + "/"}, func(dir string) bool { return strings.HasPrefix(name+"/", dir) })
+	return path.Base(name) == config.BlockFile ||
+		slices.ContainsFunc([]string{"state/", workDir + "/"}, func(dir string) bool { return strings.HasPrefix(name+"/", dir) })
 }
 
 // addArea follows no links: root reads here what the users of the services wrote. Files may vanish

@@ -17,10 +17,10 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/keys/hsmbackup"
-	"github.com/reprosign/reprosign/internal/operate/box"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -154,20 +154,20 @@ func TestAnInstallationMovesOnlyWhileStoppedAndOnlyToOnePlace(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	state, there := filepath.Join(f.Dir, "state/coordinator"), t.TempDir()
-	if f.MoveTo = testkit.Must(Prepare(there)); f.MoveTo != testkit.Must(Prepare(there)) {
+	if f.MoveTo = testkit.Must(Prepare(t.Context(), RestoreOptions{Dir: there})); f.MoveTo != testkit.Must(Prepare(t.Context(), RestoreOptions{Dir: there})) {
 		t.Error("the ticket has changed")
 	}
 	signer := testkit.Must(durable.OpenAppend(filepath.Join(f.Dir, "state/signer/promises.jsonl"), 0o600))
-	if _, err := Write(t.Context(), f.Options); err == nil || !strings.Contains(err.Error(), "is running") || box.CheckBlocked(state) != nil {
+	if _, err := Write(t.Context(), f.Options); err == nil || !strings.Contains(err.Error(), "is running") || config.CheckBlocked(state) != nil {
 		t.Errorf("while the signer runs: %v", err)
 	}
 	signer.Close()
 	for range 2 { // the file may be lost on its way
-		if _, err := Write(t.Context(), f.Options); err != nil || box.CheckBlocked(state) == nil {
-			t.Errorf("stopped: %v, blocked by %v", err, box.CheckBlocked(state))
+		if _, err := Write(t.Context(), f.Options); err != nil || config.CheckBlocked(state) == nil {
+			t.Errorf("stopped: %v, blocked by %v", err, config.CheckBlocked(state))
 		}
 	}
-	f.MoveTo = testkit.Must(Prepare(t.TempDir()))
+	f.MoveTo = testkit.Must(Prepare(t.Context(), RestoreOptions{Dir: t.TempDir()}))
 	if _, err := Write(t.Context(), f.Options); err == nil || !strings.Contains(err.Error(), "has moved") {
 		t.Errorf("to a second place: %v", err)
 	}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/operate/box"
+	"github.com/reprosign/reprosign/internal/operate/pgserver"
+	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
 // The statements here run on the schema of whichever version wrote the backup, before the
@@ -24,37 +26,69 @@ CREATE ROLE reprosign_dashboard NOLOGIN;
 CREATE ROLE reprosign_coordinator NOLOGIN IN ROLE reprosign_dashboard;
 CREATE DATABASE ` + databaseName
 
-// afterLoad has the tasks of open releases sent again, because the bus starts empty.
+// afterLoad has the tasks of open releases sent again, because the bus no longer has them.
 const afterLoad = `
 UPDATE reprosign.releases SET announced_at = NULL WHERE state IN ('building', 'held');
 ANALYZE`
 
-// loadDatabase creates the coordinator's cluster from a dump.
-func loadDatabase(ctx context.Context, dir string, dump io.Reader) (err error) {
+// database is the coordinator's. Its zero value is that of a machine without a coordinator, or
+// with a private database that has never run.
+type database struct {
+	// run runs a client program of PostgreSQL with it.
+	run     func(ctx context.Context, in io.Reader, out io.Writer, program string, args ...string) error
+	cluster *box.Cluster // nil unless it is private
+}
+
+func privateDatabase(cluster *box.Cluster, name string) database {
+	return database{cluster: cluster, run: func(ctx context.Context, in io.Reader, out io.Writer, program string, args ...string) error {
+		return cluster.Run(ctx, name, in, out, program, args...)
+	}}
+}
+
+func separateDatabase(client pgserver.Client) database {
+	return database{run: func(ctx context.Context, in io.Reader, out io.Writer, program string, args ...string) error {
+		path, err := box.ClientProgram(ctx, program)
+		if err != nil {
+			return err
+		}
+		return client.Run(ctx, in, out, path, args...)
+	}}
+}
+
+func openDatabase(ctx context.Context, in setup.Existing) (database, error) {
+	if !in.RunsCoordinator() {
+		return database{}, nil
+	}
+	if !in.PrivateDatabase() {
+		client, err := pgserver.NewClient(in.DSN())
+		if err != nil {
+			return database{}, fmt.Errorf("setting database.dsn: %w", err)
+		}
+		return separateDatabase(client), nil
+	}
+	cluster, err := box.OpenCluster(ctx, in.Data.Database())
+	if errors.Is(err, box.ErrNoCluster) {
+		return database{}, nil
+	}
+	return privateDatabase(cluster, databaseName), err
+}
+
+// loadPrivate creates the coordinator's cluster from a dump.
+func loadPrivate(ctx context.Context, dir string, dump io.Reader) (err error) {
 	cluster, err := box.CreateCluster(ctx, dir)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, cluster.Close()) }()
-	if _, err := cluster.Query(ctx, "postgres", createDatabase); err != nil {
+	if _, err := privateDatabase(cluster, "postgres").rows(ctx, createDatabase); err != nil {
 		return err
 	}
-	if err := cluster.Load(ctx, databaseName, dump); err != nil {
+	db := privateDatabase(cluster, databaseName)
+	if err := db.load(ctx, dump); err != nil {
 		return err
 	}
-	_, err = cluster.Query(ctx, databaseName, afterLoad)
+	_, err = db.rows(ctx, afterLoad)
 	return err
-}
-
-// database is the coordinator's. Its zero value is that of a coordinator that has never run.
-type database struct{ cluster *box.Cluster }
-
-func openDatabase(ctx context.Context, dir string) (database, error) {
-	cluster, err := box.OpenCluster(ctx, dir)
-	if errors.Is(err, box.ErrNoCluster) {
-		return database{}, nil
-	}
-	return database{cluster}, err
 }
 
 func (d database) close() error {
@@ -64,24 +98,52 @@ func (d database) close() error {
 	return d.cluster.Close()
 }
 
-func (d database) rows(ctx context.Context, query string) ([]string, error) {
-	if d.cluster == nil {
-		return nil, nil
-	}
-	out, err := d.cluster.Query(ctx, databaseName, query)
-	if err != nil {
-		return nil, fmt.Errorf("reading the database: %w", err)
-	}
-	return strings.Fields(out), nil
+// dump writes one snapshot, while others use the database. It leaves out the artifacts on their way
+// to publishers: they can be built again, and would add gigabytes to every backup. A separate
+// server may have more schemas, which are not ours.
+func (d database) dump(ctx context.Context, w io.Writer) error {
+	return d.run(ctx, nil, w, "pg_dump", "--format=custom", "--schema=reprosign", "--schema=public_face", "--exclude-table-data=reprosign.delivery_*")
 }
 
-// entries returns the size of the log.
-func (d database) entries(ctx context.Context) (int64, error) {
-	rows, err := d.rows(ctx, `SELECT size FROM reprosign.log_state`)
+// load fills an empty database, completely or not at all. The roles that the dump names must exist.
+func (d database) load(ctx context.Context, dump io.Reader) error {
+	return d.run(ctx, dump, nil, "pg_restore", "--single-transaction", "--no-owner", "--no-tablespaces")
+}
+
+func (d database) rows(ctx context.Context, query string) ([]string, error) {
+	if d.run == nil {
+		return nil, nil
+	}
+	var out strings.Builder
+	if err := d.run(ctx, strings.NewReader(query), &out, "psql", "-X", "-q", "-A", "-t", "-v", "ON_ERROR_STOP=1"); err != nil {
+		return nil, fmt.Errorf("reading the database: %w", err)
+	}
+	return strings.Fields(out.String()), nil
+}
+
+func (d database) number(ctx context.Context, query string) (int64, error) {
+	rows, err := d.rows(ctx, query)
 	if len(rows) == 0 {
 		return 0, err
 	}
 	return strconv.ParseInt(rows[0], 10, 64)
+}
+
+// major returns the major version of the server.
+func (d database) major(ctx context.Context) (int, error) {
+	n, err := d.number(ctx, `SELECT current_setting('server_version_num')::int / 10000`)
+	return int(n), err
+}
+
+// entries returns the size of the log.
+func (d database) entries(ctx context.Context) (int64, error) {
+	return d.number(ctx, `SELECT size FROM reprosign.log_state`)
+}
+
+// coordinators returns the addresses from which coordinators are connected.
+func (d database) coordinators(ctx context.Context) ([]string, error) {
+	return d.rows(ctx, `SELECT DISTINCT COALESCE(host(client_addr), 'unknown') FROM pg_stat_activity
+		WHERE datname = current_database() AND application_name LIKE 'reprosign-coordinator%'`)
 }
 
 // policies returns the stored policies, oldest first.

@@ -1,4 +1,4 @@
-// Package backup writes an installation of reprosign init to one encrypted file, and restores it.
+// Package backup writes one machine of an installation, in any role, to one encrypted file, and restores it.
 //
 // [Write] makes a backup, [Restore] an installation of it, and [RestoreInPlace] repairs one
 // whose directory was replaced by an old copy. docs/operate/backup.md describes the commands.
@@ -15,6 +15,13 @@
 // installation and names the ticket in the backup. [Restore] deletes the ticket before the new
 // installation can start. So one backup continues the log, once.
 //
+// A separate database can outlive its coordinator, which then gets only its files back, and the log
+// goes on. A database that is loaded from a backup gets new passwords, so that other coordinators,
+// which have the old log key, stay out.
+//
+// Other parties must not contradict themselves either. Except in a move, a witness gets a new key,
+// and a rebuilder whose log may have gone on gets no old tasks.
+//
 // # The file
 //
 // It is a tar archive in age encryption, with only regular files:
@@ -22,9 +29,12 @@
 //	database/N    pieces of the output of pg_dump --format=custom
 //	settings/…    settings, keys, sealed passphrases, certificates and policies
 //	softhsm/…     keys of the software HSM
-//	signer/…      the signer's promises; for a move also its copy of the log
+//	signer/…      the signer's promises and, unless it is no newer than the dump, its copy of the log
 //	spool/…       the rebuilder's tasks and statements, without outputs
+//	witness/…     for a move: what the witness has cosigned
+//	monitor/…     for a move: what the monitor has seen
 //	hsm-backup/…  the newest intact backup of a NetHSM
+//	systemd/…     drop-ins of our units
 //	backup.json   what the backup is
 //
 // They are read in this order. Keys and statements are stored before the database

@@ -110,13 +110,3 @@ func decrypt(file *os.File, identities []age.Identity) (io.Reader, error) {
 	}
 	return archive, nil
 }
-
-// Timers returns the units that make backups of an installation under systemd. One requires a
-// [RecipientsFile], and the other a NetHSM with a user for backups.
-func Timers(in setup.Installation) []string {
-	var units []string
-	if _, err := os.Stat(in.Public(RecipientsFile)); err == nil {
-		units = append(units, "reprosign-backup.timer")
-	}
-	return append(units, in.HSMTimers()...)
-}

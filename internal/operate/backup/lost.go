@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/format/lostnames"
 	"github.com/reprosign/reprosign/internal/operate/logkey"
@@ -92,10 +93,13 @@ func (o RestoreOptions) findLost(ctx context.Context, in setup.Existing, db data
 }
 
 // keepNames has the signer refuse another content for the names in lost evidence.
-func (o RestoreOptions) keepNames(in setup.Existing, lost Lost, chain *policy.Chain) error {
+func (o RestoreOptions) keepNames(in setup.Existing, files []string, chain *policy.Chain) error {
+	if !osfile.Exists(in.Data.Signer) { // it runs elsewhere
+		return nil
+	}
 	var all []lostnames.Name
 	policies := chain.Since(0)
-	for _, file := range lost.Evidence {
+	for _, file := range files {
 		names, err := lostnames.InEvidence(file, policies)
 		if err != nil {
 			o.Warn("the names in %s can get a second content: %v", file, err)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"time"
@@ -20,7 +19,6 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/operate/box"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
@@ -33,9 +31,6 @@ const (
 
 // stampLayout writes the time of a restore into the serial and the origin of the next policy.
 const stampLayout = "20060102150405"
-
-// ledgerFiles are the signer's copy of the log, which it can read again.
-var ledgerFiles = []string{"log.jsonl", "awaited.json", "forked.txt"}
 
 // NextLog is the policy that ends the log and begins the next one.
 type NextLog struct {
@@ -68,51 +63,68 @@ func (o RestoreOptions) checkAdminOptions(chain *policy.Chain) error {
 	return checkExist(o.Evidence)
 }
 
-// nextLog gives an installation the next log.
-func (o RestoreOptions) nextLog(ctx context.Context, in setup.Existing) (r Restored, err error) {
-	db, err := openDatabase(ctx, in.Data.Database())
+// nextLog gives a coordinator's machine the next log, and completes the result. server is empty,
+// or says as [RestoreOptions].Database where its separate database is now.
+func (o RestoreOptions) nextLog(ctx context.Context, r *Restored, server string) (err error) {
+	in := r.Existing
+	db, use, err := openRecovered(ctx, in, server)
 	if err != nil {
-		return r, err
+		return err
 	}
 	defer func() { err = errors.Join(err, db.close()) }()
-	if err := checkStopped(in, db); err != nil {
-		return r, err
+	if err := checkStopped(ctx, in, db); err != nil {
+		return err
 	}
-	chain, err := knownPolicies(ctx, in, db)
+	if err := checkAlone(ctx, db); err != nil {
+		return err
+	}
+	chain, err := o.examine(ctx, r, db)
 	if err != nil {
-		return r, err
-	}
-	if err := o.checkAdminOptions(chain); err != nil {
-		return r, err
-	}
-	r = Restored{Installation: in.Installation, Before: chain.Newest()}
-	if r.Entries, err = db.entries(ctx); err != nil {
-		return r, err
+		return err
 	}
 	if o.DryRun {
 		_, err = o.loadKeys(in.Place, policyedit.Draft{Policy: r.Before.Policy})
-		return r, err
+		return err
 	}
-	if err := giveUpMove(in.Place); err != nil {
-		return r, err
+	if err := errors.Join(giveUpMove(in.Place), makeWorkDir(in.Place)); err != nil {
+		return err
 	}
-	if r.Lost, err = o.findLost(ctx, in, db, chain.Newest()); err != nil {
-		return r, err
+	if err := o.keepNames(in, r.Lost.Evidence, chain); err != nil {
+		return err
 	}
-	if err := o.keepNames(in, r.Lost, chain); err != nil {
-		return r, err
+	if hasMoved(in) && in.RunsWitness() { // it may have run at the other place
+		if r.NewWitness, err = in.RenewWitness(ctx); err != nil {
+			return err
+		}
 	}
-	if err := errors.Join(makeWorkDir(in.Place), os.MkdirAll(in.Data.Coordinator, privateDir)); err != nil {
-		return r, err
+	if err := in.Block("this installation waits for the policy of its next log; run " + inPlaceCommand(in.Place)); err != nil {
+		return err
 	}
-	if err := box.Block(in.Data.Coordinator, "this installation waits for the policy of its next log; run "+inPlaceCommand(in.Place)); err != nil {
-		return r, err
-	}
-	if err := pin(ctx, in.Installation, chain); err != nil { // the next call may lack --trust
-		return r, err
+	if err := errors.Join(use(), pin(in.Place, chain)); err != nil { // the next call may lack --database and --trust
+		return err
 	}
 	r.Next, err = o.change(ctx, in, chain)
-	return r, err
+	return err
+}
+
+// examine adds to a result what the database has and is known to lack, and returns all known policies.
+func (o RestoreOptions) examine(ctx context.Context, r *Restored, db database) (*policy.Chain, error) {
+	chain, err := knownPolicies(ctx, r.Existing, db)
+	if err != nil {
+		return nil, err
+	}
+	if err := o.checkAdminOptions(chain); err != nil {
+		return nil, err
+	}
+	r.Before = chain.Newest()
+	if !o.DryRun {
+		if r.Lost, err = o.findLost(ctx, r.Existing, db, r.Before); err != nil {
+			return nil, err
+		}
+	}
+	// After the witnesses have answered, because another coordinator may add entries.
+	r.Entries, err = db.entries(ctx)
+	return chain, err
 }
 
 // change signs the next policy, and brings it into force if it has enough signatures.
@@ -148,29 +160,24 @@ func (o RestoreOptions) change(ctx context.Context, in setup.Existing, chain *po
 	if err := storeDraft(next.File, draft); err != nil {
 		return next, err
 	}
-	return next, commit(ctx, in, chain)
+	return next, commit(in, chain, before.Log.Origin)
 }
 
 // commit prepares the processes for the newest policy. The coordinator logs a pinned policy before
 // it signs a checkpoint, and no longer has the old key.
-func commit(ctx context.Context, in setup.Existing, chain *policy.Chain) error {
+func commit(in setup.Existing, chain *policy.Chain, ended string) error {
 	key, err := os.ReadFile(workFile(in.Place, nextKeyName))
 	if err != nil {
 		return err
 	}
 	defer clear(key)
-	if err := in.ReplaceLogKey(ctx, key); err != nil {
+	if err := in.ReplaceLogKey(key); err != nil {
 		return err
 	}
-	// The signer may know more of the old log than the database has. What it has stored about
-	// that is kept as evidence.
-	for _, name := range ledgerFiles {
-		file := filepath.Join(in.Data.Signer, name)
-		if err := osfile.IgnoreMissing(os.Rename(file, file+endedSuffix)); err != nil {
-			return err
-		}
+	if err := endLedger(in, ended); err != nil {
+		return err
 	}
-	if err := pin(ctx, in.Installation, chain); err != nil {
+	if err := pin(in.Place, chain); err != nil {
 		return err
 	}
 	if err := removeDrafts(in.Place); err != nil {
@@ -178,9 +185,6 @@ func commit(ctx context.Context, in setup.Existing, chain *policy.Chain) error {
 	}
 	return release(in)
 }
-
-// endedSuffix marks the signer's files about a log that has ended.
-const endedSuffix = ".ended"
 
 // nextDraft returns the policy that an earlier call has written and admins may have signed, or
 // else writes one.
@@ -257,11 +261,11 @@ func removeDrafts(p setup.Place) error {
 }
 
 // pin makes a chain the pinned policy of all processes.
-func pin(ctx context.Context, in setup.Installation, chain *policy.Chain) error {
+func pin(p setup.Place, chain *policy.Chain) error {
 	policies := envelopes(chain)
 	trust, err := evidence.Trust{Policy: chain.Newest().Envelope, History: policies[:len(policies)-1]}.Encode()
 	if err == nil {
-		err = in.Pin(ctx, trust)
+		err = p.Pin(trust)
 	}
 	if err != nil {
 		return fmt.Errorf("pinning policy %d: %w", chain.Newest().Serial, err)

@@ -18,9 +18,17 @@ import (
 // knownPolicies returns those of the database, and newer ones that the coordinator has pinned.
 func knownPolicies(ctx context.Context, in setup.Existing, db database) (*policy.Chain, error) {
 	stored, err := db.policies(ctx)
+	if err != nil && !in.PrivateDatabase() {
+		return nil, failure.Advise(err, lostDatabaseAdvice)
+	}
 	if err != nil {
 		return nil, err
 	}
+	return withPinned(in, stored)
+}
+
+// withPinned returns the policies of a database, and newer ones that the coordinator has pinned.
+func withPinned(in setup.Existing, stored []*attest.Envelope) (*policy.Chain, error) {
 	pinned, err := config.LoadPolicy(in.Pinned)
 	if err != nil || len(stored) == 0 {
 		return pinned, err
@@ -28,6 +36,11 @@ func knownPolicies(ctx context.Context, in setup.Existing, db database) (*policy
 	chain, err := chainOf(stored)
 	if err != nil {
 		return nil, err
+	}
+	own := pinned.Newest()
+	isOwn := func(e *attest.Envelope) bool { return e.Digest() == own.Digest }
+	if !in.PrivateDatabase() && own.Serial >= chain.Oldest().Serial && own.Serial <= chain.Newest().Serial && !slices.ContainsFunc(stored, isOwn) {
+		return nil, failure.Usagef("the database is of another installation: its log %s does not have the policy in %s", chain.Newest().Log.Origin, in.Pinned)
 	}
 	for _, v := range pinned.Since(chain.Newest().Serial) {
 		if err := chain.Add(v.Envelope); err != nil {

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -15,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/operate/pgserver"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
@@ -55,6 +57,12 @@ type progress struct {
 	// installation may have run since.
 	Unpacked bool `json:"unpacked"`
 	Moved    bool `json:"moved"` // the log continues; never set again once it is false
+	// Loads says that the dump goes to a separate server, and KeepsFiles that nothing else is
+	// restored, because the machine has survived.
+	Loads      bool `json:"loads,omitzero"`
+	KeepsFiles bool `json:"keepsFiles,omitzero"`
+	// Units are those of the backup, for a restore that is finished without its file.
+	Units []string `json:"units,omitempty"`
 }
 
 // allowsMove reports whether a backup may continue the log. The ticket counts only until the
@@ -95,15 +103,27 @@ func (s progress) store(p setup.Place) error {
 	return durable.Replace(workFile(p, progressName), data, private)
 }
 
-// Prepare makes an empty place ready for an installation that moves there, and returns the value
-// for [Options].MoveTo. A second call returns the same.
-func Prepare(dir string) (string, error) {
-	place, err := setup.Locate(dir)
+// Prepare makes an empty place ready for a machine that moves there, and returns the value for
+// [Options].MoveTo. A second call returns the same. With [RestoreOptions].Database, the place may
+// have the coordinator already, and only its private database moves.
+func Prepare(ctx context.Context, o RestoreOptions) (string, error) {
+	place, err := locate(o.Dir)
 	if err != nil {
 		return "", err
 	}
-	if err := checkEmpty(place); err != nil {
-		return "", err
+	if in, err := setup.ReadExisting(place); err != nil || o.Database == "" || !in.PrivateDatabase() {
+		if err := checkEmpty(place); err != nil {
+			return "", err
+		}
+	}
+	if o.Database != "" {
+		admin, err := pgserver.ReadAdmin(o.Database)
+		if err == nil {
+			err = checkVacant(ctx, admin, 0)
+		}
+		if err != nil {
+			return "", err
+		}
 	}
 	ticket, err := readTicket(place)
 	if err != nil {
@@ -129,10 +149,13 @@ func readTicket(p setup.Place) (*age.X25519Identity, error) {
 	return age.ParseX25519Identity(string(data))
 }
 
-// checkEmpty fails if a place has any part of an installation.
-func checkEmpty(p setup.Place) error {
+// checkEmpty fails if a place has any part of an installation, or one of some settings files.
+func checkEmpty(p setup.Place, settings ...string) error {
 	data := p.DefaultData()
 	paths := []string{p.Public(setup.AnswersFile), p.Public("policy.json"), p.Private("coordinator", ""), data.Coordinator, data.Signer, data.Spool, data.HSM}
+	for _, name := range settings {
+		paths = append(paths, p.Public(name))
+	}
 	for _, path := range paths {
 		entries, err := os.ReadDir(path)
 		if errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0 {

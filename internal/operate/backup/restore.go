@@ -6,20 +6,24 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
+	"reflect"
+	"slices"
 	"time"
 
 	"filippo.io/age"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/keys/hsmbackup"
-	"github.com/reprosign/reprosign/internal/operate/box"
+	"github.com/reprosign/reprosign/internal/operate/pgserver"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// maxAnswers is the largest size of [setup.AnswersFile], in bytes.
-const maxAnswers = 64 << 10
+// maxSettings is the largest size of all settings files of a machine, in bytes, with their names.
+const maxSettings = 16 << 20
 
 // RestoreOptions say what [Restore] and [RestoreInPlace] do.
 type RestoreOptions struct {
@@ -28,6 +32,9 @@ type RestoreOptions struct {
 	Keys       []string // files with admins' keys, besides those of the installation
 	Trust      []string // files with policies that may be newer than the backup
 	Evidence   []string // evidence files, and directories with some; the names in them stay taken
+	// Database is a file with the connection string of a PostgreSQL server's admin. [Restore] loads
+	// the backup's database there, and [RestoreInPlace] finds a recovered copy there.
+	Database string
 	// DryRun checks the backup and the options, and changes nothing.
 	DryRun bool
 	// Hint gets the step that begins, and Warn what could not be found out. Both are required.
@@ -36,21 +43,28 @@ type RestoreOptions struct {
 
 // Restored is the result of a restore.
 type Restored struct {
-	setup.Installation
+	setup.Existing
+
+	Units []string // to start, under systemd
 
 	Made    time.Time       // when the backup was made; zero if that is not known
-	Before  *policy.Version // the newest policy from before the restore
+	Before  *policy.Version // the newest policy from before the restore; nil without a coordinator
 	Entries int64           // of the log
 	// Moved says that the log continues, and nothing was lost. The fields below are then empty,
 	// as they are after a dry run.
 	Moved bool
 
-	Next NextLog
+	Next NextLog // zero if the log goes on
 	Lost Lost
+	// Follows is the origin of the next log that this machine's signer was told of.
+	Follows string
+	// NewWitness is the request, or the public key, of a witness that has got a new key.
+	NewWitness string
 }
 
-// Restore makes an installation from a backup, at a place that has none. It checks the whole file
-// and all options before it changes anything. After an interruption the same call continues.
+// Restore makes a machine from a backup, at an empty place; a coordinator that has survived gets
+// only its separate database back. It checks the whole file and all options before it changes
+// anything. After an interruption the same call continues.
 //
 // If [NextLog].Missing is set, the installation does not start until [RestoreInPlace] finds the
 // signatures.
@@ -71,7 +85,7 @@ func Restore(ctx context.Context, file string, o RestoreOptions) (Restored, erro
 		return r.result, err
 	}
 	defer lock.Close()
-	if !r.progress.Unpacked {
+	if r.mustUnpack() {
 		err = r.unpack(ctx)
 	}
 	if err == nil {
@@ -88,29 +102,29 @@ type restore struct {
 	identities []age.Identity
 	manifest   manifest
 	policies   *policy.Chain
+	logKey     attest.VerifierKey // when the backup was made
 	progress   progress
 	result     Restored
+
+	admin      pgserver.Admin // of the server that gets the database
+	loaded     bool           // an interrupted call has loaded it
+	keepsFiles bool           // as in [progress]
 }
 
 // check reads the whole backup, and refuses whatever would fail later.
 func (r *restore) check(ctx context.Context) error {
-	place, err := setup.Locate(r.Dir)
+	place, err := locate(r.Dir)
 	if err != nil {
 		return err
 	}
 	if r.progress, err = readProgress(place); err != nil {
 		return err
 	}
-	if r.progress.Backup.IsZero() && !r.DryRun {
-		if err := checkEmpty(place); err != nil {
-			return err
-		}
-	}
 	ticket, err := r.readIdentities(place)
 	if err != nil {
 		return err
 	}
-	answers, err := r.verify(ctx)
+	texts, err := r.verify(ctx)
 	if err != nil {
 		return err
 	}
@@ -119,24 +133,65 @@ func (r *restore) check(ctx context.Context) error {
 		return failure.Advise(failure.Usagef("%s contains an unfinished restore of the backup of %s", place.Public(""), begun.Format(time.RFC3339)),
 			"finish it with that backup, or delete its files")
 	}
-	if r.policies, err = chainOf(m.Policies); err != nil {
+	r.result = Restored{Made: m.Time, Entries: m.Entries, Moved: r.progress.allowsMove(m, ticket)}
+	if r.result.Existing, err = setup.Restorable(place, texts); err != nil {
+		return err
+	}
+	if r.result.RunsCoordinator() {
+		err = r.checkPolicies()
+	} else {
+		err = r.checkWithoutCoordinator(r.result.Existing)
+	}
+	if err != nil {
+		return err
+	}
+	if err := r.checkPlace(ctx, slices.Collect(maps.Keys(texts))); err != nil {
+		return err
+	}
+	return r.checkDatabase(ctx)
+}
+
+func (r *restore) checkPolicies() (err error) {
+	if r.policies, err = chainOf(r.manifest.Policies); err != nil {
 		return fmt.Errorf("policies of the backup: %w", err)
 	}
 	own := r.policies.Newest()
+	r.logKey = own.Log.Key
 	if err := r.checkAdminOptions(r.policies); err != nil {
 		return err
 	}
-	r.result = Restored{Made: m.Time, Before: r.policies.Newest(), Entries: m.Entries}
-	// A later policy shows that the move was given up, and the old installation went on.
-	r.result.Moved = r.progress.allowsMove(m, ticket) && r.result.Before == own
-	if r.result.Installation, err = setup.Restorable(ctx, place, answers); err != nil {
-		return err
+	r.result.Before = r.policies.Newest()
+	// A later policy shows that the move was given up, and the old installation went on. And no
+	// ticket stops other coordinators from going on with a separate database that is copied.
+	if r.result.Before != own || r.Database != "" && !r.result.PrivateDatabase() {
+		r.result.Moved = false
 	}
-	major, err := box.NewestMajor(ctx)
-	if err == nil && major < m.Postgres {
-		err = failure.Advise(fmt.Errorf("the backup is of PostgreSQL %d, and this machine has version %d", m.Postgres, major), "install version %d or a newer one", m.Postgres)
+	return nil
+}
+
+// checkPlace refuses a place where the backup, which has these settings files, would replace
+// something or could not run.
+func (r *restore) checkPlace(ctx context.Context, settings []string) error {
+	in := r.result.Existing
+	begun := !r.progress.Backup.IsZero()
+	r.keepsFiles = r.progress.KeepsFiles
+	if here, err := setup.ReadExisting(in.Place); err == nil && here.RunsCoordinator() && r.Database != "" && (!begun || r.keepsFiles) {
+		return r.checkSurvivor(ctx, here)
 	}
-	return err
+	switch {
+	case r.DryRun && !in.FromInit(): // any machine can test a backup
+		return nil
+	case !r.DryRun && !begun:
+		if err := checkEmpty(in.Place, settings...); err != nil {
+			return err
+		}
+	}
+	return in.CheckInstalled(setup.Place{Dir: r.manifest.Dir}, r.manifest.Units)
+}
+
+// mustUnpack is also true if an earlier call has found that the separate database is lost too.
+func (r *restore) mustUnpack() bool {
+	return !r.progress.Unpacked || r.Database != "" && !r.progress.Loads
 }
 
 // readIdentities returns the ticket of the place as a recipient, or "" if it has none.
@@ -163,14 +218,21 @@ func (r *restore) readIdentities(place setup.Place) (string, error) {
 	return "", nil
 }
 
-// verify reads the backup without storing it, and returns the answers of its installation.
-func (r *restore) verify(ctx context.Context) (answers []byte, err error) {
+// verify reads the backup without storing it, and returns its settings files by their names.
+func (r *restore) verify(ctx context.Context) (texts map[string][]byte, err error) {
+	texts = map[string][]byte{}
+	room := maxSettings
 	r.Hint("checking the backup")
 	device := hsmbackup.Copies{}
-	r.manifest, err = r.read(ctx, func(io.Reader) error { return nil }, func(e entry) (err error) {
+	r.manifest, err = r.read(ctx, skipDump, func(e entry) (err error) {
 		switch {
-		case e.area == settingsArea && e.path == setup.AnswersFile:
-			answers, err = io.ReadAll(io.LimitReader(e.content, maxAnswers))
+		case e.area == settingsArea && setup.IsSettings(e.path):
+			texts[e.path], err = io.ReadAll(io.LimitReader(e.content, int64(room)))
+			if room -= len(e.path) + len(texts[e.path]); room < 0 {
+				err = fmt.Errorf("its settings have more than %d bytes", maxSettings)
+			}
+		case e.area == unitsArea: // it can run commands as root
+			r.Hint("it has the systemd file %s", e.path)
 		case e.area == deviceArea:
 			err = device.Add(e.path, e.content)
 		}
@@ -185,7 +247,7 @@ func (r *restore) verify(ctx context.Context) (answers []byte, err error) {
 	if err := device.Check(); err != nil { // the rest is of use as long as the HSM works
 		r.Warn("the HSM cannot be restored from this backup: %v; run reprosign hsm backup while the HSM works, or use an earlier backup", err)
 	}
-	return answers, nil
+	return texts, nil
 }
 
 func (r *restore) read(ctx context.Context, database func(io.Reader) error, file func(entry) error) (manifest, error) {
@@ -201,7 +263,7 @@ func (r *restore) read(ctx context.Context, database func(io.Reader) error, file
 
 // lock reserves the place for this restore.
 func (r *restore) lock() (io.Closer, error) {
-	in := r.result.Installation
+	in := r.result.Existing
 	if !r.progress.Unpacked {
 		if err := errors.Join(makeWorkDir(in.Place), in.MakeDirectories()); err != nil {
 			return nil, err
@@ -211,7 +273,7 @@ func (r *restore) lock() (io.Closer, error) {
 	if err != nil {
 		return nil, err
 	}
-	if now, err := readProgress(in.Place); err != nil || now != r.progress {
+	if now, err := readProgress(in.Place); err != nil || !reflect.DeepEqual(now, r.progress) {
 		return nil, errors.Join(cmp.Or(err, errors.New("another restore has used the directory since it was checked")), lock.Close())
 	}
 	return lock, nil
@@ -227,26 +289,42 @@ func (r *restore) finish(ctx context.Context) error {
 			r.Warn("the settings name %s, which was not in the backup; copy it here", file)
 		}
 	}
+	r.result.Existing = in
+	r.result.Units = units(in, r.progress)
 	if r.result.Moved {
 		return release(in)
 	}
-	r.result, err = r.nextLog(ctx, in)
-	r.result.Made = r.manifest.Time
-	return err
+	if in.RunsWitness() && !r.keepsFiles {
+		if r.result.NewWitness, err = in.RenewWitness(ctx); err != nil {
+			return fmt.Errorf("giving the witness a new key: %w", err)
+		}
+	}
+	switch {
+	case !in.RunsCoordinator():
+		if r.result.Follows, err = r.tellSigner(in); err != nil {
+			return err
+		}
+		return release(in)
+	case in.PrivateDatabase() || r.progress.Loads:
+		return r.nextLog(ctx, &r.result, "")
+	default:
+		return r.rejoin(ctx, in)
+	}
 }
 
 // release lets the installation start.
 func release(in setup.Existing) error {
-	if err := box.Unblock(in.Data.Coordinator); err != nil {
+	if err := in.Unblock(); err != nil {
 		return err
 	}
 	return removeWorkDir(in.Place)
 }
 
 // RestoreInPlace continues a stopped installation in a next log. It is for one whose files are an
-// old copy, whose move has failed, or whose restore waits for the admins' signatures.
+// old copy, whose move has failed, or whose restore waits for the admins' signatures. On a
+// machine without a coordinator it has the signer follow a next log, or ends a failed move.
 func RestoreInPlace(ctx context.Context, o RestoreOptions) (Restored, error) {
-	place, err := setup.Locate(o.Dir)
+	place, err := locate(o.Dir)
 	if err != nil {
 		return Restored{}, err
 	}
@@ -266,7 +344,11 @@ func RestoreInPlace(ctx context.Context, o RestoreOptions) (Restored, error) {
 		return Restored{}, err
 	}
 	defer lock.Close()
-	result, err := o.nextLog(ctx, in)
-	result.Made = begun.Backup
+	result := Restored{Existing: in, Made: begun.Backup, Units: units(in, begun)}
+	if in.RunsCoordinator() {
+		err = o.nextLog(ctx, &result, o.Database)
+	} else {
+		err = o.repairParty(ctx, &result)
+	}
 	return result, err
 }

@@ -19,32 +19,64 @@ import (
 
 // unpack writes the content of the backup to its place. Nothing can start there meanwhile.
 func (r *restore) unpack(ctx context.Context) error {
-	in := r.result.Installation
-	data := in.DefaultData()
-	dirs := map[string]string{settingsArea: in.Public(""), hsmArea: data.HSM, deviceArea: string(data.HSMBackups), signerArea: data.Signer, spoolArea: data.Spool}
-	r.progress = progress{Backup: r.manifest.Time, Moved: r.result.Moved}
+	in := r.result.Existing
+	r.progress = progress{Backup: r.manifest.Time, Moved: r.result.Moved, Loads: r.Database != "", KeepsFiles: r.keepsFiles}
+	if !r.keepsFiles {
+		r.progress.Units = r.manifest.Units
+	}
 	if err := r.progress.store(in.Place); err != nil {
 		return err
 	}
-	if err := box.Block(data.Coordinator, "the restore of this installation is unfinished; run the same reprosign restore again"); err != nil {
+	if err := in.Block("the restore of this installation is unfinished; run the same reprosign restore again"); err != nil {
 		return err
 	}
-	r.Hint("restoring the database and the files")
-	m, err := r.read(ctx,
-		func(dump io.Reader) error { return loadDatabase(ctx, data.Database(), dump) },
-		func(e entry) error { return e.extract(dirs[e.area]) })
+	if !r.keepsFiles && !r.loaded { // the loaded database has new passwords, which the backup would overwrite
+		if err := r.unpackFiles(ctx, in); err != nil {
+			return err
+		}
+	}
+	if r.progress.Loads {
+		if err := r.loadSeparate(ctx, in); err != nil {
+			return err
+		}
+	}
+	r.progress.Unpacked = true
+	return r.progress.store(in.Place)
+}
+
+// unpackFiles also restores a private database.
+func (r *restore) unpackFiles(ctx context.Context, in setup.Existing) error {
+	dirs := map[string]string{
+		settingsArea: in.Public(""), hsmArea: in.Data.HSM, deviceArea: string(in.Data.HSMBackups), signerArea: in.Data.Signer,
+		spoolArea: in.Data.Spool, witnessArea: in.Data.Witness, monitorArea: in.Data.Monitor,
+	}
+	if in.System() {
+		dirs[unitsArea] = setup.UnitDirectory
+	}
+	if !r.result.Moved && !in.PrivateDatabase() { // the rebuilder may have finished its tasks since
+		delete(dirs, spoolArea)
+	}
+	load := skipDump
+	if in.PrivateDatabase() && !r.progress.Loads {
+		load = func(dump io.Reader) error { return loadPrivate(ctx, in.Data.Database(), dump) }
+	}
+	r.Hint("restoring the backup")
+	err := r.readAgain(ctx, load, func(e entry) error {
+		if dir, wanted := dirs[e.area]; wanted {
+			return e.extract(dir)
+		}
+		return nil
+	})
 	if err != nil {
-		return fmt.Errorf("restoring: %w", err)
+		return err
 	}
-	if !m.Time.Equal(r.manifest.Time) {
-		return errors.New("the backup has changed since it was checked")
-	}
-	if err := in.Adopt(ctx, setup.Place{Dir: m.Dir}); err != nil {
+	if err := in.Adopt(ctx, setup.Place{Dir: r.manifest.Dir}, len(r.manifest.Units) > 0); err != nil {
 		return fmt.Errorf("adapting the settings: %w", err)
 	}
-	// The file that the coordinator had pinned may not be in the backup.
-	if err := pin(ctx, in, r.policies); err != nil {
-		return err
+	if in.RunsCoordinator() { // the file that it had pinned may not be in the backup
+		if err := pin(in.Place, r.policies); err != nil {
+			return err
+		}
 	}
 	if err := in.HandOver(); err != nil {
 		return fmt.Errorf("giving the data to the users of the services: %w", err)
@@ -54,8 +86,21 @@ func (r *restore) unpack(ctx context.Context) error {
 			return err
 		}
 	}
-	r.progress.Unpacked = true
-	return r.progress.store(in.Place)
+	return nil
+}
+
+func skipDump(io.Reader) error { return nil }
+
+// readAgain reads the backup that was checked.
+func (r *restore) readAgain(ctx context.Context, database func(io.Reader) error, file func(entry) error) error {
+	m, err := r.read(ctx, database, file)
+	if err != nil {
+		return fmt.Errorf("restoring: %w", err)
+	}
+	if !m.Time.Equal(r.manifest.Time) {
+		return errors.New("the backup has changed since it was checked")
+	}
+	return nil
 }
 
 // extract writes a file below a directory. Only settings can be readable by others, and nothing
@@ -63,7 +108,7 @@ func (r *restore) unpack(ctx context.Context) error {
 func (e entry) extract(dir string) error {
 	mode := private
 	dirMode := privateDir
-	if e.area == settingsArea && !strings.HasPrefix(e.path, "private/") {
+	if e.area == unitsArea || e.area == settingsArea && !strings.Contains("/"+e.path, "/private/") {
 		mode = e.mode&publicDir | private
 		dirMode = publicDir
 	}
@@ -78,6 +123,11 @@ func (e entry) extract(dir string) error {
 		return err
 	}
 	defer root.Close()
+	if above, _, found := strings.Cut(e.path, "/private/"); found { // it has the settings of a further rebuilder
+		if err := durable.InstallDirectoryIn(root, above, publicDir); err != nil {
+			return err
+		}
+	}
 	if err := durable.InstallDirectoryIn(root, path.Dir(e.path), dirMode); err != nil {
 		return err
 	}

@@ -12,7 +12,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"syscall"
 )
 
@@ -79,6 +78,16 @@ func NewestMajor(ctx context.Context) (int, error) {
 	return p.major, err
 }
 
+// ClientProgram returns the newest installed version of a program such as pg_dump, for a separate server.
+func ClientProgram(ctx context.Context, name string) (string, error) {
+	for _, dir := range append(programDirs(ctx), "") {
+		if path, err := exec.LookPath(filepath.Join(dir, name)); err == nil {
+			return path, nil
+		}
+	}
+	return "", fmt.Errorf("%s is not installed; install PostgreSQL's client programs (Debian: postgresql-client), in the server's version or a newer one", name)
+}
+
 // ownerOf returns the account for an existing cluster.
 func ownerOf(dir string) (account, error) {
 	root, err := OpenState(dir)
@@ -101,9 +110,6 @@ func ownerOf(dir string) (account, error) {
 	return a, nil
 }
 
-// Major returns the major version of the server.
-func (c *Cluster) Major() int { return c.p.programs.major }
-
 // Close stops the server, unless it is shared.
 func (c *Cluster) Close() error {
 	if c.Shared {
@@ -112,27 +118,8 @@ func (c *Cluster) Close() error {
 	return c.p.Stop()
 }
 
-// Query is [Postgres.Query].
-func (c *Cluster) Query(ctx context.Context, db, script string) (string, error) {
-	var out strings.Builder
-	err := c.client(ctx, db, strings.NewReader(script), &out, "psql", "-X", "-q", "-A", "-t", "-v", "ON_ERROR_STOP=1")
-	return strings.TrimSuffix(out.String(), "\n"), err
-}
-
-// Dump writes one snapshot of a database, in the custom format of pg_dump. Others can use the
-// database meanwhile. It leaves out the artifacts on their way to publishers: they can be built
-// again, and would add gigabytes to every backup.
-func (c *Cluster) Dump(ctx context.Context, db string, w io.Writer) error {
-	return c.client(ctx, db, nil, w, "pg_dump", "--format=custom", "--exclude-table-data=reprosign.delivery_*")
-}
-
-// Load fills an empty database from what [Cluster.Dump] wrote with this version of PostgreSQL or
-// an older one. The roles that it names must exist. The statements in it run as superuser.
-func (c *Cluster) Load(ctx context.Context, db string, dump io.Reader) error {
-	return c.client(ctx, db, dump, nil, "pg_restore", "--single-transaction", "--no-owner")
-}
-
-func (c *Cluster) client(ctx context.Context, db string, in io.Reader, out io.Writer, program string, args ...string) error {
+// Run runs a client program, such as psql, as the superuser of a database.
+func (c *Cluster) Run(ctx context.Context, db string, in io.Reader, out io.Writer, program string, args ...string) error {
 	path := filepath.Join(filepath.Dir(c.p.programs.psql), program)
 	cmd := exec.CommandContext(ctx, path, append(args, "--dbname", c.p.DSN(db, superuser))...)
 	cmd.Dir = c.p.dir

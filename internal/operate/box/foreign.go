@@ -3,7 +3,6 @@ package box
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -12,29 +11,6 @@ import (
 
 // For a backup, root works in directories of the services' users. They can put a link or a pipe in
 // the place of any file.
-
-// maxSmall is the largest size of a file that readSmall returns, in bytes.
-const maxSmall = 16 << 10
-
-// readSmall returns the content of a regular file. It follows no link to it, and does not wait.
-func readSmall(path string) ([]byte, error) {
-	refused := fmt.Errorf("%s is not a small regular file", path)
-	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
-	if errors.Is(err, syscall.ELOOP) {
-		return nil, refused
-	} else if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	info, err := file.Stat()
-	if err != nil {
-		return nil, err
-	}
-	if !info.Mode().IsRegular() || info.Size() > maxSmall {
-		return nil, refused
-	}
-	return io.ReadAll(io.LimitReader(file, maxSmall))
-}
 
 // OpenState opens a directory with the data of a service. It may be a link only in a directory of
 // root or of this user: elsewhere, the service's user could have made it.

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/operate/box"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -29,12 +30,12 @@ func TestOnlySmallRegularFilesOfTheCoordinatorAreRead(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, opening := box.OpenCluster(t.Context(), filepath.Dir(data))
-		for _, err := range []error{box.CheckBlocked(state), opening} {
+		for _, err := range []error{config.CheckBlocked(state), opening} {
 			if err == nil || !strings.Contains(err.Error(), "not a small regular file") {
 				t.Fatalf("%s: %.200v", kind, err)
 			}
 		}
-		if err := box.Block(state, "moved"); (err != nil) != (kind == "pipe") {
+		if err := config.Block(state, "moved"); (err != nil) != (kind == "pipe") {
 			t.Errorf("blocking with a %s: %v", kind, err)
 		}
 	}

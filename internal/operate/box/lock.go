@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
@@ -101,7 +102,7 @@ func awaitLock(ctx context.Context, dir string) (*os.File, error) {
 // works in the data directory.
 func clearStalePid(data string, as account) error {
 	const name = "postmaster.pid"
-	text, err := readSmall(filepath.Join(data, name))
+	text, err := osfile.ReadSmall(filepath.Join(data, name))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
 const (
@@ -152,7 +154,7 @@ func (p *Postgres) data() string { return filepath.Join(p.dir, "data") }
 // dataMajor returns the version that made the data directory, or 0 if there is
 // none yet.
 func dataMajor(data string) (int, error) {
-	text, err := readSmall(filepath.Join(data, "PG_VERSION"))
+	text, err := osfile.ReadSmall(filepath.Join(data, "PG_VERSION"))
 	if errors.Is(err, os.ErrNotExist) {
 		return 0, nil
 	}
@@ -250,7 +252,7 @@ func (p *Postgres) awaitReady(ctx context.Context) error {
 	const statusLine = 7
 	pid := strconv.Itoa(p.server.process.Pid)
 	for {
-		text, err := readSmall(filepath.Join(p.data(), "postmaster.pid"))
+		text, err := osfile.ReadSmall(filepath.Join(p.data(), "postmaster.pid"))
 		if err == nil {
 			lines := strings.Split(string(text), "\n")
 			if len(lines) > statusLine && lines[0] == pid && strings.TrimSpace(lines[statusLine]) == "ready" {

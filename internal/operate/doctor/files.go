@@ -17,7 +17,6 @@ import (
 	"github.com/reprosign/reprosign/internal/client/logwatch"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/operate/backup"
-	"github.com/reprosign/reprosign/internal/operate/box"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/service/health"
@@ -89,7 +88,7 @@ func (in installation) examineDisks() []health.Finding {
 // directory.
 func (in installation) examineState(state string, now time.Time) []health.Finding {
 	findings := []health.Finding{in.examineBackup(now)}
-	if err := box.CheckBlocked(state); err != nil && !errors.Is(err, fs.ErrPermission) {
+	if err := config.CheckBlocked(state); err != nil && !errors.Is(err, fs.ErrPermission) {
 		findings = append(findings, health.Finding{Level: health.Stopped, Topic: health.Backup, Name: "restore", Text: err.Error()})
 	}
 	if in.System() && setup.DashboardSharesUser() {

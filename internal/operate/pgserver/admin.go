@@ -97,12 +97,6 @@ func (a *Admin) readCA() (err error) {
 	return err
 }
 
-// Owner returns how PostgreSQL's own programs connect as the owner of the tables: a connection
-// string without a secret, and the content of a passfile.
-func (a Admin) Owner() (dsn string, passfile []byte) {
-	return a.actingAs(owner), Passfile(a.user, a.password)
-}
-
 func (a Admin) actingAs(role string) string {
 	return a.Address.dsn(database, a.user, a.caFile) + writable + keyword("options", "-c role="+role)
 }

@@ -32,10 +32,17 @@ func (a Admin) Create(ctx context.Context, p Passwords) error {
 }
 
 func createRoles(ctx context.Context, conn *pgx.Conn, p Passwords) error {
-	// The first statement fails if another installation has come since the check. An admin who is
-	// no superuser needs the second to act as the owner.
-	script := fmt.Sprintf("CREATE ROLE %[1]s NOLOGIN; GRANT %[1]s TO CURRENT_USER; COMMENT ON ROLE %[1]s IS '%[2]s';\n", owner, p.mark())
-	script += postgresql.Roles
+	// This fails if another installation has come since the check.
+	if _, err := conn.Exec(ctx, "CREATE ROLE "+owner+" NOLOGIN"); err != nil {
+		return err
+	}
+	return claimRoles(ctx, conn, p)
+}
+
+// claimRoles creates the missing roles, and gives them the passwords and their mark.
+func claimRoles(ctx context.Context, conn *pgx.Conn, p Passwords) error {
+	// An admin who is no superuser needs the grant to act as the owner.
+	script := postgresql.Roles + fmt.Sprintf("GRANT %[1]s TO CURRENT_USER; COMMENT ON ROLE %[1]s IS '%[2]s';", owner, p.mark())
 	for user, password := range p.byLogin() {
 		v, err := verifier(password)
 		if err != nil {

@@ -36,9 +36,10 @@ func (p Passwords) mark() string {
 
 // Passfile returns the content of a passfile. It names no host, so it also serves after a failover.
 func Passfile(login, password string) []byte {
-	escape := strings.NewReplacer(`\`, `\\`, `:`, `\:`).Replace
-	return fmt.Appendf(nil, "*:*:%s:%s:%s\n", database, escape(login), escape(password))
+	return fmt.Appendf(nil, "*:*:%s:%s:%s\n", database, escapeField(login), escapeField(password))
 }
+
+func escapeField(s string) string { return strings.NewReplacer(`\`, `\\`, `:`, `\:`).Replace(s) }
 
 // ReadPassword returns the first password of a login in a passfile.
 func ReadPassword(file, login string) (string, error) {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
 
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/operate/pgserver"
@@ -32,11 +33,7 @@ func (p Place) dsn(at pgserver.Address, process string) string {
 	if process == dashboardName {
 		login = pgserver.DashboardLogin
 	}
-	file := p.Private(process, passfile)
-	if p.System() {
-		file = "/run/credentials/reprosign-" + process + ".service/" + passfile
-	}
-	return at.DSN(login, p.databaseCA(), file)
+	return at.DSN(login, p.databaseCA(), filepath.Join(p.credentials(process), passfile))
 }
 
 // DatabasePasswords reads the passwords for a separate database. Those without a file are empty.
@@ -83,17 +80,28 @@ func (d databaseAccess) files(p Place) []File {
 	return files
 }
 
-// UseDatabase makes the coordinator and the dashboard of a place use an admin's server, and creates
-// the roles and an empty database there. It can be called again.
+// UseDatabase makes the coordinator and the dashboard of a place use a vacant server, and creates
+// the roles and an empty database there. It can be called again. The passwords are new, so that no
+// other coordinator continues a restored log with the old key.
 func (p Place) UseDatabase(ctx context.Context, admin pgserver.Admin) error {
-	access, err := p.planDatabase(ctx, admin)
-	if err != nil {
+	access := databaseAccess{admin.Address, string(admin.CA), pgserver.NewPasswords()}
+	if err := admin.TakeOver(ctx, access.Passwords); err != nil {
 		return err
 	}
 	if err := p.switchDatabase(ctx, access); err != nil {
 		return err
 	}
 	return access.create(ctx, admin)
+}
+
+// FindDatabase is for an admin's server that has a copy of the database, with the same passwords. It
+// returns the coordinator's login there, and a function that changes the settings.
+func (p Place) FindDatabase(ctx context.Context, admin pgserver.Admin) (_ pgserver.Client, use func() error, _ error) {
+	passwords, err := p.DatabasePasswords()
+	use = func() error {
+		return p.switchDatabase(ctx, databaseAccess{admin.Address, string(admin.CA), passwords})
+	}
+	return admin.Coordinator(passwords), use, err
 }
 
 // switchDatabase changes the files of a place.

@@ -60,7 +60,7 @@ func (i Installer) Init(ctx context.Context, o InitOptions) (in Installation, ou
 		}
 	}
 	if in.System() && !o.DryRun {
-		err = i.Start(ctx, in, in.HSMTimers()...)
+		err = i.Start(ctx, in.Units())
 	}
 	return in, out, err
 }

@@ -21,7 +21,6 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/process"
 	"github.com/reprosign/reprosign/internal/base/proxy"
-	"github.com/reprosign/reprosign/internal/operate/box"
 )
 
 // ProcessesFile is the name of the file that says what `reprosign run` starts.
@@ -143,7 +142,7 @@ func Programs(ctx context.Context, dir string, names []string) ([]process.Kept, 
 	if err != nil {
 		return nil, err
 	}
-	if err := box.CheckBlocked(Place{Dir: dir}.state(coordinatorName)); err != nil {
+	if err := (Place{Dir: dir}).CheckBlocked(); err != nil {
 		return nil, err
 	}
 	var programs []process.Kept

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"os/user"
 	"path/filepath"
@@ -15,39 +16,96 @@ import (
 	"syscall"
 
 	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/process"
-	"github.com/reprosign/reprosign/internal/operate/box"
 )
 
-// Restorable returns the installation with the content of an [AnswersFile] at a place, or what
-// this machine lacks to run it. It changes nothing.
-func Restorable(ctx context.Context, p Place, answers []byte) (Installation, error) {
-	a, err := parseAnswers(answers)
-	if err != nil {
-		return Installation{}, fmt.Errorf("%s: %w", AnswersFile, err)
-	}
-	in := Installation{Place: p, Answers: a, Tools: Tools{Go: process.Find("go")}}
-	if err := checkInstalled(p, in.Plan()); err != nil {
-		return in, err
-	}
-	return in, box.CheckPostgres(ctx, in.DefaultData().Database())
+// Restorable returns the machine that the settings files of a backup describe, as it will be at a
+// place. It changes nothing.
+func Restorable(p Place, texts map[string][]byte) (Existing, error) {
+	e, err := describe(p, texts)
+	e.Data = p.DefaultData()
+	e.Go = process.Find("go")
+	return e, err
 }
 
-// MakeDirectories creates the directories of the installation, for files from a backup.
-func (in Installation) MakeDirectories() error {
-	data := in.DefaultData()
-	list := append(in.directories(), Directory{data.Coordinator, passableDir}, Directory{data.Signer, privateDir}, Directory{data.Spool, privateDir})
-	if err := (Plan{Directories: list}).MakeDirectories(); err != nil {
+// CheckInstalled says what this machine lacks to run what ran at another place, with these units.
+func (e Existing) CheckInstalled(from Place, units []string) error {
+	switch {
+	case e.FromInit():
+		return checkInstalled(e.Place, e.Plan())
+	case from.System() && !e.System():
+		return failure.Advise(failure.Usagef("the backup is of systemd services"), "restore it as root, without --dir")
+	case !from.System() && e.System():
+		return failure.Advise(failure.Usagef("the backup is of the directory %s", from.Dir), "name a new directory with --dir")
+	}
+	return checkUnits(planOfUnits(slices.DeleteFunc(slices.Clone(units), IsUnitFile))) // the backup has those
+}
+
+// MakeDirectories creates the directories of the machine, for files from a backup.
+func (e Existing) MakeDirectories() error {
+	list := []Directory{{e.Public(""), publicDir}, {e.Public("private"), privateDir}}
+	if !e.System() {
+		list = append(list, Directory{e.state(""), passableDir})
+	}
+	if e.FromInit() {
+		list = append(list, e.directories()...)
+	} else if e.has(rebuilderName) {
+		list = append(list, e.rebuilderDirectories()...)
+	}
+	if e.RunsSigner() {
+		list = append(list, Directory{e.Data.Signer, privateDir})
+	}
+	if e.RunsCoordinator() {
+		list = append(list, Directory{e.Data.Coordinator, passableDir})
+	}
+	if err := (Plan{Directories: list}).MakeDirectories(); err != nil || !e.PrivateDatabase() {
 		return err
 	}
 	// systemd closes the directory. PostgreSQL runs as another user until HandOver.
-	return os.Chmod(data.Coordinator, passableDir)
+	return os.Chmod(e.Data.Coordinator, passableDir)
 }
 
 // Adopt makes the settings that were copied from another place work here, and creates the files
-// that a backup omits.
-func (in Installation) Adopt(ctx context.Context, from Place) error {
+// that a backup omits. hasUnits says that the drop-ins were copied too.
+func (e Existing) Adopt(ctx context.Context, from Place, hasUnits bool) error {
+	// init knows its own files well enough to change them between a directory and systemd.
+	others := maps.Clone(e.files)
+	if e.FromInit() {
+		if err := e.adoptInitial(ctx, from, hasUnits); err != nil {
+			return err
+		}
+		delete(others, AnswersFile)
+		delete(others, ProcessesFile)
+		for _, p := range e.allParts() {
+			delete(others, filepath.Base(p.file))
+		}
+	}
+	for name := range others {
+		if err := e.edit(name, func(f *settingsFile) { e.adoptPaths(from, f) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// adoptPaths has a settings file name the places where its files and data were restored.
+func (e Existing) adoptPaths(from Place, f *settingsFile) {
+	for _, s := range slices.Backward(f.values) { // so that the earlier ones keep their offsets
+		if value := e.movedSetting(from, s); value != s.value {
+			f.splice(s.start, s.end, "", value)
+		}
+	}
+	for _, s := range e.stateSettings(&e.Data) {
+		if filepath.Base(f.path) == s.process+settingsEnding && f.get(s.name) != "" {
+			f.set(s.name, *s.dir)
+		}
+	}
+}
+
+func (e Existing) adoptInitial(ctx context.Context, from Place, hasUnits bool) error {
+	in := e.Installation
 	old := in
 	old.Place = from
 	parts := in.allParts()
@@ -60,8 +118,13 @@ func (in Installation) Adopt(ctx context.Context, from Place) error {
 		return err
 	}
 	files := in.sample()
-	if in.System() {
+	if in.System() && !hasUnits {
 		files = append(files, in.units()...)
+	}
+	if !e.PrivateDatabase() { // the answers do not know of a database that a person has moved
+		for _, own := range ownDatabaseDropIns() {
+			files = slices.DeleteFunc(files, func(f File) bool { return f.Path == own.Path })
+		}
 	}
 	for _, f := range files {
 		if err := f.create(ctx); err != nil {
@@ -80,9 +143,13 @@ func (in Installation) adoptSettings(ctx context.Context, from Place, was, now p
 	if err != nil {
 		return err
 	}
-	return now.edit(ctx, func(f, here *settingsFile) {
+	here, err := now.initial(ctx)
+	if err != nil {
+		return err
+	}
+	return in.edit(filepath.Base(now.file), func(f *settingsFile) {
 		for _, s := range slices.Backward(f.values) { // so that the earlier ones keep their offsets
-			value := in.moved(from, s.value)
+			value := in.movedSetting(from, s)
 			switch {
 			case s.value == readerDSN, s.value == from.dashboardDSN():
 				in.adoptDatabase(f, s)
@@ -112,6 +179,18 @@ func (in Installation) adoptDatabase(f *settingsFile, s setting) {
 		value = readerDSN
 	}
 	f.splice(bytes.LastIndex(f.text[:s.start], []byte("dsn")), s.end, name+" = ", value)
+}
+
+// movedSetting is [Installation.moved], also for the files in a connection string.
+func (in Installation) movedSetting(from Place, s setting) string {
+	if s.name != "database.dsn" {
+		return in.moved(from, s.value)
+	}
+	return strings.NewReplacer(
+		from.credentials(coordinatorName), in.credentials(coordinatorName),
+		from.credentials(dashboardName), in.credentials(dashboardName),
+		from.Public("")+"/", in.Public("")+"/",
+	).Replace(s.value)
 }
 
 // moved returns what a value in the settings of another place is here.
@@ -165,63 +244,23 @@ func (p part) initial(ctx context.Context) (*settingsFile, error) {
 	return f, f.err
 }
 
-// edit changes the settings file of a part, if there is one.
-func (p part) edit(ctx context.Context, change func(f, initial *settingsFile)) error {
-	initial, err := p.initial(ctx)
-	if err != nil {
-		return err
-	}
-	f, err := readSettings(p.file)
-	if err != nil {
-		return osfile.IgnoreMissing(err)
-	}
-	if change(f, initial); f.err != nil {
-		return f.err
-	}
-	return Rewrite(f.content())
-}
-
-// Pin replaces the pinned policy of the installation, and has all its processes read it there.
-func (in Installation) Pin(ctx context.Context, trust []byte) error {
-	if err := durable.Install(in.PolicyFile(), trust, public); err != nil {
-		return err
-	}
-	for _, p := range in.allParts() {
-		err := p.edit(ctx, func(f, initial *settingsFile) {
-			f.set("policy", initial.get("policy"))
-			f.set("trust", initial.get("trust"))
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// ReplaceLogKey gives the coordinator a log key, in PEM, and leaves it no other.
-func (in Installation) ReplaceLogKey(ctx context.Context, key []byte) error {
-	if err := durable.Install(in.Private(coordinatorName, "log.pem"), key, private); err != nil {
-		return err
-	}
-	return in.coordinator().edit(ctx, func(f, initial *settingsFile) {
-		f.set("log_key", initial.get("log_key"))
-		f.set("next_log_key", "")
-	})
-}
-
 // HandOver gives restored data to the users of the services, whose ids differ between machines.
-// The software HSM has a dynamic user, for which systemd does it.
+// For the directories of the other services systemd does it.
 func (in Installation) HandOver() error {
 	if !in.System() {
 		return nil
 	}
 	data := in.DefaultData()
-	return errors.Join(
-		chownAll(data.Coordinator, "reprosign-coordinator"), os.Chmod(data.Coordinator, privateDir),
-		chownAll(data.Signer, "reprosign-signer"), chownAll(data.Spool, "reprosign-rebuilder-1"))
+	if err := osfile.IgnoreMissing(os.Chmod(data.Coordinator, privateDir)); err != nil {
+		return err
+	}
+	return errors.Join(chownAll(data.Coordinator, "reprosign-coordinator"), chownAll(data.Signer, "reprosign-signer"), chownAll(data.Spool, "reprosign-rebuilder-1"))
 }
 
 func chownAll(dir, name string) error {
+	if !osfile.Exists(dir) {
+		return nil
+	}
 	u, err := user.Lookup(name)
 	if err != nil {
 		return fmt.Errorf("%w; systemd-sysusers creates the users of the package", err)
@@ -244,13 +283,4 @@ func chownAll(dir, name string) error {
 // HasAddress reports whether the address of the installation is one of this machine.
 func (in Installation) HasAddress(ctx context.Context) bool {
 	return !errors.Is(tryListen(ctx, in.listenAt(0)), syscall.EADDRNOTAVAIL)
-}
-
-// Start enables and starts the services of an installation under systemd, and further units.
-func (i Installer) Start(ctx context.Context, in Installation, units ...string) error {
-	plan := in.Plan()
-	for _, unit := range units {
-		plan.Services = append(plan.Services, Service{Unit: unit})
-	}
-	return i.startServices(ctx, plan)
 }

@@ -165,7 +165,7 @@ func OfOwnKey(role string, own attest.VerifierKey, lookup func(name string) (att
 func Forked(why string) Finding {
 	return Finding{
 		Level: Stopped, Topic: Log, Text: "log forked: " + why,
-		Advice: "put the newest copy of the database back; if it is lost, stop the installation and run `reprosign restore --in-place` (docs/operate/backup.md)",
+		Advice: "put the newest copy of the database back; if it is lost, stop all coordinators and run `reprosign restore --in-place` on one of them (docs/operate/backup.md)",
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -152,6 +153,11 @@ func Command[S any](environ []string, name, short string, defaults S, run func(c
 			}
 			_, err = fmt.Fprint(cmd.OutOrStdout(), text)
 			return err
+		}
+		if file != "" {
+			if err := config.CheckBlocked(filepath.Dir(file)); err != nil {
+				return err
+			}
 		}
 		return run(cmd.Context(), settings)
 	}

@@ -1,0 +1,123 @@
+package backup
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/format/lostnames"
+	"github.com/reprosign/reprosign/internal/operate/setup"
+)
+
+// The signer's copy of the log, and what belongs to it.
+const (
+	ledgerName = "log.jsonl"
+	forkedName = "forked.txt"
+)
+
+var ledgerFiles = []string{ledgerName, "awaited.json", forkedName}
+
+// endedSuffix marks files about an ended log that are kept only as evidence.
+const endedSuffix = ".ended"
+
+// endLedger has the signer beside a coordinator read the next log from its first entry. Its copy of
+// the ended log tells it which names and promises belong to lost decisions.
+func endLedger(in setup.Existing, origin string) error {
+	for _, name := range ledgerFiles {
+		ended := name + endedSuffix
+		if name == ledgerName {
+			ended = lostnames.EndedLog(origin)
+		}
+		if err := renameOfSigner(in, name, ended); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func renameOfSigner(in setup.Existing, from, to string) error {
+	return osfile.IgnoreMissing(os.Rename(filepath.Join(in.Data.Signer, from), filepath.Join(in.Data.Signer, to)))
+}
+
+// checkWithoutCoordinator refuses options that would have no effect on such a machine.
+func (o RestoreOptions) checkWithoutCoordinator(in setup.Existing) error {
+	if o.Database != "" || len(o.Keys) > 0 {
+		return failure.Usagef("--database and --key are for a coordinator's machine")
+	}
+	if len(o.Trust)+len(o.Evidence) > 0 && !in.RunsSigner() {
+		return failure.Usagef("--trust and --evidence are for the machine of a coordinator or a signer")
+	}
+	for _, file := range o.Trust {
+		if _, err := config.LoadPolicy(file); err != nil {
+			return failure.Usagef("--trust: %w", err)
+		}
+	}
+	return checkExist(o.Evidence)
+}
+
+// repairParty is [RestoreInPlace] on a machine without a coordinator.
+func (o RestoreOptions) repairParty(ctx context.Context, r *Restored) (err error) {
+	in := r.Existing
+	if err := o.checkWithoutCoordinator(in); err != nil {
+		return err
+	}
+	blocked := checkBlocked(in) != nil
+	if !blocked && len(o.Trust) == 0 {
+		return failure.Advise(failure.Usagef("%s has no coordinator, and only that can begin a next log", in.Public("")),
+			"run the command on a coordinator; a signer then follows with --trust and the coordinator's policy.json")
+	}
+	if err := checkStopped(ctx, in, database{}); err != nil {
+		return err
+	}
+	if r.Follows, err = o.tellSigner(in); err != nil {
+		return err
+	}
+	if !blocked && r.Follows == "" {
+		return failure.Advise(failure.Usagef("--trust: no policy begins a next log"), "take policy.json from the coordinator, after its restore has finished")
+	}
+	if o.DryRun {
+		return nil
+	}
+	if blocked && in.RunsWitness() { // it may have run at another place
+		if r.NewWitness, err = in.RenewWitness(ctx); err != nil {
+			return err
+		}
+	}
+	return release(in)
+}
+
+// tellSigner confirms the next log in the trust files, if there is one, and returns its origin. The
+// signer's copy of the log stays, so that a second call lets no coordinator hide entries.
+func (o RestoreOptions) tellSigner(in setup.Existing) (origin string, _ error) {
+	if len(o.Trust)+len(o.Evidence) == 0 {
+		return "", nil
+	}
+	chain, err := config.LoadPolicy(in.Pinned)
+	if err != nil {
+		return "", err
+	}
+	pinned := chain.Newest()
+	if err := addTrust(chain, o.Trust); err != nil {
+		return "", err
+	}
+	if newest := chain.Newest(); newest.Log.Origin != pinned.Log.Origin {
+		origin = newest.Log.Origin
+	}
+	if o.DryRun {
+		return origin, nil
+	}
+	// Only the database shows which of them are lost. The others are taken anyway.
+	if err := o.keepNames(in, o.evidenceFiles(), chain); err != nil {
+		return "", err
+	}
+	if origin == "" || origin == in.ConfirmedLog() {
+		return origin, nil
+	}
+	if err := renameOfSigner(in, forkedName, forkedName+endedSuffix); err != nil {
+		return "", err
+	}
+	return origin, in.ConfirmLog(origin)
+}

@@ -1,0 +1,159 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/operate/box"
+	"github.com/reprosign/reprosign/internal/operate/pgserver"
+	"github.com/reprosign/reprosign/internal/operate/setup"
+)
+
+const lostDatabaseAdvice = "if the database is lost, run reprosign restore FILE --database admin.dsn, which names an empty server"
+
+// checkDatabase refuses a server, or this machine's PostgreSQL, that cannot take the dump.
+func (r *restore) checkDatabase(ctx context.Context) (err error) {
+	switch in := r.result.Existing; {
+	case !r.mustUnpack():
+		return nil
+	case r.Database == "" && r.progress.Loads:
+		return failure.Usagef("the unfinished restore in %s requires --database again", in.Public(""))
+	case r.Database == "" && in.PrivateDatabase():
+		return checkPrivate(ctx, in.Data.Database(), r.manifest.Postgres)
+	case r.Database == "":
+		return nil
+	case r.progress.Unpacked && (r.progress.Moved || in.PrivateDatabase()): // it may have run since
+		return failure.Usagef("the unfinished restore in %s has its database already; omit --database", in.Public(""))
+	}
+	if r.admin, err = pgserver.ReadAdmin(r.Database); err != nil {
+		return err
+	}
+	err = checkVacant(ctx, r.admin, r.manifest.Postgres)
+	if errors.Is(err, pgserver.ErrOccupied) && r.progress.Loads {
+		// Only the server that an interrupted call has filled knows the new passwords.
+		passwords, unread := r.result.DatabasePasswords()
+		if r.loaded = unread == nil && r.admin.Check(ctx, passwords) == nil; r.loaded {
+			return nil
+		}
+	}
+	return err
+}
+
+func checkPrivate(ctx context.Context, dir string, dumpMajor int) error {
+	if err := box.CheckPostgres(ctx, dir); err != nil {
+		return err
+	}
+	major, err := box.NewestMajor(ctx)
+	return cmp.Or(err, checkMajor("this machine", major, dumpMajor))
+}
+
+func checkVacant(ctx context.Context, admin pgserver.Admin, dumpMajor int) error {
+	if _, err := box.ClientProgram(ctx, "pg_restore"); err != nil {
+		return err
+	}
+	major, err := admin.CheckVacant(ctx)
+	if errors.Is(err, pgserver.ErrOccupied) {
+		return failure.Advise(failure.New(failure.Usage, err), "nothing was changed; name an empty server, or omit --database if the installation's own database is intact")
+	}
+	return cmp.Or(err, checkMajor("the server", major, dumpMajor))
+}
+
+func checkMajor(who string, major, dumpMajor int) error {
+	if major >= dumpMajor {
+		return nil
+	}
+	return failure.Advise(fmt.Errorf("the backup is of PostgreSQL %d, and %s has version %d", dumpMajor, who, major), "install version %d or a newer one", dumpMajor)
+}
+
+// checkSurvivor accepts a coordinator that keeps its files, and gets a separate database from the backup.
+func (r *restore) checkSurvivor(ctx context.Context, here setup.Existing) error {
+	if here.PrivateDatabase() && !r.result.Moved {
+		return failure.Advise(failure.Usagef("the installation in %s has its own database, which may be newer than the backup", here.Public("")),
+			"to move that database, begin with reprosign restore --prepare --database; nothing was changed")
+	}
+	if _, err := withPinned(here, envelopes(r.policies)); err != nil {
+		return failure.Advise(err, "use a backup of the installation in %s; nothing was changed", here.Public(""))
+	}
+	r.keepsFiles = true
+	r.result.Existing = here
+	if r.DryRun {
+		return nil
+	}
+	return checkStopped(ctx, here, database{}, "dashboard")
+}
+
+// loadSeparate gives the admin's server the database of the backup, and has the machine use it.
+func (r *restore) loadSeparate(ctx context.Context, in setup.Existing) error {
+	db := separateDatabase(r.admin.Owner())
+	if !r.loaded {
+		r.Hint("restoring the database to %s", r.admin.Address.Host)
+		if err := in.UseDatabase(ctx, r.admin); err != nil {
+			return err
+		}
+		if err := r.readAgain(ctx, func(dump io.Reader) error { return db.load(ctx, dump) }, func(entry) error { return nil }); err != nil {
+			return err
+		}
+	}
+	var said strings.Builder
+	if err := r.admin.Migrate(ctx, &said); err != nil {
+		return fmt.Errorf("%w: %s", err, said.String())
+	}
+	if _, err := db.rows(ctx, afterLoad); err != nil {
+		return err
+	}
+	// A private database that has moved would fork the log, if old settings started it again.
+	former := in.Data.Database()
+	if err := os.Rename(former, former+".moved"); err != nil {
+		return osfile.IgnoreMissing(err)
+	}
+	r.Hint("%s.moved is no longer used, and holds secret votes; delete it after the next backup", former)
+	return nil
+}
+
+// rejoin lets a coordinator go on with a separate database that has outlived it. It never ends the
+// log: a newer copy of that database may exist.
+func (r *restore) rejoin(ctx context.Context, in setup.Existing) error {
+	db, err := openDatabase(ctx, in)
+	if err != nil {
+		return err
+	}
+	if _, err := r.examine(ctx, &r.result, db); err != nil {
+		return err
+	}
+	ended := r.result.Before.Log.Key.Fingerprint() != r.logKey.Fingerprint()
+	if known := max(r.manifest.Entries, r.result.Lost.Size); r.result.Entries < known && !ended {
+		return failure.Advise(fmt.Errorf("the database has %d entries of the log, which had at least %d", r.result.Entries, known),
+			"put its newest copy back; if that is lost, stop all coordinators and run %s", inPlaceCommand(in.Place))
+	}
+	if ended {
+		r.Warn("the log has got a new key since the backup; join with a new invitation from another coordinator, or, if there is none, stop this one and run %s", inPlaceCommand(in.Place))
+	}
+	r.result.Lost = Lost{}
+	return release(in)
+}
+
+// openRecovered opens the database of the settings, or its copy on the server in an admin's file.
+// use makes the settings name that copy.
+func openRecovered(ctx context.Context, in setup.Existing, server string) (_ database, use func() error, _ error) {
+	if server == "" {
+		db, err := openDatabase(ctx, in)
+		return db, func() error { return nil }, err
+	}
+	if in.PrivateDatabase() {
+		return database{}, nil, failure.Advise(failure.Usagef("--in-place --database is for the recovered copy of a separate database"),
+			"to move this installation's own database, begin with reprosign restore --prepare --database")
+	}
+	admin, err := pgserver.ReadAdmin(server)
+	if err != nil {
+		return database{}, nil, err
+	}
+	client, use, err := in.FindDatabase(ctx, admin)
+	return separateDatabase(client), use, err
+}

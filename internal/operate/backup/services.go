@@ -1,0 +1,91 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/operate/setup"
+)
+
+// locate returns the place of a whole machine, also for the directory of one of its further rebuilders.
+func locate(dir string) (setup.Place, error) {
+	place, err := setup.Locate(dir)
+	return setup.Place{Dir: place.Dir}, err
+}
+
+// checkBlocked also looks into a state directory that the settings have moved.
+func checkBlocked(in setup.Existing) error {
+	return cmp.Or(in.CheckBlocked(), config.CheckBlocked(in.Data.Coordinator))
+}
+
+// movedReason begins the reason why a machine that has moved is blocked.
+const movedReason = "this installation has moved"
+
+func hasMoved(in setup.Existing) bool {
+	err := checkBlocked(in)
+	return err != nil && strings.HasPrefix(err.Error(), movedReason)
+}
+
+// checkStopped fails if this machine runs a coordinator, a signer, a rebuilder, or one of some
+// further processes. The locks on their data also show those that a person has started.
+func checkStopped(ctx context.Context, in setup.Existing, db database, further ...string) error {
+	locks := []string{filepath.Join(in.Data.Signer, promisesName), filepath.Join(in.Data.Spool, "lock")}
+	if slices.Contains(further, "witness") {
+		locks = append(locks, filepath.Join(in.Data.Witness, "lock"))
+	}
+	if (db.cluster == nil || !db.cluster.Shared) && !slices.ContainsFunc(locks, locked) && !in.Runs(ctx, append(further, "coordinator", "signer", "rebuilder")...) {
+		return nil
+	}
+	how := "press Ctrl-C in reprosign run"
+	if in.System() {
+		how = "systemctl stop 'reprosign-*'"
+	}
+	return failure.Advise(fmt.Errorf("the installation in %s is running", in.Public("")), "stop it first: %s; nothing was changed", how)
+}
+
+// checkAlone fails if a coordinator of another machine uses the database. It has the key of the
+// log that is to end.
+func checkAlone(ctx context.Context, db database) error {
+	addresses, err := db.coordinators(ctx)
+	if err != nil || len(addresses) == 0 {
+		return failure.Advise(err, lostDatabaseAdvice)
+	}
+	return failure.Advise(fmt.Errorf("a coordinator is connected to the database (address: %s)", strings.Join(addresses, ", ")),
+		"stop all coordinators first; if that one has begun the next log already, join with a new invitation from it instead")
+}
+
+func locked(path string) bool { return errors.Is(durable.CheckUnlocked(path), durable.ErrInUse) }
+
+// inPlaceCommand returns the command for [RestoreInPlace], for a shell.
+func inPlaceCommand(p setup.Place) string {
+	if p.System() {
+		return "reprosign restore --in-place"
+	}
+	return "reprosign restore --in-place --dir " + words.ShellQuote(p.Dir)
+}
+
+// units returns what systemd is to start after a restore.
+func units(in setup.Existing, begun progress) []string {
+	if !in.System() {
+		return nil
+	}
+	list := append(setup.EnabledUnits(), begun.Units...)
+	if in.FromInit() && len(begun.Units) == 0 && !slices.Contains(list, "reprosign-coordinator.service") { // a backup of a directory, or of an earlier version
+		list = append(list, in.Units()...)
+	}
+	if osfile.Exists(in.Public(RecipientsFile)) {
+		list = append(list, "reprosign-backup.timer")
+	}
+slices.Sort(list)
+	return slices.Compact(list)
+}

@@ -1,0 +1,54 @@
+package pgserver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// CheckVacant reports why [Admin.TakeOver] would refuse, and returns the server's major version. It
+// changes nothing. Unlike [Admin.Check] it accepts roles that have no table in any database, as they
+// remain of a lost one. The error may be [ErrOccupied].
+func (a Admin) CheckVacant(ctx context.Context) (major int, err error) {
+	if err := a.Check(ctx, Passwords{}); err != nil && !errors.Is(err, ErrOccupied) {
+		return 0, err
+	}
+	filled, err := a.HasTables(ctx)
+	if err != nil {
+		return 0, err
+	}
+	var granted, connected bool
+	err = a.at(a.firstDatabase).session(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+		return conn.QueryRow(ctx, `
+			SELECT current_setting('server_version_num')::int / 10000,
+			       EXISTS (SELECT FROM pg_shdepend WHERE dbid <> 0 AND refobjid = to_regrole('reprosign_coordinator')),
+			       EXISTS (SELECT FROM pg_stat_activity WHERE usename = $1)`, CoordinatorLogin).Scan(&major, &granted, &connected)
+	})
+	switch {
+	case err != nil:
+		return 0, err
+	case filled || granted:
+		return 0, fmt.Errorf("%w, or a copy of this one: it has tables", ErrOccupied)
+	case connected: // a new password would not end its session
+		return 0, failure.Advise(errors.New("a coordinator is connected to the PostgreSQL server"), "stop all coordinators")
+	}
+	return major, nil
+}
+
+// TakeOver gives the roles of a vacant server new passwords, if it has them. [Admin.Create] then
+// accepts these, and no earlier process can log in.
+func (a Admin) TakeOver(ctx context.Context, p Passwords) error {
+	if _, err := a.CheckVacant(ctx); err != nil {
+		return err
+	}
+	if s, err := a.survey(ctx); err != nil || len(s.roles) == 0 {
+		return err
+	}
+	return a.at(a.firstDatabase).session(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+		return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error { return claimRoles(ctx, tx.Conn(), p) })
+	})
+}

@@ -1,0 +1,219 @@
+package setup
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/keys/hsmbackup"
+)
+
+// Locate returns the place that [InitOptions].Dir names. A directory must be missing, be empty, or
+// contain an installation.
+func Locate(dir string) (Place, error) {
+	if filepath.Clean(dir) == SystemSettings {
+		return Place{}, nil
+	}
+	if p, ok := instanceAt(dir); ok {
+		return p, nil
+	}
+	return placeOf(dir)
+}
+
+// Data names the directories in which the processes of a machine store their data.
+type Data struct {
+	Coordinator, Signer, Spool, HSM, Witness, Monitor string
+	// Backup is where reprosign backup records its last run.
+	Backup string
+	// HSMBackups has the backups of a NetHSM.
+	HSMBackups hsmbackup.Dir
+}
+
+// Database returns the directory of the coordinator's own PostgreSQL.
+func (d Data) Database() string { return filepath.Join(d.Coordinator, "postgresql") }
+
+// DefaultData returns the directories that init chooses.
+func (p Place) DefaultData() Data {
+	return Data{
+		Coordinator: p.state(coordinatorName), Signer: p.state(signerName), Spool: p.rebuilderState("spool"),
+		Witness: p.state(witnessName), Monitor: p.state(monitorName),
+		HSM: p.state(hsmName), Backup: p.state("backup"), HSMBackups: hsmbackup.Dir(p.state("hsm-backup")),
+	}
+}
+
+const settingsEnding = ".toml"
+
+// IsSettings reports whether a path in the directory of the settings is a settings file.
+func IsSettings(path string) bool {
+	return filepath.Ext(path) == settingsEnding && filepath.Base(path) == path
+}
+
+// Existing is a machine in any role as its settings describe it today, whether init, join or a
+// person has written them. Its [Answers] are empty unless init has.
+type Existing struct {
+	Installation
+	Data Data
+
+	Pinned    string            // file with the pinned policy of the coordinator, or else the signer
+	Witnesses map[string]string // addresses in the coordinator's settings, by name
+	// Outside are keys, policies and certificates that the settings name, and that are not in
+	// the directory of the settings.
+	Outside []string
+
+	files map[string]*settingsFile // by name
+}
+
+// ReadExisting reads the settings of a machine.
+func ReadExisting(p Place) (Existing, error) {
+	entries, err := os.ReadDir(p.Public(""))
+	if err := osfile.IgnoreMissing(err); err != nil {
+		return Existing{}, err
+	}
+	texts := map[string][]byte{}
+	for _, entry := range entries {
+		if name := entry.Name(); IsSettings(name) {
+			if texts[name], err = userfile.ReadFile(p.Public(name), maxSettings); err != nil {
+				return Existing{}, err
+			}
+		}
+	}
+	if len(texts) == 0 {
+		return Existing{}, failure.Advise(failure.Usagef("%s contains no installation of reprosign", p.Public("")), "name its directory with --dir")
+	}
+	return describe(p, texts)
+}
+
+// describe gets the content of the settings files by their names.
+func describe(p Place, texts map[string][]byte) (e Existing, err error) {
+	e = Existing{Installation: Installation{Place: p}, Data: p.DefaultData(), files: map[string]*settingsFile{}}
+	for _, name := range slices.Sorted(maps.Keys(texts)) {
+		f := &settingsFile{path: p.Public(name)}
+		if f.parse(texts[name]); f.err != nil {
+			return e, f.err
+		}
+		e.files[name] = f
+		if name != AnswersFile {
+			e.findOutside(f)
+		} else if e.Answers, err = parseAnswers(f.text); err != nil {
+			return e, fmt.Errorf("%s: %w", f.path, err)
+		}
+	}
+	for _, s := range p.stateSettings(&e.Data) {
+		*s.dir = cmp.Or(e.get(s.process, s.name), *s.dir)
+	}
+	e.Pinned = cmp.Or(e.get(coordinatorName, "policy"), e.get(signerName, "policy"), e.PolicyFile())
+	if !e.RunsCoordinator() {
+		return e, nil
+	}
+	f := e.files[coordinatorName+settingsEnding]
+	e.Witnesses = witnessAddresses(f)
+	if e.PrivateDatabase() && !e.FromInit() && f.get("state") == "" {
+		return e, failure.Advise(failure.Usagef("%s names no database", f.path), "set database.dsn there, not in the environment")
+	}
+	return e, nil
+}
+
+// stateSetting is a setting that names a directory of [Data].
+type stateSetting struct {
+	process, name string
+	dir           *string
+}
+
+func (p Place) stateSettings(d *Data) []stateSetting {
+	return []stateSetting{
+		{coordinatorName, "state", &d.Coordinator},
+		{signerName, "state", &d.Signer},
+		{witnessName, "state", &d.Witness},
+		{monitorName, "state", &d.Monitor},
+		{strings.TrimSuffix(filepath.Base(p.rebuilderFile()), settingsEnding), "spool", &d.Spool},
+	}
+}
+
+func (e Existing) has(process string) bool { return e.files[process+settingsEnding] != nil }
+
+// get returns a setting, or "" if the machine does not have the process.
+func (e Existing) get(process, name string) string {
+	if !e.has(process) {
+		return ""
+	}
+	return e.files[process+settingsEnding].get(name)
+}
+
+// FromInit reports whether init has set up the machine.
+func (e Existing) FromInit() bool { return e.files[AnswersFile] != nil }
+
+// RunsCoordinator reports whether the machine has a coordinator.
+func (e Existing) RunsCoordinator() bool { return e.has(coordinatorName) }
+
+// RunsSigner reports whether it has a signer.
+func (e Existing) RunsSigner() bool { return e.has(signerName) }
+
+// RunsWitness reports whether it has a witness.
+func (e Existing) RunsWitness() bool { return e.has(witnessName) }
+
+// PrivateDatabase reports whether it has a coordinator that runs its own PostgreSQL.
+func (e Existing) PrivateDatabase() bool { return e.RunsCoordinator() && e.DSN() == "" }
+
+// DSN returns the coordinator's connection string for a separate database, as it works outside its unit.
+func (e Existing) DSN() string {
+	return strings.ReplaceAll(e.get(coordinatorName, "database.dsn"), Place{}.credentials(coordinatorName), e.Private(coordinatorName, ""))
+}
+
+// credentials returns the directory in which a process finds its passfile.
+func (p Place) credentials(process string) string {
+	if p.System() {
+		return "/run/credentials/reprosign-" + process + ".service"
+	}
+	return p.Private(process, "")
+}
+
+// Device returns where the signing keys are, or "" if the machine has no signer, or the software HSM.
+func (e Existing) Device() string {
+	if e.HSM == SoftwareHSM || osfile.NameExists(e.HSMState()) {
+		return ""
+	}
+	return cmp.Or(e.get(signerName, "nethsm.url"), e.get(signerName, "gpg_agent.socket"), e.get(signerName, "pkcs11.uri"))
+}
+
+func witnessAddresses(f *settingsFile) map[string]string {
+	lists := map[string][]string{}
+	for _, s := range f.values {
+		lists[s.name] = append(lists[s.name], s.value)
+	}
+	addresses := map[string]string{}
+	if names, urls := lists["witnesses.name"], lists["witnesses.url"]; len(names) == len(urls) {
+		for i, name := range names {
+			addresses[name] = urls[i]
+		}
+	}
+	return addresses
+}
+
+// allParts returns everything that has a settings file.
+func (in Installation) allParts() []part { return append(in.parts(), in.publisher()) }
+
+func (e *Existing) findOutside(f *settingsFile) {
+	for _, s := range f.values {
+		switch s.name[strings.LastIndexAny(s.name, "._")+1:] {
+		case "key", "seed", "passphrase", "policy", "trust", "ca", "certificate", "file":
+			if filepath.IsAbs(s.value) && !e.Contains(s.value) && s.value != e.dashboardDSN() && !slices.Contains(e.Outside, s.value) {
+				e.Outside = append(e.Outside, s.value)
+			}
+		}
+	}
+}
+
+// dashboardDSN is the file that the coordinator writes for a dashboard of the same user.
+func (p Place) dashboardDSN() string { return p.state(coordinatorName, "dashboard.dsn") }
+
+// Contains reports whether an absolute path is in the directory of the settings.
+func (p Place) Contains(path string) bool {
+	return strings.HasPrefix(filepath.Clean(path)+"/", p.Public("")+"/")
+}

@@ -1,0 +1,100 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/witness"
+)
+
+// edit changes a settings file, if the machine has it.
+func (p Place) edit(name string, change func(*settingsFile)) error {
+	f, err := readSettings(p.Public(name))
+	if err != nil {
+		return osfile.IgnoreMissing(err)
+	}
+	if change(f); f.err != nil {
+		return f.err
+	}
+	return Rewrite(f.content())
+}
+
+// Pin replaces the pinned policy of a coordinator's machine, and has its parties read it there.
+func (p Place) Pin(trust []byte) error {
+	file := p.Public(policyFile)
+	if err := durable.Install(file, trust, public); err != nil {
+		return err
+	}
+	for _, name := range []string{coordinatorName + settingsEnding, SignerFile, filepath.Base(p.rebuilderFile())} {
+		if err := p.edit(name, func(f *settingsFile) { f.set("policy", file) }); err != nil {
+			return err
+		}
+	}
+	return p.edit(commandSettings, func(f *settingsFile) { f.set("trust", file) })
+}
+
+// ReplaceLogKey gives the coordinator a log key, in PEM, and leaves it no other.
+func (p Place) ReplaceLogKey(key []byte) error {
+	if err := durable.InstallDirectory(p.Private(coordinatorName, ""), privateDir); err != nil {
+		return err
+	}
+	if err := durable.Install(p.Private(coordinatorName, "log.pem"), key, private); err != nil {
+		return err
+	}
+	return p.edit(coordinatorName+settingsEnding, func(f *settingsFile) {
+		f.set("log_key", p.secret(coordinatorName, "log.pem", "log"))
+		f.set("next_log_key", "")
+	})
+}
+
+// ConfirmedLog returns what [Place.ConfirmLog] has stored.
+func (e Existing) ConfirmedLog() string { return e.get(signerName, "next_log") }
+
+// ConfirmLog lets the signer follow a next log that lacks entries which it has verified.
+func (p Place) ConfirmLog(origin string) error {
+	return p.edit(SignerFile, func(f *settingsFile) { f.set("next_log", origin) })
+}
+
+// RenewWitness gives the witness a new key and an empty state: with the old key and anything but
+// the newest state it could cosign a second history. It returns the file with its request to the
+// admins, or the new public key of a witness that was set up by hand.
+func (e Existing) RenewWitness(ctx context.Context) (string, error) {
+	if err := durable.InstallDirectory(e.Private(witnessName, ""), privateDir); err != nil {
+		return "", err
+	}
+	if err := (File{e.witnessKey(), "key of the witness", private, newKey(attest.Cosignature)}).create(ctx); err != nil {
+		return "", err
+	}
+	key, err := config.LoadWitnessKey(e.witnessKey(), e.get(witnessName, "name"))
+	if err != nil {
+		return "", err
+	}
+	state := e.state(witnessName)
+	if err := errors.Join(os.RemoveAll(state), witness.Create(state, key.VerifierKey)); err != nil {
+		return "", err
+	}
+	err = e.edit(witnessSettings, func(f *settingsFile) {
+		f.set("key", e.secret(witnessName, "witness.pem", witnessName))
+		f.set("state", state)
+	})
+	if err != nil {
+		return "", err
+	}
+	file := e.witnessFile(requestFile)
+	request, _, err := readRequest(file)
+	if err != nil {
+		return key.VerifierKey.String(), osfile.IgnoreMissing(err)
+	}
+	request.Key = key.VerifierKey
+	line, err := request.Encode()
+	if err != nil {
+		return "", err
+	}
+	return file, durable.Install(file, line, public)
+}

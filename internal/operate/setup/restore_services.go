@@ -1,0 +1,121 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/process"
+)
+
+// UnitDirectory has the changes to our units, of which [IsUnitFile] tells.
+const UnitDirectory = unitPath
+
+const unitForm = `reprosign-[\w@.-]*\.(service|timer)`
+
+var (
+	unitName = regexp.MustCompile(`^` + unitForm + `$`)
+	unitFile = regexp.MustCompile(`^` + unitForm + `\.d(/[\w.-]+\.conf)?$`)
+)
+
+// IsUnit reports whether a name is that of one of our units.
+func IsUnit(name string) bool { return unitName.MatchString(name) }
+
+// IsUnitFile reports whether a path in [UnitDirectory] is a drop-in of one of our units, its
+// directory, or the unit that no package has.
+func IsUnitFile(path string) bool { return unitFile.MatchString(path) || path == softHSMUnit }
+
+// EnabledUnits returns those of our units that systemd starts at boot.
+func EnabledUnits() (units []string) {
+	links, _ := filepath.Glob(filepath.Join(unitPath, "*.target.wants", "*")) // the pattern is valid
+	for _, link := range links {
+		if name := filepath.Base(link); IsUnit(name) {
+			units = append(units, name)
+		}
+	}
+	return units
+}
+
+// Units returns the units that init enables.
+func (in Installation) Units() (units []string) {
+	for _, s := range in.services() {
+		units = append(units, s.Unit)
+	}
+	return append(units, in.HSMTimers()...)
+}
+
+func planOfUnits(units []string) (plan Plan) {
+	for _, unit := range units {
+		plan.Services = append(plan.Services, Service{Unit: unit})
+	}
+	return plan
+}
+
+// Start enables and starts units.
+func (i Installer) Start(ctx context.Context, units []string) error {
+	if len(units) == 0 {
+		return nil
+	}
+	return i.startServices(ctx, planOfUnits(units))
+}
+
+// Runs reports whether systemd or reprosign run has started one of these processes.
+func (p Place) Runs(ctx context.Context, names ...string) bool {
+	if !p.System() {
+		return slices.ContainsFunc(names, func(name string) bool {
+			return errors.Is(durable.CheckUnlocked(Process{Name: name}.lockFile(p.Dir)), durable.ErrInUse)
+		})
+	}
+	list := process.Tool{Program: "systemctl", Args: []string{"list-units", "--plain", "--no-legend", "--state=running,start"}}
+	for _, name := range names {
+		list.Args = append(list.Args, "reprosign-"+name+"*.service")
+	}
+	out, _, _ := list.Output(ctx) // without systemd no unit runs
+	return strings.Contains(out, ".service")
+}
+
+// Block keeps the services of the machine from starting. The reason says what to do.
+func (e Existing) Block(reason string) error {
+	for _, dir := range e.blockable() {
+		if err := errors.Join(durable.InstallDirectory(dir, passableDir), config.Block(dir, reason)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Unblock lets them start again.
+func (e Existing) Unblock() error {
+	// The database may have been a private one when it was blocked.
+	for _, dir := range append(e.blockable(), e.Data.Coordinator) {
+		if err := osfile.IgnoreMissing(config.Unblock(dir)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (e Existing) blockable() []string {
+	dirs := []string{e.Public("")}
+	if e.PrivateDatabase() { // whatever settings the coordinator gets
+		dirs = append(dirs, e.Data.Coordinator)
+	}
+	if e.System() {
+		for _, p := range Instances() {
+			dirs = append(dirs, p.Public(""))
+		}
+	}
+	return dirs
+}
+
+// CheckBlocked returns the reason that [Existing.Block] got.
+func (p Place) CheckBlocked() error {
+	return cmp.Or(config.CheckBlocked(p.Public("")), config.CheckBlocked(p.state(coordinatorName)))
+}
