@@ -19,7 +19,7 @@ import (
 
 func FuzzLineIsReadAsWrittenOrRefused(f *testing.F) {
 	before := attest.SHA256([]byte("before"))
-	e := entry{"d8e8", before, []attest.Digest512{sha512.Sum512(nil), sha512.Sum512([]byte("a"))}, before}
+	e := entry{"d8e8", before, attest.Digest{}, []attest.Digest512{sha512.Sum512(nil), sha512.Sum512([]byte("a"))}, before}
 	for _, promises := range [][]entry{{e}, {e, e}, {{}}, {}} {
 		data, err := attest.MarshalCanonical(promises)
 		if err != nil {
@@ -50,7 +50,7 @@ func FuzzLineIsReadAsWrittenOrRefused(f *testing.F) {
 
 func TestSenselessLinesAreRefusedWhateverTheirSum(t *testing.T) {
 	first := attest.SHA256([]byte(form))
-	good := entry{"d8e8", first, []attest.Digest512{sha512.Sum512(nil)}, first}
+	good := entry{"d8e8", first, attest.Digest{}, []attest.Digest512{sha512.Sum512(nil)}, first}
 	for name, change := range map[string]func(e *entry) []entry{
 		"nothing":              func(*entry) []entry { return []entry{} },
 		"the same twice":       func(e *entry) []entry { return []entry{*e, *e} },
@@ -99,7 +99,7 @@ func TestAPromiseIsNotGivenUnlessItIsOnDisk(t *testing.T) {
 	disk := b.file.f
 	b.file.f = &durable.Locked{File: pipe}
 	d := Decision{Release: attest.SHA256([]byte{1}), Statement: attest.SHA256([]byte{2})}
-	if err := b.Give("d8e8", []Promise{{sha512.Sum512(nil), d}}); !errors.Is(err, ErrBroken) {
+	if err := b.Give("d8e8", []Promise{{SHA512: sha512.Sum512(nil), Decision: d}}); !errors.Is(err, ErrBroken) {
 		t.Errorf("promised: %v", err)
 	}
 	b.file.f = disk
@@ -118,7 +118,7 @@ func TestPromisesOfOneTimeAreWrittenAtOnce(t *testing.T) {
 	for n := range askers {
 		all.Go(func() {
 			d := Decision{Release: attest.SHA256([]byte{1}), Statement: attest.SHA256([]byte{byte(n / 2)})}
-			if err := b.Give("d8e8", []Promise{{sha512.Sum512([]byte{byte(n / 2)}), d}}); err != nil {
+			if err := b.Give("d8e8", []Promise{{SHA512: sha512.Sum512([]byte{byte(n / 2)}), Decision: d}}); err != nil {
 				t.Error(err)
 			}
 		})

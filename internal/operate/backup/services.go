@@ -86,6 +86,6 @@ func units(in setup.Existing, begun progress) []string {
 	if osfile.Exists(in.Public(RecipientsFile)) {
 		list = append(list, "reprosign-backup.timer")
 	}
-slices.Sort(list)
+	slices.Sort(list)
 	return slices.Compact(list)
 }

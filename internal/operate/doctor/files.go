@@ -27,9 +27,7 @@ import (
 // is what the others have said.
 func (in installation) examineFiles(known []health.Finding, now time.Time) []health.Finding {
 	findings := in.examineDisks()
-	if p, here := in.find(coordinator); here && p.coordinator.State != "" {
-		findings = append(findings, in.examineState(p.coordinator.State, now)...)
-	}
+	findings = append(findings, in.examineState(now)...)
 	if p, here := in.find(monitor); here {
 		findings = append(findings, logwatch.Findings(p.monitor, now)...)
 	}
@@ -84,11 +82,14 @@ func (in installation) examineDisks() []health.Finding {
 	return findings
 }
 
-// examineState reports on an installation with its own database, whose coordinator has this state
-// directory.
-func (in installation) examineState(state string, now time.Time) []health.Finding {
-	findings := []health.Finding{in.examineBackup(now)}
-	if err := config.CheckBlocked(state); err != nil && !errors.Is(err, fs.ErrPermission) {
+// examineState reports on backups and restores. Other parties than coordinators and signers can
+// join again, and need no backup.
+func (in installation) examineState(now time.Time) (findings []health.Finding) {
+	_, coordinates := in.find(coordinator)
+	if _, signs := in.find(signer); coordinates || signs {
+		findings = append(findings, in.examineBackup(now))
+	}
+	if err := in.CheckBlocked(); err != nil && !errors.Is(err, fs.ErrPermission) {
 		findings = append(findings, health.Finding{Level: health.Stopped, Topic: health.Backup, Name: "restore", Text: err.Error()})
 	}
 	if in.System() && setup.DashboardSharesUser() {

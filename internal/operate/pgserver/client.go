@@ -32,7 +32,7 @@ func NewClient(dsn string) (Client, error) {
 	values, err := parse(dsn)
 	c := Client{password: values["password"]}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		if !strings.HasSuffix(name, "password") && !strings.HasPrefix(name, "pool_") { // only pgx has pools
+		if !strings.Contains(name, "password") && !strings.HasPrefix(name, "pool_") { // only pgx has pools
 			c.dsn += keyword(name, values[name])
 		}
 	}

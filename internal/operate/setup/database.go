@@ -77,7 +77,19 @@ func (d databaseAccess) files(p Place) []File {
 	if d.Address.TLS() {
 		files = append(files, File{p.databaseCA(), "certificate authority of the database", public, fixed(d.CA)})
 	}
+	if p.System() {
+		files = append(files, backupDropIn())
+	}
 	return files
+}
+
+// databaseDirectories are for the files of a [databaseAccess].
+func (p Place) databaseDirectories() []Directory {
+	list := []Directory{{p.Private(coordinatorName, ""), privateDir}, {p.Private(dashboardName, ""), privateDir}}
+	if p.System() {
+		list = append(list, Directory{filepath.Dir(backupDropIn().Path), publicDir})
+	}
+	return list
 }
 
 // UseDatabase makes the coordinator and the dashboard of a place use a vacant server, and creates
@@ -110,10 +122,10 @@ func (p Place) switchDatabase(ctx context.Context, d databaseAccess) error {
 	if err != nil {
 		return err
 	}
+	if err := (Plan{Directories: p.databaseDirectories()}).MakeDirectories(); err != nil {
+		return err
+	}
 	for _, process := range []string{coordinatorName, dashboardName} {
-		if err := makeDirectory(Directory{p.Private(process, ""), privateDir}); err != nil {
-			return err
-		}
 		found, err := p.readExisting([]string{process + ".toml"})
 		if err != nil {
 			return err

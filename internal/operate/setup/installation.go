@@ -154,7 +154,7 @@ func (in Installation) directories() []Directory {
 		list = append(list, Directory{in.Private(name, ""), privateDir})
 	}
 	if !in.OwnDatabase() {
-		list = append(list, Directory{in.Private(dashboardName, ""), privateDir})
+		list = append(list, in.databaseDirectories()...)
 	}
 	if in.System() { // systemd makes the others
 		list = append(list, in.unitDirectories()...)

@@ -90,3 +90,9 @@ func softHSMUnitFile(args []string) File {
 	unit := fmt.Sprintf(softHSMText, softHSMProgram, strings.Join(args, " "))
 	return File{filepath.Join(unitPath, softHSMUnit), "unit of the software HSM", public, fixed(unit)}
 }
+
+// backupDropIn gives a network to the unit that reads all keys, which has none on other machines.
+func backupDropIn() File {
+	const text = "# The backup reads a separate database.\n[Service]\nPrivateNetwork=no\nIPAddressDeny=\nRestrictAddressFamilies=AF_INET AF_INET6\n"
+	return File{filepath.Join(unitPath, "reprosign-backup.service.d", "database.conf"), "systemd drop-in", public, fixed(text)}
+}

@@ -75,7 +75,7 @@ func (c furtherCoordinator) member() (member, error) {
 	}
 	m := member{settings: c.settingsFile(), request: c.request, update: c.update}
 	m.Services = c.layout.services()
-	m.Directories = []Directory{{c.Private(dashboardName, ""), privateDir}}
+	m.Directories = c.databaseDirectories()
 	if !c.System() {
 		m.Directories = append(m.Directories, Directory{c.state(coordinatorName), privateDir})
 	}

@@ -54,6 +54,9 @@ func (e Existing) MakeDirectories() error {
 	} else if e.has(rebuilderName) {
 		list = append(list, e.rebuilderDirectories()...)
 	}
+	if e.DSN() != "" {
+		list = append(list, e.databaseDirectories()...)
+	}
 	if e.RunsSigner() {
 		list = append(list, Directory{e.Data.Signer, privateDir})
 	}
@@ -119,12 +122,7 @@ func (e Existing) adoptInitial(ctx context.Context, from Place, hasUnits bool) e
 	}
 	files := in.sample()
 	if in.System() && !hasUnits {
-		files = append(files, in.units()...)
-	}
-	if !e.PrivateDatabase() { // the answers do not know of a database that a person has moved
-		for _, own := range ownDatabaseDropIns() {
-			files = slices.DeleteFunc(files, func(f File) bool { return f.Path == own.Path })
-		}
+		files = append(files, e.dropIns()...)
 	}
 	for _, f := range files {
 		if err := f.create(ctx); err != nil {
@@ -132,6 +130,18 @@ func (e Existing) adoptInitial(ctx context.Context, from Place, hasUnits bool) e
 		}
 	}
 	return nil
+}
+
+// dropIns is [Installation.units], also for a database that a person has moved without the answers.
+func (e Existing) dropIns() []File {
+	files := e.units()
+	if e.PrivateDatabase() {
+		return files
+	}
+	for _, own := range ownDatabaseDropIns() {
+		files = slices.DeleteFunc(files, func(f File) bool { return f.Path == own.Path })
+	}
+	return append(files, backupDropIn())
 }
 
 // adoptSettings gets a part as init writes it at the old place, and as it would here.
