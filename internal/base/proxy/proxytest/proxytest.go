@@ -1,0 +1,60 @@
+// Package proxytest runs a real proxy for tests.
+package proxytest
+
+import (
+	"fmt"
+	"net"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// The credentials that the proxy requires.
+const (
+	User     = "gamma"
+	Password = "open-sesame"
+)
+
+// Config returns the settings of a tinyproxy at an address that allows tunnels only to the ports of the targets.
+func Config(address string, targets ...string) string {
+	host, port, _ := net.SplitHostPort(address)
+	text := fmt.Sprintf("Listen %s\nPort %s\nBasicAuth %s %s\nLogLevel Connect\n", host, port, User, Password)
+	for _, target := range targets {
+		_, port, _ := net.SplitHostPort(target)
+		text += "ConnectPort " + port + "\n"
+	}
+	return text
+}
+
+// URL returns that proxy with its credentials.
+func URL(address string) *url.URL {
+	return &url.URL{Scheme: "http", Host: address, User: url.UserPassword(User, Password)}
+}
+
+// Start runs that proxy on loopback until the test ends.
+func Start(t testing.TB, targets ...string) *url.URL {
+	t.Helper()
+	address := boxtest.Address(t)
+	file := filepath.Join(t.TempDir(), "tinyproxy.conf")
+	testkit.Check(t, os.WriteFile(file, []byte(Config(address, targets...)), 0o600))
+	c := exec.CommandContext(t.Context(), "tinyproxy", "-d", "-c", file)
+	c.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	if err := c.Start(); err != nil {
+		t.Fatalf("%v; it is in the package tinyproxy-bin", err)
+	}
+	t.Cleanup(func() { _ = c.Wait() }) // it is killed
+	testkit.Await(t, "the start of tinyproxy", func() error {
+		conn, err := net.Dial("tcp", address)
+		if err != nil {
+			return err
+		}
+		return conn.Close()
+	})
+	return URL(address)
+}

@@ -1,0 +1,71 @@
+package bus
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/reprosign/reprosign/internal/base/proxy/proxytest"
+	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/operate/box/natsbox"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+func through(via *url.URL) nats.Option {
+	return nats.SetCustomDialer(proxyDialer{proxyFor: func(string) *url.URL { return via }, greets: true})
+}
+
+func TestTheBusIsReachedDirectlyOnlyIfTheProxyDoesNotLeadThere(t *testing.T) {
+	t.Parallel()
+	address := boxtest.Address(t)
+	server := testkit.Must(natsbox.Start(t.Context(), "jetstream {}", natsbox.Options{Dir: t.TempDir(), Listen: address}))
+	defer server.Shutdown()
+	mute := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		conn, _, _ := http.NewResponseController(w).Hijack()
+		_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\n\r\n")
+		conn.Close()
+	}))
+	defer mute.Close()
+	willing := proxytest.Start(t, address)
+	for via, want := range map[*url.URL]string{
+		willing:                           willing.Host,
+		proxytest.Start(t, ":443"):        address,
+		proxytest.URL(boxtest.Address(t)): address,
+		testkit.Must(url.Parse(mute.URL)): address,
+	} {
+		nc, err := nats.Connect(server.ClientURL(), through(via))
+		testkit.Check(t, err)
+		if got := nc.ConnectedAddr(); got != want {
+			t.Errorf("with the proxy %s: connected to %s, want %s", via.Host, got, want)
+		}
+		nc.Close()
+	}
+}
+
+// The library replaces errors that say "connection refused".
+func TestAProxyThatIsDownIsNamedAndWaitedFor(t *testing.T) {
+	t.Parallel()
+	_, err := nats.Connect(boxtest.Address(t), through(proxytest.URL(boxtest.Address(t))))
+	if !isUnreachable(err) || !strings.Contains(err.Error(), "HTTPS_PROXY accepts no connections") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestOnlyOtherMachinesWithTLSAreTriedAtPort443(t *testing.T) {
+	t.Parallel()
+	for addresses, want := range map[string]string{
+		"tls://bus1.example.org:4222, tls://[2001:db8::1]": "wss://bus1.example.org:443,wss://[2001:db8::1]:443",
+		"nats://bus1.example.org:4222":                     "",
+		"wss://example.org/bus":                            "",
+		"tls://127.0.0.1:4222":                             "",
+	} {
+		if got := OverHTTPS(addresses); got != want {
+			t.Errorf("%s: got %q, want %q", addresses, got, want)
+		}
+	}
+}
