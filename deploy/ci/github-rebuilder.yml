@@ -21,7 +21,7 @@ defaults:
 env:
   INSTALL_URL: https://downloads.example.org/reprosign_0.3.0_linux_amd64.tar.gz
   INSTALL_SHA256: the archive's digest from SHA256SUMS
-  NATS_URL: tls://nats.example.org:4222
+  NATS_URL: tls://nats.example.org:4222 # wss://nats.example.org uses port 443
   NATS_CA: .ci/reprosign/nats-ca.pem # empty for the system's certificate authorities
   POLICY: .ci/reprosign/policy.json
   REBUILDER: gamma
@@ -43,8 +43,8 @@ jobs:
       - name: Install reprosign
         working-directory: ${{ runner.temp }}
         run: |
-          sudo apt-get -q update
-          sudo apt-get -q -y install bubblewrap uidmap xz-utils
+          sudo -E apt-get -q update
+          sudo -E apt-get -q -y install bubblewrap uidmap xz-utils
           curl --fail --silent --show-error --location --retry 3 --output reprosign.tar.gz "$INSTALL_URL"
           echo "$INSTALL_SHA256  reprosign.tar.gz" | sha256sum --check --strict
           sudo install -d -m 711 "$STATE"
@@ -60,9 +60,10 @@ jobs:
           printenv NATS_SEED | sudo install -m 600 /dev/stdin "$STATE/nats.seed"
 
       # As root the rebuilder gives each build a user of its own, which cannot read the runner's files.
+      # -E keeps the runner's proxy. With a list of variables, sudo would log its password.
       - name: Build what is waiting
         run: |
-          sudo "$STATE/bin/reprosign-rebuilder" once --once-every "$EVERY" --timeout 4h --drain 0s --debian-enabled \
+          sudo -E "$STATE/bin/reprosign-rebuilder" once --once-every "$EVERY" --timeout 4h --drain 0s --debian-enabled \
             --name "$REBUILDER" --policy "$POLICY" --key "$STATE/attestation.pem" \
             --nats-url "$NATS_URL" --nats-ca "$NATS_CA" --nats-seed "$STATE/nats.seed" \
             --spool "$STATE/spool" --packages-dir "$STATE/packages" --sandbox-work-dir "$STATE/work" --sandbox-level bwrap

@@ -15,7 +15,7 @@ rebuild:
   variables:
     INSTALL_URL: https://downloads.example.org/reprosign_0.3.0_linux_amd64.tar.gz
     INSTALL_SHA256: the archive's digest from SHA256SUMS
-    NATS_URL: tls://nats.example.org:4222
+    NATS_URL: tls://nats.example.org:4222 # wss://nats.example.org uses port 443
     NATS_CA: .ci/reprosign/nats-ca.pem # empty for the system's certificate authorities
     POLICY: .ci/reprosign/policy.json
     REBUILDER: gamma
@@ -33,9 +33,10 @@ rebuild:
     - install -m 600 "$ATTESTATION_KEY" "$STATE/attestation.pem"
     - install -m 600 "$NATS_SEED" "$STATE/nats.seed"
     - rm "$ATTESTATION_KEY" "$NATS_SEED"
+    - clean() ( export -n $(compgen -e | grep -viEx 'PATH|(https?|no)_proxy'); exec env "$@" )
     # Build what is waiting.
     - |
-      env -i PATH="$PATH" "$STATE/bin/reprosign-rebuilder" once --once-every "$EVERY" --timeout 2h --drain 0s --debian-enabled \
+      clean "$STATE/bin/reprosign-rebuilder" once --once-every "$EVERY" --timeout 2h --drain 0s --debian-enabled \
         --name "$REBUILDER" --policy "$POLICY" --key "$STATE/attestation.pem" \
         --nats-url "$NATS_URL" --nats-ca "$NATS_CA" --nats-seed "$STATE/nats.seed" \
         --spool "$STATE/spool" --packages-dir "$STATE/packages" --sandbox-work-dir "$STATE/work" --sandbox-level bwrap

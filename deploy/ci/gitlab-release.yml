@@ -15,7 +15,7 @@ release:
   variables:
     INSTALL_URL: https://downloads.example.org/reprosign_0.3.0_linux_amd64.tar.gz
     INSTALL_SHA256: the archive's digest from SHA256SUMS
-    NATS_URL: tls://nats.example.org:4222
+    NATS_URL: tls://nats.example.org:4222 # wss://nats.example.org uses port 443
     NATS_CA: .ci/reprosign/nats-ca.pem # empty for the system's certificate authorities
     POLICY: .ci/reprosign/trust.json # with archives.keyring beside it
     PUBLISHER: publisher # "name" in config.toml
@@ -35,7 +35,8 @@ release:
     # The runner lets every user read the files of variables, and puts tokens into the environment.
     - install -m 600 "$PUBLISHER_KEY" "$work/publisher.pem"
     - install -m 600 "$NATS_SEED" "$work/nats.seed"
-    - reprosign() { env -i PATH="$PATH" HOME="$work" "$work/bin/reprosign" "$@"; }
+    - clean() ( export -n $(compgen -e | grep -viEx 'PATH|(https?|no)_proxy'); exec env "$@" )
+    - reprosign() { clean HOME="$work" "$work/bin/reprosign" "$@"; }
     # The checkout may belong to another user.
     - git config --file "$work/.gitconfig" safe.directory '*'
     # Submit and wait.

@@ -58,7 +58,7 @@ for program in reprosign reprosign-rebuilder; do
 exec $(command -v $program) "\$@"
 END
 done
-printf '#!/bin/sh\nexec env -i PATH="$PATH" "$@"\n' >shims/sudo
+printf '#!/bin/sh\nif [ "$1" = -E ]; then shift; exec "$@"; fi\nexec env -i PATH="$PATH" "$@"\n' >shims/sudo
 cat >shims/apt-get <<'END'
 #!/bin/sh
 for word; do case $word in -* | update | install) ;; *) dpkg-query -W "$word" || exit ;; esac; done

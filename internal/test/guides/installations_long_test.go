@@ -81,7 +81,7 @@ sha256sum --check all.sums`)
 	harness.Expect(t, two.Run(t, "systemctl stop "+forOne+"\n! reprosign doctor"), "systemctl start "+forOne)
 
 	gamma.Run(t, `age-keygen -o backup.key
-reprosign backup --to $(age-keygen -y backup.key) --out gamma.age
+reprosign backup gamma.age -r $(age-keygen -y backup.key)
 if reprosign leave one.example.org; then exit 1; fi
 reprosign leave one.example.org --yes
 systemctl is-active `+forTwo+`
