@@ -34,6 +34,7 @@ type Options struct {
 // Examine returns what is well, wrong or ends soon, sorted by topic. It fails only if there is
 // nothing to examine.
 func Examine(ctx context.Context, o Options) ([]health.Finding, error) {
+	o.adoptProxy()
 	further := make([][]health.Finding, len(o.Further))
 	var all sync.WaitGroup
 	for i, place := range o.Further {

@@ -82,7 +82,7 @@ reprosign address log.example.org --websocket :443 --dir one`)
 	gamma.Start(t, "reprosign run gamma")
 	gamma.Ready(t)
 	said := gamma.Run(t, "reprosign doctor gamma -o json || true; grep -rl "+proxytest.Password+" gamma | xargs stat -c '<%a %n>'")
-	harness.Expect(t, said, "the coordinator answers", "<600 gamma/private/rebuilder/proxy.env>")
+	harness.Expect(t, said, "coordinator answers", "<600 gamma/private/rebuilder/proxy.env>")
 	if strings.Count(said, " gamma/") != 1 || strings.Contains(said+g.Said(), proxytest.Password) {
 		t.Errorf("the password has spread:\n%s\n%s", said, g.Said())
 	}
