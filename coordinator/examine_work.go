@@ -30,7 +30,7 @@ func (e *Examiner) examineWork(ctx context.Context, reports health.Reports) ([]h
 	if err != nil {
 		return nil, err
 	}
-	waits, err := e.examineWaits(ctx)
+	waits, err := e.examineWaits(ctx, p)
 	return slices.Concat(ofRebuilders(p, reports, work, now), idle, stuck, waits), err
 }
 
@@ -48,7 +48,7 @@ func (e *Examiner) examineStuck(ctx context.Context, p *policy.Policy, work map[
 	return []health.Finding{ofStuck(stuck)}, nil
 }
 
-func (e *Examiner) examineWaits(ctx context.Context) ([]health.Finding, error) {
+func (e *Examiner) examineWaits(ctx context.Context, p *policy.Policy) ([]health.Finding, error) {
 	counts, err := e.config.Reader.Counts(ctx)
 	if err != nil {
 		return nil, err
@@ -58,7 +58,8 @@ func (e *Examiner) examineWaits(ctx context.Context) ([]health.Finding, error) {
 		return nil, err
 	}
 	findings := []health.Finding{waitingReleases(counts, signing)}
-	waits, err := e.config.Store.Waits(ctx, health.LongWait)
+	// An index may wait for the checkpoint of the one before it, and then for its own.
+	waits, err := e.config.Store.Waits(ctx, health.LongWait+2*p.CheckpointInterval.Duration())
 	for _, w := range waits {
 		findings = append(findings, w.Finding())
 	}

@@ -8,10 +8,13 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
+	"slices"
+	"time"
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
@@ -52,6 +55,7 @@ func Run(ctx context.Context, s settings.BusHost) error {
 			return err
 		}
 		defer f.conn.Close()
+		p.Diagnose(serverFindings(f.conn))
 		if f.reloader, err = bus.Connect(ctx, bus.Config{URL: s.NATS.URL, CAFile: s.NATS.CA, SeedFile: s.ReloadSeed, Identity: bus.Reloader}); err != nil {
 			return err
 		}
@@ -61,6 +65,20 @@ func Run(ctx context.Context, s settings.BusHost) error {
 			ready()
 		})
 	})
+}
+
+// serverFindings returns what reports on this host's server and its certificate.
+func serverFindings(conn *bus.Conn) func(context.Context) []health.Finding {
+	recent := health.NewRecent(func(ctx context.Context) []health.Finding {
+		return health.OfServers(health.RoleBus, conn.Servers(ctx), time.Now())
+	})
+	return func(ctx context.Context) []health.Finding {
+		findings := recent.Findings(ctx)
+		if slices.Contains(findings, health.Checking) { // it would say that nothing can be signed
+			return nil
+		}
+		return findings
+	}
 }
 
 // AccountsFor returns the options for [AccountsFile] of a host with these seed files.

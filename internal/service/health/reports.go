@@ -145,11 +145,15 @@ func (p replica) missing() Finding {
 // findings returns what the process has reported. current are the reports of all of its role.
 func (p replica) findings(current []Report) []Finding {
 	var findings []Finding
+	summary := p.finding(OK, "works")
 	for _, f := range p.Findings {
 		// What all of them see, such as a locked HSM, is not the fault of one.
 		common := len(current) > 1 && !slices.ContainsFunc(current, func(r Report) bool { return !slices.Contains(r.Findings, f) })
 		switch {
-		case f.FromPolicy(), f.Topic == Process: // the coordinator knows better, or is what it waits for
+		case f.FromPolicy(): // the coordinator has a new policy first
+			continue
+		case f.Topic == Process: // it may wait for the coordinator
+			summary = p.finding(Note, "is not ready: "+f.Text)
 			continue
 		case f.Topic == Alarm, f.isOwnFault() && !common:
 			f.Name = p.label + "/" + f.Name
@@ -162,7 +166,7 @@ func (p replica) findings(current []Report) []Finding {
 		findings = append(findings, f)
 	}
 	if Worst(findings) != Stopped {
-		findings = append(findings, p.finding(OK, "works"))
+		findings = append(findings, summary)
 	}
 	return findings
 }
