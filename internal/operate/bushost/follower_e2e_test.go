@@ -163,6 +163,7 @@ func TestE2EAServerAdmitsOnlyThePartiesOfTheNewestSignedPolicy(t *testing.T) {
 	next := s.next(t, func(p *policy.Policy) {
 		p.Serial = 20260101120000 // as after a restore
 		p.Rebuilders[0].Key = evidencetest.Ed25519Key(t, "rebuilder", added.Name).VerifierKey
+		p.Suites[0].Rebuilders[0] = added.Name
 		p.Rebuilders[0].NATS = s.Enrol(t, added.Role, added.Name)
 	})
 	halfSigned := *next

@@ -62,7 +62,7 @@ func (s *busSite) join(t *testing.T, m *harness.Machine) string {
 func (s *busSite) submit(t *testing.T) string {
 	t.Helper()
 	s.releases++
-	s.server.In(t, "/var/lib/reprosign-sample", fmt.Sprintf(`umask 022; dpkg-source -x reprosign-sample_1.0.dsc %[1]d
+	s.server.Run(t, fmt.Sprintf(`cd /var/lib/reprosign-sample; umask 022; dpkg-source -x reprosign-sample_1.0.dsc %[1]d
 sed -i 1s/1.0/1.%[1]d/ %[1]d/debian/changelog; dpkg-source -b %[1]d`, s.releases))
 	return fmt.Sprintf("reprosign submit /var/lib/reprosign-sample/reprosign-sample_1.%d.dsc --suite stable --build all", s.releases)
 }
