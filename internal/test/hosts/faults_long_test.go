@@ -168,7 +168,7 @@ done | uniq -c`, attest.SHA256([]byte("log.example.org")))
 		}
 		return nil
 	})
-	t.Log(in.Machines["monitor"].Run(t, "reprosign log verify http://coordinator2:8080 --trust trust/trust.json"))
+	in.Machines["monitor"].Run(t, "reprosign log verify http://coordinator2:8080 --trust trust/trust.json")
 }
 
 // wantAllVotes checks that the database has each statement for which a rebuilder holds a receipt.
