@@ -194,9 +194,9 @@ func TestInvalidPoliciesAreRefused(t *testing.T) {
 	}
 }
 
-func TestInsecureRelaxesThresholdsAndIsolationOnly(t *testing.T) {
+func TestInsecureRelaxesOnlyThresholdsIsolationAndMissingParties(t *testing.T) {
 	t.Parallel()
-	relaxed := []string{"k of 1", "n of 1", "n is half of m", "isolation none"}
+	relaxed := []string{"k of 1", "n of 1", "n is half of m", "isolation none", "no signer"}
 	for name, breach := range breaches {
 		p := newPolicy(2, 0, "alpha", "beta", "gamma")
 		breach.change(&p)
