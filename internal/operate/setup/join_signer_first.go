@@ -130,6 +130,7 @@ func (a *Answers) takeSuite(p *policy.Policy) error {
 				"remove it from the policy, and add it later with reprosign index add")
 		}
 		a.Repository = x.Name
+		a.Rule = string(x.Rule)
 		a.PublishedAs = x.PublishedAs
 	}
 	return nil

@@ -16,6 +16,9 @@ import (
 
 const signerKeys = "for who in first second third signer1 signer2; do age-keygen -o $who.key; age-keygen -y $who.key >$who.pub; done"
 
+// noSettings is for commands that must not read those of a publisher.
+const noSettings = "unset REPROSIGN_CONFIG\n"
+
 // awaitExport waits until trust export on a machine has a text in the file of some key.
 func awaitExport(t *testing.T, m *harness.Machine, text string) {
 	t.Helper()
@@ -41,7 +44,7 @@ refused reprosign policy edit --add signer2.txt --key $D/private/admin/example.p
 		}
 	})
 	awaitExport(t, one, "index apt of stable")
-	first.In(t, dir, "for who in first third; do reprosign share decrypt $D/private/hsm/secrets.sealed --identity $who.key --out $who.share; done")
+	first.In(t, dir, noSettings+"for who in first third; do reprosign share decrypt $D/private/hsm/secrets.sealed --identity $who.key --out $who.share; done")
 	g.Follow(t, "operate/signer-host.md#pass-on-a-change", func(*harness.Machine, string) {})
 
 	const (
@@ -50,12 +53,12 @@ refused reprosign policy edit --add signer2.txt --key $D/private/admin/example.p
 		look   = "reprosign log monitor --once --state monitor --trust $D/policy.json --patience-hsm 1ns " +
 			"--hsm-count http://192.0.2.2:9465,http://192.0.2.3:9465 http://192.0.2.1:8080\n"
 	)
-	one.In(t, dir, "unset REPROSIGN_CONFIG\n"+look)
+	one.In(t, dir, noSettings+look)
 	first.Run(t, "reprosign hsm setup --new-signer-passphrase --share first.share --share third.share --signer-config "+dir+"/signer.toml")
-	harness.Expect(t, second.In(t, dir, "unset REPROSIGN_CONFIG\nrefused "+join), "may be outdated")
+	harness.Expect(t, second.In(t, dir, noSettings+"refused "+join), "may be outdated")
 	until := strings.TrimSpace(first.Run(t, "date -d '+5 years' +%F"))
-	first.In(t, dir, "unset REPROSIGN_CONFIG\nreprosign-signer key extend $D/certificates/stable.asc --until "+until+"\n"+invite)
-	second.In(t, dir, "unset REPROSIGN_CONFIG\n"+join+"reprosign hsm check --signer-config $D/signer.toml")
+	first.In(t, dir, noSettings+"reprosign-signer key extend $D/certificates/stable.asc --until "+until+"\n"+invite)
+	second.In(t, dir, noSettings+join+"reprosign hsm check --signer-config $D/signer.toml")
 	awaitExport(t, one, until)
 
 	one.In(t, dir, `reprosign join $D/invitation.json --name alpha --dir $D
@@ -72,7 +75,7 @@ reprosign sign approval%[1]d.json image%[1]d`, n+1))
 		away.Start(t, "reprosign run "+dir)
 		away.Ready(t)
 	}
-	one.In(t, dir, "unset REPROSIGN_CONFIG\n"+look+look+"test ! -e $D/private/signer -a ! -e $D/private/hsm")
+	one.In(t, dir, noSettings+look+look+"test ! -e $D/private/signer -a ! -e $D/private/hsm")
 }
 
 func TestLongSignersJoinWithEveryKindOfDevice(t *testing.T) {
@@ -105,7 +108,7 @@ refused first --user-id Other
 reprosign invite --role signer --to signer2.pub --dir a%[1]d >signer2.age
 reprosign join signer2.age --role signer --name b --identity signer2.key --dir b%[1]d
 diff -r a%[1]d/certificates b%[1]d/certificates
-test %[1]d = 0 || reprosign-signer check --config b%[1]d/signer.toml 2>&1 | grep 'stable.asc.* in the device'
+test %[1]d = 0 || reprosign-signer check --config b%[1]d/signer.toml 2>&1 | grep 'stable.asc.*ask the admins to add it' # so the device has the key
 reprosign policy edit --add b%[1]d/signer-request.txt --add a%[1]d/signer-request.txt --dry-run`, n, flags)), "for index pacman", "as the first signer")
 	}
 	harness.Expect(t, one.In(t, "/srv/reprosign", `reprosign policy edit --add a0/signer-request.txt --key $D/private/admin/example.pem
