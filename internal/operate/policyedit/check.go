@@ -152,7 +152,8 @@ func witnessWarnings(p policy.Policy) []string {
 	case p.Witnesses.IsZero():
 		return []string{"the log has no witnesses: every verdict will say unwitnessed"}
 	case !p.Witnessed():
-		return []string{fmt.Sprintf("a quorum of %d witnesses is possible with fewer than two operators other than %s: every verdict will say unwitnessed", p.Witnesses.Quorum, p.Log.Operator)}
+		return []string{fmt.Sprintf("a quorum of %s is possible with fewer than two operators other than %s: every verdict will say unwitnessed",
+			words.Count(p.Witnesses.Quorum, "cosignature"), p.Log.Operator)}
 	case p.Witnesses.Quorum == len(p.Witnesses.Keys):
 		return []string{fmt.Sprintf("all %d witnesses must cosign: if one is unavailable, no release is signed", p.Witnesses.Quorum)}
 	}

@@ -78,7 +78,7 @@ var defaults = map[string]string{
 
 // show returns a value of the member for people.
 func (m member) show(v reflect.Value) string {
-	if m.omitted(v) && v.Kind() != reflect.Bool {
+	if m.omitted(v) && v.Kind() != reflect.Bool || v.Kind() == reflect.Slice && v.Len() == 0 {
 		return cmp.Or(defaults[m.id], "none")
 	}
 	return text(v)
