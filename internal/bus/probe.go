@@ -12,14 +12,14 @@ import (
 // ErrUntrusted says that the certificate authority does not vouch for the bus.
 var ErrUntrusted = errors.New("the certificate of the bus is not trusted")
 
-// Probe reports whether a NATS server answers at one address. It needs no key. It fails if
-// something answers that no party could use, such as a server whose certificate the authorities in
-// ca (PEM) have not issued.
-func Probe(address string, ca []byte) (answers bool, err error) {
+// Probe fails if something answers at one address that no party could use, such as a server whose
+// certificate the authorities in ca (PEM) have not issued. It needs no key. A server that does not
+// run yet is no error.
+func Probe(address string, ca []byte) error {
 	if err := probe(address, ca); !isUnreachable(err) {
-		return true, err
+		return err
 	}
-	return false, nil
+	return nil
 }
 
 func probe(address string, ca []byte, options ...nats.Option) error {

@@ -77,8 +77,8 @@ func (m managed) testCreate(t *testing.T) {
 		t.Errorf("other passwords: %v", err)
 	}
 
-	m.query(t, "postgres", "ALTER DATABASE reprosign RENAME TO damaged") // as before a restore
-	m.admin.Address.Host = t.TempDir() + "," + m.admin.Address.Host      // a server that is down
+	m.query(t, "postgres", "ALTER DATABASE reprosign RENAME TO damaged")
+	m.admin.Address.Host = t.TempDir() + "," + m.admin.Address.Host // a server that is down
 	testkit.Check(t, m.admin.Check(ctx, ours))
 	testkit.Check(t, m.admin.Create(ctx, ours))
 	testkit.Check(t, m.admin.Address.CheckLogins(ctx, nil, ours))

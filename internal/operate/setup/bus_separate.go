@@ -70,7 +70,7 @@ func (a Answers) readBusCA(file string) (ca []byte, err error) {
 		return nil, failure.Usagef("--bus-ca is for a bus with TLS, and nats:// has none")
 	}
 	for _, server := range a.busServers() {
-		if _, err := bus.Probe(server, ca); err != nil {
+		if err := bus.Probe(server, ca); err != nil {
 			return nil, failure.Advise(err, "check that the server's certificate is for this name, and from the authority in --bus-ca")
 		}
 	}

@@ -41,7 +41,7 @@ func (i Installer) Init(ctx context.Context, o InitOptions) (in Installation, ou
 	if in.Answers, err = i.answers(ctx, in.Place, &o, in.Archives != nil); err != nil {
 		return in, out, err
 	}
-	if err := o.checkNoDevice(in.Answers); err != nil {
+	if err := cmp.Or(o.checkNoDevice(in.Answers), in.checkGivenBusCA(o.BusCA)); err != nil {
 		return in, out, err
 	}
 	if err := i.chooseAccess(ctx, &in, o.Seal, o.PIN); err != nil {

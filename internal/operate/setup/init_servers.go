@@ -1,8 +1,11 @@
 package setup
 
 import (
+	"bytes"
 	"context"
+	"os"
 
+	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/operate/pgserver"
@@ -31,6 +34,19 @@ func (a Answers) checkServerFlags(given Answers) error {
 			"reprosign backup and reprosign restore --database move a database")
 	}
 	return nil
+}
+
+// checkGivenBusCA refuses an authority that init would ignore.
+func (in Installation) checkGivenBusCA(file string) error {
+	stored, err := os.ReadFile(in.busCertificate())
+	if file == "" || err != nil {
+		return osfile.IgnoreMissing(err)
+	}
+	given, err := config.ReadAuthority(file)
+	if err != nil || bytes.Equal(given, stored) {
+		return err
+	}
+	return failure.Advise(failure.Usagef("--bus-ca differs from %s", in.busCertificate()), "omit the flag; reprosign address --bus URLS --bus-ca FILE changes the authority")
 }
 
 // planServers checks the separate servers of an installation, and gives it access to them. It

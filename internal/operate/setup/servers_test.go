@@ -83,6 +83,23 @@ func TestTheBusMovesToSeparateServersAndReplicasFollowTheirNumber(t *testing.T) 
 	}
 }
 
+func TestInitRefusesOtherServersThanTheInstallationHas(t *testing.T) {
+	t.Parallel()
+	urls, ca := stoppedServers(t, 1)
+	otherURLs, otherCA := stoppedServers(t, 1)
+	in := testkit.Must(Installer{}.MoveBus(AddressOptions{Dir: installed(t).Dir, Bus: urls, BusCA: ca})).Installation
+	testkit.Check(t, errors.Join(in.checkFlags(Answers{Bus: urls}), in.checkGivenBusCA(ca)))
+	for flag, err := range map[string]error{
+		"--bus":      in.checkFlags(Answers{Bus: otherURLs}),
+		"--bus-ca":   in.checkGivenBusCA(otherCA),
+		"--database": in.checkFlags(Answers{Database: someDatabase().Address}),
+	} {
+		if err == nil || !strings.HasPrefix(err.Error(), flag+" ") {
+			t.Errorf("another %s: %v", flag, err)
+		}
+	}
+}
+
 func TestAnInstallationIsIncompleteUntilItsServerIsPrepared(t *testing.T) {
 	t.Parallel()
 	plan := newInstallation(t).Plan()
