@@ -23,11 +23,6 @@ func TestLongAMachineRebuildsForSeveralInstallations(t *testing.T) {
 	one := g.Machines["one"]
 	two := g.Machines["two"]
 	gamma := g.Machines["gamma"]
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(one.Journal(20), two.Journal(20), gamma.Journal(20))
-		}
-	})
 	one.Run(t, writeProxyConfig+"systemd-run tinyproxy -d -c /home/proxy.conf")
 	two.Run(t, allowOnlyPort(443)+"sed -i 's/^192.0.2.2 /203.0.113.2 /' /etc/hosts") // as behind NAT
 	gamma.Run(t, allowOnlyPort(3128)+"echo 127.0.0.1 localhost >/etc/hosts")
@@ -41,7 +36,7 @@ reprosign invite >$n.json`)
 	}
 	const (
 		add    = "reprosign policy edit --key /etc/reprosign/private/admin/example.pem"
-		sign   = "reprosign submit /etc/reprosign/sample/reprosign-sample_1.0.dsc --suite stable --wait --timeout 3m"
+		sign   = "reprosign submit /var/lib/reprosign-sample/reprosign-sample_1.0.dsc --suite stable --wait --timeout 3m"
 		forOne = "reprosign-rebuilder-for@one.example.org"
 		forTwo = "reprosign-rebuilder-for@two.example.org"
 	)
@@ -52,8 +47,8 @@ find /etc/reprosign -type f | xargs sha256sum >first.sums
 reprosign join two.json --name gamma
 cp /etc/reprosign/rebuilders/two.example.org/request.txt gamma-two.txt
 sha256sum --check first.sums`)
-	// Each quorum needs all rebuilders that have joined.
-	one.Run(t, add+" --add two-one.txt --add gamma-one.txt\nsystemctl stop reprosign-rebuilder@1\n"+sign+"\nsystemctl start reprosign-rebuilder@1")
+	// A release waits for all rebuilders for longer than the command does.
+	one.Run(t, add+" --add two-one.txt --add gamma-one.txt\n"+sign)
 	two.Run(t, add+" --add gamma-two.txt\n"+sign)
 
 	for m, unit := range map[*harness.Machine]string{two: forOne, gamma: forTwo} {
