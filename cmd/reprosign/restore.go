@@ -210,7 +210,7 @@ func (a *app) explainLoss(r backup.Restored) {
 
 func (a *app) startRestored(ctx context.Context, in backup.Restored) error {
 	if in.FromInit() && !in.HasAddress(ctx) {
-		a.warn("%s is not an address of this machine; give it that address, or run reprosign address IP%s", in.Address, dirFlag(in.Place))
+		a.warn("%s is not an address of this machine; give it that address, or run reprosign address HOST%s", in.Address, dirFlag(in.Place))
 	}
 	if newest, err := in.DefaultData().HSMBackups.Newest(); err == nil && in.Device() != "" {
 		a.hint("if the HSM is lost too, reprosign hsm restore gives a new one its backup of %s", newest.Time.Format(time.RFC3339))

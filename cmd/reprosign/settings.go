@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/proxy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
@@ -125,6 +127,9 @@ func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 		Identity: bus.Identity{Role: bus.Role(s.Role), Name: s.Name}, Waiting: a.waitingFor,
 	}
 	conn, err := bus.Connect(ctx, c)
+	if refusal, ok := errors.AsType[*proxy.Error](err); ok && refusal.Status == http.StatusForbidden && bus.OverHTTPS(c.URL) != "" {
+		a.hint("if the proxy allows only port 443, try --nats-url %s", bus.OverHTTPS(c.URL))
+	}
 	if patience := max(c.Patience, time.Until(a.deadline)); bus.KindOf(err) == bus.KindUnavailable && patience > 0 {
 		if a.deadline.IsZero() {
 			a.warn("%v; retrying for %v", err, patience)

@@ -311,7 +311,11 @@ func mayOverlap(a, b string) bool {
 
 // moveURL changes the host in a URL that has the installation's address.
 func (m *move) moveURL(f *settingsFile, name string) {
-	if u, err := url.Parse(f.get(name)); err == nil && u.Host != "" && m.isFormer(f, name, u.Hostname()) {
+	u, err := url.Parse(f.get(name))
+	if err != nil || u.Host == "" || !m.isFormer(f, name, u.Hostname()) {
+		return
+	}
+	if u.Scheme != "https" || !isHostName(u.Hostname()) { // a TLS proxy has its certificate for that name
 		u.Host = strings.TrimSuffix(net.JoinHostPort(m.Address, u.Port()), ":")
 		f.set(name, u.String())
 	}

@@ -35,7 +35,7 @@ systemctl restart reprosign-coordinator
 reprosign invite >$n.json`)
 	}
 	const (
-		add    = "reprosign policy edit --key /etc/reprosign/private/admin/example.pem"
+		add    = "reprosign policy edit --out /srv/policy-2.json --key /etc/reprosign/private/admin/example.pem"
 		sign   = "reprosign submit /var/lib/reprosign-sample/reprosign-sample_1.0.dsc --suite stable --wait --timeout 3m"
 		forOne = "reprosign-rebuilder-for@one.example.org"
 		forTwo = "reprosign-rebuilder-for@two.example.org"

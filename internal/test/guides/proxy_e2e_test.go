@@ -67,6 +67,9 @@ func TestE2EARebuilderWithoutDNSJoinsThroughAProxyThatAllowsOnlyPort443(t *testi
 	refused(strings.Replace(withProxy, "@", "x@", 1), "one/invitation.json", "no user and password that it accepts")
 	harness.Expect(t, gamma.Run(t, withProxy+"NO_PROXY=.example.org reprosign join one/invitation.json --name gamma --dir gamma --dry-run"), "lookup log.example.org")
 
+	harness.Expect(t, gamma.Run(t, withProxy+"! reprosign --config one/config.toml list --nats-url tls://log.example.org:4222 --nats-patience 0s"),
+		"refuses to connect", "try --nats-url wss://log.example.org:443")
+
 	// The way over another name gives the bus a new certificate.
 	one.Run(t, `cp one/invitation.json outdated.json
 reprosign address other.example.org --dir one
