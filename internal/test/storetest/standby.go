@@ -67,7 +67,7 @@ func query(t *testing.T, server *box.Postgres, sql string) string {
 // time-out. PostgreSQL then shows its rows, which only the primary has.
 func (p *Pair) CutOff(t *testing.T) {
 	t.Helper()
-	testkit.Check(t, p.standby.Crash())
+	p.KillStandby(t)
 	p.stopCancelling = testkit.Background(t, func(ctx context.Context) error {
 		_, err := p.primary.Query(ctx, pairDatabase, `SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep' \watch 0.02`)
 		if ctx.Err() != nil {
@@ -83,5 +83,17 @@ func (p *Pair) FailOver(t *testing.T) {
 	p.stopCancelling()
 	testkit.Check(t, p.primary.Crash())
 	testkit.Check(t, p.standby.Restart(t.Context()))
+	p.Promote(t)
+}
+
+// Promote makes the standby a primary. The old one is not told.
+func (p *Pair) Promote(t *testing.T) {
+	t.Helper()
 	query(t, p.standby, `SELECT pg_promote()`)
+}
+
+// KillStandby makes all commits wait.
+func (p *Pair) KillStandby(t *testing.T) {
+	t.Helper()
+	testkit.Check(t, p.standby.Crash())
 }
