@@ -39,7 +39,12 @@ func TestE2ERequestsPassAFrozenReplica(t *testing.T) {
 	t.Parallel()
 	h := startHouse(t)
 	var binding atomic.Int64 // requests that it would handle when it is thawed
+	replies := map[string]bool{}
 	rawSigner(t, h, func(m *nats.Msg) {
+		if replies[m.Reply] {
+			t.Errorf("a second message wants its answer on %s, which NATS would refuse", m.Reply)
+		}
+		replies[m.Reply] = true
 		if m.Header.Get("Reprosign-For") == "any" {
 			binding.Add(1)
 		}

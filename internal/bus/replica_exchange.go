@@ -37,7 +37,7 @@ const (
 	// needs about as long to drop a silent client.
 	detourTime = 30 * time.Second
 
-	probeSuffix = "-probe" // of a reply subject
+	probeMark = ".probe." // in a reply subject, between the numbers of attempt and probe
 )
 
 // detour is the replica that took over a lost request. The next requests are addressed to it, so
@@ -61,6 +61,7 @@ type exchange struct {
 	timer    *time.Timer // for the next probe
 
 	attempt attempt
+	probes  int
 	losses  int
 	failed  []string  // replicas that have answered with KindUnavailable
 	refusal *nats.Msg // the last such answer
@@ -87,7 +88,7 @@ func (c *Conn) requestAble(ctx context.Context, subject string, question []byte)
 	defer x.timer.Stop()
 	// One subscription keeps the order: a replica's answer comes before its word that it is free.
 	heard := make(chan *nats.Msg)
-	sub, err := c.nc.Subscribe(x.inbox+".*", func(m *nats.Msg) {
+	sub, err := c.nc.Subscribe(x.inbox+".>", func(m *nats.Msg) {
 		select {
 		case heard <- m:
 		case <-ctx.Done():
@@ -158,12 +159,14 @@ func (x *exchange) probe() error {
 	if !x.conn.Connected() {
 		return nil // they would pile up
 	}
-	return x.conn.nc.PublishMsg(&nats.Msg{Subject: x.subject, Reply: x.reply() + probeSuffix, Header: nats.Header{probeHeader: {x.name}}})
+	x.probes++
+	reply := x.reply() + probeMark + strconv.Itoa(x.probes) // NATS permits one answer on a subject
+	return x.conn.nc.PublishMsg(&nats.Msg{Subject: x.subject, Reply: reply, Header: nats.Header{probeHeader: {x.name}}})
 }
 
 // hear takes a message. It returns neither answer nor error while the exchange goes on.
 func (x *exchange) hear(m *nats.Msg) (*nats.Msg, error) {
-	reply, probed := strings.CutSuffix(m.Subject, probeSuffix)
+	reply, _, probed := strings.Cut(m.Subject, probeMark)
 	from := m.Header.Get(replicaHeader)
 	state := m.Header.Get(stateHeader)
 	unavailable := m.Header.Get(micro.ErrorCodeHeader) == string(KindUnavailable)
