@@ -126,7 +126,7 @@ func (s *site) second(t *testing.T, f siteFault, n int) {
 	s.down = f.party
 	s.open = f.open
 	s.mu.Unlock()
-	for _, name := range []string{"coordinator-2", "signer-1", "signer-2", "rebuilder-1", "rebuilder-2", "rebuilder-3"} {
+	for _, name := range []string{"coordinator-2", "signer", "signer-2", "rebuilder-1", "rebuilder-2", "rebuilder-3"} {
 		role, _, _ := strings.Cut(name, "-")
 		r := health.Report{Role: health.Role(role), Name: name}
 		if name == f.party {
@@ -179,8 +179,8 @@ func TestTheFaultyPartyIsNamedAndNoOther(t *testing.T) {
 			{party: "db1.internal", seconds: lasting, within: 15, worst: health.Stopped},
 			{party: "db2.internal", seconds: lasting, within: 15, worst: health.Stopped},
 			{party: "coordinator-2", silent: "coordinator-2", seconds: lasting, within: 30, worst: health.Problem},
-			{party: "signer-1", silent: "signer-1", seconds: lasting, within: 30, worst: health.Problem},
-			{party: "signer-2", reported: []health.Finding{{Level: health.Stopped, Topic: health.Device}}, within: 1, worst: health.Problem},
+			{party: "signer-2", silent: "signer-2", seconds: lasting, within: 30, worst: health.Problem},
+			{party: "signer", reported: []health.Finding{{Level: health.Stopped, Topic: health.Device}}, within: 1, worst: health.Problem},
 			{party: "rebuilder-1", silent: "rebuilder-1", seconds: lasting, within: 30, worst: health.Warning},
 			{party: "rebuilder-2", open: []coordinator.Listed{{}}, within: 65, worst: health.Warning},
 		} {

@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/client/logwatch"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
@@ -66,9 +67,9 @@ func (in installation) examineFiles(known []health.Finding, now time.Time) []hea
 func (in installation) examineDisks() []health.Finding {
 	var findings []health.Finding
 	for _, p := range in.parts {
-		switch {
-		case p.coordinator.State != "":
-			findings = append(findings, health.OfDisk(health.DatabaseDisk, filepath.Join(p.coordinator.State, "postgresql")))
+		switch database := filepath.Join(p.coordinator.State, "postgresql"); {
+		case p.coordinator.State != "" && osfile.NameExists(database):
+			findings = append(findings, health.OfDisk(health.DatabaseDisk, database))
 		case p.signer.State != "":
 			findings = append(findings, health.OfDisk(health.SignerDisk, p.signer.State).About(health.RoleSigner, p.party))
 		case p.rebuilder.Spool != "":
@@ -90,7 +91,8 @@ func (in installation) examineState(now time.Time) (findings []health.Finding) {
 		findings = append(findings, in.examineBackup(now))
 	}
 	if err := in.CheckBlocked(); err != nil && !errors.Is(err, fs.ErrPermission) {
-		findings = append(findings, health.Finding{Level: health.Stopped, Topic: health.Backup, Name: "restore", Text: err.Error()})
+		// Whether that stops signing follows from the findings about the processes.
+		findings = append(findings, health.Finding{Level: health.Problem, Topic: health.Backup, Name: "restore", Text: err.Error()})
 	}
 	if in.System() && setup.DashboardSharesUser() {
 		findings = append(findings, health.Finding{
