@@ -27,7 +27,7 @@ var Collect = collect
 func PermissionTable() string {
 	var b strings.Builder
 	b.WriteString("| Party | May publish | May subscribe | May answer |\n| --- | --- | --- | --- |\n")
-	for _, role := range []Role{RoleCoordinator, RoleSigner, RoleRebuilder, RolePublisher} {
+	for _, role := range []Role{RoleCoordinator, RoleSigner, RoleRebuilder, RoleMonitor, RolePublisher} {
 		p := PermissionsOf(Identity{role, "<name>"})
 		answer := "nothing"
 		if p.Answer != 0 {
