@@ -46,8 +46,6 @@ func (w *configWriter) cluster(o HostOptions) {
 	w.line("no_advertise: true") // clients have all names, and may not reach the hosts' own addresses
 	w.line(`ping_interval: "1s"`)
 	w.line("ping_max: 3")
-	w.line("# Not a secret. Without a user, NATS takes messages before it checks the certificate's name.")
-	w.line("authorization { user: route }")
 	w.open("tls")
 	w.line("cert_file: %s", w.quoted(o.TLSCert))
 	w.line("key_file: %s", w.quoted(o.TLSKey))

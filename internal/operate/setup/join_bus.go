@@ -53,7 +53,7 @@ func planBus(ctx context.Context, g guest) (member, error) {
 	if g.options.Bus.Certificate != "" || g.RunsNATS() {
 		server, err = h.addServer(ctx, &m)
 	} else if !h.joined {
-		err = h.checkExistingServer(ctx)
+		err = h.checkExistingServer()
 	}
 	m.update = func(context.Context) ([]content, error) {
 		files, err := h.followInvitation()
@@ -142,13 +142,14 @@ func (h busHost) followInvitation() ([]content, error) {
 	return []content{{Path: h.caFile(), Data: []byte(h.invitation.CA), Mode: public}, f.content()}, f.err
 }
 
-// checkExistingServer notices a forgotten certificate.
-func (h busHost) checkExistingServer(ctx context.Context) error {
-	if tryListen(ctx, h.listen(portOf(h.own))) == nil {
-		return failure.Advise(failure.Usagef("no server listens on port %d of this machine", portOf(h.own)),
+// checkExistingServer notices a forgotten certificate, and a server that the parties would not trust.
+func (h busHost) checkExistingServer() error {
+	answers, err := bus.Probe(h.own.String(), []byte(h.invitation.CA))
+	if !answers {
+		return failure.Advise(failure.Usagef("no server answers at %s", h.own),
 			"nothing was changed; give --tls-cert and --tls-key to install one, or start your own first")
 	}
-	return nil
+	return failure.Advise(err, "nothing was changed; the server needs a certificate for this name from the CA in the invitation")
 }
 
 // listen returns the address for a port. A host's name may lead to an address that is not its own,
@@ -168,9 +169,6 @@ func (h busHost) local() bool {
 func portOf(server *url.URL) int {
 	if port, err := strconv.Atoi(server.Port()); err == nil {
 		return port
-	}
-	if server.Scheme == "wss" {
-		return httpsPort
 	}
 	return DefaultPorts.Bus
 }

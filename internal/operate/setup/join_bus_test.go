@@ -2,6 +2,8 @@ package setup
 
 import (
 	"crypto/x509"
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/bustest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -80,7 +83,15 @@ func TestABusHostTakesUpARenewedCertificateAndChangesNothingElse(t *testing.T) {
 
 func TestAnExistingServerGetsOnlyAccountsAndAFollower(t *testing.T) {
 	t.Parallel()
-	j, err := quiet(new([]string)).Join(t.Context(), busInvited(t, bustest.NewCA(t), bustest.NATS(t, "jetstream {}").ClientURL()))
+	ca := bustest.NewCA(t)
+	certificate, key := ca.Issue(t, "localhost")
+	server := bustest.NATS(t, fmt.Sprintf("jetstream {}\ntls { cert_file: %q, key_file: %q }", certificate, key))
+	url := strings.Replace(server.ClientURL(), "127.0.0.1", "localhost", 1)
+	installer := quiet(new([]string))
+	if _, err := installer.Join(t.Context(), busInvited(t, bustest.NewCA(t), url)); !errors.Is(err, bus.ErrUntrusted) {
+		t.Errorf("with another CA: %v", err)
+	}
+	j, err := installer.Join(t.Context(), busInvited(t, ca, url))
 	testkit.Check(t, err)
 	if list := testkit.Must(ReadProcesses(j.Dir)); len(list) != 1 || j.RunsNATS() || !osfile.NameExists(j.BusAccounts()) {
 		t.Errorf("the processes are %v", list)
