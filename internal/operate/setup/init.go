@@ -59,8 +59,12 @@ func (i Installer) Init(ctx context.Context, o InitOptions) (in Installation, ou
 			return in, out, err
 		}
 	}
-	if in.System() && !o.DryRun {
+	switch {
+	case !in.System() || o.DryRun:
+	case in.OwnBus():
 		err = i.Start(ctx, in.Units())
+	default: // nothing can be ready before the hosts of the bus have joined
+		err = i.launch(ctx, in.Units())
 	}
 	return in, out, err
 }

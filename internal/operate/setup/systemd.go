@@ -39,30 +39,36 @@ const servicesTimeout = time.Minute
 // startServices enables the units, starts them, and waits until they are ready: the command that
 // init names next needs them. Units that run are left alone.
 func (i Installer) startServices(ctx context.Context, plan Plan) error {
-	systemctl := func(ctx context.Context, args ...string) error {
-		return process.Run(ctx, process.Streams{Stdout: i.Output, Stderr: i.Output}, "systemctl", args...)
-	}
 	var units []string
 	for _, s := range plan.Services {
 		units = append(units, s.Unit)
 	}
-	err := systemctl(ctx, "daemon-reload")
-	if err == nil {
-		err = systemctl(ctx, append([]string{"enable"}, units...)...)
-	}
-	if err == nil {
-		err = systemctl(ctx, append([]string{"start", "--no-block"}, units...)...)
-	}
-	if err != nil {
-		return failure.Advise(err, "everything is installed; start the services manually, or run this command again")
+	if err := i.launch(ctx, units); err != nil {
+		return err
 	}
 	i.Hint("waiting until the services are ready")
 	waiting, stop := context.WithTimeout(ctx, servicesTimeout)
 	defer stop()
-	if err := systemctl(waiting, append([]string{"start"}, units...)...); err != nil && ctx.Err() == nil {
+	if err := i.systemctl(waiting, append([]string{"start"}, units...)...); err != nil && ctx.Err() == nil {
 		i.Warn("not all services are ready; systemd keeps starting them, and journalctl -n 50 -u 'reprosign-*' says what is missing")
 	}
 	return ctx.Err()
+}
+
+// launch enables and starts units, and does not wait for them.
+func (i Installer) launch(ctx context.Context, units []string) error {
+	err := i.systemctl(ctx, "daemon-reload")
+	if err == nil {
+		err = i.systemctl(ctx, append([]string{"enable"}, units...)...)
+	}
+	if err == nil {
+		err = i.systemctl(ctx, append([]string{"start", "--no-block"}, units...)...)
+	}
+	return failure.Advise(err, "everything is installed; start the services manually, or run this command again")
+}
+
+func (i Installer) systemctl(ctx context.Context, args ...string) error {
+	return process.Run(ctx, process.Streams{Stdout: i.Output, Stderr: i.Output}, "systemctl", args...)
 }
 
 // HSMTimers returns the unit that backs up the installation's NetHSM, if that has a user for backups.
