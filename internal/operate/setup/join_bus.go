@@ -3,6 +3,7 @@ package setup
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net"
 	"net/url"
 	"slices"
@@ -53,7 +54,7 @@ func planBus(ctx context.Context, g guest) (member, error) {
 	if g.options.Bus.Certificate != "" || g.RunsNATS() {
 		server, err = h.addServer(ctx, &m)
 	} else if !h.joined {
-		err = h.checkExistingServer()
+		err = h.checkExistingServer(ctx)
 	}
 	m.update = func(context.Context) ([]content, error) {
 		files, err := h.followInvitation()
@@ -143,10 +144,10 @@ func (h busHost) followInvitation() ([]content, error) {
 }
 
 // checkExistingServer notices a forgotten certificate, and a server that the parties would not trust.
-func (h busHost) checkExistingServer() error {
-	answers, err := bus.Probe(h.own.String(), []byte(h.invitation.CA))
-	if !answers {
-		return failure.Advise(failure.Usagef("no server answers at %s", h.own),
+func (h busHost) checkExistingServer(ctx context.Context) error {
+	_, err := bus.Reach(ctx, h.own.String(), []byte(h.invitation.CA))
+	if err != nil && !errors.Is(err, bus.ErrUntrusted) {
+		return failure.Advise(failure.Usagef("no server answers: %w", err),
 			"nothing was changed; give --tls-cert and --tls-key to install one, or start your own first")
 	}
 	return failure.Advise(err, "nothing was changed; the server needs a certificate for this name from the CA in the invitation")
