@@ -133,9 +133,6 @@ func restoreDocumentOf(r backup.Restored) restoreDocument {
 
 // explainRestore returns an error with the remaining steps if signatures of admins are missing.
 func (a *app) explainRestore(r backup.Restored, dryRun bool) error {
-	if r.NewWitness != "" {
-		a.warn("the witness has a new key, because the old one may have cosigned more; send the admins %s, for reprosign policy edit --replace-key", r.NewWitness)
-	}
 	what := "settings and keys"
 	if r.Before != nil {
 		what = fmt.Sprintf("log %s with %d entries, policy %d", r.Before.Log.Origin, r.Entries, r.Before.Serial)

@@ -92,8 +92,8 @@ func (o RestoreOptions) nextLog(ctx context.Context, r *Restored, server string)
 	if err := o.keepNames(in, r.Lost.Evidence, chain); err != nil {
 		return err
 	}
-	if hasMoved(in) && in.RunsWitness() { // it may have run at the other place
-		if r.NewWitness, err = in.RenewWitness(ctx); err != nil {
+	if hasMoved(in) { // its witness may have run at the other place
+		if err := o.renewWitness(ctx, in); err != nil {
 			return err
 		}
 	}

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 
@@ -81,8 +82,8 @@ func (o RestoreOptions) repairParty(ctx context.Context, r *Restored) (err error
 	if o.DryRun {
 		return nil
 	}
-	if blocked && in.RunsWitness() { // it may have run at another place
-		if r.NewWitness, err = in.RenewWitness(ctx); err != nil {
+	if blocked { // its witness may have run at another place
+		if err := o.renewWitness(ctx, in); err != nil {
 			return err
 		}
 	}
@@ -120,4 +121,17 @@ func (o RestoreOptions) tellSigner(in setup.Existing) (origin string, _ error) {
 		return "", err
 	}
 	return origin, in.ConfirmLog(origin)
+}
+
+// renewWitness gives the machine's witness a new key, if there is one.
+func (o RestoreOptions) renewWitness(ctx context.Context, in setup.Existing) error {
+	if !in.RunsWitness() {
+		return nil
+	}
+	request, err := in.RenewWitness(ctx)
+	if err != nil {
+		return fmt.Errorf("giving the witness a new key: %w", err)
+	}
+	o.Warn("the witness has a new key, because the old one may have cosigned more; send the admins %s, for reprosign policy edit --replace-key", request)
+	return nil
 }

@@ -65,7 +65,7 @@ func TestAWitnessKeepsItsKeyOnlyInAMove(t *testing.T) {
 			t.Errorf("move %v: key kept %v, state of %s, old place blocked by %v", move, kept, owner, config.CheckBlocked(f.Dir))
 		}
 	}
-	testkit.Must(RestoreInPlace(t.Context(), RestoreOptions{Dir: f.Dir}))
+	testkit.Must(RestoreInPlace(t.Context(), RestoreOptions{Dir: f.Dir, Warn: t.Logf}))
 	if keyIn(f.Dir).String() == old.String() || config.CheckBlocked(f.Dir) != nil {
 		t.Error("after a failed move, the old place has the key that has left, or stays blocked")
 	}

@@ -58,8 +58,6 @@ type Restored struct {
 	Lost Lost
 	// Follows is the origin of the next log that this machine's signer was told of.
 	Follows string
-	// NewWitness is the request, or the public key, of a witness that has got a new key.
-	NewWitness string
 }
 
 // Restore makes a machine from a backup, at an empty place; a coordinator that has survived gets
@@ -119,6 +117,11 @@ func (r *restore) check(ctx context.Context) error {
 	}
 	if r.progress, err = readProgress(place); err != nil {
 		return err
+	}
+	if r.progress.Backup.IsZero() && !r.DryRun && r.Database == "" { // before a large file is read
+		if err := checkEmpty(place); err != nil {
+			return err
+		}
 	}
 	ticket, err := r.readIdentities(place)
 	if err != nil {
@@ -293,11 +296,6 @@ func (r *restore) finish(ctx context.Context) error {
 	r.result.Units = units(in, r.progress)
 	if r.result.Moved {
 		return release(in)
-	}
-	if in.RunsWitness() && !r.keepsFiles {
-		if r.result.NewWitness, err = in.RenewWitness(ctx); err != nil {
-			return fmt.Errorf("giving the witness a new key: %w", err)
-		}
 	}
 	switch {
 	case !in.RunsCoordinator():

@@ -78,6 +78,11 @@ func (r *restore) unpackFiles(ctx context.Context, in setup.Existing) error {
 			return err
 		}
 	}
+	if !r.result.Moved {
+		if err := r.renewWitness(ctx, in); err != nil {
+			return err
+		}
+	}
 	if err := in.HandOver(); err != nil {
 		return fmt.Errorf("giving the data to the users of the services: %w", err)
 	}

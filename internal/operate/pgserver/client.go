@@ -31,6 +31,11 @@ func NewClient(dsn string) (Client, error) {
 	}
 	values, err := parse(dsn)
 	c := Client{password: values["password"]}
+	if c.password == "" && values["passfile"] != "" {
+		// The processes use one password for all hosts, and libpq would want a line for each. A login
+		// by certificate has none; otherwise the program says what is wrong with the file.
+		c.password, _ = ReadPassword(values["passfile"], values["user"])
+	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if !strings.Contains(name, "password") && !strings.HasPrefix(name, "pool_") { // only pgx has pools
 			c.dsn += keyword(name, values[name])

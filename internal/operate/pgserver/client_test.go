@@ -23,7 +23,7 @@ func FuzzAClientKeepsThePasswordOutOfItsConnectionString(f *testing.F) {
 	f.Add("host=a password='b c'")
 	f.Add("postgresql://a:b@[::1]:5432/c?password=d")
 	f.Fuzz(func(t *testing.T, dsn string) {
-		c, err := NewClient(dsn)
+		c, err := NewClient(strings.ReplaceAll(dsn, "passfile", "other")) // so that it opens no file
 		if values, _ := parseKeywords(c.dsn); err == nil && values["password"] != "" {
 			t.Errorf("got %q", c.dsn)
 		}
