@@ -9,13 +9,16 @@ import (
 	"net/url"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/internal/base/process"
 )
+
+// clientPatience is how many seconds a program waits for each host. It is long, because a daily
+// backup does not try again.
+const clientPatience = "20"
 
 // Client runs PostgreSQL's own programs, such as pg_dump, with one login.
 type Client struct {
@@ -75,7 +78,7 @@ func (a Admin) Coordinator(p Passwords) Client {
 
 // Run runs a program, and adds the connection to its arguments.
 func (c Client) Run(ctx context.Context, in io.Reader, out io.Writer, program string, args ...string) error {
-	dsn := c.dsn + keyword("connect_timeout", strconv.Itoa(int(connectTimeout.Seconds())))
+	dsn := c.dsn + keyword("connect_timeout", clientPatience)
 	if c.password != "" {
 		file, err := passfileInMemory(c.password)
 		if err != nil {
