@@ -88,7 +88,7 @@ func (a *app) explainJoining(in setup.Installation, command string) {
 	a.print("  reprosign join invitation.json --name NAME")
 	if !in.OwnBus() && !in.OwnDatabase() {
 		a.print("To invite a second coordinator, with the public SSH host key of its machine:")
-		a.print("  %s invite --role coordinator --to FILE >coordinator.age", command)
+		a.print("  %s invite coordinator --to FILE >coordinator.age", command)
 	}
 	a.print("Then add their requests here, and move your admin key to a separate machine:")
 	a.print("  %s policy edit --add signer-request.txt --add request.txt --key %s", command, shellPath(in.AdminKey()))

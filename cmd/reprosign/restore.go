@@ -175,7 +175,7 @@ func (a *app) explainRestore(r backup.Restored, dryRun bool) error {
 		a.warn("signers on other machines may halt: send them %s; each stops, and runs reprosign restore --in-place --trust policy.json", shellPath(r.PolicyFile()))
 	}
 	if len(r.Next.Coordinators) > 1 {
-		a.warn("keep the other coordinators stopped until they have joined again, with a new reprosign invite --role coordinator")
+		a.warn("keep the other coordinators stopped until they have joined again, with a new reprosign invite coordinator")
 	}
 	a.hint("when it runs, export and publish new trust files (reprosign trust export), and make a backup")
 	return nil

@@ -18,7 +18,7 @@ func (a *app) signerRemoveCommand() *cobra.Command {
 		Long: `Delete the signer beside your settings, with its keys, its state and all passphrases of the HSM. Certificates and the
 HSM's encrypted backups stay. Under systemd the command stops the signer's services.
 
-It refuses until reprosign invite --role signer --move has handed everything over, and the policy no longer names this
+It refuses until reprosign invite signer --move has handed everything over, and the policy no longer names this
 signer. See the new one sign first (docs/operate/signer-host.md). Run it again after an interruption: it continues.`,
 		Example: `  reprosign signer remove --dry-run`,
 		Args:    cobra.NoArgs,

@@ -62,7 +62,7 @@ func (a Admin) check(ctx context.Context, p Passwords) (survey, error) {
 		return s, nil
 	case len(s.roles) > 0:
 		return s, failure.Advise(fmt.Errorf("%w: it has the roles %s", ErrOccupied, strings.Join(s.roles, ", ")),
-			"use another server; to add a coordinator to that installation, use reprosign invite --role coordinator; if nobody needs it any more, drop its database and these roles")
+			"use another server; to add a coordinator to that installation, use reprosign invite coordinator; if nobody needs it any more, drop its database and these roles")
 	case !s.usable:
 		return s, failure.Advise(fmt.Errorf("the server has a database %s that does not belong to %s, or whose encoding is not UTF8", database, a.user), "rename it, or use another server")
 	}

@@ -65,7 +65,7 @@ func (c *furtherCoordinator) takeSecrets(ctx context.Context) error {
 		return nil
 	}
 	return failure.Advise(failure.Usagef("the invitation lacks the log's key and the access to the database"),
-		"on a coordinator, run reprosign invite --role coordinator --to FILE, with a public key of this machine")
+		"on a coordinator, run reprosign invite coordinator --to FILE, with a public key of this machine")
 }
 
 func (c furtherCoordinator) member() (member, error) {

@@ -66,7 +66,7 @@ func (o JoinOptions) readInvitation() (Invitation, *policy.Version, error) {
 	i, trusted, err := openInvitation(o.Invitation, o.Identity)
 	if err == nil && i.Role != i.forRole(o.Role).Role {
 		err = failure.Advise(failure.Usagef("%s invites a %s, not a %s", o.Invitation, cmp.Or(i.Role, "rebuilder or witness"), o.Role),
-			"nothing was changed; correct --role, or ask an admin for the output of reprosign invite --role %s", o.Role)
+			"nothing was changed; correct --role, or ask an admin for the output of reprosign invite %s", o.Role)
 	}
 	return i, trusted, err
 }

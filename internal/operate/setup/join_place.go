@@ -88,7 +88,7 @@ func (g guest) followBus(own string) ([]content, error) {
 	}
 	if osfile.NameExists(g.Public(AnswersFile)) {
 		return nil, failure.Advise(failure.Usagef("the invitation has another address or certificate of the bus than the installation in %s", g.Public("")),
-			"nothing was changed; reprosign invite --role %s prints a current one", g.options.Role)
+			"nothing was changed; reprosign invite %s prints a current one", g.options.Role)
 	}
 	var files []content
 	if g.caFile() != "" {

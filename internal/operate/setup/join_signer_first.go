@@ -111,7 +111,7 @@ func (g guest) signerAnswers(ctx context.Context, o SignerOptions) (Answers, err
 	return a, err
 }
 
-const furtherSignerAdvice = "a further signer joins with the output of reprosign invite --role signer --to KEY, from the first one's machine"
+const furtherSignerAdvice = "a further signer joins with the output of reprosign invite signer --to KEY, from the first one's machine"
 
 // takeSuite sets the answers that init has got about the suite, as far as its keys depend on them.
 func (a *Answers) takeSuite(p *policy.Policy) error {

@@ -102,7 +102,7 @@ func (r SignerRemoval) checkReplaced(s *Signer, newest *policy.Version) error {
 	}
 	if given, _ := os.ReadFile(r.handedOverFile()); !bytes.Equal(given, digest) {
 		return failure.Advise(failure.Usagef("signer %s has keys or passphrases that no successor has got", s.Name),
-			"nothing was changed; run reprosign invite --role signer --move --to KEY, and let a new signer join with that")
+			"nothing was changed; run reprosign invite signer --move --to KEY, and let a new signer join with that")
 	}
 	if _, err := newest.SignerKey(s.Name); err == nil || len(newest.Signers) == 0 {
 		return failure.Advise(failure.Usagef("policy %d has not replaced signer %s", newest.Serial, s.Name),

@@ -16,7 +16,7 @@ func TestLongAPublisherAndAMonitorJoinWorkAndFollowToANewAddress(t *testing.T) {
 	one.Start(t, "reprosign run ./reprosign")
 	one.Ready(t)
 	one.Env = []string{"REPROSIGN_CONFIG=/home/reprosign/config.toml"}
-	one.Run(t, "reprosign invite --role monitor >monitor.json")
+	one.Run(t, "reprosign invite monitor >monitor.json")
 	two.Run(t, `reprosign join reprosign/invitations/publisher.json --role publisher --name ci --dir ./two
 reprosign join monitor.json --role monitor --dashboard http://192.0.2.1:1 --dir ./two`)
 	two.Start(t, "reprosign run ./two")

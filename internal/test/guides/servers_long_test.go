@@ -87,8 +87,8 @@ func (s separateServers) moveBus(t *testing.T) {
 func (s separateServers) addCoordinator(t *testing.T) {
 	const join = " --role coordinator --name second --address 192.0.2.2 --identity host --dir $D"
 	s.run(t, s.one, `ssh-keygen -q -t ed25519 -N '' -f host
-reprosign invite --role coordinator >plain.json
-reprosign invite --role coordinator --to host.pub --dir $D >second.age
+reprosign invite coordinator >plain.json
+reprosign invite coordinator --to host.pub --dir $D >second.age
 refused reprosign join second.age`+join, "contains a coordinator already")
 	s.run(t, s.two, "refused reprosign join plain.json"+join+"\ntest ! -e $D", "lacks the log's key")
 	s.run(t, s.two, "reprosign join second.age"+join+" >said\nreprosign join plain.json"+join+" >>said\nrefused grep Changed said\ncp $D/coordinator-request.txt .")

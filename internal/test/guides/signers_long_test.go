@@ -48,7 +48,7 @@ refused reprosign policy edit --add signer2.txt --key $D/private/admin/example.p
 	g.Follow(t, "operate/signer-host.md#pass-on-a-change", func(*harness.Machine, string) {})
 
 	const (
-		invite = "reprosign invite --role signer --to signer2.pub --dir $D >signer2.age\n"
+		invite = "reprosign invite signer --to signer2.pub --dir $D >signer2.age\n"
 		join   = "reprosign join signer2.age --role signer --identity signer2.key --dir $D\n"
 		look   = "reprosign log monitor --once --state monitor --trust $D/policy.json --patience-hsm 1ns " +
 			"--hsm-count http://192.0.2.2:9465,http://192.0.2.3:9465 http://192.0.2.1:8080\n"
@@ -105,7 +105,7 @@ test ! -e a%[1]d
 first
 first
 refused first --user-id Other
-reprosign invite --role signer --to signer2.pub --dir a%[1]d >signer2.age
+reprosign invite signer --to signer2.pub --dir a%[1]d >signer2.age
 reprosign join signer2.age --role signer --name b --identity signer2.key --dir b%[1]d
 diff -r a%[1]d/certificates b%[1]d/certificates
 test %[1]d = 0 || reprosign-signer check --config b%[1]d/signer.toml 2>&1 | grep 'stable.asc.*ask the admins to add it' # so the device has the key

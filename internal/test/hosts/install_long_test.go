@@ -71,7 +71,7 @@ func (in installation) enableApprovals(t *testing.T) {
 done
 reprosign signer add-key stable_approved --approved --user-id Example --share first.share --share second.share
 cp /etc/reprosign/certificates/stable_approved.asc .
-reprosign invite --role signer --to signer2.pub >signer2.age`)
+reprosign invite signer --to signer2.pub >signer2.age`)
 	in.Machines["signer2"].Run(t, `reprosign join signer2.age --role signer --identity /etc/ssh/ssh_host_ed25519_key
 systemctl restart reprosign-signer`)
 	in.Machines["coordinator1"].Run(t, "reprosign approvals enable --files --certificate stable_approved.asc"+adminKeys+`
