@@ -197,7 +197,7 @@ func TestAnswersThatCannotBeUsedAreRefused(t *testing.T) {
 	for _, change := range []func(*Answers){
 		func(a *Answers) { a.Name = "My Company" }, func(a *Answers) { a.Name = "log..org" }, func(a *Answers) { a.Name = strings.Repeat("a.", attest.MaxText) + "a" },
 		func(a *Answers) { a.Suite = "Stable" }, func(a *Answers) { a.UserID = " " },
-		func(a *Answers) { a.Address = "0.0.0.0" }, func(a *Answers) { a.Address = "example.org" },
+		func(a *Answers) { a.Address = "0.0.0.0" }, func(a *Answers) { a.Address = "example.org:4222" },
 		func(a *Answers) { a.HSM = "http://192.0.2.1" }, func(a *Answers) { a.HSM = "none" },
 	} {
 		bad := good
