@@ -20,7 +20,9 @@ func (a *app) explainInstallation(in setup.Installation, o setup.Outcome, adminF
 		command += " --config " + shellPath(in.PublisherSettings())
 	}
 	if !in.HasSigner() {
-		a.explainJoining(in, command)
+		if !in.HasRebuilder() { // otherwise its signer has moved
+			a.explainJoining(in, command)
+		}
 		return nil
 	}
 	a.warnOfOneMachine(in)

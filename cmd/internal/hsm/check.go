@@ -40,14 +40,14 @@ type check struct {
 //
 // An error means that the device could not be examined, as when it is unavailable or a share is wrong.
 func (d *Device) Check(ctx context.Context, asAdmin bool) (Report, error) {
-	c := &check{survey: &survey{Device: d, asAdmin: asAdmin}}
+	c := &check{survey: &survey{Device: d, asAdmin: asAdmin, noBackups: !d.Settings.Administers()}}
 	if err := c.checkSettings(); err != nil {
 		return Report{}, failure.Usagef("the signer's settings: %w", err)
 	}
 	if err := c.device(ctx); err != nil {
 		return Report{}, err
 	}
-	if d.Settings.Administers() {
+	if !c.noBackups {
 		c.backups()
 	}
 	return c.report, nil

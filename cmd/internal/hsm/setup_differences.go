@@ -43,8 +43,9 @@ type survey struct {
 	*Device
 	SetupOptions
 
-	asAdmin bool
-	found   []Difference
+	asAdmin   bool
+	noBackups bool // another signer makes them
+	found     []Difference
 
 	// What the device has. Without the administrator, everything is taken to be there.
 	isNew     bool

@@ -177,6 +177,8 @@ func (s *survey) operatorLogin(ctx context.Context) error {
 func (s *survey) backupUser(ctx context.Context) error {
 	user, file := s.Wanted.BackupUser, s.place.HSMBackupUser()
 	switch {
+	case s.noBackups:
+		return nil
 	case s.asAdmin && !s.has(user), !s.asAdmin && !exists(file):
 		s.changeAs(s.Admin, "backups are not set up", "set up backups, with the user "+user, s.addBackupUser)
 		return nil

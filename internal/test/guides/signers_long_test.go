@@ -76,6 +76,9 @@ reprosign sign approval%[1]d.json image%[1]d`, n+1))
 		away.Ready(t)
 	}
 	one.In(t, dir, noSettings+look+look+"test ! -e $D/private/signer -a ! -e $D/private/hsm")
+
+	first.Interrupt(t)
+	harness.Expect(t, second.Run(t, "reprosign hsm setup --share first.share --share third.share --signer-config "+dir+"/signer.toml"), "backed up")
 }
 
 func TestLongSignersJoinWithEveryKindOfDevice(t *testing.T) {
@@ -144,4 +147,20 @@ release 1.1
 reprosign doctor
 reprosign init --dir $D
 reprosign signer remove`), "has no signer")
+}
+
+func TestLongTheSignerMovesBetweenHostsWithSystemd(t *testing.T) {
+	g := harness.NewHosts(t, "one", "two")
+	old, next := g.Machines["one"], g.Machines["two"]
+	old.Run(t, signerKeys+`
+reprosign init --name log.example.org --user-id Example --hsm software --address one.example.org
+reprosign invite --role signer --move --to signer1.pub >signer1.age`)
+	next.Run(t, `reprosign join signer1.age --role signer --name signer1 --identity signer1.key
+cp /etc/reprosign/signer-request.txt .`)
+	harness.Expect(t, old.Run(t, `reprosign policy edit --add signer-request.txt --remove-signer signer --key /etc/reprosign/private/admin/example.pem
+reprosign signer remove
+reprosign init
+if systemctl is-enabled reprosign-signer || systemctl is-active reprosign-signer reprosign-softhsm; then exit 1; fi
+test -z "$(find /etc/reprosign /var/lib -name passphrase -o -name keys.json)"
+reprosign submit /var/lib/reprosign-sample/*.dsc --suite stable --wait --timeout 3m`), "signed, verified")
 }
