@@ -18,9 +18,11 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/lostnames"
+	"github.com/reprosign/reprosign/internal/status/stop"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
 	"github.com/reprosign/reprosign/signer/key"
+	"github.com/reprosign/reprosign/signer/ledger"
 )
 
 // internal/test/stops has every event for every kind of signature. These are the cases between them.
@@ -78,6 +80,24 @@ func TestASignedReleaseThatNeededAStolenKeyCoversNoPackageUntilItIsDecidedAgain(
 	b.Open(t, evidencetest.Suite, evidencetest.Source, 1).Decide(t, b.World, b.release.Artifacts...)
 	b.publish(t)
 	b.publishIndex(t, b.archive.release(b.clock, p))
+}
+
+func TestOfTwoSignersTheStolenKeyStopsOnlyWhatItDecided(t *testing.T) {
+	second := policy.Party{Key: evidencetest.P256Key(t, "signer", "second").VerifierKey, NATS: evidencetest.NATSUser("second")}
+	for stolen, stopped := range []bool{true, false} {
+		b := newBench(t, evidencetest.Options{Change: func(p *policy.Policy) { p.Signers = append(p.Signers, second) }})
+		b.Log.Append(t, b.signer.Sign(t.Context(), b.signRequest(t)).Made, b.Signer.VerifierKey)
+		b.next(t, func(p *policy.Policy) {
+			p.Stolen = []policy.Stolen{{Key: p.Signers[stolen].Key}}
+			p.Signers = []policy.Party{p.Signers[1-stolen]}
+		})
+		err := b.memory.Ask(t.Context(), 0, func(ledger.View) bool { return true }, func(v ledger.View) error {
+			return stop.History{Follower: v.Follower}.Stopped(evidencetest.Suite, b.release.Artifacts[0].Name)
+		})
+		if (err != nil) != stopped {
+			t.Errorf("the key of signer %d is stolen: got %v", stolen, err)
+		}
+	}
 }
 
 func TestADecisionFromBeforeTheKeyWasMadeDoesNotBlockItsFiles(t *testing.T) {

@@ -50,6 +50,7 @@ type Decided struct {
 	At        attest.Time
 	Ground    attest.Ground
 	Origin    string // name of the log in the decision's policy
+	Signer    string // name of the statement key that signed it
 	Late      bool   // its policy had ended, see [Fact].Late
 }
 

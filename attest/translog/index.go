@@ -56,7 +56,7 @@ type entryRelease struct {
 	version                  uint32
 	publisher, suite, source uint32
 	sourceVersion, ground    uint32
-	tag, commit              uint32
+	tag, commit, signer      uint32
 	files                    uint32 // place of the first one in index.files
 	before                   uint32 // the release that was opened before for the same request; itself if there is none
 	attempt                  int32
@@ -276,6 +276,7 @@ func (x *index) decided(at int64, fact *Fact) error {
 	r.decision = fact.Statement
 	r.decided = at
 	r.at = d.Decided
+	r.signer = x.word(d.Signer)
 	r.ground = x.word(string(d.Ground))
 	r.artifacts, r.files = uint16(len(d.Artifacts)), uint32(len(x.files))
 	r.late = fact.Late != ""
@@ -304,6 +305,6 @@ func (x *index) decisionOf(r *entryRelease) *Decided {
 	}
 	return &Decided{
 		Index: r.decided, Statement: r.decision, Release: r.id, At: r.at, Ground: attest.Ground(x.words[r.ground]),
-		Origin: x.versions[r.version].Log.Origin, Late: r.late,
+		Origin: x.versions[r.version].Log.Origin, Late: r.late, Signer: x.words[r.signer],
 	}
 }

@@ -52,6 +52,10 @@ func checkSurelyStolen(newest *policy.Version, r translog.Release) error {
 	if err != nil {
 		return err
 	}
+	signer, err := r.Policy.SignerKey(r.Decision.Signer)
+	if err != nil {
+		return err
+	}
 	d := Decision{Policy: r.Policy, Entry: r.Decision.Index}
 	var cause error
 	counts := func(role string, key attest.VerifierKey) bool {
@@ -59,9 +63,7 @@ func checkSurelyStolen(newest *policy.Version, r translog.Release) error {
 		cause = cmp.Or(err, cause)
 		return err == nil
 	}
-	oneCounts := func(role string, parties []policy.Party) bool {
-		return slices.ContainsFunc(parties, func(p policy.Party) bool { return counts(role, p.Key) })
-	}
+	opens := func(p policy.Party) bool { return counts("coordinator", p.Key) }
 	operators := map[string]bool{}
 	for _, rebuilder := range r.Policy.Rebuilders {
 		if slices.Contains(suite.Rebuilders, rebuilder.Key.Name()) && counts("rebuilder", rebuilder.Key) {
@@ -69,7 +71,7 @@ func checkSurelyStolen(newest *policy.Version, r translog.Release) error {
 		}
 	}
 	if len(operators) >= suite.Threshold && counts("publisher", publisher) && counts("log", r.Policy.Log.Key) &&
-		oneCounts("signer", r.Policy.Signers) && oneCounts("coordinator", r.Policy.Coordinators) {
+		counts("signer", signer) && slices.ContainsFunc(r.Policy.Coordinators, opens) {
 		return nil
 	}
 	if cause == nil {
