@@ -64,6 +64,7 @@ func TestLongSigningGoesOnBesideASickReplica(t *testing.T) {
 	repository := &harness.Repository{Installation: e.Installation, IndexCertificate: e.index}
 	first := e.submitPiece(t, 0)
 	e.wantSigned(t, &first)
+	faults := 0 // -run may choose some
 	for i, s := range all {
 		t.Run(s.name, func(t *testing.T) {
 			for _, spare := range []string{"spare-coordinator", "spare-signer"} {
@@ -77,6 +78,7 @@ func TestLongSigningGoesOnBesideASickReplica(t *testing.T) {
 			under := e.submitPiece(t, 2*i+1)
 			index := harness.WriteIndex(i, harness.PackageNamed("hello"))
 			request := repository.RequestIndex(t, index)
+			faults++
 			s.begin(t)
 			defer s.end(t)
 			begun := time.Now()
@@ -94,5 +96,5 @@ func TestLongSigningGoesOnBesideASickReplica(t *testing.T) {
 			t.Logf("an index and two releases signed after %v", time.Since(begun).Round(time.Second))
 		})
 	}
-	e.wantCount(t, 1+2*len(all), len(all))
+	e.wantCount(t, 1+2*faults, faults)
 }
