@@ -34,7 +34,6 @@ func TestLongSeveralMachinesAreRestoredAsThePageSays(t *testing.T) {
 	s.install(t)
 	follow := func(section, want string) {
 		t.Helper()
-		t.Log(section)
 		_, printed := g.Follow(t, "operate/backup.md#"+section, func(*harness.Machine, string) {})
 		harness.Expect(t, printed, want)
 	}
@@ -49,7 +48,7 @@ func TestLongSeveralMachinesAreRestoredAsThePageSays(t *testing.T) {
 	s.servers.Run(t, asSuperuser+"-c 'DROP DATABASE reprosign WITH (FORCE)'")
 	follow("restore-the-database", "ends that log")
 	harness.Expect(t, s.second.Run(t, "! reprosign backup old.age -R identity.pub --dir /srv/second"), "password authentication failed")
-	s.first.In(t, firstDir, "cp $D/policy.json .")
+	s.first.Run(t, "cp "+firstDir+"/policy.json .") // it is not ready while the signer halts
 	follow("tell-the-other-machines", "follows the next log")
 	s.second.Ready(t)
 	s.first.In(t, firstDir, "rm $D/state/rebuilder/spool/*/out/*_1.2_all.deb\nrelease 1.2\npublish 1.2\n"+noteLog+nightly+"release 1.3")
