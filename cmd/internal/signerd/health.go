@@ -97,6 +97,7 @@ func (e *examiner) examineLog(ctx context.Context) health.Finding {
 	switch {
 	case errors.Is(halted, ledger.ErrShrunk):
 		f = health.Forked("the signer has verified more entries than the database has")
+		f.Advice += "; if that is done, the next log only waits for its witnesses"
 		f.Detail = halted.Error()
 	case errors.Is(halted, ledger.ErrForked):
 		f = health.Forked("the signer has verified other entries than the database has")
