@@ -23,7 +23,11 @@ func (g guest) checkSameInstallation() error {
 	if foreign, err := g.isForeign(g.trusted); err != nil || !foreign {
 		return err
 	}
-	return failure.Advise(failure.Usagef("the invitation is of another installation than the one in %s", g.Public("")),
+	return g.anotherInstallation()
+}
+
+func (p Place) anotherInstallation() error {
+	return failure.Advise(failure.Usagef("the invitation is of another installation than the one in %s", p.Public("")),
 		"nothing was changed; to join that one too, choose a new directory with --dir")
 }
 

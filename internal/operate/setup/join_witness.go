@@ -67,8 +67,12 @@ func (i Installer) joinWitness(ctx context.Context, place Place, o JoinOptions) 
 	if err != nil {
 		return j, err
 	}
-	w.trusted = offered.Newest()
-	j.Trusted = offered.Newest()
+	pinned, newest, err := w.accept(offered)
+	if err != nil {
+		return j, err
+	}
+	w.trusted = newest
+	j.Trusted = newest
 	j.Outcome.Plan = w.plan()
 	if j.Outcome.Missing, err = j.Outcome.Plan.Missing(); err != nil || o.DryRun {
 		return j, err
@@ -90,7 +94,7 @@ func (i Installer) joinWitness(ctx context.Context, place Place, o JoinOptions) 
 	if err := i.create(ctx, j.Outcome.Plan, "reprosign join"); err != nil {
 		return j, err
 	}
-	if j.Trusted, j.Changed, err = w.follow(offered); err != nil {
+	if j.Changed, err = w.follow(pinned, offered); err != nil {
 		return j, err
 	}
 	if err := j.readRequest(w.witnessFile(requestFile)); err != nil || !place.System() {
@@ -295,15 +299,20 @@ func (w cosigner) request(context.Context) ([]byte, error) {
 	return policydiff.JoinRequest{Key: key.VerifierKey, Operator: w.operator, URL: cmp.Or(w.url, "http://"+w.listen)}.To(&w.trusted.Policy).Encode()
 }
 
-// follow verifies that the offered policies follow from the witness's own, and has it cosign the
-// log of the newest. The keys that it has stay, because that policy may not be in force yet,
-// except those of logs that a restore has ended.
-func (w cosigner) follow(offered *policy.Chain) (newest *policy.Version, changed []string, err error) {
+// accept verifies that the offered policies follow from the one that the witness has pinned. A new
+// witness pins the newest of them.
+func (w cosigner) accept(offered *policy.Chain) (pinned, newest *policy.Version, err error) {
+	if !osfile.NameExists(w.witnessFile(policyFile)) {
+		return offered.Newest(), offered.Newest(), nil
+	}
 	own, err := config.LoadPolicy(w.witnessFile(policyFile))
 	if err != nil {
 		return nil, nil, err
 	}
-	pinned := own.Newest()
+	pinned = own.Newest()
+	if offered.Newest().Serial <= pinned.Serial && !overlap(houseKeys(pinned), houseKeys(offered.Newest())) {
+		return nil, nil, w.anotherInstallation()
+	}
 	for _, v := range offered.Since(pinned.Serial - 1) {
 		if err := own.Add(v.Envelope); err != nil {
 			return nil, nil, failure.Advise(fmt.Errorf("policy %d does not follow from your policy %d: %w", v.Serial, pinned.Serial, err),
@@ -311,25 +320,31 @@ func (w cosigner) follow(offered *policy.Chain) (newest *policy.Version, changed
 		}
 	}
 	if newest = own.Newest(); newest.Digest == pinned.Digest {
-		return pinned, nil, nil
+		return pinned, pinned, nil
 	}
-	if err := w.checkDescent(pinned, offered); err != nil {
-		return nil, nil, err
+	return pinned, newest, w.checkDescent(pinned, offered)
+}
+
+// follow has the witness cosign the log of the accepted policy. The keys that it has stay, because
+// that policy may not be in force yet, except those of logs that a restore has ended.
+func (w cosigner) follow(pinned *policy.Version, offered *policy.Chain) (changed []string, err error) {
+	if w.trusted.Digest == pinned.Digest {
+		return nil, nil
 	}
 	f, err := readSettings(w.Public(witnessSettings))
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	f.include("logs", newest.Log.Key.String())
+	f.include("logs", w.trusted.Log.Key.String())
 	for _, key := range endedLogs(append(offered.Since(0), pinned)) {
 		f.exclude("logs", key.String())
 	}
-	pin, err := encodePolicy(newest.Envelope)
+	pin, err := encodePolicy(w.trusted.Envelope)
 	if err = cmp.Or(f.err, err); err == nil {
 		changed, err = rewrite(f.content())
 	}
 	if err == nil {
 		_, err = rewrite(content{Path: w.witnessFile(policyFile), Data: pin, Mode: public})
 	}
-	return newest, changed, err
+	return changed, err
 }
