@@ -53,7 +53,7 @@ var kinds = []kind{
 	kindOf[bus.Task](),
 	kindOf[bus.Vote](),
 	kindOf[bus.Event](),
-	kindOf[bus.DecideRequest]("cases[].claim.files", "fileWithdrawals", "health", "revocations"),
+	kindOf[bus.DecideRequest]("cases[].claim.files", "certificate", "fileWithdrawals", "health", "revocations"),
 	kindLike(bus.DecideReply{Results: []bus.DecideResult{ // each is a decision or an error
 		{Decision: wiretest.Full[*attest.Envelope]()}, {Error: wiretest.Full[*bus.Error]()},
 	}}),
