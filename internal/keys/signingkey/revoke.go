@@ -1,6 +1,7 @@
 package signingkey
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -84,7 +85,12 @@ func (y Ceremony) reportOthers(c Certificate, additions ...[]byte) {
 // revocation reads the stored one, or has the device make one.
 func (y Ceremony) revocation(ctx context.Context, c Certificate, r RevokeOptions) ([]byte, error) {
 	if r.Stored != "" {
-		return readAddition(r.Stored)
+		stored, err := readAddition(r.Stored)
+		// In openpgp-revocs.d, gpg puts a text and a colon first, so that nobody imports the file by accident.
+		if i := bytes.Index(stored, []byte("\n:-----BEGIN ")); i >= 0 {
+			stored = stored[i+len("\n:"):]
+		}
+		return stored, err
 	}
 	if c.offline() {
 		return nil, fmt.Errorf(`certificate %[1]s can be revoked only by its primary key, which is not in the HSM. Where that key is, run:

@@ -165,6 +165,9 @@ func TestLongARepositoryMovesToTheRuleAllAsThePageSays(t *testing.T) {
 			m.Run(t, c.client)
 
 			_, printed := g.Follow(t, "guides/move-a-repository.md", func(m *harness.Machine, text string) {
+				if strings.HasPrefix(text, "reprepro -b /srv/apt export") {
+					m.Run(t, `sed -i 's|^SignWith:.*|SignWith: ! /usr/lib/reprosign/reprepro-sign|' /srv/apt/conf/distributions`)
+				}
 				if strings.HasPrefix(text, "export ") {
 					// From here on only the HSM can sign.
 					m.Run(t, "gpgconf --kill all && rm -r .gnupg/private-keys-v1.d")

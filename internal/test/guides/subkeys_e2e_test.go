@@ -84,7 +84,7 @@ test $(gpg --with-colons --show-keys trust/primary-keys/$(key 0).asc | grep -c ^
 rpmkeys --dbpath /home/later --import trust/primary-keys/$(key 0).asc
 rpmkeys --dbpath /home/later --define '_pkgverify_level all' -K rpms/by[23].rpm
 
-sed -n 's/^://; /^-----BEGIN/,$p' /srv/gpg/openpgp-revocs.d/*.rev |
+cat /srv/gpg/openpgp-revocs.d/*.rev |
 	reprosign-signer key revoke reprosign/certificates/vendor.asc --revocation - --out revoked.asc
 cp revoked.asc reprosign/certificates/vendor.asc
 reprosign trust export --dir trust
