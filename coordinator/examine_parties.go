@@ -38,7 +38,7 @@ func (e *Examiner) readReports(ctx context.Context) health.Reports {
 		e.servers.interrupt()
 	}
 	e.read = time.Now()
-	return health.Reports{All: all, Interrupted: e.servers.wereInterrupted()}
+	return health.Reports{All: all, Interrupted: e.servers.wereInterrupted(), Unknown: err != nil}
 }
 
 // examineParties reports on monitors, coordinators and signers.
@@ -64,6 +64,8 @@ func (e *Examiner) examineSigners(ctx context.Context, reports health.Reports, n
 			return findings
 		}
 		return health.Attribute(findings, health.RoleSigner, names[0])
+	case reports.Unknown: // any one signer would only say that it cannot read the log
+		return nil
 	case len(reports.Current(health.RoleSigner, names...)) == 0: // older versions send none
 		findings, _ := e.askSigner(ctx)
 		return slices.Concat(findings, reports.OfReplicas(health.RoleSigner, names))

@@ -84,7 +84,7 @@ func refusal(code string) string {
 	why, ok := map[string]string{
 		"28P01":               "the password is wrong or missing",
 		"28000":               "pg_hba.conf does not allow the login from this host, or there is no such login",
-		"3D000":               "there is no database of that name",
+		codeNoDatabase:        "there is no database of that name",
 		codeDenied:            "the login may not connect to the database",
 		codeUndefinedObject:   "the connection string has a setting that the server does not know",
 		"53300":               "too many connections",

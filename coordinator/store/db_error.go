@@ -27,6 +27,7 @@ const (
 
 	// Of a connection that is refused, or of a schema that is not there.
 	codeUndefinedTable    = "42P01"
+	codeNoDatabase        = "3D000"
 	codeUndefinedObject   = "42704"
 	codeInvalidParameter  = "22023"
 	codeDenied            = "42501"

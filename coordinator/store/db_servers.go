@@ -61,7 +61,7 @@ func (s *servers) dial(ctx context.Context, network, address string) (net.Conn, 
 	case err != nil:
 		return nil, err
 	}
-	return usedConn{conn, context.AfterFunc(used, func() { conn.Close() })}, nil
+	return usedConn{conn, context.AfterFunc(used, func() { _ = conn.Close() })}, nil
 }
 
 // usedConn is closed when its server is left.

@@ -64,7 +64,7 @@ func (w *watch) follow(ctx context.Context) {
 	if err != nil {
 		return
 	}
-	defer conn.Close(context.WithoutCancel(ctx)) // waits for no answer
+	defer func() { _ = conn.Close(context.WithoutCancel(ctx)) }() // waits for no answer
 	if w.settings.reads {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, w.settings.timeouts.life)

@@ -3,8 +3,11 @@
 package store_test
 
 import (
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -15,6 +18,10 @@ func TestE2EEachServerOfTheDatabaseIsExamined(t *testing.T) {
 	w := openWriter(t, pair.DSN)
 	if s := w.Servers(t.Context()); len(s) != 2 || !s[0].Primary || s[0].Unconfirmed || s[1].Primary || !s[1].Works() {
 		t.Errorf("while all is well: %+v", s)
+	}
+	gone := health.OfDatabase(openWriter(t, pair.DSN+" dbname=gone").Servers(t.Context()), "first", time.Now())
+	if len(gone) != 1 || gone[0].Role != health.RoleDatabase || !strings.Contains(gone[0].Advice, "restore") {
+		t.Errorf("without the database: %+v", gone)
 	}
 	pair.Query(t, `ALTER SYSTEM SET synchronous_standby_names = 'absent'; SELECT pg_reload_conf()`)
 	testkit.Eventually(t, "a primary that waits", func() bool {

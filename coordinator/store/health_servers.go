@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"slices"
 
 	"github.com/jackc/pgx/v5"
@@ -45,6 +46,8 @@ func probeServer(ctx context.Context, config *pgx.ConnConfig) health.Server {
 	s := health.Server{Host: config.Host}
 	conn, err := pgx.ConnectConfig(ctx, config)
 	if err != nil {
+		refusal, refused := errors.AsType[*pgconn.PgError](err)
+		s.Empty = refused && refusal.Code == codeNoDatabase
 		s.Err = classify(err)
 		return s
 	}

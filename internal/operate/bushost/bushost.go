@@ -70,7 +70,12 @@ func Run(ctx context.Context, s settings.BusHost) error {
 // serverFindings returns what reports on this host's server and its certificate.
 func serverFindings(conn *bus.Conn) func(context.Context) []health.Finding {
 	recent := health.NewRecent(func(ctx context.Context) []health.Finding {
-		return health.OfServers(health.RoleBus, conn.Servers(ctx), time.Now())
+		servers := conn.Servers(ctx)
+		findings := health.OfServers(health.RoleBus, servers, time.Now())
+		if len(servers) == 1 && !servers[0].Works() {
+			findings[0].Advice = "start nats-server on this machine; the service that `reprosign join` creates is reprosign-nats"
+		}
+		return findings
 	})
 	return func(ctx context.Context) []health.Finding {
 		findings := recent.Findings(ctx)

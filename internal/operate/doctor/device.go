@@ -64,7 +64,7 @@ func isSoftware(url string) bool { return strings.HasPrefix(url, "http://") }
 func ExamineHSMBackup(s *setup.Signer, now time.Time) health.Finding {
 	f := health.Finding{Level: health.Warning, Topic: health.Backup, Name: "hsm", Advice: "run `reprosign hsm backup` every day (docs/operate/backup.md#back-up-the-hsm)"}
 	if s.Place().Dir == setup.SystemSettings {
-		f.Advice = "enable reprosign-hsm-backup.timer (docs/operate/backup.md#back-up-the-hsm); `journalctl -u reprosign-hsm-backup` says why it fails"
+		f.Advice = "enable reprosign-hsm-backup.timer (docs/operate/backup.md#back-up-the-hsm); if it is enabled, `journalctl -u reprosign-hsm-backup` says why it fails"
 	}
 	last, err := s.HSMBackups().Newest()
 	f.Text = "the last backup of the HSM was made on " + last.Time.UTC().Format(backupTime)

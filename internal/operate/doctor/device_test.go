@@ -38,7 +38,7 @@ func TestTheSignersFilesTellAboutItsDevice(t *testing.T) {
 		"no backup":                {netHSM, nil, "warning: the HSM has no backup", "count"},
 		"no backup, software":      {software, files{admin: ""}, "note: the HSM has no backup", "passphrases"},
 		"new backup":               {netHSM, files{backup(oldBackup - time.Hour): intact}, "ok: the last backup of the HSM", "warning"},
-		"old backup":               {netHSM, files{backup(oldBackup + time.Hour): intact}, "warning: the last backup of the HSM", "restore"},
+		"old backup":               {netHSM, files{backup(oldBackup + time.Hour): intact}, "warning: the last backup of the HSM", "a restore"},
 		"change without a backup":  {netHSM, files{backup(0): intact, "private/hsm/backup-due": ""}, "warning: a change of the HSM", "ok: the last"},
 		"truncated backup":         {netHSM, files{backup(0): intact[:len(intact)-1]}, "warning: the last backup of the HSM cannot be used", "ok: the last"},
 		"passphrases in files":     {netHSM, files{admin: ""}, "note: administrator passphrases", "other users"},
@@ -59,8 +59,8 @@ func TestTheSignersFilesTellAboutItsDevice(t *testing.T) {
 			files{"state/signer/key-signatures.jsonl": `{"time":"2040-01-02T03:04:05Z","restore":"begun"}`},
 			"warning: a restore of the HSM began on 2040-01-02 03:04 UTC", "PIN",
 		},
-		"gpg-agent":    {agent, nil, "note: gpg-agent counts signatures only", "backup"},
-		"refused PIN":  {token, files{"state/signer/pin-withheld": "refused\n"}, "stopped: the signer does not send its PIN to the signing device (the device refused", "backup"},
+		"gpg-agent":    {agent, nil, "note: gpg-agent counts signatures only", "HSM has no backup"},
+		"refused PIN":  {token, files{"state/signer/pin-withheld": "refused\n"}, "stopped: the signer does not send its PIN to the signing device (the device refused", "HSM has no backup"},
 		"readable PIN": {token, files{"pin": "123456"}, "warning: other users have access", "stopped"},
 	} {
 		all := files{"signer.toml": "state = 'DIR/state/signer'\n" + test.device}

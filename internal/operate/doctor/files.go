@@ -210,7 +210,7 @@ const backupTime = "2006-01-02 15:04 UTC"
 func (in installation) examineBackup(now time.Time) health.Finding {
 	f := health.Finding{Topic: health.Backup, Advice: "run `reprosign backup FILE --recipient age1…` every day (docs/operate/backup.md)"}
 	if in.System() {
-		f.Advice = "set up reprosign-backup.timer (docs/operate/backup.md); `journalctl -u reprosign-backup` says why it fails"
+		f.Advice = "set up reprosign-backup.timer (docs/operate/backup.md); if it is enabled, `journalctl -u reprosign-backup` says why it fails"
 	}
 	last, err := backup.Last(in.Place)
 	f.Text = "the last backup was made on " + last.Time.UTC().Format(backupTime)

@@ -47,6 +47,8 @@ type Reports struct {
 	All []Report
 	// Interrupted says that reports could not arrive a short time ago, so silence is nobody's fault.
 	Interrupted bool
+	// Unknown says that they could not be read.
+	Unknown bool
 }
 
 // Of returns the reports of some parties.
@@ -80,7 +82,7 @@ func (rs Reports) OfReplicas(role Role, names []string) []Finding {
 	current := rs.Current(role, names...)
 	for _, name := range names {
 		reports := rs.Of(role, name)
-		if len(reports) == 0 {
+		if len(reports) == 0 && !rs.Unknown {
 			findings = append(findings, rs.Excuse(Finding{
 				Level: Warning, Topic: Topic(role), Name: name, Role: role, Party: name, Text: fmt.Sprintf("%s %s has never reported", role, name),
 				Advice: "start it, or upgrade it if it runs; " + retireAdvice(role, name),

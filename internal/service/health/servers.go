@@ -22,6 +22,7 @@ type Server struct {
 	Certificate *x509.Certificate // see FirstToEnd
 
 	// Of the database:
+	Empty       bool // it runs, but does not have our database
 	Primary     bool // it accepts writes
 	Unconfirmed bool // its commits wait for a synchronous standby
 }
@@ -78,6 +79,12 @@ func OfBus(servers []Server, connected bool, coordinator string, now time.Time) 
 // OfDatabase reports on the servers of the database, as a coordinator has found them.
 func OfDatabase(servers []Server, coordinator string, now time.Time) []Finding {
 	if !slices.ContainsFunc(servers, Server.Works) {
+		if i := slices.IndexFunc(servers, func(s Server) bool { return s.Empty }); i >= 0 {
+			return []Finding{{
+				Level: Stopped, Topic: Database, Name: "writes", Role: RoleDatabase, Party: servers[i].Host, Detail: servers[i].Host,
+				Text: "the server runs, but the database is gone", Advice: "run `reprosign restore` (docs/operate/backup.md#restore-the-database)",
+			}}
+		}
 		return unreachable(RoleDatabase, servers, coordinator, now)
 	}
 	findings := OfServers(RoleDatabase, servers, now)
