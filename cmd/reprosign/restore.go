@@ -158,18 +158,20 @@ func (a *app) explainRestore(r backup.Restored, dryRun bool) error {
 	a.printStep("ok", what)
 	a.explainLoss(r)
 	if next := r.Next; next.Missing != "" {
+		const sign = "reprosign policy sign %s --previous %s --key ADMIN.pem --out %s --force"
 		err := failure.Newf(failure.Denied, "the installation does not start yet: policy %d, which begins the next log, needs %s", next.Serial, next.Missing)
 		err = failure.Advise(err, "then, here: reprosign restore --in-place%s (add --key ADMIN.pem to sign on this machine)", dirFlag(r.Place))
-		err = failure.Advise(err, "each admin in turn, with the file of the one before: reprosign policy sign %s --previous %s --key ADMIN.pem --out %s --force",
-			shellPath(next.File), shellPath(next.Previous), shellPath(next.Signed))
+		err = failure.Advise(err, "each further admin: "+sign, shellPath(next.Signed), shellPath(next.Previous), shellPath(next.Signed))
+		err = failure.Advise(err, "the first admin: "+sign, shellPath(next.File), shellPath(next.Previous), shellPath(next.Signed))
 		return failure.Advise(err, "an admin on another machine needs two files, %s and %s; store the file that comes back as %s",
 			shellPath(next.File), shellPath(next.Previous), shellPath(next.Signed))
 	}
 	a.printStep("ok", fmt.Sprintf("policy %d, in %s, ends that log and continues its entries in %s", r.Next.Serial, r.Next.File, r.Next.Log.Origin))
 	a.hint("never start the old installation again")
 	if witnesses := r.Next.Witnesses; !witnesses.IsZero() {
-		a.warn("nothing is signed until %d of the witnesses (%s) know the next log: send them %s; each runs reprosign join policy.json --dir DIR and restarts, or replaces the old key in logs by %s",
-			witnesses.Quorum, strings.Join(witnesses.Names(), ", "), shellPath(r.PolicyFile()), r.Next.Log.Key)
+		needed := max(witnesses.Quorum, len(witnesses.Keys)-witnesses.Quorum+1) // so many confirm the size of the log at a start
+		a.warn("nothing is signed until %d of the witnesses (%s) know the next log: send them %s; each runs reprosign join policy.json (with its --dir, if any) and restarts, or replaces the old key in logs by %s",
+			needed, strings.Join(witnesses.Names(), ", "), shellPath(r.PolicyFile()), r.Next.Log.Key)
 	}
 	if len(r.Next.Signers) > 1 || !r.RunsSigner() {
 		a.warn("signers on other machines may halt: send them %s; each stops, and runs reprosign restore --in-place --trust policy.json", shellPath(r.PolicyFile()))

@@ -11,7 +11,7 @@ import (
 
 const addressAdvice = "give the witness a url with `reprosign policy edit`, or add a table [[witnesses]] to the coordinator's settings and restart it"
 
-const unknownLogAdvice = "send its operator the newest policy, to run `reprosign join POLICY --dir DIR` and restart it; " +
+const unknownLogAdvice = "send its operator the newest policy, to run `reprosign join POLICY` (with its --dir, if any) and restart it; " +
 	"for a public witness, apply with the log's key; " +
 	"if a restore has ended this log, this installation is an old copy: stop it"
 

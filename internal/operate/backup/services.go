@@ -48,7 +48,7 @@ func checkStopped(ctx context.Context, in setup.Existing, db database, further .
 	}
 	how := "press Ctrl-C in reprosign run"
 	if in.System() {
-		how = "systemctl stop 'reprosign-*'"
+		how = "systemctl stop 'reprosign-*.service'"
 	}
 	return failure.Advise(fmt.Errorf("the installation in %s is running", in.Public("")), "stop it first: %s; nothing was changed", how)
 }

@@ -130,10 +130,10 @@ func TestLongServicesWithASeparateDatabaseAreRestoredFromTheirTimer(t *testing.T
 reprosign join /etc/reprosign/invitation.json --role witness --name witness.example.net
 age-keygen -o identity.txt
 age-keygen -y identity.txt >/etc/reprosign/backup-recipients.txt
-systemctl stop 'reprosign-*'
+systemctl stop 'reprosign-*.service'
 reprosign backup move.age --move-to "$(reprosign restore --prepare --database admin.dsn)"
 if systemctl start reprosign-witness; then exit 1; fi
-systemctl stop 'reprosign-*'
+systemctl stop 'reprosign-*.service'
 reprosign restore move.age --database admin.dsn
 systemctl start reprosign-backup
 cp /var/lib/reprosign-backup/*.age nightly.age`)
