@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -73,6 +74,11 @@ func (p Place) departure() (Departure, error) {
 		case f.path != p.Public(witnessSettings): // another role; a witness has its own policy
 			shared = nil
 		}
+	}
+	const backups = "reprosign-backup.timer"
+	last := shared != nil && len(Instances()) == 0 && !osfile.NameExists(p.Public(witnessSettings))
+	if last && osfile.NameExists(filepath.Join(unitPath, "timers.target.wants", backups)) {
+		d.Units = append(d.Units, backups) // it would find nothing to back up
 	}
 	// Request and policy come last: by them an interrupted call finds the rest.
 	d.Paths = slices.Concat(d.Paths, []string{p.requestOf(rebuilderName)}, shared)
