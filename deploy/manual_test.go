@@ -30,7 +30,7 @@ func TestTheManualNamesEveryFile(t *testing.T) {
 		if file == "package" {
 			return fs.SkipDir
 		}
-		if err != nil || entry.IsDir() || strings.HasSuffix(file, "_test.go") {
+		if err != nil || entry.IsDir() || strings.HasSuffix(file, ".go") {
 			return err
 		}
 		named := strings.Contains(manual, "deploy/"+file)

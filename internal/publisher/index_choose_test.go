@@ -35,7 +35,7 @@ func databaseFor(t *testing.T, architecture string) []byte {
 
 // clientWith returns a client whose policy has indexes, each as suite/name/published as/architecture.
 func clientWith(w *evidencetest.World, format policy.IndexFormat, indexes string) *Client {
-	p := &policy.Version{Policy: policy.Policy{Publishers: w.Policy.Publishers}}
+	p := &policy.Version{Policy: policy.Policy{Publishers: w.Policy.Publishers, Signers: w.Policy.Signers}}
 	for index := range strings.FieldsSeq(indexes) {
 		part := strings.Split(index+"//", "/")
 		if n := len(p.Suites); n == 0 || p.Suites[n-1].Name != part[0] {

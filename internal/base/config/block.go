@@ -13,7 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// BlockFile, beside the settings, keeps the services of a machine from starting: they may continue
+// BlockFile beside the settings keeps the services of a machine from starting: they may continue
 // on another one, or be restored only in part. A coordinator also looks beside its private database.
 const BlockFile = "blocked.txt"
 

@@ -119,7 +119,7 @@ func Dial(ctx context.Context, via *url.URL, target string) (*Tunnel, error) {
 		return err
 	})
 	if err != nil || status/100 != 2 {
-		conn.Close()
+		_ = conn.Close()
 		return nil, &Error{Proxy: address, Target: target, Status: status, Err: err}
 	}
 	return t, nil

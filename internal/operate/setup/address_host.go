@@ -7,6 +7,8 @@ import (
 	"net/url"
 	"regexp"
 	"strconv"
+
+	"github.com/reprosign/reprosign/internal/base/httpclient"
 )
 
 // maxHostName is the limit of DNS, in bytes.
@@ -30,7 +32,7 @@ func checkAddress(address string) error {
 
 // isLocal reports whether only this machine can use an address.
 func isLocal(address string) bool {
-	return address == "localhost" || net.ParseIP(address).IsLoopback()
+	return httpclient.IsLoopback(&url.URL{Host: net.JoinHostPort(address, "0")})
 }
 
 // listenHost returns where a server listens that others reach at an address. For a host name that

@@ -147,7 +147,9 @@ func (in Installation) databaseFiles() []File {
 
 func (in Installation) directories() []Directory {
 	list := []Directory{
-		{in.Public(""), publicDir}, {in.sampleDir(), publicDir}, {in.Public("private"), privateDir},
+		{in.Public(""), publicDir},
+		{in.sampleDir(), publicDir},
+		{in.Public("private"), privateDir},
 		{in.Public(invitationsDir), publicDir},
 	}
 	for _, name := range []string{"admin", publisherName, coordinatorName} {

@@ -163,9 +163,7 @@ func (h busHost) listen(port int) string {
 	return net.JoinHostPort(host, strconv.Itoa(port))
 }
 
-func (h busHost) local() bool {
-	return h.own.Hostname() == "localhost" || net.ParseIP(h.own.Hostname()).IsLoopback()
-}
+func (h busHost) local() bool { return isLocal(h.own.Hostname()) }
 
 func portOf(server *url.URL) int {
 	if port, err := strconv.Atoi(server.Port()); err == nil {

@@ -62,10 +62,14 @@ func (g guest) newerPin(context.Context) ([]content, error) {
 	// A trust file that a person has put there may say more than its policy, such as whose cosignatures count.
 	own := pinned.Newest()
 	written, _ := encodePolicy(own.Envelope) // it was just decoded
-	if text, _ := os.ReadFile(g.Public(policyFile)); !bytes.Equal(text, written) || pinned.Add(g.invitation.Policy) != nil {
-		g.installer.Warn("you still trust policy %d, which the invitation cannot replace; copy the admins' newest trust.json to %s", own.Serial, g.Public(policyFile))
-		return nil, nil
+	text, err := os.ReadFile(g.Public(policyFile))
+	if err != nil {
+		return nil, err
 	}
-	data, err := encodePolicy(g.invitation.Policy)
-	return []content{{Path: g.Public(policyFile), Data: data, Mode: public}}, err
+	if bytes.Equal(text, written) && pinned.Add(g.invitation.Policy) == nil {
+		data, err := encodePolicy(g.invitation.Policy)
+		return []content{{Path: g.Public(policyFile), Data: data, Mode: public}}, err
+	}
+	g.installer.Warn("you still trust policy %d, which the invitation cannot replace; copy the admins' newest trust.json to %s", own.Serial, g.Public(policyFile))
+	return nil, nil
 }

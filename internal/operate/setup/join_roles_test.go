@@ -184,8 +184,10 @@ func TestBadURLsOfAMonitorAreRefusedAndNotRepeated(t *testing.T) {
 	file := fileWith(t, testkit.Must(invitationTo(t, installed(t)).EncodeFor(monitorName)))
 	dir := filepath.Join(t.TempDir(), "new")
 	for _, m := range []MonitorOptions{
-		{Dashboards: []string{"https://user:hush@log.example"}}, {HSMCounts: []string{"."}},
-		{Webhook: "https://chat.example/hush"}, {Webhook: fileWith(t, []byte("hush"))},
+		{Dashboards: []string{"https://user:hush@log.example"}},
+		{HSMCounts: []string{"."}},
+		{Webhook: "https://chat.example/hush"},
+		{Webhook: fileWith(t, []byte("hush"))},
 	} {
 		_, err := quiet(new([]string)).Join(t.Context(), JoinOptions{Invitation: file, Role: monitorName, Dir: dir, Monitor: m})
 		if err == nil || strings.Contains(err.Error(), "hush") || osfile.NameExists(dir) {

@@ -102,3 +102,16 @@ func TestAWitnessLearnsTheNextLogOnlyFromItsOwnAdmins(t *testing.T) {
 		t.Error("the state was created again")
 	}
 }
+
+func TestAForeignInvitationLeavesTheRequestOfAWitness(t *testing.T) {
+	t.Parallel()
+	o := JoinOptions{Dir: t.TempDir(), Role: witnessName, Name: "w.example.net", URL: "https://w.example.net"}
+	mustJoin(t, invitationTo(t, installed(t)), o)
+	before := contents(t, o.Dir)
+	o.Invitation = installed(t).InvitationFile()
+	o.Operator = "other"
+	_, err := quiet(new([]string)).Join(t.Context(), o)
+	if err == nil || !strings.Contains(err.Error(), "another installation") || !maps.Equal(before, contents(t, o.Dir)) {
+		t.Errorf("got %v, or a file has changed", err)
+	}
+}
