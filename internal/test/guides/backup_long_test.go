@@ -72,7 +72,7 @@ mv identity.key identity.txt
 echo log.example.org >origin`)
 	s.servers.Run(t, "reprosign join bus.json --role bus --tls-cert server.pem --tls-key server.key --dir /srv/bus")
 	s.servers.Start(t, "reprosign run /srv/bus")
-	s.first.In(t, firstDir, "reprosign invite --role signer --move --to signer.pub --dir $D >signer.age")
+	s.first.In(t, firstDir, "reprosign invite signer --move --to signer.pub --dir $D >signer.age")
 	s.first.Start(t, "reprosign run "+firstDir)
 	s.signer.Run(t, "reprosign join signer.age --role signer --name signer1 --identity signer.key --dir /srv/signer\ncp /srv/signer/signer-request.txt .")
 	s.first.In(t, firstDir, "reprosign policy edit --yes --add signer-request.txt --remove-signer signer --key $D/private/admin/example.pem")
@@ -84,7 +84,7 @@ echo log.example.org >origin`)
 }
 
 func (s restoredSite) addCoordinator(t *testing.T) {
-	s.first.In(t, firstDir, "reprosign invite --role coordinator --to second.pub --dir $D >second.age")
+	s.first.In(t, firstDir, "reprosign invite coordinator --to second.pub --dir $D >second.age")
 	s.second.Run(t, "reprosign join second.age --role coordinator --name second --address 192.0.2.2 --identity second.key --dir /srv/second\ncp /srv/second/coordinator-request.txt .")
 	s.first.In(t, firstDir, "reprosign policy edit --yes --add coordinator-request.txt --key $D/private/admin/example.pem")
 	s.second.Start(t, "reprosign run /srv/second")

@@ -62,8 +62,8 @@ curl -fsS http://127.0.0.1:8080/checkpoint`
 	testkit.Eventually(t, "advice to apply again", func() bool {
 		return strings.Contains(project.Run(t, "reprosign doctor "+dir+" || true"), "for a public witness, apply")
 	})
-	project.Run(t, edit+"--remove-witness "+name)
-	project.In(t, dir, "release 1.2")
+	project.Run(t, edit+"--out without.json --remove-witness "+name)
+	project.In(t, dir, "export REPROSIGN_TRUST=without.json; release 1.2")
 	public.Run(t, acceptLog)
 	harness.Expect(t, project.In(t, dir, edit+`--witness "$KEY,public,$URL"; release 1.3`+check), "— "+name)
 }

@@ -154,7 +154,7 @@ func TestLongTheSignerMovesBetweenHostsWithSystemd(t *testing.T) {
 	old, next := g.Machines["one"], g.Machines["two"]
 	old.Run(t, signerKeys+`
 reprosign init --name log.example.org --user-id Example --hsm software --address one.example.org
-reprosign invite --role signer --move --to signer1.pub >signer1.age`)
+reprosign invite signer --move --to signer1.pub >signer1.age`)
 	next.Run(t, `reprosign join signer1.age --role signer --name signer1 --identity signer1.key
 cp /etc/reprosign/signer-request.txt .`)
 	harness.Expect(t, old.Run(t, `reprosign policy edit --add signer-request.txt --remove-signer signer --key /etc/reprosign/private/admin/example.pem
