@@ -29,6 +29,7 @@ func TestLongOperatorsJoinWithOneCommandOnEachSide(t *testing.T) {
 	one.Run(t, "reprosign init --name log.example.org --user-id Example --hsm software --dir "+dir)
 	moved := one.Run(t, "reprosign address 192.0.2.1 --dir "+dir+" && cp "+dir+"/invitation.json ~")
 	one.Start(t, printedCommand(t, moved, "run"))
+	one.Ready(t)
 	joined := map[*harness.Machine]string{}
 	for name, m := range map[string]*harness.Machine{"gamma": two, "delta": three} {
 		join := "reprosign join invitation.json --name " + name + " --admin --dir " + dir
@@ -39,7 +40,6 @@ func TestLongOperatorsJoinWithOneCommandOnEachSide(t *testing.T) {
 		m.Run(t, join+" -o json | python3 -m json.tool")
 		m.Start(t, printedCommand(t, joined[m], "run"))
 	}
-	one.Ready(t)
 	edit := "reprosign --config " + dir + "/config.toml policy edit --key " + dir + "/private/admin/example.pem "
 	said := one.Run(t, edit+"--add gamma.txt --add delta.txt")
 	harness.Expect(t, said, "The policy is not insecure any more", "Policy 2 needs 1 more signature from its own admins: ")
@@ -81,7 +81,7 @@ func TestLongAWitnessJoinsAsThePageSaysAndIsReplacedWhileTheLogWaitsForIt(t *tes
 	one, first, next := g.Machines["one"], g.Machines["witness"], g.Machines["next"]
 	one.Run(t, "reprosign init --name log.example.org --user-id Example --hsm software --repository apt --dir ./reprosign --address 192.0.2.1")
 	one.Start(t, "reprosign run ./reprosign")
-	g.Follow(t, "operate/witnesses-and-monitors.md", func(*harness.Machine, string) {})
+	g.Follow(t, "operate/witnesses-and-monitors.md#add-a-witness", func(*harness.Machine, string) {})
 	one.Env = []string{"REPROSIGN_CONFIG=/home/reprosign/config.toml"}
 	const submit = "reprosign submit reprosign/sample/reprosign-sample_1.0.dsc --suite stable "
 	harness.Expect(t, one.Run(t, submit+"--wait --timeout 3m --out dist"), "signed, verified")
