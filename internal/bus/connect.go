@@ -73,21 +73,22 @@ type Config struct {
 // wait as long as their contexts and time-outs let them. All methods may be
 // called concurrently.
 type Conn struct {
-	id      Identity
-	log     *slog.Logger
-	retries retryPolicy
-	nc      *nats.Conn
-	js      jetstream.JetStream
-	links   linkDialer
-	down    atomic.Pointer[error] // why there is no connection
-	prober  prober
-	denials denials
-	replica *replica
-	detour  atomic.Pointer[detour] // one is enough: a party asks either coordinators or signers
-	metrics *metrics
-	closed  chan struct{}
-	once    sync.Once
-	events  atomic.Pointer[jetstream.StreamConfig] // as EnsureStreams has made it
+	id        Identity
+	log       *slog.Logger
+	retries   retryPolicy
+	nc        *nats.Conn
+	js        jetstream.JetStream
+	links     linkDialer
+	down      atomic.Pointer[error] // why there is no connection
+	prober    prober
+	denials   denials
+	replica   *replica
+	detour    atomic.Pointer[detour] // one is enough: a party asks either coordinators or signers
+	exchanges atomic.Int64           // that wait for their answer
+	metrics   *metrics
+	closed    chan struct{}
+	once      sync.Once
+	events    atomic.Pointer[jetstream.StreamConfig] // as EnsureStreams has made it
 }
 
 // Connect connects and proves the identity by its nkey. While the server is

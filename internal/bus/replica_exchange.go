@@ -22,6 +22,10 @@ const (
 	slowProbe  = 2 * time.Second
 	fastProbe  = 25 * time.Millisecond
 
+	// probeSpacing keeps all requests of a connection together at 200 probes a second. Otherwise
+	// probes would slow a busy bus further, and so cause more probes.
+	probeSpacing = 5 * time.Millisecond
+
 	// enoughProbes reach every replica: they miss one of two once in 16 million times. Probes are
 	// counted, not timed, so that a slow link or a stalled asker does not look like a fault of others.
 	enoughProbes = 24
@@ -86,6 +90,8 @@ func (c *Conn) requestAble(ctx context.Context, subject string, question []byte)
 	defer cancel()
 	x := &exchange{conn: c, subject: subject, question: question, name: rand.Text(), inbox: c.nc.NewInbox(), timer: time.NewTimer(firstProbe)}
 	defer x.timer.Stop()
+	c.exchanges.Add(1)
+	defer c.exchanges.Add(-1)
 	// One subscription keeps the order: a replica's answer comes before its word that it is free.
 	heard := make(chan *nats.Msg)
 	sub, err := c.nc.Subscribe(x.inbox+".>", func(m *nats.Msg) {
@@ -138,19 +144,24 @@ func (x *exchange) send(to string) error {
 		header.Set(forHeader, to)
 	}
 	if to == "" || to == anyAble {
-		x.timer.Reset(firstProbe)
+		x.probeAfter(firstProbe)
 	} else {
-		x.timer.Reset(fastProbe)
+		x.probeAfter(fastProbe)
 	}
 	return x.conn.nc.PublishMsg(&nats.Msg{Subject: x.subject, Reply: x.reply(), Header: header, Data: x.question})
+}
+
+// probeAfter sets the timer to a pause, or a longer one if many requests wait.
+func (x *exchange) probeAfter(pause time.Duration) {
+	x.timer.Reset(max(pause, time.Duration(x.conn.exchanges.Load())*probeSpacing))
 }
 
 func (x *exchange) tick() error {
 	x.attempt.fruitless++
 	if x.attempt.fruitless < enoughProbes {
-		x.timer.Reset(fastProbe)
+		x.probeAfter(fastProbe)
 	} else {
-		x.timer.Reset(slowProbe)
+		x.probeAfter(slowProbe)
 	}
 	return x.probe()
 }
@@ -222,14 +233,14 @@ func (x *exchange) watch(from, state string) error {
 	x.unable = ""
 	if state != stateFree { // a released version does not say, so it may have it
 		x.attempt = attempt{number: x.attempt.number, to: x.attempt.to}
-		x.timer.Reset(slowProbe)
+		x.probeAfter(slowProbe)
 		return nil
 	}
 	if from == x.attempt.to {
 		return x.send(from) // the request would have reached it before the probe
 	}
 	if x.attempt.fruitless >= enoughProbes {
-		x.timer.Reset(fastProbe)
+		x.probeAfter(fastProbe)
 	}
 	x.attempt.fruitless = 0
 	x.attempt.misses++
