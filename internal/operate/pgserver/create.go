@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"regexp"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 
@@ -41,16 +42,18 @@ func createRoles(ctx context.Context, conn *pgx.Conn, p Passwords) error {
 
 // claimRoles creates the missing roles, and gives them the passwords and their mark.
 func claimRoles(ctx context.Context, conn *pgx.Conn, p Passwords) error {
+	var script strings.Builder
+	script.WriteString(postgresql.Roles)
 	// An admin who is no superuser needs the grant to act as the owner.
-	script := postgresql.Roles + fmt.Sprintf("GRANT %[1]s TO CURRENT_USER; COMMENT ON ROLE %[1]s IS '%[2]s';", owner, p.mark())
+	fmt.Fprintf(&script, "GRANT %[1]s TO CURRENT_USER; COMMENT ON ROLE %[1]s IS '%[2]s';", owner, p.mark())
 	for user, password := range p.byLogin() {
 		v, err := verifier(password)
 		if err != nil {
 			return err
 		}
-		script += fmt.Sprintf("ALTER ROLE %s PASSWORD '%s';", user, v)
+		fmt.Fprintf(&script, "ALTER ROLE %s PASSWORD '%s';", user, v)
 	}
-	return runScript(ctx, conn, script)
+	return runScript(ctx, conn, script.String())
 }
 
 // What our scripts use of psql's language.

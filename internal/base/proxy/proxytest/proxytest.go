@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -24,12 +25,13 @@ const (
 // Config returns the settings of a tinyproxy at an address that allows tunnels only to the ports of the targets.
 func Config(address string, targets ...string) string {
 	host, port, _ := net.SplitHostPort(address)
-	text := fmt.Sprintf("Listen %s\nPort %s\nBasicAuth %s %s\nLogLevel Connect\n", host, port, User, Password)
+	var text strings.Builder
+	fmt.Fprintf(&text, "Listen %s\nPort %s\nBasicAuth %s %s\nLogLevel Connect\n", host, port, User, Password)
 	for _, target := range targets {
 		_, port, _ := net.SplitHostPort(target)
-		text += "ConnectPort " + port + "\n"
+		fmt.Fprintln(&text, "ConnectPort", port)
 	}
-	return text
+	return text.String()
 }
 
 // URL returns that proxy with its credentials.
