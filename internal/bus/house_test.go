@@ -163,7 +163,7 @@ func wantKind(t *testing.T, err error, kind bus.Kind, words ...string) {
 }
 
 // patience outlasts AckWait: what a dying server had in its pipes comes again after it.
-const patience = 3 * bus.AckWait
+const patience = testkit.Patience
 
 var errAway = errors.New("database away")
 
