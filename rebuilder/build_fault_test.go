@@ -249,7 +249,7 @@ func TestALastWordThatTheAgentTookForUnwrittenIsSent(t *testing.T) {
 	t.Parallel()
 	h := newHouse(t, nil)
 	p := h.party(t)
-	p.Retry, p.Patience = moment, patience
+	p.Retry = moment
 	o := h.order(t)
 	last := encoded(t, bus.Vote{Envelope: seal(t, h.Rebuilders[0], attest.Rebuild{
 		Release: o.release, Rebuilder: name, Outcome: attest.TimedOut, Isolation: attest.IsolationBwrap,

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/go-json-experiment/json"
 
@@ -129,7 +130,8 @@ func (d doom) live() error {
 		},
 	}
 	agent, err := rebuilder.New(rebuilder.Config{
-		Name: name, Key: key, Trust: trust, Bus: l, Spool: spool, Sandbox: box, Slots: 1, Backends: []backend.Backend{q},
+		Patience: time.Hour, // only a restart sends a statement again
+		Name:     name, Key: key, Trust: trust, Bus: l, Spool: spool, Sandbox: box, Slots: 1, Backends: []backend.Backend{q},
 	})
 	if err != nil {
 		return err

@@ -2,6 +2,7 @@ package rebuilder_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -197,6 +198,7 @@ func (p *party) start(t *testing.T) *party {
 		t.Fatal(err)
 	}
 	p.Spool = spool
+	p.Patience = cmp.Or(p.Patience, time.Hour) // tests count statements, and most send no receipts
 	agent, err := rebuilder.New(p.Config)
 	if err != nil {
 		t.Fatal(err)

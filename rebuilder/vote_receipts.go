@@ -60,7 +60,7 @@ func (a *Agent) receive(e *attest.Envelope) error {
 // each [Agent.rest].
 func (a *Agent) chase(ctx context.Context) error {
 	quiet := time.Duration(0) // what is owed at the start is owed now
-	pauses := retry.Pauses{First: min(receiptDue, a.Patience), Longest: a.Patience}
+	pauses := retry.Pauses{First: a.receiptDue(), Longest: a.Patience}
 	for {
 		// First the policy: it may name a new coordinator, whose receipts count.
 		if err := a.refresh(ctx); err != nil && ctx.Err() == nil {
@@ -79,8 +79,12 @@ func (a *Agent) chase(ctx context.Context) error {
 	}
 }
 
-// receiptDue is the age at which a statement without receipt may have been lost by the bus.
-const receiptDue = 3 * time.Second
+// receiptDue returns the age at which a statement without receipt may have been lost by the bus. It
+// is longer for an agent with more patience than the default.
+func (a *Agent) receiptDue() time.Duration {
+	const usual = 3 * time.Second
+	return min(a.Patience, usual*max(1, a.Patience/DefaultPatience))
+}
 
 // rest waits until a receipt is overdue, or patience ends. The pauses grow as long as one is
 // overdue, so that a coordinator that is only behind does not get everything many times.

@@ -13,7 +13,7 @@ func TestE2EALostVoteIsSentAgainBeforePatienceEnds(t *testing.T) {
 	t.Parallel()
 	h := newHouse(t, nil)
 	p := h.party(t)
-	p.Patience = time.Hour
+	p.Patience = patience + time.Second
 	p.start(t)
 	lost := h.sent(t)
 	testkit.Eventually(t, "the lost statement again", func() bool { return len(h.statements(t, lost.release)) >= 2 })
