@@ -1,0 +1,62 @@
+package repoevidence
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// MaxNotices bounds a file of [Notices], in bytes.
+const MaxNotices = 16 << 20
+
+const noticesMediaType = "application/vnd.reprosign.notices.v1+json"
+
+// Notices are what admins and publishers have said about files, which their evidence cannot show.
+// Nothing in them is verified; [Known.Learn] does that.
+type Notices struct {
+	Approvals   []*attest.Envelope // exemptions, and lifts of withdrawals
+	Withdrawals []Withdrawal
+}
+
+// Withdrawal is a withdrawal that covers files. That of a release does not name them, so it comes
+// with the opening of the release, and with the decisions about the request of that opening.
+type Withdrawal struct {
+	Decisions []*attest.Envelope `json:"decisions,omitempty"`
+	Opening   *attest.Envelope   `json:"opening,omitzero"`
+	Statement *attest.Envelope   `json:"statement"`
+}
+
+type noticesFile struct {
+	Approvals   []*attest.Envelope `json:"approvals,omitempty"`
+	MediaType   string             `json:"mediaType"`
+	Withdrawals []Withdrawal       `json:"withdrawals,omitempty"`
+}
+
+// ParseNotices reads what [Notices.Encode] wrote. Its errors wrap [attest.ErrMalformed].
+func ParseNotices(data []byte) (Notices, error) {
+	var f noticesFile
+	if err := attest.UnmarshalStrict(data, MaxNotices, &f); err != nil {
+		return Notices{}, fmt.Errorf("parsing notices: %w", err)
+	}
+	if f.MediaType != noticesMediaType {
+		return Notices{}, fmt.Errorf("parsing notices: %w: media type %.80q", attest.ErrMalformed, f.MediaType)
+	}
+	incomplete := func(w Withdrawal) bool { return w.Statement == nil || slices.Contains(w.Decisions, nil) }
+	if slices.Contains(f.Approvals, nil) || slices.ContainsFunc(f.Withdrawals, incomplete) {
+		return Notices{}, fmt.Errorf("parsing notices: %w: an envelope is missing", attest.ErrMalformed)
+	}
+	return Notices{f.Approvals, f.Withdrawals}, nil
+}
+
+// Encode returns the file, in canonical JSON. It fails above [MaxNotices].
+func (n Notices) Encode() ([]byte, error) {
+	data, err := attest.MarshalCanonical(noticesFile{n.Approvals, noticesMediaType, n.Withdrawals})
+	if err != nil {
+		return nil, fmt.Errorf("encoding notices: %w", err)
+	}
+	if len(data) > MaxNotices {
+		return nil, fmt.Errorf("withdrawals and exemptions have %d bytes, and clients read at most %d", len(data), MaxNotices)
+	}
+	return data, nil
+}
