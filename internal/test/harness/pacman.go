@@ -1,0 +1,72 @@
+package harness
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// Pacman is a user's machine on which pacman has its default paths, so that hooks run as they do
+// on Arch Linux. Dir is its root directory, in which /usr/bin and /usr/lib are read-only. It shares
+// the network of the test.
+type Pacman struct {
+	Workspace
+
+	System string // the root directory whose programs it has
+}
+
+// NewPacman returns a machine without repositories. Put further programs into [Pacman.Bin].
+func NewPacman(t *testing.T) *Pacman {
+	t.Helper()
+	testkit.Require(t, testkit.Namespaces)
+	p := &Pacman{System: "/"}
+	p.Dir = t.TempDir()
+	p.Environ = []string{"PATH=/usr/local/bin:/usr/bin", "HOME=/root", "LC_ALL=C"}
+	for _, dir := range []string{"root", "tmp", "usr/local/bin", "var/cache/pacman/pkg", "var/lib/pacman", "var/log"} {
+		testkit.Check(t, os.MkdirAll(filepath.Join(p.Dir, dir), 0o755))
+	}
+	for _, dir := range []string{"bin", "lib", "lib64"} {
+		testkit.Check(t, os.Symlink("usr/"+dir, filepath.Join(p.Dir, dir)))
+	}
+	p.Write(t, "etc/passwd", "root:x:0:0::/root:/bin/sh\nalpm:x:970:970::/:/bin/false\n")
+	p.Configure(t, "")
+	return p
+}
+
+// Bin returns where the test finds the machine's /usr/local/bin.
+func (p *Pacman) Bin() string { return filepath.Join(p.Dir, "usr/local/bin") }
+
+// Configure replaces pacman.conf. The text continues the section [options]. A repository without
+// a SigLevel of its own needs no signatures.
+func (p *Pacman) Configure(t *testing.T, text string) {
+	t.Helper()
+	p.Write(t, "etc/pacman.conf", "[options]\nArchitecture = x86_64\nSigLevel = Never\n"+text)
+}
+
+// Trust makes a certificate the one that pacman accepts.
+func (p *Pacman) Trust(t *testing.T, c *openpgp.Certificate) {
+	t.Helper()
+	const home = "/etc/pacman.d/gnupg"
+	p.Write(t, home+"/gpg.conf", "disable-dirmngr\nno-autostart\ntrusted-key "+c.Fingerprint()+"\n")
+	p.Write(t, home+"/pubring.gpg", "") // pacman looks for this file
+	p.Write(t, "root/certificate.asc", string(c.Armor()))
+	p.Run(t, 0, "gpg", "--homedir", home, "--batch", "--import", "/root/certificate.asc")
+	p.Run(t, 0, "gpg", "--homedir", home, "--batch", "--check-trustdb")
+}
+
+// Run runs a program as the machine's root, in /, and wants this exit status.
+func (p *Pacman) Run(t *testing.T, status int, args ...string) string {
+	t.Helper()
+	enter := []string{"bwrap", "--die-with-parent", "--unshare-pid", "--bind", p.Dir, "/", "--proc", "/proc", "--dev", "/dev", "--chdir", "/"}
+	if !testkit.Root.Granted() {
+		enter = append(enter, "--unshare-user", "--uid", "0", "--gid", "0", "--cap-add", "ALL")
+	}
+	for _, dir := range []string{"/usr/bin", "/usr/lib", "/usr/lib64"} {
+		enter = append(enter, "--ro-bind-try", filepath.Join(p.System, dir), dir)
+	}
+	return p.Workspace.Run(t, status, slices.Concat(enter, args)...)
+}
