@@ -54,13 +54,9 @@ func (p *path) againstPinned(c decidedCase) ([]Step, error) {
 // That the entry is where the evidence says is for [path.stillCounts].
 func (p *path) notStolen(c decidedCase) (string, error) {
 	f := c.requiredEntries()
-	entry := f.entry
-	if !p.ended() {
-		entry = math.MaxInt64 // it comes after the declaration, whatever its log says
-	}
 	var found []policy.Stolen
 	counts := func(key attest.VerifierKey) bool {
-		s, stolen := p.pinned.StolenAt(key, entry)
+		s, stolen := p.stolenAt(key, f.entry)
 		if stolen {
 			found = append(found, s)
 		}
@@ -91,6 +87,14 @@ func (p *path) notStolen(c decidedCase) (string, error) {
 		return refuse("without it, " + err.Error())
 	}
 	return fmt.Sprintf("the decision depends on no key that policy %d declares stolen at entry %d", p.pinned.Serial, f.entry), nil
+}
+
+// stolenAt returns the pinned policy's declaration by which a key does not count in the decision at an entry.
+func (p *path) stolenAt(key attest.VerifierKey, entry int64) (policy.Stolen, bool) {
+	if !p.ended() {
+		entry = math.MaxInt64 // it comes after the declaration, whatever its log says
+	}
+	return p.pinned.StolenAt(key, entry)
 }
 
 // stillCounts verifies that a decision under an ended policy was not made afterwards, with

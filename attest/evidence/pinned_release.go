@@ -55,6 +55,25 @@ func (v *verifier) holds(rules *policy.Policy, witnesses policy.Witnesses, count
 	return policy.Confirm(c, v.decided.Decision, times)
 }
 
+// operators returns [Report].Operators, after all steps have passed.
+func (v *verifier) operators() []string {
+	agree := slices.Clone(v.report.Verdict.Agree)
+	if v.pinned.Stolen == nil {
+		return agree
+	}
+	c := v.c
+	c.Votes = slices.DeleteFunc(slices.Clone(c.Votes), func(vote policy.Vote) bool {
+		key, err := v.own.RebuilderKey(vote.Rebuilder)
+		if err != nil {
+			return true
+		}
+		_, stolen := v.stolenAt(key, v.decided.index)
+		return stolen
+	})
+	left := policy.Evaluate(c, v.decided.Decided).Agree
+	return slices.DeleteFunc(agree, func(operator string) bool { return !slices.Contains(left, operator) })
+}
+
 // agreed reports why a verdict is not for a set. Its explanation would speak of waiting.
 func agreed(v policy.Verdict, set attest.Digest) error {
 	switch {

@@ -31,6 +31,10 @@ type Report struct {
 	LogIndex int64  // of the decision
 	TreeSize int64  // of the tree in which its inclusion was shown
 
+	// Operators are those whose counted votes are for the decided files, without votes by keys that
+	// the pinned policy declares stolen at the decision's entry.
+	Operators []string
+
 	OpeningLeaf []byte // the opening's entry, as the log holds it
 
 	Seen      policy.Seen            // when the witnesses saw opening and decision; zero if there are none

@@ -80,6 +80,7 @@ func (v *verifier) verify() (*Report, error) {
 		return nil, err
 	}
 	v.report.Steps = append(v.report.Steps, more...)
+	v.report.Operators = v.operators()
 	return v.report, nil
 }
 

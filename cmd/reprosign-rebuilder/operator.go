@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/sshagent"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/program/about"
 	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/rebuilder"
 	"github.com/reprosign/reprosign/rebuilder/roots"
@@ -34,7 +35,7 @@ type operator struct {
 func loadOperator(s settings.Rebuilder, p *program.Program) (*operator, error) {
 	o := &operator{settings: s, program: p, config: rebuilder.Config{
 		Name: s.Name, Slots: s.Slots, Timeout: time.Duration(s.Timeout), Drain: time.Duration(s.Drain), Keep: int64(s.Keep) << 30, Log: p.Log,
-		Version: program.Version(), Directories: []string{s.Sandbox.WorkDir},
+		Version: about.Version(), Directories: []string{s.Sandbox.WorkDir},
 	}}
 	if s.Packages.Dir != "" {
 		o.config.Directories = append(o.config.Directories, s.Packages.Dir)

@@ -74,44 +74,44 @@ func (a *app) explainMoved(m setup.Moved) {
 		if m.Bus != "" && !m.OwnBus() {
 			address = m.Bus
 		}
-		a.print("Nothing to change: the settings have the address %s.", address)
+		a.Printf("Nothing to change: the settings have the address %s.", address)
 	}
 	a.printChanged(m.Changed)
 	if m.Bus != "" {
-		a.print("The bus is at %s.", m.Bus)
+		a.Printf("The bus is at %s.", m.Bus)
 	}
 	if m.WebSocket != "" {
-		a.print("It accepts WebSocket at %s.", m.WebSocket)
+		a.Printf("It accepts WebSocket at %s.", m.WebSocket)
 	}
 	if m.Dashboard != "" {
-		a.print("The dashboard is at %s.", m.Dashboard)
+		a.Printf("The dashboard is at %s.", m.Dashboard)
 	}
 	if m.Bus != "" {
 		a.explainBusServers(m.Installation)
 	}
-	a.print("")
+	a.Printf("")
 	if m.System() {
-		a.print("Restart the services:")
-		a.print("  systemctl daemon-reload && systemctl try-restart %s", strings.Join(m.Units, " "))
+		a.Printf("Restart the services:")
+		a.Printf("  systemctl daemon-reload && systemctl try-restart %s", strings.Join(m.Units, " "))
 	} else {
-		a.print("Stop the processes if they run, and start them again:")
-		a.print("  reprosign run %s", shellPath(m.Dir))
+		a.Printf("Stop the processes if they run, and start them again:")
+		a.Printf("  reprosign run %s", shellPath(m.Dir))
 	}
 	switch {
 	case m.Bus == "": // it has not moved
 	case m.Local() && m.OwnBus():
-		a.hint("other machines cannot reach this address, so their rebuilders cannot vote")
+		a.Hintf("other machines cannot reach this address, so their rebuilders cannot vote")
 	default:
-		a.print("")
-		a.print("Send %s to new operators, and to those who have joined. These run the following, with the", shellPath(m.InvitationFile()))
-		a.print("--dir that they joined with, and restart their rebuilder:")
-		a.print("  reprosign join invitation.json")
-		a.hint("a signer or publisher on another machine needs nats.url = %q, and nats.ca as here, with a copy of its file; witnesses need nothing", m.Bus)
+		a.Printf("")
+		a.Printf("Send %s to new operators, and to those who have joined. These run the following, with the", shellPath(m.InvitationFile()))
+		a.Printf("--dir that they joined with, and restart their rebuilder:")
+		a.Printf("  reprosign join invitation.json")
+		a.Hintf("a signer or publisher on another machine needs nats.url = %q, and nats.ca as here, with a copy of its file; witnesses need nothing", m.Bus)
 	}
 }
 
 func (a *app) printChanged(files []string) {
 	for _, file := range files {
-		a.print("Changed %s.", file)
+		a.Printf("Changed %s.", file)
 	}
 }

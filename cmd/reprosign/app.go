@@ -5,23 +5,25 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/publisher/live"
 	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/program/about"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
 // app is one run of the command.
 type app struct {
-	stdin          io.Reader
-	stdout, stderr io.Writer
-	environ        []string
+	console.Console
+
+	stdin   io.Reader
+	environ []string
 
 	config       string // --config
 	settings     settings.CLI
@@ -31,9 +33,7 @@ type app struct {
 	deadline time.Time // of --timeout; zero if the command does not wait
 	progress progress
 
-	writing  sync.Mutex    // held for each message: several goroutines report
-	display  *live.Display // nil unless standard error is a terminal that can move its cursor
-	shortIDs bool          // messages at a terminal shorten the ids of releases
+	display *live.Display // nil unless standard error is a terminal that can move its cursor
 
 	noSourceCheck bool // --no-source-check
 }
@@ -41,13 +41,15 @@ type app struct {
 // run runs the command with what a process would be given, and returns its
 // exit status.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer, environ []string) int {
-	a := &app{stdin: stdin, stdout: stdout, stderr: stderr, environ: environ, settings: defaults()}
+	a := &app{Console: console.Console{Stdout: stdout, Stderr: stderr}, stdin: stdin, environ: environ, settings: defaults()}
+	a.NoColor = a.getenv("NO_COLOR") != ""
 	if a.getenv("TERM") != "dumb" {
 		a.display = live.On(stderr)
+		a.Above = a.display.Above
 	}
 	root, err := a.root()
 	if err == nil {
-		program.Prepare(root, args)
+		about.Prepare(root, args)
 		root.SetArgs(args)
 		root.SetIn(stdin)
 		root.SetOut(stdout)
@@ -60,7 +62,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	if !a.argsParsed {
 		err = failure.New(failure.Usage, err)
 	}
-	a.report(err)
+	a.Report(err)
 	return exitCode(err)
 }
 
@@ -114,7 +116,7 @@ func (a *app) do(action func(ctx context.Context, args []string) error) func(*co
 			return err
 		}
 		a.argsParsed = true
-		if err := checkOutput(cmd); err != nil {
+		if err := console.CheckOutput(cmd); err != nil {
 			return err
 		}
 		return action(cmd.Context(), args)

@@ -44,7 +44,7 @@ Without --key, it signs with the admin's key that reprosign init or reprosign jo
 			return a.withAddition(ctx, f, func(i setup.Installer, addition setup.Addition) (setup.Added, error) {
 				return i.EnableApprovals(ctx, addition, x)
 			}, func(added setup.Added) {
-				a.print("Users who accept what is approved and not rebuilt verify it with %s.", shellPath(added.Certificate.File))
+				a.Printf("Users who accept what is approved and not rebuilt verify it with %s.", shellPath(added.Certificate.File))
 			})
 		}),
 	}

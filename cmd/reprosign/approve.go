@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/operate/approve"
@@ -79,7 +80,7 @@ that answers at once, the newest policy says who may approve; otherwise the trus
 	f.StringVar(&p.Out, "out", "", "file for the approval (default for further people: the one that they name)")
 	f.BoolVar(&p.Force, "force", false, "replace the file of --out if it exists")
 	f.BoolVar(&yes, "yes", false, "sign without asking; without a terminal, the command never asks")
-	outputFlag(cmd, &output, "text", "json")
+	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, append(busSettings, "trust")...)
 	program.Require(cmd, "key")
 	return cmd
@@ -149,7 +150,7 @@ func (a *app) knownPolicy(ctx context.Context) (p *policy.Version, newest bool, 
 		p, err = policyedit.Newest(ctx, conn, trust.Policy)
 	}
 	if err != nil {
-		a.hint("working offline, with policy %d of your trust file: %v", chain.Newest().Serial, err)
+		a.Hintf("working offline, with policy %d of your trust file: %v", chain.Newest().Serial, err)
 		return chain.Newest(), false, nil
 	}
 	return p, true, nil
@@ -159,7 +160,7 @@ func (a *app) knownPolicy(ctx context.Context) (p *policy.Version, newest bool, 
 func (a *app) confirmApproval(yes bool) func(context.Context, []string) error {
 	return func(ctx context.Context, lines []string) error {
 		for _, line := range lines {
-			a.print("%s", line)
+			a.Printf("%s", line)
 		}
 		if yes || !a.interactive() {
 			return nil
@@ -203,13 +204,13 @@ func (a *app) reportApproved(r *approve.Result) approveDocument {
 	}
 	switch {
 	case r.Tally == nil:
-		a.print("%s has %s now. Only a policy with the suite's rule says how many it needs.", file, words.Count(len(r.Envelope.Signatures), "signature"))
-		a.print("When it has enough%s: reprosign sign %s", where, arguments)
+		a.Printf("%s has %s now. Only a policy with the suite's rule says how many it needs.", file, words.Count(len(r.Envelope.Signatures), "signature"))
+		a.Printf("When it has enough%s: reprosign sign %s", where, arguments)
 	case r.Tally.Missing > 0:
-		a.print("%s is written. Nothing is signed yet: it needs %s.", file, r.Tally)
-		a.print("Send it to them. Each runs%s: reprosign approve %s --key KEY", where, arguments)
+		a.Printf("%s is written. Nothing is signed yet: it needs %s.", file, r.Tally)
+		a.Printf("Send it to them. Each runs%s: reprosign approve %s --key KEY", where, arguments)
 	default:
-		a.print("%s has enough signatures. Next%s: reprosign sign %s", file, where, arguments)
+		a.Printf("%s has enough signatures. Next%s: reprosign sign %s", file, where, arguments)
 	}
 	return doc
 }

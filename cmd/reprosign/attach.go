@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/client/export"
 	"github.com/reprosign/reprosign/internal/client/verify"
@@ -48,7 +49,7 @@ Other files are left alone, so run verify --dir afterwards.`,
 		Args: cobra.MaximumNArgs(2),
 	}
 	cmd.RunE = a.do(func(ctx context.Context, args []string) (err error) {
-		if err := refuseEmpty(cmd, "dir", "out", "certificate", "trust"); err != nil {
+		if err := console.RefuseEmpty(cmd, "dir", "out", "certificate", "trust"); err != nil {
 			return failure.New(failure.Usage, err)
 		}
 		if (dir == "") == (len(args) == 0) {
@@ -80,7 +81,7 @@ Other files are left alone, so run verify --dir afterwards.`,
 	for _, flag := range []string{"out", "force", "certificate"} {
 		cmd.MarkFlagsMutuallyExclusive("dir", flag)
 	}
-	outputFlag(cmd, &output, "text", "json")
+	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, "trust")
 	return cmd
 }
@@ -92,30 +93,30 @@ func (a *app) attachAll(ctx context.Context, dir, output string) error {
 	}
 	results, err := export.AttachAll(ctx, dir, trust)
 	if output == "json" {
-		return errors.Join(err, a.printJSON(attachDirDocument{"reprosign/attach-dir/v1", results}))
+		return errors.Join(err, a.PrintJSON(attachDirDocument{"reprosign/attach-dir/v1", results}))
 	}
 	for _, r := range results {
 		err = errors.Join(err, a.printAttached(&r, output))
 	}
 	if err == nil && len(results) == 0 {
-		a.print("nothing to attach: no verified file in %s lacks a signature inside", dir)
+		a.Printf("nothing to attach: no verified file in %s lacks a signature inside", dir)
 	}
 	return err
 }
 
 func (a *app) printAttached(r *export.AttachResult, output string) error {
 	if !r.Trusted {
-		a.warn("the evidence was checked only against its own policy, which does not show who made it; use --trust FILE")
+		a.Warnf("the evidence was checked only against its own policy, which does not show who made it; use --trust FILE")
 	}
 	if output == "json" {
-		return a.printJSON(attachDocument{"reprosign/attach/v1", *r})
+		return a.PrintJSON(attachDocument{"reprosign/attach/v1", *r})
 	}
-	a.printNotes(r.Caveats)
+	a.PrintNotes(r.Caveats)
 	for _, s := range r.Signatures {
-		a.print("attached: %s is signed by %s (%s)", r.Path, s.Fingerprint, s.UserID)
+		a.Printf("attached: %s is signed by %s (%s)", r.Path, s.Fingerprint, s.UserID)
 	}
 	for _, path := range r.Removed {
-		a.hint("%s is removed: it is valid only for the unsigned file", path)
+		a.Hintf("%s is removed: it is valid only for the unsigned file", path)
 	}
 	return nil
 }

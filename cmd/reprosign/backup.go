@@ -9,12 +9,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/operate/backup"
 )
 
 func (a *app) backupCommand() *cobra.Command {
-	o := backup.Options{Warn: a.warn}
+	o := backup.Options{Warn: a.Warnf}
 	var output string
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
@@ -48,7 +49,7 @@ the value for --move-to. The installation here must be stopped, and does not sta
 	flags.IntVar(&o.Keep, "keep", 0, "if FILE is a directory, delete all but this many backups there (default: keep all)")
 	flags.StringVar(&o.MoveTo, "move-to", "", "ticket that reprosign restore --prepare printed on the new machine")
 	flags.StringVar(&o.Dir, "dir", "", "directory of the installation (default: that of the settings file, or as for init)")
-	outputFlag(cmd, &output, "text", "json")
+	console.OutputFlag(cmd, &output, "text", "json")
 	return cmd
 }
 
@@ -72,13 +73,13 @@ func (a *app) explainBackup(w backup.Written, moved bool) {
 	if w.Log != "" {
 		what = fmt.Sprintf("log %s with %d entries", w.Log, w.Entries)
 	}
-	a.printStep("ok", fmt.Sprintf("wrote %s: %d bytes, %s", w.File, w.Bytes, what))
+	a.PrintStep("ok", fmt.Sprintf("wrote %s: %d bytes, %s", w.File, w.Bytes, what))
 	if !w.DeviceBackup.IsZero() {
-		a.hint("it contains the HSM's own backup of %s; reprosign hsm backup makes a newer one", w.DeviceBackup.Format(time.RFC3339))
+		a.Hintf("it contains the HSM's own backup of %s; reprosign hsm backup makes a newer one", w.DeviceBackup.Format(time.RFC3339))
 	} else if w.Device != "" {
-		a.hint("the signing keys stay in the HSM at %s, which needs its own backup", w.Device)
+		a.Hintf("the signing keys stay in the HSM at %s, which needs its own backup", w.Device)
 	}
 	if moved {
-		a.hint("this installation does not start again; copy the file to the new machine, and run reprosign restore there")
+		a.Hintf("this installation does not start again; copy the file to the new machine, and run reprosign restore there")
 	}
 }

@@ -53,7 +53,7 @@ Warnings say what the build passes over, and what looks wrong with the files.
 			}
 			o.Step = func(text string) {
 				o.Progress.Idle()
-				a.say("build", text)
+				a.Say("build", text)
 			}
 			if verbose {
 				o.Log = a.showLogLine
@@ -109,16 +109,16 @@ func (a *app) initBuildFile(ctx context.Context, o localbuild.Options, template 
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(a.stdout, "%s", file.Text)
-	a.say("ok", fmt.Sprintf("wrote %s (%s)", shellPath(path), file.Kind))
+	fmt.Fprintf(a.Stdout, "%s", file.Text)
+	a.Say("ok", fmt.Sprintf("wrote %s (%s)", shellPath(path), file.Kind))
 	for _, note := range file.Notes {
-		a.say("note", note)
+		a.Say("note", note)
 	}
-	a.hint("run reprosign build --out DIRECTORY, compare the files with your last release, and commit the build file")
+	a.Hintf("run reprosign build --out DIRECTORY, compare the files with your last release, and commit the build file")
 	return nil
 }
 
-func (a *app) showLogLine(line string) { fmt.Fprintln(a.stderr, "  "+plainLine(line)) }
+func (a *app) showLogLine(line string) { fmt.Fprintln(a.Stderr, "  "+plainLine(line)) }
 
 // plainLine keeps the indentation of a line that another program printed.
 func plainLine(line string) string { return words.Plain(strings.ReplaceAll(line, "\t", "    ")) }
@@ -126,39 +126,39 @@ func plainLine(line string) string { return words.Plain(strings.ReplaceAll(line,
 func (a *app) printBuilds(r *localbuild.Result) error {
 	if len(r.Different) == 0 {
 		for _, file := range r.Same {
-			a.print("%v  %s", file.SHA256, file.Name)
+			a.Printf("%v  %s", file.SHA256, file.Name)
 		}
 		if same := "both builds made the same " + words.Count(len(r.Same), "file"); scaffold.Doubtful(r.Findings) {
-			a.warn("%s, but this may not be the release that you want", same)
+			a.Warnf("%s, but this may not be the release that you want", same)
 		} else {
-			a.say("ok", same)
+			a.Say("ok", same)
 		}
 		if r.Provisional {
-			a.hint("a release may have other digests: commit and tag first if you need files for --claim")
+			a.Hintf("a release may have other digests: commit and tag first if you need files for --claim")
 		}
 		a.showProgress().Report(r.Findings)
 		return nil
 	}
 	for _, d := range r.Different {
 		for line := range strings.Lines(d.Report) {
-			a.print("%s", plainLine(strings.TrimSuffix(line, "\n")))
+			a.Printf("%s", plainLine(strings.TrimSuffix(line, "\n")))
 		}
 	}
 	for _, file := range r.Same {
-		a.printStep("same", file.Name)
+		a.PrintStep("same", file.Name)
 	}
 	var advice string
 	for _, d := range r.Different {
 		switch {
 		case d.Second.IsZero():
-			a.printStep("only in the first build", d.Name)
+			a.PrintStep("only in the first build", d.Name)
 		case d.First.IsZero():
-			a.printStep("only in the second build", d.Name)
+			a.PrintStep("only in the second build", d.Name)
 		default:
-			a.printStep("differs", d.Name)
+			a.PrintStep("differs", d.Name)
 		}
 		if d.Cause != "" {
-			a.printStep("likely cause", d.Cause)
+			a.PrintStep("likely cause", d.Cause)
 		}
 		advice = cmp.Or(advice, d.Advice)
 	}

@@ -75,7 +75,7 @@ func (d *attachedDevice) Certify(ctx context.Context, wanted setup.SigningKey, l
 	if err := os.MkdirAll(filepath.Dir(d.copyOf(name)), 0o700); err != nil {
 		return nil, err
 	}
-	d.say("HSM", "key "+name+" signed its certificate")
+	d.Say("HSM", "key "+name+" signed its certificate")
 	return c, durable.Replace(d.copyOf(name), c.Armor(), 0o600)
 }
 
@@ -123,7 +123,7 @@ func (d *attachedDevice) Import(ctx context.Context, name string, old *signingke
 	if err := d.checkPIN(ctx, id); err != nil {
 		return err
 	}
-	d.say("HSM", "key "+c.Fingerprint()+" signed a test text")
+	d.Say("HSM", "key "+c.Fingerprint()+" signed a test text")
 	return nil
 }
 
@@ -137,7 +137,7 @@ func (d *attachedDevice) checkPIN(ctx context.Context, id string) error {
 	}
 	confirmed, err := d.confirmPIN(ctx, id)
 	if err == nil && !confirmed {
-		d.warn("the PIN is stored unchecked, because the key is unlocked or needs none; if it is wrong, the signer stops when the device next asks for it")
+		d.Warnf("the PIN is stored unchecked, because the key is unlocked or needs none; if it is wrong, the signer stops when the device next asks for it")
 	}
 	return err
 }

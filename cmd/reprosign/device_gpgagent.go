@@ -66,7 +66,7 @@ func (g gpgAgent) Open(ctx context.Context, at setup.Attachment) (setup.HSM, err
 	}
 	device := gpgagent.Open(gpgagent.Config{
 		Socket: at.Location, PIN: at.PIN, State: pinDirectory(at), Patience: agentTimeout,
-		Waiting: func(reason string) { g.say("HSM", reason) },
+		Waiting: func(reason string) { g.Say("HSM", reason) },
 	})
 	if err := device.Ping(ctx); err != nil {
 		return nil, err
@@ -74,7 +74,7 @@ func (g gpgAgent) Open(ctx context.Context, at setup.Attachment) (setup.HSM, err
 	generate := func(ctx context.Context, name string, kind setup.KeyType) (string, error) {
 		id, err := device.Generate(ctx, kind.RSABits())
 		if err == nil {
-			g.warn("the new key %s is not on a card, but in gpg-agent's file private-keys-v1.d/%s.key; reprosign backup does not include it", name, id)
+			g.Warnf("the new key %s is not on a card, but in gpg-agent's file private-keys-v1.d/%s.key; reprosign backup does not include it", name, id)
 		}
 		return id, err
 	}

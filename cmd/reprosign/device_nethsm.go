@@ -87,7 +87,7 @@ func (n netHSM) open(s *setup.Signer) (*hsm.Device, error) {
 	return hsm.Open(s, hsm.Access{
 		Files:  map[hsm.Kind]string{hsm.Admin: f.admin, hsm.Unlock: f.unlock, hsm.Backup: f.backup, hsm.NamespaceAdmin: f.namespace},
 		Shares: n.shares(f.shares), Holders: n.holders(), NewSignerPassphrase: f.newSignerPassphrase,
-		Read: readPassphrase, Sealed: n.explainSealed, Step: n.step, Hint: n.hint, Warn: n.warn,
+		Read: readPassphrase, Sealed: n.explainSealed, Step: n.step, Hint: n.Hintf, Warn: n.Warnf,
 	})
 }
 
@@ -105,7 +105,7 @@ func (n netHSM) holders() func(sealed.Group) (sealed.Group, error) {
 
 func (n netHSM) step(format string, args ...any) {
 	if !n.flags.quiet {
-		n.say("HSM", fmt.Sprintf(format, args...))
+		n.Say("HSM", fmt.Sprintf(format, args...))
 	}
 }
 
@@ -124,7 +124,7 @@ func (n netHSM) Trust(ctx context.Context, url, given string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	n.print("The NetHSM presents the TLS certificate %v. Compare it with the one on the device.", trust)
+	n.Printf("The NetHSM presents the TLS certificate %v. Compare it with the one on the device.", trust)
 	same, err := confirm(ctx, "Is it the same?", "no")
 	if !same {
 		return "", cmp.Or(err, errors.New("the NetHSM's certificate was not confirmed; nothing was created"))

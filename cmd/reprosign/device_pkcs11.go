@@ -83,7 +83,7 @@ func (t pkcs11Token) Open(_ context.Context, at setup.Attachment) (setup.HSM, er
 		return nil, err
 	}
 	if at.Place.System() && !at.Stored {
-		t.hint("the signer loads the module as the user reprosign-signer, without access to USB devices and home directories; see docs/operate/other-devices.md if the module needs more")
+		t.Hintf("the signer loads the module as the user reprosign-signer, without access to USB devices and home directories; see docs/operate/other-devices.md if the module needs more")
 	}
 	generate := func(ctx context.Context, name string, kind setup.KeyType) (string, error) {
 		return name, t.generate(ctx, device, name, kind)
@@ -98,7 +98,7 @@ func (t pkcs11Token) generate(ctx context.Context, device *pkcs11.Device, label 
 		if _, isEd25519 := held.Public().(ed25519.PublicKey); kind != "" && isEd25519 != (kind == setup.Ed25519) {
 			return fmt.Errorf("the token has a key %s, and its type is not %s: omit --key-type, or choose another name", label, kind)
 		}
-		t.say("HSM", "the token has a key "+label+" already; it is used")
+		t.Say("HSM", "the token has a key "+label+" already; it is used")
 		return nil
 	}
 	if !errors.Is(err, key.ErrMisconfigured) {
@@ -107,11 +107,11 @@ func (t pkcs11Token) generate(ctx context.Context, device *pkcs11.Device, label 
 	wanted := pkcs11.Ed25519
 	if ofRSA, ok := map[setup.KeyType]pkcs11.KeyType{setup.RSA2048: pkcs11.RSA2048, setup.RSA4096: pkcs11.RSA4096}[kind]; ok {
 		wanted = ofRSA
-		t.say("HSM", "generating an RSA key, which can take minutes")
+		t.Say("HSM", "generating an RSA key, which can take minutes")
 	}
 	if _, err := device.Generate(ctx, label, wanted); err != nil {
 		return err
 	}
-	t.say("HSM", "the token created key "+label)
+	t.Say("HSM", "the token created key "+label)
 	return nil
 }

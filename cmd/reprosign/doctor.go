@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/operate/doctor"
 	"github.com/reprosign/reprosign/internal/operate/setup"
@@ -46,7 +47,7 @@ Notes, such as the one about a software HSM, do not count.`,
 			return a.printFindings(findings, output)
 		}),
 	}
-	outputFlag(cmd, &output, "text", "json")
+	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, append(busSettings, "trust")...)
 	return cmd
 }
@@ -80,7 +81,7 @@ func (a *app) doctorOptions(args []string) doctor.Options {
 func (a *app) printFindings(findings []health.Finding, output string) error {
 	worst := health.Worst(findings)
 	if output == "json" {
-		if err := a.printJSON(doctorDocument{"reprosign/doctor/v1", !worst.AtLeast(health.Warning), findings}); err != nil {
+		if err := a.PrintJSON(doctorDocument{"reprosign/doctor/v1", !worst.AtLeast(health.Warning), findings}); err != nil {
 			return err
 		}
 	} else {
@@ -100,9 +101,9 @@ func (a *app) printFindings(findings []health.Finding, output string) error {
 
 func (a *app) printBrief(findings []health.Finding) {
 	for _, f := range doctor.Brief(findings) {
-		a.printStep(string(f.Level), f.Summary())
+		a.PrintStep(string(f.Level), f.Summary())
 		if f.Advice != "" {
-			a.print("  %s", f.Advice)
+			a.Printf("  %s", f.Advice)
 		}
 	}
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/cmd/internal/console"
+	"github.com/reprosign/reprosign/cmd/internal/verifycmd"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/export"
 	"github.com/reprosign/reprosign/internal/client/verify"
@@ -51,13 +53,13 @@ the files. Without --trust nothing is checked.`,
 				return err
 			}
 			if output == "json" {
-				return a.printJSON(evidenceDocument{"reprosign/evidence/v1", contents})
+				return a.PrintJSON(evidenceDocument{"reprosign/evidence/v1", contents})
 			}
 			a.printBundle(&contents, report)
 			return nil
 		}),
 	}
-	outputFlag(cmd, &output, "text", "json")
+	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, "trust")
 	return cmd
 }
@@ -66,7 +68,7 @@ the files. Without --trust nothing is checked.`,
 // the report is nil.
 func verifyIfTrusted[B, R any](a *app, check func(B, evidence.Trust) (*R, error), bundle B, path string) (report *R, err error) {
 	if a.settings.Trust == "" {
-		a.warn("nothing was verified; use --trust FILE to verify it")
+		a.Warnf("nothing was verified; use --trust FILE to verify it")
 		return report, nil
 	}
 	trust, err := a.trust()
@@ -84,16 +86,16 @@ func (a *app) printWitnesses(seen attest.Time, by []verify.Witness) {
 		names = append(names, w.Name)
 	}
 	if len(names) > 0 {
-		a.print("  witnessed %v by %s", seen, strings.Join(names, ", "))
+		a.Printf("  witnessed %v by %s", seen, strings.Join(names, ", "))
 	}
 }
 
 func (a *app) printBundle(d *verify.Contents, report *evidence.Report) {
-	a.print("%s %s %s (%s), requested by %s", d.Source, d.Version, d.Architecture, d.Suite, d.Publisher)
-	a.print("  release   %v, attempt %d", d.Release, d.Attempt)
+	a.Printf("%s %s %s (%s), requested by %s", d.Source, d.Version, d.Architecture, d.Suite, d.Publisher)
+	a.Printf("  release   %v, attempt %d", d.Release, d.Attempt)
 	a.printGit(d.Git)
-	a.print("  opened    %v by %s, under policy %d", d.Opened, d.Coordinator, d.Policy)
-	a.print("  decided   %v by %s: %s, %d of %s", d.Decided, d.Signer, d.Ground, d.N, words.Count(d.M, "operator"))
+	a.Printf("  opened    %v by %s, under policy %d", d.Opened, d.Coordinator, d.Policy)
+	a.Printf("  decided   %v by %s: %s, %d of %s", d.Decided, d.Signer, d.Ground, d.N, words.Count(d.M, "operator"))
 	if report != nil {
 		a.printWitnesses(report.Seen.Decision, d.Witnesses)
 	}
@@ -101,27 +103,27 @@ func (a *app) printBundle(d *verify.Contents, report *evidence.Report) {
 		if r.Differs {
 			r.Outcome = "differs"
 		}
-		a.print("  %-12s %s, isolation %s, finished %v", r.Outcome, r.Rebuilder, r.Isolation, r.Finished)
+		a.Printf("  %-12s %s, isolation %s, finished %v", r.Outcome, r.Rebuilder, r.Isolation, r.Finished)
 	}
 	for _, f := range d.Artifacts {
-		a.print("  %v  %s, %s, %d bytes", f.SHA256, outputname.Short(f.Name), f.Kind, f.Size)
+		a.Printf("  %v  %s, %s, %d bytes", f.SHA256, outputname.Short(f.Name), f.Kind, f.Size)
 	}
 	for _, s := range d.Signatures {
 		if s.Attachable != "" {
-			a.print("  signature to attach to %s by %s", outputname.Short(s.Artifact), s.Fingerprint)
+			a.Printf("  signature to attach to %s by %s", outputname.Short(s.Artifact), s.Fingerprint)
 			continue
 		}
-		a.print("  signature over %s by %s", outputname.Short(s.Artifact), s.Fingerprint)
+		a.Printf("  signature over %s by %s", outputname.Short(s.Artifact), s.Fingerprint)
 	}
 	if report == nil {
 		return
 	}
 	if report.Unsigned() {
-		a.print("the decision follows from its votes; nothing is signed, and no file verifies against it")
+		a.Printf("the decision follows from its votes; nothing is signed, and no file verifies against it")
 	} else {
-		a.print("%s; reprosign verify checks a file against it", verdict(report.Unwitnessed))
+		a.Printf("%s; reprosign verify checks a file against it", verifycmd.Verdict(report.Unwitnessed))
 	}
-	a.printNotes(d.Caveats)
+	a.PrintNotes(d.Caveats)
 }
 
 type approvedEvidenceDocument struct {
@@ -139,23 +141,23 @@ func (a *app) showApproved(b *evidence.ApprovedBundle, path, output string) erro
 		return err
 	}
 	if output == "json" {
-		return a.printJSON(approvedEvidenceDocument{"reprosign/approved-evidence/v1", contents})
+		return a.PrintJSON(approvedEvidenceDocument{"reprosign/approved-evidence/v1", contents})
 	}
 	d := contents.Approval
-	a.print("%s, %s", d.Title(), d.Summary)
-	a.print("  approval  %v", d.ID)
+	a.Printf("%s, %s", d.Title(), d.Summary)
+	a.Printf("  approval  %v", d.ID)
 	if d.Kind == attest.ApprovedTag {
-		a.print("  commit    %s", d.Commit)
+		a.Printf("  commit    %s", d.Commit)
 	}
-	a.print("  SHA-256   %v, %d bytes", d.SHA256, d.Size)
-	a.print("  reason    %q", d.Reason)
-	a.print("  approved  %v by %s, until %v", d.At, strings.Join(d.Approvers, ", "), d.Until)
-	a.print("  decided   %v by %s, under policy %d, which requires %d", d.Decided, d.Signer, d.PolicySerial, d.Threshold)
-	a.print("  signed by %s", d.Certificate)
+	a.Printf("  SHA-256   %v, %d bytes", d.SHA256, d.Size)
+	a.Printf("  reason    %q", d.Reason)
+	a.Printf("  approved  %v by %s, until %v", d.At, strings.Join(d.Approvers, ", "), d.Until)
+	a.Printf("  decided   %v by %s, under policy %d, which requires %d", d.Decided, d.Signer, d.PolicySerial, d.Threshold)
+	a.Printf("  signed by %s", d.Certificate)
 	if report != nil {
 		a.printWitnesses(report.Seen, contents.Witnesses)
-		a.print("%s; reprosign verify --accept-approved checks the %s against it", approvedVerdict(d, report.Unwitnessed), d.Kind)
-		a.printNotes(contents.Caveats)
+		a.Printf("%s; reprosign verify --accept-approved checks the %s against it", verifycmd.ApprovedVerdict(d, report.Unwitnessed), d.Kind)
+		a.PrintNotes(contents.Caveats)
 	}
 	return nil
 }
@@ -168,7 +170,7 @@ func (a *app) extractApproved(b *evidence.ApprovedBundle, path string, to export
 	if err != nil {
 		return err
 	}
-	a.warn("this is the evidence of an approval: nobody rebuilt what is signed in it, whatever other tools print")
+	a.Warnf("this is the evidence of an approval: nobody rebuilt what is signed in it, whatever other tools print")
 	return a.writeExport(to, files)
 }
 
@@ -218,7 +220,7 @@ not. Existing files are replaced only with --force.`,
 				return err
 			}
 			if len(b.Signatures) == 0 {
-				a.warn("nothing is signed in this evidence: it proves nothing about any file, whatever other tools print")
+				a.Warnf("nothing is signed in this evidence: it proves nothing about any file, whatever other tools print")
 			}
 			files, err := export.Evidence(b, report)
 			if err != nil {

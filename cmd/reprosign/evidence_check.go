@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/verify"
@@ -39,15 +40,15 @@ except for the files.`,
 				return a.explainEvidence(err, args[1])
 			}
 			if output == "json" {
-				return a.printJSON(anchorDocument{"reprosign/anchor/v1", at})
+				return a.PrintJSON(anchorDocument{"reprosign/anchor/v1", at})
 			}
-			a.print("the decision on release %s is entry %d of %s, in a tree of %d", at.Release.Short(), at.Index, at.Log, at.TreeSize)
+			a.Printf("the decision on release %s is entry %d of %s, in a tree of %d", at.Release.Short(), at.Index, at.Log, at.TreeSize)
 			return nil
 		}),
 	}
 	cmd.Flags().StringVar(&key, "key", "", "file with the other log's public key (PEM)")
 	cmd.Flags().StringVar(&origin, "origin", "", "origin of the other log")
-	outputFlag(cmd, &output, "text", "json")
+	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, "trust")
 	program.Require(cmd, "key", "origin")
 	return cmd
@@ -82,13 +83,13 @@ fault that was, or that the decision would have been different.`,
 				return a.explainEvidence(err, args[1])
 			}
 			if output == "json" {
-				return a.printJSON(complaintDocument{"reprosign/complaint/v1", c})
+				return a.PrintJSON(complaintDocument{"reprosign/complaint/v1", c})
 			}
 			a.printComplaint(c)
 			return nil
 		}),
 	}
-	outputFlag(cmd, &output, "text", "json")
+	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, "trust")
 	return cmd
 }
@@ -100,16 +101,16 @@ type complaintDocument struct {
 
 func (a *app) printComplaint(c verify.Justified) {
 	if c.TooLate {
-		a.printStep("note", "nothing may be signed on this decision: "+c.WhyLate)
+		a.PrintStep("note", "nothing may be signed on this decision: "+c.WhyLate)
 	}
-	a.print("justified: the decision on release %s leaves out a statement of %s that was counted", c.Release.Short(), c.Rebuilder)
+	a.Printf("justified: the decision on release %s leaves out a statement of %s that was counted", c.Release.Short(), c.Rebuilder)
 	switch {
 	case c.Dissents:
-		a.print("  it is a vote for OTHER files than the decided ones: dissent was hidden")
+		a.Printf("  it is a vote for OTHER files than the decided ones: dissent was hidden")
 	case c.Outcome == attest.Built:
-		a.print("  it is a vote for the decided files")
+		a.Printf("  it is a vote for the decided files")
 	default:
-		a.print("  it reports %s", c.Outcome)
+		a.Printf("  it reports %s", c.Outcome)
 	}
 }
 
@@ -141,19 +142,19 @@ This does not prove that the file contains all statements. Evidence bundles prov
 				return err
 			}
 			if output == "json" {
-				return a.printJSON(votesDocument{"reprosign/votes/v1", release, votes})
+				return a.PrintJSON(votesDocument{"reprosign/votes/v1", release, votes})
 			}
-			a.print("Verified: %s about release %v.", words.Count(len(votes), "statement"), release)
+			a.Printf("Verified: %s about release %v.", words.Count(len(votes), "statement"), release)
 			for _, vote := range votes {
-				a.print("  %s of %s: %s", vote.Rebuilder, vote.Operator, vote.Outcome)
+				a.Printf("  %s of %s: %s", vote.Rebuilder, vote.Operator, vote.Outcome)
 				for _, f := range vote.Artifacts {
-					a.print("    %v  %s", f.SHA256, outputname.Short(f.Name))
+					a.Printf("    %v  %s", f.SHA256, outputname.Short(f.Name))
 				}
 			}
 			return nil
 		}),
 	}
-	outputFlag(cmd, &output, "text", "json")
+	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, "trust")
 	return cmd
 }

@@ -1,13 +1,11 @@
 package main
 
 import (
-	"cmp"
 	"context"
-	"errors"
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
@@ -53,7 +51,7 @@ policy that follows from it. A file that verifies already stays as it is.`,
 			return a.updateFiles(ctx, updater, files, output)
 		}),
 	}
-	outputFlag(cmd, &output, "text", "json")
+	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, "trust", "dashboard")
 	return cmd
 }
@@ -87,30 +85,21 @@ func (a *app) updateFiles(ctx context.Context, updater *refresh.Updater, files [
 			failures, result.Error = append(failures, err), words.Plain(err.Error())
 		case output == "json":
 		case updated:
-			a.print("updated: %s", file)
+			a.Printf("updated: %s", file)
 		default:
-			a.print("up to date: %s", file)
+			a.Printf("up to date: %s", file)
 		}
 		doc.Files = append(doc.Files, result)
 	}
 	if output == "json" {
-		if err := a.printJSON(doc); err != nil {
+		if err := a.PrintJSON(doc); err != nil {
 			return err
 		}
 	}
-	return a.reportButWorst(failures)
+	return a.ReportButWorst(failures, exitCode)
 }
 
 // explainEvidence adds what to do if the evidence in a file does not fit the trust file.
 func (a *app) explainEvidence(err error, bundle string) error {
-	return a.adviseUpdate(verify.Explain(err), bundle)
-}
-
-// adviseUpdate names the command that helps if the evidence in a file needs a proof.
-func (a *app) adviseUpdate(err error, bundle string) error {
-	if !errors.Is(err, evidence.ErrNeedsProof) {
-		return err
-	}
-	return failure.Advise(err, "the evidence may be valid; to find out, add the proof: reprosign evidence update %s --dashboard %s --trust %s",
-		words.Shell(bundle), words.Shell(cmp.Or(a.settings.Dashboard, "URL")), words.Shell(a.settings.Trust))
+	return a.verifySettings().AdviseUpdate(verify.Explain(err), bundle)
 }

@@ -2,14 +2,10 @@ package main
 
 import (
 	"errors"
-	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/monitor"
 )
@@ -31,27 +27,6 @@ func exitCode(err error) int {
 	}
 	return failure.Failed
 }
-
-// report tells a person what went wrong and what to do.
-func (a *app) report(err error) {
-	repair, repairable := errors.AsType[*signingkey.RepairError](err)
-	for line := range strings.Lines(err.Error()) {
-		if command := strings.TrimSpace(line); repairable && slices.Contains(repair.Commands, command) {
-			fmt.Fprintln(a.stderr, "  "+command) // without a label, so that it can be pasted
-			continue
-		}
-		a.say("error", strings.TrimRight(line, "\n"))
-	}
-	for _, advice := range failure.Advice(err) {
-		a.say("hint", advice)
-	}
-}
-
-// warn tells of something that does not stop the command.
-func (a *app) warn(format string, args ...any) { a.say("warning", fmt.Sprintf(format, args...)) }
-
-// hint tells what to do next after success.
-func (a *app) hint(format string, args ...any) { a.say("hint", fmt.Sprintf(format, args...)) }
 
 func exitCodesTopic() *cobra.Command {
 	return &cobra.Command{

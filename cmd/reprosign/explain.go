@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
@@ -50,13 +51,13 @@ For all packages of an index, use reprosign index check.` + releaseHelp,
 				return err
 			}
 			if output == "json" {
-				return a.printJSON(explanation{"reprosign/explain/v1", x})
+				return a.PrintJSON(explanation{"reprosign/explain/v1", x})
 			}
 			a.printExplanation(x)
 			return nil
 		}),
 	}
-	outputFlag(cmd, &output, "text", "json")
+	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, append(busSettings, "dashboard")...)
 	return cmd
 }
@@ -71,7 +72,7 @@ func (a *app) explain(ctx context.Context, t query.Target) (query.Explanation, e
 		for _, f := range dashboard.Findings(ctx) {
 			a.printWarning(f)
 		}
-		if t, err = t.Resolve(ctx, dashboard, query.ToShow, a.hint); err != nil {
+		if t, err = t.Resolve(ctx, dashboard, query.ToShow, a.Hintf); err != nil {
 			return query.Explanation{}, err
 		}
 		return dashboard.Explain(ctx, t)
@@ -82,7 +83,7 @@ func (a *app) explain(ctx context.Context, t query.Target) (query.Explanation, e
 	}
 	defer conn.Close()
 	defer a.watchHealth(ctx, conn)()
-	if t, err = t.Resolve(ctx, conn, query.ToShow, a.hint); err != nil {
+	if t, err = t.Resolve(ctx, conn, query.ToShow, a.Hintf); err != nil {
 		return query.Explanation{}, err
 	}
 	return a.inquiry(conn).Explain(ctx, t)
@@ -90,22 +91,22 @@ func (a *app) explain(ctx context.Context, t query.Target) (query.Explanation, e
 
 func (a *app) printExplanation(x query.Explanation) {
 	for _, n := range x.Notes {
-		a.print("%s", n)
+		a.Printf("%s", n)
 	}
 	switch {
 	case x.Release != nil:
 		a.printExplainedRelease(x)
 	case x.Differences != nil: // from a dashboard
 		a.printDifferences(x.Differences)
-		a.print("  page: %s", x.Page)
+		a.Printf("  page: %s", x.Page)
 		if x.NextStep != "" {
-			a.hint("%s", x.NextStep)
+			a.Hintf("%s", x.NextStep)
 		}
 	case len(x.Withdrawals) > 0:
 		a.printWithdrawals(x.Withdrawals)
-		a.hint("remove it from the repository; the admins together can allow it again: reprosign withdraw lift")
+		a.Hintf("remove it from the repository; the admins together can allow it again: reprosign withdraw lift")
 	default:
-		a.hint("no release of it was requested: reprosign submit")
+		a.Hintf("no release of it was requested: reprosign submit")
 	}
 }
 
@@ -114,14 +115,14 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 	state := query.Verdict(d.State, d.Insecure)
 	switch {
 	case d.State == "signed", d.State == "withdrawn":
-		a.print("%s: %s", d.Title(), state)
+		a.Printf("%s: %s", d.Title(), state)
 	case d.State == "conflict" && reason.Ended{Reason: d.Reason, Code: d.Code, Differences: x.Differences}.BuildFailed():
-		a.print("%s: the build failed; its state is %s", d.Title(), state)
+		a.Printf("%s: the build failed; its state is %s", d.Title(), state)
 	default:
-		a.print("%s: not signed; its state is %s", d.Title(), state)
+		a.Printf("%s: not signed; its state is %s", d.Title(), state)
 	}
 	if d.Reason != "" {
-		a.print("  %s", d.Reason)
+		a.Printf("  %s", d.Reason)
 	}
 	a.printGit(d.Git)
 	pending := "no answer from"
@@ -145,25 +146,25 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 		a.printDifferences(x.Differences)
 	}
 	if !d.Final && d.State == "building" && !strings.Contains(d.Reason, " until ") { // most reasons name the deadline
-		a.print("  until %v; then the release expires", d.Deadline)
+		a.Printf("  until %v; then the release expires", d.Deadline)
 	}
 	a.printWithdrawals(x.Withdrawals)
 	if x.Page != "" {
-		a.print("  page: %s", x.Page)
+		a.Printf("  page: %s", x.Page)
 	}
 	switch {
 	case d.State != "signed":
-		a.hint("%s", d.Advice())
+		a.Hintf("%s", d.Advice())
 	case d.Git != nil:
-		a.hint("reprosign fetch %v downloads its files", d.Release)
+		a.Hintf("reprosign fetch %v downloads its files", d.Release)
 	default:
-		a.hint("an index may list it, unless it rests on a key that is declared stolen; to add it, use reprosign publish or the repository's own tool")
+		a.Hintf("an index may list it, unless it rests on a key that is declared stolen; to add it, use reprosign publish or the repository's own tool")
 	}
 }
 
 func (a *app) printWithdrawals(withdrawals []query.Withdrawal) {
 	for _, w := range withdrawals {
-		a.print("  withdrawn by %s %s at %v: %s", w.Role, w.By, w.At, w.Reason)
+		a.Printf("  withdrawn by %s %s at %v: %s", w.Role, w.By, w.At, w.Reason)
 	}
 }
 
@@ -176,76 +177,76 @@ func (a *app) printVoters(what string, votes []query.Vote, views []policy.View) 
 		}
 	}
 	if len(names) > 0 {
-		a.print("  %s: %s", what, strings.Join(names, ", "))
+		a.Printf("  %s: %s", what, strings.Join(names, ", "))
 	}
 }
 
 func (a *app) printDifferences(d *bus.Differences) {
 	if d.Cause != "" {
-		a.print("  likely cause: %s", d.Cause)
+		a.Printf("  likely cause: %s", d.Cause)
 	}
 	for _, f := range d.Files {
-		a.print("  %s differs:", outputname.Short(f.Name))
+		a.Printf("  %s differs:", outputname.Short(f.Name))
 		for _, v := range f.Versions {
 			from := "built by " + cmp.Or(strings.Join(v.Rebuilders, ", "), "no rebuilder")
 			if v.Published {
 				from = "published, " + from
 			}
-			a.print("    %s  %s  %s", v.Letter, v.SHA256.Short(), from)
+			a.Printf("    %s  %s  %s", v.Letter, v.SHA256.Short(), from)
 			if v.URL != "" {
-				a.print("       download, not signed: %s", v.URL)
+				a.Printf("       download, not signed: %s", v.URL)
 			}
 		}
 		if len(f.Absent) > 0 {
-			a.print("    not in the build of %s", strings.Join(f.Absent, ", "))
+			a.Printf("    not in the build of %s", strings.Join(f.Absent, ", "))
 		}
 		for _, c := range f.Comparisons {
 			a.printComparison(c)
 		}
 	}
 	if why := reason.NoDownloads(d.Files); why != "" {
-		a.print("  %s", why)
+		a.Printf("  %s", why)
 	}
 	if d.NotCompared != "" {
-		a.print("  %s", d.NotCompared)
+		a.Printf("  %s", d.NotCompared)
 	}
 	if len(d.Files) > 0 {
 		for _, r := range d.Environment {
 			if r.Differs {
-				a.print("  %s: %s", r.Name, valuesOf(r, d.Builds))
+				a.Printf("  %s: %s", r.Name, valuesOf(r, d.Builds))
 			}
 		}
 	}
 	for _, b := range d.Builds {
 		if b.Log != nil && b.Log.URL != "" {
-			a.print("  log of %s: %s", b.Rebuilder, b.Log.URL)
+			a.Printf("  log of %s: %s", b.Rebuilder, b.Log.URL)
 		}
 		if b.BuildInfo != nil && b.BuildInfo.URL != "" {
-			a.print("  buildinfo of %s: %s", b.Rebuilder, b.BuildInfo.URL)
+			a.Printf("  buildinfo of %s: %s", b.Rebuilder, b.BuildInfo.URL)
 		}
 	}
 	if d.Packages != nil && d.Packages.URL != "" {
-		a.print("  packages of the build environment: %s", d.Packages.URL)
+		a.Printf("  packages of the build environment: %s", d.Packages.URL)
 	}
 }
 
 func (a *app) printComparison(c bus.ComparisonOf) {
 	switch c.Outcome {
 	case "":
-		a.print("    %s and %s are not compared yet", c.First, c.Second)
+		a.Printf("    %s and %s are not compared yet", c.First, c.Second)
 		return
 	case bus.Compared:
-		a.print("    %s and %s, compared with diffoscope by %s:", c.First, c.Second, c.MadeBy)
+		a.Printf("    %s and %s, compared with diffoscope by %s:", c.First, c.Second, c.MadeBy)
 	case bus.ComparisonTimeout:
-		a.print("    %s and %s: the comparison by %s timed out", c.First, c.Second, c.MadeBy)
+		a.Printf("    %s and %s: the comparison by %s timed out", c.First, c.Second, c.MadeBy)
 	default:
-		a.print("    %s and %s: the comparison by %s failed", c.First, c.Second, c.MadeBy)
+		a.Printf("    %s and %s: the comparison by %s failed", c.First, c.Second, c.MadeBy)
 	}
 	for line := range strings.Lines(c.Head) {
-		a.print("      %s", strings.TrimSuffix(line, "\n"))
+		a.Printf("      %s", strings.TrimSuffix(line, "\n"))
 	}
 	if c.URL != "" {
-		a.print("      full output: %s", c.URL)
+		a.Printf("      full output: %s", c.URL)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -89,7 +90,7 @@ func TestExplainSaysFirstThatABuildFailedAndWhyFilesHaveNoLinks(t *testing.T) {
 		var x query.Explanation
 		testkit.Check(t, json.Unmarshal([]byte(document), &x))
 		var out strings.Builder
-		(&app{stdout: &out, stderr: &out}).printExplanation(x)
+		(&app{Console: console.Console{Stdout: &out, Stderr: &out}}).printExplanation(x)
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in:\n%s", want, &out)
 		}

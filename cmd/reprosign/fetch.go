@@ -51,10 +51,10 @@ together. Rebuilders keep them until 7 days after the release's deadline, unless
 			}
 			defer c.Conn.Close()
 			if c.Policy, err = a.newestPolicy(ctx, c.Conn); err != nil {
-				a.warn("a signature may be by a retired key, because the newest policy is unavailable: %v", err)
+				a.Warnf("a signature may be by a retired key, because the newest policy is unavailable: %v", err)
 			}
 			defer a.watchHealth(ctx, c.Conn)()
-			if targets, err = query.ResolveAll(ctx, targets, c.Conn, query.ToWait, a.hint); err != nil {
+			if targets, err = query.ResolveAll(ctx, targets, c.Conn, query.ToWait, a.Hintf); err != nil {
 				return err
 			}
 			return a.printResults(w, a.explainResults(ctx, c, c.Wait(ctx, targets, w.WaitOptions)))

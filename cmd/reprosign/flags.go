@@ -1,54 +1,19 @@
 package main
 
 import (
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
-	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/export"
 	"github.com/reprosign/reprosign/internal/service/program"
 )
-
-// complete offers the words of a flag to the shell.
-func complete(cmd *cobra.Command, flag string, choices ...string) {
-	if err := cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(choices, cobra.ShellCompDirectiveNoFileComp)); err != nil {
-		panic(err) // there is no such flag, or it has completions already
-	}
-}
-
-// formsAnnotation holds the values that -o accepts.
-const formsAnnotation = "forms"
-
-// outputFlag defines -o; the first form is the default.
-func outputFlag(cmd *cobra.Command, output *string, forms ...string) {
-	cmd.Flags().StringVarP(output, "output", "o", forms[0], "output format: "+words.Or(forms))
-	cmd.Flags().Lookup("output").Annotations = map[string][]string{formsAnnotation: forms}
-	complete(cmd, "output", forms...)
-}
-
-// checkOutput checks the value of -o, if the command has that flag. [app.do] calls it.
-func checkOutput(cmd *cobra.Command) error {
-	f := cmd.Flags().Lookup("output")
-	if f == nil {
-		return nil
-	}
-	return oneOf(f.Name, f.Value.String(), f.Annotations[formsAnnotation]...)
-}
-
-// oneOf checks the value of a flag that names one of a few.
-func oneOf(flag, value string, allowed ...string) error {
-	if slices.Contains(allowed, value) {
-		return nil
-	}
-	return failure.Usagef("--%s is %q, must be %s", flag, value, words.Or(allowed))
-}
 
 // durationFlag defines a flag for a duration, which may be in days.
 func durationFlag(cmd *cobra.Command, value *time.Duration, name string, usual time.Duration, help string) {
@@ -106,7 +71,7 @@ func checkSecretFiles(cmd *cobra.Command) (err error) {
 // writeOut writes a result to a file, or to standard output if none is named.
 func (a *app) writeOut(file string, data []byte, force bool) error {
 	if file == "" {
-		_, err := a.stdout.Write(data)
+		_, err := a.Stdout.Write(data)
 		return err
 	}
 	return userfile.Write(file, data, force)
@@ -121,7 +86,7 @@ type exportFlags struct {
 func (f *exportFlags) define(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.dir, "dir", "", "directory for the files; created if it does not exist")
 	cmd.Flags().BoolVar(&f.force, "force", false, "replace existing files")
-	outputFlag(cmd, &f.output, "text", "json")
+	console.OutputFlag(cmd, &f.output, "text", "json")
 	program.Require(cmd, "dir")
 }
 
@@ -150,10 +115,10 @@ func (a *app) printExported(to exportFlags, doc filesDocument, files []export.Fi
 		doc.Files = append(doc.Files, f.Name)
 	}
 	if to.output == "json" {
-		return a.printJSON(doc)
+		return a.PrintJSON(doc)
 	}
 	for _, name := range doc.Files {
-		a.print("%s", name)
+		a.Printf("%s", name)
 	}
 	return nil
 }

@@ -49,8 +49,8 @@ func (a *app) withAddition(ctx context.Context, f additionFlags, add func(setup.
 		}
 		added, err := add(a.installer(f.key.signer.hsm), addition)
 		if remote, ok := errors.AsType[*setup.RemoteSignerError](err); ok {
-			a.print("Run this on the signer's machine:")
-			a.print("  %s", words.Shell(remote.Command...))
+			a.Printf("Run this on the signer's machine:")
+			a.Printf("  %s", words.Shell(remote.Command...))
 		}
 		if err != nil {
 			return nil, err

@@ -4,13 +4,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/operate/admin"
 	"github.com/reprosign/reprosign/internal/service/program"
 )
 
 func (a *app) admin() admin.Client {
-	return admin.Client{Connect: a.connect, Newest: a.newestPolicy, Hint: a.hint, Warn: a.warn}
+	return admin.Client{Connect: a.connect, Newest: a.newestPolicy, Hint: a.Hintf, Warn: a.Warnf}
 }
 
 // approvalFlags are the flags of an approval, which several admins sign.
@@ -27,7 +28,7 @@ func (f *approvalFlags) flags(cmd *cobra.Command) {
 	cmd.Flags().StringArrayVar(&f.keys, "key", nil, "file with an admin's key; may be given several times")
 	cmd.Flags().StringVar(&f.out, "out", "", "file for the approval if signatures are still missing (default standard output)")
 	cmd.Flags().BoolVar(&f.force, "force", false, "replace the file if it exists")
-	outputFlag(cmd, &f.output, "text", "json")
+	console.OutputFlag(cmd, &f.output, "text", "json")
 	program.Require(cmd, "key")
 }
 
@@ -52,14 +53,14 @@ func (a *app) printApproval(f approvalFlags, approval *admin.Approval, explain f
 		if err := a.writeOut(f.out, append(data, '\n'), f.force); err != nil {
 			return err
 		}
-		a.hint("nothing is %s yet: it needs %s", approval.Effect, approval.Tally)
+		a.Hintf("nothing is %s yet: it needs %s", approval.Effect, approval.Tally)
 		return nil
 	}
 	explain()
 	digest := approval.Envelope.Digest()
 	if f.output == "json" {
-		return a.printJSON(approvalDocument{"reprosign/approval/v1", digest, approval.Kind, approval.Digests, words.Plain(approval.Reason), approval.Until})
+		return a.PrintJSON(approvalDocument{"reprosign/approval/v1", digest, approval.Kind, approval.Digests, words.Plain(approval.Reason), approval.Until})
 	}
-	a.print("%v", digest)
+	a.Printf("%v", digest)
 	return nil
 }

@@ -49,7 +49,7 @@ If the index is refused, PUBLISHED stays as it is. If the command is interrupted
 		if err := h.Aptly(ctx, args[0], args[1], args[2]); err != nil {
 			return err
 		}
-		a.printStep("ok", filepath.Join(args[1], "dists", args[2]))
+		a.PrintStep("ok", filepath.Join(args[1], "dists", args[2]))
 		return nil
 	})
 }
@@ -100,7 +100,7 @@ func (a *app) withHook(cmd *cobra.Command, call func(context.Context, *repohook.
 		}
 		defer signer.Close()
 		defer func() { stopWatching() }()
-		return call(ctx, &repohook.Hook{Signer: signer, Timeout: s.timeout, Stdout: a.stdout, Stderr: a.stderr, Warn: a.warn}, args)
+		return call(ctx, &repohook.Hook{Signer: signer, Timeout: s.timeout, Stdout: a.Stdout, Stderr: a.Stderr, Warn: a.Warnf}, args)
 	})
 	s.flags(cmd)
 	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)

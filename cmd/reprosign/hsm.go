@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/cmd/internal/hsm"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/operate/setup"
@@ -64,7 +65,7 @@ Whoever answers at the address gets your trust. Use a direct cable or a network 
 			case err != nil:
 				return failure.New(failure.Usage, err)
 			}
-			a.print("%v", trust)
+			a.Printf("%v", trust)
 			return nil
 		}),
 	}
@@ -96,7 +97,7 @@ Run it again after an interruption: it continues. If nothing differs, it changes
 				}
 				err := d.Setup(ctx, o)
 				if err == nil {
-					a.print("The HSM matches the settings.")
+					a.Printf("The HSM matches the settings.")
 				}
 				return err
 			})
@@ -122,11 +123,11 @@ func (a *app) printHSMPlan(ctx context.Context, d *hsm.Device, o hsm.SetupOption
 		list = append(list, hsm.Difference{Change: "give the signer a new passphrase"})
 	}
 	if len(list) == 0 {
-		a.print("Nothing to do: the HSM matches the settings.")
+		a.Printf("Nothing to do: the HSM matches the settings.")
 	}
 	for _, difference := range list {
 		if difference.Change != "" {
-			a.print("Would %s.", difference.Change)
+			a.Printf("Would %s.", difference.Change)
 		}
 	}
 	return hsm.Unfixed(list)
@@ -145,7 +146,7 @@ passphrases are sealed, and otherwise the unlock passphrase. It asks at the term
 			return a.withHSM(f, func(d *hsm.Device) error {
 				err := d.Unlock(ctx)
 				if err == nil {
-					a.print("The HSM is operational.")
+					a.Printf("The HSM is operational.")
 				}
 				return err
 			})
@@ -218,7 +219,7 @@ and 5 if the HSM is unavailable.`,
 	f.flags(cmd)
 	f.hsm.adminFlag(cmd)
 	cmd.Flags().BoolVar(&asAdmin, "as-admin", false, "ask at the terminal for shares or the administrators' passphrases, and check everything")
-	outputFlag(cmd, &output, "text", "json")
+	console.OutputFlag(cmd, &output, "text", "json")
 	return cmd
 }
 
@@ -226,13 +227,13 @@ and 5 if the HSM is unavailable.`,
 func (a *app) printHSMReport(report hsm.Report, output string) error {
 	worst := health.Worst(report.Findings)
 	if output == "json" {
-		if err := a.printJSON(hsmCheckDocument{"reprosign/hsm-check/v1", !worst.AtLeast(health.Warning), report}); err != nil {
+		if err := a.PrintJSON(hsmCheckDocument{"reprosign/hsm-check/v1", !worst.AtLeast(health.Warning), report}); err != nil {
 			return err
 		}
 	} else {
 		a.printBrief(report.Findings)
 		for _, what := range report.Unchecked {
-			a.printStep("not checked", what)
+			a.PrintStep("not checked", what)
 		}
 	}
 	switch {

@@ -31,7 +31,7 @@ changes the device ends with a backup too; --keep does not delete those.`,
 			return a.withHSM(f, func(d *hsm.Device) error {
 				stored, err := d.Backup(ctx, o)
 				if err == nil {
-					a.print("%s", stored.File)
+					a.Printf("%s", stored.File)
 				}
 				return err
 			})
@@ -93,7 +93,7 @@ With --rehearse, the command only tests the backup and the shares on a spare dev
 func (a *app) rehearseHSMRestore(ctx context.Context, d *hsm.Device, o hsm.RestoreOptions) error {
 	r, err := d.Rehearse(ctx, o)
 	if err == nil {
-		a.printStep("ok", fmt.Sprintf("%s can be restored; these keys in it match their certificates: %s", r.File, cmp.Or(strings.Join(r.Keys, ", "), "none")))
+		a.PrintStep("ok", fmt.Sprintf("%s can be restored; these keys in it match their certificates: %s", r.File, cmp.Or(strings.Join(r.Keys, ", "), "none")))
 	}
 	return err
 }
@@ -105,16 +105,16 @@ func (a *app) explainHSMRestore(r hsm.Restored, d *hsm.Device, dryRun bool) {
 		what = fmt.Sprintf("the backup of %s (%s)", b.Time.Format(time.RFC3339), r.File)
 	}
 	if dryRun {
-		a.printStep("ok", fmt.Sprintf("%s is complete, and the NetHSM at %s is ready for the restore; nothing was changed", what, device.URL))
-		a.hint("not tested: whether the passphrases open this backup; only a device can tell, so use --rehearse for that")
+		a.PrintStep("ok", fmt.Sprintf("%s is complete, and the NetHSM at %s is ready for the restore; nothing was changed", what, device.URL))
+		a.Hintf("not tested: whether the passphrases open this backup; only a device can tell, so use --rehearse for that")
 		return
 	}
-	a.printStep("ok", fmt.Sprintf("the NetHSM at %s has %s", device.URL, what))
+	a.PrintStep("ok", fmt.Sprintf("the NetHSM at %s has %s", device.URL, what))
 	if len(r.Keys) > 0 {
-		a.printStep("ok", "these keys match their certificates: "+strings.Join(r.Keys, ", "))
+		a.PrintStep("ok", "these keys match their certificates: "+strings.Join(r.Keys, ", "))
 	}
 	if r.Moved {
-		a.hint("the settings name the new device now; restart the signer")
+		a.Hintf("the settings name the new device now; restart the signer")
 	}
-	a.hint("if the old device still exists, reset it to its factory state; if it was stolen, run reprosign hsm rotate")
+	a.Hintf("if the old device still exists, reset it to its factory state; if it was stolen, run reprosign hsm rotate")
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/format/purl"
 	"github.com/reprosign/reprosign/internal/publisher/importer"
@@ -61,7 +62,7 @@ submit --wait does.`,
 	f.BoolVar(&o.Changed, "changed", false, "request only what was published since the last run")
 	f.StringVar(&o.BuildOptions, "build-options", "", "DEB_BUILD_OPTIONS for Debian's packages (default nocheck, and tests only after a conflict)")
 	archiveFlags(cmd, &o.Archives)
-	outputFlag(cmd, &output, "text", "json")
+	console.OutputFlag(cmd, &output, "text", "json")
 	a.sourceCheckFlag(cmd)
 	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)
 	program.Require(cmd, "suite")
@@ -106,7 +107,7 @@ func (a *app) printRequested(r importer.Requested) {
 	if !r.Replaces.IsZero() {
 		what += ", further try " + string(r.Way)
 	}
-	a.print("%v  %s", r.Release, words.Plain(what))
+	a.Printf("%v  %s", r.Release, words.Plain(what))
 }
 
 // printImport prints what a run did. Without a result it prints nothing.
@@ -118,11 +119,11 @@ func (a *app) printImport(r *importer.Result, output string) error {
 		for _, requested := range r.Releases {
 			d.Releases = append(d.Releases, requested.Release)
 		}
-		return a.printJSON(d)
+		return a.PrintJSON(d)
 	case r.FirstRun:
-		a.print("Remembered %s in %s. The next run requests what is published after this one.", words.Count(r.Remembered, "source"), r.State)
+		a.Printf("Remembered %s in %s. The next run requests what is published after this one.", words.Count(r.Remembered, "source"), r.State)
 	default:
-		a.print("Requested %s, %d could not be requested.", requestedInWords(r), r.Failed)
+		a.Printf("Requested %s, %d could not be requested.", requestedInWords(r), r.Failed)
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/publisher"
 )
@@ -118,7 +119,7 @@ The exit status is that of reprosign index sign: 0 if the index would be signed,
 	}
 	s.nameFlags(cmd)
 	durationFlag(cmd, &s.timeout, "timeout", time.Minute, "how long to retry while a server is unavailable")
-	outputFlag(cmd, &output, "text", "json")
+	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)
 	return cmd
 }
@@ -159,7 +160,7 @@ func (a *app) printIndex(r *publisher.IndexResult, output string) error {
 	}
 	d := indexResultOf(r)
 	if output == "json" {
-		return a.printJSON(d)
+		return a.PrintJSON(d)
 	}
 	if r.Verdict == nil {
 		return nil
@@ -168,22 +169,22 @@ func (a *app) printIndex(r *publisher.IndexResult, output string) error {
 	if d.Uncompared > 0 {
 		uncompared = fmt.Sprintf(" (relations of %d not compared)", d.Uncompared)
 	}
-	a.print("%s of suite %s: %d of %s covered%s, %d exempt, %d listed before; rule: %s",
+	a.Printf("%s of suite %s: %d of %s covered%s, %d exempt, %d listed before; rule: %s",
 		d.Index, d.Suite, d.Covered, words.Count(d.Packages, "package"), uncompared, d.Exempt, d.Kept, d.Rule)
 	a.printPackages("refused", d.Problems, d.Refused)
 	a.printPackages("uncovered", d.Uncovered, d.Packages-d.Covered-d.Exempt-d.Refused)
 	for _, file := range d.Written {
-		a.printStep("ok", file)
+		a.PrintStep("ok", file)
 	}
 	return nil
 }
 
 func (a *app) printPackages(word string, lines []string, all int) {
 	for _, line := range lines {
-		a.printStep(word, line)
+		a.PrintStep(word, line)
 	}
 	if more := all - len(lines); more > 0 {
-		a.printStep(word, fmt.Sprintf("%d more", more))
+		a.PrintStep(word, fmt.Sprintf("%d more", more))
 	}
 }
 
@@ -219,7 +220,7 @@ If packages are not decided yet, the command fails with exit status 3. With --wa
 		}),
 	}
 	s.flags(cmd)
-	outputFlag(cmd, &output, "text", "json")
+	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)
 	return cmd
 }
@@ -259,10 +260,10 @@ the last required signature, the command sends it to the coordinator, and it goe
 func (a *app) explainExemption(until attest.Time, listable []string) {
 	switch {
 	case until <= attest.At(time.Now()):
-		a.warn("the approval is accepted, but it ended at %v: none of its files is exempt", until)
+		a.Warnf("the approval is accepted, but it ended at %v: none of its files is exempt", until)
 	case len(listable) == 0:
-		a.hint("the approval is accepted; it has an effect if the withdrawals are lifted before %v", until)
+		a.Hintf("the approval is accepted; it has an effect if the withdrawals are lifted before %v", until)
 	default:
-		a.hint("exempt until %v: indexes may list %s", until, strings.Join(listable, ", "))
+		a.Hintf("exempt until %v: indexes may list %s", until, strings.Join(listable, ", "))
 	}
 }

@@ -56,19 +56,19 @@ policy. For pacman it is also the name of the database, unless you give --publis
 // explainClients prints the entry for the clients of an index, and says what its rule does not protect.
 func (a *app) explainClients(r setup.Repository) {
 	if r.SharesKey {
-		a.print("Index %s shares its key. The certificate's file is named after the key's first use, and is right for this index too.", r.Index.Name)
+		a.Printf("Index %s shares its key. The certificate's file is named after the key's first use, and is right for this index too.", r.Index.Name)
 	}
 	who := "Clients"
 	if r.KeepsClients {
-		a.print("Existing clients that trust this key change nothing.")
+		a.Printf("Existing clients that trust this key change nothing.")
 		who = "New clients"
 	}
-	a.print("%s need the certificate %s, and this entry with your URL:", who, shellPath(r.Certificate))
+	a.Printf("%s need the certificate %s, and this entry with your URL:", who, shellPath(r.Certificate))
 	for _, line := range r.ClientConfig {
-		a.print("  %s", line)
+		a.Printf("  %s", line)
 	}
 	if r.Index.Rule == attest.IndexReport {
-		a.warn("the rule is report, so the index is signed even if its packages are not rebuilt; reprosign index rule changes that")
+		a.Warnf("the rule is report, so the index is signed even if its packages are not rebuilt; reprosign index rule changes that")
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/prompt"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
@@ -73,7 +74,7 @@ a signing key, flags can correct its address and TLS fingerprint, and the user i
 					return nil, err
 				}
 				if urls := in.Services.URLs(); len(urls) > 0 && len(outcome.Missing) > 0 {
-					a.hint("to rebuild published Debian packages, publishers and rebuilders download from %s; reprosign policy edit --snapshots none ends that", strings.Join(urls, " and "))
+					a.Hintf("to rebuild published Debian packages, publishers and rebuilders download from %s; reprosign policy edit --snapshots none ends that", strings.Join(urls, " and "))
 				}
 				if o.DryRun {
 					a.printPlan(in.Place, outcome)
@@ -99,7 +100,7 @@ a signing key, flags can correct its address and TLS fingerprint, and the user i
 	serviceFlags(cmd, &o.Answers.Services, " (default debian)")
 	flags.StringVar(&o.Dir, "dir", "", "directory for everything (default /etc/reprosign and systemd services for root, otherwise ./reprosign)")
 	flags.BoolVar(&o.DryRun, "dry-run", false, "show what would be created, and create nothing")
-	outputFlag(cmd, &output, "text", "json")
+	console.OutputFlag(cmd, &output, "text", "json")
 	return cmd
 }
 
@@ -128,21 +129,21 @@ func (a *app) installer(f hsmFlags) setup.Installer {
 		KeyPassphrase: func(ctx context.Context, file, question string) ([]byte, error) {
 			return readPassphrase(ctx, file, "--import-passphrase", question, false)
 		},
-		Hint: a.hint, Warn: a.warn, Output: a.stderr,
+		Hint: a.Hintf, Warn: a.Warnf, Output: a.Stderr,
 		Created: func(files []setup.File) {
 			if len(files) > 0 {
-				a.print("Created %s:", words.Count(len(files), "file"))
+				a.Printf("Created %s:", words.Count(len(files), "file"))
 				a.printFiles(files)
 			}
 		},
-		KeyRead: func(k *signingkey.Existing) { k.Describe(a.stderr) },
+		KeyRead: func(k *signingkey.Existing) { k.Describe(a.Stderr) },
 		KeyImported: func(k *signingkey.Existing) {
 			if !k.HasSecret() {
-				a.hint("the device signs with key %s; whoever else can use this key can sign anything, and the log does not show it", k.Certificate().Fingerprint())
+				a.Hintf("the device signs with key %s; whoever else can use this key can sign anything, and the log does not show it", k.Certificate().Fingerprint())
 				return
 			}
-			fmt.Fprintln(a.stderr, "The HSM signs with the imported key now. What you have to do:")
-			k.Advise(a.stderr)
+			fmt.Fprintln(a.Stderr, "The HSM signs with the imported key now. What you have to do:")
+			k.Advise(a.Stderr)
 		},
 	}
 	if a.interactive() {
@@ -195,23 +196,23 @@ func planDocumentOf(o setup.Outcome) *planDocument {
 // printPlan says what init would do.
 func (a *app) printPlan(place setup.Place, o setup.Outcome) {
 	if len(o.Missing) == 0 {
-		a.print("Nothing to do: all %s exist.", words.Count(len(o.Files), "file"))
+		a.Printf("Nothing to do: all %s exist.", words.Count(len(o.Files), "file"))
 		return
 	}
-	a.print("These files would be created:")
+	a.Printf("These files would be created:")
 	a.printFiles(o.Missing)
-	a.print("These processes would run:")
+	a.Printf("These processes would run:")
 	for _, s := range o.Services {
 		name := s.Name
 		if place.System() {
 			name = s.Unit
 		}
-		a.print("  %-32s listens on %s", name, strings.Join(s.Addresses, ", "))
+		a.Printf("  %-32s listens on %s", name, strings.Join(s.Addresses, ", "))
 	}
 	if place.System() {
-		a.print("Each service has its own system user, which the package created.")
+		a.Printf("Each service has its own system user, which the package created.")
 	} else {
-		a.print("All of them would run as the user who starts reprosign run.")
+		a.Printf("All of them would run as the user who starts reprosign run.")
 	}
 }
 
@@ -220,15 +221,15 @@ func (a *app) printKeyFiles(in setup.Installation, o setup.Outcome) {
 	if len(o.Missing) == 0 || !in.HasSigner() {
 		return
 	}
-	a.print("Setting up the HSM would add files here:")
-	a.print("  %s: its passphrases, and a revocation certificate for each new key (secret)", in.Private("", ""))
-	a.print("  %s: the record of its signatures", in.SignerState())
+	a.Printf("Setting up the HSM would add files here:")
+	a.Printf("  %s: its passphrases, and a revocation certificate for each new key (secret)", in.Private("", ""))
+	a.Printf("  %s: the record of its signatures", in.SignerState())
 	if in.Kind() == setup.NetHSM {
-		a.print("  %s: its id", in.HSMDeviceID())
-		a.print("  %s: its encrypted backups", in.DefaultData().HSMBackups)
+		a.Printf("  %s: its id", in.HSMDeviceID())
+		a.Printf("  %s: its encrypted backups", in.DefaultData().HSMBackups)
 	}
 	if in.HSM == setup.SoftwareHSM {
-		a.print("  %s: its keys (secret)", in.HSMState())
+		a.Printf("  %s: its keys (secret)", in.HSMState())
 	}
 }
 
@@ -238,6 +239,6 @@ func (a *app) printFiles(files []setup.File) {
 		if f.Secret() {
 			secret = " (secret)"
 		}
-		a.print("  %s: %s%s", f.Path, f.What, secret)
+		a.Printf("  %s: %s%s", f.Path, f.What, secret)
 	}
 }

@@ -8,12 +8,12 @@ import (
 // explainInstallation prints the result, what is weak, and what to type next. adminFile is that of --database.
 func (a *app) explainInstallation(in setup.Installation, o setup.Outcome, adminFile string) error {
 	if len(o.Missing) == 0 {
-		a.print("Nothing to do: everything is installed in %s.", in.Public(""))
+		a.Printf("Nothing to do: everything is installed in %s.", in.Public(""))
 	} else {
-		a.print("Installed %s in %s, with the suite %s.", in.Name, in.Public(""), in.Suite)
+		a.Printf("Installed %s in %s, with the suite %s.", in.Name, in.Public(""), in.Suite)
 	}
 	if adminFile != "" && adminFile != "/dev/stdin" {
-		a.warn("the database's admin can change any record: move %s to a separate machine; only upgrades and restores need it", shellPath(adminFile))
+		a.Warnf("the database's admin can change any record: move %s to a separate machine; only upgrades and restores need it", shellPath(adminFile))
 	}
 	command := "reprosign"
 	if !in.System() {
@@ -27,37 +27,37 @@ func (a *app) explainInstallation(in setup.Installation, o setup.Outcome, adminF
 	}
 	a.warnOfOneMachine(in)
 	if in.Repository != "" {
-		a.print("")
+		a.Printf("")
 		if err := a.explainRepository(in, command); err != nil {
 			return err
 		}
 	}
 	a.explainBusServers(in)
-	a.print("")
+	a.Printf("")
 	if in.System() {
-		a.print("Next, sign the sample package, and see it at %s:", in.PagesURL())
+		a.Printf("Next, sign the sample package, and see it at %s:", in.PagesURL())
 	} else {
-		a.print("Next, start the processes:")
-		a.print("  reprosign run %s", shellPath(in.Dir))
-		a.print("In a second terminal, sign the sample package, and see it at %s:", in.PagesURL())
+		a.Printf("Next, start the processes:")
+		a.Printf("  reprosign run %s", shellPath(in.Dir))
+		a.Printf("In a second terminal, sign the sample package, and see it at %s:", in.PagesURL())
 	}
-	a.print("  %s submit %s --suite %s --wait --out dist", command, shellPath(in.SampleFile()), in.Suite)
+	a.Printf("  %s submit %s --suite %s --wait --out dist", command, shellPath(in.SampleFile()), in.Suite)
 	return nil
 }
 
 func (a *app) warnOfSoftHSM(in setup.Installation) {
 	if in.HSM == setup.SoftwareHSM {
-		a.warn("the signing key is in a file, %s: whoever reads it can sign anything. For real packages use a NetHSM", shellPath(in.HSMState()))
+		a.Warnf("the signing key is in a file, %s: whoever reads it can sign anything. For real packages use a NetHSM", shellPath(in.HSMState()))
 	}
 }
 
 func (a *app) warnOfOneMachine(in setup.Installation) {
 	a.warnOfSoftHSM(in)
-	a.warn("you are the only operator, so nobody checks your builds, and every result says insecure; see docs/start/add-operators.md")
-	a.warn("your admin key is on the same machine as the signer: move %s to a separate machine", shellPath(in.AdminKey()))
-	a.warn("the log has no witnesses, so nobody would notice if it were rewritten")
+	a.Warnf("you are the only operator, so nobody checks your builds, and every result says insecure; see docs/start/add-operators.md")
+	a.Warnf("your admin key is on the same machine as the signer: move %s to a separate machine", shellPath(in.AdminKey()))
+	a.Warnf("the log has no witnesses, so nobody would notice if it were rewritten")
 	if !in.Debian && len(in.Archives) == 0 && in.Go == "" {
-		a.warn("this machine has neither the tools for Debian packages nor Go; install build-essential or Go to build packages")
+		a.Warnf("this machine has neither the tools for Debian packages nor Go; install build-essential or Go to build packages")
 	}
 }
 
@@ -66,35 +66,35 @@ func (a *app) explainBusServers(in setup.Installation) {
 	if in.OwnBus() {
 		return
 	}
-	a.print("")
-	a.print("The processes wait for the bus. Take %s to each of its servers, and run there:", shellPath(in.InvitationFor("bus")))
-	a.print("  reprosign join bus.json --role bus --name HOST --tls-cert FILE --tls-key FILE")
+	a.Printf("")
+	a.Printf("The processes wait for the bus. Take %s to each of its servers, and run there:", shellPath(in.InvitationFor("bus")))
+	a.Printf("  reprosign join bus.json --role bus --name HOST --tls-cert FILE --tls-key FILE")
 }
 
 // explainJoining says how an installation gets its first signer and rebuilder.
 func (a *app) explainJoining(in setup.Installation, command string) {
 	if in.OwnBus() && in.Local() {
-		a.warn("other machines cannot reach the bus at %s; %s address HOST changes that", in.Address, command)
+		a.Warnf("other machines cannot reach the bus at %s; %s address HOST changes that", in.Address, command)
 	}
 	if !in.System() {
-		a.print("")
-		a.print("Next, start the processes:")
-		a.print("  reprosign run %s", shellPath(in.Dir))
+		a.Printf("")
+		a.Printf("Next, start the processes:")
+		a.Printf("  reprosign run %s", shellPath(in.Dir))
 	}
 	a.explainBusServers(in)
-	a.print("")
-	a.print("Nothing is signed until a signer and a rebuilder have joined.")
-	a.print("Take %s to the signer's machine, and run there:", shellPath(in.InvitationFor("signer")))
-	a.print("  reprosign join signer.json --role signer --name NAME --user-id 'NAME <ADDRESS>' --hsm URL")
-	a.print("Send %s to the operators of rebuilders, who run:", shellPath(in.InvitationFile()))
-	a.print("  reprosign join invitation.json --name NAME")
+	a.Printf("")
+	a.Printf("Nothing is signed until a signer and a rebuilder have joined.")
+	a.Printf("Take %s to the signer's machine, and run there:", shellPath(in.InvitationFor("signer")))
+	a.Printf("  reprosign join signer.json --role signer --name NAME --user-id 'NAME <ADDRESS>' --hsm URL")
+	a.Printf("Send %s to the operators of rebuilders, who run:", shellPath(in.InvitationFile()))
+	a.Printf("  reprosign join invitation.json --name NAME")
 	if !in.OwnBus() && !in.OwnDatabase() {
-		a.print("To invite a second coordinator, with the public SSH host key of its machine:")
-		a.print("  %s invite coordinator --to FILE >coordinator.age", command)
+		a.Printf("To invite a second coordinator, with the public SSH host key of its machine:")
+		a.Printf("  %s invite coordinator --to FILE >coordinator.age", command)
 	}
-	a.print("Then add their requests here, and move your admin key to a separate machine:")
-	a.print("  %s policy edit --add signer-request.txt --add request.txt --key %s", command, shellPath(in.AdminKey()))
-	a.hint("docs/operate/several-machines.md also shows witnesses, publishers and monitors")
+	a.Printf("Then add their requests here, and move your admin key to a separate machine:")
+	a.Printf("  %s policy edit --add signer-request.txt --add request.txt --key %s", command, shellPath(in.AdminKey()))
+	a.Hintf("docs/operate/several-machines.md also shows witnesses, publishers and monitors")
 }
 
 // explainRepository says how the index is signed, and what its clients need.
@@ -103,18 +103,18 @@ func (a *app) explainRepository(in setup.Installation, command string) error {
 	if err != nil {
 		return err
 	}
-	a.print("To publish signed packages in a new repository:")
-	a.print("  %s publish DIRECTORY PACKAGE…", command)
-	a.print("To have the index of an existing one signed (docs/guides/move-a-repository.md):")
+	a.Printf("To publish signed packages in a new repository:")
+	a.Printf("  %s publish DIRECTORY PACKAGE…", command)
+	a.Printf("To have the index of an existing one signed (docs/guides/move-a-repository.md):")
 	if !in.System() {
-		a.print("  export REPROSIGN_CONFIG=%s", words.Shell(in.PublisherSettings()))
+		a.Printf("  export REPROSIGN_CONFIG=%s", words.Shell(in.PublisherSettings()))
 	}
 	for _, line := range r.HookUsage {
-		a.print("  %s", line)
+		a.Printf("  %s", line)
 	}
 	a.explainClients(r)
 	if in.OneKey() {
-		a.warn("one key signs both packages and index, so clients cannot tell from the key what a signature is for; every verdict says so")
+		a.Warnf("one key signs both packages and index, so clients cannot tell from the key what a signature is for; every verdict says so")
 	}
 	return nil
 }

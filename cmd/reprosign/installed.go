@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/installed"
 )
@@ -68,7 +69,7 @@ dashboard. To verify a package file and its evidence, use reprosign verify.`,
 			if err != nil {
 				return err
 			}
-			packages, err := system.Select(args, a.warn)
+			packages, err := system.Select(args, a.Warnf)
 			if err != nil {
 				return err
 			}
@@ -81,7 +82,7 @@ dashboard. To verify a package file and its evidence, use reprosign verify.`,
 				return err
 			}
 			if report.Unrelated && len(args) == 0 {
-				a.hint("nothing is known about any installed package; is this the dashboard of your distribution?")
+				a.Hintf("nothing is known about any installed package; is this the dashboard of your distribution?")
 			}
 			return a.printInstalled(report, output)
 		}),
@@ -93,8 +94,8 @@ dashboard. To verify a package file and its evidence, use reprosign verify.`,
 	flags.StringVar(&options.Suite, "suite", "", "compare only with packages of this suite")
 	flags.BoolVar(&options.All, "all", false, "list signed packages too")
 	flags.StringSliceVar(&statuses, "status", nil, "list only packages with one of these statuses, such as differs,not-rebuilt")
-	complete(cmd, "status", installed.StatusWords()...)
-	outputFlag(cmd, &output, "text", "json")
+	console.Complete(cmd, "status", installed.StatusWords()...)
+	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, "dashboard")
 	return cmd
 }
@@ -102,13 +103,13 @@ dashboard. To verify a package file and its evidence, use reprosign verify.`,
 // printInstalled prints what matters most at the end, where it stays on the screen.
 func (a *app) printInstalled(r installed.Report, output string) error {
 	if output == "json" {
-		return a.printJSON(installedDocument{"reprosign/installed/v1", r})
+		return a.PrintJSON(installedDocument{"reprosign/installed/v1", r})
 	}
 	var totals []string
 	for _, status := range installed.Statuses {
 		for _, p := range r.Packages {
 			if p.Status == status {
-				a.print("%s", installedLine(p))
+				a.Printf("%s", installedLine(p))
 			}
 		}
 		n, ok := r.Counts[status]
@@ -123,7 +124,7 @@ func (a *app) printInstalled(r installed.Report, output string) error {
 			totals = append(totals, fmt.Sprintf("%d %s", n, word))
 		}
 	}
-	a.print("%s installed: %s", words.Count(r.Installed, "package"), strings.Join(totals, ", "))
+	a.Printf("%s installed: %s", words.Count(r.Installed, "package"), strings.Join(totals, ", "))
 	return nil
 }
 

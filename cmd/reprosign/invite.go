@@ -50,7 +50,7 @@ encrypted to a key of the new machine, such as its SSH host key. Without --to, i
 		if err != nil {
 			return err
 		}
-		_, err = a.stdout.Write(data)
+		_, err = a.Stdout.Write(data)
 		return err
 	})
 	cmd.Flags().StringVar(&o.To, "to", "", "`file` with the new machine's public key of age or SSH, to which secrets are encrypted")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
@@ -65,14 +66,14 @@ new key or name. After a restore it stops cosigning the log that has ended.`,
 		})
 	})
 	f.define(cmd)
-	outputFlag(cmd, &output, "text", "json")
+	console.OutputFlag(cmd, &output, "text", "json")
 	return cmd
 }
 
 func (f *joinFlags) define(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.Role, "role", "", "what to install: "+strings.Join(setup.JoinRoles(), ", ")+" (default rebuilder)")
-	complete(cmd, "role", setup.JoinRoles()...)
+	console.Complete(cmd, "role", setup.JoinRoles()...)
 	flags.BoolVar(&f.witness, "witness", false, "the same as --role witness")
 	cmd.MarkFlagsMutuallyExclusive("role", "witness")
 	flags.StringVar(&f.Name, "name", "", "your name in the policy, such as gamma: lower-case letters, digits and hyphens; for a witness or a bus, a host name")
@@ -108,7 +109,7 @@ func (a *app) prepareJoin(ctx context.Context, cmd *cobra.Command, f *joinFlags)
 		f.Role = "witness"
 	}
 	f.Role = f.ChosenRole()
-	if err := cmp.Or(oneOf("role", f.Role, setup.JoinRoles()...), checkRoleFlags(cmd, f.Role)); err != nil {
+	if err := cmp.Or(console.OneOf("role", f.Role, setup.JoinRoles()...), checkRoleFlags(cmd, f.Role)); err != nil {
 		return err
 	}
 	if f.identity.file != "" {
@@ -127,13 +128,13 @@ func (a *app) explainJoined(j setup.Joined) {
 			return
 		}
 	}
-	a.print("")
-	a.print("You trust policy %d of the admins %s, with digest %v.", j.Trusted.Serial, words.Names(j.Trusted.Admins.Keys), j.Trusted.Digest)
+	a.Printf("")
+	a.Printf("You trust policy %d of the admins %s, with digest %v.", j.Trusted.Serial, words.Names(j.Trusted.Admins.Keys), j.Trusted.Digest)
 	if j.RequestFile != "" {
-		a.print("")
-		a.print("Send %s to an admin. It is this line:", shellPath(j.RequestFile))
-		a.print("%s", j.Line)
-		a.print("Its checksum is %s.", j.Checksum)
+		a.Printf("")
+		a.Printf("Send %s to an admin. It is this line:", shellPath(j.RequestFile))
+		a.Printf("%s", j.Line)
+		a.Printf("Its checksum is %s.", j.Checksum)
 	}
 	a.explainStart(j)
 	switch j.Role {
@@ -148,7 +149,7 @@ func (a *app) explainJoined(j setup.Joined) {
 	case "signer":
 		a.explainJoinedSigner(j)
 	case "witness":
-		a.hint("the coordinator must be able to reach %s; never restore the witness's state from a backup", j.Request.URL)
+		a.Hintf("the coordinator must be able to reach %s; never restore the witness's state from a backup", j.Request.URL)
 	}
 }
 
@@ -157,27 +158,27 @@ func (a *app) explainStart(j setup.Joined) {
 	if j.System() || len(j.Outcome.Services) == 0 {
 		return
 	}
-	a.print("")
+	a.Printf("")
 	switch {
 	case j.Request.Witness():
-		a.print("Start the witness before the admins add it, and leave it running:")
+		a.Printf("Start the witness before the admins add it, and leave it running:")
 	case j.RequestFile != "" && j.Role != "monitor":
-		a.print("Start the %s. It works as soon as the admins have added you:", j.Role)
+		a.Printf("Start the %s. It works as soon as the admins have added you:", j.Role)
 	default:
-		a.print("Start the %s:", j.Role)
+		a.Printf("Start the %s:", j.Role)
 	}
-	a.print("  reprosign run %s", shellPath(j.Dir))
+	a.Printf("  reprosign run %s", shellPath(j.Dir))
 }
 
 func (a *app) explainJoinedPublisher(j setup.Joined) {
-	a.print("")
-	a.print("When the admins have added you, try it:")
+	a.Printf("")
+	a.Printf("When the admins have added you, try it:")
 	if j.Settings != systemConfig {
-		a.print("  export REPROSIGN_CONFIG=%s", words.Shell(j.Settings))
+		a.Printf("  export REPROSIGN_CONFIG=%s", words.Shell(j.Settings))
 	}
-	a.print("  reprosign list")
+	a.Printf("  reprosign list")
 	if j.Trusted.Insecure {
-		a.hint("policy %d is insecure, and so your results say; once that has changed, run this command again with a new invitation", j.Trusted.Serial)
+		a.Hintf("policy %d is insecure, and so your results say; once that has changed, run this command again with a new invitation", j.Trusted.Serial)
 	}
 }
 
@@ -187,18 +188,18 @@ func (a *app) explainJoinedAdmin(j setup.Joined) {
 	}
 	key, settings := j.AdminFiles()
 	edit := "reprosign --config " + shellPath(settings) + " policy edit"
-	a.print("")
-	a.print("When an admin sends you a policy to sign, such as the one that adds you:")
-	a.print("  %s policy-%d.json --key %s", edit, j.Trusted.Serial+1, shellPath(key))
-	a.print("Once you are in the policy, you can also propose changes, such as its yearly renewal:")
-	a.print("  %s --renew --key %s", edit, shellPath(key))
+	a.Printf("")
+	a.Printf("When an admin sends you a policy to sign, such as the one that adds you:")
+	a.Printf("  %s policy-%d.json --key %s", edit, j.Trusted.Serial+1, shellPath(key))
+	a.Printf("Once you are in the policy, you can also propose changes, such as its yearly renewal:")
+	a.Printf("  %s --renew --key %s", edit, shellPath(key))
 }
 
 // explainUpdated says what a newer invitation or policy has changed.
 func (a *app) explainUpdated(j setup.Joined) {
 	a.printChanged(j.Changed)
 	if j.Request.Witness() {
-		a.print("After a restart the witness cosigns the log of policy %d, %v, and no log that a restore has ended.", j.Trusted.Serial, j.Trusted.Log.Key)
+		a.Printf("After a restart the witness cosigns the log of policy %d, %v, and no log that a restore has ended.", j.Trusted.Serial, j.Trusted.Log.Key)
 	}
 	var units []string
 	for _, s := range j.Outcome.Services {
@@ -207,10 +208,10 @@ func (a *app) explainUpdated(j setup.Joined) {
 	switch {
 	case len(units) == 0:
 	case j.System():
-		a.print("Restart the %s, and any other service whose settings have changed:", j.Role)
-		a.print("  systemctl restart %s", strings.Join(units, " "))
+		a.Printf("Restart the %s, and any other service whose settings have changed:", j.Role)
+		a.Printf("  systemctl restart %s", strings.Join(units, " "))
 	default:
-		a.print("Stop the %s if it runs, and start it again:", j.Role)
-		a.print("  reprosign run %s", shellPath(j.Dir))
+		a.Printf("Stop the %s if it runs, and start it again:", j.Role)
+		a.Printf("  reprosign run %s", shellPath(j.Dir))
 	}
 }

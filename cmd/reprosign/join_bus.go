@@ -16,8 +16,8 @@ func (a *app) explainJoinedBus(j setup.Joined) {
 	if j.RunsNATS() {
 		return
 	}
-	a.print("")
-	a.print("Replace the accounts and users in the configuration of your NATS server by this line, and restart the server:")
-	a.print("  include %q", "../.."+j.BusAccounts())
-	a.hint("NATS reads that path from the directory of its configuration, here /etc/nats")
+	a.Printf("")
+	a.Printf("Replace the accounts and users in the configuration of your NATS server by this line, and restart the server:")
+	a.Printf("  include %q", "../.."+j.BusAccounts())
+	a.Hintf("NATS reads that path from the directory of its configuration, here /etc/nats")
 }

@@ -26,7 +26,7 @@ func (a *app) explainJoinedSigner(j setup.Joined) {
 	}
 	a.warnOfSoftHSM(in)
 	if r, err := in.FirstRepository(); err == nil { // the suite may have no index
-		a.print("")
+		a.Printf("")
 		a.explainClients(r)
 	}
 }

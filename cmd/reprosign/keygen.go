@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/status/policydiff"
@@ -56,14 +57,14 @@ and give its .pub file to --public, and wherever else a key or an nkey seed is n
 				checksum = policydiff.KeyChecksum(public)
 			}
 			if output == "json" {
-				return a.printJSON(keyDocument{"reprosign/key/v1", public, checksum, k.Role, k.Name, file})
+				return a.PrintJSON(keyDocument{"reprosign/key/v1", public, checksum, k.Role, k.Name, file})
 			}
-			a.print("%s", public)
+			a.Printf("%s", public)
 			if out != "" {
-				a.hint("%s contains the private key; the line on standard output is for the policy", out)
+				a.Hintf("%s contains the private key; the line on standard output is for the policy", out)
 			}
 			if checksum != "" {
-				a.hint("the key's checksum is %s; admins see it when they sign a policy that adds the key", checksum)
+				a.Hintf("the key's checksum is %s; admins see it when they sign a policy that adds the key", checksum)
 			}
 			return nil
 		}),
@@ -79,8 +80,8 @@ and give its .pub file to --public, and wherever else a key or an nkey seed is n
 	cmd.Flags().StringVar(&private, "public", "", "file with a private key, or with an OpenSSH public key, whose public key is printed")
 	cmd.MarkFlagsOneRequired("out", "public")
 	cmd.MarkFlagsMutuallyExclusive("out", "public")
-	outputFlag(cmd, &output, "text", "json")
-	complete(cmd, "role", setup.KeyRoles()...)
+	console.OutputFlag(cmd, &output, "text", "json")
+	console.Complete(cmd, "role", setup.KeyRoles()...)
 	return cmd
 }
 

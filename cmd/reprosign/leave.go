@@ -45,13 +45,13 @@ Tell the admins first, because the quorum counts on you.`,
 
 func (a *app) explainDeparture(d setup.Departure) {
 	for _, unit := range d.Units {
-		a.print("stop    %s", unit)
+		a.Printf("stop    %s", unit)
 	}
 	for _, path := range d.Paths {
-		a.print("delete  %s", path)
+		a.Printf("delete  %s", path)
 	}
 	if d.AdminKeys != "" {
-		a.print("keep    %s, which has your admin key", d.AdminKeys)
+		a.Printf("keep    %s, which has your admin key", d.AdminKeys)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
@@ -47,7 +48,7 @@ This command prints what the server answers. To verify the evidence, use reprosi
   reprosign list --rests-on rebuilder:gamma --since 1200 -o ids`,
 		Args: cobra.NoArgs,
 		RunE: a.do(func(ctx context.Context, _ []string) error {
-			if err := oneOf("state", filter.State, releaseStates...); filter.State != "" && err != nil {
+			if err := console.OneOf("state", filter.State, releaseStates...); filter.State != "" && err != nil {
 				return err
 			}
 			if len(keys) > 0 {
@@ -72,8 +73,8 @@ This command prints what the server answers. To verify the evidence, use reprosi
 	f.IntVar(&filter.Limit, "limit", bus.MaxList, "how many releases to list; 0 lists all")
 	f.StringArrayVar(&keys, "rests-on", nil, "list all that rests on this `KEY`; may be given several times")
 	cmd.MarkFlagsMutuallyExclusive("rests-on", "limit")
-	complete(cmd, "state", releaseStates...)
-	outputFlag(cmd, &output, "text", "json", "ids")
+	console.Complete(cmd, "state", releaseStates...)
+	console.OutputFlag(cmd, &output, "text", "json", "ids")
 	a.addSettingFlags(cmd, append(busSettings, "dashboard")...)
 	return cmd
 }
@@ -114,21 +115,21 @@ func (a *app) list(ctx context.Context, filter query.Filter) ([]query.Listed, er
 
 func (a *app) printList(releases []query.Listed, output string) error {
 	if output == "json" {
-		return a.printJSON(listDocument{"reprosign/list/v1", releases})
+		return a.PrintJSON(listDocument{"reprosign/list/v1", releases})
 	}
 	for _, r := range releases {
 		if output == "ids" {
-			a.print("%v", r.Release)
+			a.Printf("%v", r.Release)
 			continue
 		}
 		mark := ""
 		if r.Insecure {
 			mark = " insecure"
 		}
-		a.print("%v  %-9s  %s %s %s (%s)%s  %v", r.Opened, r.State, r.Source, r.Version, r.Architecture, r.Suite, mark, r.Release)
+		a.Printf("%v  %-9s  %s %s %s (%s)%s  %v", r.Opened, r.State, r.Source, r.Version, r.Architecture, r.Suite, mark, r.Release)
 	}
 	if len(releases) == 0 {
-		a.hint("no release matches")
+		a.Hintf("no release matches")
 	}
 	return nil
 }
@@ -150,14 +151,14 @@ func (a *app) listResting(ctx context.Context, q admin.Reliance, since, output s
 		return err
 	}
 	if len(items) == 0 {
-		a.hint("nothing that matches is left to withdraw")
+		a.Hintf("nothing that matches is left to withdraw")
 	}
 	return a.printItems(items, output)
 }
 
 func (a *app) printItems(items []bus.Item, output string) error {
 	if output == "json" {
-		return a.printJSON(itemsDocument{"reprosign/items/v1", items})
+		return a.PrintJSON(itemsDocument{"reprosign/items/v1", items})
 	}
 	indexes := 0
 	for _, item := range items {
@@ -168,15 +169,15 @@ func (a *app) printItems(items []bus.Item, output string) error {
 			if item.LogIndex != nil {
 				entry = strconv.FormatInt(*item.LogIndex, 10)
 			}
-			a.print("%v  entry %-6s  %-9s  %s  %v", item.At, entry, words.Plain(item.State), query.Title(item), id)
+			a.Printf("%v  entry %-6s  %-9s  %s  %v", item.At, entry, words.Plain(item.State), query.Title(item), id)
 		case withdrawable:
-			a.print("%v", id)
+			a.Printf("%v", id)
 		default:
 			indexes++
 		}
 	}
 	if indexes > 0 {
-		a.warn("left out: %s; an index cannot be withdrawn, so publish a newer one", words.Count(indexes, "index file"))
+		a.Warnf("left out: %s; an index cannot be withdrawn, so publish a newer one", words.Count(indexes, "index file"))
 	}
 	return nil
 }

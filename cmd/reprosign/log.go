@@ -8,6 +8,8 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 
 	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/cmd/internal/console"
+	"github.com/reprosign/reprosign/cmd/internal/verifycmd"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/logwatch"
@@ -67,21 +69,21 @@ each statement. To watch a large log, use reprosign log monitor, which reads onl
 				return failure.New(failure.Usage, err)
 			}
 			if output == "text" {
-				options.Step = func(s evidence.Step) { a.printStep("ok", s.What+": "+s.Detail) }
+				options.Step = func(s evidence.Step) { a.PrintStep("ok", s.What+": "+s.Detail) }
 			}
 			report, err := monitor.Verify(ctx, monitor.NewLog(source), trust, options)
 			return a.printLogVerified(source.String(), output, report, err)
 		}),
 	}
 	cmd.Flags().BoolVar(&options.WithoutEvidence, "without-evidence", false, "do not check the votes behind decisions: for copies without evidence")
-	outputFlag(cmd, &output, "text", "json")
+	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, "trust")
 	return cmd
 }
 
 func (a *app) printLogVerified(log, output string, r *monitor.Report, err error) error {
 	if output == "json" {
-		if err := a.printJSON(documentOfLog(log, r, err)); err != nil {
+		if err := a.PrintJSON(documentOfLog(log, r, err)); err != nil {
 			return err
 		}
 	} else {
@@ -90,14 +92,14 @@ func (a *app) printLogVerified(log, output string, r *monitor.Report, err error)
 			if f.Kind.Breaks() {
 				word = "finding"
 			}
-			a.printStep(word, f.String())
+			a.PrintStep(word, f.String())
 		}
 		if err == nil {
 			decisions := fmt.Sprintf("%d decisions", r.Decisions)
 			if r.Approved > 0 {
 				decisions += fmt.Sprintf(" by rebuilds, %d by approval", r.Approved)
 			}
-			a.print("%s: %s, %d entries, %s, %d signatures", verdict(r.Unwitnessed), r.Checkpoint.Origin, r.Checkpoint.Size, decisions, r.Signatures)
+			a.Printf("%s: %s, %d entries, %s, %d signatures", verifycmd.Verdict(r.Unwitnessed), r.Checkpoint.Origin, r.Checkpoint.Size, decisions, r.Signatures)
 		}
 	}
 	if exitCode(err) == failure.Unverified {
@@ -136,7 +138,7 @@ func (a *app) logMonitorCommand() *cobra.Command {
 	cmd := program.Command(environOf(a, defaults), "monitor [URL|DIR ...]", "Watch evidence logs and raise alarms", defaults,
 		func(ctx context.Context, s settings.Monitor) error {
 			a.argsParsed = true
-			if err := oneOf("output", output, "text", "json"); err != nil {
+			if err := console.OneOf("output", output, "text", "json"); err != nil {
 				return err
 			}
 			for _, url := range urls {
@@ -168,23 +170,23 @@ is an alarm, and 5 if a log, the HSM's count or an index could not be read.`
   reprosign log monitor --once --state ./monitor --trust trust.json https://log.example.org https://mirror.example.net/log`
 	cmd.AddCommand(checkOf(a, "  reprosign log monitor check --config monitor.toml", "Check whether a monitor could start with these settings", defaults, logwatch.CheckMonitor))
 	cmd.Flags().BoolVar(&once, "once", false, "check once and exit")
-	outputFlag(cmd, &output, "text", "json")
+	console.OutputFlag(cmd, &output, "text", "json")
 	return cmd
 }
 
 func (a *app) printAlarms(pass monitor.Pass, output string) error {
 	if output == "json" {
-		return a.printJSON(monitorDocument{"reprosign/log-monitor/v1", pass.Raised, pass.Standing})
+		return a.PrintJSON(monitorDocument{"reprosign/log-monitor/v1", pass.Raised, pass.Standing})
 	}
 	for _, r := range pass.Raised {
 		word := "alarm"
 		if r.Kind.Announces() {
 			word = "note"
 		}
-		a.printStep(word, r.Log+": "+r.String())
+		a.PrintStep(word, r.Log+": "+r.String())
 	}
 	for _, r := range pass.Standing {
-		a.printStep("alarm", fmt.Sprintf("%s: %s (since %v)", r.Log, r, r.At))
+		a.PrintStep("alarm", fmt.Sprintf("%s: %s (since %v)", r.Log, r, r.At))
 	}
 	return nil
 }

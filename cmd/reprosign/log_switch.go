@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/operate/logkey"
@@ -69,7 +70,7 @@ to name several. The last checkpoint is the largest one that enough of them have
 			}
 			a.hintAfterSwitch(c, next)
 			if newest := c.Policies.Newest(); output == "json" {
-				return a.printJSON(switchDocument{"reprosign/log-switch/v1", newest.Digest, newest.Log.Key.String(), c.Dir})
+				return a.PrintJSON(switchDocument{"reprosign/log-switch/v1", newest.Digest, newest.Log.Key.String(), c.Dir})
 			}
 			return nil
 		}),
@@ -83,7 +84,7 @@ to name several. The last checkpoint is the largest one that enough of them have
 	dryRunFlag(cmd, &c.DryRun)
 	durationFlag(cmd, &c.Timeout, "timeout", time.Hour, "how long to wait in total; 0 checks once")
 	cmd.MarkFlagsMutuallyExclusive("wait", "at-once")
-	outputFlag(cmd, &output, "text", "json")
+	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, busSettings...)
 	program.Require(cmd, "policy", "next", "dir")
 	return cmd
@@ -103,24 +104,24 @@ func (a *app) printSwitchProgress(kind logkey.Kind, what, output string) {
 	case kind == logkey.Waiting:
 		a.display.Activity(what)
 	case kind == logkey.Done && output == "text":
-		a.printStep("ok", what)
+		a.PrintStep("ok", what)
 	case kind == logkey.Lost:
-		a.warn("%s", what)
+		a.Warnf("%s", what)
 	default:
-		a.hint("%s", what)
+		a.Hintf("%s", what)
 	}
 }
 
 // hintAfterSwitch says what is left to do when the log has its new key.
 func (a *app) hintAfterSwitch(c logkey.Change, file string) {
-	a.hint("publish %s, and distribute new trust files: reprosign trust export --trust %s --dir DIR", c.Dir, file)
-	a.hint("coordinators: set log_key to the file of the new key, remove next_log_key, restart, and then destroy the old key")
+	a.Hintf("publish %s, and distribute new trust files: reprosign trust export --trust %s --dir DIR", c.Dir, file)
+	a.Hintf("coordinators: set log_key to the file of the new key, remove next_log_key, restart, and then destroy the old key")
 	if next := c.Policies.Newest(); !next.Witnesses.IsZero() {
 		keys := make([]attest.VerifierKey, len(next.Witnesses.Keys))
 		for i, w := range next.Witnesses.Keys {
 			keys[i] = w.Key
 		}
-		a.hint("witnesses %s: remove %s from logs, and keep the state directory", words.Names(keys), c.Policies.Oldest().Log.Key)
+		a.Hintf("witnesses %s: remove %s from logs, and keep the state directory", words.Names(keys), c.Policies.Oldest().Log.Key)
 	}
 }
 
@@ -194,7 +195,7 @@ func (a *app) nextLogPolicyCommand(change nextLogPolicy, cmd cobra.Command) *cob
 	cmd.Flags().StringVar(&verifierKey, "key", "", "new verifier key of the log; its name is the origin of the log")
 	cmd.Flags().StringVar(&out, "out", "", "file for the next policy (default standard output)")
 	cmd.Flags().BoolVar(&force, "force", false, "replace the file if it exists")
-	outputFlag(&cmd, &output, "yaml", "json")
+	console.OutputFlag(&cmd, &output, "yaml", "json")
 	program.Require(&cmd, "policy", "key")
 	return &cmd
 }
@@ -215,6 +216,6 @@ func (a *app) hintLogSteps(url, newest, out string, next policy.Policy) {
 		fmt.Sprintf("admins, %d of %s: reprosign policy sign %s --previous %s --key ADMIN.pem --out %s", next.Admins.Threshold, words.Names(next.Admins.Keys), typed, newest, signed),
 		fmt.Sprintf("ask publishers to submit nothing, and then: reprosign log switch %s --policy %s --next %s --dir DIR --wait", url, newest, signed))
 	for i, step := range steps {
-		a.hint("%d. %s", i+1, step)
+		a.Hintf("%d. %s", i+1, step)
 	}
 }

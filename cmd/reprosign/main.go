@@ -11,19 +11,12 @@ package main
 import (
 	"context"
 	"os"
-	"os/signal"
-	"syscall"
 
-	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/cmd/internal/console"
 )
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	context.AfterFunc(ctx, stop) // a second signal ends the program at once
-	code := run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr, os.Environ())
-	if code != failure.OK && ctx.Err() != nil {
-		code = failure.Interrupted
-	}
-	stop()
-	os.Exit(code)
+	os.Exit(console.Main(func(ctx context.Context) int {
+		return run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr, os.Environ())
+	}))
 }

@@ -31,7 +31,7 @@ must set max_payload to at least 4 MiB + 4 KiB and must have a jetstream block.`
 				return err
 			}
 			if p.Envelope == nil {
-				a.warn("the policy is not signed; the coordinator will not know these parties")
+				a.Warnf("the policy is not signed; the coordinator will not know these parties")
 			} else if _, err := policy.Pin(p.Envelope); err != nil {
 				return failure.Advise(err, "reprosign policy check %s shows whose signatures are missing", args[0])
 			}
@@ -39,7 +39,7 @@ must set max_payload to at least 4 MiB + 4 KiB and must have a jetstream block.`
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprint(a.stdout, text)
+			_, err = fmt.Fprint(a.Stdout, text)
 			return err
 		}),
 	}

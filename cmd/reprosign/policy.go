@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/cmd/internal/backends"
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
@@ -46,11 +47,11 @@ verified; use reprosign policy check for that.`,
 			if err != nil {
 				return err
 			}
-			_, err = a.stdout.Write(text)
+			_, err = a.Stdout.Write(text)
 			return err
 		}),
 	}
-	outputFlag(cmd, &output, "yaml", "json")
+	console.OutputFlag(cmd, &output, "yaml", "json")
 	return cmd
 }
 
@@ -81,7 +82,7 @@ placeholder in capital letters. reprosign policy check refuses a policy that sti
 			if err != nil {
 				return err
 			}
-			_, err = a.stdout.Write(text)
+			_, err = a.Stdout.Write(text)
 			return err
 		}),
 	}
@@ -126,16 +127,16 @@ that are valid but unwise are shown as warnings. They do not change the exit sta
 				return err
 			}
 			if c.Unusable != nil {
-				a.warn("%v", c.Unusable)
+				a.Warnf("%v", c.Unusable)
 			}
 			if output == "json" {
-				return errors.Join(a.printJSON(checkDocumentOf(c)), c.Err())
+				return errors.Join(a.PrintJSON(checkDocumentOf(c)), c.Err())
 			}
 			return a.printCheck(c)
 		}),
 	}
 	cmd.Flags().StringVar(&previous, "previous", "", "file with the previous signed policy")
-	outputFlag(cmd, &output, "text", "json")
+	console.OutputFlag(cmd, &output, "text", "json")
 	return cmd
 }
 
@@ -177,28 +178,28 @@ func (a *app) printCheck(c policyedit.Checked) error {
 	if c.BadPrevious != nil {
 		return c.BadPrevious
 	}
-	explainPolicy(a.stdout, c.Policy)
+	explainPolicy(a.Stdout, c.Policy)
 	if c.Before != nil {
-		a.explainChanges(a.stdout, c.Before.Policy, c.Policy)
+		a.explainChanges(a.Stdout, c.Before.Policy, c.Policy)
 	} else {
 		a.hintPrevious(c.Policy)
 	}
 	for _, w := range c.Warnings {
-		a.warn("%s", w)
+		a.Warnf("%s", w)
 	}
 	if c.Envelope == nil {
-		a.hint("the policy is not signed; use reprosign policy sign")
+		a.Hintf("the policy is not signed; use reprosign policy sign")
 		return nil
 	}
-	a.print("Signed by %s.", cmp.Or(strings.Join(c.Tally.Signed, ", "), "none of its admins"))
+	a.Printf("Signed by %s.", cmp.Or(strings.Join(c.Tally.Signed, ", "), "none of its admins"))
 	if c.Unverified != nil || c.Before == nil {
 		return c.Unverified
 	}
-	a.print("Follows policy %d, whose admins have signed it too.", c.Before.Serial)
+	a.Printf("Follows policy %d, whose admins have signed it too.", c.Before.Serial)
 	if first, last := c.Before.Serial+1, c.Serial-1; first == last {
-		a.print("Policy %d is between them and is not shown.", first)
+		a.Printf("Policy %d is between them and is not shown.", first)
 	} else if first < last {
-		a.print("Policies %d to %d are between them and are not shown.", first, last)
+		a.Printf("Policies %d to %d are between them and are not shown.", first, last)
 	}
 	return nil
 }
@@ -226,12 +227,12 @@ explains the whole policy there.`,
 			}
 			// Standard output may be the signed policy.
 			if c.Before != nil {
-				a.explainChanges(a.stderr, c.Before.Policy, c.Policy)
+				a.explainChanges(a.Stderr, c.Before.Policy, c.Policy)
 			} else {
-				explainPolicy(a.stderr, c.Policy)
+				explainPolicy(a.Stderr, c.Policy)
 				a.hintPrevious(c.Policy)
 			}
-			loaded, err := c.LoadKeys(keys, c.Before, a.hint)
+			loaded, err := c.LoadKeys(keys, c.Before, a.Hintf)
 			if err != nil {
 				return err
 			}
@@ -266,13 +267,13 @@ explains the whole policy there.`,
 func (a *app) hintSignatures(d policyedit.Draft, before *policyedit.Draft) {
 	missing := missingSignatures(d, before)
 	for _, line := range missing {
-		a.hint("policy %d needs %s", d.Serial, line)
+		a.Hintf("policy %d needs %s", d.Serial, line)
 	}
 	switch {
 	case missing != nil:
 	case d.Serial > 1 && before == nil:
-		a.hint("policy %d is signed by its own admins; give --previous to check the admins of the previous policy too", d.Serial)
+		a.Hintf("policy %d is signed by its own admins; give --previous to check the admins of the previous policy too", d.Serial)
 	default:
-		a.hint("policy %d has the signatures that it needs; its digest is %v", d.Serial, d.Envelope.Digest())
+		a.Hintf("policy %d has the signatures that it needs; its digest is %v", d.Serial, d.Envelope.Digest())
 	}
 }

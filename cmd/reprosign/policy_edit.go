@@ -218,9 +218,9 @@ func (a *app) changeOf(ctx context.Context, e editFlags, next policyedit.Proposa
 		return func(p *policy.Policy) error { return a.editor(ctx).Edit(ctx, p) }, nil
 	}
 	e.operators.Show = a.showRequest
-	e.rotation.Signer, e.rotation.Warn = a.signerFile(signerFlags{}), a.warn
+	e.rotation.Signer, e.rotation.Warn = a.signerFile(signerFlags{}), a.Warnf
 	if e.theft.Since > 0 {
-		a.print("A stolen key still counts for all entries of the log before entry %d, also for those that are not written yet.", e.theft.Since)
+		a.Printf("A stolen key still counts for all entries of the log before entry %d, also for those that are not written yet.", e.theft.Since)
 	}
 	known, err := next.Known()
 	return policyedit.All(e.theft.Change(e.operators, known), e.approvals.Apply, e.rotation.Apply, e.git.Apply, e.services.Apply, e.derived.Apply), err
@@ -232,18 +232,18 @@ func (a *app) showRequest(r policydiff.JoinRequest, checksum string) {
 	if r.Admin != nil {
 		role += " and admin"
 	}
-	a.print("Request of %s as %s, checksum %s. Confirm role and checksum with %[1]s over another channel, such as a phone call.", r.Party(), role, checksum)
+	a.Printf("Request of %s as %s, checksum %s. Confirm role and checksum with %[1]s over another channel, such as a phone call.", r.Party(), role, checksum)
 }
 
 // editor returns the person's text editor.
 func (a *app) editor(ctx context.Context) policyedit.Editor {
 	e := policyedit.Editor{
 		Command: cmp.Or(a.getenv("VISUAL"), a.getenv("EDITOR")),
-		Streams: process.Streams{Stdin: a.stdin, Stdout: a.stderr, Stderr: a.stderr},
+		Streams: process.Streams{Stdin: a.stdin, Stdout: a.Stderr, Stderr: a.Stderr},
 	}
 	if a.interactive() {
 		e.Retry = func(invalid error) bool {
-			a.report(invalid)
+			a.Report(invalid)
 			yes, _ := confirm(ctx, "Edit it again?", "yes") // no answer is no
 			return yes
 		}

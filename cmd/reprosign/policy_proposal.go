@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
@@ -40,7 +41,7 @@ func (a *app) proposalFlags(cmd *cobra.Command, p *proposalFlags) {
 	f.StringVar(&p.out, "out", "", "file for the result (default policy-SERIAL.json)")
 	f.BoolVar(&p.yes, "yes", false, "sign without asking; without a terminal, the command never asks")
 	dryRunFlag(cmd, &p.dryRun)
-	outputFlag(cmd, &p.output, "text", "json")
+	console.OutputFlag(cmd, &p.output, "text", "json")
 	a.addSettingFlags(cmd, append(busSettings, "trust")...)
 }
 
@@ -49,7 +50,7 @@ func dryRunFlag(cmd *cobra.Command, to *bool) {
 	cmd.Flags().BoolVar(to, "dry-run", false, "show the change of the policy and whose key would be used, and change nothing")
 }
 
-func (a *app) hintDryRun() { a.hint("dry run: nothing was created, signed or submitted") }
+func (a *app) hintDryRun() { a.Hintf("dry run: nothing was created, signed or submitted") }
 
 // editDocument tells programs how far the next policy has come.
 type editDocument struct {
@@ -63,7 +64,7 @@ const schemaPolicyEdit = "reprosign/policy-edit/v1"
 
 // reportDryRun shows what a signed policy would change, and returns the result for programs.
 func (a *app) reportDryRun(current, next *policy.Version) editDocument {
-	a.explainChanges(a.stdout, current.Policy, next.Policy)
+	a.explainChanges(a.Stdout, current.Policy, next.Policy)
 	a.hintDryRun()
 	return editDocument{Schema: schemaPolicyEdit, Serial: next.Serial, State: policyedit.Shown}
 }
@@ -86,8 +87,8 @@ func (a *app) withProposal(ctx context.Context, f proposalFlags, propose func(po
 // proposal connects a proposal with the person, and with the policy in force.
 func (a *app) proposal(ctx context.Context, f proposalFlags) (p policyedit.Proposal, err error) {
 	p = policyedit.Proposal{
-		Keys: f.keys, Out: f.out, DryRun: f.dryRun, Hint: a.hint, SignedAlready: a.signedAlready,
-		Review: func(before, after policy.Policy) { a.explainChanges(a.stdout, before, after) },
+		Keys: f.keys, Out: f.out, DryRun: f.dryRun, Hint: a.Hintf, SignedAlready: a.signedAlready,
+		Review: func(before, after policy.Policy) { a.explainChanges(a.Stdout, before, after) },
 	}
 	if a.interactive() && !f.yes {
 		p.Confirm = func(ctx context.Context, serial uint64) (bool, error) {
@@ -138,7 +139,7 @@ func (a *app) askCoordinator(ctx context.Context, f proposalFlags, p *policyedit
 	if bus.KindOf(err) == bus.KindDenied && f.continued && a.settings.Role == string(bus.RoleRebuilder) {
 		// The policy that admits a new admin to the bus may need that admin's signature.
 		if err = p.ReadCurrent(a.settings.Trust, "trust"); err == nil {
-			a.hint("the bus does not admit %s yet, so the changes are shown from policy %d, which you trust", a.settings.Name, p.Current.Serial)
+			a.Hintf("the bus does not admit %s yet, so the changes are shown from policy %d, which you trust", a.settings.Name, p.Current.Serial)
 		}
 		return err
 	}
@@ -150,7 +151,7 @@ func (a *app) askCoordinator(ctx context.Context, f proposalFlags, p *policyedit
 		return err
 	}
 	releases, _ := conn.ListReleases(ctx, bus.ListRequest{}) // only for a warning, so a failure must not stop the declaration
-	f.theft.Review(releases, a.warn)
+	f.theft.Review(releases, a.Warnf)
 	all, err := conn.Policies(ctx, bus.PolicyRequest{})
 	p.Earlier = all.Policies
 	return err
@@ -162,10 +163,10 @@ func (a *app) reportProposed(f proposalFlags, p policyedit.Proposal, r policyedi
 	file := shellPath(r.File)
 	switch {
 	case r.Present != "":
-		a.print("Nothing to do: policy %d has %s.", r.Serial, r.Present)
+		a.Printf("Nothing to do: policy %d has %s.", r.Serial, r.Present)
 	case r.State == policyedit.Shown:
 		if len(p.Keys) == 0 {
-			a.hint("no key would sign; name one with --key %s", a.adminKey(f))
+			a.Hintf("no key would sign; name one with --key %s", a.adminKey(f))
 		}
 		a.hintDryRun()
 	case r.State == policyedit.Unsigned:
@@ -173,25 +174,25 @@ func (a *app) reportProposed(f proposalFlags, p policyedit.Proposal, r policyedi
 		if r.Unchanged {
 			state = "has this change and is not signed"
 		}
-		a.hint("%s %s; an admin continues with %s --out %s --key %s", file, state, a.continueCommand(f, r.File), shellPath(r.Out), a.adminKey(f))
+		a.Hintf("%s %s; an admin continues with %s --out %s --key %s", file, state, a.continueCommand(f, r.File), shellPath(r.Out), a.adminKey(f))
 	case r.State == policyedit.PartlySigned:
 		for _, line := range missingSignatures(r.Draft, &policyedit.Draft{Policy: p.Current.Policy}) {
-			a.print("Policy %d needs %s.", r.Serial, line)
+			a.Printf("Policy %d needs %s.", r.Serial, line)
 		}
-		a.print("Send them %s. Each runs: reprosign policy edit %s --key KEY", file, shellPath(filepath.Base(r.File)))
-		a.print("KEY is the file with that admin's key: private/admin/NAME.pem in the directory of reprosign init or join.")
+		a.Printf("Send them %s. Each runs: reprosign policy edit %s --key KEY", file, shellPath(filepath.Base(r.File)))
+		a.Printf("KEY is the file with that admin's key: private/admin/NAME.pem in the directory of reprosign init or join.")
 		if p.Submit != nil {
-			a.print("When you have the file back with their signatures, submit it:")
-			a.print("  %s", a.continueCommand(f, r.File))
+			a.Printf("When you have the file back with their signatures, submit it:")
+			a.Printf("  %s", a.continueCommand(f, r.File))
 		}
 	case r.State == policyedit.Signed:
-		a.hint("%s has enough signatures; only a publisher can submit it, so send it to one, who runs reprosign submit --policy %s", file, shellPath(filepath.Base(r.File)))
+		a.Hintf("%s has enough signatures; only a publisher can submit it, so send it to one, who runs reprosign submit --policy %s", file, shellPath(filepath.Base(r.File)))
 	case r.Unchanged:
-		a.print("Policy %d is in force.", r.Serial)
+		a.Printf("Policy %d is in force.", r.Serial)
 	default:
-		a.hint("policy %d is in %s; write the new trust files for your users with %s trust export --dir trust", r.Serial, file, a.self())
+		a.Hintf("policy %d is in %s; write the new trust files for your users with %s trust export --dir trust", r.Serial, file, a.self())
 		if p.Current.Insecure && !r.Insecure {
-			a.hint("results stay marked as insecure for those who trust an earlier policy; distribute %s, and replace your own trust file with it", file)
+			a.Hintf("results stay marked as insecure for those who trust an earlier policy; distribute %s, and replace your own trust file with it", file)
 		}
 		a.hintConsequences(f, p.Current.Policy, r)
 	}
@@ -204,7 +205,7 @@ func (a *app) hintConsequences(f proposalFlags, before policy.Policy, r policyed
 		a.hintSeparateBus()
 	}
 	if policyedit.IndexKeysDiffer(before, r.Policy) {
-		a.hint("the certificates of an index have changed; run reprosign publish, or your hook, once for each repository")
+		a.Hintf("the certificates of an index have changed; run reprosign publish, or your hook, once for each repository")
 	}
 	var keys strings.Builder
 	since := int64(math.MaxInt64)
@@ -217,12 +218,12 @@ func (a *app) hintConsequences(f proposalFlags, before policy.Policy, r policyed
 	if keys.Len() == 0 {
 		return
 	}
-	a.hint("to see what rests on the stolen key: %s list%s --since %d", a.self(), keys.String(), since)
-	a.hint("to keep a release that you know to be good, have it rebuilt with submit --again")
-	a.hint("after the export, this fails for an affected release: %s wait RELEASE --trust trust/trust.json", a.self())
-	a.hint("indexes may list its files until you withdraw it: %s withdraw RELEASE --reason 'stolen key' --as admin --key %s", a.self(), a.adminKey(f))
-	a.hint("then remove its files from each repository, as with publish --remove; to have the package signed again, submit it with a higher version")
-	a.hint("every publisher must replace the file of its setting trust with trust/trust.json; until then its commands accept affected releases")
+	a.Hintf("to see what rests on the stolen key: %s list%s --since %d", a.self(), keys.String(), since)
+	a.Hintf("to keep a release that you know to be good, have it rebuilt with submit --again")
+	a.Hintf("after the export, this fails for an affected release: %s wait RELEASE --trust trust/trust.json", a.self())
+	a.Hintf("indexes may list its files until you withdraw it: %s withdraw RELEASE --reason 'stolen key' --as admin --key %s", a.self(), a.adminKey(f))
+	a.Hintf("then remove its files from each repository, as with publish --remove; to have the package signed again, submit it with a higher version")
+	a.Hintf("every publisher must replace the file of its setting trust with trust/trust.json; until then its commands accept affected releases")
 }
 
 // self returns how this program is called with the settings file that it has now.

@@ -19,7 +19,7 @@ func (a *app) explainChanges(w io.Writer, before, after policy.Policy) {
 	for _, c := range changes {
 		mark := ""
 		if c.Loosens {
-			mark = a.paint(w, "LOOSER") + " "
+			mark = a.Paint(w, "LOOSER") + " "
 		}
 		fmt.Fprintf(w, "  %s%s\n", mark, words.Plain(c.Text))
 		for _, detail := range c.Details {
@@ -27,15 +27,15 @@ func (a *app) explainChanges(w io.Writer, before, after policy.Policy) {
 		}
 	}
 	for _, warning := range policyedit.ChangeWarnings(before, after) {
-		a.warn("%s", warning)
+		a.Warnf("%s", warning)
 	}
 	switch {
 	case before.Insecure && after.Insecure:
-		a.warn("the policy stays insecure: %s", policyedit.WhyInsecure(after))
+		a.Warnf("the policy stays insecure: %s", policyedit.WhyInsecure(after))
 	case before.Insecure:
 		fmt.Fprintln(w, "The policy is not insecure any more.")
 	case after.Insecure:
-		a.warn("the policy becomes insecure: all results under it are marked as insecure")
+		a.Warnf("the policy becomes insecure: all results under it are marked as insecure")
 	}
 }
 
@@ -49,11 +49,11 @@ func explainPolicy(w io.Writer, p policy.Policy) {
 // hintPrevious tells an admin who sees no changes how to see them.
 func (a *app) hintPrevious(p policy.Policy) {
 	if p.Serial > 1 {
-		a.hint("to see what policy %d changes, name the policy before it with --previous", p.Serial)
+		a.Hintf("to see what policy %d changes, name the policy before it with --previous", p.Serial)
 	}
 }
 
-func (a *app) signedAlready(admin string) { a.warn("%s has signed already", admin) }
+func (a *app) signedAlready(admin string) { a.Warnf("%s has signed already", admin) }
 
 // missingSignatures returns a line for each group of admins of which too few have signed a policy.
 // The policy before may be nil.

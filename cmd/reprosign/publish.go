@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
@@ -48,14 +49,14 @@ If the policy gives the index the member published_as, that replaces SUITE or IN
 			defer a.watchHealth(ctx, c.Conn)()
 			result, err := c.Publish(ctx, publisher.Publication{Dir: args[0], Add: args[1:], Remove: remove, Name: s.name})
 			if result == nil && err == nil {
-				a.hint("%s lists these packages already", args[0])
+				a.Hintf("%s lists these packages already", args[0])
 			}
 			return errors.Join(a.printIndex(result, output), err)
 		}),
 	}
 	cmd.Flags().StringArrayVar(&remove, "remove", nil, "package file to remove; may be given several times")
 	s.flags(cmd)
-	outputFlag(cmd, &output, "text", "json")
+	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)
 	return cmd
 }

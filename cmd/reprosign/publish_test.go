@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
@@ -126,7 +127,7 @@ func TestExplainAnnouncesNoReleaseIfThereIsNone(t *testing.T) {
 func TestTheWordWaitingIsSaidOnce(t *testing.T) {
 	t.Parallel()
 	var said strings.Builder
-	(&app{stderr: &said}).waitingFor("waiting for the signer's decision")
+	(&app{Console: console.Console{Stderr: &said}}).waitingFor("waiting for the signer's decision")
 	if got := said.String(); got != "waiting: for the signer's decision\n" {
 		t.Errorf("it says %q", got)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/cmd/internal/backends"
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/internal/source/recipe"
 )
@@ -29,7 +30,7 @@ lists, with SHA-256 and size. Rebuilders download them from the directory --url-
 			if err != nil {
 				return err
 			}
-			return a.printJSON(r)
+			return a.PrintJSON(r)
 		}),
 	}
 	debianFlags(cmd, &o, "required")
@@ -54,7 +55,7 @@ proxies serve it. Name that file with --zip, or name a file with the output of g
 			if err != nil {
 				return err
 			}
-			return a.printJSON(r)
+			return a.PrintJSON(r)
 		}),
 	}
 	f := cmd.Flags()
@@ -65,7 +66,7 @@ proxies serve it. Name that file with --zip, or name a file with the output of g
 	f.StringVar(&m.GOARCH, "goarch", "", "target architecture, named as in Go (default that of the release)")
 	f.StringVar(&m.Tags, "tags", "", "build tags, separated by commas")
 	f.StringVar(&m.Names, "names", "", "with the value versioned, name the files PROGRAM_VERSION_SYSTEM_ARCHITECTURE, so that no two releases have the same names")
-	complete(cmd, "names", "versioned")
+	console.Complete(cmd, "names", "versioned")
 	cmd.MarkFlagsOneRequired("zip", "download")
 	cmd.MarkFlagsMutuallyExclusive("zip", "download")
 	return cmd
@@ -76,5 +77,5 @@ func debianFlags(cmd *cobra.Command, o *recipe.DebianOptions, otherwise string) 
 	cmd.Flags().StringVar(&o.URLBase, "url-base", "", "URL from which rebuilders download the files of a .dsc: their directory, or one of them ("+otherwise+")")
 	cmd.Flags().StringVar(&o.Build, "build", "", "which packages of a .dsc to build: any (architecture-dependent), all (independent) or binary (both)")
 	cmd.Flags().StringVar(&o.Options, "build-options", "", "DEB_BUILD_OPTIONS for Debian's packages")
-	complete(cmd, "build", "binary", "any", "all")
+	console.Complete(cmd, "build", "binary", "any", "all")
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/cmd/internal/verifycmd"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/client/signstar"
 	"github.com/reprosign/reprosign/internal/test/wiretest"
@@ -11,7 +12,13 @@ import (
 
 func TestPrintedJSONHasTheMembersOfAReleasedVersion(t *testing.T) {
 	t.Parallel()
-	type releaseDocument query.Release // released versions list each document by the name of its type
+	// Released versions list each document by the name of its type.
+	type (
+		releaseDocument query.Release
+		verifyDocument  verifycmd.FileDocument
+		verifiedFiles   verifycmd.FilesDocument
+		gateDocument    verifycmd.GateDocument
+	)
 	wiretest.WantAnswers(t, "../../internal/test/testdata/released/*/printed.txt",
 		wiretest.Full[releaseDocument](), wiretest.Full[submitDocument](), wiretest.Full[waitDocument](), wiretest.Full[verifyDocument](),
 		wiretest.Full[logVerifyDocument](), wiretest.Full[monitorDocument](), wiretest.Full[versionDocument](), wiretest.Full[approvalDocument](),

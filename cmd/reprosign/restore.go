@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/operate/backup"
@@ -16,7 +17,7 @@ import (
 )
 
 func (a *app) restoreCommand() *cobra.Command {
-	o := backup.RestoreOptions{Hint: a.hint, Warn: a.warn}
+	o := backup.RestoreOptions{Hint: a.Hintf, Warn: a.Warnf}
 	var inPlace, prepare bool
 	var output string
 	cmd := &cobra.Command{
@@ -52,7 +53,7 @@ the next log of the policy in --trust.
 				return failure.Usagef("give either the file of a backup, or --in-place, or --prepare")
 			}
 			a.argsParsed = true
-			if err := checkOutput(cmd); err != nil {
+			if err := console.CheckOutput(cmd); err != nil {
 				return err
 			}
 			return a.withResult(output, func() (any, error) {
@@ -76,7 +77,7 @@ the next log of the policy in --trust.
 	for _, other := range []string{"in-place", "identity", "key", "trust", "evidence", "dry-run"} {
 		cmd.MarkFlagsMutuallyExclusive("prepare", other)
 	}
-	outputFlag(cmd, &output, "text", "json")
+	console.OutputFlag(cmd, &output, "text", "json")
 	return cmd
 }
 
@@ -85,8 +86,8 @@ func (a *app) prepareMove(ctx context.Context, o backup.RestoreOptions) (any, er
 	if err != nil {
 		return nil, err
 	}
-	a.print("%s", ticket)
-	a.hint("on the old machine, stop the installation and run: reprosign backup move.age --move-to %s", ticket)
+	a.Printf("%s", ticket)
+	a.Hintf("on the old machine, stop the installation and run: reprosign backup move.age --move-to %s", ticket)
 	return map[string]string{"schema": "reprosign/move-ticket/v1", "ticket": ticket}, nil
 }
 
@@ -142,20 +143,20 @@ func (a *app) explainRestore(r backup.Restored, dryRun bool) error {
 	}
 	switch {
 	case dryRun:
-		a.printStep("ok", what+"; it can be restored here, and nothing was changed")
+		a.PrintStep("ok", what+"; it can be restored here, and nothing was changed")
 		return nil
 	case r.Moved:
-		a.printStep("ok", what+"; it has moved here, the log continues, and nothing is lost")
+		a.PrintStep("ok", what+"; it has moved here, the log continues, and nothing is lost")
 		return nil
 	case r.Follows != "":
-		a.printStep("ok", "the signer follows the next log "+r.Follows)
+		a.PrintStep("ok", "the signer follows the next log "+r.Follows)
 		return nil
 	case r.Next.File == "":
-		a.printStep("ok", what+"; this machine is restored, and the log goes on")
-		a.hint("never start another copy of it")
+		a.PrintStep("ok", what+"; this machine is restored, and the log goes on")
+		a.Hintf("never start another copy of it")
 		return nil
 	}
-	a.printStep("ok", what)
+	a.PrintStep("ok", what)
 	a.explainLoss(r)
 	if next := r.Next; next.Missing != "" {
 		const sign = "reprosign policy sign %s --previous %s --key ADMIN.pem --out %s --force"
@@ -166,20 +167,20 @@ func (a *app) explainRestore(r backup.Restored, dryRun bool) error {
 		return failure.Advise(err, "an admin on another machine needs two files, %s and %s; store the file that comes back as %s",
 			shellPath(next.File), shellPath(next.Previous), shellPath(next.Signed))
 	}
-	a.printStep("ok", fmt.Sprintf("policy %d, in %s, ends that log and continues its entries in %s", r.Next.Serial, r.Next.File, r.Next.Log.Origin))
-	a.hint("never start the old installation again")
+	a.PrintStep("ok", fmt.Sprintf("policy %d, in %s, ends that log and continues its entries in %s", r.Next.Serial, r.Next.File, r.Next.Log.Origin))
+	a.Hintf("never start the old installation again")
 	if witnesses := r.Next.Witnesses; !witnesses.IsZero() {
 		needed := max(witnesses.Quorum, len(witnesses.Keys)-witnesses.Quorum+1) // so many confirm the size of the log at a start
-		a.warn("nothing is signed until %d of the witnesses (%s) know the next log: send them %s; each runs reprosign join policy.json (with its --dir, if any) and restarts, or replaces the old key in logs by %s",
+		a.Warnf("nothing is signed until %d of the witnesses (%s) know the next log: send them %s; each runs reprosign join policy.json (with its --dir, if any) and restarts, or replaces the old key in logs by %s",
 			needed, strings.Join(witnesses.Names(), ", "), shellPath(r.PolicyFile()), r.Next.Log.Key)
 	}
 	if len(r.Next.Signers) > 1 || !r.RunsSigner() {
-		a.warn("signers on other machines may halt: send them %s; each stops, and runs reprosign restore --in-place --trust policy.json", shellPath(r.PolicyFile()))
+		a.Warnf("signers on other machines may halt: send them %s; each stops, and runs reprosign restore --in-place --trust policy.json", shellPath(r.PolicyFile()))
 	}
 	if len(r.Next.Coordinators) > 1 {
-		a.warn("keep the other coordinators stopped until they have joined again, with a new reprosign invite coordinator")
+		a.Warnf("keep the other coordinators stopped until they have joined again, with a new reprosign invite coordinator")
 	}
-	a.hint("when it runs, export and publish new trust files (reprosign trust export), and make a backup")
+	a.Hintf("when it runs, export and publish new trust files (reprosign trust export), and make a backup")
 	return nil
 }
 
@@ -187,38 +188,38 @@ func (a *app) explainLoss(r backup.Restored) {
 	lost := r.Lost
 	switch {
 	case lost.Size > r.Entries:
-		a.warn("at least %d entries of the log are lost: %s has a checkpoint of %d entries", lost.Size-r.Entries, lost.SeenBy, lost.Size)
+		a.Warnf("at least %d entries of the log are lost: %s has a checkpoint of %d entries", lost.Size-r.Entries, lost.SeenBy, lost.Size)
 	case lost.Size > 0:
-		a.print("No loss is known: the largest checkpoint, from %s, has %d entries.", lost.SeenBy, lost.Size)
+		a.Printf("No loss is known: the largest checkpoint, from %s, has %d entries.", lost.SeenBy, lost.Size)
 	default:
-		a.print("How many later entries are lost is not known; no witness or evidence has shown a checkpoint.")
+		a.Printf("How many later entries are lost is not known; no witness or evidence has shown a checkpoint.")
 	}
 	for _, file := range lost.Evidence {
-		a.warn("the decision in %s is lost: submit its release, publish its index, or approve its file or tag again", file)
+		a.Warnf("the decision in %s is lost: submit its release, publish its index, or approve its file or tag again", file)
 	}
-	a.print("A file or tag name that was signed after entry %d stays taken only if --evidence has shown it.", r.Entries)
+	a.Printf("A file or tag name that was signed after entry %d stays taken only if --evidence has shown it.", r.Entries)
 	for _, id := range lost.Unsigned {
-		a.warn("release %s is decided and now gets no signature: the coordinator has it built again", id)
+		a.Warnf("release %s is decided and now gets no signature: the coordinator has it built again", id)
 	}
-	a.print("Repeat what was done after entry %d, in this order:", r.Entries)
-	a.print("  1. changes of the policy after policy %d, above all the removal of stolen keys", r.Before.Serial)
-	a.print("  2. withdrawals and exemptions")
-	a.print("  3. new, extended and revoked signing keys: give each restored signer the newest files in certificates/")
-	a.print("  4. releases: publish each repository once, and submit the packages that it names")
+	a.Printf("Repeat what was done after entry %d, in this order:", r.Entries)
+	a.Printf("  1. changes of the policy after policy %d, above all the removal of stolen keys", r.Before.Serial)
+	a.Printf("  2. withdrawals and exemptions")
+	a.Printf("  3. new, extended and revoked signing keys: give each restored signer the newest files in certificates/")
+	a.Printf("  4. releases: publish each repository once, and submit the packages that it names")
 }
 
 func (a *app) startRestored(ctx context.Context, in backup.Restored) error {
 	if in.FromInit() && !in.HasAddress(ctx) {
-		a.warn("%s is not an address of this machine; give it that address, or run reprosign address HOST%s", in.Address, dirFlag(in.Place))
+		a.Warnf("%s is not an address of this machine; give it that address, or run reprosign address HOST%s", in.Address, dirFlag(in.Place))
 	}
 	if newest, err := in.DefaultData().HSMBackups.Newest(); err == nil && in.Device() != "" {
-		a.hint("if the HSM is lost too, reprosign hsm restore gives a new one its backup of %s", newest.Time.Format(time.RFC3339))
+		a.Hintf("if the HSM is lost too, reprosign hsm restore gives a new one its backup of %s", newest.Time.Format(time.RFC3339))
 	}
 	if in.System() {
 		return a.installer(hsmFlags{}).Start(ctx, in.Units)
 	}
 	if osfile.Exists(in.Public(setup.ProcessesFile)) {
-		a.hint("start it: reprosign run %s", shellPath(in.Dir))
+		a.Hintf("start it: reprosign run %s", shellPath(in.Dir))
 	}
 	return nil
 }

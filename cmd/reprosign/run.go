@@ -35,7 +35,7 @@ The file processes.toml in the directory lists the processes. Name some of them 
 			if err != nil {
 				return err
 			}
-			a.hint("starting %s; Ctrl-C stops all of them", words.Count(len(programs), "process"))
+			a.Hintf("starting %s; Ctrl-C stops all of them", words.Count(len(programs), "process"))
 			return a.supervise(ctx, programs)
 		}),
 	}

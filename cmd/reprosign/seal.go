@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
@@ -142,7 +143,7 @@ func (a *app) checkSecretOutput(o secretOutput) error {
 	switch {
 	case o.file == "" && o.cmd.Flags().Changed("out"): // an unset variable must not send the secret to a job's log
 		return failure.Usagef("--out is empty; name a file")
-	case o.file == "" && isTerminal(a.stdout):
+	case o.file == "" && console.IsTerminal(a.Stdout):
 		return failure.Advise(failure.Usagef("the result is secret, and standard output is a terminal"),
 			"use a pipe, or give --out FILE; --out - prints it here")
 	case o.file == "" || o.file == "-":
@@ -156,14 +157,14 @@ func (a *app) writeSecret(o secretOutput, secret []byte) error {
 		return config.WriteSecretFile(o.file, secret)
 	}
 	// A shell makes the file of > with the usual mode, which lets others read it.
-	if f, ok := a.stdout.(*os.File); ok {
+	if f, ok := a.Stdout.(*os.File); ok {
 		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() && info.Mode()&0o077 != 0 {
 			if err := f.Chmod(0o600); err != nil {
 				return failure.Advise(failure.Usagef("standard output is a file that others can read: %w", err), "give --out FILE")
 			}
 		}
 	}
-	_, err := a.stdout.Write(secret)
+	_, err := a.Stdout.Write(secret)
 	return err
 }
 

@@ -80,8 +80,8 @@ Run the command again after an interruption: it continues.`,
 			if err != nil {
 				return err
 			}
-			a.print("%s", c.Fingerprint())
-			a.hint("the certificate is in %s; give this file to reprosign secure-boot enable with --certificate", c.File)
+			a.Printf("%s", c.Fingerprint())
+			a.Hintf("the certificate is in %s; give this file to reprosign secure-boot enable with --certificate", c.File)
 			return nil
 		}),
 	}

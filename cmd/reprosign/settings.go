@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/proxy"
@@ -62,13 +63,14 @@ func (a *app) loadSettings() error {
 		return err
 	}
 	a.settings, err = config.Load(config.Source{File: file, Environ: a.environ, Flags: a.settingFlags}, defaults())
+	a.Color = a.settings.Color
 	if a.config == "" && a.getenv(config.FileVariable) != "" && errors.Is(err, fs.ErrNotExist) {
 		return failure.Advise(err, "the variable %s names this file; correct it, or run: unset %[1]s", config.FileVariable)
 	}
 	if err != nil {
 		return err
 	}
-	return oneOf("color", a.settings.Color, "auto", "always", "never")
+	return console.OneOf("color", a.settings.Color, "auto", "always", "never")
 }
 
 // configFile returns the file that was named, or the first of the usual ones
@@ -119,7 +121,7 @@ func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 	if missing != nil {
 		return nil, failure.New(failure.Usage, errors.Join(missing...))
 	}
-	if err := oneOf("role", s.Role, string(bus.RolePublisher), string(bus.RoleRebuilder)); err != nil {
+	if err := console.OneOf("role", s.Role, string(bus.RolePublisher), string(bus.RoleRebuilder)); err != nil {
 		return nil, err
 	}
 	c := bus.Config{
@@ -128,11 +130,11 @@ func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 	}
 	conn, err := bus.Connect(ctx, c)
 	if refusal, ok := errors.AsType[*proxy.Error](err); ok && refusal.Status == http.StatusForbidden && bus.OverHTTPS(c.URL) != "" {
-		a.hint("if the proxy allows only port 443, try --nats-url %s", bus.OverHTTPS(c.URL))
+		a.Hintf("if the proxy allows only port 443, try --nats-url %s", bus.OverHTTPS(c.URL))
 	}
 	if patience := max(c.Patience, time.Until(a.deadline)); bus.KindOf(err) == bus.KindUnavailable && patience > 0 {
 		if a.deadline.IsZero() {
-			a.warn("%v; retrying for %v", err, patience)
+			a.Warnf("%v; retrying for %v", err, patience)
 		}
 		within, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/keys/sealed"
@@ -47,7 +48,7 @@ The command says which file the share opens. Compare the fingerprint with the on
 				return err
 			}
 			defer clear(line)
-			a.say("ok", describeShare(holder, f))
+			a.Say("ok", describeShare(holder, f))
 			return a.writeSecret(out, line)
 		}),
 	}
@@ -86,7 +87,7 @@ If your key requires a plugin of age, decrypt the share with age and give it wit
 				holder, err = f.CheckShare(share)
 			}
 			if err == nil {
-				a.printStep("ok", describeShare(holder, f))
+				a.PrintStep("ok", describeShare(holder, f))
 			}
 			return err
 		}),
@@ -119,7 +120,7 @@ So give the result to nobody until reprosign share check --share has accepted it
 			if err != nil {
 				return err
 			}
-			a.hint("check what age decrypts with reprosign share check --share before you give it to anyone")
+			a.Hintf("check what age decrypts with reprosign share check --share before you give it to anyone")
 			return a.writeOut("", encrypted, false)
 		}),
 	}
@@ -167,25 +168,25 @@ with this label and these holders, so compare the fingerprint with the one that 
 				return err
 			}
 			if output == "json" {
-				return a.printJSON(newSealedDocument(f))
+				return a.PrintJSON(newSealedDocument(f))
 			}
 			a.printSealed(f)
 			return nil
 		}),
 	}
-	outputFlag(cmd, &output, "text", "json")
+	console.OutputFlag(cmd, &output, "text", "json")
 	return cmd
 }
 
 func (a *app) printSealed(f *sealed.File) {
-	a.print("label:       %s", f.Label)
-	a.print("id:          %s", f.ID)
-	a.print("generation:  %d", f.Generation)
-	a.print("fingerprint: %s", f.Fingerprint())
-	a.print("threshold:   %d of %s", f.Threshold, words.Count(len(f.Holders), "holder"))
+	a.Printf("label:       %s", f.Label)
+	a.Printf("id:          %s", f.ID)
+	a.Printf("generation:  %d", f.Generation)
+	a.Printf("fingerprint: %s", f.Fingerprint())
+	a.Printf("threshold:   %d of %s", f.Threshold, words.Count(len(f.Holders), "holder"))
 	for _, h := range f.Holders {
 		for _, key := range h.Keys {
-			a.print("holder:      %s %s", h.Name, sealed.DescribeKey(key))
+			a.Printf("holder:      %s %s", h.Name, sealed.DescribeKey(key))
 		}
 	}
 }
@@ -256,7 +257,7 @@ func (a *app) replaceShares(ctx context.Context, path string, shares shareFlags,
 		return err
 	}
 	if left := slices.DeleteFunc(old.Names(), func(name string) bool { return slices.Contains(g.Names(), name) }); len(left) > 0 {
-		a.warn("--holder does not name %s, who will get no new share", strings.Join(left, ", "))
+		a.Warnf("--holder does not name %s, who will get no new share", strings.Join(left, ", "))
 	}
 	o, err := old.Open(ctx, a.shares(shares))
 	if err != nil {
@@ -270,7 +271,7 @@ func (a *app) replaceShares(ctx context.Context, path string, shares shareFlags,
 		return err
 	}
 	a.explainSealed(path, o.File)
-	a.warn("old copies, also those in backups, have the same content and still open with the old shares of %s", old.Group)
-	a.hint("delete the old copies when the holders have checked the new file; if that is not enough, replace the secret itself")
+	a.Warnf("old copies, also those in backups, have the same content and still open with the old shares of %s", old.Group)
+	a.Hintf("delete the old copies when the holders have checked the new file; if that is not enough, replace the secret itself")
 	return nil
 }

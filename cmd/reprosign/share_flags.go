@@ -23,8 +23,8 @@ func (f *shareFlags) define(cmd *cobra.Command) {
 
 // shares returns the shares that the flags name. A person is asked for missing ones; a script fails.
 func (a *app) shares(f shareFlags) sealed.Shares {
-	shares := sealed.Shares{Files: f.files, Warn: a.warn}
-	shares.Opened = func(file *sealed.File) { a.say("ok", "opened "+describeSealed(file)) }
+	shares := sealed.Shares{Files: f.files, Warn: a.Warnf}
+	shares.Opened = func(file *sealed.File) { a.Say("ok", "opened "+describeSealed(file)) }
 	if a.interactive() {
 		shares.Ask = prompt.Secret
 	}
@@ -73,7 +73,7 @@ func (a *app) holderGroup(f holderFlags, old sealed.Group) (sealed.Group, error)
 
 func (a *app) holder(flag string, old sealed.Group) (sealed.Holder, error) {
 	if name, file, _ := strings.Cut(flag, "="); file != "" {
-		return sealed.ReadHolder(name, file, a.warn)
+		return sealed.ReadHolder(name, file, a.Warnf)
 	}
 	if h, err := old.Holder(flag); err == nil {
 		return h, nil
@@ -90,12 +90,12 @@ func describeSealed(f *sealed.File) string {
 
 // explainSealed tells of a file that has new shares.
 func (a *app) explainSealed(path string, f *sealed.File) {
-	a.printStep("ok", "sealed "+path+" for "+f.Group.String()+"; fingerprint "+f.Fingerprint())
+	a.PrintStep("ok", "sealed "+path+" for "+f.Group.String()+"; fingerprint "+f.Fingerprint())
 	switch n := len(f.Holders); {
 	case f.Threshold == 1:
-		a.warn("the threshold is 1, so each holder can open the file alone")
+		a.Warnf("the threshold is 1, so each holder can open the file alone")
 	case f.Threshold == n:
-		a.warn("all %d holders are required, so the content is lost if one of them loses their key", n)
+		a.Warnf("all %d holders are required, so the content is lost if one of them loses their key", n)
 	}
-	a.hint("give each holder a copy of the file and its fingerprint; each then runs reprosign share check FILE --identity KEY")
+	a.Hintf("give each holder a copy of the file and its fingerprint; each then runs reprosign share check FILE --identity KEY")
 }

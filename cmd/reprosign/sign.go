@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/operate/approve"
 )
@@ -41,7 +42,7 @@ has ended, but not after a withdrawal.`,
 	}
 	cmd.Flags().BoolVar(&s.Force, "force", false, "replace a signature or evidence that was not made by approval")
 	durationFlag(cmd, &s.Timeout, "timeout", 30*time.Minute, "how long to wait for the signature, and for a server that is unavailable")
-	outputFlag(cmd, &output, "text", "json")
+	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, append(busSettings, "trust")...)
 	return cmd
 }
@@ -86,20 +87,20 @@ type signDocument struct {
 // reportSigned says what was signed and written, and returns the result for programs.
 func (a *app) reportSigned(asked *approve.Approval, signed *approve.Signed) *signDocument {
 	r := signed.Report
-	a.print("%s: signed, verified; %s (%s)", asked.Subject(), r.Decision.Sentence(), strings.Join(r.Decision.Approvers, ", "))
+	a.Printf("%s: signed, verified; %s (%s)", asked.Subject(), r.Decision.Sentence(), strings.Join(r.Decision.Approvers, ", "))
 	for _, file := range signed.Written {
-		a.print("wrote %s", file)
+		a.Printf("wrote %s", file)
 	}
 	if r.ID != asked.Envelope.Digest() {
-		a.hint("these bytes were signed before, so this is the signature and evidence of that approval: %s for the suite %s, of %v, with the reason %q",
+		a.Hintf("these bytes were signed before, so this is the signature and evidence of that approval: %s for the suite %s, of %v, with the reason %q",
 			r.Approval.Subject(), r.Approval.Suite, r.Approval.At, r.Approval.Reason)
 	}
-	a.printNotes(r.Caveats())
+	a.PrintNotes(r.Caveats())
 	if asked.Kind == attest.ApprovedTag {
-		a.hint("the tag is in this repository; publish it with: git push origin tag %s", words.Shell(asked.Name))
+		a.Hintf("the tag is in this repository; publish it with: git push origin tag %s", words.Shell(asked.Name))
 	}
 	if a.settings.Dashboard != "" {
-		a.hint("its page is %s/approvals/%v", strings.TrimRight(a.settings.Dashboard, "/"), r.ID)
+		a.Hintf("its page is %s/approvals/%v", strings.TrimRight(a.settings.Dashboard, "/"), r.ID)
 	}
 	return &signDocument{
 		"reprosign/sign/v1", r.ID, asked.Kind, asked.Name, asked.SHA256,

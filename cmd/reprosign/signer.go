@@ -64,7 +64,7 @@ Run it again after an interruption, with the same passphrases: it continues.`,
 			return a.withHSM(f, func(d *hsm.Device) error {
 				err := d.Setup(ctx, hsm.SetupOptions{UsersOnly: true})
 				if err == nil {
-					a.hint("the HSM is ready; reprosign signer add-key creates a signing key")
+					a.Hintf("the HSM is ready; reprosign signer add-key creates a signing key")
 				}
 				return err
 			})
@@ -130,9 +130,9 @@ again after an interruption: it continues.`,
 			if err != nil {
 				return err
 			}
-			a.print("%s", c.Fingerprint())
-			a.hint("the certificate is in %s; give this file to %s with --certificate", c.File, next)
-			a.hint("if it is to replace a key: reprosign-signer key rotate OLD.asc %s", shellPath(c.File))
+			a.Printf("%s", c.Fingerprint())
+			a.Hintf("the certificate is in %s; give this file to %s with --certificate", c.File, next)
+			a.Hintf("if it is to replace a key: reprosign-signer key rotate OLD.asc %s", shellPath(c.File))
 			return nil
 		}),
 	}

@@ -29,12 +29,12 @@ signer. See the new one sign first (docs/operate/signer-host.md). Run it again a
 			return err
 		}
 		if len(r.Paths) == 0 {
-			a.print("Nothing to do: %s has no signer.", r.Public(""))
+			a.Printf("Nothing to do: %s has no signer.", r.Public(""))
 			return nil
 		}
-		a.print("To be deleted:")
+		a.Printf("To be deleted:")
 		for _, path := range r.Paths {
-			a.print("  %s", path)
+			a.Printf("  %s", path)
 		}
 		if dryRun {
 			return nil
@@ -47,8 +47,8 @@ signer. See the new one sign first (docs/operate/signer-host.md). Run it again a
 		if err := a.installer(hsmFlags{}).RemoveSigner(ctx, r); err != nil {
 			return err
 		}
-		a.print("The signer is removed.")
-		a.warn("earlier backups of this machine still have its passphrases; replace them on the new signer (docs/operate/signer-host.md)")
+		a.Printf("The signer is removed.")
+		a.Warnf("earlier backups of this machine still have its passphrases; replace them on the new signer (docs/operate/signer-host.md)")
 		return nil
 	})
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be deleted, and delete nothing")

@@ -43,9 +43,9 @@ A dashboard could withhold a revocation. So replace the file of --certificate wh
 				return withoutStatus(err)
 			}
 			for _, caveat := range caveats {
-				a.warn("%s", caveat)
+				a.Warnf("%s", caveat)
 			}
-			return a.printJSON(response)
+			return a.PrintJSON(response)
 		}),
 	}
 	f := cmd.Flags()

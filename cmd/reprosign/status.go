@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
@@ -68,7 +69,7 @@ This command prints what the coordinator answers. To verify the evidence, use re
 			return err
 		}),
 	}
-	outputFlag(cmd, &output, "text", "json")
+	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, busSettings...)
 	return cmd
 }
@@ -76,7 +77,7 @@ This command prints what the coordinator answers. To verify the evidence, use re
 func (a *app) statusOfAll(ctx context.Context, conn *bus.Conn, t query.Target, output string) (err error) {
 	targets := []query.Target{t}
 	if output == "text" { // JSON is one document, about one release
-		if targets, err = query.ResolveAll(ctx, targets, conn, query.ToShow, a.hint); err != nil {
+		if targets, err = query.ResolveAll(ctx, targets, conn, query.ToShow, a.Hintf); err != nil {
 			return err
 		}
 	}
@@ -89,7 +90,7 @@ func (a *app) statusOfAll(ctx context.Context, conn *bus.Conn, t query.Target, o
 }
 
 func (a *app) status(ctx context.Context, conn *bus.Conn, t query.Target, output string) error {
-	r, err := t.Show(ctx, conn, a.hint)
+	r, err := t.Show(ctx, conn, a.Hintf)
 	if err != nil {
 		return err
 	}
@@ -99,40 +100,40 @@ func (a *app) status(ctx context.Context, conn *bus.Conn, t query.Target, output
 	}
 	d.Build = t.Build
 	if err := a.inquiry(conn).Complete(ctx, d); err != nil {
-		a.warn("the likely cause and the page of the release are not known: %v", err)
+		a.Warnf("the likely cause and the page of the release are not known: %v", err)
 	}
 	if output == "json" {
-		return a.printJSON(d)
+		return a.PrintJSON(d)
 	}
 	a.printRelease(d)
-	new(query.MissingAgents).Warn(ctx, conn, r, a.warn)
+	new(query.MissingAgents).Warn(ctx, conn, r, a.Warnf)
 	return nil
 }
 
 func (a *app) printRelease(d *query.Release) {
-	a.print("%s: %s", d.Title(), query.Verdict(d.State, d.Insecure))
-	a.print("  release   %v, attempt %d", d.Release, d.Attempt)
+	a.Printf("%s: %s", d.Title(), query.Verdict(d.State, d.Insecure))
+	a.Printf("  release   %v, attempt %d", d.Release, d.Attempt)
 	if d.Newest != d.Release {
-		a.print("  newest    %v", d.Newest)
+		a.Printf("  newest    %v", d.Newest)
 	}
 	a.printGit(d.Git)
-	a.print("  policy    %d, %d of %s", d.Policy.Serial, d.Policy.N, words.Count(d.Policy.M, "operator"))
-	a.print("  reason    %s", d.Reason)
+	a.Printf("  policy    %d, %d of %s", d.Policy.Serial, d.Policy.N, words.Count(d.Policy.M, "operator"))
+	a.Printf("  reason    %s", d.Reason)
 	a.printOutcome(d)
-	a.print("  opened    %v, deadline %v", d.Opened, d.Deadline)
+	a.Printf("  opened    %v, deadline %v", d.Opened, d.Deadline)
 	for _, v := range d.Votes {
 		if d.Final && policy.View(v.View) == policy.ViewPending {
 			v.View = "no answer"
 		}
-		a.print("  %-12s %s (%s)", v.View, v.Rebuilder, v.Operator)
+		a.Printf("  %-12s %s (%s)", v.View, v.Rebuilder, v.Operator)
 	}
 	for _, f := range d.Artifacts {
-		a.print("  %v  %s, %s", f.SHA256, f.Name, words.Count(len(f.Signatures), "signature"))
+		a.Printf("  %v  %s, %s", f.SHA256, f.Name, words.Count(len(f.Signatures), "signature"))
 	}
 	if d.Log != nil {
-		a.print("  log       entry %d in a tree of %d", d.Log.Index, d.Log.Size)
+		a.Printf("  log       entry %d in a tree of %d", d.Log.Index, d.Log.Size)
 	}
-	a.hint("%s", d.Advice())
+	a.Hintf("%s", d.Advice())
 }
 
 // printGit prints where a release from Git comes from, and nothing for nil. It may not be
@@ -141,23 +142,23 @@ func (a *app) printGit(g *evidence.Git) {
 	if g == nil {
 		return
 	}
-	a.print("  from      %s, as the publisher says", g.Repository)
-	a.print("  tag       %s", g.Tag)
+	a.Printf("  from      %s, as the publisher says", g.Repository)
+	a.Printf("  tag       %s", g.Tag)
 	for i, key := range g.TagKeys {
 		if i == 0 {
-			a.print("            rebuilders vote only if it is signed by %s", key)
+			a.Printf("            rebuilders vote only if it is signed by %s", key)
 		} else {
-			a.print("            or by %s", key)
+			a.Printf("            or by %s", key)
 		}
 	}
-	a.print("  commit    %s", g.Commit)
+	a.Printf("  commit    %s", g.Commit)
 	if g.ChosenBy == evidence.ChosenByPublisher {
-		a.print("            the publisher chose it; the policy names no keys for the tags of this source")
+		a.Printf("            the publisher chose it; the policy names no keys for the tags of this source")
 	}
 	if g.Subdirectory != "" {
-		a.print("  directory %s", g.Subdirectory)
+		a.Printf("  directory %s", g.Subdirectory)
 	}
 	if g.Image != "" {
-		a.print("  image     %s", g.Image)
+		a.Printf("  image     %s", g.Image)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
@@ -83,7 +84,7 @@ While the new release is open, the same command continues with it.
 			case s.Name == "":
 				return failure.Usagef("nothing to submit: name a Git tag, a package URL, a .dsc, a .buildinfo or a recipe, or give --policy")
 			}
-			if !yes && a.interactive() && isTerminal(a.stderr) { // the question needs the warnings before it
+			if !yes && a.interactive() && console.IsTerminal(a.Stderr) { // the question needs the warnings before it
 				s.Confirm = func(ctx context.Context, question string) (bool, error) { return confirm(ctx, question, "no") }
 			}
 			return a.submit(ctx, s, after)
@@ -176,12 +177,12 @@ func (a *app) tryPolicy(ctx context.Context, file, output string) error {
 // hintSeparateBus says nothing where the coordinator is known to run the bus itself.
 func (a *app) hintSeparateBus() {
 	if settings, _ := a.configFile(); setup.DirOfSettings(settings) == "" {
-		a.hint("a separate bus follows by itself if its hosts have run reprosign join --role bus")
+		a.Hintf("a separate bus follows by itself if its hosts have run reprosign join --role bus")
 	}
 }
 
 func (a *app) sendPolicy(ctx context.Context, file, output string) error {
-	if err := oneOf("output", output, "text", "json"); err != nil {
+	if err := console.OneOf("output", output, "text", "json"); err != nil {
 		return err
 	}
 	client := a.admin()
@@ -206,9 +207,9 @@ func (a *app) sendPolicy(ctx context.Context, file, output string) error {
 		}
 	}
 	if output == "json" {
-		return a.printJSON(submitDocument{Schema: schemaSubmit, Policy: p.Digest})
+		return a.PrintJSON(submitDocument{Schema: schemaSubmit, Policy: p.Digest})
 	}
-	a.print("%v", p.Digest)
-	a.hint("policy %d is accepted", p.Serial)
+	a.Printf("%v", p.Digest)
+	a.Hintf("policy %d is accepted", p.Serial)
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
@@ -55,7 +56,7 @@ func (a *app) publisherFor(w *afterSubmit) (*publisher.Client, error) {
 	case w.BinarySignatures:
 		err = failure.Usagef("--binary-signatures requires --wait and --out")
 	default:
-		err = oneOf("output", w.output, "text", "json")
+		err = console.OneOf("output", w.output, "text", "json")
 	}
 	if err != nil {
 		return nil, err
@@ -86,7 +87,7 @@ func (a *app) afterSubmit(ctx context.Context, c *publisher.Client, b publisher.
 			failures = append(failures, explainError(ctx, a.inquiry(c.Conn), err))
 		}
 	}
-	return a.reportButWorst(failures)
+	return a.ReportButWorst(failures, exitCode)
 }
 
 // printSubmitted prints a release with its status, or with the reason why that is unknown.
@@ -100,8 +101,8 @@ func (a *app) printSubmitted(s publisher.Submitted, status *bus.ReleaseStatus, u
 		doc.Reason = release.Reason
 	}
 	if output != "json" {
-		a.print("%v", s.Release)
-	} else if err := a.printJSON(doc); err != nil {
+		a.Printf("%v", s.Release)
+	} else if err := a.PrintJSON(doc); err != nil {
 		return err
 	}
 	switch {
@@ -109,12 +110,12 @@ func (a *app) printSubmitted(s publisher.Submitted, status *bus.ReleaseStatus, u
 		return release.NotSigned()
 	case output == "json":
 	case release != nil && release.State != "building":
-		a.hint("%s is %s; %s", release.Title(), release.State, release.Advice())
+		a.Hintf("%s is %s; %s", release.Title(), release.State, release.Advice())
 	case release != nil || errors.Is(unknown, query.ErrUnknown): // opened a moment ago, and not shown yet
-		a.hint("attempt %d at %s %s %s is open; reprosign wait %v returns when it is signed",
+		a.Hintf("attempt %d at %s %s %s is open; reprosign wait %v returns when it is signed",
 			s.Attempt, s.Statement.Source, s.Statement.Version, s.Statement.Architecture, s.Release)
 	default:
-		a.warn("submitted, but the state of the release is not known: %v", unknown)
+		a.Warnf("submitted, but the state of the release is not known: %v", unknown)
 	}
 	return nil
 }

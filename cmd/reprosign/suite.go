@@ -62,9 +62,9 @@ Without --key, it signs with the admin's key that reprosign init or reprosign jo
 				}
 				return i.AddSuite(ctx, addition, args[0], like)
 			}, func(added setup.Added) {
-				a.print("Users verify the files of suite %s with %s.", args[0], shellPath(added.Certificate.File))
+				a.Printf("Users verify the files of suite %s with %s.", args[0], shellPath(added.Certificate.File))
 				if fromGit && added.State == policyedit.Submitted {
-					a.hint("release a tag with %s submit git+URL@TAG --suite %s --wait --out dist", a.self(), args[0])
+					a.Hintf("release a tag with %s submit git+URL@TAG --suite %s --wait --out dist", a.self(), args[0])
 				}
 			})
 		}),

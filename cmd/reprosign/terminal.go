@@ -6,18 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"regexp"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
-	"golang.org/x/term"
-
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/process"
@@ -30,92 +24,25 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// colors of the words that begin a line; without color the words stay.
-var colors = map[string]string{"error": "31", "warning": "33", "hint": "36", "ok": "32", "problem": "31", "stopped": "1;31", "LOOSER": "1;33"}
-
-// say writes one line for a person to standard error.
-func (a *app) say(word, text string) {
-	a.writeLine(a.stderr, word, text)
-}
-
-// print writes a line of the result. What it prints came from others:
-// nothing in it may move the cursor.
-func (a *app) print(format string, args ...any) {
-	fmt.Fprintln(a.stdout, words.Plain(fmt.Sprintf(format, args...)))
-}
-
-// printStep writes a result that begins with a word such as ok.
-func (a *app) printStep(word, text string) {
-	a.writeLine(a.stdout, word, text)
-}
-
-// releaseID matches an id where a message names a release, but no digest of a file, path or URL.
-// Its groups are what stays: commands take the first 12 digits too.
-var releaseID = regexp.MustCompile(`((?:^|release |reprosign (?:wait|status|explain|retry) )[0-9a-f]{12})[0-9a-f]{52}($|[ :;,])`)
-
-func (a *app) writeLine(w io.Writer, word, text string) {
-	if a.shortIDs && isTerminal(w) {
-		text = releaseID.ReplaceAllString(text, "$1$2")
-	}
-	a.writing.Lock()
-	defer a.writing.Unlock()
-	a.display.Above(func() { fmt.Fprintf(w, "%s %s\n", a.paint(w, word), words.Plain(text)) })
-}
-
-// paint returns the word with its colon, colored if w shows colors.
-func (a *app) paint(w io.Writer, word string) string {
-	if code := colors[word]; code != "" && a.colored(w) {
-		return "\x1b[" + code + "m" + word + ":\x1b[0m"
-	}
-	return word + ":"
-}
-
-func (a *app) colored(w io.Writer) bool {
-	switch a.settings.Color {
-	case "always":
-		return true
-	case "never":
-		return false
-	}
-	// https://no-color.org: any value but the empty one.
-	off := slices.ContainsFunc(a.environ, func(v string) bool { return strings.HasPrefix(v, "NO_COLOR=") && v != "NO_COLOR=" })
-	return !off && isTerminal(w)
-}
-
-func isTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
-}
-
-// printJSON writes a result for programs.
-func (a *app) printJSON(v any) error {
-	data, err := json.Marshal(v, json.Deterministic(true), jsontext.WithIndent("  "))
-	if err != nil {
-		return fmt.Errorf("writing the result: %w", err)
-	}
-	_, err = fmt.Fprintln(a.stdout, string(data))
-	return err
-}
-
 // withResult runs work that explains itself to a person as it goes. With the output json, this text
 // goes to standard error, and the result of the work to standard output.
 func (a *app) withResult(output string, work func() (any, error)) error {
-	stdout := a.stdout
+	stdout := a.Stdout
 	if output == "json" {
-		a.stdout = a.stderr
+		a.Stdout = a.Stderr
 	}
 	result, err := work()
-	a.stdout = stdout
+	a.Stdout = stdout
 	if err != nil || output != "json" {
 		return err
 	}
-	return a.printJSON(result)
+	return a.PrintJSON(result)
 }
 
 // interactive reports whether a person types the input.
 func (a *app) interactive() bool {
 	f, ok := a.stdin.(*os.File)
-	return ok && isTerminal(f)
+	return ok && console.IsTerminal(f)
 }
 
 // confirm asks a question at the terminal. Usual is "yes" or "no": the answer of Enter alone.
@@ -161,15 +88,15 @@ func (a *app) printFinding(word string, f health.Finding) {
 	if f.Level == health.Stopped && f.Topic != health.Process {
 		text += "; nothing can be signed"
 	}
-	a.say(word, text)
+	a.Say(word, text)
 	if f.Advice != "" {
-		a.say("hint", f.Advice)
+		a.Say("hint", f.Advice)
 	}
 }
 
 // supervise runs programs until ctx ends. It says when all are ready, and what is wrong if they are not.
 func (a *app) supervise(ctx context.Context, programs []process.Kept) error {
-	ready := func() { a.printStep("ok", "all processes are ready") }
+	ready := func() { a.PrintStep("ok", "all processes are ready") }
 	stop := doctor.Watch(ctx, programs, ready, func(f health.Finding) {
 		if f.Level == health.Stopped || f.Topic == health.Process {
 			a.printFinding("error", f)
@@ -178,7 +105,7 @@ func (a *app) supervise(ctx context.Context, programs []process.Kept) error {
 		}
 	})
 	defer stop()
-	return process.Keep(ctx, a.stdout, programs)
+	return process.Keep(ctx, a.Stdout, programs)
 }
 
 // progress remembers what a person was told of the work, so that it is not repeated.
@@ -198,7 +125,7 @@ func (a *app) showProgress() publisher.Progress {
 		case publisher.Transfer:
 			a.display.Activity(e.Text)
 			if a.display == nil && a.progress.dueInLog(e.Subject) {
-				a.say("progress", e.Text)
+				a.Say("progress", e.Text)
 			}
 		case publisher.Waiting:
 			if a.display != nil && e.Release != nil {
@@ -211,9 +138,9 @@ func (a *app) showProgress() publisher.Progress {
 				a.display.Remove(e.Release)
 			}
 		case publisher.Hint:
-			a.hint("%s", e.Text)
+			a.Hintf("%s", e.Text)
 		case publisher.Warning:
-			a.warn("%s", e.Text)
+			a.Warnf("%s", e.Text)
 		}
 	}
 }
@@ -250,7 +177,7 @@ func (a *app) waitingOn(what, reason string) {
 	if what != "" {
 		reason = what + ": " + reason
 	}
-	a.say("waiting", reason)
+	a.Say("waiting", reason)
 }
 
 // shellPath quotes a path for a shell where that is needed. A path below the working directory is shortened.

@@ -13,7 +13,6 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/export"
 	"github.com/reprosign/reprosign/internal/client/query"
-	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 	"github.com/reprosign/reprosign/internal/service/program"
 )
@@ -53,9 +52,9 @@ If you trust the witnesses in the policy, you do not need this: what you got is 
 				return err
 			}
 			if !t.Witnesses.Independent(p.Log.Operator) {
-				a.warn("%d of these witnesses may all belong to one operator: every verdict will say unwitnessed", quorum)
+				a.Warnf("%d of these witnesses may all belong to one operator: every verdict will say unwitnessed", quorum)
 			}
-			_, err = a.stdout.Write(append(data, '\n'))
+			_, err = a.Stdout.Write(append(data, '\n'))
 			return err
 		}),
 	}
@@ -66,13 +65,7 @@ If you trust the witnesses in the policy, you do not need this: what you got is 
 }
 
 // trust reads the trust file that the settings name.
-func (a *app) trust() (evidence.Trust, error) {
-	if a.settings.Trust == "" {
-		return evidence.Trust{}, failure.Advise(failure.Usagef("no trust file"),
-			"give --trust FILE: the trust.json or the signed policy that you got from the admins, not one that came with the evidence")
-	}
-	return verify.ReadTrust(a.settings.Trust)
-}
+func (a *app) trust() (evidence.Trust, error) { return a.verifySettings().ReadTrust() }
 
 func (a *app) trustExportCommand() *cobra.Command {
 	var options export.Options
@@ -124,9 +117,9 @@ Distribute these files over a channel that people already trust, and never toget
 		if err := a.printExported(to, filesDocument{Policy: r.Policy.Serial, Version: r.Version}, r.Files); err != nil {
 			return err
 		}
-		a.hint("exported policy %d, which expires at %v", r.Policy.Serial, r.Policy.Expires)
+		a.Hintf("exported policy %d, which expires at %v", r.Policy.Serial, r.Policy.Expires)
 		if r.Version != "" {
-			a.hint("the keyring packages have version %s; if that is new, build and publish them", r.Version)
+			a.Hintf("the keyring packages have version %s; if that is new, build and publish them", r.Version)
 		}
 		return nil
 	})
@@ -147,7 +140,7 @@ func (a *app) exportTrust(ctx context.Context, o export.Options) (*export.Export
 	}
 	o.Installation = filepath.Dir(a.settings.Trust)
 	o.Now = time.Now()
-	o.Warn = a.warn
+	o.Warn = a.Warnf
 	if a.settings.Dashboard != "" {
 		dashboard, err := query.OpenDashboard(a.settings.Dashboard)
 		if err != nil {

@@ -44,10 +44,10 @@ func (a *app) upgradeDatabase(ctx context.Context, file string) error {
 	if err != nil {
 		return err
 	}
-	if err := admin.Migrate(ctx, a.stderr); err != nil {
+	if err := admin.Migrate(ctx, a.Stderr); err != nil {
 		return err
 	}
-	a.printStep("ok", "the database on "+admin.Address.Host+" is up to date")
+	a.PrintStep("ok", "the database on "+admin.Address.Host+" is up to date")
 	return nil
 }
 
@@ -57,8 +57,8 @@ func (a *app) upgradeServices() error {
 		return err
 	}
 	for _, file := range changed {
-		a.printStep("ok", "updated "+file)
+		a.PrintStep("ok", "updated "+file)
 	}
-	a.hint("to apply this: systemctl daemon-reload && systemctl try-restart reprosign-coordinator reprosign-dashboard")
+	a.Hintf("to apply this: systemctl daemon-reload && systemctl try-restart reprosign-coordinator reprosign-dashboard")
 	return nil
 }

@@ -6,7 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/cmd/internal/console"
+	"github.com/reprosign/reprosign/internal/service/program/about"
 )
 
 type versionDocument struct {
@@ -25,10 +26,10 @@ func (a *app) versionCommand() *cobra.Command {
 		Example: "  reprosign version -o json",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { // without the settings: it must work when they are broken
-			if err := checkOutput(cmd); err != nil {
+			if err := console.CheckOutput(cmd); err != nil {
 				return err
 			}
-			d := versionDocument{Schema: "reprosign/version/v1", Version: program.Version()}
+			d := versionDocument{Schema: "reprosign/version/v1", Version: about.Version()}
 			if info, ok := debug.ReadBuildInfo(); ok {
 				d.Go = info.GoVersion
 				for _, s := range info.Settings {
@@ -41,12 +42,12 @@ func (a *app) versionCommand() *cobra.Command {
 				}
 			}
 			if output == "json" {
-				return a.printJSON(d)
+				return a.PrintJSON(d)
 			}
-			a.print("reprosign %s", strings.Join(strings.Fields(d.Version+" "+d.Revision+" "+d.Go), " "))
+			a.Printf("reprosign %s", strings.Join(strings.Fields(d.Version+" "+d.Revision+" "+d.Go), " "))
 			return nil
 		},
 	}
-	outputFlag(cmd, &output, "text", "json")
+	console.OutputFlag(cmd, &output, "text", "json")
 	return cmd
 }

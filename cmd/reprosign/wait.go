@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/publisher"
@@ -60,13 +61,13 @@ $GITHUB_STEP_SUMMARY. For the exit status see reprosign help exit-codes.` + rele
 			}
 			targets, err := publisher.ExpandTargets(args, all)
 			for _, path := range targets.Skipped {
-				a.warn("skipping %s: it is not a package or a program", path)
+				a.Warnf("skipping %s: it is not a package or a program", path)
 			}
 			if err != nil {
 				return err
 			}
 			if len(targets.Skipped) > 0 {
-				a.hint("skipped files are not verified; --all waits for every file")
+				a.Hintf("skipped files are not verified; --all waits for every file")
 			}
 			w.Directories = targets.Directories
 			if err := a.connectClient(ctx, c, false); err != nil {
@@ -74,7 +75,7 @@ $GITHUB_STEP_SUMMARY. For the exit status see reprosign help exit-codes.` + rele
 			}
 			defer c.Conn.Close()
 			defer a.watchHealth(ctx, c.Conn)()
-			if targets.List, err = query.ResolveAll(ctx, targets.List, c.Conn, query.ToWait, a.hint); err != nil {
+			if targets.List, err = query.ResolveAll(ctx, targets.List, c.Conn, query.ToWait, a.Hintf); err != nil {
 				return err
 			}
 			return a.printResults(w, a.explainResults(ctx, c, c.Wait(ctx, targets.List, w.WaitOptions)))
@@ -90,20 +91,20 @@ func (w *waitFlags) flags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&w.Until, "for", "signed", "state to wait for: agreed, logged or signed")
 	cmd.Flags().StringVar(&w.EvidenceDir, "evidence", "", "directory to store verified evidence bundles in, as RELEASE.evidence.json; created if it does not exist")
 	cmd.Flags().StringVar(&w.OutDir, "out", "", "directory to store the files in, with their signatures and evidence, as reprosign fetch does")
-	complete(cmd, "for", "agreed", "logged", "signed")
+	console.Complete(cmd, "for", "agreed", "logged", "signed")
 	w.timeoutAndOutputFlags(cmd)
 }
 
 func (w *waitFlags) timeoutAndOutputFlags(cmd *cobra.Command) {
 	durationFlag(cmd, &w.timeout, "timeout", 30*time.Minute, "how long to wait, such as 90s, 2h or 1d; 0 checks once, negative is a week")
 	cmd.Flags().BoolVar(&w.BinarySignatures, "binary-signatures", false, "also store each signature as NAME.sig in the directory of --out")
-	outputFlag(cmd, &w.output, "text", "json", "github")
+	console.OutputFlag(cmd, &w.output, "text", "json", "github")
 }
 
 // prepareWait checks the flags and starts the time-out. It returns the trust to verify evidence
 // against, which is required only to wait for signatures.
 func (a *app) prepareWait(w *waitFlags) (evidence.Trust, error) {
-	if err := oneOf("for", w.Until, "agreed", "logged", "signed"); err != nil {
+	if err := console.OneOf("for", w.Until, "agreed", "logged", "signed"); err != nil {
 		return evidence.Trust{}, err
 	}
 	if w.output == "github" && a.getenv("GITHUB_OUTPUT") == "" {
@@ -112,7 +113,7 @@ func (a *app) prepareWait(w *waitFlags) (evidence.Trust, error) {
 	if err := a.checkOut(w); err != nil {
 		return evidence.Trust{}, err
 	}
-	a.shortIDs = true
+	a.ShortIDs = true
 	a.waitAtMost(&w.timeout)
 	if w.Until != "signed" && a.settings.Trust == "" {
 		return evidence.Trust{}, nil

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
@@ -16,9 +16,6 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/publisher"
 )
-
-// severity orders exit statuses: of several results the worst counts.
-var severity = []int{failure.Unverified, failure.Refused, failure.Denied, failure.Failed, failure.Unavailable, failure.Interrupted, failure.Timeout, failure.OK}
 
 // retryAfter is what a pipeline is told after a time-out, in seconds.
 const retryAfter = 60
@@ -66,9 +63,9 @@ func (a *app) printResults(w waitFlags, results []publisher.WaitResult) error {
 			failures = append(failures, r.Err)
 		}
 	}
-	doc.Exit = exitCode(worstOf(failures))
+	doc.Exit = exitCode(console.Worst(failures, exitCode))
 	if w.output == "json" {
-		if err := a.printJSON(doc); err != nil {
+		if err := a.PrintJSON(doc); err != nil {
 			return err
 		}
 	} else {
@@ -79,27 +76,7 @@ func (a *app) printResults(w waitFlags, results []publisher.WaitResult) error {
 			return err
 		}
 	}
-	return a.reportButWorst(failures)
-}
-
-// reportButWorst reports all errors but the worst, which is returned: run reports it.
-func (a *app) reportButWorst(failures []error) error {
-	worst := worstOf(failures)
-	for _, err := range failures {
-		if err != worst { //nolint:errorlint // this very error
-			a.report(err)
-		}
-	}
-	return worst
-}
-
-func worstOf(failures []error) error {
-	for _, code := range severity {
-		if i := slices.IndexFunc(failures, func(err error) bool { return exitCode(err) == code }); i >= 0 {
-			return failures[i]
-		}
-	}
-	return errors.Join(failures...)
+	return a.ReportButWorst(failures, exitCode)
 }
 
 // printWait prints a line for each target that reached its state.
@@ -112,12 +89,12 @@ func (a *app) printWait(doc waitDocument) {
 		if !r.Verified {
 			verified = "not verified"
 		}
-		a.printStep("ok", fmt.Sprintf("%s: %s, %s: release %v", r.Release.Title(), r.Release.State, verified, r.Release.Release))
+		a.PrintStep("ok", fmt.Sprintf("%s: %s, %s: release %v", r.Release.Title(), r.Release.State, verified, r.Release.Release))
 		for _, path := range r.Files {
-			a.printStep("ok", path+": stored with its signature")
+			a.PrintStep("ok", path+": stored with its signature")
 		}
 		for _, c := range r.Caveats {
-			a.warn("%s", c)
+			a.Warnf("%s", c)
 		}
 	}
 }
@@ -213,11 +190,11 @@ func explainError(ctx context.Context, q query.Inquiry, err error) error {
 func (a *app) printOutcome(d *query.Release) {
 	switch {
 	case d.Cause != "":
-		a.print("  cause     %s", d.Cause)
+		a.Printf("  cause     %s", d.Cause)
 	case d.Differences != nil && d.Differences.NotCompared != "":
-		a.print("  cause     unknown. %s", d.Differences.NotCompared)
+		a.Printf("  cause     unknown. %s", d.Differences.NotCompared)
 	}
 	if d.Page != "" {
-		a.print("  page      %s", d.Page)
+		a.Printf("  page      %s", d.Page)
 	}
 }

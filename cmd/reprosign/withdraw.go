@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/operate/admin"
 	"github.com/reprosign/reprosign/internal/service/program"
@@ -43,7 +44,7 @@ Without --by, the name is found by the key, in the policy of --trust and those a
   reprosign withdraw "$RELEASE" --reason "wrong suite" --only-release --as publisher --by press --key press.pem`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
-			if err := oneOf("as", string(q.Role), string(attest.RoleAdmin), string(attest.RolePublisher)); err != nil {
+			if err := console.OneOf("as", string(q.Role), string(attest.RoleAdmin), string(attest.RolePublisher)); err != nil {
 				return err
 			}
 			if err := q.SetTarget(args[0]); err != nil {
@@ -55,7 +56,7 @@ Without --by, the name is found by the key, in the policy of --trust and those a
 				return err
 			}
 			if output == "json" {
-				return a.printJSON(withdrawDocument{"reprosign/withdraw/v1", w.Release, w.File, string(w.Role), w.By, words.Plain(w.Reason), w.OnlyRelease, w.Stopped})
+				return a.PrintJSON(withdrawDocument{"reprosign/withdraw/v1", w.Release, w.File, string(w.Role), w.By, words.Plain(w.Reason), w.OnlyRelease, w.Stopped})
 			}
 			a.printWithdrawn(w)
 			return nil
@@ -66,10 +67,10 @@ Without --by, the name is found by the key, in the policy of --trust and those a
 	cmd.Flags().StringVar(&q.By, "by", "", "name of the author in the policy")
 	cmd.Flags().BoolVar(&q.OnlyRelease, "only-release", false, "allow the files in other releases")
 	cmd.Flags().BoolVar(&q.OnlyFile, "only-file", false, "withdraw exactly this file, and no release")
-	outputFlag(cmd, &output, "text", "json")
+	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)
 	program.Require(cmd, "reason", "as")
-	complete(cmd, "as", string(attest.RoleAdmin), string(attest.RolePublisher))
+	console.Complete(cmd, "as", string(attest.RoleAdmin), string(attest.RolePublisher))
 	cmd.AddCommand(a.liftCommand())
 	return cmd
 }
@@ -88,33 +89,33 @@ type withdrawDocument struct {
 
 // printWithdrawn says what a withdrawal does.
 func (a *app) printWithdrawn(w *admin.Withdrawn) {
-	a.print("%v", cmp.Or(w.File, w.Release))
+	a.Printf("%v", cmp.Or(w.File, w.Release))
 	for _, what := range w.Stopped {
-		a.hint("stopped: %s", what)
+		a.Hintf("stopped: %s", what)
 	}
 	if w.Approved != "" {
-		a.hint("the %s is withdrawn by %s %s; no approval has these bytes signed, and reprosign sign refuses them", w.Approved, w.Role, w.By)
-		a.hint("if it is signed already, copies of that signature stay valid: remove it wherever it is published, and withdraw what was released from it, which list --source NAME shows")
+		a.Hintf("the %s is withdrawn by %s %s; no approval has these bytes signed, and reprosign sign refuses them", w.Approved, w.Role, w.By)
+		a.Hintf("if it is signed already, copies of that signature stay valid: remove it wherever it is published, and withdraw what was released from it, which list --source NAME shows")
 		return
 	}
 	if !w.File.IsZero() {
-		a.hint("the file with this SHA-256 is withdrawn by %s %s; no index may list it, and no release with it is signed", w.Role, w.By)
-		a.hint("indexes that were signed before stay valid: remove the file from every repository")
+		a.Hintf("the file with this SHA-256 is withdrawn by %s %s; no index may list it, and no release with it is signed", w.Role, w.By)
+		a.Hintf("indexes that were signed before stay valid: remove the file from every repository")
 		return
 	}
-	a.hint("withdrawn by %s %s; it gets no further signature and no further attempt", w.Role, w.By)
+	a.Hintf("withdrawn by %s %s; it gets no further signature and no further attempt", w.Role, w.By)
 	switch {
 	case w.OnlyRelease:
-		a.hint("its files may be signed in other releases")
+		a.Hintf("its files may be signed in other releases")
 	case w.Role == attest.RolePublisher:
-		a.hint("if it was decided, its files will not be signed in other releases that %s requests", w.By)
+		a.Hintf("if it was decided, its files will not be signed in other releases that %s requests", w.By)
 	default:
-		a.hint("if it was decided, its files will not be signed in any other release")
+		a.Hintf("if it was decided, its files will not be signed in any other release")
 	}
 	if !w.OnlyRelease {
-		a.hint("the files of an undecided release are unknown, so another request can still have them signed; an admin who has them blocks each with --only-file")
+		a.Hintf("the files of an undecided release are unknown, so another request can still have them signed; an admin who has them blocks each with --only-file")
 	}
-	a.hint("if it is signed already, those signatures stay valid: remove its files from every repository, and publish again")
+	a.Hintf("if it is signed already, those signatures stay valid: remove its files from every repository, and publish again")
 }
 
 func (a *app) liftCommand() *cobra.Command {
@@ -139,7 +140,7 @@ The command shows each admin which withdrawals are lifted. A withdrawal that is 
 				return err
 			}
 			return a.printApproval(f, approval, func() {
-				a.hint("lifted; the files may be signed again in new releases or by approval, and listed in indexes; withdrawn releases stay withdrawn")
+				a.Hintf("lifted; the files may be signed again in new releases or by approval, and listed in indexes; withdrawn releases stay withdrawn")
 			})
 		}),
 	}

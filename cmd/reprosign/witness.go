@@ -32,8 +32,8 @@ who run the log. Create the state directory once, with reprosign witness init, a
 			if err != nil {
 				return err
 			}
-			a.print("%v", key)
-			a.hint("%s now belongs to this key; never restore it from a backup", s.State)
+			a.Printf("%v", key)
+			a.Hintf("%s now belongs to this key; never restore it from a backup", s.State)
 			return nil
 		})
 	begin.Example = `  reprosign witness init --config witness.toml`

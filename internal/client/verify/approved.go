@@ -97,6 +97,9 @@ func openApproved(path string, data []byte, trust evidence.Trust) (*Evidence, er
 	return &Evidence{
 		Policies: bundle.Policies, Certificates: [][]byte{bundle.Certificate}, result: approvedResult(report),
 		check: func(r *Result, file string, o Options) error {
+			if err := o.Expected.checkApproval(report); err != nil {
+				return err
+			}
 			if err := r.checkApproved(report, file, o.Name, o.Approvals); err != nil {
 				return err
 			}

@@ -39,6 +39,9 @@ func openRelease(path string, data []byte, trust evidence.Trust) (*Evidence, err
 			Log: &Entry{report.LogIndex, report.TreeSize}, Witnesses: WitnessesOf(report.Witnesses), unwitnessed: report.Unwitnessed,
 		},
 		check: func(r *Result, file string, o Options) error {
+			if err := o.Expected.CheckRelease(report); err != nil {
+				return adviseOnce(err, adviceOnUnexpected)
+			}
 			if err := r.checkArtifact(report, file, o.Name); err != nil {
 				return err
 			}
@@ -52,8 +55,11 @@ func openRelease(path string, data []byte, trust evidence.Trust) (*Evidence, err
 
 // File checks a file against verified evidence of a release: its bytes, its name, its signatures
 // and, if it is a package, its metadata. A mismatch wraps [evidence.ErrNotVerified].
-func File(report *evidence.Report, path string) error {
-	return new(Result).checkArtifact(report, path, "")
+func File(report *evidence.Report, path string) error { return FileAs(report, path, "") }
+
+// FileAs is [File] for a file that is published under another name than it has on disk.
+func FileAs(report *evidence.Report, path, name string) error {
+	return new(Result).checkArtifact(report, path, name)
 }
 
 func (r *Result) checkArtifact(report *evidence.Report, path, name string) error {

@@ -165,7 +165,7 @@ func (d *directory) readEvidence(f *GateFile, trust evidence.Trust, want Expecte
 	r := releaseOf(report)
 	r.file = f
 	r.signatures = bundle.Signatures
-	r.unexpected = want.check(report.Request)
+	r.unexpected = adviseOnce(want.CheckRelease(report), "remove the files of other releases")
 	f.Release = r.Release
 	f.err = r.unexpected
 	d.gate.Releases = append(d.gate.Releases, r)

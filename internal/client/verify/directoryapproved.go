@@ -62,7 +62,7 @@ func (d *directory) checkApproved(a *GateApproval, want Expected, approvals Appr
 	}
 	armored := beside(ArmoredEnding)
 	beside(BinaryEnding)
-	if err := want.checkApproval(a.report.Approval); err != nil {
+	if err := want.checkApproval(a.report); err != nil {
 		return err
 	}
 	var result Result

@@ -67,3 +67,14 @@ func adviseOnFile(err error) error {
 	}
 	return err
 }
+
+// adviceOnUnexpected is for a file with valid evidence that is not the [Expected] one.
+const adviceOnUnexpected = "the evidence is valid, but not of what you asked for; check where you got the file"
+
+// adviseOnce adds advice to an error that has none.
+func adviseOnce(err error, advice string) error {
+	if len(failure.Advice(err)) > 0 {
+		return err
+	}
+	return failure.Advise(err, "%s", advice)
+}

@@ -21,6 +21,7 @@ type Options struct {
 	// Signature is a file with a detached signature, which must be the one in the evidence.
 	Signature string
 	Approvals Approvals
+	Expected  Expected
 }
 
 // Files verifies the evidence in the file bundle, and then each file against it. It returns a

@@ -6,44 +6,9 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 )
-
-// Expected says which releases a directory may hold, or what a tag must be of. An empty member allows any.
-type Expected struct {
-	Suite, Source string
-	Version       string // or the Git tag that the release was built from
-}
-
-// check returns why a request is not an expected one.
-func (e Expected) check(q attest.Request) error {
-	if g, ok := q.Recipe.Git(); ok && e.Version == g.Tag {
-		e.Version = q.Version
-	}
-	for _, c := range []struct{ what, found, want string }{{"suite", q.Suite, e.Suite}, {"source", q.Source, e.Source}, {"version", q.Version, e.Version}} {
-		if c.want != "" && c.found != c.want {
-			return failure.Advise(refusedf("it belongs to a release with %s %q, expected %q", c.what, c.found, c.want), "remove the files of other releases")
-		}
-	}
-	return nil
-}
-
-// checkApproval returns why an approval is not an expected one. A file names no source and no
-// version, so nothing could keep an old one from passing as the expected one.
-func (e Expected) checkApproval(a attest.SigningApproval) error {
-	switch {
-	case e.Suite != "" && a.Suite != e.Suite:
-		return failure.Advise(refusedf("it was approved for suite %q, expected %q", a.Suite, e.Suite), "its signature does not count for another suite")
-	case a.Kind == attest.ApprovedFile && (e.Source != "" || e.Version != ""):
-		return failure.Advise(refusedf("it was approved, not rebuilt, so it belongs to no source and no version"),
-			"verify approved files on their own, or in a directory without --source and --version")
-	case e.Source != "" && policy.NormalName(a.Source) != policy.NormalName(e.Source):
-		return failure.Advise(refusedf("it was approved for source %q, expected %q", a.Source, e.Source), "its signature does not count for another source")
-	}
-	return nil
-}
 
 // Gate is the verdict of [Directory].
 type Gate struct {

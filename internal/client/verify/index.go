@@ -32,6 +32,9 @@ func openIndex(path string, data []byte, trust evidence.Trust) (*Evidence, error
 			},
 		},
 		check: func(r *Result, file string, o Options) error {
+			if err := o.Expected.CheckIndex(report); err != nil {
+				return adviseOnce(err, adviceOnUnexpected)
+			}
 			if err := r.checkIndex(report, file); err != nil {
 				return err
 			}

@@ -43,7 +43,7 @@ func (r *Result) checkTag(report *evidence.ApprovedReport, name string, object [
 	if err != nil {
 		return failure.Advise(err, "do not use the tag unless other evidence verifies it; reprosign evidence show prints what this one approves")
 	}
-	if err := want.checkApproval(report.Approval); err != nil {
+	if err := want.checkApproval(report); err != nil {
 		return err
 	}
 	if err := approvals.admit(report); err != nil {

@@ -19,6 +19,9 @@ type RepairError struct {
 	Commands []string
 }
 
+// IsCommand reports whether a line of the error is one of its commands.
+func (e *RepairError) IsCommand(line string) bool { return slices.Contains(e.Commands, line) }
+
 // Error implements error. Each command is an indented line.
 func (e *RepairError) Error() string {
 	return fmt.Sprintf("%v\nTo repair it, run this where the primary key's secret is:\n  %s\n"+

@@ -16,6 +16,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/service/program/about"
 )
 
 // UsageError is an error in what a person typed or configured.
@@ -45,7 +46,7 @@ func (e *ExitError) Unwrap() error { return e.Err }
 func Main(cmd *cobra.Command) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	Prepare(cmd, os.Args[1:])
+	about.Prepare(cmd, os.Args[1:])
 	context.AfterFunc(ctx, stop)
 	begun := false
 	beforeRun(cmd, func() { begun = true })

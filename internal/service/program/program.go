@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/service/observe"
+	"github.com/reprosign/reprosign/internal/service/program/about"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
@@ -129,7 +130,7 @@ func (p *Program) Measure(parts ...Measured) {
 // Run calls work and returns its error, see [observe.Run]. If work returns
 // context.Canceled because ctx has ended, Run returns nil.
 func (p *Program) Run(ctx context.Context, work func(ctx context.Context, ready func()) error) error {
-	p.Log.InfoContext(ctx, "program started", slog.String("version", Version()), slog.Int("pid", os.Getpid()))
+	p.Log.InfoContext(ctx, "program started", slog.String("version", about.Version()), slog.Int("pid", os.Getpid()))
 	o := observe.Options{Listen: p.listen, Registry: p.registry, Live: []observe.Check{{Name: "work", Run: p.alive}}, Ready: p.ready, Findings: p.findings, Logger: p.Log}
 	return observe.Run(ctx, o, func(within context.Context, ready func()) error {
 		err := work(within, ready)

@@ -1,9 +1,10 @@
-package program
+package about
 
 import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -15,7 +16,13 @@ const manualCommand = "__manual"
 // Prepare gives the root command of a program what every program has: the flag --version,
 // and the hidden command __manual, which prints the manual page.
 func Prepare(root *cobra.Command, args []string) {
-	root.Version = Version()
+	// The flag of reprosign-verify with this name takes a value, unless it stands alone.
+	if slices.Equal(args, []string{"--version"}) {
+		root.ResetFlags()
+	}
+	if root.Flags().Lookup("version") == nil {
+		root.Version = Version()
+	}
 	// With a command of its own, cobra would list "help" and "completion" in the help of a
 	// program that otherwise has none.
 	if len(args) == 1 && args[0] == manualCommand {
@@ -37,7 +44,7 @@ var roff = strings.NewReplacer(`\`, `\e`, "-", `\-`, "\n.", "\n\\&.", "\n'", "\n
 func writeManual(w io.Writer, root *cobra.Command) error {
 	var page strings.Builder
 	fmt.Fprintf(&page, ".TH %s 1 \"\" %q\n.nh\n.ad l\n.SH NAME\n%s \\- %s\n", strings.ToUpper(roff.Replace(root.Name())),
-		"reprosign "+roff.Replace(root.Version), roff.Replace(root.Name()), roff.Replace(root.Short))
+		"reprosign "+roff.Replace(Version()), roff.Replace(root.Name()), roff.Replace(root.Short))
 	section(&page, ".SH DESCRIPTION", root)
 	commands(&page, root)
 	_, err := io.WriteString(w, page.String())

@@ -1,4 +1,4 @@
-package main
+package verifycmd
 
 import (
 	"path/filepath"
@@ -11,16 +11,17 @@ import (
 	"github.com/reprosign/reprosign/internal/client/verify"
 )
 
-type gateDocument struct {
+// GateDocument is the result for a directory, for programs.
+type GateDocument struct {
 	Schema string `json:"schema"`
 	verify.Gate
 }
 
 // printGate prints the verdict on a directory, and the error of each file. It returns that of the whole.
-func (a *app) printGate(g *verify.Gate, dir, output string) error {
+func (p Program) printGate(g *verify.Gate, dir, output string) error {
 	if output != "json" {
-		a.printGateChecks(g)
-	} else if err := a.printJSON(gateDocument{"reprosign/verify-dir/v1", *g}); err != nil {
+		p.printGateChecks(g)
+	} else if err := p.PrintJSON(GateDocument{"reprosign/verify-dir/v1", *g}); err != nil {
 		return err
 	}
 	var advice []string // many files may have the same
@@ -28,18 +29,18 @@ func (a *app) printGate(g *verify.Gate, dir, output string) error {
 		if f.Err() == nil {
 			continue
 		}
-		a.say("error", f.Err().Error())
-		for _, hint := range failure.Advice(a.adviseUpdate(f.Err(), filepath.Join(dir, f.Path))) {
+		p.Say("error", f.Err().Error())
+		for _, hint := range failure.Advice(p.Settings.AdviseUpdate(f.Err(), filepath.Join(dir, f.Path))) {
 			if !slices.Contains(advice, hint) {
 				advice = append(advice, hint)
-				a.hint("%s", hint)
+				p.Hintf("%s", hint)
 			}
 		}
 	}
 	return g.Err()
 }
 
-func (a *app) printGateChecks(g *verify.Gate) {
+func (p Program) printGateChecks(g *verify.Gate) {
 	var verdicts []string
 	printed := map[attest.Digest]bool{} // a release may have its evidence in several files
 	for _, r := range g.Releases {
@@ -47,10 +48,10 @@ func (a *app) printGateChecks(g *verify.Gate) {
 			continue
 		}
 		printed[r.Release] = true
-		a.print("release %v: %s", r.Release, r.Title())
+		p.Printf("release %v: %s", r.Release, r.Title())
 		for _, s := range r.Steps {
 			if s.What == "verdict" || s.What == "commit" { // a directory may have many releases; JSON has all steps
-				a.printStep("ok", s.What+": "+s.Detail)
+				p.PrintStep("ok", s.What+": "+s.Detail)
 			}
 		}
 		for _, f := range g.Files {
@@ -59,36 +60,30 @@ func (a *app) printGateChecks(g *verify.Gate) {
 				if f.Attached != "" {
 					has = " is the decided file with a valid signature attached; it was built with SHA-256 "
 				}
-				a.printStep("ok", "file: "+f.Path+has+f.Artifact.SHA256.String())
-				a.printNotes(f.Caveats)
+				p.PrintStep("ok", "file: "+f.Path+has+f.Artifact.SHA256.String())
+				p.PrintNotes(f.Caveats)
 			}
 		}
-		a.printNotes(r.Caveats)
+		p.PrintNotes(r.Caveats)
 		if len(r.Missing) > 0 {
-			a.warn("files of %s are missing from the directory: %s", r.Title(), strings.Join(r.Missing, ", "))
+			p.Warnf("files of %s are missing from the directory: %s", r.Title(), strings.Join(r.Missing, ", "))
 		}
-		verdicts = append(verdicts, verdict(r.Unwitnessed())+": "+words.Count(r.Present(), "file")+" of "+r.Title())
+		verdicts = append(verdicts, Verdict(r.Unwitnessed())+": "+words.Count(r.Present(), "file")+" of "+r.Title())
 	}
 	for _, approval := range g.Approvals {
-		a.print("approval %v: %s, %s", approval.ID, approval.Title(), approval.Summary)
+		p.Printf("approval %v: %s, %s", approval.ID, approval.Title(), approval.Summary)
 		for _, f := range g.Files {
 			if f.Approval == approval.ID && f.Kind == verify.KindApproved && f.Verified {
-				a.printStep("ok", "file: "+f.Path+" has the approved bytes and a valid signature, SHA-256 "+approval.SHA256.String())
+				p.PrintStep("ok", "file: "+f.Path+" has the approved bytes and a valid signature, SHA-256 "+approval.SHA256.String())
 			}
 		}
-		a.printNotes(approval.Caveats)
-		a.printReason(approval.Approval)
-		verdicts = append(verdicts, approvedVerdict(approval.Approval, approval.Unwitnessed())+": "+approval.Title())
+		p.PrintNotes(approval.Caveats)
+		p.printReason(approval.Approval)
+		verdicts = append(verdicts, ApprovedVerdict(approval.Approval, approval.Unwitnessed())+": "+approval.Title())
 	}
 	if g.Verified {
 		for _, line := range verdicts {
-			a.print("%s", line)
+			p.Printf("%s", line)
 		}
-	}
-}
-
-func (a *app) printNotes(caveats []string) {
-	for _, c := range caveats {
-		a.printStep("note", c)
 	}
 }

@@ -1,4 +1,4 @@
-package program_test
+package about_test
 
 import (
 	"bytes"
@@ -7,14 +7,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/program/about"
 )
 
 // say returns what a program prints with these arguments.
 func say(t *testing.T, cmd *cobra.Command, args ...string) string {
 	t.Helper()
 	var said bytes.Buffer
-	program.Prepare(cmd, args)
+	about.Prepare(cmd, args)
 	cmd.SetArgs(args)
 	cmd.SetOut(&said)
 	if err := cmd.ExecuteContext(t.Context()); err != nil {
@@ -32,7 +32,7 @@ func newProgram() *cobra.Command {
 
 func TestEveryProgramSaysItsVersion(t *testing.T) {
 	t.Parallel()
-	if got, want := say(t, newProgram(), "--version"), "reprosign-test version "+program.Version()+"\n"; got != want || program.Version() == "" {
+	if got, want := say(t, newProgram(), "--version"), "reprosign-test version "+about.Version()+"\n"; got != want || about.Version() == "" {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	if help := say(t, newProgram(), "--help"); !strings.Contains(help, "--version") || strings.Contains(help, "Commands:") {

@@ -1,4 +1,5 @@
-package program
+// Package about has what every program says about itself: its version and its manual page.
+package about
 
 import "runtime/debug"
 

@@ -1,0 +1,71 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// withCommands is an error of whose lines some are commands for a shell.
+type withCommands interface {
+	error
+	IsCommand(line string) bool
+}
+
+// Report tells a person what went wrong and what to do.
+func (c *Console) Report(err error) {
+	repair, repairable := errors.AsType[withCommands](err)
+	for line := range strings.Lines(err.Error()) {
+		if command := strings.TrimSpace(line); repairable && repair.IsCommand(command) {
+			fmt.Fprintln(c.Stderr, "  "+command) // without a label, so that it can be pasted
+			continue
+		}
+		c.Say("error", strings.TrimRight(line, "\n"))
+	}
+	for _, advice := range failure.Advice(err) {
+		c.Say("hint", advice)
+	}
+}
+
+// ReportButWorst reports all errors but the worst, which it returns.
+func (c *Console) ReportButWorst(failures []error, statusOf func(error) int) error {
+	worst := Worst(failures, statusOf)
+	for _, err := range failures {
+		if err != worst { //nolint:errorlint // this very error
+			c.Report(err)
+		}
+	}
+	return worst
+}
+
+// severity orders exit statuses: of several results the worst counts.
+var severity = []int{failure.Unverified, failure.Refused, failure.Denied, failure.Failed, failure.Unavailable, failure.Interrupted, failure.Timeout, failure.OK}
+
+// Worst returns the error whose exit status counts.
+func Worst(failures []error, statusOf func(error) int) error {
+	for _, code := range severity {
+		if i := slices.IndexFunc(failures, func(err error) bool { return statusOf(err) == code }); i >= 0 {
+			return failures[i]
+		}
+	}
+	return errors.Join(failures...)
+}
+
+// Main calls run with a context that SIGINT and SIGTERM end, and returns the exit status.
+func Main(run func(context.Context) int) int {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	context.AfterFunc(ctx, stop) // a second signal ends the program at once
+	status := run(ctx)
+	if status != failure.OK && ctx.Err() != nil {
+		return failure.Interrupted
+	}
+	return status
+}

@@ -1,0 +1,105 @@
+// Package verifycmd is the command reprosign verify, which is also the root command of reprosign-verify.
+package verifycmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/cmd/internal/console"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
+)
+
+// Program is what the command needs of the program that it is part of.
+type Program struct {
+	*console.Console
+
+	Settings Settings
+	Progress Progress
+}
+
+// Progress shows how a large file is read.
+type Progress interface {
+	// Reading returns a reader that ends with the context.
+	Reading(ctx context.Context, what string, size int64, from io.Reader) io.Reader
+	// Idle is called before the results are printed.
+	Idle()
+}
+
+// New returns the command, and its action. name is what a person types to run it. The caller adds
+// the flag --trust, and a RunE that calls the action.
+func New(name string) (*cobra.Command, func(ctx context.Context, p Program, args []string) error) {
+	var f flags
+	cmd := &cobra.Command{
+		Use:     name[strings.LastIndex(name, " ")+1:] + " (FILE | FILE… BUNDLE | --dir DIRECTORY | --tag NAME) --trust FILE",
+		Short:   "Verify files and their evidence, offline",
+		Long:    description,
+		Example: fmt.Sprintf(examples, name),
+		Args:    f.check,
+	}
+	f.define(cmd)
+	return cmd, func(ctx context.Context, p Program, args []string) error { return p.verify(ctx, &f, args) }
+}
+
+func (p Program) verify(ctx context.Context, f *flags, args []string) error {
+	trust, err := p.Settings.ReadTrust()
+	if err != nil {
+		return err
+	}
+	f.options.Approvals.Watch = watchReading(ctx, p.Progress)
+	switch {
+	case f.dir != "":
+		gate, err := verify.Directory(f.dir, trust, f.options.Expected, f.options.Approvals)
+		if p.Progress.Idle(); ctx.Err() != nil {
+			return failure.Newf(failure.Interrupted, "interrupted")
+		}
+		if err != nil {
+			return err
+		}
+		return p.printGate(gate, f.dir, f.output)
+	case f.tag != "":
+		bundle := cmp.Or(f.evidence, verify.TagEvidence(f.tag))
+		read := func() ([]byte, error) { return gitsource.ReadTag(ctx, ".", f.tag) }
+		result := verify.Tag(f.tag, read, bundle, trust, f.options.Expected, f.options.Approvals)
+		return p.printVerified([]verify.Result{result}, bundle, false, f.output)
+	}
+	return p.verifyFiles(ctx, f, args, trust)
+}
+
+func (p Program) verifyFiles(ctx context.Context, f *flags, args []string, trust evidence.Trust) error {
+	if len(args) == 1 {
+		args = append(args, f.beside)
+	}
+	last := len(args) - 1
+	files, err := userfile.Expand(args[:last])
+	if err != nil {
+		return err
+	}
+	if len(files) > 1 && f.forOneFile() {
+		return failure.Usagef("--name and --signature are for one file; %d are given", len(files))
+	}
+	results := verify.Files(files, args[last], trust, f.options)
+	if p.Progress.Idle(); ctx.Err() != nil {
+		return failure.Newf(failure.Interrupted, "interrupted")
+	}
+	return p.printVerified(results, args[last], len(files) > 1, f.output)
+}
+
+// watchReading shows how much of a large file was read, and lets a person interrupt that.
+func watchReading(ctx context.Context, progress Progress) func(path string, size int64, file io.Reader) io.Reader {
+	const large = 64 << 20 // bytes; a smaller file takes less than a second
+	return func(path string, size int64, file io.Reader) io.Reader {
+		if size < large {
+			return file
+		}
+		return progress.Reading(ctx, "reading "+path, size, file)
+	}
+}

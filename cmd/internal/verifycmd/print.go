@@ -1,0 +1,103 @@
+package verifycmd
+
+import (
+	"fmt"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
+)
+
+// FileDocument is the result for a file or a tag, for programs.
+type FileDocument struct {
+	Schema string `json:"schema"`
+	verify.Result
+}
+
+// FilesDocument holds the results for several files.
+type FilesDocument struct {
+	Schema   string         `json:"schema"`
+	Verified bool           `json:"verified"` // all of them
+	Files    []FileDocument `json:"files"`
+}
+
+// printVerified prints the results and all errors but the worst one, which it returns.
+func (p Program) printVerified(results []verify.Result, bundle string, several bool, output string) error {
+	doc := FilesDocument{Schema: "reprosign/verify-files/v1"}
+	var failures []error
+	for _, r := range results {
+		schema := "reprosign/verify/v1"
+		if r.Approval != nil {
+			schema = "reprosign/verify-approved/v1" // a program that knows only the other one must not take it for that
+		}
+		doc.Files = append(doc.Files, FileDocument{schema, r})
+		if r.Err() != nil {
+			failures = append(failures, p.Settings.AdviseUpdate(r.Err(), bundle))
+		}
+	}
+	doc.Verified = failures == nil
+	var err error
+	switch {
+	case output != "json":
+		for i := range results {
+			p.printChecks(&results[i], i == 0)
+		}
+	case several:
+		err = p.PrintJSON(doc)
+	default:
+		err = p.PrintJSON(doc.Files[0])
+	}
+	if err != nil {
+		return err
+	}
+	return p.ReportButWorst(failures, failure.StatusOf)
+}
+
+// printChecks prints the checks of a file and the verdict. Those of the evidence are printed
+// only for the first file.
+func (p Program) printChecks(r *verify.Result, first bool) {
+	steps, caveats := r.Steps, r.Caveats
+	if !first {
+		steps, caveats = r.OfFile()
+	}
+	for _, s := range steps {
+		p.PrintStep("ok", s.What+": "+s.Detail)
+	}
+	p.PrintNotes(caveats)
+	if !r.Verified {
+		return
+	}
+	under := ""
+	if serial := r.DecidedUnder(); serial != r.TrustedSerial {
+		under = fmt.Sprintf("; decided under policy %d", serial)
+	}
+	switch {
+	case r.Approval != nil:
+		p.printReason(r.Approval)
+		p.Printf("%s: %s%s", ApprovedVerdict(r.Approval, r.Unwitnessed()), r.Approval.Title(), under)
+	case r.Index != nil:
+		p.Printf("%s: %s%s", Verdict(r.Unwitnessed()), r.Index.Summary, under)
+	default:
+		p.Printf("%s: %s of %s %s %s (%s)%s", Verdict(r.Unwitnessed()), outputname.Short(r.Artifact.Name), r.Source, r.Version, r.Architecture, r.Suite, under)
+	}
+}
+
+// Verdict is the start of every line that reports a successful verification of what was rebuilt.
+func Verdict(unwitnessed bool) string {
+	if unwitnessed {
+		return "verified, unwitnessed"
+	}
+	return "verified"
+}
+
+// ApprovedVerdict is [Verdict] for what was approved. No script takes the one for the other.
+func ApprovedVerdict(a *verify.Approval, unwitnessed bool) string {
+	if unwitnessed {
+		return "verified as " + a.Summary + ", unwitnessed"
+	}
+	return "verified as " + a.Summary
+}
+
+func (p Program) printReason(of *verify.Approval) {
+	p.PrintStep("note", fmt.Sprintf("the approvers' reason: %q", of.Reason))
+}

@@ -1,0 +1,35 @@
+package verifycmd
+
+import (
+	"cmp"
+	"errors"
+
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/client/verify"
+)
+
+// Settings are those that reprosign may take from its configuration.
+type Settings struct {
+	Trust     string // the trust file
+	Dashboard string // only for hints; may be empty
+}
+
+// ReadTrust reads the trust file.
+func (s Settings) ReadTrust() (evidence.Trust, error) {
+	if s.Trust == "" {
+		return evidence.Trust{}, failure.Advise(failure.Usagef("no trust file"),
+			"give --trust FILE: the trust.json or the signed policy that you got from the admins, not one that came with the evidence")
+	}
+	return verify.ReadTrust(s.Trust)
+}
+
+// AdviseUpdate names the command that helps if the evidence in a file needs a proof.
+func (s Settings) AdviseUpdate(err error, bundle string) error {
+	if !errors.Is(err, evidence.ErrNeedsProof) {
+		return err
+	}
+	return failure.Advise(err, "the evidence may be valid; to find out, add the proof: reprosign evidence update %s --dashboard %s --trust %s",
+		words.Shell(bundle), words.Shell(cmp.Or(s.Dashboard, "URL")), words.Shell(s.Trust))
+}

@@ -1,0 +1,74 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprosign/reprosign/cmd/internal/console"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/service/program/about"
+)
+
+// app is one run of the program.
+type app struct {
+	console.Console
+
+	stdin      io.Reader
+	argsParsed bool // the arguments were understood
+}
+
+// run runs the program with what a process would be given, and returns its exit status.
+func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	a := &app{
+		Console: console.Console{Stdout: stdout, Stderr: stderr, NoColor: os.Getenv("NO_COLOR") != "", RewordHint: rewordHint},
+		stdin:   stdin,
+	}
+	err := a.execute(ctx, args)
+	if err != nil {
+		a.Report(err)
+	}
+	return failure.StatusOf(err)
+}
+
+func (a *app) execute(ctx context.Context, args []string) error {
+	root := a.verifyCommand()
+	root.AddCommand(a.installCommands()...)
+	root.PersistentFlags().StringVar(&a.Color, "color", "auto", "auto, always or never")
+	root.SilenceErrors = true
+	root.SilenceUsage = true
+	about.Prepare(root, args)
+	root.SetArgs(args)
+	root.SetIn(a.stdin)
+	root.SetOut(a.Stdout)
+	root.SetErr(a.Stderr)
+	cmd, err := root.ExecuteContextC(ctx)
+	if a.argsParsed {
+		return err
+	}
+	// A script must not take the success of help, or of another command, for a verdict on a file
+	// of that name. Each verification has --trust, because no setting stands for it.
+	if slices.ContainsFunc(args, isTrustFlag) && (err == nil || cmd.Flags().Lookup("trust") == nil) {
+		err = failure.Advise(cmp.Or(err, errors.New("nothing was verified")), "if a file has the name of a command or a flag, write ./ before it")
+	}
+	return failure.New(failure.Usage, err)
+}
+
+func isTrustFlag(arg string) bool { return arg == "--trust" || strings.HasPrefix(arg, "--trust=") }
+
+// do makes a command's action of a function. What fails before it is a matter of usage.
+func (a *app) do(action func(ctx context.Context, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		if err := cmp.Or(console.OneOf("color", a.Color, "auto", "always", "never"), console.CheckOutput(cmd)); err != nil {
+			return err
+		}
+		a.argsParsed = true
+		return action(cmd.Context(), args)
+	}
+}

@@ -1,0 +1,8 @@
+//go:build !linux
+
+package main
+
+import "github.com/spf13/cobra"
+
+// installCommands returns none: only Linux has apt and pacman.
+func (*app) installCommands() []*cobra.Command { return nil }

@@ -1,0 +1,20 @@
+// Command reprosign-verify is the small program for users' machines. It has the checks of
+// reprosign verify, and on Linux it has apt and pacman check packages before they install them.
+//
+//	$ reprosign-verify hello_2.10-3_amd64.deb hello.evidence.json --trust trust.json --operators 2
+//
+// Its exit statuses are those of reprosign.
+package main
+
+import (
+	"context"
+	"os"
+
+	"github.com/reprosign/reprosign/cmd/internal/console"
+)
+
+func main() {
+	os.Exit(console.Main(func(ctx context.Context) int {
+		return run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr)
+	}))
+}

@@ -1,0 +1,83 @@
+package verify
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// Expected is what a user requires beyond valid evidence. A zero member requires nothing.
+type Expected struct {
+	Suite, Source string
+	Version       string // or the Git tag that the release was built from
+	// Operators is the least number of [evidence.Report].Operators. No index and no approval meets
+	// it, because their evidence has no votes.
+	Operators int
+	Witnessed bool // refuses the verdict "unwitnessed"
+}
+
+// CheckRelease returns why a release is not as expected.
+func (e Expected) CheckRelease(r *evidence.Report) error {
+	q := r.Request
+	if g, ok := q.Recipe.Git(); ok && e.Version == g.Tag {
+		e.Version = q.Version
+	}
+	for _, c := range []struct{ what, found, want string }{{"suite", q.Suite, e.Suite}, {"source", q.Source, e.Source}, {"version", q.Version, e.Version}} {
+		if c.want != "" && c.found != c.want {
+			return refusedf("it belongs to a release with %s %q, expected %q", c.what, c.found, c.want)
+		}
+	}
+	if n := len(r.Operators); n < e.Operators {
+		err := refusedf("it was built by %s (%s), expected at least %d", words.Count(n, "operator"), strings.Join(r.Operators, ", "), e.Operators)
+		if n < len(r.Verdict.Agree) {
+			err = fmt.Errorf("%w; votes by stolen keys do not count", err)
+		}
+		return failure.Advise(err, "its policy required only %d; ask the admins for a higher threshold, or require fewer operators", r.Decision.Threshold)
+	}
+	return e.checkWitnessed(r.Unwitnessed)
+}
+
+// CheckIndex returns why a repository index is not as expected.
+func (e Expected) CheckIndex(r *evidence.IndexReport) error {
+	switch {
+	case e.Suite != "" && r.Decision.Suite != e.Suite:
+		return refusedf("it is an index of suite %q, expected %q", r.Decision.Suite, e.Suite)
+	case e.Source != "" || e.Version != "":
+		return failure.Advise(refusedf("it is an index, so it belongs to no source and no version"), "verify it without --source and --version")
+	case e.Operators > 0:
+		return failure.Advise(refusedf("the evidence of an index has no votes, so it does not show how many operators built its packages"),
+			"verify the index without --operators, and each package with it")
+	}
+	return e.checkWitnessed(r.Unwitnessed)
+}
+
+// checkApproval returns why an approval is not an expected one. A file names no source and no
+// version, so nothing could keep an old one from passing as the expected one.
+func (e Expected) checkApproval(r *evidence.ApprovedReport) error {
+	switch a := r.Approval; {
+	case e.Suite != "" && a.Suite != e.Suite:
+		return failure.Advise(refusedf("it was approved for suite %q, expected %q", a.Suite, e.Suite), "its signature does not count for another suite")
+	case a.Kind == attest.ApprovedFile && (e.Source != "" || e.Version != ""):
+		return failure.Advise(refusedf("it was approved, not rebuilt, so it belongs to no source and no version"),
+			"verify approved files without --source and --version")
+	case e.Source != "" && policy.NormalName(a.Source) != policy.NormalName(e.Source):
+		return failure.Advise(refusedf("it was approved for source %q, expected %q", a.Source, e.Source), "its signature does not count for another source")
+	case e.Operators > 0:
+		return failure.Advise(refusedf("it was approved, not rebuilt, so no operator built it; expected at least %d", e.Operators),
+			"if the approvers are enough for you, leave out --operators")
+	}
+	return e.checkWitnessed(r.Unwitnessed)
+}
+
+func (e Expected) checkWitnessed(unwitnessed bool) error {
+	if e.Witnessed && unwitnessed {
+		return failure.Advise(refusedf("it is unwitnessed: too few independent witnesses cosigned the log"),
+			"the log needs witnesses of two other operators, both when it is decided and in your trust file; ask the admins, or leave out --witnessed")
+	}
+	return nil
+}
