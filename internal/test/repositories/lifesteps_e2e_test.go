@@ -62,7 +62,7 @@ func (k *heldKey) Sign(ctx context.Context, digest []byte) ([]byte, error) {
 	return k.Device.Sign(ctx, digest)
 }
 
-func newLife(t *testing.T, tool lifeTool, programs string) *life {
+func newLife(t *testing.T, tool lifeTool, programs string, changes ...func(*policy.Policy)) *life {
 	t.Helper()
 	certificate, device := harness.AnotherCertificate(t)
 	l := &life{t: t, tool: tool, key: &heldKey{Device: device}, model: model{attest.IndexAll, listing{}, listing{}}}
@@ -72,6 +72,9 @@ func newLife(t *testing.T, tool lifeTool, programs string) *life {
 		p.Suites[0].Indexes[0].Format = tool.format
 		p.Suites[0].Kinds = []string{packaging.Deb, packaging.Pacman}
 		p.Publishers[0].Quota = 10_000
+		for _, change := range changes {
+			change(p)
+		}
 	}})
 	l.Repository = &harness.Repository{Installation: h, IndexDevice: device, IndexCertificate: certificate.Certificate}
 	l.Workspace = l.PrepareWorkspace(t)
@@ -105,6 +108,21 @@ func (l *life) read(name string) []byte {
 
 // rebuild has the rebuilders agree on a file, and waits for its signature.
 func (l *life) rebuild(f *packageFile) {
+	request, b := l.build(f)
+	sealed, err := request.Seal(l.Publisher)
+	l.must(err)
+	f.release = l.Submit(l.t, bus.SubmitRequest{Request: sealed})
+	for _, key := range l.quorum() {
+		l.Publish(l.t, key.Name(), l.Statement(l.t, f.release, key, b))
+	}
+	l.AwaitState(l.t, f.release, coordinator.Signed)
+}
+
+// quorum returns as many rebuilders as must agree.
+func (l *life) quorum() []attest.SigningKey { return l.Rebuilders[:l.Options.Threshold] }
+
+// build returns the request for a file, and what rebuilders vote on.
+func (l *life) build(f *packageFile) (attest.Request, harness.Built) {
 	kind := map[policy.IndexFormat]string{policy.IndexApt: packaging.Deb, policy.IndexPacman: packaging.Pacman}[l.tool.format]
 	artifact, state, err := attest.HashArtifact(bytes.NewReader(l.read(f.path)), f.path, kind)
 	l.must(err)
@@ -120,11 +138,7 @@ func (l *life) rebuild(f *packageFile) {
 		l.must(err)
 		b.Artifacts, b.States = append(b.Artifacts, value), append(b.States, state)
 	}
-	sealed, err := request.Seal(l.Publisher)
-	l.must(err)
-	f.release = l.Submit(l.t, bus.SubmitRequest{Request: sealed})
-	l.VoteAll(l.t, f.release, b)
-	l.AwaitState(l.t, f.release, coordinator.Signed)
+	return request, b
 }
 
 // awaitSigner returns when the signer has read all that is in the log: it has then signed a
@@ -133,13 +147,18 @@ func (l *life) awaitSigner() { l.newRebuilt() }
 
 func (l *life) exemptFor(f *packageFile, d time.Duration) time.Time {
 	now := attest.At(time.Now())
-	approval, err := attest.Approval{
+	l.approve(attest.Approval{
 		Kind: attest.ApprovalListing, Digests: []attest.Digest{attest.SHA256(l.read(f.path))}, Reason: "firmware", At: now, Until: now.Add(d),
-	}.Seal(l.Admins[0])
+	})
+	return now.Add(d).Time()
+}
+
+// approve logs an approval by both admins.
+func (l *life) approve(a attest.Approval) {
+	approval, err := a.Seal(l.Admins[0])
 	l.must(err)
 	l.must(approval.AddSignature(l.Admins[1]))
 	l.tell(bus.WithdrawRequest{Approval: approval})
-	return now.Add(d).Time()
 }
 
 // withdrawFile withdraws the release of a file, or the file itself.
@@ -160,7 +179,12 @@ func (l *life) tell(q bus.WithdrawRequest) {
 }
 
 func (l *life) nextPolicy(change func(*policy.Index)) {
-	l.Envelope = l.Successor(l.t, func(p *policy.Policy) { change(&p.Suites[0].Indexes[0]) })
+	l.succeed(func(p *policy.Policy) { change(&p.Suites[0].Indexes[0]) })
+}
+
+// succeed brings the next policy into force.
+func (l *life) succeed(change func(*policy.Policy)) {
+	l.Envelope = l.Successor(l.t, change)
 	l.SubmitPolicy(l.t, l.Envelope)
 	<-l.Admitted
 	l.awaitSigner()

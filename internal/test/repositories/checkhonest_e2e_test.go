@@ -1,0 +1,123 @@
+//go:build e2e
+
+package repositories_test
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// stage is a copy of the repository as reprosign publish left it.
+type stage string
+
+// The stages, in their order. All list world.
+const (
+	released  stage = "released"  // lists hello
+	withdrawn stage = "withdrawn" // an admin has withdrawn hello
+	lifted    stage = "lifted"    // the admins have lifted that, and it lists hello again
+	exempted  stage = "exempted"  // lists firmware
+)
+
+// otherSuite is a suite of the policy whose decisions do not count for the repository.
+const otherSuite = "testing"
+
+// history is what an honest installation has published, and the packages that all cases share.
+// Users have its first policy. The second replaced the keys of the rebuilders.
+type history struct {
+	*life
+
+	programs    string
+	retiredKeys []attest.SigningKey // of the rebuilders in the first policy
+	withdrawal  *attest.Envelope    // of hello
+
+	installed         []*packageFile // the first versions of hello, world and libc
+	hello, world      *packageFile   // rebuilt
+	firmware, unbuilt *packageFile   // later versions of hello that nobody rebuilt; the first is exempt
+	libc, laterLibc   *packageFile   // of another repository
+}
+
+func newHistory(t *testing.T, format policy.IndexFormat) *history {
+	t.Helper()
+	h := &history{programs: t.TempDir()}
+	harness.BuildPrograms(t, h.programs)
+	tool := lifeTool{format: format, start: startPublish}
+	h.life = newLife(t, tool, h.programs, addOtherSuite, func(p *policy.Policy) { h.retiredKeys = replaceRebuilderKeys(t, p, "retired") })
+	h.random = rand.New(rand.NewPCG(1, 1))
+	h.relations = true
+	h.succeed(func(p *policy.Policy) {
+		p.Suites[0].Indexes[0].Relations = true
+		for i, key := range h.Rebuilders {
+			p.Rebuilders[i].Key = key.VerifierKey
+		}
+	})
+
+	h.installed = []*packageFile{h.packed("hello", 0), h.packed("world", 0), h.packed("libc", 0)}
+	h.hello = h.packed("hello", 1)
+	h.world = h.packed("world", 1)
+	h.firmware = h.packed("hello", 2)
+	h.unbuilt = h.packed("hello", 3)
+	h.libc = h.packed("libc", 1)
+	h.laterLibc = h.packed("libc", 2)
+	h.publishStages()
+	return h
+}
+
+func addOtherSuite(p *policy.Policy) {
+	other := p.Suites[0]
+	other.Name = otherSuite
+	other.Indexes = nil
+	other.Certificates = slices.DeleteFunc(slices.Clone(other.Certificates), func(c policy.Certificate) bool { return c.Use == policy.UseIndex })
+	p.Suites = append(p.Suites, other)
+	p.Publishers[0].Suites = append(p.Publishers[0].Suites, otherSuite)
+}
+
+// replaceRebuilderKeys gives all rebuilders of a policy the keys that follow from a word.
+func replaceRebuilderKeys(t *testing.T, p *policy.Policy, word string) (keys []attest.SigningKey) {
+	t.Helper()
+	for i, r := range p.Rebuilders {
+		keys = append(keys, evidencetest.Ed25519Key(t, word, r.Key.Name()))
+		p.Rebuilders[i].Key = keys[i].VerifierKey
+	}
+	return keys
+}
+
+func (h *history) packed(name string, number int) *packageFile {
+	f := &packageFile{name: name, number: number}
+	h.pack(f)
+	return f
+}
+
+func (h *history) digest(f *packageFile) attest.Digest { return attest.SHA256(h.read(f.path)) }
+
+func (h *history) publishStages() {
+	publish := func(s stage, args ...string) {
+		h.Run(h.t, 0, append([]string{"reprosign", "publish", "www"}, args...)...)
+		h.Run(h.t, 0, "cp", "-RL", "www", string(s))
+	}
+	h.rebuild(h.hello)
+	h.rebuild(h.world)
+	publish(released, h.hello.path, h.world.path)
+
+	admin := h.Admins[0]
+	h.withdrawal = testkit.Must(attest.Withdrawal{
+		Role: attest.RoleAdmin, By: admin.Name(), Release: h.hello.release, Reason: "malware", At: attest.At(time.Now()),
+	}.Seal(admin))
+	h.tell(bus.WithdrawRequest{Withdrawal: h.withdrawal})
+	publish(withdrawn, "--remove", h.hello.path)
+
+	h.approve(attest.Approval{Kind: attest.ApprovalLift, Digests: []attest.Digest{h.withdrawal.Digest()}, Reason: "false alarm", At: attest.At(time.Now())})
+	h.rebuild(h.hello)
+	publish(lifted, h.hello.path)
+
+	h.exemptFor(h.firmware, 24*time.Hour)
+	publish(exempted, h.firmware.path)
+}

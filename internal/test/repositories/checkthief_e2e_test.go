@@ -1,0 +1,212 @@
+//go:build e2e
+
+package repositories_test
+
+import (
+	"archive/tar"
+	"bytes"
+	"crypto/sha512"
+	"fmt"
+	"path"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// thief writes a repository. It has the OpenPGP keys, and those of signer, coordinator, log and
+// publisher. So its evidence of an index is valid, and that of a package lacks only the votes.
+type thief struct {
+	*history
+
+	t        *testing.T
+	www      harness.Workspace
+	name     string             // of the apt suite or pacman database
+	policies []*attest.Envelope // in its evidence, which is decided under the last
+	log      evidencetest.Log
+	date     attest.Time // of its last index
+}
+
+func (h *history) newThief(t *testing.T, dir, name string) *thief {
+	t.Helper()
+	return &thief{
+		history: h, t: t, www: harness.Workspace{Dir: dir}, name: name,
+		policies: []*attest.Envelope{h.Pinned, h.Envelope}, log: evidencetest.Log{Key: h.Log.Key},
+	}
+}
+
+// entry is what an index says about a file.
+type entry struct {
+	file          *packageFile
+	name, version string
+	provides      string
+}
+
+func truthful(f *packageFile) entry { return entry{file: f, name: f.name, version: f.version()} }
+
+func evidencePath(file attest.Digest) string {
+	return repoevidence.EvidencePath(evidencetest.Suite, file)
+}
+
+func (x *thief) put(name string, content interface{ Encode() ([]byte, error) }) {
+	x.www.Write(x.t, name, string(testkit.Must(content.Encode())))
+}
+
+func (x *thief) policy() *policy.Version {
+	return testkit.Must(policy.Pin(x.policies[len(x.policies)-1])).Newest()
+}
+
+// usePolicies serves policies as the trust file, and decides under the last of them from now on.
+func (x *thief) usePolicies(policies ...*attest.Envelope) {
+	x.policies = policies
+	last := len(policies) - 1
+	x.put(repoevidence.TrustPath(evidencetest.Suite), evidence.Trust{Policy: policies[last], History: policies[:last]})
+}
+
+// ownPolicy returns the policy after some others, in which admins and rebuilders have the thief's keys.
+func (x *thief) ownPolicy(after ...*attest.Envelope) (sealed *attest.Envelope, rebuilders []attest.SigningKey) {
+	p := testkit.Must(policy.Parse(x.Envelope.Payload))
+	p.Serial = uint64(len(after) + 1)
+	p.Previous = attest.Digest{}
+	if len(after) > 0 {
+		p.Previous = after[len(after)-1].Digest()
+	}
+	var own evidencetest.World
+	for i, admin := range x.Admins {
+		own.Admins = append(own.Admins, evidencetest.Ed25519Key(x.t, "thief", admin.Name()))
+		p.Admins.Keys[i] = own.Admins[i].VerifierKey
+	}
+	rebuilders = replaceRebuilderKeys(x.t, &p, "thief")
+	return own.Seal(x.t, p), rebuilders
+}
+
+// announce replaces the notices by one approval.
+func (x *thief) announce(approval *attest.Envelope) {
+	x.put(repoevidence.NoticesPath(evidencetest.Suite), repoevidence.Notices{Approvals: []*attest.Envelope{approval}})
+}
+
+// logged appends a decision to the thief's log.
+func (x *thief) logged(decision *attest.Envelope) *evidence.Sigstore {
+	proof := x.log.Prove(x.t, x.log.Append(x.t, decision, x.Signer.VerifierKey))
+	return testkit.Must(evidence.NewSigstore(decision, x.Signer.VerifierKey, x.log.Key.VerifierKey, proof))
+}
+
+// list serves a signed index of entries, with their files. It returns the path of the index's evidence.
+func (x *thief) list(entries ...entry) string {
+	now := attest.At(time.Now())
+	x.date = max(now+1, x.date) + 1 // later than all before, or apt keeps what it has
+	write := x.writeDatabase
+	var date attest.Time
+	if x.tool.format == policy.IndexApt {
+		write = x.writeRelease
+		date = x.date
+	}
+	name, index := write(entries)
+	x.www.Write(x.t, name, string(index))
+
+	p := x.policy()
+	file := attest.IndexFile{SHA256: attest.SHA256(index), SHA512: sha512.Sum512(index), Size: int64(len(index))}
+	request := testkit.Must(attest.IndexRequest{Publisher: x.Publisher.Name(), Suite: evidencetest.Suite, Index: evidencetest.IndexName, File: file}.Seal(x.Publisher))
+	decision := testkit.Must(attest.IndexDecision{
+		Signer: x.Signer.Name(), Request: request.Digest(), Policy: p.Digest, PolicySerial: p.Serial, Suite: evidencetest.Suite, Index: evidencetest.IndexName,
+		File: file, Rule: attest.IndexAll, Decided: now, Date: date, Counts: attest.Counts{Packages: len(entries), Covered: len(entries)},
+	}.Seal(x.Signer))
+	bundle := &evidence.IndexBundle{
+		MediaType: evidence.IndexMediaType, Policies: x.policies, Request: request, Decision: x.logged(decision), Certificate: x.IndexCertificate.Binary(),
+	}
+	options := openpgp.Options{Created: now.Time(), Notations: evidence.Notations(p.Log.Origin, decision.Digest(), attest.GroundCoverage, file.SHA512)}
+	format := testkit.Must(indexformat.Lookup(x.tool.format))
+	for i, s := range format.Signatures {
+		packet := testkit.Must(s.Sign(x.IndexCertificate, x.IndexDevice.Private, index, options))
+		x.www.Write(x.t, s.Path(name), string(testkit.Must(s.Encode(index, packet))))
+		bundle.Signatures = append(bundle.Signatures, evidence.IndexSignature{Kind: format.Kinds()[i], Signature: packet})
+	}
+	x.put(evidencePath(file.SHA256), bundle)
+	return evidencePath(file.SHA256)
+}
+
+// writeRelease writes the pool and the list for apt, and returns the Release file.
+func (x *thief) writeRelease(entries []entry) (name string, index []byte) {
+	var packages []evidencetest.Package
+	for _, e := range entries {
+		p := evidencetest.Package{Name: e.name, Version: e.version, File: e.file.path, Content: string(x.read(e.file.path))}
+		if e.provides != "" {
+			p.Fields = "Provides: " + e.provides + "\n"
+		}
+		x.www.Write(x.t, path.Join("pool", p.File), p.Content)
+		packages = append(packages, p)
+	}
+	release, list := evidencetest.Repository(x.date, packages...)
+	x.www.Write(x.t, path.Join("dists", x.name, "main/binary-amd64/Packages"), list)
+	return path.Join("dists", x.name, "Release"), []byte("Codename: " + x.name + "\n" + strings.Replace(release, evidencetest.Suite, x.name, 1))
+}
+
+// writeDatabase writes the packages for pacman, and returns the database.
+func (x *thief) writeDatabase(entries []entry) (name string, index []byte) {
+	var database bytes.Buffer
+	archive := tar.NewWriter(&database)
+	for _, e := range entries {
+		content := x.read(e.file.path)
+		x.www.Write(x.t, e.file.path, string(content))
+		desc := fmt.Appendf(nil, "%%FILENAME%%\n%s\n\n%%NAME%%\n%s\n\n%%BASE%%\n%[2]s\n\n%%VERSION%%\n%s\n\n%%CSIZE%%\n%d\n\n%%ISIZE%%\n1\n\n%%SHA256SUM%%\n%v\n\n%%ARCH%%\nx86_64\n\n",
+			e.file.path, e.name, e.version, len(content), attest.SHA256(content))
+		if e.provides != "" {
+			desc = fmt.Appendf(desc, "%%PROVIDES%%\n%s\n\n", e.provides)
+		}
+		testkit.Check(x.t, archive.WriteHeader(&tar.Header{Name: e.name + "-" + e.version + "/desc", Mode: 0o644, Size: int64(len(desc))}))
+		testkit.Must(archive.Write(desc))
+	}
+	testkit.Check(x.t, archive.Close())
+	return x.name + ".db", database.Bytes()
+}
+
+// decide serves evidence that a file was rebuilt for a suite, with one vote of each key.
+func (x *thief) decide(f *packageFile, suite string, voters ...attest.SigningKey) {
+	p := x.policy()
+	now := attest.At(time.Now())
+	request, built := x.build(f)
+	request.Suite = suite
+	b := &evidence.Bundle{
+		MediaType: evidence.MediaType, Policies: x.policies, Request: testkit.Must(request.Seal(x.Publisher)), Artifacts: built.Artifacts,
+		Certificates: [][]byte{x.Certificate.Binary()},
+	}
+	b.Opening = testkit.Must(attest.Opening{
+		Coordinator: x.Coordinator.Name(), Request: b.Request.Digest(), Policy: p.Digest, PolicySerial: p.Serial,
+		Attempt: 1, Nonce: x.digest(f), Opened: now, Deadline: now.Add(p.Suites[0].Deadline.Duration()),
+	}.Seal(x.Coordinator))
+	b.OpeningProof = string(x.log.Prove(x.t, x.log.Append(x.t, b.Opening, x.Coordinator.VerifierKey)).MarshalTLogProof())
+
+	d := attest.Decision{
+		Signer: x.Signer.Name(), Release: b.Opening.Digest(), Request: b.Request.Digest(), Policy: p.Digest, PolicySerial: p.Serial,
+		Decided: now, Ground: attest.GroundQuorum, Set: testkit.Must(built.Artifacts.SetDigest()), Artifacts: attest.AgreedOf(built.Artifacts),
+		Threshold: min(len(voters), x.Options.Threshold), Operators: len(x.Rebuilders), Blind: true,
+	}
+	votes := map[attest.Digest]*attest.Envelope{}
+	for _, key := range voters {
+		vote := x.Statement(x.t, d.Release, key, built).Envelope
+		votes[vote.Digest()] = vote
+		d.Votes = append(d.Votes, vote.Digest())
+	}
+	attest.SortDigests(d.Votes)
+	for _, digest := range d.Votes {
+		b.Votes = append(b.Votes, votes[digest])
+	}
+	decision := testkit.Must(d.Seal(x.Signer))
+	b.Decision = x.logged(decision)
+
+	options := openpgp.Options{Created: now.Time(), Notations: evidence.Notations(p.Log.Origin, decision.Digest(), d.Ground, built.Artifacts[0].SHA512)}
+	b.Signatures = []evidence.Signature{{
+		Artifact: f.path, Certificate: x.Certificate.Fingerprint(), Kind: attest.DetachedBinary,
+		Signature: testkit.Must(openpgp.SignBytes(x.Certificate, x.Device.Private, x.read(f.path), options)),
+	}}
+	x.put(evidencePath(x.digest(f)), b)
+}
