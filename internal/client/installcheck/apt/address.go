@@ -1,0 +1,63 @@
+package apt
+
+import (
+	"fmt"
+	"path"
+	"regexp"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// address is the URL of a source. Package url would refuse some that apt takes.
+type address struct {
+	scheme      string
+	credentials string // user:password, escaped
+	host        string // with the port
+	path        string // escaped; ends in a slash
+}
+
+func parseAddress(text string) address {
+	var a address
+	scheme, rest, _ := strings.Cut(text, ":")
+	a.scheme = scheme
+	a.host, rest, _ = strings.Cut(strings.TrimPrefix(rest, "//"), "/")
+	a.path = strings.TrimRight("/"+rest, "/") + "/"
+	if at := strings.LastIndexByte(a.host, '@'); at >= 0 {
+		a.credentials = a.host[:at]
+		a.host = a.host[at+1:]
+	}
+	return a
+}
+
+// String leaves out the credentials.
+func (a address) String() string {
+	if a.host == "" {
+		return a.scheme + ":" + a.path
+	}
+	return a.scheme + "://" + a.host + a.path
+}
+
+// place is equal for the spellings of one repository. It has no scheme, so that the checks do not
+// end when a source changes from http to https.
+func (a address) place() string {
+	host := strings.ToLower(a.host)
+	for _, implied := range []string{":80", ":443", "."} {
+		host = strings.TrimSuffix(host, implied)
+	}
+	return host + path.Clean(unescape(a.path))
+}
+
+// alwaysCached reports whether apt puts every package from here into its cache. From file: and
+// cdrom:, which a list of mirrors may name too, it installs them where they are.
+func (a address) alwaysCached() bool {
+	return a.scheme == "http" || a.scheme == "https"
+}
+
+var credentialsInText = regexp.MustCompile(`//[^/\s]*@`)
+
+// presentable makes a message of apt one short line without credentials. A server may have written it.
+func presentable(message string) string {
+	message = credentialsInText.ReplaceAllString(message, "//")
+	return fmt.Sprintf("%.300s", words.Plain(strings.Join(strings.Fields(message), " ")))
+}

@@ -1,0 +1,131 @@
+package apt
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/process"
+)
+
+// The paths are absolute, because a service may run the hook without PATH.
+const (
+	aptConfig = "/usr/bin/apt-config"
+	aptGet    = "/usr/bin/apt-get"
+	aptHelper = "/usr/lib/apt/apt-helper"
+)
+
+// setting is one value of apt's configuration. A name that ends in :: adds to a list.
+type setting struct{ name, value string }
+
+// config is the configuration with which apt's programs run.
+type config struct {
+	// inherited has the settings of the apt that runs the hook, with those of its command line.
+	// If it is nil, the files of the machine count.
+	inherited []setting
+
+	partsDir, listsDir, cacheDir string
+	authFile                     string
+	sandboxUser                  string
+}
+
+// inheritedTrees are the parts of the configuration that say where files are and how to get them.
+var inheritedTrees = []string{"acquire", "apt", "dir", "rootdir"}
+
+// readConfig asks apt for the values that this package uses itself.
+func readConfig(ctx context.Context, inherited []setting) (*config, error) {
+	c := &config{inherited: inherited}
+	out, err := c.run(ctx, aptConfig, "shell",
+		"parts", "Dir::Etc::parts/d",
+		"lists", "Dir::State::lists/d",
+		"cache", "Dir::Cache::archives/d",
+		"auth", "Dir::Etc::netrc/f",
+		"user", "APT::Sandbox::User")
+	if err != nil {
+		return nil, fmt.Errorf("reading apt's configuration: %w", err)
+	}
+	values := map[string]string{}
+	for line := range strings.SplitSeq(out, "'\n") {
+		name, value, _ := strings.Cut(line, "='")
+		values[name] = strings.ReplaceAll(value, `'\''`, "'")
+	}
+	c.partsDir = values["parts"]
+	c.listsDir = values["lists"]
+	c.cacheDir = values["cache"]
+	c.authFile = values["auth"]
+	c.sandboxUser = values["user"]
+	return c, nil
+}
+
+// run returns what a program of apt prints, also after an error.
+func (c *config) run(ctx context.Context, program string, args ...string) (string, error) {
+	return c.runBehind(ctx, nil, program, args...)
+}
+
+// runBehind is run, with a command that starts the program.
+func (c *config) runBehind(ctx context.Context, starter []string, program string, args ...string) (string, error) {
+	// The settings go into a file, because a proxy's password may be among them.
+	dir, err := os.MkdirTemp("", "reprosign-verify-")
+	if err != nil {
+		return "", err
+	}
+	defer os.RemoveAll(dir) //nolint:errcheck // nobody else can read it
+	file := filepath.Join(dir, "apt.conf")
+	if err := os.WriteFile(file, c.text(), 0o600); err != nil {
+		return "", err
+	}
+	command := slices.Concat(starter, []string{program, "--config-file", file}, args)
+	tool := process.Tool{Program: command[0], Args: command[1:], Env: append(os.Environ(), "LC_ALL=C"), Detached: true}
+	out, complaint, err := tool.Output(ctx)
+	if err != nil && complaint != "" {
+		err = fmt.Errorf("%w: %s", err, presentable(complaint))
+	}
+	return out, err
+}
+
+// text returns a file that replaces the machine's settings by the inherited ones.
+func (c *config) text() []byte {
+	if c.inherited == nil {
+		return nil
+	}
+	// apt does not hand over empty values, so they too must override the machine's.
+	var text []byte
+	for _, tree := range inheritedTrees {
+		text = fmt.Appendf(text, "#clear %s;\n", tree)
+	}
+	const syntax = ` "#/;[]{}`
+	for _, s := range c.inherited {
+		tree, _, _ := strings.Cut(strings.ToLower(s.name), "::")
+		if slices.Contains(inheritedTrees, tree) {
+			text = fmt.Appendf(text, "%s %s;\n", escape(s.name, syntax), escape(s.value, syntax))
+		}
+	}
+	// These name open files of the other process.
+	return append(text, "#clear APT::Status-Fd;\n#clear APT::Keep-Fds;\n"...)
+}
+
+// escape writes the special characters, and all that are not printable ASCII, as %XX. apt decodes
+// these in names, in items of lists, and in values without quotes.
+func escape(text, special string) string {
+	var b strings.Builder
+	for _, c := range []byte(text) {
+		if c < ' ' || c > '~' || c == '%' || strings.IndexByte(special, c) >= 0 {
+			fmt.Fprintf(&b, "%%%02x", c)
+		} else {
+			b.WriteByte(c)
+		}
+	}
+	return b.String()
+}
+
+// unescape undoes escape. It returns other text as it is.
+func unescape(text string) string {
+	if plain, err := url.PathUnescape(text); err == nil {
+		return plain
+	}
+	return text
+}

@@ -1,0 +1,185 @@
+package apt
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/user"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/client/installcheck"
+)
+
+// Limits of one run of apt-helper, which has none of its own.
+const (
+	maxFiles    = 256
+	maxDisk     = 512 << 20 // bytes, if each file has the greatest allowed size
+	maxCPU      = 5         // seconds; ends an endless error page, which never reaches the disk
+	baseTime    = time.Minute
+	timePerFile = time.Second
+)
+
+var errSlow = errors.New("the repository did not answer in time")
+
+// mirror downloads with apt-helper, and so with apt's transports, proxy and credentials.
+type mirror struct {
+	config *config
+	base   address
+}
+
+// Fetch implements [installcheck.Mirror].
+func (m mirror) Fetch(ctx context.Context, paths []string, limit int64, each func(string, []byte, error)) {
+	var err error
+	for group := range slices.Chunk(paths, int(max(1, min(maxFiles, maxDisk/(limit+1))))) {
+		if err == nil {
+			err = m.fetchGroup(ctx, group, limit, each)
+		}
+		if err != nil {
+			for _, path := range group {
+				each(path, nil, err)
+			}
+		}
+	}
+}
+
+// fetchGroup runs apt-helper once. It either calls each for all paths, or returns an error.
+func (m mirror) fetchGroup(ctx context.Context, paths []string, limit int64, each func(string, []byte, error)) error {
+	dir, err := os.MkdirTemp("", "reprosign-verify-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir) //nolint:errcheck // nobody else can read its files
+	downloads, err := m.makeDownloadDir(dir)
+	if err != nil {
+		return err
+	}
+	args := []string{
+		"download-file", "-o", "quiet=1", "-o", "APT::Color=false",
+		"-o", "Acquire::Retries::Delay=false",
+		"-o", "Acquire::Source-Symlinks=false",
+		// Even evidence changes under its name, after a restore.
+		"-o", "Acquire::http::No-Cache=true", "-o", "Acquire::https::No-Cache=true",
+	}
+	if m.base.credentials != "" {
+		auth := filepath.Join(dir, "auth.conf")
+		if err := m.writeCredentials(auth); err != nil {
+			return err
+		}
+		args = append(args, "-o", "Dir::Etc::netrc="+auth)
+	}
+	base := m.base
+	if base.scheme == "file" {
+		base.scheme = "copy" // file: would first hash a file of any size
+	}
+	for i, path := range paths {
+		args = append(args, base.String()+path, filepath.Join(downloads, strconv.Itoa(i)), "") // no digest
+	}
+
+	ctx, cancel := context.WithTimeoutCause(ctx, baseTime+time.Duration(len(paths))*timePerFile, errSlow)
+	defer cancel()
+	progress, runErr := m.config.runBehind(ctx, limited(limit), aptHelper, args...)
+	failures := readFailures(progress)
+	if runErr != nil && (len(failures) == 0 || ctx.Err() != nil) {
+		return fmt.Errorf("downloading from %s: %w", m.base, runErr)
+	}
+	for i, path := range paths {
+		data, err := readDownload(downloads, strconv.Itoa(i), limit)
+		if errors.Is(err, fs.ErrNotExist) {
+			err = cmp.Or(runErr, err)
+		}
+		if failure := failures[base.String()+path]; failure != nil && !errors.Is(err, installcheck.ErrTooLarge) {
+			data = nil
+			err = failure
+		}
+		each(path, data, err)
+	}
+	return nil
+}
+
+// limited returns a command that runs its arguments with maxCPU, and lets their files grow only
+// a little beyond size bytes. Without the signal, only the download of such a file fails.
+func limited(size int64) []string {
+	const block = 512
+	script := fmt.Sprintf(`trap "" XFSZ; ulimit -f %d; ulimit -t %d; exec "$@"`, size/block+1, maxCPU)
+	return []string{"/bin/sh", "-c", script, "sh"}
+}
+
+// makeDownloadDir makes a directory to which apt's own user can write. Otherwise apt would
+// download as root.
+func (m mirror) makeDownloadDir(parent string) (string, error) {
+	dir := filepath.Join(parent, "downloads")
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return "", err
+	}
+	if account, err := user.Lookup(m.config.sandboxUser); err == nil {
+		if uid, err := strconv.Atoi(account.Uid); err == nil {
+			_ = os.Chown(dir, uid, -1) // who may not do this cannot become that user either
+		}
+	}
+	return dir, os.Chmod(parent, 0o711) //nolint:gosec // that user must pass through it
+}
+
+// writeCredentials writes an auth.conf with the credentials in the URL. As an argument of
+// apt-helper, every user could read them.
+func (m mirror) writeCredentials(path string) error {
+	if strings.ContainsAny(unescape(m.base.credentials), " \t\r\n") {
+		return fmt.Errorf("the credentials of %s have white space, which apt's auth.conf cannot hold; use another password", m.base)
+	}
+	protocol := m.base.scheme[strings.LastIndexByte(m.base.scheme, '+')+1:]
+	host := strings.NewReplacer("[", "", "]", "").Replace(m.base.host)
+	login, password, _ := strings.Cut(m.base.credentials, ":")
+	text := fmt.Appendf(nil, "machine %s://%s/ login %s\n", protocol, host, unescape(login))
+	if password != "" {
+		text = fmt.Appendf(text, "password %s\n", unescape(password))
+	}
+	// The file that this one replaces may have the proxy's. apt too goes on if it cannot read it.
+	replaced, _ := os.ReadFile(m.config.authFile)
+	return os.WriteFile(path, append(text, replaced...), 0o600)
+}
+
+var (
+	failureLines  = regexp.MustCompile(`(?m)^Err:\d+ (.+)\n +(.*)`)
+	missingReason = regexp.MustCompile(`^(404|410|File not found)\b|^Failed to stat .*\(2: `)
+)
+
+// readFailures returns the errors in apt's report of progress, by URL. Its final messages would not
+// do, because they name the targets of redirects.
+func readFailures(progress string) map[string]error {
+	failures := map[string]error{}
+	for _, m := range failureLines.FindAllStringSubmatch(progress, -1) {
+		if missingReason.MatchString(m[2]) {
+			failures[m[1]] = installcheck.ErrMissing
+		} else {
+			failures[m[1]] = errors.New(presentable(m[2]))
+		}
+	}
+	return failures
+}
+
+// readDownload follows no link out of the directory, which belongs to a less trusted user.
+func readDownload(dir, name string, limit int64) ([]byte, error) {
+	download, err := os.OpenInRoot(dir, name)
+	if err != nil {
+		return nil, err
+	}
+	defer download.Close()
+	info, err := download.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if info.Size() > limit {
+		return nil, installcheck.ErrTooLarge
+	}
+	data := make([]byte, info.Size())
+	_, err = io.ReadFull(download, data)
+	return data, err
+}
