@@ -55,6 +55,9 @@ type Batch struct {
 	Location string
 	Mirror   Mirror // with the settings of this transaction
 	Packages []Package
+	// Reconsider may be nil. It gets the reason to refuse a package, and returns the one to show, or nil
+	// if the package comes from another repository after all. That is too costly to find out for each.
+	Reconsider func(p Package, refusal error) error
 }
 
 // Package is a file that is about to be installed.

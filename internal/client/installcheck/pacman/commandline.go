@@ -1,0 +1,128 @@
+package pacman
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// commandLine is what the pacman that runs the hook was told.
+type commandLine struct {
+	known bool // otherwise the program may have any settings
+
+	config, dbPath string
+	caches         []string
+	files          bool // -U: the targets are files or URLs
+	sysupgrade     bool
+	targets        []string
+}
+
+// parentCommandLine returns the zero value if the parent is another program than pacman, if its
+// paths are those of another root directory, or if /proc is missing.
+func parentCommandLine() commandLine {
+	parent := filepath.Join("/proc", strconv.Itoa(os.Getppid()))
+	text, err := os.ReadFile(filepath.Join(parent, "cmdline"))
+	if err != nil || !isOwnRoot(filepath.Join(parent, "root")) {
+		return commandLine{}
+	}
+	return parseCommandLine(strings.Split(strings.TrimSuffix(string(text), "\x00"), "\x00"))
+}
+
+func isOwnRoot(path string) bool {
+	dir, err := os.Stat(path)
+	if err != nil {
+		return false
+	}
+	root, err := os.Stat("/")
+	return err == nil && os.SameFile(dir, root)
+}
+
+// valueOptions are the long options that take a value. The value of one that is missing here
+// counts as a target, which only makes the hook check more.
+var valueOptions = []string{
+	"arch", "ask", "assume-installed", "cachedir", "color", "config", "dbpath", "gpgdir", "hookdir",
+	"ignoregroup", "ignore", "logfile", "overwrite", "root", "sysroot",
+}
+
+// parseCommandLine reads arguments as getopt_long does. pacman has accepted them, so no
+// abbreviation is ambiguous.
+func parseCommandLine(args []string) commandLine {
+	next := func() string {
+		if len(args) == 0 {
+			return ""
+		}
+		arg := args[0]
+		args = args[1:]
+		return arg
+	}
+	if filepath.Base(next()) != "pacman" {
+		return commandLine{}
+	}
+	c := commandLine{known: true}
+	for len(args) > 0 {
+		switch arg := next(); {
+		case arg == "--":
+			c.targets = append(c.targets, args...)
+			return c
+		case strings.HasPrefix(arg, "--"):
+			c.longOption(arg[2:], next)
+		case strings.HasPrefix(arg, "-") && arg != "-":
+			c.shortOptions(arg[1:], next)
+		default:
+			c.targets = append(c.targets, arg)
+		}
+	}
+	return c
+}
+
+func (c *commandLine) longOption(arg string, next func() string) {
+	name, value, attached := strings.Cut(arg, "=")
+	is := func(option string) bool { return strings.HasPrefix(option, name) }
+	if !attached && slices.ContainsFunc(valueOptions, is) {
+		value = next()
+	}
+	switch {
+	case is("config"):
+		c.config = value
+	case is("dbpath"):
+		c.dbPath = value
+	case is("cachedir"):
+		c.caches = append(c.caches, value)
+	case is("upgrade"):
+		c.files = true
+	case is("sysupgrade"):
+		c.sysupgrade = true
+	}
+}
+
+func (c *commandLine) shortOptions(letters string, next func() string) {
+	for i, letter := range letters {
+		switch letter {
+		case 'U':
+			c.files = true
+		case 'u':
+			c.sysupgrade = true
+		case 'b', 'r':
+			value := letters[i+1:]
+			if value == "" {
+				value = next()
+			}
+			if letter == 'b' {
+				c.dbPath = value
+			}
+			return
+		}
+	}
+}
+
+// onlyTarget returns the target if nothing else was asked for, or else "". Only then does pacman
+// surely install it: a package that provides what another target needs can take the place of a
+// target of the same name.
+func (c *commandLine) onlyTarget() string {
+	if len(c.targets) != 1 || c.sysupgrade {
+		return ""
+	}
+	return c.targets[0]
+}
