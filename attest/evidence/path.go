@@ -21,6 +21,9 @@ type path struct {
 	// ownWitnesses has the witnesses of the last policy count, as the signer did, not
 	// those of the pinned one.
 	ownWitnesses bool
+	// known says that a [Batch] has set chain to all policies of the trust, and that those of the
+	// evidence are among them.
+	known bool
 
 	pinned, own *policy.Version
 	chain       *policy.Chain
@@ -47,11 +50,13 @@ func (p *path) pin() (string, error) {
 	if p.trust.Policy == nil {
 		return "", errors.New("no policy is pinned; name a trust file")
 	}
-	chain, err := p.trust.pin()
-	if err != nil {
-		return "", err
+	if !p.known {
+		var err error
+		if p.chain, err = p.trust.pin(); err != nil {
+			return "", err
+		}
 	}
-	p.pinned, p.chain = chain.Newest(), chain
+	p.pinned = p.chain.Newest()
 	whose := ""
 	if p.trusted = p.trust.Witnesses; !p.trusted.IsZero() {
 		whose = fmt.Sprintf("; %d of the verifier's own %d witnesses must have seen the log", p.trusted.Quorum, len(p.trusted.Keys))
@@ -68,16 +73,20 @@ func (p *path) ended() bool { return p.own.Serial < p.pinned.Serial }
 // follow finds the policy that is claimed, which must be the last one: forwards from the
 // pinned policy by the admins' signatures, or backwards by digests.
 func (p *path) follow(policies []*attest.Envelope, claimed under) (*policy.Version, string, error) {
-	err := p.forwards(policies)
+	var err error
+	var earlier []*attest.Envelope
+	if !p.known {
+		err = p.forwards(policies)
+		earlier = slices.Concat(p.trust.History, policies)
+	}
 	if err != nil && !errors.Is(err, policy.ErrNotSigned) {
 		return nil, "", err
 	}
 	// Only now: the admins of earlier policies have no say in what follows the pinned one.
-	known := slices.Concat(p.trust.History, policies)
 	if p.proof != nil {
-		known = append(known, p.proof.Policies...)
+		earlier = append(earlier, p.proof.Policies...)
 	}
-	precede(p.chain, known)
+	precede(p.chain, earlier)
 	if err != nil {
 		return nil, "", p.unrelated(policies, err)
 	}

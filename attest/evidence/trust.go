@@ -149,6 +149,9 @@ func (t Trust) Chain() (*policy.Chain, error) {
 // precede leads a chain back, as far as each policy names one of known as the one before it.
 // The others prove nothing and are passed over.
 func precede(chain *policy.Chain, known []*attest.Envelope) {
+	if chain.Oldest().Previous.IsZero() {
+		return
+	}
 	byDigest := make(map[attest.Digest][]*attest.Envelope, len(known))
 	for _, e := range known {
 		if e != nil {

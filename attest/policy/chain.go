@@ -136,6 +136,13 @@ func (c *Chain) unread(e *attest.Envelope, cause error) error {
 	return &UnreadableError{h, e, lacking(e.Payload, h, cause)}
 }
 
+// Clone returns a chain with the same policies, which grows on its own.
+func (c *Chain) Clone() *Chain {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return &Chain{versions: slices.Clone(c.versions)}
+}
+
 // Newest returns the policy in force.
 func (c *Chain) Newest() *Version {
 	c.mu.RLock()

@@ -1,7 +1,5 @@
-// Package process starts programs of reprosign and ends them in order. Call [Keep] to keep
-// several of them running, or use a [Tool] to run another program once.
-//
-// A [Process] ends with the one that started it, even if that is killed. Linux only.
+//go:build linux
+
 package process
 
 import (
@@ -34,9 +32,6 @@ type Process struct {
 	exited  chan struct{}
 	err     error // how it ended; valid once exited is closed
 }
-
-// pipeGrace is how long children of a program that has ended may keep its output open.
-const pipeGrace = 2 * time.Second
 
 // Start starts a program.
 func Start(c Command) (*Process, error) {

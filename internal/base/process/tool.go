@@ -8,8 +8,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
+	"time"
 )
+
+// pipeGrace is how long children of a program that has ended may keep its output open.
+const pipeGrace = 2 * time.Second
 
 // Tool is a program of the system that runs once.
 type Tool struct {
@@ -33,8 +36,7 @@ func (t Tool) Run(ctx context.Context) error {
 	command.Stdout = t.Stdout
 	command.Stderr = t.Stderr
 	if t.Detached {
-		command.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-		command.Cancel = func() error { return syscall.Kill(-command.Process.Pid, syscall.SIGKILL) }
+		detach(command)
 	}
 	// A child may stay and keep the standard error open, as a shared connection of ssh does.
 	// The standard output is never cut off.

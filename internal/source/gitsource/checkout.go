@@ -8,8 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // Checkout writes the files of the tree into dir, which must be empty or not exist. Modes are
@@ -115,17 +113,7 @@ func (w *writer) link(root *os.Root, n *node) error {
 	if err := root.Symlink(string(n.blob.data), n.name); err != nil {
 		return err
 	}
-	dir, err := root.Open(".")
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	// Root.Chtimes would change the target.
-	at, err := unix.TimeToTimespec(w.tree.Time)
-	if err != nil {
-		return err
-	}
-	return os.NewSyscallError("utimensat", unix.UtimesNanoAt(int(dir.Fd()), n.name, []unix.Timespec{at, at}, unix.AT_SYMLINK_NOFOLLOW))
+	return setLinkTime(root, n.name, w.tree.Time)
 }
 
 // setModeAndTime gives a finished file or directory its mode and its time.
