@@ -193,12 +193,7 @@ func mains(t *testing.T) []string {
 // testdata/packages in /packages.
 func debianWithSystemd(t *testing.T, suite string) string {
 	t.Helper()
-	repositories := strings.Fields(harness.Succeed(t, "", nil, "apt-get", "indextargets", "--format", "$(REPO_URI)", "Label: Debian"))
-	if len(repositories) == 0 {
-		t.Fatal("apt of this machine knows no repository of Debian")
-	}
-	root := filepath.Join(t.TempDir(), "root")
-	harness.Succeed(t, "", nil, "mmdebstrap", "--variant=apt", "--dpkgopt=force-unsafe-io", "--include=age,init,bubblewrap,build-essential,gpg-agent,passwd,postgresql,uidmap,xz-utils", suite, root, "deb "+repositories[0]+" "+suite+" main")
+	root := harness.InstallDebian(t, suite, "age", "init", "bubblewrap", "build-essential", "gpg-agent", "passwd", "postgresql", "uidmap", "xz-utils")
 	harness.Succeed(t, "", nil, "cp", "-r", "../testdata/packages", root+"/packages")
 	harness.Succeed(t, "", nil, "mv", root+"/packages/test.service", root+"/etc/systemd/system/")
 	return root
