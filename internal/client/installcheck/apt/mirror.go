@@ -22,13 +22,16 @@ import (
 // Limits of one run of apt-helper, which has none of its own.
 const (
 	maxFiles    = 256
-	maxDisk     = 512 << 20 // bytes, if each file has the greatest allowed size
-	maxCPU      = 5         // seconds; ends an endless error page, which never reaches the disk
+	usualSize   = 1 << 20 // bytes of each file, if there are several
+	maxCPU      = 5       // seconds; ends an endless error page, which never reaches the disk
 	baseTime    = time.Minute
 	timePerFile = time.Second
 )
 
-var errSlow = errors.New("the repository did not answer in time")
+var (
+	errSlow    = errors.New("the repository did not answer in time")
+	errSkipped = errors.New("it is large, and another file was too large")
+)
 
 // mirror downloads with apt-helper, and so with apt's transports, proxy and credentials.
 type mirror struct {
@@ -36,18 +39,39 @@ type mirror struct {
 	base   address
 }
 
-// Fetch implements [installcheck.Mirror].
+// Fetch implements [installcheck.Mirror]. Many files share one process. Those of unusual size are
+// then fetched one by one, so that a server cannot fill the disk.
 func (m mirror) Fetch(ctx context.Context, paths []string, limit int64, each func(string, []byte, error)) {
-	var err error
-	for group := range slices.Chunk(paths, int(max(1, min(maxFiles, maxDisk/(limit+1))))) {
+	var stop error
+	fetch := func(group []string, limit int64, each func(string, []byte, error)) {
+		err := stop
 		if err == nil {
 			err = m.fetchGroup(ctx, group, limit, each)
 		}
 		if err != nil {
+			stop = err
 			for _, path := range group {
 				each(path, nil, err)
 			}
 		}
+	}
+	var large []string
+	for group := range slices.Chunk(paths, maxFiles) {
+		fetch(group, min(limit, usualSize), func(path string, data []byte, err error) {
+			if errors.Is(err, installcheck.ErrTooLarge) && limit > usualSize {
+				large = append(large, path)
+				return
+			}
+			each(path, data, err)
+		})
+	}
+	for one := range slices.Chunk(large, 1) {
+		fetch(one, limit, func(path string, data []byte, err error) {
+			if errors.Is(err, installcheck.ErrTooLarge) {
+				stop = errSkipped
+			}
+			each(path, data, err)
+		})
 	}
 }
 
