@@ -1,6 +1,158 @@
 package main
 
-import "github.com/spf13/cobra"
+import (
+	"cmp"
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/cmd/internal/console"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/client/installcheck"
+	"github.com/reprosign/reprosign/internal/client/installcheck/apt"
+	"github.com/reprosign/reprosign/internal/client/installcheck/pacman"
+	"github.com/reprosign/reprosign/internal/client/verify"
+)
 
 // installCommands returns the commands that have apt and pacman check packages.
-func (a *app) installCommands() []*cobra.Command { return nil }
+func (a *app) installCommands() []*cobra.Command {
+	return []*cobra.Command{a.enableCommand(), a.statusCommand(), a.allowCommand(), a.refreshCommand(), a.disableCommand(), a.hookCommand()}
+}
+
+// onMachine gives a command its action, and the flag --state.
+func (a *app) onMachine(cmd *cobra.Command, action func(context.Context, *installcheck.Machine, []string) error) *cobra.Command {
+	state := cmd.Flags().String("state", installcheck.DefaultState, "directory with the settings, and with what this machine has learnt")
+	cmd.RunE = a.do(func(ctx context.Context, args []string) error {
+		if err := console.RefuseEmpty(cmd, "state"); err != nil {
+			return failure.New(failure.Usage, err)
+		}
+		dir, err := filepath.Abs(*state)
+		if err != nil {
+			return err
+		}
+		program, err := os.Executable()
+		if err != nil {
+			return err
+		}
+		return action(ctx, &installcheck.Machine{
+			State: dir, Program: program, Now: time.Now, Waiting: func(why string) { a.Say(installcheck.OwnPackage, why) },
+			Managers: map[policy.IndexFormat]installcheck.Manager{policy.IndexApt: apt.Manager{}, policy.IndexPacman: pacman.Manager{}},
+		}, args)
+	})
+	return cmd
+}
+
+func (a *app) enableCommand() *cobra.Command {
+	var s installcheck.Settings
+	var trustFile string
+	cmd := &cobra.Command{
+		Use:   "enable NAME (--apt URL | --pacman REPOSITORY) --suite SUITE --trust FILE",
+		Short: "Have apt or pacman verify a repository's packages before it installs them",
+		Long: `Install a hook that verifies the evidence of each package from one repository, and of the index that lists it,
+before anything is unpacked. Other repositories are left alone. Add the repository to apt or pacman first.
+
+NAME is your own name for it. Get the trust file from the repository's admins, never from its server. Later ones come
+from the repository, and count only if they follow from this one.
+
+Run the command again to change the settings. That also ends what you have allowed.`,
+		Example: `  reprosign-verify enable example --apt https://repo.example.org/ --suite stable --trust trust.json --operators 2
+  reprosign-verify enable example --pacman example --suite stable --trust trust.json --warn`,
+		Args: takes("NAME"),
+	}
+	cmd.Flags().StringVar(&s.Location, "apt", "", "URL of the repository, as in apt's sources")
+	cmd.Flags().StringVar(&s.Location, "pacman", "", "name of the repository, as in pacman.conf")
+	cmd.Flags().StringVar(&s.Suite, "suite", "", "the policy's suite that the repository must belong to")
+	cmd.Flags().StringVar(&trustFile, "trust", "", "trust file: the admins' trust.json or signed policy")
+	cmd.Flags().IntVar(&s.Operators, "operators", 0, "least number of operators who built each package (default what the policy requires)")
+	cmd.Flags().BoolVar(&s.Witnessed, "witnessed", false, "require that independent witnesses have cosigned the log")
+	cmd.Flags().BoolVar(&s.Warn, "warn", false, "only report what does not verify, and install it")
+	return a.onMachine(cmd, func(ctx context.Context, m *installcheck.Machine, args []string) error {
+		given := cmd.Flags().Changed
+		switch {
+		case given("apt") == given("pacman") || s.Location == "":
+			return failure.Usagef("give either --apt URL or --pacman REPOSITORY")
+		case s.Suite == "" || trustFile == "":
+			return failure.Usagef("give --suite and --trust; the repository's admins publish both")
+		case given("operators") && s.Operators < 1:
+			return failure.Usagef("--operators is %d, must be at least 1", s.Operators)
+		case given("apt"):
+			s.Manager = policy.IndexApt
+		default:
+			s.Manager = policy.IndexPacman
+		}
+		trust, err := verify.ReadTrust(trustFile)
+		if err != nil {
+			return err
+		}
+		status, err := m.Enable(ctx, args[0], s, trust)
+		if err != nil {
+			return err
+		}
+		a.printStatus(status)
+		return nil
+	})
+}
+
+func (a *app) allowCommand() *cobra.Command {
+	return a.onMachine(&cobra.Command{
+		Use:   "allow NAME SHA256",
+		Short: "Let one file be installed although it does not verify",
+		Long: `Let the package with this SHA-256 be installed from the repository NAME, without any check. A refusal prints this
+command. The permission lasts until you run enable again.`,
+		Args: takes("NAME", "SHA256"),
+	}, func(ctx context.Context, m *installcheck.Machine, args []string) error {
+		file, err := userfile.ParseDigest(args[1])
+		if err != nil {
+			return failure.New(failure.Usage, err)
+		}
+		if err := m.Allow(ctx, args[0], file); err != nil {
+			return err
+		}
+		a.PrintStep("ok", args[0]+": the file "+file.String()+" is allowed; install it again")
+		return nil
+	})
+}
+
+func (a *app) refreshCommand() *cobra.Command {
+	return a.onMachine(&cobra.Command{
+		Use:   "refresh",
+		Short: "Get the repositories' newest trust files and withdrawals",
+		Long: `Get the newest trust file, withdrawals and exemptions of each enabled repository. apt update does this too, and so
+does each installation from the repository.`,
+		Args: takes(),
+	}, func(ctx context.Context, m *installcheck.Machine, _ []string) error {
+		return a.ReportButWorst(m.Refresh(ctx), failure.StatusOf)
+	})
+}
+
+func (a *app) disableCommand() *cobra.Command {
+	return a.onMachine(&cobra.Command{
+		Use:   "disable NAME",
+		Short: "Stop verifying a repository's packages",
+		Long:  "Stop verifying a repository's packages, and forget its trust file and withdrawals. The hook goes with the last repository.",
+		Args:  takes("NAME"),
+	}, func(ctx context.Context, m *installcheck.Machine, args []string) error {
+		if err := m.Disable(ctx, args[0]); err != nil {
+			return err
+		}
+		a.PrintStep("ok", args[0]+": its packages are no longer verified")
+		return nil
+	})
+}
+
+// takes requires one argument for each name.
+func takes(names ...string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if len(args) == len(names) {
+			return nil
+		}
+		return failure.Usagef("%s takes %s, and got %s", cmd.Name(), cmp.Or(strings.Join(names, " and "), "no argument"), words.Count(len(args), "argument"))
+	}
+}

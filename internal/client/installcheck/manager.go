@@ -15,7 +15,7 @@ const OwnPackage = "reprosign-verify"
 // Errors of a [Manager] or [Mirror] that their callers act on.
 var (
 	ErrNotConfigured = errors.New("the package manager does not use this repository")
-	ErrMissing       = errors.New("the repository does not have this file")
+	ErrMissing       = errors.New("missing from the repository")
 	ErrTooLarge      = errors.New("the file is larger than allowed")
 )
 

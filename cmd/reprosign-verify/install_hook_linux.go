@@ -1,0 +1,95 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/client/installcheck"
+)
+
+func (a *app) hookCommand() *cobra.Command {
+	return a.onMachine(&cobra.Command{
+		Use:       "hook (apt | pacman)",
+		Short:     "Verify what the package manager is about to install",
+		Hidden:    true,
+		ValidArgs: []string{string(policy.IndexApt), string(policy.IndexPacman)},
+		Args:      cobra.MatchAll(cobra.ExactArgs(1), cobra.OnlyValidArgs),
+	}, func(ctx context.Context, m *installcheck.Machine, args []string) error {
+		verdicts, err := m.Check(ctx, policy.IndexFormat(args[0]), a.stdin)
+		if errors.Is(err, installcheck.ErrOnlyWarn) {
+			a.Warnf("%s: %v", installcheck.OwnPackage, err)
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", installcheck.OwnPackage, err)
+		}
+		if refused := a.printExceptions(m, verdicts); refused > 0 {
+			return failure.Newf(failure.Unverified, "%s refused %s, so nothing is installed", installcheck.OwnPackage, words.Count(refused, "package"))
+		}
+		a.printRebuilt(verdicts)
+		return nil
+	})
+}
+
+// printExceptions prints each package that is not shown to be rebuilt, and counts those refused.
+func (a *app) printExceptions(m *installcheck.Machine, verdicts []installcheck.Verdict) (refused int) {
+	var advised []string // many packages may have the same reason
+	for _, v := range verdicts {
+		title := strings.TrimSpace(v.Package.Name+" "+v.Package.Version) + " from " + v.Repository
+		switch {
+		case v.Refused():
+			refused++
+			a.Say("error", fmt.Sprintf("%s is refused: %v", title, v.Err))
+			for _, hint := range failure.Advice(v.Err) {
+				if !slices.Contains(advised, hint) {
+					advised = append(advised, hint)
+					a.Hintf("%s", hint)
+				}
+			}
+			if file := v.Package.SHA256; !file.IsZero() {
+				a.Hintf("only if you trust this file: %s", m.Command("allow", v.Repository, file.String()))
+			}
+		case v.Err != nil:
+			a.Warnf("%s is not verified: %v", title, v.Err)
+		case v.Allowed:
+			a.Printf("%s: %s is not verified: you have allowed this file", installcheck.OwnPackage, title)
+		case v.Exempt != nil:
+			a.Printf("%s: %s is not rebuilt: exempted by %s until %v: %q", installcheck.OwnPackage, title, words.Names(v.Exempt.By), v.Exempt.Until, v.Exempt.Reason)
+		}
+	}
+	return refused
+}
+
+// printRebuilt prints one line about all verified packages, with the least that holds for each.
+func (a *app) printRebuilt(verdicts []installcheck.Verdict) {
+	var operators []int
+	var from []string
+	var unwitnessed, insecure string
+	for _, v := range verdicts {
+		if v.Rebuilt == nil {
+			continue
+		}
+		operators = append(operators, v.Rebuilt.Operators)
+		if !slices.Contains(from, v.Repository) {
+			from = append(from, v.Repository)
+		}
+		if v.Rebuilt.Unwitnessed {
+			unwitnessed = ", unwitnessed"
+		}
+		if v.Rebuilt.Insecure {
+			insecure = "; insecure policy"
+		}
+	}
+	if operators != nil {
+		a.Printf("%s: verified%s: %s from %s, built by at least %s%s", installcheck.OwnPackage, unwitnessed,
+			words.Count(len(operators), "package"), words.And(from), words.Count(slices.Min(operators), "operator"), insecure)
+	}
+}

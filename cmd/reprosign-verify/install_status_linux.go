@@ -1,0 +1,74 @@
+package main
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprosign/reprosign/cmd/internal/console"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/client/installcheck"
+)
+
+type statusDocument struct {
+	Schema       string                 `json:"schema"`
+	Repositories []*installcheck.Status `json:"repositories"`
+}
+
+func (a *app) statusCommand() *cobra.Command {
+	var output string
+	cmd := &cobra.Command{
+		Use:   "status",
+		Short: "Show which repositories are verified",
+		Long: `Show each enabled repository with its settings and its newest policy. The exit status is 1 if there is a problem,
+such as a missing hook. It requires neither root nor a network.`,
+		Args: takes(),
+	}
+	console.OutputFlag(cmd, &output, "text", "json")
+	return a.onMachine(cmd, func(ctx context.Context, m *installcheck.Machine, _ []string) error {
+		all, err := m.Status(ctx)
+		if err != nil {
+			return err
+		}
+		if output == "json" {
+			err = a.PrintJSON(statusDocument{"reprosign/verify-status/v1", all})
+		} else if len(all) == 0 {
+			a.Printf("no repository is enabled")
+		}
+		problems := 0
+		for _, s := range all {
+			if output != "json" {
+				a.printStatus(s)
+			}
+			problems += len(s.Problems)
+		}
+		if problems > 0 {
+			return failure.Newf(failure.Failed, "found %s", words.Count(problems, "problem"))
+		}
+		return err
+	})
+}
+
+func (a *app) printStatus(s *installcheck.Status) {
+	required := words.Count(max(s.Operators, s.Threshold), "operator")
+	if s.Witnessed {
+		required += " and independent witnesses"
+	}
+	otherwise := "refused"
+	if s.Warn {
+		otherwise = "reported, and installed"
+	}
+	a.Printf("%s: %s repository %s, suite %s", s.Name, s.Manager, s.Location, s.Suite)
+	a.Printf("  trusts policy %d of %s", s.Policy, s.Log)
+	a.Printf("  requires %s; other packages are %s", required, otherwise)
+	for _, file := range s.Allowed {
+		a.Printf("  allows the file %v", file)
+	}
+	for _, warning := range s.Warnings {
+		a.PrintStep("warning", warning)
+	}
+	for _, problem := range s.Problems {
+		a.PrintStep("problem", problem)
+	}
+}

@@ -1,0 +1,78 @@
+package installcheck
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+)
+
+// verifyIndex verifies the evidence of an index that the package manager has stored, and returns
+// what the newest policy says about that index.
+func (r *repository) verifyIndex(ctx context.Context, mirror Mirror, path string) (*policy.Index, error) {
+	format, err := indexformat.Lookup(r.Manager)
+	if err != nil {
+		return nil, err
+	}
+	stored, err := userfile.ReadFile(path, attest.MaxIndex)
+	if err != nil {
+		return nil, err
+	}
+	content, _, err := format.Unwrap(stored)
+	if err != nil {
+		return nil, adviseOnIndex(fmt.Errorf("the index that lists it is not as reprosign signs one: %w", err))
+	}
+	data, err := r.download(ctx, mirror, "the evidence of the index that lists it", repoevidence.EvidencePath(r.Suite, attest.SHA256(content)), evidence.MaxBundle)
+	if errors.Is(err, ErrMissing) {
+		return nil, adviseOnIndex(err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	rules, err := r.openIndex(data, filepath.Base(path), stored)
+	if err != nil {
+		return nil, adviseOnIndex(fmt.Errorf("the index that lists it: %w", err))
+	}
+	return rules, nil
+}
+
+func adviseOnIndex(err error) error {
+	return failure.Advise(err, "update the package lists and retry; if that does not help, tell the repository's admins: "+
+		"the index is of a suite that is not enabled here, or somebody has misused their key")
+}
+
+func (r *repository) openIndex(data []byte, name string, stored []byte) (*policy.Index, error) {
+	bundle, err := evidence.ParseIndex(data)
+	if err != nil {
+		return nil, err
+	}
+	report, err := evidence.VerifyIndex(bundle, r.trust)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := report.CheckFile(name, bytes.NewReader(stored)); err != nil {
+		return nil, err
+	}
+	if err := (verify.Expected{Suite: r.Suite, Witnessed: r.Witnessed}).CheckIndex(report); err != nil {
+		return nil, err
+	}
+	newest := report.Pinned
+	if report.Policy.Serial > newest.Serial {
+		newest = report.Policy
+	}
+	suite, err := newest.Suite(r.Suite)
+	if err != nil {
+		return nil, err
+	}
+	return suite.Index(report.Decision.Index)
+}

@@ -1,0 +1,137 @@
+package installcheck
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/coverage"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
+)
+
+// judgePackage gives the verdict on a package of a verified index. unfetched says why there is no
+// evidence.
+func (r *repository) judgePackage(c *claim, data []byte, unfetched error) {
+	var report *evidence.Report
+	var publisher string
+	err := unfetched
+	if err == nil {
+		report, err = r.verifyPackage(c, data)
+	}
+	if err == nil {
+		publisher = report.Request.Publisher
+	}
+	if w, ok := r.seen.Notices.Withdrawal(c.Package.SHA256, publisher); ok {
+		c.Err = failure.Advise(fmt.Errorf("it was withdrawn by %s %s: %q", w.Role, w.By, w.Reason), "update the package lists: the repository may have a replacement")
+		return
+	}
+	if err != nil {
+		c.Exempt, c.Err = r.exemption(c, adviseOnPackage(err, c.rules.Rule))
+		return
+	}
+	c.Err = nil
+	c.Rebuilt = &Rebuilt{len(report.Operators), report.Unwitnessed, report.Insecure}
+}
+
+func (r *repository) verifyPackage(c *claim, data []byte) (*evidence.Report, error) {
+	bundle, err := evidence.Parse(data)
+	if err != nil {
+		return nil, err
+	}
+	report, err := r.batch.Verify(bundle)
+	if err != nil {
+		return nil, err
+	}
+	// By digest first, so that no advice about renamed files is given.
+	i := slices.IndexFunc(report.Decision.Artifacts, func(a attest.Agreed) bool { return a.SHA256 == c.Package.SHA256 })
+	if q := report.Request; i < 0 {
+		return nil, fmt.Errorf("its evidence is that of another file, of %s %s", q.Source, q.Version)
+	}
+	name := outputname.Short(report.Decision.Artifacts[i].Name)
+	want := verify.Expected{Suite: r.Suite, Operators: r.Operators, Witnessed: r.Witnessed}
+	if slices.Contains(c.rules.Also, report.Request.Suite) {
+		want.Suite = report.Request.Suite
+	}
+	if err := want.CheckRelease(report); err != nil {
+		return nil, err
+	}
+	if err := verify.FileAs(report, c.Package.Path, name); err != nil {
+		return nil, err
+	}
+	return report, c.compareEntry(name, c.rules.Relations)
+}
+
+func adviseOnPackage(err error, rule attest.IndexRule) error {
+	switch {
+	case len(failure.Advice(err)) > 0:
+		return err
+	case errors.Is(err, ErrMissing) && rule != attest.IndexAll:
+		return failure.Advise(err, "under its rule %s, the repository may list packages that were not rebuilt; enable --warn only reports these", rule)
+	}
+	return failure.Advise(err, "if the mirror is being updated, retry later; otherwise tell the repository's admins")
+}
+
+// exemption returns the exemption of a package that does not verify, or else the reason to refuse it.
+func (r *repository) exemption(c *claim, unverified error) (*repoevidence.Exemption, error) {
+	e, err := r.seen.Notices.Exemption(c.Package.SHA256, r.chain.Newest().Admins, attest.At(r.machine.Now()))
+	if errors.Is(err, repoevidence.ErrNotExempt) {
+		return nil, unverified
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w, and %w", unverified, err)
+	}
+	if err := c.compareEntry(path.Base(c.Entry.File), false); err != nil {
+		return nil, err
+	}
+	return &e, nil
+}
+
+// compareEntry compares the index with the package itself. The signer has done so too, but whoever
+// has its key could offer a genuine package under another name or a higher version, or make it
+// remove other packages.
+func (c *claim) compareEntry(fileName string, relations bool) error {
+	format, err := indexformat.Lookup(c.rules.Format)
+	if err != nil {
+		return err
+	}
+	f, err := os.Open(c.Package.Path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	e := c.Entry
+	if packaging.KindOf(f, info.Size()) != format.PackageKind { // such as a .pkg.tar.xz
+		if _, prefix := format.Identify(e.Name, e.Version, e.Architecture); !strings.HasPrefix(fileName, prefix) {
+			return fmt.Errorf("the index gives this name and version to the file %s", fileName)
+		}
+		return nil
+	}
+	own, err := packaging.Relations(f, info.Size(), format.PackageKind)
+	if err == nil && string(own) == e.Relations { // they include name, version and architecture
+		return nil
+	}
+	d, err := packaging.Read(f, info.Size(), format.PackageKind)
+	switch {
+	case err != nil:
+		return err
+	case d.Name != e.Name || d.Version != e.Version || d.Architecture != e.Architecture:
+		return fmt.Errorf("the index gives this name and version to the package %s %s (%s)", d.Name, d.Version, d.Architecture)
+	case relations:
+		return errors.New(coverage.OtherRelations)
+	}
+	return nil
+}

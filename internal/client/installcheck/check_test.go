@@ -1,0 +1,168 @@
+package installcheck_test
+
+import (
+	"errors"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/client/installcheck"
+	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+func TestAPackageIsRefusedForEachFault(t *testing.T) {
+	t.Parallel()
+	for reason, spoil := range map[string]func(*fixture){
+		"the trust file is missing":          func(f *fixture) { delete(f.served, repoevidence.TrustPath(suite)) },
+		"the list of withdrawals is missing": func(f *fixture) { delete(f.served, repoevidence.NoticesPath(suite)) },
+		"list of withdrawals is invalid":     func(f *fixture) { f.served[repoevidence.NoticesPath(suite)] = []byte("<html>") },
+		"to the package hello-0000":          func(f *fixture) { f.relabel(func(e *repoindex.Entry) { e.Name = "bash" }) },
+		"hello-0000 2.10-3":                  func(f *fixture) { f.relabel(func(e *repoindex.Entry) { e.Version = "99" }) },
+		"it was not checked":                 func(f *fixture) { f.pending.Listings = nil },
+		"unreadable list":                    func(f *fixture) { f.pending.Err = errors.New("unreadable list") },
+		"not verified: file":                 func(f *fixture) { testkit.Check(f.t, os.WriteFile(f.pending.Path, []byte("other"), 0o644)) },
+		"the index that lists it is missing": func(f *fixture) { f.listAlsoIn("Suite: forged\n") },
+		"the decision has": func(f *fixture) {
+			f.served[f.listAlsoIn("Suite: forged\n")] = f.served[repoevidence.EvidencePath(suite, f.NewIndex().Decision.File.SHA256)]
+		},
+	} {
+		t.Run(reason, func(t *testing.T) {
+			t.Parallel()
+			f := newFixture(t, nil)
+			testkit.Check(t, f.enable(f.Envelope))
+			spoil(f)
+			f.wantRefused(reason)
+		})
+	}
+}
+
+// relabel changes the package's entry.
+func (f *fixture) relabel(change func(*repoindex.Entry)) {
+	e := &f.pending.Listings[0].Entry
+	e.Relations += "conflicts: openssh-server\n"
+	change(e)
+}
+
+// listAlsoIn puts another index before the genuine one, and returns the path of its evidence.
+func (f *fixture) listAlsoIn(index string) string {
+	l := f.pending.Listings[0]
+	l.Index += ".other"
+	testkit.Check(f.t, os.WriteFile(l.Index, []byte(index), 0o644))
+	f.pending.Listings = slices.Insert(f.pending.Listings, 0, l)
+	return repoevidence.EvidencePath(suite, attest.SHA256([]byte(index)))
+}
+
+func TestRelationsAreComparedIfThePolicySaysSo(t *testing.T) {
+	t.Parallel()
+	for _, compared := range []bool{false, true} {
+		f := newFixture(t, func(p *policy.Policy) { p.Suites[0].Indexes[0].Relations = compared })
+		testkit.Check(t, f.enable(f.Envelope))
+		f.wantRebuilt()
+		f.relabel(func(*repoindex.Entry) {})
+		if v := f.verdict(); v.Refused() != compared {
+			t.Errorf("with relations %v, a forged Conflicts gives %+v", compared, v)
+		}
+	}
+}
+
+func TestAnExemptPackageKeepsItsNameAndCanBeWithdrawn(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	file := f.pending.SHA256
+	delete(f.served, repoevidence.EvidencePath(suite, file))
+	f.serveNotices(repoevidence.Notices{Approvals: []*attest.Envelope{evidencetest.Exempt(t, f.Admins, evidencetest.Issued, evidencetest.Opened+1, file)}})
+	testkit.Check(t, f.enable(f.Envelope))
+	if v := f.verdict(); v.Err != nil || v.Exempt == nil || len(v.Exempt.By) != len(f.Admins) {
+		t.Fatalf("verdict %+v, want exempt by all admins", v)
+	}
+	f.relabel(func(e *repoindex.Entry) { e.Name = "bash" })
+	f.wantRefused("to the package hello-0000")
+	f.machine.Now = (evidencetest.Opened + 1).Time
+	f.wantRefused("its exemption ended")
+
+	w := attest.Withdrawal{Role: attest.RoleAdmin, By: f.Admins[0].Name(), File: file, Reason: "back door", At: evidencetest.Opened}
+	f.serveNotices(repoevidence.Notices{Withdrawals: []repoevidence.Withdrawal{{Statement: testkit.Must(w.Seal(f.Admins[0]))}}})
+	testkit.Check(t, f.machine.Refresh(t.Context())...)
+	f.serveNotices(repoevidence.Notices{})
+	testkit.Check(t, f.enable(f.Envelope))
+	f.wantRefused(`withdrawn by admin ` + w.By + `: "back door"`)
+}
+
+// newSecondSuite returns a fixture in which the index of the suite "next" lists the package.
+func newSecondSuite(t *testing.T, also ...string) *fixture {
+	t.Helper()
+	f := newFixture(t, func(p *policy.Policy) {
+		next := p.Suites[0]
+		next.Name = "next"
+		next.Indexes = slices.Clone(next.Indexes)
+		next.Indexes[0].Also = also
+		for i := range next.Certificates {
+			next.Certificates[i].Shared = true
+		}
+		p.Suites = append(p.Suites, next)
+		p.Publishers[0].Suites = append(p.Publishers[0].Suites, next.Name)
+	})
+	for path, data := range maps.Clone(f.served) {
+		f.served[strings.Replace(path, suite, "next", 1)] = data
+	}
+	x := f.NewIndex()
+	x.Request.Suite = "next"
+	x.Decision.Suite = "next"
+	f.serveIndex(x)
+	index := x.Decision.File.SHA256
+	f.served[repoevidence.EvidencePath(suite, index)] = f.served[repoevidence.EvidencePath("next", index)]
+	return f
+}
+
+func TestAPackageOfAnotherSuiteRequiresAlsoInThePolicy(t *testing.T) {
+	t.Parallel()
+	f := newSecondSuite(t)
+	f.settings.Suite = "next"
+	testkit.Check(t, f.enable(f.Envelope))
+	f.wantRefused(`release with suite "stable"`)
+}
+
+func TestEachSuiteOfOneLocationIsEnabledByItself(t *testing.T) {
+	t.Parallel()
+	f := newSecondSuite(t, suite)
+	testkit.Check(t, f.enable(f.Envelope))
+	f.wantRefused(`index of suite "next"`)
+	f.settings.Suite = "next"
+	f.settings.Warn = true
+	testkit.Must(f.machine.Enable(t.Context(), "second", f.settings, trustIn(f.Envelope)))
+	f.wantRebuilt()
+	delete(f.served, repoevidence.EvidencePath("next", f.pending.SHA256))
+	f.wantRefused("its evidence is missing") // the first does not only warn
+}
+
+func TestAFailureOfTheCheckStopsTheTransactionUnlessItOnlyWarns(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	f.broken = errors.New("unreadable sources")
+	for _, warn := range []bool{false, true} {
+		f.settings.Warn = warn
+		testkit.Check(t, f.enable(f.Envelope))
+		if _, err := f.machine.Check(t.Context(), policy.IndexApt, nil); !errors.Is(err, f.broken) || errors.Is(err, installcheck.ErrOnlyWarn) != warn {
+			t.Errorf("with warn %v: %v", warn, err)
+		}
+	}
+}
+
+func TestAnAllowedFileRequiresNoRepository(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	testkit.Check(t, f.enable(f.Envelope), f.machine.Allow(t.Context(), name, f.pending.SHA256), f.machine.Allow(t.Context(), name, attest.Digest{}))
+	clear(f.served)
+	if v := f.verdict(); !v.Allowed || v.Err != nil {
+		t.Errorf("verdict %+v, want allowed", v)
+	}
+	f.pending = installcheck.Package{Err: errors.New("unknown file")}
+	f.wantRefused("unknown file")
+}

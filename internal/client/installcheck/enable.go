@@ -1,0 +1,223 @@
+package installcheck
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// Enable has the packages of a repository checked from now on. It changes nothing if the repository
+// serves no evidence, unless the settings only warn, or if its policy can never meet them.
+//
+// For a name that is enabled, it replaces the settings, and with them the allowed files. What the
+// machine has learnt stays, so an older trust file does not take it back.
+func (m *Machine) Enable(ctx context.Context, name string, s Settings, trust evidence.Trust) (*Status, error) {
+	if err := checkNames(name, s.Suite); err != nil {
+		return nil, err
+	}
+	var err error
+	if s.Location, err = m.Managers[s.Manager].Locate(ctx, s.Location); err != nil {
+		return nil, err
+	}
+	if err := durable.InstallDirectory(m.State, 0o755); err != nil {
+		return nil, adviseRoot(err)
+	}
+	locked, err := m.lock(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer locked.Close()
+	all, err := m.repositories()
+	if err != nil {
+		return nil, err
+	}
+	r := &repository{Settings: s, machine: m, name: name}
+	if err := r.begin(all, trust); err != nil {
+		return nil, err
+	}
+	warnings, err := r.probe(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.install(ctx); err != nil {
+		return nil, err
+	}
+	status := r.status(ctx, all)
+	status.Warnings = append(warnings, status.Warnings...)
+	return status, nil
+}
+
+// checkNames refuses names that cannot be part of a path.
+func checkNames(name, suite string) error {
+	if err := attest.CheckName(name); err != nil {
+		return failure.Usagef("the repository's name: %w", err)
+	}
+	if err := attest.CheckName(suite); err != nil {
+		return failure.Usagef("the suite: %w", err)
+	}
+	return nil
+}
+
+// begin sets the trust to the later one of the user's, and of what is stored under the same name.
+func (r *repository) begin(enabled []*repository, given evidence.Trust) error {
+	var before *repository
+	for _, other := range enabled {
+		switch {
+		case other.name == r.name:
+			before = other
+		case other.sameLocation(r) && other.Suite == r.Suite:
+			return failure.Usagef("this repository is enabled as %s; give that name to change its settings", other.name)
+		}
+	}
+	if before == nil {
+		return r.setTrust(given)
+	}
+	disable := r.machine.Command("disable", r.name)
+	if before.Manager != r.Manager {
+		return failure.Usagef("%s is a repository of %s; choose another name, or run %s", r.name, before.Manager, disable)
+	}
+	if err := r.load(); err != nil {
+		return err
+	}
+	if before.Suite != r.Suite {
+		r.seen.Serial = 0 // each suite serves its own trust file
+	}
+	r.trust.Witnesses = given.Witnesses
+	if err := r.follow(given); err != nil {
+		return failure.Advise(failure.Newf(failure.Unverified, "the trust file does not follow from the one that %s has: %w", r.name, err),
+			"if you are sure that its admins made it, run %s first", disable)
+	}
+	return nil
+}
+
+func (r *repository) sameLocation(other *repository) bool {
+	return r.Manager == other.Manager && r.Location == other.Location
+}
+
+// probe finds now what would otherwise refuse every package later.
+func (r *repository) probe(ctx context.Context) (warnings []string, err error) {
+	mirror, err := r.machine.Managers[r.Manager].Mirror(ctx, r.Location)
+	if err != nil {
+		return nil, err
+	}
+	unlearnt := r.learn(ctx, mirror)
+	// A wrong suite is the likely reason for missing files, so the policy comes first.
+	if err := r.checkPolicy(); err != nil && (unlearnt == nil || errors.Is(unlearnt, ErrMissing)) {
+		return nil, failure.New(failure.Usage, err)
+	}
+	if unlearnt != nil && r.Warn {
+		return []string{failure.InlineAdvice(unlearnt).Error()}, nil
+	}
+	return nil, unlearnt
+}
+
+// checkPolicy says why no new package can meet the settings under the newest policy.
+func (r *repository) checkPolicy() error {
+	newest, witnesses, err := r.trust.Pinned()
+	if err != nil {
+		return err
+	}
+	var suites []string
+	for _, s := range newest.Suites {
+		if slices.ContainsFunc(s.Indexes, func(x policy.Index) bool { return x.Format == r.Manager }) {
+			suites = append(suites, s.Name)
+		}
+	}
+	suite, err := newest.Suite(r.Suite)
+	switch {
+	case suites == nil:
+		return fmt.Errorf("policy %d has no index for %s", newest.Serial, r.Manager)
+	case err != nil || !slices.Contains(suites, r.Suite):
+		return fmt.Errorf("policy %d has no suite %s with an index for %s, only %s", newest.Serial, r.Suite, r.Manager, words.And(suites))
+	case r.Operators > newest.Operators(suite):
+		return fmt.Errorf("%d operators are required, but suite %s has only %d", r.Operators, r.Suite, newest.Operators(suite))
+	case r.Witnessed && !witnesses.Independent(newest.Log.Operator):
+		return errors.New("witnesses are required, but the log has too few that are independent")
+	}
+	return nil
+}
+
+// install writes the hooks last, because they refuse to run without settings.
+func (r *repository) install(ctx context.Context) error {
+	hooks, err := r.machine.hooks(ctx, r.Manager)
+	if err != nil {
+		return err
+	}
+	if err := r.save(); err != nil {
+		return err
+	}
+	if err := r.write(settingsFile, r.Settings); err != nil {
+		return err
+	}
+	for _, h := range hooks {
+		if err := install(h.Path, h.Content); err != nil {
+			return fmt.Errorf("installing the hook: %w", err)
+		}
+	}
+	return nil
+}
+
+func (m *Machine) hooks(ctx context.Context, manager policy.IndexFormat) ([]Hook, error) {
+	return m.Managers[manager].Hooks(ctx, append([]string{m.Program}, m.stateFlag()...))
+}
+
+// Disable ends the checks of a repository, and forgets all about it, even if its files are
+// damaged. With the last repository of a package manager, it removes the hooks.
+func (m *Machine) Disable(ctx context.Context, name string) error {
+	if err := m.checkEnabled(name); err != nil {
+		return err
+	}
+	locked, err := m.lock(ctx)
+	if err != nil {
+		return err
+	}
+	defer locked.Close()
+	names, err := m.names()
+	if err != nil {
+		return err
+	}
+	others := slices.DeleteFunc(names, func(other string) bool { return other == name })
+	for manager := range m.Managers {
+		mayUse := func(name string) bool {
+			r, err := m.repository(name)
+			return err != nil || r.Manager == manager
+		}
+		if mayUse(name) && !slices.ContainsFunc(others, mayUse) {
+			if err := m.removeHooks(ctx, manager); err != nil {
+				return err
+			}
+		}
+	}
+	r := &repository{machine: m, name: name}
+	if err := os.Remove(r.path(settingsFile)); err != nil {
+		return err
+	}
+	return os.RemoveAll(r.path(""))
+}
+
+func (m *Machine) removeHooks(ctx context.Context, manager policy.IndexFormat) error {
+	hooks, err := m.hooks(ctx, manager)
+	if errors.Is(err, exec.ErrNotFound) {
+		return nil // this machine does not have that package manager
+	}
+	if err != nil {
+		return err
+	}
+	for _, h := range hooks {
+		if err := os.Remove(h.Path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return adviseRoot(err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,147 @@
+package installcheck
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// DefaultState is the usual value of [Machine].State.
+const DefaultState = "/var/lib/reprosign-verify"
+
+// Machine is a user's machine, with the repositories whose packages it checks.
+type Machine struct {
+	State    string // absolute path of a directory, with one below it for each repository
+	Program  string // absolute path of the program that the hooks run
+	Managers map[policy.IndexFormat]Manager
+	Now      func() time.Time // for the end of exemptions
+	// Waiting is told why a call takes long, possibly from another goroutine.
+	Waiting func(why string)
+}
+
+// Command returns a command line of the program, for a person to run.
+func (m *Machine) Command(args ...string) string {
+	return words.Shell(slices.Concat([]string{OwnPackage}, args, m.stateFlag())...)
+}
+
+func (m *Machine) stateFlag() []string {
+	if m.State == DefaultState {
+		return nil
+	}
+	return []string{"--state", m.State}
+}
+
+// lock keeps other processes from changing the state. Only its owner can open the file, so that
+// other users cannot hold up the package manager.
+func (m *Machine) lock(ctx context.Context) (*durable.Locked, error) {
+	locked, err := durable.Lock(ctx, filepath.Join(m.State, ".lock"), 0o600, func() { m.Waiting("waiting for another " + OwnPackage) })
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, errNothingEnabled
+	}
+	return locked, adviseRoot(err)
+}
+
+var errNothingEnabled = failure.Usagef("no repository is enabled")
+
+func adviseRoot(err error) error {
+	if errors.Is(err, fs.ErrPermission) {
+		return failure.Advise(err, "run this command as root")
+	}
+	return err
+}
+
+// names returns those of the enabled repositories, sorted.
+func (m *Machine) names() ([]string, error) {
+	entries, err := os.ReadDir(m.State)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, adviseRoot(err)
+	}
+	var names []string
+	for _, e := range entries {
+		if _, err := os.Stat(filepath.Join(m.State, e.Name(), settingsFile)); e.IsDir() && !errors.Is(err, fs.ErrNotExist) {
+			names = append(names, e.Name())
+		}
+	}
+	return names, nil
+}
+
+// checkEnabled refuses a name that no repository has.
+func (m *Machine) checkEnabled(name string) error {
+	names, err := m.names()
+	switch {
+	case err != nil || slices.Contains(names, name):
+		return err
+	case names == nil:
+		return errNothingEnabled
+	}
+	return failure.Usagef("no repository is enabled as %q, only %s", name, words.And(names))
+}
+
+// repositories returns the enabled repositories, without what they have learnt.
+func (m *Machine) repositories() ([]*repository, error) {
+	names, err := m.names()
+	if err != nil {
+		return nil, err
+	}
+	all := make([]*repository, len(names))
+	for i, name := range names {
+		if all[i], err = m.repository(name); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// Allow lets one file be installed from a repository without any check.
+func (m *Machine) Allow(ctx context.Context, name string, file attest.Digest) error {
+	if err := m.checkEnabled(name); err != nil {
+		return err
+	}
+	locked, err := m.lock(ctx)
+	if err != nil {
+		return err
+	}
+	defer locked.Close()
+	r, err := m.repository(name)
+	if err != nil || r.allows(file) {
+		return err
+	}
+	r.Allowed = append(r.Allowed, file)
+	return r.write(settingsFile, r.Settings)
+}
+
+// Refresh gets the trust file and the notices of each repository. So a machine learns of a
+// withdrawal or a stolen key although it installs nothing. It returns one error for each failure.
+func (m *Machine) Refresh(ctx context.Context) []error {
+	locked, err := m.lock(ctx)
+	if err != nil {
+		return []error{err}
+	}
+	defer locked.Close()
+	all, err := m.repositories()
+	if err != nil {
+		return []error{err}
+	}
+	var failures []error
+	for _, r := range all {
+		mirror, err := m.Managers[r.Manager].Mirror(ctx, r.Location)
+		if err == nil {
+			err = r.refresh(ctx, mirror)
+		}
+		if err != nil {
+			failures = append(failures, fmt.Errorf("%s: %w", r.name, err))
+		}
+	}
+	return failures
+}

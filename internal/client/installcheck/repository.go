@@ -1,0 +1,154 @@
+package installcheck
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/format/repoevidence"
+)
+
+// The files in a repository's directory. It is enabled exactly while it has the first.
+const (
+	settingsFile = "settings.json"
+	trustFile    = "trust.json"
+	seenFile     = "seen.json"
+)
+
+// Settings are what a user requires of a repository.
+type Settings struct {
+	Manager   policy.IndexFormat `json:"manager"`
+	Location  string             `json:"location"`  // see [Manager]
+	Suite     string             `json:"suite"`     // of the policy
+	Operators int                `json:"operators"` // the least number; 0 leaves it to the policy
+	Witnessed bool               `json:"witnessed"`
+	Warn      bool               `json:"warn"`             // report, and refuse nothing
+	Allowed   []attest.Digest    `json:"allowed,omitzero"` // SHA-256 of files that are not checked
+}
+
+func (s *Settings) allows(file attest.Digest) bool {
+	return !file.IsZero() && slices.Contains(s.Allowed, file)
+}
+
+// seen is what a repository has served, and cannot take back.
+type seen struct {
+	// Serial is that of its newest policy. The user may have given a later one.
+	Serial  uint64             `json:"serial"`
+	Notices repoevidence.Known `json:"notices"`
+}
+
+// repository is one whose packages are checked.
+type repository struct {
+	Settings
+
+	machine *Machine
+	name    string
+
+	// These are set by load.
+	trust evidence.Trust
+	chain *policy.Chain   // of trust
+	batch *evidence.Batch // verifies with trust
+	seen  seen
+}
+
+// repository reads the settings of an enabled repository.
+func (m *Machine) repository(name string) (*repository, error) {
+	r := &repository{machine: m, name: name}
+	if err := r.read(settingsFile, &r.Settings); err != nil {
+		return nil, r.damaged(err)
+	}
+	if m.Managers[r.Manager] == nil || r.Location == "" || r.Suite == "" {
+		return nil, r.damaged(fmt.Errorf("%s lacks the package manager, the location or the suite", r.path(settingsFile)))
+	}
+	return r, nil
+}
+
+func (r *repository) path(file string) string { return filepath.Join(r.machine.State, r.name, file) }
+
+func (r *repository) damaged(err error) error {
+	return failure.Advise(err, "run %s, and enable the repository again", r.machine.Command("disable", r.name))
+}
+
+// load reads what the repository has learnt.
+func (r *repository) load() error {
+	trust, err := verify.ReadTrust(r.path(trustFile))
+	if err == nil {
+		err = cmp.Or(r.setTrust(trust), r.read(seenFile, &r.seen))
+	}
+	if err != nil {
+		return r.damaged(err)
+	}
+	return nil
+}
+
+func (r *repository) setTrust(trust evidence.Trust) error {
+	chain, err := trust.Chain()
+	if err != nil {
+		return err
+	}
+	r.trust = trust
+	r.chain = chain
+	r.batch = evidence.NewBatch(trust)
+	return nil
+}
+
+// save stores what the repository has learnt.
+func (r *repository) save() error {
+	trust, err := r.trust.Encode()
+	if err != nil {
+		return err
+	}
+	if err := install(r.path(trustFile), trust); err != nil {
+		return err
+	}
+	return r.write(seenFile, r.seen)
+}
+
+// read refuses unknown members: they may be requirements that a later version has stored.
+func (r *repository) read(file string, v any) error {
+	f, err := os.Open(r.path(file))
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	decoder := json.NewDecoder(f)
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(v); err != nil {
+		return fmt.Errorf("reading %s: %w", f.Name(), err)
+	}
+	return nil
+}
+
+func (r *repository) write(file string, v any) error {
+	data, err := json.MarshalIndent(v, "", "  ")
+	if err != nil {
+		return err
+	}
+	return install(r.path(file), append(data, '\n'))
+}
+
+// install writes a file that everybody may read, unless it has this content.
+func install(path string, content []byte) error {
+	if hasContent(path, content) {
+		return nil
+	}
+	if err := durable.InstallDirectory(filepath.Dir(path), 0o755); err != nil {
+		return adviseRoot(err)
+	}
+	return adviseRoot(durable.Install(path, content, 0o644))
+}
+
+func hasContent(path string, content []byte) bool {
+	found, err := os.ReadFile(path)
+	return err == nil && bytes.Equal(found, content)
+}

@@ -1,0 +1,96 @@
+package installcheck
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// Status describes an enabled repository. Its JSON is part of the command's output.
+type Status struct {
+	Settings
+
+	Name      string `json:"name"`
+	Policy    uint64 `json:"policy"`    // the serial of the newest one that the machine knows
+	Log       string `json:"log"`       // its origin
+	Threshold int    `json:"threshold"` // operators that this policy requires
+	// Problems say why packages are not checked, or why all are refused.
+	Problems []string `json:"problems,omitzero"`
+	Warnings []string `json:"warnings,omitzero"`
+}
+
+// Status describes the enabled repositories, sorted by name. It requires neither root nor a network.
+func (m *Machine) Status(ctx context.Context) ([]*Status, error) {
+	all, err := m.repositories()
+	if err != nil {
+		return nil, err
+	}
+	statuses := make([]*Status, len(all))
+	for i, r := range all {
+		if err := r.load(); err != nil {
+			return nil, err
+		}
+		statuses[i] = r.status(ctx, all)
+	}
+	return statuses, nil
+}
+
+func (r *repository) status(ctx context.Context, enabled []*repository) *Status {
+	newest := r.chain.Newest()
+	s := &Status{Settings: r.Settings, Name: r.name, Policy: newest.Serial, Log: newest.Log.Origin}
+	_, unused := r.machine.Managers[r.Manager].Locate(ctx, r.Location)
+	for _, err := range []error{unused, r.checkHooks(ctx), r.checkPolicy()} {
+		if err != nil {
+			s.Problems = append(s.Problems, failure.InlineAdvice(err).Error())
+		}
+	}
+	if attest.At(r.machine.Now()) >= newest.Expires {
+		s.warnf("policy %d expired at %v, and the repository has served no later one; the mirror may be holding back updates", newest.Serial, newest.Expires)
+	}
+	for _, other := range enabled {
+		if other.name != r.name && other.sameLocation(r) {
+			s.warnf("%s has the same location: a package passes if it meets the settings of either, and --warn counts only if both have it", other.name)
+		}
+	}
+	if suite, err := newest.Suite(r.Suite); err == nil {
+		s.Threshold = suite.Threshold
+		s.warnOfRefusals(suite)
+	}
+	return s
+}
+
+// warnOfRefusals says where the repository promises less than the user requires.
+func (s *Status) warnOfRefusals(suite *policy.Suite) {
+	if s.Warn {
+		return
+	}
+	if s.Operators > suite.Threshold {
+		s.warnf("the repository publishes what %s built; such a package is refused here", words.Count(suite.Threshold, "operator"))
+	}
+	for _, x := range suite.Indexes {
+		if x.Format == s.Manager && x.Rule != attest.IndexAll {
+			s.warnf("index %s has the rule %s, so it may list packages that were not rebuilt; they are refused here, unless you enable it with --warn", x.Name, x.Rule)
+		}
+	}
+}
+
+func (s *Status) warnf(format string, args ...any) {
+	s.Warnings = append(s.Warnings, fmt.Sprintf(format, args...))
+}
+
+func (r *repository) checkHooks(ctx context.Context) error {
+	hooks, err := r.machine.hooks(ctx, r.Manager)
+	if err != nil {
+		return err
+	}
+	for _, h := range hooks {
+		if !hasContent(h.Path, h.Content) {
+			return fmt.Errorf("the hook %s is missing or changed, so packages may not be checked; run enable again", h.Path)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,73 @@
+package installcheck_test
+
+import (
+	"testing"
+
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+func TestTrustNeverGoesBack(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	second := f.successor(2)
+	testkit.Check(t, f.enable(f.Envelope))
+	f.serveTrust(f.Envelope, second)
+	delete(f.served, repoevidence.NoticesPath(suite))
+	f.wantRefused("withdrawals is missing") // and yet it has seen the policy
+	f.serveNotices(repoevidence.Notices{})
+	f.serveTrust(f.Envelope)
+	f.wantRefused("older than before")
+
+	f.settings.Warn = true
+	testkit.Check(t, f.enable(f.Envelope))
+	if got := f.status().Policy; got != 2 {
+		t.Errorf("after enable with the first trust file, the policy is %d", got)
+	}
+}
+
+func TestTheUserMayHaveANewerPolicyThanTheRepository(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	testkit.Check(t, f.enable(f.successor(2)))
+	f.wantRebuilt()
+}
+
+func TestAMachineFollowsARestoreThatLostItsPolicy(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	f.serveTrust(f.Envelope, f.successor(2))
+	testkit.Check(t, f.enable(f.Envelope))
+	f.serveTrust(f.Envelope, f.successor(1000))
+	f.wantRebuilt()
+	if got := f.status().Policy; got != 1000 {
+		t.Errorf("the policy is %d", got)
+	}
+}
+
+func TestAPolicyOfOtherAdminsIsRefusedWhateverItsSerial(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	testkit.Check(t, f.enable(f.successor(2)))
+	for _, serial := range []uint64{1, 2, 3, 1000} {
+		f.serveTrust(f.foreign(serial))
+		f.wantRefused("does not follow")
+		if err := f.enable(f.foreign(serial)); failure.StatusOf(err) != failure.Unverified {
+			t.Errorf("enable with a foreign policy %d: %v", serial, err)
+		}
+	}
+	f.serveTrust(f.Envelope)
+	f.wantRebuilt()
+}
+
+func TestARepositoryCannotChooseTheWitnesses(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	served := trustIn(f.Envelope, f.successor(2))
+	served.Witnesses = evidencetest.WitnessesOf(evidencetest.WitnessKey(t, "one"), evidencetest.WitnessKey(t, "two"))
+	f.served[repoevidence.TrustPath(suite)] = testkit.Must(served.Encode())
+	testkit.Check(t, f.enable(f.Envelope))
+	f.wantRebuilt()
+}
