@@ -89,7 +89,7 @@ func (m mirror) fetchGroup(ctx context.Context, paths []string, limit int64, eac
 	args := []string{
 		"download-file", "-o", "quiet=1", "-o", "APT::Color=false",
 		"-o", "Acquire::Retries::Delay=false",
-		"-o", "Acquire::Source-Symlinks=false",
+		"-o", "Acquire::Source-Symlinks=true", // or mirror+file: hangs
 		// Even evidence changes under its name, after a restore.
 		"-o", "Acquire::http::No-Cache=true", "-o", "Acquire::https::No-Cache=true",
 	}
@@ -116,7 +116,7 @@ func (m mirror) fetchGroup(ctx context.Context, paths []string, limit int64, eac
 		return fmt.Errorf("downloading from %s: %w", m.base, runErr)
 	}
 	for i, path := range paths {
-		data, err := readDownload(downloads, strconv.Itoa(i), limit)
+		data, err := readDownload(filepath.Join(downloads, strconv.Itoa(i)), limit)
 		if errors.Is(err, fs.ErrNotExist) {
 			err = cmp.Or(runErr, err)
 		}
@@ -180,18 +180,21 @@ var (
 func readFailures(progress string) map[string]error {
 	failures := map[string]error{}
 	for _, m := range failureLines.FindAllStringSubmatch(progress, -1) {
-		if missingReason.MatchString(m[2]) {
-			failures[m[1]] = installcheck.ErrMissing
-		} else {
-			failures[m[1]] = errors.New(presentable(m[2]))
+		url := m[1]
+		switch reason := m[2]; {
+		case missingReason.MatchString(reason):
+			failures[url] = installcheck.ErrMissing
+		case strings.Contains(reason, "File too large"): // copy: then deletes it
+			failures[url] = installcheck.ErrTooLarge
+		default:
+			failures[url] = errors.New(presentable(reason))
 		}
 	}
 	return failures
 }
 
-// readDownload follows no link out of the directory, which belongs to a less trusted user.
-func readDownload(dir, name string, limit int64) ([]byte, error) {
-	download, err := os.OpenInRoot(dir, name)
+func readDownload(path string, limit int64) ([]byte, error) {
+	download, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/reprosign/reprosign/attest"
 )
@@ -77,7 +78,7 @@ func skim(list io.Reader, each func(*skimmed)) error {
 // add takes in a line. As in apt, the last of two fields counts.
 func (e *skimmed) add(line []byte) {
 	name, value, _ := bytes.Cut(line, []byte(":"))
-	name = bytes.TrimRight(name, " ")
+	name = bytes.TrimRightFunc(name, unicode.IsSpace)
 	is := func(field string) bool { return len(name) == len(field) && bytes.EqualFold(name, []byte(field)) }
 	var to *[]byte
 	switch {

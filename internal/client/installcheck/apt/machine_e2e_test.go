@@ -1,0 +1,138 @@
+//go:build e2e
+
+package apt
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/client/installcheck"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// machine is the real apt in the working directory, with a web server for the directory www.
+type machine struct {
+	t        *testing.T
+	dir, url string
+}
+
+// recorder stands for reprosign-verify. Its name needs every kind of quoting.
+const recorder = `it's "100%41" ä;#`
+
+func newMachine(t *testing.T) *machine {
+	t.Helper()
+	m := &machine{t: t, dir: t.TempDir()}
+	t.Chdir(m.dir)
+	t.Setenv("APT_CONFIG", m.dir+"/apt.conf")
+	m.url = serve(t, http.FileServer(http.Dir(m.dir+"/www")).ServeHTTP)
+	for _, dir := range []string{"etc/apt/apt.conf.d", "var/lib/apt/lists/partial", "var/cache/apt/archives/partial", "var/log/apt"} {
+		testkit.Check(t, os.MkdirAll(dir, 0o755))
+	}
+	m.write("var/lib/dpkg/status", "")
+	m.write("apt.conf", fmt.Sprintf(`Dir "%[1]s/"; Dir::State::status "%[1]s/var/lib/dpkg/status"; Dir::Bin::dpkg "/bin/true";
+APT::Architecture "amd64"; APT::Architectures { "amd64"; }; APT::Sandbox::User "root"; DPkg::Inhibit-Shutdown "false";
+Acquire::Languages "none"; Acquire::http::Proxy "DIRECT";
+`, m.dir))
+	return m
+}
+
+func serve(t *testing.T, handler http.HandlerFunc) string {
+	t.Helper()
+	server := httptest.NewServer(handler)
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+func (m *machine) write(name, text string) {
+	m.t.Helper()
+	testkit.Check(m.t, os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, []byte(text), 0o755))
+}
+
+func (m *machine) run(command ...string) {
+	m.t.Helper()
+	if out, err := exec.CommandContext(m.t.Context(), command[0], command[1:]...).CombinedOutput(); err != nil {
+		m.t.Fatalf("%q: %v\n%s", command, err, out)
+	}
+}
+
+// use makes flat repositories the sources.
+func (m *machine) use(urls ...string) {
+	var sources strings.Builder
+	for _, url := range urls {
+		fmt.Fprintf(&sources, "deb [trusted=yes] %s ./\n", url)
+	}
+	m.write("etc/apt/sources.list", sources.String())
+}
+
+// entry returns the entry of version 1 of a package, and serves its file in both repositories.
+// The content need not be a package, because dpkg never runs.
+func (m *machine) entry(name, content string) string {
+	digest := attest.SHA256([]byte(content))
+	for _, repository := range []string{"checked", "other"} {
+		m.write(fmt.Sprintf("www/%s/%v.deb", repository, digest), content)
+	}
+	return fmt.Sprintf("Package: %s\nVersion: 1\nArchitecture: all\nFilename: %v.deb\nSize: %d\nSHA256: %[2]v\n", name, digest, len(content))
+}
+
+// publish writes a Release file and its one list.
+func (m *machine) publish(dir, name string, entries ...string) {
+	list := strings.Join(entries, "\n")
+	m.write(filepath.Join("www", dir, name), list)
+	m.write(filepath.Join("www", dir, "Release"), fmt.Sprintf("Date: Wed, 01 Jan 2020 00:00:00 UTC\nSHA256:\n %v %d %s\n", attest.SHA256([]byte(list)), len(list), name))
+}
+
+// enable installs the hooks and gets the lists. The program that the hooks run always fails.
+func (m *machine) enable() {
+	m.t.Helper()
+	m.write(recorder, "#!/bin/sh\ncat >"+m.dir+"/\"$*\"\nexit 1\n")
+	for _, h := range testkit.Must(Manager{}.Hooks(m.t.Context(), []string{filepath.Join(m.dir, recorder)})) {
+		m.write(h.Path, string(h.Content))
+	}
+	m.run("apt-get", "update")
+}
+
+// pending runs apt-get as far as the hook.
+func (m *machine) pending(locations []string, args ...string) ([]installcheck.Batch, error) {
+	m.t.Helper()
+	out, stopped := exec.CommandContext(m.t.Context(), "apt-get", append([]string{"--yes"}, args...)...).CombinedOutput()
+	input, err := os.Open("hook apt")
+	if err != nil || stopped == nil {
+		m.t.Fatalf("the hook did not stop apt-get %q:\n%s", args, out)
+	}
+	defer input.Close()
+	testkit.Check(m.t, os.Remove(input.Name()))
+	return Manager{}.Pending(m.t.Context(), input, locations)
+}
+
+// listed is the outcome for a package that is returned with its entry.
+const listed = "has an entry"
+
+// want wants exactly these packages from a location, each listed or with a text in its error.
+func (m *machine) want(location string, want map[string]string, args ...string) {
+	m.t.Helper()
+	batches, err := m.pending([]string{location}, args...)
+	testkit.Check(m.t, err)
+	got := map[string]string{}
+	for _, b := range batches {
+		for _, p := range b.Packages {
+			got[p.Name] = fmt.Sprint(p.Err)
+			if p.Err == nil && p.Listings[0].Entry.SHA256 == p.SHA256 {
+				got[p.Name] = listed
+			}
+		}
+	}
+	equal := len(got) == len(want)
+	for name, text := range want {
+		equal = equal && strings.Contains(got[name], text)
+	}
+	if !equal {
+		m.t.Errorf("apt-get %q:\n got %q\nwant %q", args, got, want)
+	}
+}
