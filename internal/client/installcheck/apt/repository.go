@@ -24,8 +24,9 @@ type repository struct {
 
 	// These are set by load.
 	listings map[identity][]installcheck.Listing
-	offered  map[file]bool // files whose digest it lists
-	damage   error         // why the listings may be incomplete
+	names    map[string]bool // of the files; true if it lists any version
+	offered  map[file]bool   // files whose digest it lists
+	damage   error           // why the listings may be incomplete
 }
 
 func newRepository(location string, all []list) *repository {
@@ -46,8 +47,10 @@ func (r *repository) has(l list) bool { return l.source.place() == r.base.place(
 // load finds all entries that apt may have taken for some files.
 func (r *repository) load(files []file) {
 	r.listings = map[identity][]installcheck.Listing{}
+	r.names = map[string]bool{}
 	for _, f := range files {
 		r.listings[f.identity] = nil
+		r.names[f.name] = false
 	}
 	for _, l := range r.lists {
 		if err := l.read(func(content io.Reader) error { return r.loadList(l, content) }); err != nil {
@@ -75,6 +78,10 @@ func (r *repository) loadList(l list, content io.Reader) error {
 	named := release.Files[i]
 	named.SHA512 = attest.Digest512{} // one digest binds the list, and this one takes longer
 	return repoindex.ReadList(named, content, func(e repoindex.Entry) error {
+		if _, wanted := r.names[e.Name]; !wanted {
+			return nil
+		}
+		r.names[e.Name] = true
 		id := identity{e.Name, e.Version, e.Architecture}
 		earlier, wanted := r.listings[id]
 		if len(earlier) == maxListings {
@@ -102,9 +109,10 @@ func readRelease(path string) (*repoindex.Release, error) {
 }
 
 // mayInstallInPlace reports whether a file outside apt's cache can be from this repository.
+// The name is enough, because apt merges an entry for version 0:1 with another's for version 1.
 func (r *repository) mayInstallInPlace(f file) bool {
 	local := slices.ContainsFunc(r.lists, func(l list) bool { return !l.source.alwaysCached() })
-	return local && (r.damage != nil || len(r.listings[f.identity]) > 0)
+	return local && (r.damage != nil || r.names[f.name])
 }
 
 // describe returns a file that may be from this repository with its entries, or with the reason to refuse it.
