@@ -34,6 +34,7 @@ type thief struct {
 	policies []*attest.Envelope // in its evidence, which is decided under the last
 	log      evidencetest.Log
 	date     attest.Time // of its last index
+	filler   string      // entries with which its list for apt begins
 }
 
 func (h *history) newThief(t *testing.T, dir, name string) *thief {
@@ -145,6 +146,7 @@ func (x *thief) writeRelease(entries []entry) (name string, index []byte) {
 		x.www.Write(x.t, path.Join("pool", p.File), p.Content)
 		packages = append(packages, p)
 	}
+	packages[0].Fields = x.filler + packages[0].Fields
 	release, list := evidencetest.Repository(x.date, packages...)
 	x.www.Write(x.t, path.Join("dists", x.name, "main/binary-amd64/Packages"), list)
 	return path.Join("dists", x.name, "Release"), []byte("Codename: " + x.name + "\n" + strings.Replace(release, evidencetest.Suite, x.name, 1))

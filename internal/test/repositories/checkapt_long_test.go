@@ -1,0 +1,68 @@
+//go:build e2e && long
+
+package repositories_test
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+func TestLongDebian13InstallsOnlyWhatTheOperatorsBuilt(t *testing.T) {
+	system := harness.InstallDebian(t, "trixie", "unattended-upgrades")
+	t.Run("apt 3", func(t *testing.T) { checkInstalls(t, debianApt(system, "apt --yes upgrade")) })
+	t.Run("unattended-upgrades", func(t *testing.T) { checkInstalls(t, debianApt(system, "unattended-upgrade --verbose")) })
+}
+
+const debianAptConfig = `APT::Update::Error-Mode "any";
+Unattended-Upgrade {
+	Origins-Pattern { "site=127.0.0.1"; };
+	MinimalSteps "false";
+	OnlyOnACPower "false";
+	Skip-Updates-On-Metered-Connections "false";
+};
+`
+
+// enterDebian runs the script $2 in the system $0, which sees the directory $1. It stays as it is:
+// what the script writes goes to the directory changes.
+const enterDebian = `mkdir -p work root
+mount -t overlay -o "lowerdir=$0,upperdir=changes,workdir=work" overlay root
+mount --rbind /dev root/dev
+mount -t proc proc root/proc
+mkdir -p "root$1"
+mount --bind "$1" "root$1"
+exec chroot root env -i PATH=/usr/sbin:/usr/bin sh -ec "$2"`
+
+// debianApt is the apt of a Debian system, with its usual directories and users.
+func debianApt(system, upgrade string) packageManager {
+	return packageManager{policy.IndexApt, func(t *testing.T, s machineSetup) userMachine {
+		t.Helper()
+		dir := t.TempDir()
+		changes := harness.Workspace{Dir: filepath.Join(dir, "changes")}
+		changes.Write(t, "etc/apt/apt.conf.d/99test", debianAptConfig)
+		changes.Write(t, "etc/apt/keyrings/test.asc", string(testkit.Must(os.ReadFile(s.certificate))))
+		changes.Write(t, "etc/apt/sources.list", "")
+		for _, from := range s.sources {
+			changes.Write(t, "etc/apt/sources.list.d/"+from.name+".sources",
+				fmt.Sprintf("Types: deb\nURIs: %s\nSuites: %s\nComponents: main\nSigned-By: /etc/apt/keyrings/test.asc\n", from.url, from.name))
+		}
+		shell := func(script string) *exec.Cmd {
+			cmd := exec.CommandContext(t.Context(), "unshare", "--mount", "--pid", "--kill-child", "sh", "-ec", enterDebian, system, os.TempDir(), script)
+			cmd.Dir = dir
+			return cmd
+		}
+		install := words.Shell("ln", "-s", filepath.Join(s.programs, "reprosign-verify"), "/usr/bin") +
+			"; dpkg --add-architecture amd64; dpkg --install " + words.Shell(s.installed...)
+		if out, err := shell(install).CombinedOutput(); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+		return userMachine{shell: shell, root: changes.Dir, update: "apt update", upgrade: upgrade}
+	}}
+}
