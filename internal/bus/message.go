@@ -178,6 +178,8 @@ type StatusRequest struct {
 	Search string `json:"search,omitzero"`
 	// Items asks instead for items of all kinds; see [Conn.Items].
 	Items *ItemsRequest `json:"items,omitzero"`
+	// Listed asks instead about the files of a repository; see [ListedAPI].
+	Listed *ListedRequest `json:"listed,omitzero"`
 	// Health asks about the installation instead. Older coordinators refuse it, as [KindInvalid].
 	Health *HealthRequest `json:"health,omitzero"`
 	// Proof asks instead for the proof that the entry at this index of the log came before the next
@@ -237,6 +239,7 @@ type StatusReply struct {
 	List        []*ReleaseStatus `json:"list,omitzero"`        // if it was asked for
 	Found       *Found           `json:"found,omitzero"`       // if it was asked for
 	Items       *Items           `json:"items,omitzero"`       // if it was asked for
+	Listed      ListedReply      `json:"listed,omitzero"`      // if it was asked for
 	Health      *Health          `json:"health,omitzero"`      // if it was asked for
 	Requested   []attest.Digest  `json:"requested,omitempty"`  // if it was asked for
 	Error       *Error           `json:"error,omitzero"`

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/coverage"
@@ -26,11 +27,16 @@ import (
 // Index is an index file, such as a Release file or a pacman database, with the files that its
 // signer reads.
 type Index struct {
+	// Root is the directory at the base URL of the repository, which gets the evidence for users'
+	// machines. [ReadIndex] sets it for a file that is in its usual place.
+	Root string
+
 	path    string
 	format  *indexformat.Format
 	parsed  *indexfile.Index
-	files   []File            // the index first
-	listing *coverage.Listing // once it was read
+	files   []File                          // the index first
+	listing *coverage.Listing               // once it was read
+	digests func() ([]attest.Digest, error) // [Index.readDigests], once
 
 	// stored is the file at path. It is another one than the first of files if that is to replace
 	// it, for the reason in renewedBecause.
@@ -51,6 +57,10 @@ func ReadIndex(path string) (*Index, error) {
 	}
 	if err != nil {
 		return nil, failure.Advise(failure.Usagef("%s: %w", path, err), "name the Release file that is to be signed, or a pacman database")
+	}
+	x.digests = sync.OnceValues(x.readDigests)
+	if x.Root, err = x.usualRoot(); err != nil {
+		return nil, err
 	}
 	return x, x.findLists()
 }

@@ -53,22 +53,30 @@ func (c *Client) CheckIndex(ctx context.Context, x *Index, t IndexTarget) (*Inde
 // that one is only a warning. There is a result whenever a server has signed or refused the
 // index, also with an error.
 //
+// Before the signatures, Index.Root gets the evidence of the index and its packages.
+//
 // If the file was signed before, by other certificates than the policy names now or with evidence
 // that the newest policy does not accept, SignIndex replaces it by one with the same packages.
 //
 // SignIndex can be called again for the same files, wherever it was interrupted.
 func (c *Client) SignIndex(ctx context.Context, x *Index, t IndexTarget) (*IndexResult, error) {
-	q, result, err := c.requestFor(ctx, x, t)
-	if err != nil {
-		return result, err
-	}
-	return q.signOrFind(ctx)
+	return c.serving(ctx, x.Root, t.Suite.Name, func(c *Client) (*IndexResult, error) {
+		q, result, err := c.requestFor(ctx, x, t)
+		if err != nil {
+			return result, err
+		}
+		return q.signOrFind(ctx)
+	})
 }
 
 // CheckAndSignIndex is [Client.SignIndex] with the verdict of [Client.CheckIndex]: it refuses an index that was
 // signed before and would not be signed today, for example because a package was withdrawn. It also
 // does [Client.UpdatePackageSignatures] for the packages beside the index.
 func (c *Client) CheckAndSignIndex(ctx context.Context, x *Index, t IndexTarget) (*IndexResult, error) {
+	return c.serving(ctx, x.Root, t.Suite.Name, func(c *Client) (*IndexResult, error) { return c.checkAndSign(ctx, x, t) })
+}
+
+func (c *Client) checkAndSign(ctx context.Context, x *Index, t IndexTarget) (*IndexResult, error) {
 	q, result, err := c.requestFor(ctx, x, t)
 	if err != nil {
 		return result, err
@@ -126,6 +134,7 @@ func (q *indexRequest) sign(ctx context.Context, decide func(*filesDatabase) (*b
 	if err != nil {
 		return nil, err
 	}
+	defer q.index.readAhead()()
 	status, err := decide(files)
 	switch {
 	case status == nil && errors.Is(err, ErrRefused):

@@ -51,6 +51,11 @@ func (q *indexRequest) write(ctx context.Context, kind string) ([]string, error)
 	if err != nil {
 		return nil, err
 	}
+	if kind == packagesKind { // nothing is installed from a files database
+		if err := q.serve(ctx, x, q.as, data); err != nil {
+			return nil, err
+		}
+	}
 	if same, err := fileMatches(x.path, x.stored); err != nil || !same {
 		return nil, errors.Join(err, failure.Advise(fmt.Errorf("%s changed while it was being signed; nothing was written", x.path), "run the command again"))
 	}

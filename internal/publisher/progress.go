@@ -64,6 +64,11 @@ func (p Progress) Transfer(what string, done, size int64) {
 	p.send(Transfer, what, fmt.Sprintf("%s: %d%% of %.1f %s", what, percent*min(done, size)/max(size, 1), total, unit))
 }
 
+// Count sends a [Transfer] event for things that are counted.
+func (p Progress) Count(what string, done, all int) {
+	p.send(Transfer, what, fmt.Sprintf("%s: %d of %d", what, done, all))
+}
+
 // Reading returns a reader that sends a [Transfer] from time to time, and ends with the context.
 func (p Progress) Reading(ctx context.Context, what string, size int64, from io.Reader) io.Reader {
 	return &progressReader{ctx: ctx, from: from, progress: p, what: what, size: size}

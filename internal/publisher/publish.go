@@ -39,8 +39,8 @@ type Publication struct {
 // Publish changes a repository, has its index signed, and shows it to clients. Before that it
 // publishes or discards the index of an earlier call that was interrupted. If no index had to be
 // signed, result and error are nil, unless the published one lists a package that the signer now
-// refuses. After [ErrRefused] the repository is as it was.
-func (c *Client) Publish(ctx context.Context, p Publication) (result *IndexResult, err error) {
+// refuses. After [ErrRefused] index and packages are as they were.
+func (c *Client) Publish(ctx context.Context, p Publication) (*IndexResult, error) {
 	name, err := p.format()
 	if err != nil {
 		return nil, err
@@ -62,6 +62,10 @@ func (c *Client) Publish(ctx context.Context, p Publication) (result *IndexResul
 		return nil, failure.Advise(failure.Usagef("there is no directory %s, and no package to add", p.Dir),
 			"check its name; to publish an empty repository, create the directory first")
 	}
+	return c.serving(ctx, p.Dir, t.Suite.Name, func(c *Client) (*IndexResult, error) { return c.publish(ctx, p, t, format) })
+}
+
+func (c *Client) publish(ctx context.Context, p Publication, t IndexTarget, format *indexformat.Format) (result *IndexResult, err error) {
 	r, result, err := c.open(ctx, p.Dir, t, format)
 	if err != nil {
 		return nil, err
@@ -77,7 +81,7 @@ func (c *Client) Publish(ctx context.Context, p Publication) (result *IndexResul
 			if err := r.Publish(); err != nil {
 				return result, err
 			}
-			refused, err := c.checkPublished(ctx, r.Current(), t)
+			refused, err := c.keepPublished(ctx, r.Current(), t)
 			return cmp.Or(refused, result), err
 		}
 		q, err := c.storePending(r, path, t)
@@ -93,11 +97,15 @@ func (c *Client) Publish(ctx context.Context, p Publication) (result *IndexResul
 	}
 }
 
-// checkPublished returns a result and [ErrRefused] if a signed index lists a package that must not be
-// listed any more. Other failures are warnings: a run that changes nothing needs no signer.
-func (c *Client) checkPublished(ctx context.Context, path string, t IndexTarget) (*IndexResult, error) {
+// keepPublished completes the evidence of a signed index. It returns a result and [ErrRefused] if that
+// lists a package that must not be listed any more. Other failures of this check are warnings: a run
+// that changes nothing needs no signer.
+func (c *Client) keepPublished(ctx context.Context, path string, t IndexTarget) (*IndexResult, error) {
 	x, err := ReadIndex(path)
 	if err != nil {
+		return nil, err
+	}
+	if err := c.servePublished(ctx, x, t.Name()); err != nil {
 		return nil, err
 	}
 	within, cancel := context.WithTimeout(ctx, checkTimeout)

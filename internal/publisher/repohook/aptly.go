@@ -53,7 +53,7 @@ func (h *Hook) Aptly(ctx context.Context, staging, published, distribution strin
 		}
 		defer func() { _ = os.Remove(dists) }() // fails unless it is still empty
 	}
-	p := publication{h, a.versions, "Release", a.publish}
+	p := publication{h, a.published, a.versions, "Release", a.publish}
 	if err := p.resume(ctx); err != nil {
 		return err
 	}

@@ -32,10 +32,11 @@ type Signer interface {
 	// Find looks for the index in the policy, and requests nothing. It returns the longest
 	// validity that the policy allows, or zero if the index need not expire.
 	Find(ctx context.Context, index string) (validity time.Duration, err error)
-	// Sign writes signatures and evidence beside the index, as reprosign index sign does.
-	Sign(ctx context.Context, index string) error
+	// Sign writes signatures and evidence beside the index, as reprosign index sign does. root is the
+	// directory that clients get, see publisher.Index.Root; if it is empty, the index is in its usual place.
+	Sign(ctx context.Context, index, root string) error
 	// Resume is Sign for an index that was requested before. It never waits for packages.
-	Resume(ctx context.Context, index string) error
+	Resume(ctx context.Context, index, root string) error
 	// UpdatePackages updates the signatures beside the packages in dir that a database lists, see
 	// [publisher.Client.UpdatePackageSignatures].
 	UpdatePackages(ctx context.Context, database, dir string) error

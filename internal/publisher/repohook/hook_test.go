@@ -53,7 +53,7 @@ func (s *signer) Verify(_ context.Context, database string) error {
 	return nil
 }
 
-func (s *signer) Sign(ctx context.Context, index string) error {
+func (s *signer) Sign(ctx context.Context, index, root string) error {
 	data := read(s.t, index)
 	if s.requested[string(data)] {
 		s.t.Errorf("the bytes of %s were requested before", index)
@@ -65,10 +65,10 @@ func (s *signer) Sign(ctx context.Context, index string) error {
 		}
 		s.date = release.Date
 	}
-	return s.Resume(ctx, index)
+	return s.Resume(ctx, index, root)
 }
 
-func (s *signer) Resume(_ context.Context, index string) error {
+func (s *signer) Resume(_ context.Context, index, _ string) error {
 	if s.during != nil {
 		s.during()
 	}

@@ -52,7 +52,7 @@ func (h *Hook) Pacman(ctx context.Context, command []string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
-	p := publication{h, r.versions, r.file(packagesKind), r.publish}
+	p := publication{h, filepath.Clean(r.dir), r.versions, r.file(packagesKind), r.publish}
 	repeated := r.removes() && len(r.packages) > 0 && slices.Equal(readNote(r.versions.path(pending, removedNote)), r.packages)
 	interrupted, _ := os.Readlink(r.versions.path(pending))
 	if err := p.resume(ctx); err != nil {

@@ -20,14 +20,14 @@ import (
 // export of the changed list contains it. reprepro also remembers which lists are served, so the
 // hook must not publish any itself.
 func (h *Hook) Reprepro(ctx context.Context, release string, outputs []string, getenv func(string) string) error {
-	if err := h.signForReprepro(ctx, release, outputs); err != nil {
+	if err := h.signForReprepro(ctx, release, getenv("REPREPRO_OUT_DIR"), outputs); err != nil {
 		return failure.Advise(err, "reprepro keeps the change in its database, and does not export it if you run the command again. "+
 			"Do not run deleteunreferenced before you have published it with: %s", exportCommand(release, getenv))
 	}
 	return nil
 }
 
-func (h *Hook) signForReprepro(ctx context.Context, release string, outputs []string) error {
+func (h *Hook) signForReprepro(ctx context.Context, release, root string, outputs []string) error {
 	dir, name := filepath.Split(release)
 	ending, named := strings.CutPrefix(name, "Release")
 	if !named {
@@ -40,7 +40,7 @@ func (h *Hook) signForReprepro(ctx context.Context, release string, outputs []st
 	if err := h.await(ctx, date); err != nil {
 		return err
 	}
-	if err := h.Signer.Sign(ctx, release); err != nil {
+	if err := h.Signer.Sign(ctx, release, root); err != nil {
 		return err
 	}
 	signatures := []string{dir + inRelease + ending, dir + releaseGPG + ending}

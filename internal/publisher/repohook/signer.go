@@ -1,6 +1,7 @@
 package repohook
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"path/filepath"
@@ -64,20 +65,21 @@ func (s *PublisherSigner) Find(ctx context.Context, index string) (time.Duration
 }
 
 // Sign implements [Signer].
-func (s *PublisherSigner) Sign(ctx context.Context, index string) error {
-	return s.sign(ctx, index, true)
+func (s *PublisherSigner) Sign(ctx context.Context, index, root string) error {
+	return s.sign(ctx, index, root, true)
 }
 
 // Resume implements [Signer].
-func (s *PublisherSigner) Resume(ctx context.Context, index string) error {
-	return s.sign(ctx, index, false)
+func (s *PublisherSigner) Resume(ctx context.Context, index, root string) error {
+	return s.sign(ctx, index, root, false)
 }
 
-func (s *PublisherSigner) sign(ctx context.Context, index string, mayAwaitPackages bool) error {
+func (s *PublisherSigner) sign(ctx context.Context, index, root string, mayAwaitPackages bool) error {
 	x, target, err := s.choose(ctx, index)
 	if err != nil {
 		return err
 	}
+	x.Root = cmp.Or(root, x.Root)
 	c := *s.client
 	c.AwaitPackages = c.AwaitPackages && mayAwaitPackages
 	result, err := c.SignIndex(ctx, x, target)

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"syscall"
 
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
@@ -38,30 +37,13 @@ func (v versions) has(path string) bool {
 	return missing == nil && err == nil && os.SameFile(own, parent)
 }
 
-// create makes the directory of a new version. Whoever may write the repository's directory may
-// write it too: several users can share a repository.
+// create makes the directory of a new version.
 func (v versions) create() (string, error) {
-	parent, err := os.Stat(filepath.Dir(string(v)))
-	if err != nil {
+	if err := durable.ShareDirectory(string(v)); err != nil && !errors.Is(err, fs.ErrExist) {
 		return "", err
 	}
 	dir := v.path(rand.Text()[:versionName])
-	for _, path := range []string{string(v), dir} {
-		err := os.Mkdir(path, directoryMode)
-		if errors.Is(err, fs.ErrExist) && path != dir {
-			continue
-		}
-		if err != nil {
-			return "", err
-		}
-		if owner, ok := parent.Sys().(*syscall.Stat_t); ok {
-			_ = os.Chown(path, -1, int(owner.Gid)) // only members of the group can do this
-		}
-		if err := os.Chmod(path, parent.Mode()&(fs.ModeSetgid|0o020)|0o755); err != nil {
-			return "", err
-		}
-	}
-	return dir, nil
+	return dir, durable.ShareDirectory(dir)
 }
 
 // discard deletes a version that was never published.
@@ -104,6 +86,7 @@ func (v versions) promote(serve func() error) error {
 type publication struct {
 	*Hook
 
+	root     string // of the repository that clients get
 	versions versions
 	index    string                 // name of the file that is signed
 	publish  func(dir string) error // serves the signed version in dir; may be repeated after a crash
@@ -150,8 +133,8 @@ func (p publication) change(ctx context.Context, write func(dir string) error) e
 
 // settle publishes the pending version if it is signed, and deletes it if it is refused.
 // Otherwise it stays for the next call.
-func (p publication) settle(ctx context.Context, dir string, sign func(context.Context, string) error) error {
-	switch err := sign(ctx, filepath.Join(dir, p.index)); {
+func (p publication) settle(ctx context.Context, dir string, sign func(ctx context.Context, index, root string) error) error {
+	switch err := sign(ctx, filepath.Join(dir, p.index), p.root); {
 	case errors.Is(err, publisher.ErrRefused):
 		return failure.Advise(errors.Join(err, p.versions.discard(dir)), "clients still get the old index")
 	case err != nil:

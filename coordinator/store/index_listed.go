@@ -1,0 +1,114 @@
+package store
+
+import (
+	"context"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// noticesAtOnce bounds the result of [Writer.Notices].
+const noticesAtOnce = 200
+
+// FileDecisions answers [bus.Conn.FileDecisions]. A release that was withdrawn after it was signed
+// comes after the others: its decision still covers the files that no withdrawal does.
+func (w *Writer) FileDecisions(ctx context.Context, suites []string, files []attest.Digest) ([]bus.FileDecision, error) {
+	rows, err := w.pool.Query(ctx, `
+		SELECT f.sha256, best.release, best.evidence
+		  FROM unnest($2::bytea[]) AS f (sha256)
+		 CROSS JOIN LATERAL (
+		       SELECT a.release,
+		              CASE WHEN r.signed_at IS NOT NULL THEN 'ready'
+		                   WHEN r.ended_at IS NOT NULL THEN 'stopped'
+		                   WHEN d.certificates = '{}' AND EXISTS (SELECT FROM evidence_bundles b WHERE b.release = r.id OFFSET 0) THEN 'ready'
+		                   ELSE 'waiting' END AS evidence,
+		              row_number() OVER (ORDER BY r.ended_at IS NOT NULL, r.signed_at IS NULL, array_position($1, a.suite), i.index DESC) AS rank
+		         FROM artifacts a
+		         JOIN releases r ON r.id = a.release
+		         JOIN decisions d ON d.release = a.release
+		         JOIN log_entries i ON i.leaf = d.leaf
+		        WHERE a.sha256 = f.sha256 AND a.suite = ANY($1::text[])
+		          AND i.index < (SELECT max(size) FROM log_checkpoints)
+		          AND NOT EXISTS (SELECT FROM covered_artifacts c WHERE c.release = a.release AND c.position = a.position OFFSET 0)) best
+		 WHERE best.rank <= $3 ORDER BY best.rank`, suites, column(files), bus.MaxDecisions)
+	found, err := collect(rows, err, func(row pgx.CollectableRow) (bus.FileDecision, error) {
+		var d bus.FileDecision
+		err := row.Scan(digest{&d.File}, digest{&d.Release}, &d.Evidence)
+		return d, err
+	})
+	return found, wrap("looking for decisions about files", err)
+}
+
+// ChangedFiles answers [bus.Conn.ChangedFiles].
+func (w *Writer) ChangedFiles(ctx context.Context, suites []string, since int64) (bus.Changes, error) {
+	const what = "looking for files with new decisions or withdrawals"
+	var size int64
+	if err := w.pool.QueryRow(ctx, `SELECT COALESCE(max(size), 0) FROM log_checkpoints`).Scan(&size); err != nil {
+		return bus.Changes{}, wrap(what, err)
+	}
+	if since <= 0 || since > size {
+		return bus.Changes{All: true, LogSize: size}, nil
+	}
+	rows, err := w.pool.Query(ctx, `
+		WITH added AS NOT MATERIALIZED (SELECT leaf FROM log_entries WHERE index >= $2 AND index < $3)
+		SELECT a.sha256
+		  FROM (SELECT release FROM added JOIN decisions USING (leaf)
+		        UNION ALL
+		        SELECT release FROM added JOIN withdrawals USING (leaf) JOIN releases r ON r.id = release WHERE r.logged_at IS NOT NULL) changed
+		 CROSS JOIN LATERAL (SELECT sha256 FROM artifacts WHERE release = changed.release AND suite = ANY($1) OFFSET 0) a
+		UNION ALL
+		SELECT sha256 FROM withdrawn_files
+		 WHERE withdrawal IN (SELECT digest FROM added JOIN withdrawals USING (leaf)
+		                      UNION ALL SELECT withdrawal FROM added JOIN lifted_withdrawals USING (leaf))
+		LIMIT $4`, suites, since, size, bus.MaxListed+1)
+	files, err := collect(rows, err, scanDigest)
+	if len(files) > bus.MaxListed {
+		return bus.Changes{All: true, LogSize: size}, nil
+	}
+	return bus.Changes{Files: files, LogSize: size}, wrap(what, err)
+}
+
+// Notices answers [bus.Conn.Notices]. An exemption that has ended stays while another one of the same
+// file has not, because it may have shortened that one.
+func (w *Writer) Notices(ctx context.Context, suites []string, after int64) ([]bus.Notice, error) {
+	rows, err := w.pool.Query(ctx, `
+		SELECT w.leaf, NULL::bytea, w.envelope, named.envelope,
+		       ARRAY(SELECT b.envelope
+		               FROM openings o
+		               JOIN decisions d ON d.release = o.id
+		               JOIN log_bodies b ON b.digest = d.body AND b.leaf = d.leaf
+		               JOIN log_entries i ON i.leaf = d.leaf
+		              WHERE o.request = named.request AND i.index < (SELECT max(size) FROM log_checkpoints) ORDER BY i.index)
+		  FROM withdrawals w LEFT JOIN openings named ON named.id = w.release
+		 WHERE w.leaf > $2 AND w.digest IN (
+		       SELECT f.withdrawal FROM covered_files f
+		        WHERE f.role = 'admin' OR EXISTS (SELECT FROM artifacts a WHERE a.sha256 = f.sha256 AND a.suite = ANY($1) OFFSET 0))
+		UNION ALL
+		SELECT leaf, envelope, NULL, NULL, NULL FROM log_bodies
+		 WHERE leaf > $2 AND (digest, leaf) IN (
+		       SELECT approval, leaf FROM lifted_withdrawals
+		       UNION ALL
+		       SELECT approval, leaf FROM index_exemptions WHERE sha256 IN (SELECT sha256 FROM index_exemptions WHERE ends_at > now()))
+		 ORDER BY 1 LIMIT $3`, suites, after, noticesAtOnce)
+	notices, err := collect(rows, err, scanNotice)
+	return notices, wrap("reading withdrawals and exemptions", err)
+}
+
+func scanNotice(row pgx.CollectableRow) (bus.Notice, error) {
+	var n bus.Notice
+	var decisions [][]byte
+	err := row.Scan(&n.Position, asEnvelope(&n.Approval).orNull(), asEnvelope(&n.Withdrawal).orNull(), asEnvelope(&n.Opening).orNull(), &decisions)
+	if err != nil {
+		return n, err
+	}
+	for _, data := range decisions {
+		e, err := attest.ParseEnvelope(data)
+		if err != nil {
+			return n, err
+		}
+		n.Decisions = append(n.Decisions, e)
+	}
+	return n, nil
+}

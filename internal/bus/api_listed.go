@@ -1,0 +1,112 @@
+package bus
+
+import (
+	"context"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// Limits that keep the answers of [ListedAPI] below [MaxMessage].
+const (
+	// MaxListed bounds the files in a request, and those in [Changes].
+	MaxListed = 4000
+	// MaxDecisions bounds the decisions about one file.
+	MaxDecisions = 4
+)
+
+// ListedRequest asks what a repository must serve beside the files that it lists. It has Suites and
+// one other member.
+type ListedRequest struct {
+	Suites []string `json:"suites"` // whose decisions count, the preferred one first
+
+	Files        []attest.Digest `json:"files,omitempty"`
+	ChangedSince *int64          `json:"changedSince,omitzero"`
+	NoticesAfter *int64          `json:"noticesAfter,omitzero"`
+}
+
+// ListedReply has the member that a [ListedRequest] asks for.
+type ListedReply struct {
+	Decisions []FileDecision `json:"decisions,omitempty"`
+	Changes   Changes        `json:"changes,omitzero"`
+	Notices   []Notice       `json:"notices,omitempty"`
+}
+
+// EvidenceState says whether a decided release has its final evidence.
+type EvidenceState string
+
+// The states of evidence.
+const (
+	EvidenceReady   EvidenceState = "ready"
+	EvidenceWaiting EvidenceState = "waiting"
+	EvidenceStopped EvidenceState = "stopped" // the release ended before it was signed
+)
+
+// FileDecision says that the published log has a decision about a file.
+type FileDecision struct {
+	File     attest.Digest `json:"file"`
+	Release  attest.Digest `json:"release"`
+	Evidence EvidenceState `json:"evidence"`
+}
+
+// Changes are the files that were decided or withdrawn, or whose withdrawal was lifted.
+type Changes struct {
+	Files   []attest.Digest `json:"files,omitempty"`
+	All     bool            `json:"all,omitzero"` // there are too many to name
+	LogSize int64           `json:"logSize"`      // where the next question begins
+}
+
+// Notice is an approval, or a withdrawal. That of a release has its opening and the decisions about
+// its request.
+type Notice struct {
+	Position   int64              `json:"position"`
+	Approval   *attest.Envelope   `json:"approval,omitzero"`
+	Withdrawal *attest.Envelope   `json:"withdrawal,omitzero"`
+	Opening    *attest.Envelope   `json:"opening,omitzero"`
+	Decisions  []*attest.Envelope `json:"decisions,omitempty"`
+}
+
+// ListedAPI is what a [StatusAPI] implements to answer the methods of [Conn] with the same names.
+// Older coordinators refuse them with [KindInvalid].
+type ListedAPI interface {
+	FileDecisions(ctx context.Context, suites []string, files []attest.Digest) ([]FileDecision, *Error)
+	ChangedFiles(ctx context.Context, suites []string, since int64) (Changes, *Error)
+	Notices(ctx context.Context, suites []string, after int64) ([]Notice, *Error)
+}
+
+func (q ListedRequest) dispatch(ctx context.Context, api StatusAPI) (r ListedReply, err *Error) {
+	switch listed, ok := api.(ListedAPI); {
+	case !ok:
+		err = Errorf(KindInvalid, "this coordinator cannot look up the files of a repository")
+	case len(q.Suites) == 0 || countTrue(len(q.Files) > 0, q.ChangedSince != nil, q.NoticesAfter != nil) != 1:
+		err = Errorf(KindInvalid, "expected suites, and one of files, changedSince and noticesAfter")
+	case len(q.Files) > MaxListed:
+		err = Errorf(KindInvalid, "%d files, at most %d allowed", len(q.Files), MaxListed)
+	case q.ChangedSince != nil:
+		r.Changes, err = listed.ChangedFiles(ctx, q.Suites, *q.ChangedSince)
+	case q.NoticesAfter != nil:
+		r.Notices, err = listed.Notices(ctx, q.Suites, *q.NoticesAfter)
+	default:
+		r.Decisions, err = listed.FileDecisions(ctx, q.Suites, q.Files)
+	}
+	return r, err
+}
+
+// FileDecisions returns the decisions about 1 to [MaxListed] files, for each file the best first. It
+// leaves out those for which a withdrawal covers the file.
+func (c *Conn) FileDecisions(ctx context.Context, suites []string, files []attest.Digest) ([]FileDecision, error) {
+	r, err := c.statusOnce(ctx, StatusRequest{Listed: &ListedRequest{Suites: suites, Files: files}})
+	return r.Listed.Decisions, err
+}
+
+// ChangedFiles returns what has changed since the published log had a size.
+func (c *Conn) ChangedFiles(ctx context.Context, suites []string, since int64) (Changes, error) {
+	r, err := c.statusOnce(ctx, StatusRequest{Listed: &ListedRequest{Suites: suites, ChangedSince: &since}})
+	return r.Listed.Changes, err
+}
+
+// Notices returns the next withdrawals, lifts and exemptions after a position, which is 0 at first.
+// There are none at the end.
+func (c *Conn) Notices(ctx context.Context, suites []string, after int64) ([]Notice, error) {
+	r, err := c.statusOnce(ctx, StatusRequest{Listed: &ListedRequest{Suites: suites, NoticesAfter: &after}})
+	return r.Listed.Notices, err
+}

@@ -1,0 +1,156 @@
+package evidencedir
+
+import (
+	"bytes"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/format/evidencefile"
+	"github.com/reprosign/reprosign/internal/format/repoevidence"
+)
+
+// fileMode lets the web server read a file, whatever the umask is.
+const fileMode = 0o644
+
+// directory holds the files of one suite. Its methods name evidence by the file that it is about.
+type directory struct {
+	root, suite string
+
+	present  set             // after scan
+	unsynced map[string]bool // directories with new links
+}
+
+func (d *directory) local(path string) string { return filepath.Join(d.root, filepath.FromSlash(path)) }
+
+func (d *directory) path() string { return d.local(repoevidence.Directory(d.suite)) }
+
+func (d *directory) pathOf(file attest.Digest) string {
+	return d.local(repoevidence.EvidencePath(d.suite, file))
+}
+
+func (d *directory) create() error {
+	if err := makeDirectory(filepath.Dir(d.path())); err != nil {
+		return err
+	}
+	return makeDirectory(d.path())
+}
+
+func makeDirectory(path string) error {
+	if osfile.Exists(path) {
+		return nil
+	}
+	if err := durable.ShareDirectory(path); err != nil && !osfile.Exists(path) { // another hook may be as fast
+		return err
+	}
+	return nil
+}
+
+// scan finds out which files have evidence. It opens none.
+func (d *directory) scan() error {
+	d.present = set{}
+	d.unsynced = map[string]bool{}
+	parts, err := os.ReadDir(d.path())
+	if err != nil {
+		return err
+	}
+	for _, part := range parts {
+		if !part.IsDir() || len(part.Name()) != len("ab") {
+			continue
+		}
+		entries, err := os.ReadDir(filepath.Join(d.path(), part.Name()))
+		if err != nil {
+			return err
+		}
+		for _, e := range entries {
+			name, isJSON := strings.CutSuffix(e.Name(), ".json")
+			if file, err := attest.ParseDigest(name); err == nil && isJSON && strings.HasPrefix(name, part.Name()) {
+				d.present[file] = true
+			}
+		}
+	}
+	return nil
+}
+
+// read returns the evidence of a file, and does not verify it.
+func (d *directory) read(file attest.Digest) (*evidencefile.File, error) {
+	data, err := userfile.ReadFile(d.pathOf(file), evidence.MaxBundle)
+	if err != nil {
+		return nil, err
+	}
+	return evidencefile.Parse(data)
+}
+
+// linked returns files in groups whose evidence is one file on the disk.
+func (d *directory) linked(files []attest.Digest) [][]attest.Digest {
+	type inode struct{ device, number uint64 }
+	groups := map[inode][]attest.Digest{}
+	for _, file := range files {
+		var s syscall.Stat_t
+		_ = syscall.Stat(d.pathOf(file), &s) // those without evidence make one group
+		id := inode{uint64(s.Dev), s.Ino}    //nolint:unconvert // its type depends on the system
+		groups[id] = append(groups[id], file)
+	}
+	return slices.Collect(maps.Values(groups))
+}
+
+// write stores the evidence of some files, once if the file system can link them. Of the siblings,
+// one may have the same evidence already.
+func (d *directory) write(data []byte, files, siblings []attest.Digest) error {
+	original := ""
+	for _, file := range siblings {
+		if d.present[file] && hasContent(d.pathOf(file), data) {
+			original = d.pathOf(file)
+			break
+		}
+	}
+	for _, file := range files {
+		path := d.pathOf(file)
+		if err := makeDirectory(filepath.Dir(path)); err != nil {
+			return err
+		}
+		if original != "" && durable.HardLink(path, original) == nil {
+			d.unsynced[filepath.Dir(path)] = true
+		} else if err := install(path, data); err != nil {
+			return err
+		}
+		original = path
+		d.present[file] = true
+	}
+	return nil
+}
+
+// sync returns when all that was written survives a crash.
+func (d *directory) sync() error {
+	for dir := range d.unsynced {
+		if err := durable.SyncDirectory(dir); err != nil {
+			return err
+		}
+	}
+	clear(d.unsynced)
+	return nil
+}
+
+// install leaves a file alone that is right, so that mirrors need not copy it again.
+func install(path string, data []byte) error {
+	if hasContent(path, data) {
+		return nil
+	}
+	return durable.Install(path, data, fileMode)
+}
+
+func hasContent(path string, data []byte) bool {
+	if info, err := os.Stat(path); err != nil || info.Size() != int64(len(data)) {
+		return false
+	}
+	old, err := os.ReadFile(path)
+	return err == nil && bytes.Equal(old, data)
+}

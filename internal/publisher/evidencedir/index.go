@@ -1,0 +1,80 @@
+package evidencedir
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// add writes the evidence of an index and its packages.
+func (u *update) add(ctx context.Context, x Index) error {
+	if err := u.repair(ctx); err != nil {
+		return err
+	}
+	next, err := u.carryOver(ctx, x)
+	if err != nil {
+		return err
+	}
+	asked := next.Open.sorted()
+	decisions, err := u.awaitDecisions(ctx, u.suites(x.Name), asked)
+	if err != nil {
+		return err
+	}
+	for file, d := range decisions {
+		if len(d) > 0 && !u.inventory.needs(file) {
+			u.inventory.Unlisted[file] = time.Now() // in case this run does not get to its end
+		}
+	}
+	if err := u.supply(ctx, decisions); err != nil {
+		return err
+	}
+	for _, file := range asked {
+		switch {
+		case u.problems[file] != nil || decisions.waiting(file):
+			continue
+		case u.dir.present[file]:
+			next.Complete[file] = true
+		default:
+			next.Undecided[file] = true
+		}
+		delete(next.Open, file)
+	}
+	if err := u.store(ctx, x.Evidence, []attest.Digest{x.SHA256}); err != nil {
+		return err
+	}
+	u.inventory.replace(x.Name, next, u.dir.present, time.Now())
+	u.warnOfProblems(x.Name, next)
+	u.warnOfExemptions(next)
+	return u.inventory.prune(u.dir, time.Now())
+}
+
+// carryOver returns the listing of an index with what still holds of the one before. All other
+// packages are open.
+func (u *update) carryOver(ctx context.Context, x Index) (*listing, error) {
+	before := cmp.Or(u.inventory.Indexes[x.Name], &listing{})
+	changes, err := u.Conn.ChangedFiles(ctx, u.suites(x.Name), before.LogSize)
+	if err != nil {
+		return nil, err
+	}
+	changed := set{}
+	for _, file := range changes.Files {
+		changed[file] = true
+	}
+	next := &listing{
+		Index: x.SHA256, LogSize: changes.LogSize,
+		Complete: make(set, len(before.Complete)), Undecided: make(set, len(before.Undecided)), Open: set{},
+	}
+	for _, file := range x.Packages {
+		switch same := !changes.All && !changed[file]; {
+		case same && before.Complete[file] && u.dir.present[file]:
+			next.Complete[file] = true
+		case same && before.Undecided[file]:
+			next.Undecided[file] = true
+		default:
+			next.Open[file] = true
+		}
+	}
+	return next, nil
+}

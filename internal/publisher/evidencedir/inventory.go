@@ -1,0 +1,160 @@
+package evidencedir
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/go-json-experiment/json"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+)
+
+// Retention is how long evidence stays after its file has left the last index, for clients with older lists.
+const Retention = 30 * 24 * time.Hour
+
+const (
+	inventoryName = ".inventory.json"
+	maxInventory  = 512 << 20 // bytes; a package takes 43
+)
+
+// inventory is what earlier runs have found out, so that a run looks only at what has changed.
+// Without it all evidence is verified again. Evidence that it does not know is never deleted.
+type inventory struct {
+	// Policy is the one with which all evidence verifies, but for that of Invalid.
+	Policy  attest.Digest       `json:"policy,omitzero"`
+	Invalid set                 `json:"invalid"`
+	Indexes map[string]*listing `json:"indexes"`
+	// Unlisted says since when no index needs the evidence of a file.
+	Unlisted map[attest.Digest]time.Time `json:"unlisted"`
+}
+
+// listing is the newest version of an index. Each of its packages is in one of the sets.
+type listing struct {
+	Index     attest.Digest `json:"index"`
+	LogSize   int64         `json:"logSize"` // up to which the sets are right; 0 if they may not be
+	Complete  set           `json:"complete"`
+	Undecided set           `json:"undecided"`
+	Open      set           `json:"open"` // each run asks for these again
+}
+
+func (l *listing) needs(file attest.Digest) bool {
+	return l.Complete[file] || l.Undecided[file] || l.Open[file] || l.Index == file
+}
+
+func (v *inventory) needs(file attest.Digest) bool {
+	for _, l := range v.Indexes {
+		if l.needs(file) {
+			return true
+		}
+	}
+	return false
+}
+
+// replace records the next version of an index, and when files with evidence have left it.
+func (v *inventory) replace(name string, next *listing, present set, now time.Time) {
+	before := v.Indexes[name]
+	v.Indexes[name] = next
+	maps.DeleteFunc(v.Unlisted, func(file attest.Digest, _ time.Time) bool { return v.needs(file) })
+	if before == nil {
+		return
+	}
+	for file := range present {
+		if !v.needs(file) && before.needs(file) {
+			v.Unlisted[file] = now
+		}
+	}
+}
+
+// prune deletes the evidence whose time is over.
+func (v *inventory) prune(dir *directory, now time.Time) error {
+	for file, since := range v.Unlisted {
+		if now.Sub(since) < Retention {
+			continue
+		}
+		if err := osfile.IgnoreMissing(os.Remove(dir.pathOf(file))); err != nil {
+			return err
+		}
+		delete(v.Unlisted, file)
+		delete(v.Invalid, file)
+	}
+	return nil
+}
+
+// parseInventory returns an empty inventory in place of a damaged one.
+func parseInventory(data []byte) *inventory {
+	var v inventory
+	err := json.Unmarshal(data, &v)
+	if err != nil || v.Invalid == nil || v.Indexes == nil || v.Unlisted == nil || slices.Contains(slices.Collect(maps.Values(v.Indexes)), nil) {
+		return &inventory{Invalid: set{}, Indexes: map[string]*listing{}, Unlisted: map[attest.Digest]time.Time{}}
+	}
+	return &v
+}
+
+// load reads the inventory and the names in the directory, once.
+func (u *update) load() error {
+	if u.inventory != nil {
+		return nil
+	}
+	data, err := userfile.ReadFile(filepath.Join(u.dir.path(), inventoryName), maxInventory)
+	if osfile.IgnoreMissing(err) != nil {
+		return err
+	}
+	u.inventory = parseInventory(data)
+	u.problems = map[attest.Digest]error{}
+	return u.dir.scan()
+}
+
+// save stores the inventory, after the files that it speaks of.
+func (u *update) save() error {
+	if u.inventory == nil {
+		return nil
+	}
+	if err := u.dir.sync(); err != nil {
+		return err
+	}
+	data, err := json.Marshal(u.inventory, json.Deterministic(true))
+	if err != nil {
+		return err
+	}
+	return install(filepath.Join(u.dir.path(), inventoryName), data)
+}
+
+// set holds files by their SHA-256. In JSON it is one byte string, which is smaller and quicker than a list.
+type set map[attest.Digest]bool
+
+func (s set) sorted() []attest.Digest {
+	return slices.SortedFunc(maps.Keys(s), func(a, b attest.Digest) int { return bytes.Compare(a[:], b[:]) })
+}
+
+// MarshalJSON implements [json.Marshaler].
+func (s set) MarshalJSON() ([]byte, error) {
+	packed := make([]byte, 0, len(s)*sha256.Size)
+	for _, file := range s.sorted() {
+		packed = append(packed, file[:]...)
+	}
+	return json.Marshal(packed)
+}
+
+// UnmarshalJSON implements [json.Unmarshaler].
+func (s *set) UnmarshalJSON(data []byte) error {
+	var packed []byte
+	if err := json.Unmarshal(data, &packed); err != nil {
+		return err
+	}
+	if len(packed)%sha256.Size != 0 {
+		return fmt.Errorf("%d bytes are no list of digests", len(packed))
+	}
+	*s = make(set, len(packed)/sha256.Size)
+	for file := range slices.Chunk(packed, sha256.Size) {
+		(*s)[attest.Digest(file)] = true
+	}
+	return nil
+}

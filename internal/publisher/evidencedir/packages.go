@@ -1,0 +1,135 @@
+package evidencedir
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/retry"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// signingTime is how long an index waits for the signatures of its packages. The signer accepts it as
+// soon as they are decided, which is usually a moment earlier.
+const signingTime = 5 * time.Second
+
+// decisions has those about each file, the best first.
+type decisions map[attest.Digest][]bus.FileDecision
+
+func (d decisions) waiting(file attest.Digest) bool {
+	return slices.ContainsFunc(d[file], func(d bus.FileDecision) bool { return d.Evidence == bus.EvidenceWaiting })
+}
+
+// lookUp returns an entry for each of the files.
+func (u *update) lookUp(ctx context.Context, suites []string, files []attest.Digest) (decisions, error) {
+	all := make(decisions, len(files))
+	for some := range slices.Chunk(files, bus.MaxListed) {
+		u.count("looking for decisions", len(all), len(files))
+		found, err := u.Conn.FileDecisions(ctx, suites, some)
+		if err != nil {
+			return nil, err
+		}
+		for _, file := range some {
+			all[file] = nil
+		}
+		for _, d := range found {
+			if earlier, asked := all[d.File]; asked {
+				all[d.File] = append(earlier, d)
+			}
+		}
+	}
+	return all, nil
+}
+
+// awaitDecisions is lookUp with some patience for releases that are being signed.
+func (u *update) awaitDecisions(ctx context.Context, suites []string, files []attest.Digest) (decisions, error) {
+	all := decisions{}
+	end := time.Now().Add(min(signingTime, time.Until(u.Deadline)))
+	pauses := retry.Pauses{First: 20 * time.Millisecond, Longest: time.Second}
+	for {
+		found, err := u.lookUp(ctx, suites, files)
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(all, found)
+		files = slices.DeleteFunc(slices.Clone(files), func(file attest.Digest) bool { return !all.waiting(file) || u.valid(file) })
+		if len(files) == 0 || time.Now().After(end) {
+			return all, nil
+		}
+		u.Progress.Wait("listed packages are decided, but not signed yet")
+		if err := pauses.Wait(ctx); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// supply gives each file the evidence of its best decision that verifies. If there is none, the file
+// keeps what it has.
+func (u *update) supply(ctx context.Context, all decisions) error {
+	for file := range all {
+		u.problems[file] = errStopped // until evidence is stored, or fails for a reason of its own
+	}
+	for rank := range bus.MaxDecisions {
+		releases := map[attest.Digest][]attest.Digest{}
+		for file, d := range all {
+			if u.problems[file] != nil && rank < len(d) && d[rank].Evidence == bus.EvidenceReady {
+				releases[d[rank].Release] = append(releases[d[rank].Release], file)
+			}
+		}
+		err := each(ctx, u, "writing the evidence of releases", slices.Collect(maps.Keys(releases)), func(ctx context.Context, release attest.Digest) error {
+			return u.fetchRelease(ctx, release, releases[release])
+		})
+		if err != nil {
+			return err
+		}
+	}
+	for file, d := range all {
+		switch {
+		case u.valid(file), len(d) == 0 && !u.dir.present[file]:
+			delete(u.problems, file)
+		case len(d) == 0:
+			u.problems[file] = errLost
+		case all.waiting(file):
+			u.problems[file] = errWaiting
+		}
+	}
+	return nil
+}
+
+// fetchRelease gives files the evidence of a release, unless they have it.
+func (u *update) fetchRelease(ctx context.Context, release attest.Digest, files []attest.Digest) error {
+	var lacking []attest.Digest
+	for _, group := range u.dir.linked(files) {
+		f, err := u.dir.read(group[0])
+		if err != nil || f.Release == nil || f.Release.Opening.Digest() != release || !u.keep(group) {
+			lacking = append(lacking, group...)
+		}
+	}
+	if len(lacking) == 0 {
+		return nil
+	}
+	reply, err := u.Conn.Status(ctx, bus.StatusRequest{Release: release, Evidence: true})
+	if err != nil {
+		return u.giveUp(ctx, lacking, err)
+	}
+	return u.store(ctx, reply.Evidence, lacking)
+}
+
+// keep leaves files with the evidence that they have, and reports whether all of it is valid.
+func (u *update) keep(files []attest.Digest) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for _, file := range files {
+		if !u.valid(file) {
+			return false
+		}
+		delete(u.problems, file)
+	}
+	return true
+}
+
+func (u *update) valid(file attest.Digest) bool {
+	return u.dir.present[file] && !u.inventory.Invalid[file]
+}

@@ -1,0 +1,122 @@
+package evidencedir
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/format/repoevidence"
+)
+
+// followPolicies finds the newest policy, with all before it.
+func (u *update) followPolicies(ctx context.Context) error {
+	reply, err := u.Conn.Policies(ctx, bus.PolicyRequest{})
+	if err != nil {
+		return err
+	}
+	// Witnesses that the publisher chose for itself are not those of its clients.
+	u.newest, err = verify.Follow(evidence.Trust{Policy: u.Trust.Policy, History: u.Trust.History}, reply.Policies)
+	if err != nil {
+		return fmt.Errorf("following the coordinator's policies: %w", err)
+	}
+	u.chain, err = u.newest.Chain()
+	return err
+}
+
+// advanceTrust replaces the trust file by a later one, once the evidence verifies with that.
+func (u *update) advanceTrust(ctx context.Context) error {
+	path := u.dir.local(repoevidence.TrustPath(u.dir.suite))
+	data, err := u.newest.Encode()
+	if err != nil || hasContent(path, data) {
+		return err
+	}
+	if !u.supersedes(path) {
+		u.warnf("%s is not replaced, because the coordinator's policy %d does not follow from it. After a restore, have the admins submit the lost policies again; "+
+			"if the repository has moved to another installation, delete the file, and give users the new one", path, u.chain.Newest().Serial)
+		return nil
+	}
+	if err := u.repair(ctx); err != nil {
+		return err
+	}
+	return install(path, data)
+}
+
+// supersedes reports whether a trust file has one of our policies, or is missing or damaged.
+func (u *update) supersedes(path string) bool {
+	served, err := verify.ReadTrust(path)
+	if err != nil {
+		return !errors.Is(err, policy.ErrUnreadable) // a later version wrote it
+	}
+	_, known := u.chain.ByDigest(served.Policy.Digest())
+	return known
+}
+
+// repair loads the inventory. If the policy has changed since, it replaces all evidence that no longer verifies.
+func (u *update) repair(ctx context.Context) error {
+	newest := u.chain.Newest().Digest
+	if err := u.load(); err != nil || u.inventory.Policy == newest {
+		return err
+	}
+	clear(u.inventory.Invalid)
+	if err := each(ctx, u, "verifying evidence with the newest policy", u.dir.linked(u.dir.present.sorted()), u.review); err != nil {
+		return err
+	}
+	names := slices.Sorted(maps.Keys(u.inventory.Indexes))
+	left := maps.Clone(u.inventory.Invalid)
+	for _, name := range names {
+		l := u.inventory.Indexes[name]
+		l.LogSize = 0 // other suites may count now, and a restore rewrites the end of the log
+		own := slices.DeleteFunc(left.sorted(), func(file attest.Digest) bool { return !l.needs(file) })
+		maps.DeleteFunc(left, func(file attest.Digest, _ bool) bool { return l.needs(file) })
+		if err := u.fetchAgain(ctx, u.suites(name), own); err != nil {
+			return err
+		}
+		u.warnOfProblems(name, l)
+	}
+	// Clients need these only until they update their lists, so a failure is worth no warning.
+	if err := u.fetchAgain(ctx, u.suites(""), left.sorted()); err != nil {
+		return err
+	}
+	u.inventory.Policy = newest
+	return u.save()
+}
+
+// review marks the evidence that some files share as invalid, unless it verifies. That of an index
+// is replaced at once.
+func (u *update) review(ctx context.Context, files []attest.Digest) error {
+	f, unreadable := u.dir.read(files[0])
+	if unreadable == nil {
+		if _, err := u.verify(f, files); err == nil {
+			return nil
+		}
+	}
+	u.mu.Lock()
+	for _, file := range files {
+		u.inventory.Invalid[file] = true
+	}
+	u.mu.Unlock()
+	if f == nil || f.Index == nil {
+		return nil
+	}
+	// Not a proof for our copy: if a restore has lost the decision, we would wait for that in vain.
+	data, err := u.Conn.IndexEvidence(ctx, f.Index.Request.Digest())
+	if err != nil {
+		return u.giveUp(ctx, files, err)
+	}
+	return u.store(ctx, data, files)
+}
+
+func (u *update) fetchAgain(ctx context.Context, suites []string, files []attest.Digest) error {
+	found, err := u.lookUp(ctx, suites, files)
+	if err != nil {
+		return err
+	}
+	return u.supply(ctx, found)
+}

@@ -1,0 +1,171 @@
+// Package evidencedir maintains the directory of a repository in which users' machines find evidence,
+// the trust file and notices. Package repoevidence defines these files.
+//
+// Call [Writer.Add] after an index is signed, and before clients can see it. [Writer.Refresh] needs no
+// index. Both can be repeated after an interruption, and wait for other writers of the suite.
+//
+// An error says that the directory is not ready, and that a later call can succeed. Evidence that does
+// not exist or does not verify is only a warning, so that one package cannot block a repository.
+package evidencedir
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/repoevidence"
+)
+
+// Progress receives messages for the user.
+type Progress interface {
+	Count(what string, done, all int)
+	Idle()
+	Wait(reason string)
+	Warnf(format string, args ...any)
+}
+
+// Writer writes the directories of one repository. It is not safe for concurrent use.
+type Writer struct {
+	Root  string // the directory at the repository's base URL
+	Conn  *bus.Conn
+	Trust evidence.Trust // from which the newest policy must follow
+	// Prove returns evidence that check accepts, with a proof if it needs one.
+	Prove    func(ctx context.Context, data []byte, check func([]byte) error) ([]byte, error)
+	Deadline time.Time // ends all waiting
+	Progress Progress
+
+	warned []string
+}
+
+// Index is a signed index.
+type Index struct {
+	Suite, Name string
+	SHA256      attest.Digest
+	Evidence    []byte
+	Packages    []attest.Digest
+}
+
+// update is a change of the directory of one suite, under its lock.
+type update struct {
+	*Writer
+
+	began   time.Time
+	dir     *directory
+	newest  evidence.Trust
+	chain   *policy.Chain // of newest
+	notices repoevidence.Notices
+
+	// mu guards these, which [update.load] sets, and dir while [each] runs.
+	mu        sync.Mutex
+	inventory *inventory
+	problems  map[attest.Digest]error // why files have no valid evidence
+}
+
+// Refresh brings the notices and the trust file of a suite up to date, and with them the evidence
+// that is there. It does nothing if the suite has no directory yet.
+func (w *Writer) Refresh(ctx context.Context, suite string) error {
+	dir := &directory{root: w.Root, suite: suite}
+	if !osfile.Exists(dir.path()) {
+		return nil
+	}
+	return w.change(ctx, dir, func(u *update) error { return u.advanceTrust(ctx) })
+}
+
+// Add is [Writer.Refresh], and also writes the evidence of an index and its packages. It deletes
+// evidence that no index has needed for [Retention].
+func (w *Writer) Add(ctx context.Context, x Index) error {
+	dir := &directory{root: w.Root, suite: x.Suite}
+	err := dir.create()
+	if errors.Is(err, fs.ErrPermission) { // no client can depend on it yet
+		w.warnf("the repository gets no evidence for reprosign-verify: %v; create %s for this user", err, dir.path())
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("creating the directory for evidence: %w", err)
+	}
+	return w.change(ctx, dir, func(u *update) error {
+		if err := u.advanceTrust(ctx); err != nil {
+			return err
+		}
+		return u.add(ctx, x)
+	})
+}
+
+// change locks a directory, writes its notices, and calls do.
+func (w *Writer) change(ctx context.Context, dir *directory, do func(*update) error) error {
+	defer w.Progress.Idle()
+	lock, err := w.lock(ctx, dir.path())
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	u := &update{Writer: w, began: time.Now(), dir: dir}
+	// Only now, because the last holder of the lock may have seen a later policy than our caller.
+	if err := u.followPolicies(ctx); err != nil {
+		return err
+	}
+	err = u.writeNotices(ctx)
+	if bus.KindOf(err) == bus.KindInvalid {
+		w.warnf("the coordinator is too old to fill %s, so machines with reprosign-verify refuse this index; upgrade it, and publish again", dir.path())
+		return nil
+	}
+	if err == nil {
+		err = errors.Join(do(u), u.save())
+	}
+	if err != nil {
+		return fmt.Errorf("updating the evidence in %s: %w", dir.path(), err)
+	}
+	return nil
+}
+
+func (w *Writer) lock(ctx context.Context, dir string) (*durable.Locked, error) {
+	within, cancel := context.WithDeadline(ctx, w.Deadline)
+	defer cancel()
+	reason := "another process is writing evidence to " + dir
+	lock, err := durable.Lock(within, dir, durable.Directory, func() { w.Progress.Wait(reason) })
+	if errors.Is(err, durable.ErrInUse) && ctx.Err() == nil {
+		return nil, failure.Advise(failure.Newf(failure.Timeout, "%s", reason), "run the command again; --timeout sets how long it waits")
+	}
+	return lock, err
+}
+
+// warnf gives each warning once, although a command calls the writer several times.
+func (w *Writer) warnf(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(w.warned, text) {
+		w.warned = append(w.warned, text)
+		w.Progress.Warnf("%s", text)
+	}
+}
+
+// count shows progress, once the update takes long enough for a person to wonder.
+func (u *update) count(what string, done, all int) {
+	if time.Since(u.began) > 2*time.Second {
+		u.Progress.Count(what, done, all)
+	}
+}
+
+// suites returns those whose decisions count for an index, or for any index if the name is empty.
+func (u *update) suites(index string) []string {
+	all := []string{u.dir.suite}
+	suite, err := u.chain.Newest().Suite(u.dir.suite)
+	if err != nil {
+		return all
+	}
+	for _, x := range suite.Indexes {
+		if index == "" || index == x.Name {
+			all = append(all, x.Also...)
+		}
+	}
+	return all
+}

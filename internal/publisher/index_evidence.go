@@ -1,0 +1,86 @@
+package publisher
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"sync"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/publisher/evidencedir"
+)
+
+// serving calls sign with a client that puts evidence into the repository at root. Withdrawals and
+// policies get there first, because the index may have to wait, or be refused for them.
+func (c *Client) serving(ctx context.Context, root, suite string, sign func(*Client) (*IndexResult, error)) (*IndexResult, error) {
+	prover := *c
+	prover.Trust.Witnesses = policy.Witnesses{} // the writer verifies with those of the policy
+	own := *c
+	own.served = &evidencedir.Writer{Root: root, Conn: c.Conn, Trust: c.Trust, Prove: prover.WithProof, Deadline: c.Deadline, Progress: c.Progress}
+	if err := own.served.Refresh(ctx, suite); err != nil {
+		return nil, AdviseRetry(err)
+	}
+	result, err := sign(&own)
+	if errors.Is(err, ErrRefused) && ctx.Err() == nil { // the reason may be newer than the request
+		if err := own.served.Refresh(ctx, suite); err != nil {
+			c.Progress.Warnf("%v", err)
+		}
+	}
+	return result, err
+}
+
+// serve puts the evidence of a signed index and of its packages into the repository.
+func (c *Client) serve(ctx context.Context, x *Index, as IndexName, bundle []byte) error {
+	packages, err := x.digests()
+	if err != nil {
+		return err
+	}
+	return AdviseRetry(c.served.Add(ctx, evidencedir.Index{Suite: as.Suite, Name: as.Index, SHA256: x.files[0].SHA256, Evidence: bundle, Packages: packages}))
+}
+
+// servePublished completes the evidence of an index that needs no new signature.
+func (c *Client) servePublished(ctx context.Context, x *Index, as IndexName) error {
+	bundle, err := userfile.ReadFile(x.format.EvidencePath(x.path), evidence.MaxBundle)
+	if err != nil {
+		return err
+	}
+	return c.serve(ctx, x, as, bundle)
+}
+
+// readDigests returns the SHA-256 of each listed package.
+func (x *Index) readDigests() (all []attest.Digest, err error) {
+	err = x.Packages(func(e repoindex.Entry) error {
+		all = append(all, e.SHA256)
+		return nil
+	})
+	return all, err
+}
+
+// readAhead reads the packages while the signer does. Call wait before the files may change.
+func (x *Index) readAhead() (wait func()) {
+	var reading sync.WaitGroup
+	reading.Go(func() { _, _ = x.digests() }) // the next call gets the result
+	return reading.Wait
+}
+
+// usualRoot returns the directory at the base URL of the index's repository: the one that has dists,
+// or for a flat repository or a database that of the file.
+func (x *Index) usualRoot() (string, error) {
+	own, err := filepath.Abs(filepath.Dir(x.path))
+	if err != nil {
+		return "", err
+	}
+	if inCopyOfOldHook(x.path) {
+		return filepath.Join(own, "..", ".."), nil
+	}
+	for dir := filepath.Dir(own); !x.format.SelfContained && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if filepath.Base(dir) == "dists" {
+			return filepath.Dir(dir), nil
+		}
+	}
+	return own, nil
+}
