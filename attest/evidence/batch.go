@@ -1,15 +1,21 @@
 package evidence
 
 import (
+	"bytes"
+	"sync/atomic"
+
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Batch verifies many bundles with one trust, and reads the trust's policies only once. It
-// remembers nothing of a bundle, and is safe for concurrent use.
+// Batch verifies many bundles with one trust, and reads the trust's policies only once. No
+// bundle changes the verdict on another. It is safe for concurrent use.
 type Batch struct {
 	trust Trust
 	chain *policy.Chain // nil if the trust is invalid; each verification then says why
+
+	last atomic.Pointer[openpgp.Certificate]
 }
 
 // NewBatch returns a batch for a trust, whose envelopes must not change afterwards.
@@ -28,8 +34,21 @@ func (b *Batch) Verify(bundle *Bundle) (*Report, error) {
 		p.chain = b.chain.Clone()
 		p.known = true
 	}
-	v := &verifier{path: p, bundle: bundle, report: &Report{set: bundle.Artifacts}}
+	v := &verifier{path: p, batch: b, bundle: bundle, report: &Report{set: bundle.Artifacts}}
 	return v.verify()
+}
+
+// certificate is [binaryCertificate]. Most bundles have the certificate of the one before.
+func (b *Batch) certificate(raw []byte) (*openpgp.Certificate, error) {
+	if b == nil {
+		return binaryCertificate(raw)
+	}
+	if c := b.last.Load(); c != nil && bytes.Equal(c.Binary(), raw) {
+		return c, nil
+	}
+	c, err := binaryCertificate(raw)
+	b.last.Store(c)
+	return c, err
 }
 
 // hasInOrder reports whether [path.forwards] would neither refuse policies nor add one to a chain.

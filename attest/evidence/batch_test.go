@@ -67,6 +67,19 @@ func TestABatchChecksThePoliciesOfEachBundleAndKeepsNone(t *testing.T) {
 	}
 }
 
+func TestABatchChecksTheCertificateOfEachBundle(t *testing.T) {
+	t.Parallel()
+	r := evidencetest.New(t, evidencetest.Options{}).Release(t, 1)
+	trust := evidence.Trust{Policy: r.World.Envelope}
+	batch := evidence.NewBatch(trust)
+	b := *r.Bundle(t)
+	own := b.Certificates[0]
+	for i, certificate := range [][]byte{own, own, own[1:], own, evidencetest.Certify(t, "other").Binary(), own} {
+		b.Certificates = [][]byte{certificate}
+		wantSameVerdict(t, fmt.Sprint("certificate ", i), batch, &b, trust)
+	}
+}
+
 func TestOperatorsAreThoseThatAgreeWithKeysThatWereNotStolen(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]int{"a spare rebuilder stolen before": 2, "a spare witness stolen before": 3} {

@@ -110,6 +110,10 @@ func (v *verifier) backdated(rules *policy.Policy, suite policy.Suite) *policy.V
 
 // seenBy returns when witnesses saw the opening and the decision.
 func (v *verifier) seenBy(witnesses policy.Witnesses) (times policy.Seen, err error) {
+	same := func(a, b policy.Witness) bool { return sameKey(a.Key, b.Key) }
+	if witnesses.Quorum == v.witnesses.Quorum && slices.EqualFunc(witnesses.Keys, v.witnesses.Keys, same) {
+		return v.report.Seen, nil // their cosignatures are verified already
+	}
 	opening, err := translog.ParseTLogProof([]byte(v.bundle.OpeningProof))
 	if err != nil {
 		return times, err

@@ -102,6 +102,7 @@ type verifier struct {
 	report *Report
 	// orTooLate lets a decision without signatures pass that the witnesses saw too late.
 	orTooLate bool
+	batch     *Batch // may be nil
 
 	suite *policy.Suite
 	c     policy.Case // as it grows
@@ -170,10 +171,7 @@ func (v *verifier) openingLogged() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	leaf, err := translog.Leaf(v.bundle.Opening, key)
-	if err != nil {
-		return "", err
-	}
+	leaf := translog.OwnLeaf(v.bundle.Opening, key) // the step before has verified it
 	proof, err := translog.ParseTLogProof([]byte(v.bundle.OpeningProof))
 	if err != nil {
 		return "", err

@@ -84,11 +84,12 @@ func openCosignatures(signed []byte, w Witnesses) ([]verified, error) {
 	if len(signed) > MaxCheckpoint {
 		return nil, malformed("%d bytes, at most %d allowed", len(signed), MaxCheckpoint)
 	}
+	var out []verified
 	verifiers := make([]note.Verifier, len(w.Keys))
 	for i, k := range w.Keys {
-		verifiers[i] = cosignatureVerifier{k}
+		verifiers[i] = cosignatureVerifier{k, &out}
 	}
-	opened, err := note.Open(signed, note.VerifierList(verifiers...))
+	_, err := note.Open(signed, note.VerifierList(verifiers...))
 	var unverified *note.UnverifiedNoteError
 	var invalid *note.InvalidSignatureError
 	switch {
@@ -98,23 +99,6 @@ func openCosignatures(signed []byte, w Witnesses) ([]verified, error) {
 		return nil, fmt.Errorf("%w: bad cosignature of witness %q", attest.ErrBadSignature, invalid.Name)
 	case err != nil:
 		return nil, malformed("%w", err)
-	}
-	var out []verified
-	for _, s := range opened.Sigs {
-		line, err := base64.StdEncoding.DecodeString(s.Base64)
-		if err != nil || len(line) < 4 {
-			return nil, malformed("signature line of %q", s.Name)
-		}
-		for _, k := range w.Keys {
-			if k.Name() != s.Name || k.ID() != s.Hash {
-				continue
-			}
-			at, err := k.VerifyCosignature([]byte(opened.Text), line[4:])
-			if err != nil {
-				return nil, err
-			}
-			out = append(out, verified{Cosignature{s.Name, at}, line[4:]})
-		}
 	}
 	return out, nil
 }
@@ -133,11 +117,19 @@ func cosignatureLine(key attest.VerifierKey, cosignature []byte) []byte {
 	return fmt.Appendf(nil, "— %s %s\n", key.Name(), base64.StdEncoding.EncodeToString(line))
 }
 
-// cosignatureVerifier is a witness's key in the terms of package note.
-type cosignatureVerifier struct{ attest.VerifierKey }
+// cosignatureVerifier is a witness's key in the terms of package note, which passes it only
+// the first line by that key.
+type cosignatureVerifier struct {
+	attest.VerifierKey
+
+	found *[]verified // gets each valid cosignature
+}
 
 func (v cosignatureVerifier) KeyHash() uint32 { return v.ID() }
 func (v cosignatureVerifier) Verify(text, cosignature []byte) bool {
-	_, err := v.VerifyCosignature(text, cosignature)
+	at, err := v.VerifyCosignature(text, cosignature)
+	if err == nil {
+		*v.found = append(*v.found, verified{Cosignature{v.Name(), at}, cosignature})
+	}
 	return err == nil
 }

@@ -37,7 +37,7 @@ func Leaf(e *attest.Envelope, key attest.VerifierKey) ([]byte, error) {
 }
 
 // OwnLeaf does the same as [Leaf], but does not verify the signature. It is for statements
-// that the caller has just signed with key.
+// that the caller has just signed or verified with key.
 func OwnLeaf(e *attest.Envelope, key attest.VerifierKey) []byte {
 	return makeLeaf(BodyDigest(e), e.Signatures[0].Sig, key.SPKI())
 }
