@@ -41,7 +41,7 @@ static:
 	$(GO) build -ldflags "-X github.com/reprosign/reprosign/internal/service/program/about.version=$$(.ci/version)" -o bin/ ./cmd/...
 
 .PHONY: dist
-dist: ## Build packages, a tarball and a container image into dist/, for amd64 and arm64
+dist: ## Build packages, tarballs and a container image into dist/, for amd64 and arm64
 	@.ci/setup dist
 	@rm -rf dist
 	@GO="$(GO)" .ci/dist dist

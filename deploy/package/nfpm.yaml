@@ -40,6 +40,7 @@ overrides:
       - ca-certificates
       - diffoscope-minimal
       - postgresql (>= 15)
+      - reprosign-verify
     suggests:
       - reprosign-pkcs11
   rpm: # files, because the names of packages differ between distributions
@@ -52,6 +53,7 @@ overrides:
     recommends:
       - ca-certificates
       - postgresql-server
+      - reprosign-verify
   archlinux:
     depends:
       - bubblewrap

@@ -52,6 +52,7 @@ func Directory(dir string, trust evidence.Trust, want Expected, approvals Approv
 func (d *directory) check(trust evidence.Trust, want Expected, approvals Approvals) *Gate {
 	// An artifact may have any name, also that of a signature or of evidence. So the evidence
 	// is read first, and then decides what each file is.
+	d.batch = evidence.NewBatch(trust)
 	for _, f := range d.gate.Files {
 		if f.Kind == "" && strings.HasSuffix(f.Path, indexformat.EvidenceEnding) {
 			d.readEvidence(f, trust, want)
@@ -92,6 +93,7 @@ type directory struct {
 	entries map[string]*GateFile      // by their paths
 	naming  map[string][]*GateRelease // by the [assetName] of each of their files
 	gate    *Gate
+	batch   *evidence.Batch
 }
 
 func newDirectory(path string) *directory {
@@ -157,7 +159,7 @@ func (d *directory) readEvidence(f *GateFile, trust evidence.Trust, want Expecte
 		f.err = err
 		return
 	}
-	report, err := evidence.Verify(bundle, trust)
+	report, err := d.batch.Verify(bundle)
 	if err != nil {
 		f.err = Explain(err)
 		return

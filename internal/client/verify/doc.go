@@ -1,5 +1,5 @@
 // Package verify checks files on disk against their evidence, offline. It does the work of
-// reprosign verify and of the commands below reprosign evidence.
+// reprosign verify, of reprosign-verify and of the commands below reprosign evidence.
 //
 // The rules of evidence are in attest/evidence. This package reads the files that a person names,
 // compares a package's metadata with the request, and adds exit statuses and advice to errors.

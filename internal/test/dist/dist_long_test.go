@@ -3,6 +3,7 @@
 package dist_test
 
 import (
+	"debug/buildinfo"
 	"debug/elf"
 	"os"
 	"os/exec"
@@ -12,6 +13,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -47,7 +50,7 @@ func TestLongPackages(t *testing.T) {
 		first, second := harness.Succeed(t, dist, nil, "cat", "SHA256SUMS"), harness.Succeed(t, again, nil, "cat", "SHA256SUMS")
 		differs := func(line string) bool { return !strings.Contains(first, line) }
 		lines := slices.Collect(strings.Lines(second))
-		if slices.ContainsFunc(lines, differs) || len(lines) != 9 || strings.Count(first, "\n") != 18 { // nine for each architecture
+		if slices.ContainsFunc(lines, differs) || len(lines) != 15 || strings.Count(first, "\n") != 30 { // 15 for each architecture
 			t.Errorf("got\n%s\nthe first time, and then\n%s", first, second)
 		}
 		harness.Succeed(t, dist, nil, "sha256sum", "--quiet", "-c", "SHA256SUMS")
@@ -97,6 +100,31 @@ func TestLongPackages(t *testing.T) {
 		}
 	})
 
+	t.Run("ShipTheVerifierWithoutDependencies", func(t *testing.T) {
+		for _, script := range []string{
+			`test -z "$(dpkg-deb -f $0_*_amd64.deb Pre-Depends Depends Recommends)" && dpkg-deb -c $0_*_amd64.deb`,
+			`! rpm -qp --requires $0-*.x86_64.rpm | grep -v '^rpmlib(' && rpm -qlp $0-*.x86_64.rpm`,
+			`LC_ALL=C pacman -Qip $0-*-x86_64.pkg.* | grep 'Depends On *: None' && pacman -Qlp $0-*-x86_64.pkg.*`,
+		} {
+			harness.Expect(t, harness.Succeed(t, dist, nil, "sh", "-c", script, "reprosign-verify"), "/usr/bin/reprosign-verify", "/man1/reprosign-verify.1.gz")
+		}
+	})
+
+	t.Run("HaveASmallVerifierForEachSystem", func(t *testing.T) {
+		const maxSize = 13 << 20
+		for _, system := range []string{"linux", "darwin", "windows"} {
+			for _, arch := range []string{"amd64", "arm64"} {
+				dir := t.TempDir()
+				harness.Succeed(t, dir, nil, "tar", "-xzf", one(t, dist, "reprosign-verify_*_"+system+"_"+arch+".tar.gz"))
+				program := one(t, dir, "*/bin/reprosign-verify*")
+				harness.Expect(t, testkit.Must(buildinfo.ReadFile(program)).String(), "GOOS="+system, "GOARCH="+arch)
+				if size := testkit.Must(os.Stat(program)).Size(); size > maxSize {
+					t.Errorf("%s has %d bytes, want at most %d", program, size, maxSize)
+				}
+			}
+		}
+	})
+
 	t.Run("RunFromTheTarball", func(t *testing.T) {
 		dir := t.TempDir()
 		harness.Succeed(t, dir, nil, "tar", "-xzf", one(t, dist, "reprosign_*_linux_amd64.tar.gz"))
@@ -132,6 +160,9 @@ func TestLongPackages(t *testing.T) {
 			harness.Succeed(t, "", nil, "cp", one(t, before, "*.deb"), root+"/packages/old.deb")
 			harness.Succeed(t, "", nil, "cp", one(t, dist, "reprosign_*_amd64.deb"), root+"/packages/new.deb")
 			harness.Succeed(t, "", nil, "cp", one(t, dist, cgoProgram+"_*_amd64.deb"), root+"/packages/pkcs11.deb")
+			harness.Succeed(t, "", nil, "cp", one(t, dist, "reprosign-verify_*_amd64.deb"), root+"/packages/verify.deb")
+			trust := evidencetest.New(t, evidencetest.Options{Index: policy.IndexApt}).Envelope
+			testkit.Check(t, os.WriteFile(root+"/packages/trust.json", testkit.Must(trust.Encode()), 0o600))
 			// Its systemd runs the scripts, and has its own network, so that nothing is fetched.
 			boot := exec.CommandContext(t.Context(), "systemd-nspawn", "--register=no", "--keep-unit", "--private-network", "--console=pipe",
 				"--directory="+root, "--boot", "--", "--unit=test.service")
@@ -250,7 +281,7 @@ func TestLongVersionComesFromTheTagsOfGit(t *testing.T) {
 
 func TestLongScriptsOfPackagesPassShellcheck(t *testing.T) {
 	scripts, err := filepath.Glob(testkit.Path("deploy/package/*.sh"))
-	if err != nil || len(scripts) != 3 {
+	if err != nil || len(scripts) != 4 {
 		t.Fatalf("got %q, %v", scripts, err)
 	}
 	for _, path := range testkit.Must(filepath.Glob(testkit.Path(".ci/*"))) {

@@ -26,7 +26,7 @@ git commit -q -m Release
 git tag --sign v0.9.0 -m 'reprosign 0.9.0'
 git clone -q . ~/source`)
 	_, printed := one.Guide.Follow(t, "develop/releasing.md#build-and-sign", func(*harness.Machine, string) {})
-	harness.Expect(t, printed, "19 files of reprosign 0.9.0", "reprosign_0.9.0_arm64.deb: OK")
+	harness.Expect(t, printed, "31 files of reprosign 0.9.0", "reprosign_0.9.0_arm64.deb: OK")
 
 	source := filepath.Join(one.Guide.Dir, "home", "source")
 	toolchain := testkit.Must(project.Read(t.Context(), os.DirFS(source), project.NewestRules)).Go.Toolchain()

@@ -4,8 +4,8 @@ package rules_test
 
 import "testing"
 
-func TestLongOfflineVerifierCompilesForOtherSystems(t *testing.T) {
+func TestLongSmallVerifierCompilesForOtherSystems(t *testing.T) {
 	for _, system := range []string{"darwin", "windows"} {
-		goFor(t, system, "build", offlineVerifier)
+		goFor(t, system, "build", "-o", t.TempDir(), smallVerifier)
 	}
 }

@@ -13,7 +13,10 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-const offlineVerifier = module + "/internal/client/verify"
+const (
+	offlineVerifier = module + "/internal/client/verify"
+	smallVerifier   = module + "/cmd/reprosign-verify"
+)
 
 // goFor runs the go command for an operating system, and returns its output.
 func goFor(t *testing.T, system string, args ...string) string {
@@ -42,6 +45,10 @@ func TestPackagesLinkNothingNeedless(t *testing.T) {
 		module + "/cmd/reprosign-dashboard":   {natsServer, gitsource},
 		module + "/cmd/reprosign-demo":        {natsServer},
 		module + "/cmd/reprosign-rebuilder":   {natsServer},
+		smallVerifier: {
+			module + "/internal/bus", "github.com/nats-io", "github.com/prometheus", "database/sql", "github.com/jackc",
+			module + "/coordinator", module + "/rebuilder", module + "/signer", module + "/internal/operate", module + "/internal/keys",
+		},
 	}
 	args := slices.AppendSeq([]string{"list", "-f", `{{.ImportPath}} {{join .Deps " "}}`}, maps.Keys(needless))
 	for line := range strings.Lines(goFor(t, "linux", args...)) {

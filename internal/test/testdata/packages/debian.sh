@@ -47,6 +47,17 @@ apt-get install -y --no-install-recommends /packages/pkcs11.deb
 test "$(reprosign-pkcs11 --version)" = 'reprosign-pkcs11 version v0.9.0'
 apt-get purge -y reprosign-pkcs11
 
+# The verifier fits beside it. apt works without it, and purging leaves neither hook nor state.
+apt-get install -y /packages/verify.deb
+echo 'deb file:/srv/repository stable main' >/etc/apt/sources.list.d/example.list
+reprosign-verify enable example --apt file:/srv/repository --suite stable --trust /packages/trust.json --warn
+apt-get remove -y reprosign-verify
+apt-get install -y /packages/verify.deb
+apt-config dump | grep reprosign-verify
+apt-get purge -y reprosign-verify
+test -z "$(find /etc /var/lib -name '*reprosign-verify*')"
+rm /etc/apt/sources.list.d/example.list
+
 # Removing stops it and leaves settings, state and users.
 apt-get remove -y reprosign
 test "$(systemctl is-active reprosign-witness)" = inactive
