@@ -3,10 +3,8 @@ package harness
 import (
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 
-	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -16,10 +14,11 @@ import (
 type Pacman struct {
 	Workspace
 
-	System string // the root directory whose programs it has
+	System string   // the root directory whose programs it has
+	Shared []string // paths of the test that it can read under the same names
 }
 
-// NewPacman returns a machine without repositories. Put further programs into [Pacman.Bin].
+// NewPacman returns a machine without repositories.
 func NewPacman(t *testing.T) *Pacman {
 	t.Helper()
 	testkit.Require(t, testkit.Namespaces)
@@ -37,9 +36,6 @@ func NewPacman(t *testing.T) *Pacman {
 	return p
 }
 
-// Bin returns where the test finds the machine's /usr/local/bin.
-func (p *Pacman) Bin() string { return filepath.Join(p.Dir, "usr/local/bin") }
-
 // Configure replaces pacman.conf. The text continues the section [options]. A repository without
 // a SigLevel of its own needs no signatures.
 func (p *Pacman) Configure(t *testing.T, text string) {
@@ -47,13 +43,13 @@ func (p *Pacman) Configure(t *testing.T, text string) {
 	p.Write(t, "etc/pacman.conf", "[options]\nArchitecture = x86_64\nSigLevel = Never\n"+text)
 }
 
-// Trust makes a certificate the one that pacman accepts.
-func (p *Pacman) Trust(t *testing.T, c *openpgp.Certificate) {
+// Trust makes the certificate in a file the one that pacman accepts.
+func (p *Pacman) Trust(t *testing.T, file, fingerprint string) {
 	t.Helper()
 	const home = "/etc/pacman.d/gnupg"
-	p.Write(t, home+"/gpg.conf", "disable-dirmngr\nno-autostart\ntrusted-key "+c.Fingerprint()+"\n")
+	p.Write(t, home+"/gpg.conf", "disable-dirmngr\nno-autostart\ntrusted-key "+fingerprint+"\n")
 	p.Write(t, home+"/pubring.gpg", "") // pacman looks for this file
-	p.Write(t, "root/certificate.asc", string(c.Armor()))
+	p.Write(t, "root/certificate.asc", string(testkit.Must(os.ReadFile(file))))
 	p.Run(t, 0, "gpg", "--homedir", home, "--batch", "--import", "/root/certificate.asc")
 	p.Run(t, 0, "gpg", "--homedir", home, "--batch", "--check-trustdb")
 }
@@ -61,6 +57,11 @@ func (p *Pacman) Trust(t *testing.T, c *openpgp.Certificate) {
 // Run runs a program as the machine's root, in /, and wants this exit status.
 func (p *Pacman) Run(t *testing.T, status int, args ...string) string {
 	t.Helper()
+	return p.Workspace.Run(t, status, p.Enter(args...)...)
+}
+
+// Enter returns the command that runs a program on the machine.
+func (p *Pacman) Enter(args ...string) []string {
 	enter := []string{"bwrap", "--die-with-parent", "--unshare-pid", "--bind", p.Dir, "/", "--proc", "/proc", "--dev", "/dev", "--chdir", "/"}
 	if !testkit.Root.Granted() {
 		enter = append(enter, "--unshare-user", "--uid", "0", "--gid", "0", "--cap-add", "ALL")
@@ -68,5 +69,8 @@ func (p *Pacman) Run(t *testing.T, status int, args ...string) string {
 	for _, dir := range []string{"/usr/bin", "/usr/lib", "/usr/lib64"} {
 		enter = append(enter, "--ro-bind-try", filepath.Join(p.System, dir), dir)
 	}
-	return p.Workspace.Run(t, status, slices.Concat(enter, args)...)
+	for _, path := range p.Shared {
+		enter = append(enter, "--ro-bind", path, path)
+	}
+	return append(enter, args...)
 }

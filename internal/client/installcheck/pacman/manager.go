@@ -4,7 +4,7 @@
 // the package does not predict pacman's choice, which a database can steer. It relies on what
 // libalpm has checked before it runs a hook:
 //
-//   - A package has the name and version of its entry in the database.
+//   - A package has the name and version of its entry in the database. So a name is one line.
 //   - Its file is in a cache, under the entry's file name.
 //   - The file has the entry's SHA-256, unless the entry contains a signature.
 //

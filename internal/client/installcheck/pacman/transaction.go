@@ -66,11 +66,7 @@ func readNames(input io.Reader) (map[string]bool, error) {
 	}
 	names := map[string]bool{}
 	for line := range strings.Lines(string(text)) {
-		name := strings.TrimSuffix(line, "\n")
-		if names[name] { // pacman sends each name once
-			return nil, failure.Newf(failure.Unverified, "a package whose name has several lines pretends to be %.80q", name)
-		}
-		names[name] = true
+		names[strings.TrimSuffix(line, "\n")] = true
 	}
 	switch {
 	case !slices.Contains(text, '/'):
@@ -134,9 +130,6 @@ func (t *transaction) listed(repository string) (map[string]repoindex.Entry, err
 	defer database.Close()
 	entries := map[string]repoindex.Entry{}
 	err = repoindex.ReadPacman(database, func(e repoindex.Entry) error {
-		if strings.Contains(e.Name, "\n") {
-			return errors.New("a hook takes this name for several")
-		}
 		if t.names[e.Name] {
 			entries[e.Name] = e
 		}

@@ -1,0 +1,162 @@
+//go:build e2e
+
+package pacman
+
+import (
+	"net/http"
+	"path/filepath"
+	"testing"
+)
+
+func TestE2EHookFindsWhatPacmanInstalls(t *testing.T) {
+	t.Parallel()
+	runHookCases(t, "/", "")
+}
+
+// runHookCases uses the pacman of a root directory, with some lines for [options].
+func runHookCases(t *testing.T, system, options string) {
+	t.Helper()
+	for name, run := range hookCases {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			run(newMachine(t, system, options))
+		})
+	}
+}
+
+const refusedTool = "refused /var/cache/pacman/pkg/tool.checked.pkg.tar"
+
+var (
+	tool      = pkg{name: "tool"}
+	builtTool = pkg{name: "tool", built: true}
+)
+
+var hookCases = map[string]func(m *machine){
+	"a name of three repositories, and a refused file in the cache": func(m *machine) {
+		m.serve("first", tool)
+		m.serve("checked", tool)
+		m.serve("last", tool)
+		m.installs("pacman -Su tool only-in-last", "first")
+		m.refuses("pacman -S checked/tool", refusedTool)
+		m.installs("pacman -S tool", "first")
+		m.installs("pacman -S last/tool", "last")
+		m.refuses("pacman -Su tool", "pacman -S first/tool")
+		m.refuses(`sed -i '/\[first/a Usage = Sync Search' /etc/pacman.conf; pacman -S tool`, refusedTool)
+	},
+	"an entry that wins against an earlier repository": func(m *machine) {
+		m.serve("first", tool, pkg{name: "old"}, pkg{name: "app", relation: [2]string{"depend", "virtual"}})
+		m.installs("pacman -S tool old", "first")
+		m.serve("checked", pkg{name: "tool", relation: [2]string{"provides", "virtual"}})
+		m.refuses("pacman -S app", refusedTool)
+		m.refuses("pacman -S app first/tool", refusedTool)
+		m.serve("first", tool)
+		m.serve("checked", pkg{name: "tool", file: "next", relation: [2]string{"replaces", "old"}})
+		m.refuses("pacman -Su", "refused /var/cache/pacman/pkg/next")
+	},
+	"the file name or the file of another repository": func(m *machine) {
+		m.serve("first", tool)
+		m.serve("checked", pkg{name: "tool", file: "tool.first.pkg.tar"})
+		m.refuses("pacman -S checked/tool", "refused")
+		m.installs("rm /var/cache/pacman/pkg/tool*; pacman -Su tool", "first")
+		m.serve("checked", pkg{name: "tool", origin: "first"})
+		m.installs("pacman -Su tool", "first")
+		m.serve("checked", pkg{name: "tool", origin: "first", forge: []string{"%ARCH%", "%CONFLICTS%\nother\n\n%ARCH%"}})
+		m.refuses("pacman -Su tool", "refused")
+	},
+	"entries whose digest pacman does not check": func(m *machine) {
+		for reason, forge := range map[string][]string{
+			"has no SHA256":        {"%SHA256SUM%", "%DESC%"},
+			"is given twice":       {"%FILENAME%", "%FILENAME%\ndecoy\n\n%FILENAME%"},
+			"contains a signature": {"%ARCH%", "%PGPSIG%\nAAAA\n\n%ARCH%"},
+		} {
+			m.serve("checked", pkg{name: "tool", built: true, forge: forge})
+			m.refuses("pacman -S tool", reason)
+			m.sh(0, "pacman -S only-in-first only-in-last")
+		}
+	},
+	"a package whose own name differs, which pacman refuses": func(m *machine) {
+		m.serve("checked", pkg{name: "tool", forge: []string{"tool-1-1", "decoy-1-1"}})
+		m.refuses("pacman -S decoy", "tool.checked.pkg.tar")
+	},
+	"a checked repository that is gone": func(m *machine) {
+		m.serve("checked", tool)
+		m.serve("last", tool)
+		m.installs("rm -r /srv/checked; pacman -Su last/tool", "last")
+		m.installs(": >/var/lib/pacman/sync/checked.db; pacman -Su tool", "last")
+	},
+	"other caches": func(m *machine) {
+		m.serve("checked", tool)
+		m.refuses("pacman -S tool --cache /one", "refused /one/")
+		m.refuses("cd /var; pacman -S tool --cachedir=../one", "absolute path")
+		m.configure("CacheDir = /root /one", "file:///srv/checked")
+		m.refuses("pacman -S tool", "refused /one/")
+		m.configure("CacheDir = /usr/lib", "file:///srv/checked") // read-only
+		m.refuses("pacman -S tool", "refused /tmp/")
+	},
+	"other settings": func(m *machine) {
+		m.serve("checked", tool)
+		m.refuses("pacman -S tool --hookdir /root", refusedTool)
+		m.refuses("pacman -S tool --sysroot /", refusedTool)
+		m.refuses("cat /etc/pacman.conf | pacman -S tool --config /dev/stdin", "cannot find")
+		m.refuses("mv /var/lib/pacman /db; pacman -Sb /db tool", refusedTool)
+		m.refuses("frontend -Sb /db tool", "not those in /var/lib/pacman")
+		m.refuses("sed '1a DBPath = /db' /etc/pacman.conf >/conf; pacman -S tool --config /conf", refusedTool)
+	},
+	"other root directories": func(m *machine) {
+		m.serve("checked", tool)
+		m.sh(0, "mkdir -p /new/var/lib/pacman; pacman -Sy --root /new only-in-first") // as pacstrap
+		const guest = "mkdir -p /guest; mount --rbind / /guest; "
+		m.refuses(guest+"mount -t tmpfs none /root; pacman -S tool --root /guest --cachedir /root", "in no CacheDir")
+		m.refuses(guest+"pacman -S tool --sysroot /guest", refusedTool)
+	},
+	"another program than pacman": func(m *machine) {
+		m.serve("first", tool)
+		m.serve("checked", tool)
+		m.refuses("frontend -S checked/tool --cachedir /own", "in no CacheDir")
+		m.installs("frontend -S tool; if frontend -S checked/tool --cachedir /own; then exit 1; fi", "first", "in no CacheDir")
+		m.refuses("frontend -S checked/tool", refusedTool)
+		m.serve("checked", builtTool)
+		m.installs("frontend -S checked/tool", "checked", "verified tool")
+	},
+	"a local file, and what it depends on": func(m *machine) {
+		m.serve("checked", tool)
+		m.Write(m.t, "app-1-1-any.pkg.tar.zst", pkg{name: "app", relation: [2]string{"depend", "tool"}}.archive())
+		m.refuses("pacman -U app-*", refusedTool)
+		m.Write(m.t, "tool-1-1-any.pkg.tar.zst", pkg{name: "tool", origin: "local"}.archive())
+		m.installs("pacman -U tool-*", "local")
+	},
+	"only the user removes the program": func(m *machine) {
+		m.serve("checked", pkg{name: "tool", built: true, file: "a", relation: [2]string{"replaces", "reprosign-verify"}})
+		m.refuses("pacman -Su", "would remove reprosign-verify")
+		m.serve("checked", pkg{name: "tool", built: true, file: "b", relation: [2]string{"conflict", "reprosign-verify"}})
+		m.refuses("yes | pacman --confirm -S tool", "would remove reprosign-verify")
+		m.serve("checked", tool)
+		m.refuses("pacman -U own.pkg.tar; pacman -S tool", refusedTool)
+		m.installs("pacman -R reprosign-verify; pacman -S tool", "checked")
+	},
+	"credentials": func(m *machine) {
+		host := m.serveWeb("Authorization")
+		m.configure("", "file:///nothing\nServer = http://user:s%40cret@"+host)
+		m.installs("pacman -S tool", "checked", "verified tool")
+		m.configure("", "http://"+host)
+		m.refuses("pacman -S tool", "HTTP status 401")
+		m.Write(m.t, "root/.netrc", "machine 127.0.0.1 login user password s@cret\n")
+		m.installs("pacman -Syy tool", "checked", "verified tool")
+	},
+	"a proxy": func(m *machine) {
+		host := m.serveWeb("Proxy-Authorization")
+		m.configure("", "http://"+host)
+		m.installs("http_proxy=user:s%40cret@"+host+" pacman -S tool", "checked", "verified tool")
+		m.installs("ALL_PROXY=http://user:s%40cret@"+host+" pacman -Syy tool", "checked", "verified tool")
+	},
+	"an XferCommand": func(m *machine) {
+		m.configure(`XferCommand = /usr/bin/curl -fsS -H "Token: `+basicAuth+`" -o %o %u`, "http://"+m.serveWeb("Token"))
+		m.installs("pacman -S tool", "checked", "verified tool")
+	},
+}
+
+// serveWeb serves a built tool to those who have the password in a header, and returns the host.
+func (m *machine) serveWeb(header string) string {
+	m.serve("checked", builtTool)
+	return listen(m.t, guarded(header, http.FileServer(http.Dir(filepath.Join(m.Dir, "srv/checked")))))
+}

@@ -1,0 +1,171 @@
+//go:build e2e
+
+package pacman
+
+import (
+	"archive/tar"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/client/installcheck"
+	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// oddState needs quotes in the hook.
+const oddState = `/it's a "state" #1`
+
+// TestMain lets the test stand in for the program of the hook.
+func TestMain(m *testing.M) {
+	if strings.Join(os.Args[1:], "|") != "--state|"+oddState+"|hook|pacman" {
+		os.Exit(m.Run())
+	}
+	if err := hook(context.Background()); err != nil {
+		fmt.Println(failure.InlineAdvice(err))
+		os.Exit(1)
+	}
+}
+
+// hook accepts a package of the repository checked if that serves a file named after its digest.
+func hook(ctx context.Context) error {
+	batches, err := Manager{}.Pending(ctx, os.Stdin, []string{"checked"})
+	for _, b := range batches {
+		for _, p := range b.Packages {
+			refusal := p.Err
+			if refusal == nil {
+				b.Mirror.Fetch(ctx, []string{p.SHA256.String()}, 100, func(_ string, _ []byte, err error) { refusal = err })
+			}
+			if refusal == nil {
+				fmt.Println("verified", p.Name)
+			} else {
+				err = errors.Join(err, b.Reconsider(p, fmt.Errorf("refused %s: %w", p.Path, refusal)))
+			}
+		}
+	}
+	return err
+}
+
+// pkg is a package and its entry. It installs /from/NAME, which contains its origin.
+type pkg struct {
+	name, origin string
+	version      string    // 1-1 by default
+	file         string    // has the origin by default
+	relation     [2]string // as in .PKGINFO
+	built        bool      // the repository serves evidence
+	forge        []string  // pairs of old and new text in the entry
+}
+
+func (p pkg) archive(files ...string) string {
+	info := fmt.Sprintf("pkgname = %s\npkgver = %s\narch = any\n", p.name, cmp.Or(p.version, "1-1"))
+	if p.relation[0] != "" {
+		info += p.relation[0] + " = " + p.relation[1] + "\n"
+	}
+	return tarOf(append([]string{".PKGINFO", info, "from/" + p.name, p.origin}, files...)...)
+}
+
+// tarOf takes pairs of a name and a content.
+func tarOf(files ...string) string {
+	var out strings.Builder
+	w := tar.NewWriter(&out)
+	for i := 0; i < len(files); i += 2 {
+		testkit.Must(0, w.WriteHeader(&tar.Header{Name: files[i], Mode: 0o755, Size: int64(len(files[i+1]))}))
+		testkit.Must(w.Write([]byte(files[i+1])))
+	}
+	return testkit.Must(&out, w.Close()).String()
+}
+
+// machine has the hook, and the repositories first, checked and last in /srv.
+type machine struct {
+	*harness.Pacman
+
+	t       *testing.T
+	options string
+}
+
+func newMachine(t *testing.T, system, options string) *machine {
+	t.Helper()
+	const program = "usr/local/bin/reprosign-verify"
+	m := &machine{harness.NewPacman(t), t, options}
+	self := testkit.Must(os.Executable())
+	m.System = system
+	m.Shared = []string{self}
+	m.Environ = append(m.Environ, "GORACE=atexit_sleep_ms=0")
+	m.Write(t, "own.pkg.tar", pkg{name: installcheck.OwnPackage}.archive(program, "#!/bin/sh\nexec "+words.Shell(self)+` "$@"`))
+	m.sh(0, "pacman -U own.pkg.tar")
+	for _, h := range testkit.Must(Manager{}.Hooks(t.Context(), []string{"/" + program, "--state", oddState})) {
+		m.Write(t, h.Path, string(h.Content))
+	}
+	for _, repository := range []string{"first", "checked", "last"} {
+		m.serve(repository, pkg{name: "only-in-" + repository})
+	}
+	m.configure("", "file:///srv/$repo")
+	return m
+}
+
+// configure sets options, and the server of the repository checked.
+func (m *machine) configure(options, server string) {
+	m.Configure(m.t, m.options+options+"\n[first]\nServer = file:///srv/first\n[checked]\nServer = "+server+"\n[last]\nServer = file:///srv/last\n")
+}
+
+// serve replaces a repository's database, also the machine's copy.
+func (m *machine) serve(repository string, packages ...pkg) {
+	var members []string
+	for _, p := range packages {
+		p.origin = cmp.Or(p.origin, repository)
+		p.version = cmp.Or(p.version, "1-1")
+		p.file = cmp.Or(p.file, p.name+"."+p.origin+".pkg.tar")
+		content := p.archive()
+		digest := attest.SHA256([]byte(content)).String()
+		m.Write(m.t, filepath.Join("srv", repository, p.file), content)
+		if p.built {
+			m.Write(m.t, filepath.Join("srv", repository, digest), "evidence")
+		}
+		desc := fmt.Sprintf("%%FILENAME%%\n%s\n\n%%CSIZE%%\n%d\n\n%%SHA256SUM%%\n%s\n\n%%ARCH%%\nany\n\n", p.file, len(content), digest)
+		if field := p.relation[0]; field != "" {
+			desc += "%" + strings.ToUpper(strings.TrimSuffix(field, "s")) + "S%\n" + p.relation[1] + "\n\n"
+		}
+		forge := strings.NewReplacer(p.forge...).Replace
+		members = append(members, forge(p.name+"-"+p.version+"/desc"), forge(desc))
+	}
+	for _, dir := range []string{"srv/" + repository, "var/lib/pacman/sync"} {
+		m.Write(m.t, filepath.Join(dir, repository+".db"), tarOf(members...))
+	}
+}
+
+// sh runs a script in which pacman asks nothing. frontend is another program with libalpm.
+func (m *machine) sh(status int, script string) string {
+	m.t.Helper()
+	const functions = `pacman() { command pacman --noconfirm "$@"; }; frontend() (exec -a frontend pacman --noconfirm "$@"); `
+	return m.Run(m.t, status, "bash", "-ec", functions+script)
+}
+
+// installs wants a script to install the package tool of an origin.
+func (m *machine) installs(script, origin string, texts ...string) {
+	m.t.Helper()
+	out := m.sh(0, script)
+	if got, err := os.ReadFile(filepath.Join(m.Dir, "from/tool")); string(got) != origin {
+		m.t.Fatalf("%s: tool is from %q, %v; want %s:\n%s", script, got, err, origin, out)
+	}
+	harness.Expect(m.t, out, texts...)
+	m.sh(0, "pacman -Rdd tool")
+}
+
+// refuses wants a script to fail, and not to install the package tool.
+func (m *machine) refuses(script string, texts ...string) {
+	m.t.Helper()
+	out := m.sh(1, script)
+	if osfile.Exists(filepath.Join(m.Dir, "from/tool")) {
+		m.t.Fatalf("%s has unpacked tool:\n%s", script, out)
+	}
+	harness.Expect(m.t, out, texts...)
+}
