@@ -24,19 +24,20 @@ type commandLine struct {
 func parentCommandLine() commandLine {
 	parent := filepath.Join("/proc", strconv.Itoa(os.Getppid()))
 	text, err := os.ReadFile(filepath.Join(parent, "cmdline"))
-	if err != nil || !isOwnRoot(filepath.Join(parent, "root")) {
+	if err != nil || !seesSameFiles(parent) {
 		return commandLine{}
 	}
 	return parseCommandLine(strings.Split(strings.TrimSuffix(string(text), "\x00"), "\x00"))
 }
 
-func isOwnRoot(path string) bool {
-	dir, err := os.Stat(path)
+// seesSameFiles compares a process with this one. Its root directory would not show a bind mount.
+func seesSameFiles(process string) bool {
+	theirs, err := os.ReadFile(filepath.Join(process, "mountinfo"))
 	if err != nil {
 		return false
 	}
-	root, err := os.Stat("/")
-	return err == nil && os.SameFile(dir, root)
+	ours, err := os.ReadFile("/proc/self/mountinfo")
+	return err == nil && slices.Equal(theirs, ours)
 }
 
 // valueOptions are the long options that take a value. The value of one that is missing here

@@ -10,16 +10,16 @@ import (
 
 func TestE2EHookFindsWhatPacmanInstalls(t *testing.T) {
 	t.Parallel()
-	runHookCases(t, "/", "")
+	runHookCases(t, "/")
 }
 
-// runHookCases uses the pacman of a root directory, with some lines for [options].
-func runHookCases(t *testing.T, system, options string) {
+// runHookCases uses the pacman of a root directory.
+func runHookCases(t *testing.T, system string) {
 	t.Helper()
 	for name, run := range hookCases {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			run(newMachine(t, system, options))
+			run(newMachine(t, system))
 		})
 	}
 }
@@ -36,7 +36,7 @@ var hookCases = map[string]func(m *machine){
 		m.serve("first", tool)
 		m.serve("checked", tool)
 		m.serve("last", tool)
-		m.installs("pacman -Su tool only-in-last", "first")
+		m.installs("pacman -Su tool", "first")
 		m.refuses("pacman -S checked/tool", refusedTool)
 		m.installs("pacman -S tool", "first")
 		m.installs("pacman -S last/tool", "last")

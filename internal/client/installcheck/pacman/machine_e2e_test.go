@@ -88,14 +88,13 @@ func tarOf(files ...string) string {
 type machine struct {
 	*harness.Pacman
 
-	t       *testing.T
-	options string
+	t *testing.T
 }
 
-func newMachine(t *testing.T, system, options string) *machine {
+func newMachine(t *testing.T, system string) *machine {
 	t.Helper()
 	const program = "usr/local/bin/reprosign-verify"
-	m := &machine{harness.NewPacman(t), t, options}
+	m := &machine{harness.NewPacman(t), t}
 	self := testkit.Must(os.Executable())
 	m.System = system
 	m.Shared = []string{self}
@@ -114,7 +113,7 @@ func newMachine(t *testing.T, system, options string) *machine {
 
 // configure sets options, and the server of the repository checked.
 func (m *machine) configure(options, server string) {
-	m.Configure(m.t, m.options+options+"\n[first]\nServer = file:///srv/first\n[checked]\nServer = "+server+"\n[last]\nServer = file:///srv/last\n")
+	m.Configure(m.t, options+"\n[first]\nServer = file:///srv/first\n[checked]\nServer = "+server+"\n[last]\nServer = file:///srv/last\n")
 }
 
 // serve replaces a repository's database, also the machine's copy.
