@@ -5,6 +5,7 @@ package repositories_test
 import (
 	"archive/tar"
 	"bytes"
+	"compress/gzip"
 	"crypto/sha512"
 	"fmt"
 	"path"
@@ -34,7 +35,7 @@ type thief struct {
 	policies []*attest.Envelope // in its evidence, which is decided under the last
 	log      evidencetest.Log
 	date     attest.Time // of its last index
-	filler   string      // entries with which its list for apt begins
+	filler   string      // entries with which its list or database begins
 }
 
 func (h *history) newThief(t *testing.T, dir, name string) *thief {
@@ -155,7 +156,9 @@ func (x *thief) writeRelease(entries []entry) (name string, index []byte) {
 // writeDatabase writes the packages for pacman, and returns the database.
 func (x *thief) writeDatabase(entries []entry) (name string, index []byte) {
 	var database bytes.Buffer
-	archive := tar.NewWriter(&database)
+	packed := gzip.NewWriter(&database)
+	testkit.Must(packed.Write([]byte(x.filler)))
+	archive := tar.NewWriter(packed)
 	for _, e := range entries {
 		content := x.read(e.file.path)
 		x.www.Write(x.t, e.file.path, string(content))
@@ -167,7 +170,7 @@ func (x *thief) writeDatabase(entries []entry) (name string, index []byte) {
 		testkit.Check(x.t, archive.WriteHeader(&tar.Header{Name: e.name + "-" + e.version + "/desc", Mode: 0o644, Size: int64(len(desc))}))
 		testkit.Must(archive.Write(desc))
 	}
-	testkit.Check(x.t, archive.Close())
+	testkit.Check(x.t, archive.Close(), packed.Close())
 	return x.name + ".db", database.Bytes()
 }
 
