@@ -4,13 +4,18 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"io/fs"
 	"maps"
 	"path/filepath"
 	"reflect"
 	"slices"
 
+	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
@@ -104,9 +109,16 @@ func (g guest) invitedFiles(s *Signer) ([]File, error) {
 
 // checkNotOlder refuses to undo the extension or revocation of an OpenPGP certificate.
 func checkNotOlder(file string, offered []byte) error {
-	own, err := signingkey.Read(file)
+	data, err := userfile.ReadFile(file, openpgp.MaxPublishedFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
 	if err != nil {
-		return nil //nolint:nilerr // it is missing, damaged, or of another kind
+		return fmt.Errorf("comparing the invitation with this signer's certificate: %w", err)
+	}
+	own, err := signingkey.Parse(file, data)
+	if err != nil {
+		return nil //nolint:nilerr // it is damaged, or of another kind
 	}
 	next, err := signingkey.Parse(file, offered)
 	if err == nil && next.Fingerprint() == own.Fingerprint() && !next.Revoked() {
