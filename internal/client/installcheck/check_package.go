@@ -4,19 +4,17 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path"
 	"slices"
-	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/coverage"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 // judgePackage gives the verdict on a package of a verified index. unfetched says why there is no
@@ -52,12 +50,12 @@ func (r *repository) verifyPackage(c *claim, data []byte) (*evidence.Report, err
 	if err != nil {
 		return nil, err
 	}
-	// By digest first, so that no advice about renamed files is given.
-	i := slices.IndexFunc(report.Decision.Artifacts, func(a attest.Agreed) bool { return a.SHA256 == c.Package.SHA256 })
+	// The OpenPGP signature over the file is not checked: it shows nothing if the key is stolen.
+	files := report.Decision.Files()
+	i := slices.IndexFunc(files, func(a attest.Agreed) bool { return a.SHA256 == c.Package.SHA256 })
 	if q := report.Request; i < 0 {
 		return nil, fmt.Errorf("its evidence is that of another file, of %s %s", q.Source, q.Version)
 	}
-	name := outputname.Short(report.Decision.Artifacts[i].Name)
 	want := verify.Expected{Suite: r.Suite, Operators: r.Operators, Witnessed: r.Witnessed}
 	if slices.Contains(c.rules.Also, report.Request.Suite) {
 		want.Suite = report.Request.Suite
@@ -65,10 +63,13 @@ func (r *repository) verifyPackage(c *claim, data []byte) (*evidence.Report, err
 	if err := want.CheckRelease(report); err != nil {
 		return nil, err
 	}
-	if err := verify.FileAs(report, c.Package.Path, name); err != nil {
-		return nil, err
+	// Relations have name, version and architecture too. With a vote on them, the package need not be read.
+	listed := attest.SHA256([]byte(c.Entry.Relations))
+	name := attest.DeriveRelations.NameFor(files[i].Name)
+	if slices.ContainsFunc(report.Decision.Artifacts, func(a attest.Agreed) bool { return a.Name == name && a.SHA256 == listed }) {
+		return report, nil
 	}
-	return report, c.compareEntry(name, c.rules.Relations)
+	return report, c.compareEntry(c.rules.Relations)
 }
 
 func adviseOnPackage(err error, rule attest.IndexRule) error {
@@ -90,7 +91,7 @@ func (r *repository) exemption(c *claim, unverified error) (*repoevidence.Exempt
 	if err != nil {
 		return nil, fmt.Errorf("%w, and %w", unverified, err)
 	}
-	if err := c.compareEntry(path.Base(c.Entry.File), false); err != nil {
+	if err := c.compareEntry(false); err != nil {
 		return nil, err
 	}
 	return &e, nil
@@ -99,7 +100,10 @@ func (r *repository) exemption(c *claim, unverified error) (*repoevidence.Exempt
 // compareEntry compares the index with the package itself. The signer has done so too, but whoever
 // has its key could offer a genuine package under another name or a higher version, or make it
 // remove other packages.
-func (c *claim) compareEntry(fileName string, relations bool) error {
+func (c *claim) compareEntry(relations bool) error {
+	if c.rules.Format == policy.IndexPacman && !relations {
+		return nil // pacman has compared name and version
+	}
 	format, err := indexformat.Lookup(c.rules.Format)
 	if err != nil {
 		return err
@@ -114,14 +118,8 @@ func (c *claim) compareEntry(fileName string, relations bool) error {
 		return err
 	}
 	e := c.Entry
-	if packaging.KindOf(f, info.Size()) != format.PackageKind { // such as a .pkg.tar.xz
-		if _, prefix := format.Identify(e.Name, e.Version, e.Architecture); !strings.HasPrefix(fileName, prefix) {
-			return fmt.Errorf("the index gives this name and version to the file %s", fileName)
-		}
-		return nil
-	}
 	own, err := packaging.Relations(f, info.Size(), format.PackageKind)
-	if err == nil && string(own) == e.Relations { // they include name, version and architecture
+	if err == nil && string(own) == e.Relations {
 		return nil
 	}
 	d, err := packaging.Read(f, info.Size(), format.PackageKind)

@@ -27,7 +27,11 @@ func TestAPackageIsRefusedForEachFault(t *testing.T) {
 		"hello-0000 2.10-3":                  func(f *fixture) { f.relabel(func(e *repoindex.Entry) { e.Version = "99" }) },
 		"it was not checked":                 func(f *fixture) { f.pending.Listings = nil },
 		"unreadable list":                    func(f *fixture) { f.pending.Err = errors.New("unreadable list") },
-		"not verified: file":                 func(f *fixture) { testkit.Check(f.t, os.WriteFile(f.pending.Path, []byte("other"), 0o644)) },
+		"that of another file": func(f *fixture) {
+			genuine := f.served[repoevidence.EvidencePath(suite, f.pending.SHA256)]
+			f.pending.SHA256 = attest.SHA256([]byte("forged"))
+			f.served[repoevidence.EvidencePath(suite, f.pending.SHA256)] = genuine
+		},
 		"the index that lists it is missing": func(f *fixture) { f.listAlsoIn("Suite: forged\n") },
 		"the decision has": func(f *fixture) {
 			f.served[f.listAlsoIn("Suite: forged\n")] = f.served[repoevidence.EvidencePath(suite, f.NewIndex().Decision.File.SHA256)]
@@ -165,4 +169,13 @@ func TestAnAllowedFileRequiresNoRepository(t *testing.T) {
 	}
 	f.pending = installcheck.Package{Err: errors.New("unknown file")}
 	f.wantRefused("unknown file")
+}
+
+// A suite need not have a certificate for its packages.
+func TestVotesSufficeWithoutASignatureOverThePackage(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	f.served[repoevidence.EvidencePath(suite, f.pending.SHA256)] = testkit.Must(f.Release(t, 2).UnsignedBundle(t).Encode())
+	testkit.Check(t, f.enable(f.Envelope))
+	f.wantRebuilt()
 }

@@ -55,11 +55,8 @@ func openRelease(path string, data []byte, trust evidence.Trust) (*Evidence, err
 
 // File checks a file against verified evidence of a release: its bytes, its name, its signatures
 // and, if it is a package, its metadata. A mismatch wraps [evidence.ErrNotVerified].
-func File(report *evidence.Report, path string) error { return FileAs(report, path, "") }
-
-// FileAs is [File] for a file that is published under another name than it has on disk.
-func FileAs(report *evidence.Report, path, name string) error {
-	return new(Result).checkArtifact(report, path, name)
+func File(report *evidence.Report, path string) error {
+	return new(Result).checkArtifact(report, path, "")
 }
 
 func (r *Result) checkArtifact(report *evidence.Report, path, name string) error {
