@@ -23,9 +23,6 @@ type Options struct {
 	HTTP1     bool        // do not offer HTTP/2
 	TLS       *tls.Config // nil trusts the system's authorities
 
-	// ProxyFor chooses proxies by other rules than those of Proxy. It may be nil.
-	ProxyFor func(*http.Request) (*url.URL, error)
-
 	DialTimeout      time.Duration
 	HandshakeTimeout time.Duration
 	Timeout          time.Duration // of a whole request
@@ -39,7 +36,6 @@ type Options struct {
 // New returns a client with connections of its own.
 func New(o Options) *http.Client {
 	transport := &http.Transport{
-		Proxy:                  o.ProxyFor,
 		DialContext:            (&net.Dialer{Timeout: o.DialTimeout}).DialContext,
 		TLSClientConfig:        o.TLS,
 		TLSHandshakeTimeout:    o.HandshakeTimeout,

@@ -111,7 +111,7 @@ func TestLongPackages(t *testing.T) {
 	})
 
 	t.Run("HaveASmallVerifierForEachSystem", func(t *testing.T) {
-		const maxSize = 13 << 20
+		const maxSize = 11 << 20
 		for _, system := range []string{"linux", "darwin", "windows"} {
 			for _, arch := range []string{"amd64", "arm64"} {
 				dir := t.TempDir()

@@ -46,7 +46,7 @@ func TestPackagesLinkNothingNeedless(t *testing.T) {
 		module + "/cmd/reprosign-demo":        {natsServer},
 		module + "/cmd/reprosign-rebuilder":   {natsServer},
 		smallVerifier: {
-			module + "/internal/bus", "github.com/nats-io", "github.com/prometheus", "database/sql", "github.com/jackc",
+			module + "/internal/bus", "github.com/nats-io", "github.com/prometheus", "database/sql", "github.com/jackc", "net/http",
 			module + "/coordinator", module + "/rebuilder", module + "/signer", module + "/internal/operate", module + "/internal/keys",
 		},
 	}

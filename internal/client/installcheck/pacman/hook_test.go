@@ -44,13 +44,12 @@ func TestCommandLineIsReadAsByGetopt(t *testing.T) {
 }
 
 func FuzzParsersDoNotPanic(f *testing.F) {
-	for _, seed := range []string{netrc, "pacman\n-Sb", "pacman\n--config", "[core]\nServer = x\n", `"a\`} {
+	for _, seed := range []string{"pacman\n-Sb", "pacman\n--config", "[core]\nServer = x\n", `"a\`} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(_ *testing.T, text string) {
 		parseCommandLine(strings.Split(text, "\n"))
 		parseConfig(text)
-		parseNetrc(text)
 		splitWords(text)
 		_, _ = readNames(strings.NewReader(text))
 	})

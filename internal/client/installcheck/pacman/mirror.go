@@ -4,123 +4,170 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"net/url"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
-	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
+	"github.com/reprosign/reprosign/internal/base/process"
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
-// Limits of downloads.
+// Limits of downloads. A round asks one server for several files, which are stored until it ends.
 const (
-	parallel    = 8       // files at a time
-	smallFile   = 1 << 20 // bytes; larger files come one at a time, to bound the memory
-	fileTimeout = time.Minute
-	maxFaults   = 3 // after which a server is not asked again, as in pacman
+	parallel     = 8 // files at a time
+	roundFiles   = 100
+	roundTimeout = 2 * time.Minute
+	smallFile    = 512 << 10 // bytes; a larger file gets a round of its own
+	maxFaults    = 3         // after which a server is not asked again, as in pacman
 )
 
-var errTimeout = fmt.Errorf("the download took more than %v", fileTimeout)
+var (
+	errTimeout  = fmt.Errorf("the download took more than %v", roundTimeout)
+	errNoServer = errors.New("pacman.conf has no Server for this repository")
+	// errRefused is about one file, not the server. Amazon S3 refuses a file that is missing.
+	errRefused = errors.New("download failed")
+)
 
-// downloader returns the file at a URL. Its errors do not quote the URL.
-type downloader func(ctx context.Context, address string, limit int64) ([]byte, error)
+// transfer is the download of one file.
+type transfer struct {
+	url, file string
+	err       error // does not quote the URL
+}
+
+// downloader writes the file of each transfer, or sets its error. It stops a file soon after limit bytes.
+type downloader func(ctx context.Context, transfers []*transfer, limit int64)
+
+// receiver gets a file, or the reason why there is none.
+type receiver = func(path string, data []byte, err error)
 
 // mirror implements [installcheck.Mirror] with the Server lines of a repository.
 type mirror struct {
 	servers  []string
 	download downloader
-
-	mu     sync.Mutex
-	faults map[string][]error // of each server
+	faults   map[string][]error // of each server
 }
 
 func newMirror(servers []string, xferCommand string) *mirror {
-	m := &mirror{servers: servers, download: builtIn(), faults: map[string][]error{}}
+	m := &mirror{servers: servers, download: withCurl, faults: map[string][]error{}}
 	if command := splitWords(xferCommand); len(command) > 0 {
-		m.download = external(command)
+		m.download = withXferCommand(command)
 	}
 	return m
 }
 
 // Fetch implements [installcheck.Mirror].
-func (m *mirror) Fetch(ctx context.Context, paths []string, limit int64, each func(string, []byte, error)) {
-	if len(paths) > 1 {
-		paths = m.fetchSmall(ctx, paths, min(limit, smallFile), each)
+func (m *mirror) Fetch(ctx context.Context, paths []string, limit int64, each receiver) {
+	if len(paths) == 1 {
+		m.askAll(ctx, paths, limit, each)
+		return
 	}
-	for _, path := range paths {
-		data, err := m.get(ctx, path, limit)
-		each(path, data, err)
-	}
-}
-
-// fetchSmall downloads several files at a time, and returns those above the limit.
-func (m *mirror) fetchSmall(ctx context.Context, paths []string, limit int64, each func(string, []byte, error)) (larger []string) {
-	var turn sync.Mutex
-	var downloads errgroup.Group
-	downloads.SetLimit(parallel)
-	for _, path := range paths {
-		downloads.Go(func() error {
-			data, err := m.get(ctx, path, limit)
-			turn.Lock()
-			defer turn.Unlock()
+	var larger []string
+	for some := range slices.Chunk(paths, roundFiles) {
+		m.askAll(ctx, some, min(limit, smallFile), func(path string, data []byte, err error) {
 			if errors.Is(err, installcheck.ErrTooLarge) {
 				larger = append(larger, path)
 			} else {
 				each(path, data, err)
 			}
-			return nil
 		})
 	}
-	_ = downloads.Wait() // each has got the errors
-	return larger
+	for _, path := range larger {
+		m.askAll(ctx, []string{path}, limit, each)
+	}
 }
 
-// get asks the servers in order. If all fail, an answer about the file says more than a server
-// that is down, which long lists of mirrors always have.
-func (m *mirror) get(ctx context.Context, path string, limit int64) ([]byte, error) {
-	if len(m.servers) == 0 {
-		return nil, errors.New("pacman.conf has no Server for this repository")
-	}
-	var errs []error
+// askAll asks each server in turn for the files that those before it did not give.
+func (m *mirror) askAll(ctx context.Context, paths []string, limit int64, each receiver) {
+	errs := map[string][]error{}
 	for _, server := range m.servers {
-		data, err := m.ask(ctx, server, path, limit)
-		if err == nil {
-			return data, nil
+		var left []string
+		receive := func(path string, data []byte, err error) {
+			if err == nil {
+				each(path, data, nil)
+				return
+			}
+			left = append(left, path)
+			errs[path] = append(errs[path], fmt.Errorf("%s: %w", serverName(server), err))
 		}
-		errs = append(errs, fmt.Errorf("%s: %w", serverName(server), err))
+		if err := m.round(ctx, server, paths, limit, receive); err != nil {
+			for _, path := range paths {
+				receive(path, nil, err)
+			}
+		}
+		if paths = left; len(paths) == 0 {
+			return
+		}
+	}
+	for _, path := range paths {
+		each(path, nil, mostTelling(errs[path]))
+	}
+}
+
+// mostTelling prefers an answer about the file to a server that is down, which long lists of
+// mirrors always have.
+func mostTelling(errs []error) error {
+	if len(errs) == 0 {
+		return errNoServer
 	}
 	for _, answer := range []error{installcheck.ErrTooLarge, installcheck.ErrMissing} {
 		for _, err := range errs {
 			if errors.Is(err, answer) {
-				return nil, err
+				return err
 			}
 		}
 	}
-	return nil, errs[0]
+	return errs[0]
 }
 
-// ask downloads from one server, unless that has wasted too much time.
-func (m *mirror) ask(ctx context.Context, server, path string, limit int64) ([]byte, error) {
-	m.mu.Lock()
-	faults := m.faults[server]
-	m.mu.Unlock()
-	if len(faults) >= maxFaults {
-		return nil, fmt.Errorf("not asked after %d errors with other files, such as: %s", maxFaults, faults[0].Error())
+// round asks one server, unless that has wasted too much time. After an error it has not called each.
+func (m *mirror) round(ctx context.Context, server string, paths []string, limit int64, each receiver) error {
+	if faults := m.faults[server]; len(faults) >= maxFaults {
+		return fmt.Errorf("not asked after errors with other files, such as: %s", faults[0].Error())
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, fileTimeout, errTimeout)
+	dir, err := os.MkdirTemp("", "reprosign-verify-")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	transfers := make([]*transfer, len(paths))
+	for i, path := range paths {
+		transfers[i] = &transfer{url: strings.TrimSuffix(server, "/") + "/" + path, file: filepath.Join(dir, path)}
+		if err := os.MkdirAll(filepath.Dir(transfers[i].file), 0o700); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, roundTimeout, errTimeout)
 	defer cancel()
-	data, err := m.download(ctx, strings.TrimSuffix(server, "/")+"/"+path, limit)
-	if isFault(err, limit) {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		m.faults[server] = append(m.faults[server], err)
+	m.download(ctx, transfers, limit)
+	for i, t := range transfers {
+		data, err := t.read(limit)
+		if isFault(err, limit) {
+			m.faults[server] = append(m.faults[server], err)
+		}
+		each(paths[i], data, err)
 	}
-	return data, err
+	return nil
+}
+
+func (t *transfer) read(limit int64) ([]byte, error) {
+	if info, err := os.Stat(t.file); err == nil && info.Size() > limit {
+		return nil, installcheck.ErrTooLarge
+	}
+	if t.err != nil {
+		return nil, t.err
+	}
+	return os.ReadFile(t.file)
+}
+
+// limited returns a command whose writes fail when a file has a little more than limit bytes.
+// curl's own limit ignores answers without a length before version 8.4.
+func limited(limit int64, command ...string) process.Tool {
+	const block = 512
+	script := fmt.Sprintf(`trap '' XFSZ; ulimit -f %d; exec "$0" "$@"`, limit/block+1)
+	return process.Tool{Program: "/bin/sh", Args: append([]string{"-c", script}, command...), Detached: true}
 }
 
 // isFault reports whether an error can have cost much time, and is likely for other files too.
@@ -141,24 +188,4 @@ func serverName(server string) string {
 		return u.Path
 	}
 	return u.Host
-}
-
-func readFile(path string, limit int64) ([]byte, error) {
-	f, err := os.Open(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, installcheck.ErrMissing
-	}
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return readAtMost(f, limit)
-}
-
-func readAtMost(r io.Reader, limit int64) ([]byte, error) {
-	data, err := io.ReadAll(io.LimitReader(r, limit+1))
-	if int64(len(data)) > limit {
-		return nil, installcheck.ErrTooLarge
-	}
-	return data, err
 }

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -40,18 +38,14 @@ func listen(t *testing.T, handler http.HandlerFunc) (host string) {
 	return server.Listener.Addr().String()
 }
 
-// isolate hides the proxies and credentials of whoever runs the test, and sets some NAME=value.
-func isolate(t *testing.T, variables ...string) {
+// isolate hides the proxies and credentials of whoever runs the test.
+func isolate(t *testing.T) {
 	t.Helper()
 	for _, name := range []string{"http_proxy", "https_proxy", "all_proxy", "no_proxy", "netrc"} {
 		t.Setenv(name, "")
 		t.Setenv(strings.ToUpper(name), "")
 	}
 	t.Setenv("HOME", t.TempDir())
-	for _, variable := range variables {
-		name, value, _ := strings.Cut(variable, "=")
-		t.Setenv(name, value)
-	}
 }
 
 // fetch gets the files 0, 1, …, which begin with their paths, and returns the errors.
@@ -125,12 +119,14 @@ func TestLargeFilesArriveAndEndlessOnesEnd(t *testing.T) {
 func TestASilentServerIsNotAwaitedForEachFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMirror([]string{"file:///"}, "")
-		m.download = func(ctx context.Context, _ string, _ int64) ([]byte, error) {
+		m.download = func(ctx context.Context, transfers []*transfer, _ int64) {
 			<-ctx.Done()
-			return nil, context.Cause(ctx)
+			for _, failed := range transfers {
+				failed.err = context.Cause(ctx)
+			}
 		}
 		began := time.Now()
-		if err := fetch(t, m, 200); !errors.Is(err, errTimeout) || time.Since(began) > 2*fileTimeout {
+		if err := fetch(t, m, 200); !errors.Is(err, errTimeout) || time.Since(began) > roundTimeout {
 			t.Errorf("after %v: %.200v", time.Since(began), err)
 		}
 	})
@@ -146,59 +142,9 @@ func TestErrorsShowNoSecret(t *testing.T) {
 			}
 		}
 	}
-}
-
-func TestRedirectsTakeCredentialsOnlyToTheirServer(t *testing.T) {
-	isolate(t)
-	other := listen(t, func(w http.ResponseWriter, r *http.Request) {
-		fmt.Fprint(w, r.URL.Path, r.Header.Get("Authorization"), r.Referer())
-	})
-	own := listen(t, guarded("Authorization", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		next := map[string]string{"/0": r.Host + "/moved", "/moved": other + "/0"}
-		http.Redirect(w, r, "http://"+next[r.URL.Path], http.StatusFound)
-	})))
-	testkit.Check(t, fetch(t, newMirror([]string{"http://user:s%40cret@" + own}, ""), 1))
-}
-
-func TestProxiesAreThoseOfLibcurl(t *testing.T) {
-	for _, c := range []struct{ url, variables, want string }{
-		{"http://a.example", "HTTP_PROXY=p:1 https_proxy=p:2", "<nil>"},
-		{"https://a.example", "HTTPS_PROXY=p:1 https_proxy=p:2 all_proxy=p:3", "http://p:2"},
-		{"https://localhost", "ALL_PROXY=socks5h://p", "socks5h://p:1080"},
-		{"http://b.a.example", "http_proxy=p NO_PROXY=x,.A.example", "<nil>"},
-		{"http://ba.example", "http_proxy=p no_proxy=a.example", "http://p:1080"},
-		{"http://192.0.2.1", "http_proxy=p no_proxy=192.0.2.0/24", "<nil>"},
-		{"http://a.example", "http_proxy=p no_proxy=*", "<nil>"},
-	} {
-		isolate(t, strings.Fields(c.variables)...)
-		if got, err := proxyFor(httptest.NewRequest(http.MethodGet, c.url, nil)); err != nil || fmt.Sprint(got) != c.want {
-			t.Errorf("%s with %s: %v, %v; want %s", c.url, c.variables, got, err, c.want)
-		}
-	}
-}
-
-const netrc = `# machine a.example login commented
-macdef init
-machine a.example login macro
-
-machine A.example login one password "two \"words\""
-machine a.example
-	login two
-	password default
-default login anybody password #1
-`
-
-func TestNetrcGivesTheFirstEntryThatMatches(t *testing.T) {
-	isolate(t)
-	testkit.Check(t, os.WriteFile(filepath.Join(os.Getenv("HOME"), ".netrc"), []byte(netrc), 0o600))
-	for host, want := range map[string]string{
-		"a.example:8080": `one:two "words"`, "two@a.example": "two:default", "b.example": "anybody:#1", "one:own@a.example": ":",
-	} {
-		request := httptest.NewRequest(http.MethodGet, "http://"+host, nil)
-		useNetrc(request)
-		if user, password, _ := request.BasicAuth(); user+":"+password != want {
-			t.Errorf("%s: %s:%s, want %s", host, user, password, want)
-		}
+	t.Setenv("http_proxy", "http://user:secret@127.0.0.1:port")
+	if err := fetch(t, newMirror([]string{"http://" + listen(t, echoPath)}, ""), 1); err == nil || strings.Contains(err.Error(), "secret") {
+		t.Errorf("with a malformed proxy: %v", err)
 	}
 }
 

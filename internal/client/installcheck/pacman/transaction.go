@@ -60,9 +60,12 @@ func (Manager) Pending(ctx context.Context, input io.Reader, locations []string)
 // readNames reads the input of the hook. A line with a slash is the path of this program, which
 // is about to be removed. If something is installed too, a database may have asked for that.
 func readNames(input io.Reader) (map[string]bool, error) {
-	text, err := readAtMost(input, maxInput)
+	text, err := io.ReadAll(io.LimitReader(input, maxInput+1))
 	if err != nil {
 		return nil, fmt.Errorf("reading the names of the packages: %w", err)
+	}
+	if len(text) > maxInput {
+		return nil, fmt.Errorf("the names of the packages have more than %d bytes", maxInput)
 	}
 	names := map[string]bool{}
 	for line := range strings.Lines(string(text)) {

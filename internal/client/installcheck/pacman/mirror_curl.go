@@ -1,0 +1,91 @@
+package pacman
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/process"
+	"github.com/reprosign/reprosign/internal/client/installcheck"
+)
+
+// curlConfig begins with what pacman sets in libcurl, but also gives up on a server that trickles.
+const curlConfig = `netrc-optional
+anyauth
+location
+max-redirs = 10
+connect-timeout = 10
+speed-limit = 1000
+speed-time = 10
+fail
+globoff
+silent
+parallel
+write-out = "%{urlnum} %{exitcode} %{response_code} %{errormsg}\n"
+`
+
+// Exit codes of curl.
+const (
+	curlOK          = "0"
+	curlNoDirectory = "9" // FTP
+	curlHTTPError   = "22"
+	curlNoLocalFile = "37"
+	curlNoFile      = "78"
+)
+
+var curlEscape = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`).Replace
+
+// withCurl is the [downloader] without an XferCommand. pacman uses curl's library, so proxies,
+// .netrc, certificate authorities and protocols are the same.
+func withCurl(ctx context.Context, transfers []*transfer, limit int64) {
+	tool := limited(limit, "curl", "--disable", "--config", "-")
+	tool.Stdin = strings.NewReader(curlInput(transfers)) // other users can read arguments
+	out, _, err := tool.Output(ctx)
+	if process.Find("curl") == "" {
+		err = errors.New("not found; install it, or set an XferCommand")
+	}
+	for _, t := range transfers {
+		t.err = fmt.Errorf("curl: %w", cmp.Or(err, errors.New("no result; install version 7.75 or later")))
+	}
+	for line := range strings.SplitSeq(out, "\n") {
+		fields := strings.SplitN(line, " ", 4)
+		if i, err := strconv.Atoi(fields[0]); err == nil && len(fields) == 4 && i >= 0 && i < len(transfers) {
+			transfers[i].err = curlError(fields[1], fields[2], fields[3])
+		}
+	}
+}
+
+func curlInput(transfers []*transfer) string {
+	var input strings.Builder
+	input.WriteString(curlConfig)
+	set := func(name, value string) { fmt.Fprintf(&input, "%s = \"%s\"\n", name, curlEscape(value)) }
+	set("parallel-max", strconv.Itoa(parallel))
+	set("user-agent", cmp.Or(os.Getenv("HTTP_USER_AGENT"), "pacman")) // pacman sets this variable
+	if !strings.HasPrefix(transfers[0].url, "https:") {
+		input.WriteString("parallel-immediate\n") // or curl waits to see whether one connection can carry all
+	}
+	for _, t := range transfers {
+		set("url", t.url)
+		set("output", t.file)
+	}
+	return input.String()
+}
+
+func curlError(code, status, message string) error {
+	switch {
+	case code == curlOK:
+		return nil
+	case slices.Contains([]string{curlNoDirectory, curlNoLocalFile, curlNoFile}, code), status == "404", status == "410":
+		return installcheck.ErrMissing
+	case code == curlHTTPError:
+		return fmt.Errorf("%w: HTTP status %s", errRefused, status)
+	case strings.Contains(message, "@"): // it quotes a malformed proxy with its password
+		return fmt.Errorf("curl: error %s", code)
+	}
+	return fmt.Errorf("curl: %s", message)
+}

@@ -1,0 +1,72 @@
+package pacman
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"sync"
+)
+
+// withXferCommand runs a command for each file. Its output is dropped, because it may quote the URL.
+func withXferCommand(command []string) downloader {
+	return func(ctx context.Context, transfers []*transfer, limit int64) {
+		for some := range slices.Chunk(transfers, parallel) {
+			var running sync.WaitGroup
+			for _, t := range some {
+				running.Go(func() { t.err = runXferCommand(ctx, command, t, limit) })
+			}
+			running.Wait()
+		}
+	}
+}
+
+func runXferCommand(ctx context.Context, command []string, t *transfer, limit int64) error {
+	args := slices.Clone(command)
+	for i, arg := range args {
+		switch arg {
+		case "%u":
+			args[i] = t.url
+		case "%o":
+			args[i] = t.file
+		}
+	}
+	tool := limited(limit, args...)
+	tool.Dir = filepath.Dir(t.file) // for a command without %o
+	err := tool.Run(ctx)
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	// No exit status means "not found" to every program.
+	return fmt.Errorf("%w, or the file is missing: XferCommand: %w", errRefused, err)
+}
+
+// splitWords splits a command as pacman does, to which a backslash is special only before a quote.
+func splitWords(command string) (words []string) {
+	var word []byte
+	var quote byte
+	inWord := false
+	isQuote := func(c byte) bool { return (c == '"' || c == '\'') && (quote == 0 || c == quote) }
+	command += " "
+	for i := 0; i < len(command); i++ {
+		c := command[i]
+		isSpace := quote == 0 && (c == ' ' || c == '\t')
+		switch {
+		case isSpace && inWord:
+			words = append(words, string(word))
+			word = nil
+		case isSpace:
+		case c == '\\' && isQuote(command[i+1]):
+			i++
+			word = append(word, command[i])
+		case isQuote(c) && quote == 0:
+			quote = c
+		case isQuote(c):
+			quote = 0
+		default:
+			word = append(word, c)
+		}
+		inWord = !isSpace
+	}
+	return words
+}
