@@ -130,13 +130,19 @@ func (r *Release) Needed(mayMiss func(name string) bool) []File {
 // This is enough for who looks for packages and compares their digests. A signer must call
 // [Release.Read], since clients may read another form of the list.
 func ReadList(f File, r io.Reader, each func(Entry) error) error {
+	return SearchList(f, r, nil, each)
+}
+
+// SearchList is [ReadList] for the packages whose name, in lower case, is wanted. It is faster,
+// because it checks only the syntax of the others. A nil wanted takes all.
+func SearchList(f File, r io.Reader, wanted func(name string) bool, each func(Entry) error) error {
 	source := newCheckedReader(r, f)
 	plain, err := Unpack(f.Name, source)
 	if err != nil {
 		return err
 	}
 	defer plain.Close()
-	if err := readPackages(f.Name, plain, each); err != nil {
+	if err := readPackages(f.Name, plain, wanted, each); err != nil {
 		return fmt.Errorf("list %s: %w", f.Name, err)
 	}
 	if _, err := io.Copy(io.Discard, source); err != nil {
@@ -147,7 +153,7 @@ func ReadList(f File, r io.Reader, each func(Entry) error) error {
 
 func (l List) read(open func(File) (io.ReadCloser, error), mayMiss func(string) bool, each func(Entry) error) error {
 	// The first form that is there gives the entries; the others are equal.
-	consume := func(r io.Reader) error { return readPackages(l.Name, r, each) }
+	consume := func(r io.Reader) error { return readPackages(l.Name, r, nil, each) }
 	found := false
 	for _, form := range append([]File{l.File}, l.Packed...) {
 		file, err := open(form)

@@ -13,8 +13,11 @@ import (
 )
 
 // readPackages streams the entries of a Packages file.
-func readPackages(list string, r io.Reader, each func(Entry) error) error {
+func readPackages(list string, r io.Reader, wanted func(string) bool, each func(Entry) error) error {
 	return ReadParagraphs(r, func(p *Paragraph) error {
+		if wanted != nil && !wanted(strings.ToLower(p.Get("package"))) {
+			return nil
+		}
 		e, err := p.Entry()
 		if err != nil {
 			return err

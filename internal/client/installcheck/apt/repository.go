@@ -24,7 +24,7 @@ type repository struct {
 
 	// These are set by load.
 	listings map[identity][]installcheck.Listing
-	names    map[string]bool // of the files; true if it lists any version
+	names    map[string]bool // of the files, in lower case; true if it lists any version
 	offered  map[file]bool   // files whose digest it lists
 	damage   error           // why the listings may be incomplete
 }
@@ -50,7 +50,7 @@ func (r *repository) load(files []file) {
 	r.names = map[string]bool{}
 	for _, f := range files {
 		r.listings[f.identity] = nil
-		r.names[f.name] = false
+		r.names[strings.ToLower(f.name)] = false
 	}
 	for _, l := range r.lists {
 		if err := l.read(func(content io.Reader) error { return r.loadList(l, content) }); err != nil {
@@ -77,11 +77,12 @@ func (r *repository) loadList(l list, content io.Reader) error {
 	}
 	named := release.Files[i]
 	named.SHA512 = attest.Digest512{} // one digest binds the list, and this one takes longer
-	return repoindex.ReadList(named, content, func(e repoindex.Entry) error {
-		if _, wanted := r.names[e.Name]; !wanted {
-			return nil
-		}
-		r.names[e.Name] = true
+	pending := func(name string) bool {
+		_, found := r.names[name]
+		return found
+	}
+	return repoindex.SearchList(named, content, pending, func(e repoindex.Entry) error {
+		r.names[strings.ToLower(e.Name)] = true
 		id := identity{e.Name, e.Version, e.Architecture}
 		earlier, wanted := r.listings[id]
 		if len(earlier) == maxListings {
@@ -112,7 +113,7 @@ func readRelease(path string) (*repoindex.Release, error) {
 // The name is enough, because apt merges an entry for version 0:1 with another's for version 1.
 func (r *repository) mayInstallInPlace(f file) bool {
 	local := slices.ContainsFunc(r.lists, func(l list) bool { return !l.source.alwaysCached() })
-	return local && (r.damage != nil || r.names[f.name])
+	return local && (r.damage != nil || r.names[strings.ToLower(f.name)])
 }
 
 // describe returns a file that may be from this repository with its entries, or with the reason to refuse it.
