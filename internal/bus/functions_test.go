@@ -56,6 +56,18 @@ func (naming) Search(_ context.Context, text string) (bus.Found, *bus.Error) {
 	return bus.Found{}, named("Search", text)
 }
 
+func (naming) FileDecisions(_ context.Context, _ []string, files []attest.Digest) ([]bus.FileDecision, *bus.Error) {
+	return nil, named("FileDecisions", len(files))
+}
+
+func (naming) ChangedFiles(_ context.Context, _ []string, since int64) (bus.Changes, *bus.Error) {
+	return bus.Changes{}, named("ChangedFiles", since)
+}
+
+func (naming) Notices(_ context.Context, _ []string, after int64) ([]bus.Notice, *bus.Error) {
+	return nil, named("Notices", after)
+}
+
 func (naming) IndexEvidence(_ context.Context, d attest.Digest) ([]byte, *bus.Error) {
 	return nil, named("IndexEvidence", d)
 }
@@ -203,6 +215,9 @@ func TestFunctionsThatShareASubjectReachTheirOwnMethods(t *testing.T) {
 		{p.UploadPiece(ctx, "press", bus.Piece{PieceOf: bus.PieceOf{File: file}, Data: []byte{0}}), named("UploadPiece", "press")},
 		{errorOf(p.Status(ctx, bus.StatusRequest{Release: d})), named("Status")},
 		{errorOf(p.ListReleases(ctx, bus.ListRequest{Suite: "stable"})), named("ListReleases", "stable")},
+		{errorOf(p.FileDecisions(ctx, []string{"stable"}, []attest.Digest{{1}})), named("FileDecisions", 1)},
+		{errorOf(p.ChangedFiles(ctx, []string{"stable"}, 0)), named("ChangedFiles", 0)},
+		{errorOf(p.Notices(ctx, []string{"stable"}, 0)), named("Notices", 0)},
 		{errorOf(p.Search(ctx, "hello=1.0")), named("Search", "hello=1.0")},
 		{errorOf(p.IndexStatus(ctx, d, 3)), named("IndexStatus", d, 3)},
 		{errorOf(p.IndexEvidence(ctx, known)), named("IndexEvidence", known)},

@@ -36,7 +36,7 @@ type Index struct {
 	parsed  *indexfile.Index
 	files   []File                          // the index first
 	listing *coverage.Listing               // once it was read
-	digests func() ([]attest.Digest, error) // [Index.readDigests], once
+	digests func() ([]attest.Digest, error) // of its packages, read once
 
 	// stored is the file at path. It is another one than the first of files if that is to replace
 	// it, for the reason in renewedBecause.
@@ -58,7 +58,7 @@ func ReadIndex(path string) (*Index, error) {
 	if err != nil {
 		return nil, failure.Advise(failure.Usagef("%s: %w", path, err), "name the Release file that is to be signed, or a pacman database")
 	}
-	x.digests = sync.OnceValues(x.readDigests)
+	x.digests = sync.OnceValues(func() ([]attest.Digest, error) { return x.parsed.Digests(x.open) })
 	if x.Root, err = x.usualRoot(); err != nil {
 		return nil, err
 	}

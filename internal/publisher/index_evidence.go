@@ -6,10 +6,8 @@ import (
 	"path/filepath"
 	"sync"
 
-	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/publisher/evidencedir"
 )
@@ -49,15 +47,6 @@ func (c *Client) servePublished(ctx context.Context, x *Index, as IndexName) err
 		return err
 	}
 	return c.serve(ctx, x, as, bundle)
-}
-
-// readDigests returns the SHA-256 of each listed package.
-func (x *Index) readDigests() (all []attest.Digest, err error) {
-	err = x.Packages(func(e repoindex.Entry) error {
-		all = append(all, e.SHA256)
-		return nil
-	})
-	return all, err
 }
 
 // readAhead reads the packages while the signer does. Call wait before the files may change.

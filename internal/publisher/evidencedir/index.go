@@ -3,6 +3,8 @@ package evidencedir
 import (
 	"cmp"
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -45,7 +47,9 @@ func (u *update) add(ctx context.Context, x Index) error {
 		return err
 	}
 	u.inventory.replace(x.Name, next, u.dir.present, time.Now())
-	u.warnOfProblems(x.Name, next)
+	for _, name := range slices.Sorted(maps.Keys(u.inventory.Indexes)) {
+		u.warnOfProblems(name, u.inventory.Indexes[name])
+	}
 	u.warnOfExemptions(next)
 	return u.inventory.prune(u.dir, time.Now())
 }

@@ -109,6 +109,9 @@ func (u *update) load() error {
 	}
 	u.inventory = parseInventory(data)
 	u.problems = map[attest.Digest]error{}
+	for file := range u.inventory.Invalid {
+		u.problems[file] = errInvalid
+	}
 	return u.dir.scan()
 }
 

@@ -89,8 +89,9 @@ func (u *update) supply(ctx context.Context, all decisions) error {
 		switch {
 		case u.valid(file), len(d) == 0 && !u.dir.present[file]:
 			delete(u.problems, file)
+			delete(u.inventory.Invalid, file)
 		case len(d) == 0:
-			u.problems[file] = errLost
+			u.problems[file] = errInvalid
 		case all.waiting(file):
 			u.problems[file] = errWaiting
 		}

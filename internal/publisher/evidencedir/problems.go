@@ -14,7 +14,7 @@ import (
 var (
 	errWaiting = errors.New("its release is decided, but not signed yet")
 	errStopped = errors.New("its release ended before it was signed")
-	errLost    = errors.New("its evidence does not verify with the newest policy, and the log has no other")
+	errInvalid = errors.New("its evidence does not verify with the newest policy")
 )
 
 // giveUp records why files get no evidence. It returns the error if trying again can help.

@@ -18,9 +18,10 @@ const atOnce = 4
 // store writes the evidence of some files if it verifies, and else records why not.
 func (u *update) store(ctx context.Context, data []byte, files []attest.Digest) error {
 	var about []attest.Digest
-	data, err := u.Prove(ctx, data, func(data []byte) error {
-		f, err := evidencefile.Parse(data)
-		if err == nil {
+	var verified []byte
+	_, err := u.Prove(ctx, data, func(data []byte) (err error) {
+		var f *evidencefile.File
+		if f, verified, err = withShortProof(data); err == nil {
 			about, err = u.verify(f, files)
 		}
 		return err
@@ -30,7 +31,7 @@ func (u *update) store(ctx context.Context, data []byte, files []attest.Digest) 
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if err := u.dir.write(data, files, about); err != nil {
+	if err := u.dir.write(verified, files, about); err != nil {
 		return err
 	}
 	for _, file := range files {
@@ -38,6 +39,18 @@ func (u *update) store(ctx context.Context, data []byte, files []attest.Digest) 
 		delete(u.inventory.Invalid, file)
 	}
 	return nil
+}
+
+// withShortProof parses evidence, and drops the later policies from the proof of a release. The trust
+// file has them, and clients would download and read them again for each package.
+func withShortProof(data []byte) (*evidencefile.File, []byte, error) {
+	f, err := evidencefile.Parse(data)
+	if err != nil || f.Release == nil || f.Release.Proof == nil {
+		return f, data, err
+	}
+	f.Release.Proof.Policies = f.Release.Proof.Policies[:1]
+	data, err = f.Release.Encode()
+	return f, data, err
 }
 
 // verify verifies with the newest policy that evidence is about some files. It returns all that it is about.
@@ -52,7 +65,7 @@ func (u *update) verify(f *evidencefile.File, files []attest.Digest) (about []at
 		suite = r.Request.Suite
 		about = append(about, r.Request.File.SHA256)
 	case f.Release != nil:
-		r, err := evidence.Verify(f.Release, u.newest)
+		r, err := u.batch.Verify(f.Release)
 		if err != nil {
 			return nil, err
 		}

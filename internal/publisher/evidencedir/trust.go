@@ -26,6 +26,7 @@ func (u *update) followPolicies(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("following the coordinator's policies: %w", err)
 	}
+	u.batch = evidence.NewBatch(u.newest)
 	u.chain, err = u.newest.Chain()
 	return err
 }
@@ -38,7 +39,7 @@ func (u *update) advanceTrust(ctx context.Context) error {
 		return err
 	}
 	if !u.supersedes(path) {
-		u.warnf("%s is not replaced, because the coordinator's policy %d does not follow from it. After a restore, have the admins submit the lost policies again; "+
+		u.warnf("%s is not replaced, because the coordinator's policy %d does not follow from it. If a restore has lost policies, restore again with this file as --trust; "+
 			"if the repository has moved to another installation, delete the file, and give users the new one", path, u.chain.Newest().Serial)
 		return nil
 	}
@@ -64,7 +65,9 @@ func (u *update) repair(ctx context.Context) error {
 	if err := u.load(); err != nil || u.inventory.Policy == newest {
 		return err
 	}
+	u.inventory.Policy = attest.Digest{} // until the repair is complete
 	clear(u.inventory.Invalid)
+	clear(u.problems)
 	if err := each(ctx, u, "verifying evidence with the newest policy", u.dir.linked(u.dir.present.sorted()), u.review); err != nil {
 		return err
 	}
@@ -78,9 +81,7 @@ func (u *update) repair(ctx context.Context) error {
 		if err := u.fetchAgain(ctx, u.suites(name), own); err != nil {
 			return err
 		}
-		u.warnOfProblems(name, l)
 	}
-	// Clients need these only until they update their lists, so a failure is worth no warning.
 	if err := u.fetchAgain(ctx, u.suites(""), left.sorted()); err != nil {
 		return err
 	}

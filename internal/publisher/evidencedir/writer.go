@@ -63,7 +63,8 @@ type update struct {
 	began   time.Time
 	dir     *directory
 	newest  evidence.Trust
-	chain   *policy.Chain // of newest
+	chain   *policy.Chain   // of newest
+	batch   *evidence.Batch // of newest
 	notices repoevidence.Notices
 
 	// mu guards these, which [update.load] sets, and dir while [each] runs.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
@@ -34,6 +35,8 @@ type Index struct {
 
 	needed func(mayMiss func(name string) bool) []repoindex.File // nil if there are no lists
 	read   func(open func(repoindex.File) (io.ReadCloser, error), mayMiss func(name string) bool, each func(repoindex.Entry) error) error
+	// digests, if not nil, is quicker than read.
+	digests func(open func(repoindex.File) (io.ReadCloser, error)) ([]attest.Digest, error)
 }
 
 // Parse reads an index file, without a signature around it. It does not read the packages, so
@@ -52,6 +55,19 @@ func Parse(f *indexformat.Format, content []byte) (*Index, error) {
 // entries before it returns nil. open and mayMiss are as for [repoindex.Release.Read].
 func (x *Index) Read(open func(repoindex.File) (io.ReadCloser, error), mayMiss func(name string) bool, each func(repoindex.Entry) error) error {
 	return x.read(open, mayMiss, each)
+}
+
+// Digests returns the SHA-256 of each entry in the lists that are there. It may check nothing, so
+// the result is right only for an index that [Index.Read] accepts, such as a signed one.
+func (x *Index) Digests(open func(repoindex.File) (io.ReadCloser, error)) (all []attest.Digest, err error) {
+	if x.digests != nil {
+		return x.digests(open)
+	}
+	err = x.read(open, func(string) bool { return true }, func(e repoindex.Entry) error {
+		all = append(all, e.SHA256)
+		return nil
+	})
+	return all, err
 }
 
 // Needed returns the lists without which [Index.Read] fails.

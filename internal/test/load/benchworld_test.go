@@ -22,7 +22,7 @@ import (
 )
 
 // benchWorld is the policy of the measurements, with every party's seed in dir.
-func benchWorld(t *testing.T, dir string, certificate, archive *openpgp.Certificate) *evidencetest.World {
+func benchWorld(t *testing.T, dir string, rebuilders int, certificate, archive *openpgp.Certificate) *evidencetest.World {
 	t.Helper()
 	enrol := func(role bus.Role, name string) string {
 		seed, public, err := bus.GenerateNKey()
@@ -35,7 +35,7 @@ func benchWorld(t *testing.T, dir string, certificate, archive *openpgp.Certific
 		return public
 	}
 	now := attest.At(time.Now())
-	return evidencetest.New(t, evidencetest.Options{Rebuilders: benchRebuilders, Threshold: benchThreshold, Change: func(p *policy.Policy) {
+	return evidencetest.New(t, evidencetest.Options{Rebuilders: rebuilders, Threshold: min(rebuilders, benchThreshold), Change: func(p *policy.Policy) {
 		p.Issued, p.Expires = now-3600, now+30*24*3600
 		p.Suites[0].Certificates[0].Fingerprint = certificate.Fingerprint()
 		p.Suites[0].Indexes = []policy.Index{{Name: "main", Format: policy.IndexApt, Rule: attest.IndexReport, Relations: true, Publishers: []string{"publisher"}}}

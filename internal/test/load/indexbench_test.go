@@ -83,59 +83,88 @@ func peakUntil(pid int, ended <-chan struct{}) (peak float64) {
 	}
 }
 
-// From the start of `reprosign index sign` to its end, when InRelease is written. Each
-// index differs from the one before it in one package.
+// signIndex runs `reprosign index sign`, and returns its time, its peak memory in MiB and its output.
+func (h *benchHouse) signIndex(t *testing.T, program, release string) (took time.Duration, memory float64, said string) {
+	t.Helper()
+	key := filepath.Join(t.TempDir(), "key")
+	testkit.Check(t, config.WriteKey(key, evidencetest.Ed25519("publisher publisher")))
+	url, err := os.ReadFile(filepath.Join(h.dir, "nats.ready"))
+	testkit.Check(t, err)
+	cmd := exec.CommandContext(t.Context(), program, "index", "sign", release, "--name", "publisher", "--key", key,
+		"--trust", filepath.Join(h.dir, "policy.json"), "--nats-url", string(url), "--nats-seed", filepath.Join(h.dir, "publisher-publisher.seed"))
+	var out bytes.Buffer
+	cmd.Stdout = &out
+	cmd.Stderr = &out
+	before := h.cpu(t)
+	began := time.Now()
+	testkit.Check(t, cmd.Start())
+	ended := make(chan struct{})
+	var peak sync.WaitGroup
+	peak.Go(func() { memory = peakUntil(cmd.Process.Pid, ended) })
+	err = cmd.Wait()
+	took = time.Since(began)
+	close(ended)
+	peak.Wait()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out.String())
+	}
+	after := h.cpu(t)
+	used := func(role string) time.Duration { return after[role] - before[role] }
+	t.Logf("%v; CPU: command %v, signer %v, coordinator %v, PostgreSQL %v", took,
+		cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime(), used("signer"), used("coordinator"), used("postgresql"))
+	return took, memory, out.String()
+}
+
+// From the start of `reprosign index sign` to its end, when evidence and InRelease are written. Each
+// index differs from the one before it in one package, which has just been signed.
 func TestBenchSigningAnIndex(t *testing.T) {
-	const runs = 7
-	program, key := filepath.Join(t.TempDir(), "reprosign"), filepath.Join(t.TempDir(), "key")
+	program := filepath.Join(t.TempDir(), "reprosign")
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", program, testkit.Path("cmd/reprosign")).CombinedOutput(); err != nil {
 		t.Fatalf("building reprosign: %v\n%s", err, out)
 	}
-	if err := config.WriteKey(key, evidencetest.Ed25519("publisher publisher")); err != nil {
-		t.Fatal(err)
+	debian := strings.Split(strings.TrimSpace(debianPackages(t)), "\n\n")
+	t.Run("small", func(t *testing.T) { benchIndex(t, program, debian[:30], true) })
+	t.Run("undecided", func(t *testing.T) { benchIndex(t, program, debian, false) })
+	t.Run("decided", func(t *testing.T) { benchIndex(t, program, debian, true) })
+}
+
+func benchIndex(t *testing.T, program string, paragraphs []string, decided bool) {
+	const runs, rebuilders = 7, 2 // more votes would only prolong the preparation
+	h := newBenchHouseOf(t, rebuilders, 0, "BENCH_SIGN=1")
+	unchanged := strings.Join(paragraphs[1:], "\n\n") + "\n"
+	covered := 1
+	if decided {
+		unchanged = h.decideAll(t, paragraphs[1:])
+		covered = len(paragraphs)
 	}
-	debian := debianPackages(t)
-	paragraphs := strings.SplitAfterN(debian, "\n\n", 31)
-	for name, list := range map[string]string{"Debian's own list": debian, "30 packages": strings.Join(paragraphs[:30], "")} {
-		h := newBenchHouse(t, 0, "BENCH_SIGN=1")
-		url, err := os.ReadFile(filepath.Join(h.dir, "nats.ready"))
-		if err != nil {
-			t.Fatal(err)
+	root := t.TempDir()
+	date := time.Now().Add(-time.Hour)
+	var all []time.Duration
+	command := 0.0 // peak memory
+	for run := range runs {
+		version := fmt.Sprint("1.", run)
+		changed := fmt.Sprintf("Package: changing\nVersion: %s\nArchitecture: amd64\nFilename: pool/changing_%[1]s_amd64.deb", version)
+		list := h.decidePackages(t, "changing", version, []string{changed}) + unchanged
+		h.awaitSigned(t)
+		release := writeRepository(t, filepath.Join(root, "dists/stable"), list, date.Add(time.Duration(run)*time.Minute))
+		took, memory, said := h.signIndex(t, program, release)
+		if want := fmt.Sprintf(": %d of %d packages covered,", covered, len(paragraphs)); !strings.Contains(said, want) {
+			t.Errorf("want %q in\n%.3000s", want, said)
 		}
-		dir, date := t.TempDir(), time.Now().Add(-time.Hour)
-		var all []time.Duration
-		command := 0.0 // peak memory
-		for run := range runs {
-			changed := strings.Replace(list, "\nVersion: ", fmt.Sprintf("\nVersion: %d:", run+10), 1)
-			changed = strings.Replace(changed, "\nSHA256: ", fmt.Sprintf("\nSHA256: %08x", run), 1)
-			at := strings.Index(changed, fmt.Sprintf("\nSHA256: %08x", run)) + len("\nSHA256: ") + 64
-			changed = changed[:at] + changed[at+8:] // the digest stays as long as it is
-			release := writeRepository(t, dir, changed, date.Add(time.Duration(run)*time.Minute))
-			cmd := exec.CommandContext(t.Context(), program, "index", "sign", release, "--name", "publisher", "--key", key,
-				"--trust", filepath.Join(h.dir, "policy.json"), "--nats-url", string(url), "--nats-seed", filepath.Join(h.dir, "publisher-publisher.seed"))
-			var said bytes.Buffer
-			cmd.Stdout, cmd.Stderr = &said, &said
-			began := time.Now()
-			if err := cmd.Start(); err != nil {
-				t.Fatal(err)
-			}
-			ended := make(chan struct{})
-			var peak sync.WaitGroup
-			peak.Go(func() { command = max(command, peakUntil(cmd.Process.Pid, ended)) })
-			err := cmd.Wait()
-			took := time.Since(began)
-			close(ended)
-			peak.Wait()
-			if err != nil {
-				t.Fatalf("%v\n%s", err, said.String())
-			}
-			if run > 0 { // the first one is read without a list before it
-				all = append(all, took)
-			}
+		if run == 0 {
+			t.Logf("the first index, with all evidence: %v, %.0f MiB", took, memory)
+			h.profile(t)
+			continue
 		}
-		slices.Sort(all)
-		t.Logf("%s, %d packages: median %v, most %v; peak memory in MiB: command %.0f, signer %.0f, coordinator %.0f",
-			name, strings.Count(list, "\nPackage: ")+1, all[len(all)/2], all[len(all)-1], command,
-			peakRSS(t, h.processes["signer"].Process.Pid), peakRSS(t, h.processes["coordinator"].Process.Pid))
+		all = append(all, took)
+		command = max(command, memory)
 	}
+	files, err := filepath.Glob(filepath.Join(root, "reprosign/stable/??/*.json"))
+	if want := covered - 1 + 2*runs; err != nil || len(files) != want { // each run adds a package and an index
+		t.Errorf("%d files of evidence, %v; want %d", len(files), err, want)
+	}
+	slices.Sort(all)
+	t.Logf("%d packages, %d decided: median %v, most %v; peak memory in MiB: command %.0f, signer %.0f, coordinator %.0f",
+		len(paragraphs), covered, all[len(all)/2], all[len(all)-1], command,
+		peakRSS(t, h.processes["signer"].Process.Pid), peakRSS(t, h.processes["coordinator"].Process.Pid))
 }

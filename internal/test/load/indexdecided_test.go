@@ -1,0 +1,89 @@
+//go:build bench
+
+package load_test
+
+import (
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// packagesOfRelease is far more than in Debian, to shorten the preparation. Only the first index
+// reads the evidence of these releases.
+const packagesOfRelease = 100
+
+// decideAll has a file signed for each paragraph of a list, and returns the list of these files.
+func (h *benchHouse) decideAll(t *testing.T, paragraphs []string) string {
+	t.Helper()
+	var lists []string
+	for some := range slices.Chunk(paragraphs, packagesOfRelease) {
+		lists = append(lists, h.decidePackages(t, fmt.Sprint("source", len(lists)), "1.0", some))
+	}
+	h.awaitSigned(t)
+	return strings.Join(lists, "")
+}
+
+func (h *benchHouse) awaitSigned(t *testing.T) {
+	t.Helper()
+	h.awaitCount(t, "SELECT count(*) FROM reprosign.releases WHERE state <> 'signed'", 0)
+	harness.Settle(t, h.DSN)
+}
+
+// decidePackages has all rebuilders vote on the packages of one release and their relations, and
+// returns their list.
+func (h *benchHouse) decidePackages(t *testing.T, source, version string, paragraphs []string) string {
+	t.Helper()
+	list := madeUpList(source, version, paragraphs)
+	states := map[attest.Artifact]attest.State{}
+	add := func(a attest.Artifact, state attest.State, err error) {
+		testkit.Check(t, err)
+		states[a] = state
+	}
+	file := repoindex.File{Name: "Packages", Size: int64(len(list)), SHA256: attest.SHA256([]byte(list))}
+	testkit.Check(t, repoindex.ReadList(file, strings.NewReader(list), func(e repoindex.Entry) error {
+		add(attest.HashArtifact(strings.NewReader(e.File), path.Base(e.File), "deb"))
+		add(attest.DeriveRelations.Hash(strings.NewReader(e.Relations), path.Base(e.File)))
+		return nil
+	}))
+	built := harness.Built{Artifacts: slices.SortedFunc(maps.Keys(states), func(a, b attest.Artifact) int { return strings.Compare(a.Name, b.Name) })}
+	for _, a := range built.Artifacts {
+		built.States = append(built.States, states[a])
+	}
+	request, err := attest.ParseRequest(h.Request(t, version, nil).Request.Payload)
+	testkit.Check(t, err)
+	request.Source = source
+	request.Recipe = request.Recipe.WithDerivations(attest.DeriveRelations)
+	sealed, err := request.Seal(h.Publisher)
+	testkit.Check(t, err)
+	h.VoteAll(t, h.Submit(t, bus.SubmitRequest{Request: sealed}), built)
+	return list
+}
+
+// madeUpList gives paragraphs one source, no epochs, and files whose content is their path.
+func madeUpList(source, version string, paragraphs []string) string {
+	var list strings.Builder
+	for _, paragraph := range paragraphs {
+		for line := range strings.SplitSeq(paragraph, "\n") {
+			switch name, value, _ := strings.Cut(line, ": "); name {
+			case "Source", "Size", "SHA256", "SHA512":
+			case "Version":
+				fmt.Fprintf(&list, "Version: %s\nSource: %s (%s)\n", value[strings.IndexByte(value, ':')+1:], source, version)
+			case "Filename":
+				fmt.Fprintf(&list, "%s\nSize: %d\nSHA256: %v\n", line, len(value), attest.SHA256([]byte(value)))
+			default:
+				fmt.Fprintln(&list, line)
+			}
+		}
+		list.WriteByte('\n')
+	}
+	return list.String()
+}

@@ -1,0 +1,238 @@
+//go:build e2e
+
+package repositories_test
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+	"github.com/reprosign/reprosign/signer/key"
+)
+
+func (s *servedSuite) nextPolicy(change func(*policy.Policy)) {
+	s.t.Helper()
+	e := s.Successor(s.t, change)
+	s.SubmitPolicy(s.t, e)
+	<-s.Admitted
+	s.WantLogged(s.t, e.Digest())
+	s.Use(s.t, e)
+	s.client.Policy = s.Version
+	s.client.Key = s.Publisher
+}
+
+func (s *servedSuite) tell(q bus.WithdrawRequest) {
+	s.t.Helper()
+	_, err := s.PublisherConn.Withdraw(s.t.Context(), q)
+	testkit.Check(s.t, err)
+	harness.Settle(s.t, s.DSN)
+}
+
+func (s *servedSuite) withdraw(w attest.Withdrawal) attest.Digest {
+	s.t.Helper()
+	w.Role = attest.RoleAdmin
+	w.By = s.Admins[0].Name()
+	w.Reason = "malware"
+	w.At = attest.At(time.Now())
+	sealed := testkit.Must(w.Seal(s.Admins[0]))
+	s.tell(bus.WithdrawRequest{Withdrawal: sealed})
+	return sealed.Digest()
+}
+
+func (s *servedSuite) approve(a attest.Approval) {
+	s.t.Helper()
+	a.Reason = "it is fine"
+	a.At = attest.At(time.Now())
+	sealed := testkit.Must(a.Seal(s.Admins[0]))
+	testkit.Check(s.t, sealed.AddSignature(s.Admins[1]))
+	s.tell(bus.WithdrawRequest{Approval: sealed})
+}
+
+// wantWithdrawn lets a client read the notices, and asks it about a package.
+func (s *servedSuite) wantWithdrawn(client *repoevidence.Known, name string, want bool) {
+	s.t.Helper()
+	data, err := os.ReadFile(filepath.Join(s.dir, repoevidence.NoticesPath("stable")))
+	testkit.Check(s.t, err)
+	client.Learn(testkit.Must(repoevidence.ParseNotices(data)), testkit.Must(s.trust().Chain()))
+	if _, got := client.Withdrawal(sumOfPackage(name), ""); got != want {
+		s.t.Errorf("%s is withdrawn: %v, want %v", name, got, want)
+	}
+}
+
+func TestE2ENoticesReachTheRepositoryAlthoughItsIndexIsRefused(t *testing.T) {
+	t.Parallel()
+	s := newServedSuite(t, harness.Options{})
+	first := s.decide("stable", "signed", "aa")
+	second := s.decide("stable", "signed", "aa")
+	s.sign(nil, "aa")
+	s.withdraw(attest.Withdrawal{Release: second, OnlyRelease: true})
+	s.sign(nil, "aa")
+	s.wantRelease("aa", first)
+
+	var client repoevidence.Known
+	withdrawal := s.withdraw(attest.Withdrawal{Release: first})
+	s.withdraw(attest.Withdrawal{File: sumOfPackage("unbuilt")})
+	s.sign(publisher.ErrRefused, "aa")
+	s.wantWithdrawn(&client, "aa", true)
+	s.wantWithdrawn(&client, "unbuilt", true)
+
+	now := attest.At(time.Now())
+	s.approve(attest.Approval{Kind: attest.ApprovalLift, Digests: []attest.Digest{withdrawal}})
+	s.approve(attest.Approval{Kind: attest.ApprovalListing, Digests: []attest.Digest{sumOfPackage("blob")}, Until: now.Add(time.Hour)})
+	testkit.Check(t, os.RemoveAll(filepath.Join(s.dir, "reprosign")))
+	s.sign(nil, "aa", "blob")
+	s.verified(sumOfPackage("aa"))
+	s.wantWithdrawn(&client, "aa", false)
+	s.wantWarning("")
+	_, err := client.Exemption(sumOfPackage("blob"), s.Version.Admins, now)
+	testkit.Check(t, err)
+
+	s.nextPolicy(func(p *policy.Policy) {
+		s.Admins = append(s.Admins, evidencetest.Ed25519Key(t, "admin", "admin-3"))
+		p.Admins.Keys[1] = s.Admins[2].VerifierKey
+	})
+	s.sign(nil, "aa", "blob")
+	s.wantWarning("index exempt again")
+}
+
+func TestE2EServedEvidenceIsRepairedBeforeTheTrustFileChanges(t *testing.T) {
+	t.Parallel()
+	s := newServedSuite(t, harness.Options{Witnesses: 3})
+	left := s.decide("stable", "signed", "left")
+	stays := s.decide("stable", "signed", "stays")
+	index := s.sign(nil, "left", "stays")
+	s.decide("stable", "signed", "doubtful")
+	s.sign(nil, "doubtful", "stays")
+	for _, w := range s.WitnessServers {
+		w.Away.Store(true)
+	}
+	next := s.Successor(t, func(p *policy.Policy) {
+		p.Stolen = []policy.Stolen{{Key: p.Publishers[0].Key, Since: s.verified(sumOfPackage("doubtful")).LogIndex}}
+		s.Publisher = evidencetest.Ed25519Key(t, "next", s.Publisher.Name())
+		p.Publishers[0].Key = s.Publisher.VerifierKey
+	})
+	s.SubmitPolicy(t, next)
+	<-s.Admitted
+	s.Use(t, next)
+	s.client.Policy = s.Version
+	s.client.Key = s.Publisher
+
+	s.client.Deadline = time.Now()
+	s.sign(publisher.ErrPending, "doubtful", "stays")
+	if s.trust().Policy.Digest() == next.Digest() {
+		t.Error("the trust file is replaced while there can be no proofs")
+	}
+	for _, w := range s.WitnessServers {
+		w.Away.Store(false)
+	}
+	s.client.Deadline = time.Now().Add(10 * testkit.Patience)
+	s.WantLogged(t, next.Digest())
+	s.sign(nil, "doubtful", "stays")
+	if s.trust().Policy.Digest() != next.Digest() {
+		t.Error("the trust file is not replaced")
+	}
+	s.wantRelease("left", left)
+	s.wantRelease("stays", stays)
+	s.verified(index)
+	s.wantWarning("stolen")
+
+	again := s.decide("stable", "signed", "doubtful")
+	s.sign(nil, "doubtful", "stays")
+	s.wantRelease("doubtful", again)
+	s.wantWarning("")
+
+	// A restore can lose a policy that clients have.
+	path := filepath.Join(s.dir, repoevidence.TrustPath("stable"))
+	lost := testkit.Must(s.Successor(t, func(*policy.Policy) {}).Encode())
+	testkit.Check(t, os.WriteFile(path, lost, 0o644))
+	s.sign(nil, "stays")
+	s.wantWarning("is not replaced")
+	if !bytes.Equal(testkit.Must(os.ReadFile(path)), lost) {
+		t.Error("the trust file went back")
+	}
+}
+
+func TestE2EAnIndexWaitsForTheEvidenceOfItsPackages(t *testing.T) {
+	t.Parallel()
+	s := newServedSuite(t, harness.Options{})
+	s.Device.Fail(key.ErrUnavailable)
+	release := s.decide("stable", "logged", "aa")
+	s.onWait = func(reason string) {
+		if _, err := os.Stat(filepath.Join(s.dir, "dists/stable/InRelease")); err == nil {
+			t.Errorf("clients see the index while %s", reason)
+		}
+	}
+	s.sign(nil, "aa")
+	s.wantNoEvidence("aa")
+	s.wantWarning("not signed yet")
+
+	s.Device.Recover()
+	s.await(release, "signed")
+	other := testkit.Must(durable.TryLock(filepath.Join(s.dir, repoevidence.Directory("stable")), durable.Directory))
+	waited := errors.New("the run did not wait for the other hook")
+	s.onWait = func(reason string) {
+		if strings.Contains(reason, "another process") {
+			waited = other.Close()
+		}
+	}
+	s.sign(nil, "aa")
+	testkit.Check(t, waited)
+	s.wantRelease("aa", release)
+}
+
+func TestE2EEvidenceOfAnotherSuiteIsServedOnlyUnderAlso(t *testing.T) {
+	t.Parallel()
+	s := newServedSuite(t, harness.Options{})
+	s.nextPolicy(func(p *policy.Policy) {
+		other := p.Suites[0]
+		other.Name = "testing"
+		other.Indexes = nil
+		other.Certificates = []policy.Certificate{{Fingerprint: s.Certificate.Fingerprint(), Use: policy.UseArtifacts}}
+		p.Suites = append(p.Suites, other)
+		p.Publishers[0].Suites = append(p.Publishers[0].Suites, other.Name)
+	})
+	own := s.decide("stable", "signed", "aa")
+	other := s.decide("testing", "signed", "aa", "bb")
+	s.sign(nil, "aa", "bb")
+	s.wantNoEvidence("bb")
+	s.nextPolicy(func(p *policy.Policy) { p.Suites[0].Indexes[0].Also = []string{"testing"} })
+	s.sign(nil, "aa", "bb")
+	s.wantRelease("aa", own)
+	s.wantRelease("bb", other)
+}
+
+func TestE2EPublishFillsAnOlderRepositoryWithoutANewIndex(t *testing.T) {
+	t.Parallel()
+	upgraded := false
+	s := newServedSuite(t, harness.Options{Store: func(store coordinator.Store) coordinator.Store {
+		if upgraded {
+			return store
+		}
+		return struct{ coordinator.Store }{store} // its coordinator answers as older ones do
+	}})
+	index := s.publish(t, nil, builtDeb(t, "hello", "1")).SHA256
+	if !strings.Contains(strings.Join(s.notices, "\n"), "coordinator is too old") {
+		t.Errorf("warnings: %q", s.notices)
+	}
+	s.StopCoordinator()
+	upgraded = true
+	s.StartCoordinator(t)
+	if s.publish(t, nil) != nil {
+		t.Error("another index was signed")
+	}
+	s.verified(index)
+}
