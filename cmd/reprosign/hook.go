@@ -41,7 +41,7 @@ func (a *app) hookAptlyCommand() *cobra.Command {
 		Long: `Sign the distribution that aptly published in STAGING, a directory that clients do not read. Then copy
 its packages to PUBLISHED, and replace the index there in one step. Both directories contain dists and pool.
 
-If the index is refused, PUBLISHED stays as it is. If the command is interrupted, the next one finishes it.`,
+If the index is refused, clients keep the old one. If the command is interrupted, the next one finishes it.`,
 		Example: `  aptly publish update -skip-signing stable filesystem:staging:
   reprosign hook aptly /srv/apt-staging /srv/apt stable`,
 		Args: cobra.ExactArgs(3),
@@ -62,7 +62,7 @@ func (a *app) hookPacmanCommand() *cobra.Command {
 signatures in one step. Without packages, have the database signed as it is. The flags of this command come
 before the name of the tool, and the tool's options after it.
 
-If the database is refused, every file stays as it is. If the command is interrupted, the next one finishes it.`,
+If the database is refused, clients keep the old one. If the command is interrupted, the next one finishes it.`,
 		Example: `  reprosign hook pacman repo-add -R /srv/pacman/core.db.tar.gz /srv/pacman/hello-1-1-any.pkg.tar.zst
   reprosign hook pacman --index core repo-remove /srv/pacman/core.db.tar.gz hello`,
 		Args: cobra.MinimumNArgs(2),

@@ -202,6 +202,9 @@ directory. For a database it writes files with the same name and the endings .si
 verifies signatures and evidence against the pinned policy of --trust. Old signatures stay until all new files
 are complete.
 
+Before that it fills the directory reprosign, for users' machines that check packages. This is beside dists, or
+else beside FILE.
+
 A files database beside the database (NAME.files) is signed too. It must list the same packages. If NAME.db or
 NAME.files is a link to the signed file, its signature is also written under the name that pacman asks for.
 

@@ -410,3 +410,18 @@ func TestIndexSignRefusesASignedIndexThatCheckRefusesNow(t *testing.T) {
 		}
 	}
 }
+
+// FileDecisions implements bus.ListedAPI.
+func (c *coordinator) FileDecisions(context.Context, []string, []attest.Digest) ([]bus.FileDecision, *bus.Error) {
+	return nil, nil
+}
+
+// ChangedFiles implements bus.ListedAPI.
+func (c *coordinator) ChangedFiles(context.Context, []string, int64) (bus.Changes, *bus.Error) {
+	return bus.Changes{All: true}, nil
+}
+
+// Notices implements bus.ListedAPI.
+func (c *coordinator) Notices(context.Context, []string, int64) ([]bus.Notice, *bus.Error) {
+	return nil, nil
+}

@@ -25,10 +25,12 @@ an index: for the signer, a new repository replaces the one before it.
 
 The index lists one version of each package. A new version replaces the old one; the old file stays, for clients
 that still have the old index. --remove removes a package from the index and deletes its file. Use it for
-packages that were withdrawn. If nothing is new, nothing changes, unless half of the index's validity is over,
+packages that were withdrawn. If nothing is new, the index stays, unless half of the index's validity is over,
 the policy has another validity or other certificates, or the evidence would not verify with the newest trust
 file. A lower version is refused unless the admins exempt it. While the index lists a withdrawn package, the
 command fails, also if nothing is new.
+
+Each run also completes DIR/reprosign: evidence, trust file and withdrawals for machines that check packages.
 
 If the command is interrupted or times out, the next run first publishes that index, or discards it if it is
 refused.

@@ -62,6 +62,9 @@ func (u *update) carryOver(ctx context.Context, x Index) (*listing, error) {
 	if err != nil {
 		return nil, err
 	}
+	if x.SHA256 == before.Index && !changes.All && len(changes.Files) == 0 {
+		changes.LogSize = before.LogSize // a run with nothing new changes no file
+	}
 	changed := set{}
 	for _, file := range changes.Files {
 		changed[file] = true

@@ -49,14 +49,15 @@ func (u *update) advanceTrust(ctx context.Context) error {
 	return install(path, data)
 }
 
-// supersedes reports whether a trust file has one of our policies, or is missing or damaged.
+// supersedes reports whether clients with a trust file accept ours, or the file is missing or damaged.
+// Its policy need not be one of ours: a restore may have lost it.
 func (u *update) supersedes(path string) bool {
 	served, err := verify.ReadTrust(path)
 	if err != nil {
 		return !errors.Is(err, policy.ErrUnreadable) // a later version wrote it
 	}
-	_, known := u.chain.ByDigest(served.Policy.Digest())
-	return known
+	followed, err := verify.Follow(served, append(slices.Clone(u.newest.History), u.newest.Policy))
+	return err == nil && followed.Policy.Digest() == u.newest.Policy.Digest()
 }
 
 // repair loads the inventory. If the policy has changed since, it replaces all evidence that no longer verifies.

@@ -3,12 +3,22 @@
 package repositories_test
 
 import (
+	"errors"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/format/repoevidence"
 	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+	"github.com/reprosign/reprosign/signer/key"
 )
 
 func TestLongEveryToolServesEvidenceBelowTheBaseURL(t *testing.T) {
@@ -29,4 +39,79 @@ func TestLongEveryToolServesEvidenceBelowTheBaseURL(t *testing.T) {
 			s.verified(attest.SHA256(l.read(indexes[tool.format])))
 		})
 	}
+}
+
+func TestLongAnIndexWaitsForTheEvidenceOfItsPackages(t *testing.T) {
+	t.Parallel()
+	s := newServedSuite(t, harness.Options{})
+	s.Device.Fail(key.ErrUnavailable)
+	release := s.decide("stable", "logged", "aa")
+	s.onWait = func(reason string) {
+		if _, err := os.Stat(filepath.Join(s.dir, "dists/stable/InRelease")); err == nil {
+			t.Errorf("clients see the index while %s", reason)
+		}
+	}
+	s.sign(nil, "aa")
+	s.wantNoEvidence("aa")
+	s.wantWarning("not signed yet")
+
+	s.Device.Recover()
+	s.await(release, "signed")
+	other := testkit.Must(durable.TryLock(filepath.Join(s.dir, repoevidence.Directory("stable")), durable.Directory))
+	waited := errors.New("the run did not wait for the other hook")
+	s.onWait = func(reason string) {
+		if strings.Contains(reason, "another process") {
+			waited = other.Close()
+		}
+	}
+	s.sign(nil, "aa")
+	testkit.Check(t, waited)
+	s.wantRelease("aa", release)
+}
+
+func TestLongEvidenceOfAnotherSuiteIsServedOnlyUnderAlso(t *testing.T) {
+	t.Parallel()
+	s := newServedSuite(t, harness.Options{UnsignedAfter: time.Millisecond})
+	s.nextPolicy(func(p *policy.Policy) {
+		other := p.Suites[0]
+		other.Name = "testing"
+		other.Indexes = nil
+		other.Certificates = nil // its evidence has no signatures
+		p.Suites = append(p.Suites, other)
+		p.Publishers[0].Suites = append(p.Publishers[0].Suites, other.Name)
+	})
+	own := s.decide("stable", "signed", "aa")
+	other := s.decide("testing", "logged", "aa", "bb")
+	testkit.Eventually(t, "unsigned evidence", func() bool {
+		_, err := s.Reader.Evidence(t.Context(), other)
+		return err == nil
+	})
+	s.sign(nil, "aa", "bb")
+	s.wantNoEvidence("bb")
+	s.nextPolicy(func(p *policy.Policy) { p.Suites[0].Indexes[0].Also = []string{"testing"} })
+	s.sign(nil, "aa", "bb")
+	s.wantRelease("aa", own)
+	s.wantRelease("bb", other)
+}
+
+func TestLongPublishFillsAnOlderRepositoryWithoutANewIndex(t *testing.T) {
+	t.Parallel()
+	upgraded := false
+	s := newServedSuite(t, harness.Options{Store: func(store coordinator.Store) coordinator.Store {
+		if upgraded {
+			return store
+		}
+		return struct{ coordinator.Store }{store} // its coordinator answers as older ones do
+	}})
+	index := s.publish(t, nil, builtDeb(t, "hello", "1")).SHA256
+	if !strings.Contains(strings.Join(s.notices, "\n"), "coordinator is too old") {
+		t.Errorf("warnings: %q", s.notices)
+	}
+	s.StopCoordinator()
+	upgraded = true
+	s.StartCoordinator(t)
+	if s.publish(t, nil) != nil {
+		t.Error("another index was signed")
+	}
+	s.verified(index)
 }

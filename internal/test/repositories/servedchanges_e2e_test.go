@@ -4,24 +4,19 @@ package repositories_test
 
 import (
 	"bytes"
-	"errors"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
-	"github.com/reprosign/reprosign/signer/key"
 )
 
 func (s *servedSuite) nextPolicy(change func(*policy.Policy)) {
@@ -164,75 +159,9 @@ func TestE2EServedEvidenceIsRepairedBeforeTheTrustFileChanges(t *testing.T) {
 	if !bytes.Equal(testkit.Must(os.ReadFile(path)), lost) {
 		t.Error("the trust file went back")
 	}
-}
-
-func TestE2EAnIndexWaitsForTheEvidenceOfItsPackages(t *testing.T) {
-	t.Parallel()
-	s := newServedSuite(t, harness.Options{})
-	s.Device.Fail(key.ErrUnavailable)
-	release := s.decide("stable", "logged", "aa")
-	s.onWait = func(reason string) {
-		if _, err := os.Stat(filepath.Join(s.dir, "dists/stable/InRelease")); err == nil {
-			t.Errorf("clients see the index while %s", reason)
-		}
+	s.nextPolicy(func(p *policy.Policy) { p.Serial += 100 }) // as the policy of the restore does
+	s.sign(nil, "stays")
+	if s.trust().Policy.Digest() != s.Version.Digest {
+		t.Errorf("the trust file does not pass the lost policy: %q", s.notices)
 	}
-	s.sign(nil, "aa")
-	s.wantNoEvidence("aa")
-	s.wantWarning("not signed yet")
-
-	s.Device.Recover()
-	s.await(release, "signed")
-	other := testkit.Must(durable.TryLock(filepath.Join(s.dir, repoevidence.Directory("stable")), durable.Directory))
-	waited := errors.New("the run did not wait for the other hook")
-	s.onWait = func(reason string) {
-		if strings.Contains(reason, "another process") {
-			waited = other.Close()
-		}
-	}
-	s.sign(nil, "aa")
-	testkit.Check(t, waited)
-	s.wantRelease("aa", release)
-}
-
-func TestE2EEvidenceOfAnotherSuiteIsServedOnlyUnderAlso(t *testing.T) {
-	t.Parallel()
-	s := newServedSuite(t, harness.Options{})
-	s.nextPolicy(func(p *policy.Policy) {
-		other := p.Suites[0]
-		other.Name = "testing"
-		other.Indexes = nil
-		other.Certificates = []policy.Certificate{{Fingerprint: s.Certificate.Fingerprint(), Use: policy.UseArtifacts}}
-		p.Suites = append(p.Suites, other)
-		p.Publishers[0].Suites = append(p.Publishers[0].Suites, other.Name)
-	})
-	own := s.decide("stable", "signed", "aa")
-	other := s.decide("testing", "signed", "aa", "bb")
-	s.sign(nil, "aa", "bb")
-	s.wantNoEvidence("bb")
-	s.nextPolicy(func(p *policy.Policy) { p.Suites[0].Indexes[0].Also = []string{"testing"} })
-	s.sign(nil, "aa", "bb")
-	s.wantRelease("aa", own)
-	s.wantRelease("bb", other)
-}
-
-func TestE2EPublishFillsAnOlderRepositoryWithoutANewIndex(t *testing.T) {
-	t.Parallel()
-	upgraded := false
-	s := newServedSuite(t, harness.Options{Store: func(store coordinator.Store) coordinator.Store {
-		if upgraded {
-			return store
-		}
-		return struct{ coordinator.Store }{store} // its coordinator answers as older ones do
-	}})
-	index := s.publish(t, nil, builtDeb(t, "hello", "1")).SHA256
-	if !strings.Contains(strings.Join(s.notices, "\n"), "coordinator is too old") {
-		t.Errorf("warnings: %q", s.notices)
-	}
-	s.StopCoordinator()
-	upgraded = true
-	s.StartCoordinator(t)
-	if s.publish(t, nil) != nil {
-		t.Error("another index was signed")
-	}
-	s.verified(index)
 }
