@@ -10,8 +10,11 @@ import (
 	"github.com/reprosign/reprosign/internal/base/process"
 )
 
-// cliName is the command that people type; the demo types it for them.
-const cliName = "reprosign"
+// The commands that people type; the demo types them.
+const (
+	cliName      = "reprosign"
+	verifierName = "reprosign-verify"
+)
 
 // reprosign runs the command and returns its standard output without the last
 // line break. What it said on standard error is in the error.

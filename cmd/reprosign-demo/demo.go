@@ -39,6 +39,7 @@ type demo struct {
 	policy       *policy.Version
 	witnesses    []settings.WitnessAddress
 	publisher    *bus.Conn
+	user         *aptClient // with the check enabled; nil if the demo leaves that out
 
 	summary summary
 }
@@ -92,7 +93,7 @@ func (d *demo) runSteps(ctx context.Context) error {
 		return err
 	}
 	for _, step := range []func(context.Context) error{
-		d.setUp, d.releaseAll, d.publish, d.attack, d.auditSignatures, d.conclude,
+		d.setUp, d.releaseAll, d.publish, d.attack, d.auditSignatures, d.useStolenKey, d.conclude,
 	} {
 		if err := step(ctx); err != nil {
 			return err

@@ -147,7 +147,8 @@ func checkRefusals(t *testing.T, s summary) {
 	}
 	want := map[string]int{signerName: 3, coordinatorName: 1, "gpg --verify": 1, "reprosign verify": 1}
 	if s.Repository != nil {
-		want[signerName]++ // the index with a package that nobody rebuilt
+		want[signerName]++   // the index with a package that nobody rebuilt
+		want[verifierName]++ // the same, signed with the stolen key
 	}
 	if diff := cmp.Diff(want, by); diff != "" {
 		t.Errorf("refusals (-want +got):\n%s", diff)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
@@ -48,10 +49,10 @@ func (d *demo) publish(ctx context.Context) error {
 	if err := d.install(ctx, r); err != nil {
 		return err
 	}
-	uncovered, err := d.packUncovered(ctx)
-	if err != nil {
+	if err := d.packUncovered(ctx); err != nil {
 		return err
 	}
+	uncovered := d.uncoveredPath()
 	d.screen.event("attacker", "adds %s, which nobody rebuilt, and requests a signature for the new index", filepath.Base(uncovered))
 	said, _, err := d.try(ctx, d.publishArgs(uncovered)...)
 	refused := err != nil && strings.Contains(said, filepath.Base(uncovered))
@@ -68,84 +69,81 @@ func (d *demo) publishArgs(file string) []string {
 	return append(d.publisherArgs("publish"), d.workspace.result(repositoryDir), file, "--suite", repositorySuite, "--trust", d.policyPath())
 }
 
-// installConfig is read after the machine's own configuration. Its hooks are about the
-// machine, and its own user may not read everybody's results.
-const installConfig = `#clear APT::Update::Post-Invoke;
-#clear APT::Update::Post-Invoke-Success;
-#clear APT::Update::Pre-Invoke;
-#clear DPkg::Pre-Invoke;
-#clear DPkg::Post-Invoke;
-#clear DPkg::Pre-Install-Pkgs;
-#clear Acquire::IndexTargets;
-Acquire::IndexTargets::deb::Packages { MetaKey "$(COMPONENT)/binary-$(ARCHITECTURE)/Packages"; flatMetaKey "Packages"; ShortDescription "Packages"; Description "$(RELEASE)/$(COMPONENT) $(ARCHITECTURE) Packages"; Optional "0"; };
-Acquire::Languages "none";
-APT::Sandbox::User "";
-APT::Install-Recommends "false";
-Dir "%[1]s/";
-Dir::State::status "%[1]s/var/lib/dpkg/status";
-Dir::Bin::dpkg "/usr/bin/dpkg";
-DPkg::Options { "--root=%[1]s"; "--force-not-root"; "--force-script-chrootless"; "--log=%[1]s/var/log/dpkg.log"; };
-`
+// mirrorDir is the copy of the repository that users install from, and that the attacker changes.
+func (d *demo) mirrorDir() string { return d.workspace.party("mirror") }
 
-// install has apt install the package into a root directory of its own, with no other
-// source and no other key than the repository's.
+func (d *demo) mirrorURL() string { return "file:" + d.mirrorDir() }
+
+// install has a user enable the check of the repository, and install the package.
 func (d *demo) install(ctx context.Context, r *release) error {
-	root, err := d.workspace.directory(publicDir, "apt")
+	if err := os.CopyFS(d.mirrorDir(), os.DirFS(d.workspace.result(repositoryDir))); err != nil {
+		return fmt.Errorf("copying the repository: %w", err)
+	}
+	client, err := d.newAptClient("apt")
 	if err != nil {
 		return err
 	}
-	for _, dir := range []string{
-		"etc/apt/sources.list.d", "etc/apt/preferences.d", "etc/apt/apt.conf.d", "etc/apt/trusted.gpg.d", "var/lib/apt/lists/partial",
-		"var/cache/apt/archives/partial", "var/lib/dpkg/info", "var/lib/dpkg/updates", "var/log/apt", "tmp",
-	} {
-		if err := os.MkdirAll(filepath.Join(root, dir), publicDir); err != nil {
-			return err
-		}
-	}
-	// The path of the results may have spaces, which an option in sources.list cannot hold.
-	results := filepath.Join(root, "results")
-	if err := os.Symlink(d.workspace.results, results); err != nil {
+	if err := d.enableCheck(ctx, client); err != nil {
 		return err
 	}
-	settings := fmt.Sprintf(installConfig, root)
-	source := fmt.Sprintf("deb [signed-by=%s] file:%s %s main\n", filepath.Join(results, repositoryCertificate), filepath.Join(results, repositoryDir), repositorySuite)
-	for name, text := range map[string]string{"apt.conf": settings, "etc/apt/sources.list": source, "var/lib/dpkg/status": ""} {
-		if err := writePublic(filepath.Join(root, name), []byte(text)); err != nil {
-			return err
-		}
+	said, err := client.install(ctx, r.name)
+	if err != nil {
+		return err
 	}
-	for _, args := range [][]string{{"--error-on=any", "update"}, {"install", "--yes", r.name}} {
-		if _, err := output(ctx, root, aptProgram, append([]string{"-c", filepath.Join(root, "apt.conf"), "-qq"}, args...)...); err != nil {
-			return err
-		}
+	if _, verdict, checked := strings.Cut(said, verifierName+": "); checked {
+		d.screen.good("apt hook", "%s", firstLine(verdict))
 	}
-	installed, err := output(ctx, root, "dpkg-query", "--admindir="+filepath.Join(root, "var/lib/dpkg"), "--show", "--showformat=${Package} ${Version}", r.name)
+	installed, err := client.installed(ctx)
 	if err != nil {
 		return err
 	}
 	d.expect(installed == r.name+" "+r.version, "apt installed %q, expected %s %s", installed, r.name, r.version)
-	d.screen.good("apt", "trusts only the certificate of the index, and installs %s into a temporary directory", installed)
+	d.screen.good("apt", "installs %s into a temporary directory", installed)
 	d.summary.Repository = &repositorySummary{
 		Suite: repositorySuite, Directory: repositoryDir, Certificate: repositoryCertificate, Installed: installed,
 	}
 	return nil
 }
 
+// enableCheck has a client verify what it installs, unless this machine lacks the program for that.
+func (d *demo) enableCheck(ctx context.Context, c *aptClient) error {
+	verifier := filepath.Join(d.supervisor.bin, verifierName)
+	if _, err := os.Stat(verifier); err != nil {
+		d.leaveOut("the check at install time", fmt.Errorf("%w; install the package %s", err, verifierName))
+		return nil
+	}
+	d.screen.event("user", "runs %s enable once, so that apt also checks the votes", verifierName)
+	d.user = c
+	_, err := c.run(ctx, verifier, "enable", repositorySuite, "--apt", d.mirrorURL(), "--suite", repositorySuite, "--trust", d.policyPath(),
+		"--operators", strconv.Itoa(threshold), "--witnessed", "--state", c.path("var/lib/"+verifierName))
+	return err
+}
+
+// The package that nobody rebuilt.
+const (
+	uncoveredName    = "uncovered"
+	uncoveredVersion = "1.0"
+)
+
+func (d *demo) uncoveredPath() string {
+	return d.workspace.party(uncoveredName + "_" + uncoveredVersion + "_all.deb")
+}
+
 // packUncovered builds a package without asking any rebuilder.
-func (d *demo) packUncovered(ctx context.Context) (string, error) {
-	dir, err := d.workspace.directory(publicDir, "uncovered")
+func (d *demo) packUncovered(ctx context.Context) error {
+	dir, err := d.workspace.directory(publicDir, uncoveredName)
 	if err != nil {
-		return "", err
+		return err
 	}
 	control := filepath.Join(dir, "DEBIAN")
 	if err := os.Mkdir(control, publicDir); err != nil {
-		return "", err
+		return err
 	}
-	text := "Package: uncovered\nVersion: 1.0\nArchitecture: all\nMaintainer: nobody <nobody@demo.reprosign.example>\nDescription: built by one party alone\n"
+	text := "Package: " + uncoveredName + "\nVersion: " + uncoveredVersion +
+		"\nArchitecture: all\nMaintainer: nobody <nobody@demo.reprosign.example>\nDescription: built by one party alone\n"
 	if err := writePublic(filepath.Join(control, "control"), []byte(text)); err != nil {
-		return "", err
+		return err
 	}
-	file := filepath.Join(d.workspace.work, "uncovered_1.0_all.deb")
-	_, err = output(ctx, d.workspace.work, "dpkg-deb", "--root-owner-group", "--build", dir, file)
-	return file, err
+	_, err = output(ctx, d.workspace.work, "dpkg-deb", "--root-owner-group", "--build", dir, d.uncoveredPath())
+	return err
 }

@@ -1,0 +1,79 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/process"
+)
+
+// aptClient is a user's machine: a root directory for apt, with no other source and no other key
+// than those of the demo's repository.
+type aptClient struct{ root string }
+
+// aptClientConfig takes the place of the machine's own configuration. apt does not download as
+// its own user, who may not read everybody's results.
+const aptClientConfig = `Dir "%[1]s/";
+Dir::State::status "%[1]s/var/lib/dpkg/status";
+Dir::Bin::dpkg "/usr/bin/dpkg";
+Acquire::Languages "none";
+APT::Sandbox::User "";
+APT::Install-Recommends "false";
+DPkg::Options { "--root=%[1]s"; "--force-not-root"; "--force-script-chrootless"; "--log=%[1]s/var/log/dpkg.log"; };
+`
+
+func (d *demo) newAptClient(name string) (*aptClient, error) {
+	root, err := d.workspace.directory(publicDir, name)
+	if err != nil {
+		return nil, err
+	}
+	c := &aptClient{root}
+	for _, dir := range []string{
+		"etc/apt/sources.list.d", "etc/apt/preferences.d", "etc/apt/apt.conf.d", "etc/apt/trusted.gpg.d", "var/lib/apt/lists/partial",
+		"var/cache/apt/archives/partial", "var/lib/dpkg/info", "var/lib/dpkg/updates", "var/log/apt", "tmp",
+	} {
+		if err := os.MkdirAll(c.path(dir), publicDir); err != nil {
+			return nil, err
+		}
+	}
+	for file, content := range map[string][]byte{
+		"apt.conf":             fmt.Appendf(nil, aptClientConfig, root),
+		"etc/apt/sources.list": fmt.Appendf(nil, "deb [signed-by=%s] %s %s main\n", c.path(repositoryCertificate), d.mirrorURL(), repositorySuite),
+		"var/lib/dpkg/status":  nil,
+		repositoryCertificate:  d.certificates[indexKey].Binary(),
+	} {
+		if err := writePublic(c.path(file), content); err != nil {
+			return nil, err
+		}
+	}
+	return c, nil
+}
+
+func (c *aptClient) path(name string) string { return filepath.Join(c.root, name) }
+
+// run runs a program on the machine, and returns all that it printed, also if it failed.
+func (c *aptClient) run(ctx context.Context, program string, args ...string) (string, error) {
+	env := append(os.Environ(), "LC_ALL=C.UTF-8", "APT_CONFIG="+c.path("apt.conf"))
+	stdout, stderr, err := process.Tool{Program: program, Args: args, Dir: c.root, Env: env}.Output(ctx)
+	if err != nil {
+		err = fmt.Errorf("running %s %s: %w\n%s%s", filepath.Base(program), strings.Join(args, " "), err, stdout, stderr)
+	}
+	return stdout + stderr, err
+}
+
+// install gets the index and installs a package. It returns what the installation printed.
+func (c *aptClient) install(ctx context.Context, name string) (string, error) {
+	if _, err := c.run(ctx, aptProgram, "-qq", "--error-on=any", "update"); err != nil {
+		return "", err
+	}
+	return c.run(ctx, aptProgram, "-qq", "install", "--yes", name)
+}
+
+// installed returns name and version of each package that dpkg has unpacked, one a line.
+func (c *aptClient) installed(ctx context.Context) (string, error) {
+	list, err := output(ctx, c.root, "dpkg-query", "--admindir="+c.path("var/lib/dpkg"), "--show", "--showformat=${Package} ${Version}\n")
+	return strings.TrimSpace(list), err
+}

@@ -1,0 +1,95 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/signer/key"
+)
+
+// useStolenKey signs an index past the signer, and offers it to apt without and with the check.
+// It comes after the count of signatures, which would show the theft.
+func (d *demo) useStolenKey(ctx context.Context) error {
+	if d.user == nil {
+		return nil
+	}
+	d.screen.section("A stolen signing key")
+	d.screen.live("trying the stolen key")
+	d.screen.explain("The attacker now has the mirror and the signer's access to the HSM. The next count would show that,\nbut too late for those who install in the meantime.")
+	if err := d.forgeIndex(ctx); err != nil {
+		return fmt.Errorf("signing an index with the stolen key: %w", err)
+	}
+	d.screen.event("attacker", "signs an index that lists the package %s, which nobody rebuilt", uncoveredName)
+
+	plain, err := d.newAptClient("plain-apt")
+	if err != nil {
+		return err
+	}
+	if _, err := plain.install(ctx, uncoveredName); err != nil {
+		return err
+	}
+	d.screen.notable("plain apt", "checks only the key, and installs it")
+
+	said, failed := d.user.install(ctx, uncoveredName)
+	installed, err := d.user.installed(ctx)
+	if err != nil {
+		return err
+	}
+	_, why, named := strings.Cut(said, " is refused: ")
+	refused := failed != nil && named && installed == d.summary.Repository.Installed
+	d.expect(refused, "%s did not stop a package that nobody rebuilt; apt has installed %q, and said: %s", verifierName, installed, said)
+	if refused {
+		d.summary.Refusals = append(d.summary.Refusals, refusal{Tried: "get a package installed with the stolen signing key", By: verifierName, Reason: firstLine(why)})
+		d.screen.good("apt hook", "stops apt before anything is unpacked: %s", firstLine(why))
+	}
+	return nil
+}
+
+// forgeIndex adds the package that nobody rebuilt to the mirror.
+func (d *demo) forgeIndex(ctx context.Context) (err error) {
+	r, err := repository.Open(d.mirrorDir(), policy.IndexApt, repositorySuite)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, r.Close()) }()
+	if err := r.Add(d.uncoveredPath()); err != nil {
+		return err
+	}
+	index, err := r.Write(r.NextDate(time.Now()), 0)
+	if err != nil {
+		return err
+	}
+	if err := d.signPastSigner(ctx, index); err != nil {
+		return err
+	}
+	return r.Publish()
+}
+
+// signPastSigner asks the HSM itself for the InRelease file of a Release file.
+func (d *demo) signPastSigner(ctx context.Context, release string) error {
+	text, err := os.ReadFile(release)
+	if err != nil {
+		return err
+	}
+	stolen, err := d.hsm.operator.Open(ctx, indexKey)
+	if err != nil {
+		return err
+	}
+	signature, err := openpgp.SignText(d.certificates[indexKey], key.Signer(ctx, stolen), text, openpgp.Options{Created: time.Now().Truncate(time.Second)})
+	if err != nil {
+		return err
+	}
+	signed, err := openpgp.EncodeCleartext(text, signature)
+	if err != nil {
+		return err
+	}
+	return writePublic(filepath.Join(filepath.Dir(release), "InRelease"), signed)
+}
