@@ -4,14 +4,10 @@ package guides_test
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/reprosign/reprosign/internal/test/harness"
-	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 const (
@@ -21,11 +17,12 @@ const (
 )
 
 // decade is an installation with a second rebuilder, a witness, a web server for its repositories,
-// and a user's machine.
+// and two users' machines.
 type decade struct {
 	*harness.Guide
 
-	one, gamma, witness, web, user *harness.Machine
+	one, gamma, witness, web *harness.Machine
+	user, sleeper            *harness.Machine // the second is off from the first day to the last
 
 	now                  time.Time
 	year, version        int
@@ -35,9 +32,10 @@ type decade struct {
 
 func newDecade(t *testing.T) *decade {
 	t.Helper()
-	g := harness.NewGuide(t, "one", "gamma", "witness", "web", "user")
+	g := harness.NewGuide(t, "one", "gamma", "witness", "web", "user", "sleeper")
 	d := &decade{
-		Guide: g, one: g.Machines["one"], gamma: g.Machines["gamma"], witness: g.Machines["witness"], web: g.Machines["web"], user: g.Machines["user"],
+		Guide: g, one: g.Machines["one"], gamma: g.Machines["gamma"], witness: g.Machines["witness"], web: g.Machines["web"],
+		user: g.Machines["user"], sleeper: g.Machines["sleeper"],
 		now: time.Date(2031, time.March, 1, 12, 0, 0, 0, time.UTC), keys: []string{"stable", "stable.apt", "stable.core"},
 	}
 	clock := withClock(t, g)
@@ -46,20 +44,11 @@ func newDecade(t *testing.T) *decade {
 		m.Mounts = library + "mount -t overlay none -o lowerdir=" + clock + "/etc:/etc /etc"
 	}
 
-	// What the user installs stays from shell to shell. Not every file system can hold an overlay's changes.
-	changes := filepath.Join(g.Dir, "user")
-	testkit.Check(t, syscall.Mount("none", changes, "tmpfs", 0, ""))
-	t.Cleanup(func() {
-		if err := os.NewSyscallError("umount", syscall.Unmount(changes, syscall.MNT_DETACH)); err != nil {
-			t.Error(err)
-		}
-	})
-	d.user.Mounts = `mkdir -p /srv/etc /srv/etc.work /srv/usr /srv/usr.work /srv/var /srv/var.work
-mount -t overlay none -o lowerdir=/usr,upperdir=/srv/usr,workdir=/srv/usr.work /usr
-mount -t overlay none -o lowerdir=/var,upperdir=/srv/var,workdir=/srv/var.work /var
-` + library + "mount -t overlay none -o lowerdir=" + clock + "/etc:/etc,upperdir=/srv/etc,workdir=/srv/etc.work /etc"
-	// The clients date their copies as the server does. These dates must not move with the clock.
-	d.user.Env = []string{"NO_FAKE_STAT=1", "FAKE_UTIME=0"}
+	for _, m := range []*harness.Machine{d.user, d.sleeper} {
+		m.Mounts = harness.Overlay(t, "/usr") + harness.Overlay(t, "/var") + library + harness.Overlay(t, "/etc", clock+"/etc")
+		// The clients date their copies as the server does. These dates must not move with the clock.
+		m.Env = []string{"NO_FAKE_STAT=1", "FAKE_UTIME=0"}
+	}
 	setClock(t, g, d.now)
 	return d
 }
@@ -71,7 +60,7 @@ func download(name, file string) string {
 	return fmt.Sprintf(`curl -fsS --compressed -o %s.json "%s/api/v1/artifacts/$(cat %s | sha256sum | cut -c -64)/evidence"`+"\n", name, decadeDashboard, file)
 }
 
-// install is the first day. pacman's packages are not rebuilt, because that requires Arch Linux's archives.
+// install is the first day. pacman's packages are exempt, because rebuilding them requires Arch Linux's archives.
 func (d *decade) install(t *testing.T) {
 	t.Helper()
 	d.one.Run(t, `mkdir /home/www /home/built
@@ -86,10 +75,13 @@ cp /srv/one/invitation.json /home`)
 	d.edit(t, "--add /home/gamma.txt --add "+d.witnessDir+"/request.txt")
 	d.gamma.Start(t, "reprosign run "+d.gammaDir)
 	d.startWeb(t)
+	d.build(t, "unchanged")
 	d.release(t)
-	d.one.Run(t, "cp /home/built/hello_*.deb /home/hello_1_all.deb\n"+download("/home/first", "/home/hello_1_all.deb"))
-	d.setUpClients(t)
-	d.upgradeClients(t)
+	d.one.Run(t, "cp /home/built/hello_*.deb /home/hello_2_all.deb\n"+download("/home/first", "/home/hello_2_all.deb"))
+	d.one.Run(t, "reprosign publish /home/www/apt --index apt /home/built/unchanged_*.deb")
+	setUpClients(t, d.user)
+	setUpClients(t, d.sleeper)
+	d.upgrade(t, d.user)
 }
 
 func (d *decade) startWeb(t *testing.T) {
@@ -180,41 +172,6 @@ runuser -u nobody -- env PKGEXT=.pkg.tar.zst makepkg --nodeps
 printf 'pkgname = hello\npkgbase = hello\npkgver = %[1]d-1\narch = any\nsize = 1\n' >.PKGINFO
 mkdir -p usr/share && echo %[1]d >usr/share/hello
 bsdtar --zstd -cf hello-%[1]d-1-any.pkg.tar.zst .PKGINFO usr
+reprosign index exempt *.pkg.tar.zst --until "$(date -I -d '30 days')" --reason 'not rebuilt' --key /srv/one/private/admin/example.pem
 reprosign publish /home/www/pacman --index core *.pkg.tar.zst`, d.version))
-}
-
-// asUser runs a script on the user's machine, where the keyring packages write to /usr/share/keyrings.
-func (d *decade) asUser(t *testing.T, script string) string {
-	t.Helper()
-	return d.user.Run(t, "umount /usr/share/keyrings\ntrap 'gpgconf --homedir /etc/pacman.d/gnupg --kill all' EXIT\n"+script)
-}
-
-// asOnArch has pacman-key read the keyrings that packages install. Debian's has another directory.
-const asOnArch = "mkdir -p /usr/share/pacman/keyrings\nmount --bind /usr/share/pacman/keyrings /usr/share/keyrings\n"
-
-// setUpClients is the only time that the user gets keys by hand.
-func (d *decade) setUpClients(t *testing.T) {
-	t.Helper()
-	d.asUser(t, `rm -rf /etc/apt /var/lib/apt/lists/* /etc/pacman.d/gnupg /var/lib/pacman
-mkdir -p /etc/apt/sources.list.d /etc/apt/preferences.d /etc/apt/apt.conf.d /etc/pacman.d/gnupg /var/lib/pacman
-keyring=/usr/share/keyrings/log.example.org-stable.apt.gpg
-cp /home/www/trust/stable.apt.pgp $keyring
-echo "deb [signed-by=$keyring] `+decadeWeb+`/apt stable main" >/etc/apt/sources.list
-apt-get --error-on=any update
-apt-get --yes install hello log.example.org-keyring
-`+asOnArch+`
-printf '[options]\nArchitecture = auto\n[core]\nSigLevel = PackageNever DatabaseRequired\nServer = `+decadeWeb+`/pacman\n' >/etc/pacman.conf
-echo disable-dirmngr >/etc/pacman.d/gnupg/gpg.conf
-pacman-key --init
-pacman-key --add /home/www/trust/stable.core.pgp
-pacman-key --lsign-key "$(gpg --homedir /etc/pacman.d/gnupg --with-colons --show-keys /home/www/trust/stable.core.pgp | awk -F: '/^fpr/ { print $10; exit }')"
-pacman --noconfirm -Sy hello log.example.org-stable.core-keyring`)
-}
-
-func (d *decade) upgradeClients(t *testing.T) {
-	t.Helper()
-	harness.Expect(t, d.asUser(t, `apt-get --error-on=any update
-apt-get --yes upgrade
-`+asOnArch+`pacman --noconfirm -Syu
-echo "apt has $(cat /usr/bin/hello), pacman has $(cat /usr/share/hello)."`), fmt.Sprintf("apt has %d, pacman has %[1]d.", d.version))
 }

@@ -12,7 +12,8 @@ import (
 
 // An installation lives through ten years, with the real programs and a simulated clock. After each
 // step, an apt and a pacman client of the first year upgrade and get the newest package, and the
-// first file verifies with the newest trust file.
+// first file verifies with the newest trust file. The clients check the evidence of all that they
+// install, which they enable on the first day.
 func TestLongAnInstallationLastsTenYears(t *testing.T) {
 	t.Parallel()
 	d := newDecade(t)
@@ -39,12 +40,13 @@ func TestLongAnInstallationLastsTenYears(t *testing.T) {
 		d.renew(t)
 		year.do(t)
 		d.release(t)
-		d.upgradeClients(t)
+		d.upgradeChecked(t, d.user)
 		d.verifyFirstFile(t, year.offline)
 		if t.Failed() {
 			return
 		}
 	}
+	d.wakeSleeper(t)
 }
 
 // renew is the yearly duty. The installation warns before it, and not after it.
@@ -62,7 +64,7 @@ func (d *decade) renew(t *testing.T) {
 func (d *decade) expire(t *testing.T) {
 	t.Helper()
 	d.restartAt(t, d.now.AddDate(1, 0, 10), false)
-	d.upgradeClients(t)
+	d.upgrade(t, d.user)
 	harness.Expect(t, d.one.Run(t, "! reprosign doctor"), "reprosign policy edit --renew")
 	d.edit(t, "--renew")
 	d.extend(t)
@@ -127,7 +129,7 @@ func (d *decade) loseMachine(t *testing.T) {
 	d.one.Run(t, `age-keygen -o /home/identity.txt
 reprosign backup /home/backup.age --recipient "$(age-keygen -y /home/identity.txt)"`)
 	d.release(t)
-	d.upgradeClients(t)
+	d.upgradeChecked(t, d.user)
 	d.one.Interrupt(t)
 	d.witness.Interrupt(t)
 	harness.Expect(t, d.one.Run(t, `rm -r /srv/* /home/policy-*.json
@@ -153,13 +155,13 @@ func (d *decade) pinNewest(t *testing.T) {
 func (d *decade) verifyFirstFile(t *testing.T, offline bool) {
 	t.Helper()
 	verify := func(evidence string) string {
-		return "reprosign verify /home/hello_1_all.deb " + evidence + " --trust " + decadeTrust + "\n"
+		return "reprosign verify /home/hello_2_all.deb " + evidence + " --trust " + decadeTrust + "\n"
 	}
 	script := "cp /home/first.json kept.json\n"
 	if !offline {
 		script += "! " + verify("kept.json") + "reprosign evidence update kept.json --dashboard " + decadeDashboard + " --trust " + decadeTrust + "\n"
 	}
-	printed := d.user.Run(t, script+verify("kept.json")+download("fresh", "/home/hello_1_all.deb")+verify("fresh.json")+
+	printed := d.user.Run(t, script+verify("kept.json")+download("fresh", "/home/hello_2_all.deb")+verify("fresh.json")+
 		"reprosign verify /home/www/apt/dists/stable/InRelease /home/www/apt/dists/stable/InRelease.evidence.json --trust "+decadeTrust)
 	harness.Expect(t, printed, "insecure policy")
 	if !offline {

@@ -1,0 +1,24 @@
+package harness
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// Overlay returns a line for [Machine].Mounts that lets the machine change a directory of the system,
+// with some layers above it. Unlike those in [ScratchSystem], the changes stay from shell to shell.
+func Overlay(t *testing.T, dir string, layers ...string) string {
+	t.Helper()
+	changes := t.TempDir()
+	// Not every file system can hold an overlay's changes.
+	testkit.Check(t, syscall.Mount("none", changes, "tmpfs", 0, ""))
+	t.Cleanup(func() { testkit.Check(t, os.NewSyscallError("umount", syscall.Unmount(changes, syscall.MNT_DETACH))) })
+	testkit.Check(t, os.Mkdir(filepath.Join(changes, "upper"), 0o755), os.Mkdir(filepath.Join(changes, "work"), 0o755))
+	return fmt.Sprintf("mount -t overlay none -o lowerdir=%s,upperdir=%s/upper,workdir=%[2]s/work %s\n", strings.Join(append(layers, dir), ":"), changes, dir)
+}
