@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -26,6 +27,9 @@ func checkInstalls(t *testing.T, manager packageManager) {
 	t.Helper()
 	h := newHistory(t, manager.format)
 	for _, f := range forgeries {
+		if f.aptOnly && manager.format != policy.IndexApt {
+			continue
+		}
 		t.Run("refuses "+f.name, func(t *testing.T) {
 			t.Parallel()
 			c := h.newTrial(t, manager, f.flags...)
@@ -45,11 +49,12 @@ func checkInstalls(t *testing.T, manager packageManager) {
 	}
 }
 
-const noEvidence = "no evidence"
+const noEvidence = "its evidence is missing"
 
 var forgeries = []struct {
 	name, reason string
 	flags        []string // of enable
+	aptOnly      bool     // pacman itself refuses it
 	forge        func(*trial) entry
 }{
 	{name: "an unbuilt package with forged votes", reason: "votes:", forge: func(c *trial) entry {
@@ -59,6 +64,12 @@ var forgeries = []struct {
 	}},
 	{name: "a package under the name of another repository's", reason: noEvidence, forge: func(c *trial) entry {
 		return c.offer(c.laterLibc)
+	}},
+	{name: "a rebuilt package under a higher version", reason: "gives this name and version to the package hello", aptOnly: true, forge: func(c *trial) entry {
+		e := truthful(c.hello)
+		e.version = c.unbuilt.version()
+		c.list(e)
+		return e
 	}},
 	{name: "an entry with other relations than its file", reason: "relations", forge: func(c *trial) entry {
 		e := truthful(c.hello)
@@ -70,11 +81,11 @@ var forgeries = []struct {
 		testkit.Check(c.t, os.Remove(c.served(evidencePath(c.digest(c.hello)))))
 		return truthful(c.hello)
 	}},
-	{name: "missing evidence of the index", reason: "index", forge: func(c *trial) entry {
+	{name: "missing evidence of the index", reason: "the evidence of the index that lists it is missing", forge: func(c *trial) entry {
 		testkit.Check(c.t, os.Remove(c.served(c.list(truthful(c.hello)))))
 		return truthful(c.hello)
 	}},
-	{name: "huge evidence", reason: "larger than", forge: func(c *trial) entry {
+	{name: "huge evidence", reason: "its evidence is too large", forge: func(c *trial) entry {
 		testkit.Check(c.t, os.Truncate(c.served(evidencePath(c.digest(c.hello))), 4<<30))
 		return truthful(c.hello)
 	}},
@@ -93,10 +104,14 @@ var forgeries = []struct {
 	{name: "fewer operators than the user requires", reason: "2 operators", flags: []string{"--operators", "3"}, forge: func(c *trial) entry {
 		return truthful(c.hello)
 	}},
-	{name: "an older trust file", reason: "older", forge: func(c *trial) entry {
-		c.show(released)
-		e := c.offer(c.unbuilt)
+	{name: "an older trust file", reason: "trust file is older", forge: func(c *trial) entry {
 		c.usePolicies(c.Pinned)
+		c.decide(c.unbuilt, evidencetest.Suite, c.retiredKeys...)
+		return c.offer(c.unbuilt)
+	}},
+	{name: "votes by the keys of an older policy", reason: "too few operators agree: 0", forge: func(c *trial) entry {
+		e := c.offer(c.unbuilt)
+		c.policies = c.policies[:1]
 		c.decide(c.unbuilt, evidencetest.Suite, c.retiredKeys...)
 		return e
 	}},
@@ -106,7 +121,7 @@ var forgeries = []struct {
 		c.decide(c.unbuilt, evidencetest.Suite, keys...)
 		return c.offer(c.unbuilt)
 	}},
-	{name: "a withdrawal that the machine has seen", reason: "malware", forge: func(c *trial) entry {
+	{name: "a withdrawal that the machine has seen", reason: "withdrawn by admin", forge: func(c *trial) entry {
 		c.show(withdrawn)
 		c.serve(released)
 		c.announce(evidencetest.Lift(c.t, c.Admins[:1], c.withdrawal))
@@ -166,7 +181,6 @@ var uses = []struct {
 		c.wantUpgrade(c.hello)
 	}},
 	{name: "has a status until it is disabled", run: func(c *trial) {
-		c.show(released)
 		harness.Expect(c.t, c.run(c.verifier("status")), checkName, evidencetest.Suite, "policy 2")
 		c.run(c.verifier("disable", checkName))
 		if printed := c.run(c.verifier("status")); strings.Contains(printed, evidencetest.Suite) {

@@ -4,7 +4,6 @@ package repositories_test
 
 import (
 	"math/rand/v2"
-	"slices"
 	"testing"
 	"time"
 
@@ -50,11 +49,14 @@ func newHistory(t *testing.T, format policy.IndexFormat) *history {
 	h := &history{programs: t.TempDir()}
 	harness.BuildPrograms(t, h.programs)
 	tool := lifeTool{format: format, start: startPublish}
-	h.life = newLife(t, tool, h.programs, addOtherSuite, func(p *policy.Policy) { h.retiredKeys = replaceRebuilderKeys(t, p, "retired") })
+	h.life = newLife(t, tool, h.programs, func(p *policy.Policy) {
+		p.Suites[0].Indexes[0].Relations = true
+		addOtherSuite(p)
+		h.retiredKeys = replaceRebuilderKeys(t, p, "retired")
+	})
 	h.random = rand.New(rand.NewPCG(1, 1))
 	h.relations = true
 	h.succeed(func(p *policy.Policy) {
-		p.Suites[0].Indexes[0].Relations = true
 		for i, key := range h.Rebuilders {
 			p.Rebuilders[i].Key = key.VerifierKey
 		}
@@ -72,10 +74,11 @@ func newHistory(t *testing.T, format policy.IndexFormat) *history {
 }
 
 func addOtherSuite(p *policy.Policy) {
+	for i := range p.Suites[0].Certificates {
+		p.Suites[0].Certificates[i].Shared = true
+	}
 	other := p.Suites[0]
 	other.Name = otherSuite
-	other.Indexes = nil
-	other.Certificates = slices.DeleteFunc(slices.Clone(other.Certificates), func(c policy.Certificate) bool { return c.Use == policy.UseIndex })
 	p.Suites = append(p.Suites, other)
 	p.Publishers[0].Suites = append(p.Publishers[0].Suites, otherSuite)
 }
@@ -90,17 +93,11 @@ func replaceRebuilderKeys(t *testing.T, p *policy.Policy, word string) (keys []a
 	return keys
 }
 
-func (h *history) packed(name string, number int) *packageFile {
-	f := &packageFile{name: name, number: number}
-	h.pack(f)
-	return f
-}
-
 func (h *history) digest(f *packageFile) attest.Digest { return attest.SHA256(h.read(f.path)) }
 
 func (h *history) publishStages() {
 	publish := func(s stage, args ...string) {
-		h.Run(h.t, 0, append([]string{"reprosign", "publish", "www"}, args...)...)
+		h.Run(h.t, 0, append([]string{"reprosign", "publish", "www", "--suite", evidencetest.Suite}, args...)...)
 		h.Run(h.t, 0, "cp", "-RL", "www", string(s))
 	}
 	h.rebuild(h.hello)
@@ -115,7 +112,6 @@ func (h *history) publishStages() {
 	publish(withdrawn, "--remove", h.hello.path)
 
 	h.approve(attest.Approval{Kind: attest.ApprovalLift, Digests: []attest.Digest{h.withdrawal.Digest()}, Reason: "false alarm", At: attest.At(time.Now())})
-	h.rebuild(h.hello)
 	publish(lifted, h.hello.path)
 
 	h.exemptFor(h.firmware, 24*time.Hour)

@@ -7,7 +7,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 	"time"
 
@@ -35,23 +34,39 @@ func (h *history) newTrial(t *testing.T, manager packageManager, flags ...string
 	t.Helper()
 	dir := t.TempDir()
 	url := serveUndated(t, dir)
-	ours := source{evidencetest.Suite, url + "/repo"}
+	ours := h.source(url + "/repo")
 	other := source{"other", url + "/repo-other"} // begins like ours
-	which := []string{"--apt", ours.url}
-	if manager.format == policy.IndexPacman {
-		ours.name = evidencetest.IndexName
-		which = []string{"--pacman", ours.name}
-	}
-	setup := machineSetup{programs: h.programs, certificate: h.in("certificate.asc"), fingerprint: h.IndexCertificate.Fingerprint(), sources: []source{ours, other}}
-	for _, f := range h.installed {
-		setup.installed = append(setup.installed, h.in(f.path))
-	}
 	c := &trial{thief: h.newThief(t, filepath.Join(dir, "repo"), ours.name), other: h.newThief(t, filepath.Join(dir, "repo-other"), other.name)}
 	c.serve(released)
 	c.other.list(truthful(h.libc))
-	c.userMachine = manager.start(t, setup)
-	c.run(c.verifier(slices.Concat([]string{"enable", checkName, "--suite", evidencetest.Suite, "--trust", h.in("trust.json")}, which, flags)...))
+	c.userMachine = manager.start(t, h.machineSetup(h.programs, h.installed, ours, other))
+	c.run(c.verifier(append(h.enable(ours.url), flags...)...))
 	return c
+}
+
+// source returns the repository as users add it.
+func (l *life) source(url string) source {
+	if l.tool.format == policy.IndexPacman {
+		return source{evidencetest.IndexName, url}
+	}
+	return source{evidencetest.Suite, url}
+}
+
+// enable returns the arguments that enable the check of the repository, with the first policy.
+func (l *life) enable(url string) []string {
+	which := "--apt=" + url
+	if l.tool.format == policy.IndexPacman {
+		which = "--pacman=" + evidencetest.IndexName
+	}
+	return []string{"enable", checkName, which, "--suite", evidencetest.Suite, "--trust", l.in("trust.json")}
+}
+
+func (l *life) machineSetup(programs string, installed []*packageFile, sources ...source) machineSetup {
+	s := machineSetup{programs: programs, certificate: l.in("certificate.asc"), fingerprint: l.IndexCertificate.Fingerprint(), sources: sources}
+	for _, f := range installed {
+		s.installed = append(s.installed, l.in(f.path))
+	}
+	return s
 }
 
 // serveUndated serves files without their times, so that clients see changes within one second.

@@ -27,10 +27,11 @@ var (
 )
 
 // After each of many random steps, a real client installs exactly what the model says. No step
-// blocks the repository: the operator can always publish a lawful state.
+// blocks the repository: the operator can always publish a lawful state. At the end, the repository
+// has all the evidence that reprosign-verify requires.
 func TestE2ELifeOfARepository(t *testing.T) {
 	programs := t.TempDir()
-	harness.BuildCommand(t, programs)
+	harness.BuildPrograms(t, programs)
 	// Not t.Parallel, which runs as many tests as there are cores. These mostly wait.
 	var all sync.WaitGroup
 	for i, tool := range lifeTools {
@@ -39,6 +40,7 @@ func TestE2ELifeOfARepository(t *testing.T) {
 				l := newLife(t, tool, programs)
 				l.random = rand.New(rand.NewPCG(*lifeSeed, uint64(i)))
 				l.live()
+				l.installChecked(programs)
 			})
 		})
 	}
@@ -176,7 +178,7 @@ func (l *life) repair() {
 
 // newFile builds a version of a package that is higher than all before.
 func (l *life) newFile() *packageFile {
-	f := &packageFile{name: pick(l, "alpha", "beta", "libgamma", "delta+x"), number: len(l.files)}
+	f := &packageFile{name: pick(l, "alpha", "beta", "libgamma", "delta+x"), number: len(l.files) + 1}
 	l.pack(f)
 	l.files = append(l.files, f)
 	return f

@@ -7,9 +7,12 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
+	"testing"
 
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // pack builds a package that installs one file: life/NAME, which contains its version.
@@ -26,6 +29,12 @@ func (l *life) pack(f *packageFile) {
 	f.path = fmt.Sprintf("%s-%s-x86_64.pkg.tar.zst", f.name, f.version())
 	l.Write(l.t, "tree/.PKGINFO", fmt.Sprintf("pkgname = %s\npkgbase = %[1]s\npkgver = %s\narch = x86_64\nsize = 1\n", f.name, f.version())+f.fields)
 	l.Run(l.t, 0, "bsdtar", "--zstd", "-cf", f.path, "-C", "tree", ".PKGINFO", "life")
+}
+
+func (l *life) packed(name string, number int) *packageFile {
+	f := &packageFile{name: name, number: number}
+	l.pack(f)
+	return f
 }
 
 // startClient sets up apt or pacman in the directory client. It trusts only the certificate of
@@ -95,4 +104,30 @@ func (l *life) installWithPacman() {
 			l.t.Fatalf("pacman knows no files of %s:\n%s", name, lists)
 		}
 	}
+}
+
+// installChecked removes what is neither rebuilt nor exempt. A machine with the check enabled must
+// then upgrade to all the rest.
+func (l *life) installChecked(programs string) {
+	l.addRebuilt()
+	proven := func(f *packageFile) bool { return f.exempt || !f.release.IsZero() }
+	if others := slices.DeleteFunc(l.listed.sorted(), proven); len(others) > 0 {
+		l.try(edit{remove: others})
+	}
+	var first []*packageFile
+	for name := range l.listed {
+		first = append(first, l.packed(name, 0))
+	}
+	l.t.Run("with the check", func(t *testing.T) {
+		manager := hostApt
+		if l.tool.format == policy.IndexPacman {
+			testkit.Require(t, testkit.Namespaces)
+			manager = pacmanOf("/", "")
+		}
+		m := manager.start(t, l.machineSetup(programs, first, l.source(l.server)))
+		out, err := m.shell(m.verifier(l.enable(l.server)...) + "\n" + m.update + "\n" + m.upgrade).CombinedOutput()
+		if err != nil || !strings.Contains(string(out), "built by at least 2 operators") {
+			t.Errorf("upgrading to %v: %v\n%s", l.listed.sorted(), err, out)
+		}
+	})
 }
