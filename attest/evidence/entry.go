@@ -16,6 +16,7 @@ type entry struct {
 }
 
 // logged verifies that the log of the decision's own policy holds it, and that the witnesses saw that.
+// The caller has verified its signature.
 func (p *path) logged(decision *Sigstore, signer string) (entry, error) {
 	proof, err := decision.open(signer, p.own.SignerKey, p.own.Log.Key)
 	if err != nil {

@@ -79,6 +79,10 @@ func NewSigstore(decision *attest.Envelope, statement, log attest.VerifierKey, p
 	if err != nil {
 		return nil, err
 	}
+	return sigstoreOf(decision, leaf, statement, log, proof)
+}
+
+func sigstoreOf(decision *attest.Envelope, leaf []byte, statement, log attest.VerifierKey, proof translog.Proof) (*Sigstore, error) {
 	checkpoint, err := proof.Verify(leaf, log)
 	if err != nil {
 		return nil, err
@@ -176,7 +180,8 @@ func (s *Sigstore) Open(signers attest.Keys, log attest.VerifierKey) (attest.Dec
 	return decision, proof, nil
 }
 
-// open verifies that the log holds the statement of a signer, and returns the proof.
+// open verifies that the log holds the statement of a signer, and returns the proof. The caller has
+// verified the statement's signature.
 func (s *Sigstore) open(signer string, signers attest.Keys, log attest.VerifierKey) (translog.Proof, error) {
 	key, err := signers(signer)
 	if err != nil {
@@ -186,7 +191,10 @@ func (s *Sigstore) open(signer string, signers attest.Keys, log attest.VerifierK
 	if err != nil {
 		return translog.Proof{}, err
 	}
-	made, err := NewSigstore(s.Envelope, key, log, proof)
+	if key.Algorithm() != attest.ECDSAP256 {
+		return translog.Proof{}, malformed("the key of signer %s is %v, expected %v", signer, key.Algorithm(), attest.ECDSAP256)
+	}
+	made, err := sigstoreOf(s.Envelope, translog.OwnLeaf(s.Envelope, key), key, log, proof)
 	if err != nil {
 		return translog.Proof{}, err
 	}
