@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
@@ -208,7 +207,7 @@ func (m *Machine) Disable(ctx context.Context, name string) error {
 
 func (m *Machine) removeHooks(ctx context.Context, manager policy.IndexFormat) error {
 	hooks, err := m.hooks(ctx, manager)
-	if errors.Is(err, exec.ErrNotFound) {
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil // this machine does not have that package manager
 	}
 	if err != nil {
