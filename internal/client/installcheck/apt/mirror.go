@@ -93,6 +93,9 @@ func (m mirror) fetchGroup(ctx context.Context, paths []string, limit int64, eac
 		// Even evidence changes under its name, after a restore.
 		"-o", "Acquire::http::No-Cache=true", "-o", "Acquire::https::No-Cache=true",
 	}
+	if limit > usualSize {
+		args = append(args, "-o", "Acquire::Retries=0") // each would hash all that has arrived
+	}
 	if m.base.credentials != "" {
 		auth := filepath.Join(dir, "auth.conf")
 		if err := m.writeCredentials(auth); err != nil {
@@ -112,15 +115,16 @@ func (m mirror) fetchGroup(ctx context.Context, paths []string, limit int64, eac
 	defer cancel()
 	progress, runErr := m.config.runBehind(ctx, limited(limit), aptHelper, args...)
 	failures := readFailures(progress)
-	if runErr != nil && (len(failures) == 0 || ctx.Err() != nil) {
+	if runErr != nil && ctx.Err() != nil {
 		return fmt.Errorf("downloading from %s: %w", m.base, runErr)
 	}
 	for i, path := range paths {
 		data, err := readDownload(filepath.Join(downloads, strconv.Itoa(i)), limit)
-		if errors.Is(err, fs.ErrNotExist) {
-			err = cmp.Or(runErr, err)
+		failure := failures[base.String()+path]
+		if len(failures) == 0 || errors.Is(err, fs.ErrNotExist) { // apt-helper may have ended early
+			failure = cmp.Or(failure, runErr)
 		}
-		if failure := failures[base.String()+path]; failure != nil && !errors.Is(err, installcheck.ErrTooLarge) {
+		if failure != nil && !errors.Is(err, installcheck.ErrTooLarge) {
 			data = nil
 			err = failure
 		}
