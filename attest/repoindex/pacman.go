@@ -28,7 +28,13 @@ const (
 // at the first error. The database may be compressed in any way that repo-add offers, except
 // with lrzip. Do not use the entries before ReadPacman returns nil.
 func ReadPacman(database io.Reader, each func(Entry) error) error {
-	if err := readPacman(database, each); err != nil {
+	return SearchPacman(database, nil, each)
+}
+
+// SearchPacman is [ReadPacman] for the packages whose name is wanted. It is faster, because it does
+// not read the fields of the others: pacman takes a name from the directory. A nil wanted takes all.
+func SearchPacman(database io.Reader, wanted func(name string) bool, each func(Entry) error) error {
+	if err := readPacman(database, wanted, each); err != nil {
 		return fmt.Errorf("pacman database: %w", err)
 	}
 	return nil
@@ -39,6 +45,7 @@ func ReadPacman(database io.Reader, each func(Entry) error) error {
 type databaseReader struct {
 	archive tarReader
 	content *bufio.Reader // of the current member
+	wanted  func(string) bool
 	each    func(Entry) error
 
 	current *description
@@ -49,12 +56,12 @@ type databaseReader struct {
 	lines            int
 }
 
-func readPacman(database io.Reader, each func(Entry) error) error {
+func readPacman(database io.Reader, wanted func(string) bool, each func(Entry) error) error {
 	plain, err := compression.ByContent(database)
 	if err != nil {
 		return fmt.Errorf("unpacking: %w", err)
 	}
-	d := &databaseReader{archive: tarReader{r: plain}, content: bufio.NewReaderSize(nil, maxLine), each: each, names: make(map[string]bool)}
+	d := &databaseReader{archive: tarReader{r: plain}, content: bufio.NewReaderSize(nil, maxLine), wanted: wanted, each: each, names: make(map[string]bool)}
 	for {
 		m, err := d.archive.next()
 		if err != nil {
@@ -115,6 +122,9 @@ func (d *databaseReader) read(directory, file string) (err error) {
 	if file != "desc" && file != "depends" && file != "files" {
 		return nil // pacman ignores it
 	}
+	if d.skips(d.current) {
+		return nil
+	}
 	d.content.Reset(&d.archive)
 	lines, err := d.current.read(file, d.content)
 	if d.lines += lines; err == nil && d.lines > maxAllLines {
@@ -123,10 +133,12 @@ func (d *databaseReader) read(directory, file string) (err error) {
 	return err
 }
 
+func (d *databaseReader) skips(p *description) bool { return d.wanted != nil && !d.wanted(p.name) }
+
 // finish hands over the package whose members were read last.
 func (d *databaseReader) finish() error {
 	described := d.current
-	if d.current = nil; described == nil {
+	if d.current = nil; described == nil || d.skips(described) {
 		return nil
 	}
 	e, err := described.entry()

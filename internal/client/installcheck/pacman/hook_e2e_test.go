@@ -63,9 +63,10 @@ var hookCases = map[string]func(m *machine){
 		m.serve("checked", pkg{name: "tool", origin: "first", forge: []string{"%ARCH%", "%CONFLICTS%\nother\n\n%ARCH%"}})
 		m.refuses("pacman -Su tool", "refused")
 	},
-	"entries whose digest pacman does not check": func(m *machine) {
+	"entries that only pacman accepts": func(m *machine) {
 		for reason, forge := range map[string][]string{
 			"has no SHA256":        {"%SHA256SUM%", "%DESC%"},
+			"is not directly in":   {"/desc", "/below/desc"},
 			"is given twice":       {"%FILENAME%", "%FILENAME%\ndecoy\n\n%FILENAME%"},
 			"contains a signature": {"%ARCH%", "%PGPSIG%\nAAAA\n\n%ARCH%"},
 		} {
@@ -77,6 +78,8 @@ var hookCases = map[string]func(m *machine){
 	"a package whose own name differs, which pacman refuses": func(m *machine) {
 		m.serve("checked", pkg{name: "tool", forge: []string{"tool-1-1", "decoy-1-1"}})
 		m.refuses("pacman -S decoy", "tool.checked.pkg.tar")
+		m.serve("checked", pkg{name: "tool", forge: []string{"tool-1-1", "decoy-1-1", "%ARCH%", "%NAME%\ntool\n\n%ARCH%"}})
+		m.refuses("pacman -S decoy || pacman -S tool")
 	},
 	"a checked repository that is gone": func(m *machine) {
 		m.serve("checked", tool)

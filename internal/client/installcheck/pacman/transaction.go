@@ -132,10 +132,9 @@ func (t *transaction) listed(repository string) (map[string]repoindex.Entry, err
 	}
 	defer database.Close()
 	entries := map[string]repoindex.Entry{}
-	err = repoindex.ReadPacman(database, func(e repoindex.Entry) error {
-		if t.names[e.Name] {
-			entries[e.Name] = e
-		}
+	wanted := func(name string) bool { return t.names[name] }
+	err = repoindex.SearchPacman(database, wanted, func(e repoindex.Entry) error {
+		entries[e.Name] = e
 		return nil
 	})
 	if err != nil {
