@@ -45,6 +45,7 @@ type Coordinator interface {
 	DeliveryAPI
 	LogAPI
 	OnceAPI
+	ListedAPI
 	SearchAPI
 }
 
