@@ -110,7 +110,7 @@ command. The permission lasts until you run enable again.`,
 	}, func(ctx context.Context, m *installcheck.Machine, args []string) error {
 		file, err := userfile.ParseDigest(args[1])
 		if err != nil {
-			return failure.New(failure.Usage, err)
+			return failure.Usagef("%.80q is no SHA-256; copy the command from the refusal, or use sha256sum", args[1])
 		}
 		if err := m.Allow(ctx, args[0], file); err != nil {
 			return err

@@ -61,7 +61,7 @@ func (a *app) printStatus(s *installcheck.Status) {
 	}
 	a.Printf("%s: %s repository %s, suite %s", s.Name, s.Manager, s.Location, s.Suite)
 	a.Printf("  trusts policy %d of %s", s.Policy, s.Log)
-	a.Printf("  requires %s; other packages are %s", required, otherwise)
+	a.Printf("  requires %s; a package that falls short is %s", required, otherwise)
 	for _, file := range s.Allowed {
 		a.Printf("  allows the file %v", file)
 	}

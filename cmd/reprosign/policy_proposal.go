@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -206,6 +207,8 @@ func (a *app) hintConsequences(f proposalFlags, before policy.Policy, r policyed
 	}
 	if policyedit.IndexKeysDiffer(before, r.Policy) {
 		a.Hintf("the certificates of an index have changed; run reprosign publish, or your hook, once for each repository")
+	} else if slices.ContainsFunc(before.Suites, func(s policy.Suite) bool { return len(s.Indexes) > 0 }) {
+		a.Hintf("machines with reprosign-verify get this policy when you next publish each repository")
 	}
 	var keys strings.Builder
 	since := int64(math.MaxInt64)

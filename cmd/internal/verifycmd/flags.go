@@ -7,6 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/cmd/internal/console"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/client/verify"
 )
 
@@ -55,6 +57,9 @@ func (f *flags) check(cmd *cobra.Command, args []string) error {
 	case len(args) == 0:
 		return verify.ErrNoEvidence
 	case len(args) == 1:
+		if cmd.HasSubCommands() && !osfile.NameExists(args[0]) {
+			return failure.Usagef("%q is neither a file nor a command; see --help", args[0])
+		}
 		var err error
 		f.beside, err = verify.EvidenceBeside(args[0], f.options.Name)
 		return err

@@ -59,8 +59,8 @@ func (m *Machine) Enable(ctx context.Context, name string, s Settings, trust evi
 
 // checkNames refuses names that cannot be part of a path.
 func checkNames(name, suite string) error {
-	if err := attest.CheckName(name); err != nil {
-		return failure.Usagef("the repository's name: %w", err)
+	if attest.CheckName(name) != nil {
+		return failure.Usagef("%.80q cannot name a repository; choose a short name of lower-case letters, digits and hyphens", name)
 	}
 	if err := attest.CheckName(suite); err != nil {
 		return failure.Usagef("the suite: %w", err)

@@ -140,8 +140,15 @@ func (m *Machine) Refresh(ctx context.Context) []error {
 			err = r.refresh(ctx, mirror)
 		}
 		if err != nil {
-			failures = append(failures, fmt.Errorf("%s: %w", r.name, err))
+			failures = append(failures, fmt.Errorf("%s: %w", r.name, adviseIfMoved(err)))
 		}
 	}
 	return failures
+}
+
+func adviseIfMoved(err error) error {
+	if !errors.Is(err, ErrNotConfigured) {
+		return err
+	}
+	return failure.Advise(err, "if the repository has moved, its packages are NOT checked until you run %s enable with the new location; otherwise disable it", OwnPackage)
 }

@@ -43,10 +43,13 @@ func (r *repository) status(ctx context.Context, enabled []*repository) *Status 
 	newest := r.chain.Newest()
 	s := &Status{Settings: r.Settings, Name: r.name, Policy: newest.Serial, Log: newest.Log.Origin}
 	_, unused := r.machine.Managers[r.Manager].Locate(ctx, r.Location)
-	for _, err := range []error{unused, r.checkHooks(ctx), r.checkPolicy()} {
+	for _, err := range []error{adviseIfMoved(unused), r.checkHooks(ctx), r.checkPolicy()} {
 		if err != nil {
 			s.Problems = append(s.Problems, failure.InlineAdvice(err).Error())
 		}
+	}
+	if newest.Insecure {
+		s.warnf("insecure policy: it relaxes the rules that others rely on")
 	}
 	if attest.At(r.machine.Now()) >= newest.Expires {
 		s.warnf("policy %d expired at %v, and the repository has served no later one; the mirror may be holding back updates", newest.Serial, newest.Expires)

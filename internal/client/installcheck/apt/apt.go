@@ -9,7 +9,9 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"strings"
 
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
@@ -19,6 +21,9 @@ type Manager struct{}
 
 // Locate implements [installcheck.Manager].
 func (Manager) Locate(ctx context.Context, given string) (string, error) {
+	if !strings.Contains(given, ":/") {
+		return "", failure.Usagef("give the whole URL as apt's sources have it, such as https://repo.example.org/")
+	}
 	m, err := configuredMirror(ctx, given)
 	if err != nil {
 		return "", err
