@@ -71,9 +71,9 @@ var forgeries = []struct {
 		c.list(e)
 		return e
 	}},
-	{name: "an entry with other relations than its file", reason: "relations", forge: func(c *trial) entry {
+	{name: "an entry with other relations than its file", reason: "its relations in the index differ", forge: func(c *trial) entry {
 		e := truthful(c.hello)
-		e.provides = "libc"
+		e.suggests = "libc"
 		c.list(e)
 		return e
 	}},
@@ -93,7 +93,7 @@ var forgeries = []struct {
 		c.www.Write(c.t, evidencePath(c.digest(c.unbuilt)), string(testkit.Must(os.ReadFile(c.served(evidencePath(c.digest(c.hello)))))))
 		return c.offer(c.unbuilt)
 	}},
-	{name: "evidence of another suite", reason: "suite " + otherSuite, forge: func(c *trial) entry {
+	{name: "evidence of another suite", reason: `suite "testing", expected "stable"`, forge: func(c *trial) entry {
 		c.decide(c.unbuilt, otherSuite, c.Rebuilders...)
 		return c.offer(c.unbuilt)
 	}},

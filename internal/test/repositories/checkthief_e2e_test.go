@@ -50,7 +50,7 @@ func (h *history) newThief(t *testing.T, dir, name string) *thief {
 type entry struct {
 	file          *packageFile
 	name, version string
-	provides      string
+	suggests      string // a relation that pacman 7 does not compare with the file
 }
 
 func truthful(f *packageFile) entry { return entry{file: f, name: f.name, version: f.version()} }
@@ -141,8 +141,8 @@ func (x *thief) writeRelease(entries []entry) (name string, index []byte) {
 	var packages []evidencetest.Package
 	for _, e := range entries {
 		p := evidencetest.Package{Name: e.name, Version: e.version, File: e.file.path, Content: string(x.read(e.file.path))}
-		if e.provides != "" {
-			p.Fields = "Provides: " + e.provides + "\n"
+		if e.suggests != "" {
+			p.Fields = "Suggests: " + e.suggests + "\n"
 		}
 		x.www.Write(x.t, path.Join("pool", p.File), p.Content)
 		packages = append(packages, p)
@@ -164,8 +164,8 @@ func (x *thief) writeDatabase(entries []entry) (name string, index []byte) {
 		x.www.Write(x.t, e.file.path, string(content))
 		desc := fmt.Appendf(nil, "%%FILENAME%%\n%s\n\n%%NAME%%\n%s\n\n%%BASE%%\n%[2]s\n\n%%VERSION%%\n%s\n\n%%CSIZE%%\n%d\n\n%%ISIZE%%\n1\n\n%%SHA256SUM%%\n%v\n\n%%ARCH%%\nx86_64\n\n",
 			e.file.path, e.name, e.version, len(content), attest.SHA256(content))
-		if e.provides != "" {
-			desc = fmt.Appendf(desc, "%%PROVIDES%%\n%s\n\n", e.provides)
+		if e.suggests != "" {
+			desc = fmt.Appendf(desc, "%%OPTDEPENDS%%\n%s\n\n", e.suggests)
 		}
 		testkit.Check(x.t, archive.WriteHeader(&tar.Header{Name: e.name + "-" + e.version + "/desc", Mode: 0o644, Size: int64(len(desc))}))
 		testkit.Must(archive.Write(desc))
