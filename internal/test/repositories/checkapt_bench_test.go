@@ -54,8 +54,8 @@ func TestBenchAptChecks200Packages(t *testing.T) {
 				for range 3 {
 					printed := c.run(words.Shell("python3", "-c", printUsage) + " " + c.verifier("hook", "apt") + " <" + input)
 					harness.Expect(t, printed, "200 packages")
-					_, usage, _ := strings.Cut(printed, "\n")
-					t.Logf("%s: %s", form, usage)
+					lines := strings.Split(strings.TrimSpace(printed), "\n")
+					t.Logf("%s: %s", form, lines[len(lines)-1])
 				}
 			}
 			measure("plain lists")

@@ -61,11 +61,12 @@ func configuredMirror(ctx context.Context, location string) (mirror, error) {
 const hookName = "00-reprosign-verify"
 
 // apt finds the options of a hook by the first word of its command. The assignment is a first word
-// that no other hook has.
+// that no other hook has. The items have names, or unattended-upgrades, which reads the file twice,
+// would run them twice.
 const hookText = `// Written by reprosign-verify enable, and removed by reprosign-verify disable.
-DPkg::Pre-Install-Pkgs { "hook=reprosign-verify %[1]s hook apt"; };
+DPkg::Pre-Install-Pkgs::reprosign-verify "hook=reprosign-verify %[1]s hook apt";
 DPkg::Tools::Options::hook=reprosign-verify::Version "3";
-APT::Update::Post-Invoke-Success { "%[1]s refresh || true"; };
+APT::Update::Post-Invoke-Success::reprosign-verify "%[1]s refresh || true";
 `
 
 // Hooks implements [installcheck.Manager].
@@ -75,8 +76,11 @@ func (Manager) Hooks(ctx context.Context, command []string) ([]installcheck.Hook
 		return nil, err
 	}
 	script := words.Shell("test", "-e", command[0]) + " || exit 0; " + words.Shell(command...)
+	if strings.ContainsAny(script, "\"\t\r\n") {
+		return nil, fmt.Errorf("apt's configuration cannot hold the command %q; use paths without double quotes, tabs and line breaks", command)
+	}
 	return []installcheck.Hook{{
 		Path:    filepath.Join(c.partsDir, hookName),
-		Content: fmt.Appendf(nil, hookText, escape(script, `"`)),
+		Content: fmt.Appendf(nil, hookText, script),
 	}}, nil
 }

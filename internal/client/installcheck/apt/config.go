@@ -97,23 +97,21 @@ func (c *config) text() []byte {
 	for _, tree := range inheritedTrees {
 		text = fmt.Appendf(text, "#clear %s;\n", tree)
 	}
-	const syntax = ` "#/;[]{}`
 	for _, s := range c.inherited {
 		tree, _, _ := strings.Cut(strings.ToLower(s.name), "::")
 		if slices.Contains(inheritedTrees, tree) {
-			text = fmt.Appendf(text, "%s %s;\n", escape(s.name, syntax), escape(s.value, syntax))
+			text = fmt.Appendf(text, "%s %s;\n", escape(s.name), escape(s.value))
 		}
 	}
 	// These name open files of the other process.
 	return append(text, "#clear APT::Status-Fd;\n#clear APT::Keep-Fds;\n"...)
 }
 
-// escape writes the special characters, and all that are not printable ASCII, as %XX. apt decodes
-// these in names, in items of lists, and in values without quotes.
-func escape(text, special string) string {
+// escape makes any text one word of apt's configuration. Quotes could not hold every value.
+func escape(text string) string {
 	var b strings.Builder
 	for _, c := range []byte(text) {
-		if c < ' ' || c > '~' || c == '%' || strings.IndexByte(special, c) >= 0 {
+		if c <= ' ' || c > '~' || strings.IndexByte(`"#%/;[]{}`, c) >= 0 {
 			fmt.Fprintf(&b, "%%%02x", c)
 		} else {
 			b.WriteByte(c)

@@ -23,8 +23,8 @@ type machine struct {
 	dir, url string
 }
 
-// recorder stands for reprosign-verify. Its name needs every kind of quoting.
-const recorder = `it's "100%41" ä;#`
+// recorder stands for reprosign-verify. Its name needs quoting.
+const recorder = `it's 100%41 ä;#`
 
 func newMachine(t *testing.T) *machine {
 	t.Helper()

@@ -144,6 +144,13 @@ func TestE2EHooksComeFirstAndOutliveTheProgram(t *testing.T) {
 	m.run("apt-get", "install", "ours")
 }
 
+func TestE2EHookThatWouldBreakAptIsRefused(t *testing.T) {
+	newMachine(t)
+	if hooks, err := (Manager{}).Hooks(t.Context(), []string{`/a"b`}); err == nil {
+		t.Errorf("got %s", hooks)
+	}
+}
+
 func TestE2EEveryKindOfSourceIsFound(t *testing.T) {
 	for name, url := range map[string]string{
 		"http":    "URL/a_b~c+d",
