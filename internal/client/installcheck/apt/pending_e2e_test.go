@@ -111,8 +111,8 @@ func TestE2ELocalRepositoryCannotPassAFileAsTheUsers(t *testing.T) {
 	m := newMachine(t)
 	location := "file:" + m.dir + "/www/checked/"
 	// apt names the version as the first source does, and takes the file from the trusted one.
-	m.publish("other", "Packages", m.entry("theirs", "good"))
-	m.publish("checked", "Packages", strings.Replace(m.entry("Theirs", "evil"), "Version: 1", "Version: 0:1", 1))
+	m.publish("other", "Packages", m.entryWithSHA512("theirs"))
+	m.publish("checked", "Packages", strings.Replace(m.entry("Theirs", "forged"), "Version: 1", "Version: 0:1", 1))
 	m.write("etc/apt/sources.list", "deb [allow-insecure=yes] "+m.url+"/other ./\ndeb [trusted=yes] "+location+" ./\n")
 	m.enable()
 	m.want(location, map[string]string{"theirs": errUnlisted.Error()}, "install", "theirs")
