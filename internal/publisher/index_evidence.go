@@ -5,9 +5,9 @@ import (
 	"errors"
 	"path/filepath"
 	"sync"
+	"time"
 
 	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/publisher/evidencedir"
 )
@@ -15,13 +15,14 @@ import (
 // serving calls sign with a client that puts evidence into the repository at root. Withdrawals and
 // policies get there first, because the index may have to wait, or be refused for them.
 func (c *Client) serving(ctx context.Context, root, suite string, sign func(*Client) (*IndexResult, error)) (*IndexResult, error) {
-	prover := *c
-	prover.Trust.Witnesses = policy.Witnesses{} // the writer verifies with those of the policy
 	own := *c
-	own.served = &evidencedir.Writer{Root: root, Conn: c.Conn, Trust: c.Trust, Prove: prover.WithProof, Deadline: c.Deadline, Progress: c.Progress}
-	if err := own.served.Refresh(ctx, suite); err != nil {
+	own.served = &evidencedir.Writer{Root: root, Conn: c.Conn, Trust: c.Trust, Deadline: c.Deadline, Progress: c.Progress}
+	// Until the log has published a new policy, there are no proofs. The index waits for that, and says why.
+	own.served.Prove = c.prover(time.Now()).WithProof
+	if err := own.served.Refresh(ctx, suite); err != nil && !errors.Is(err, ErrPending) {
 		return nil, AdviseRetry(err)
 	}
+	own.served.Prove = c.prover(c.Deadline).WithProof
 	result, err := sign(&own)
 	if errors.Is(err, ErrRefused) && ctx.Err() == nil { // the reason may be newer than the request
 		if err := own.served.Refresh(ctx, suite); err != nil {
@@ -29,6 +30,11 @@ func (c *Client) serving(ctx context.Context, root, suite string, sign func(*Cli
 		}
 	}
 	return result, err
+}
+
+// prover returns a client that waits for proofs by the witnesses of the policy, not by our own.
+func (c *Client) prover(deadline time.Time) *Client {
+	return &Client{Conn: c.Conn, Deadline: deadline, Progress: c.Progress}
 }
 
 // serve puts the evidence of a signed index and of its packages into the repository.
