@@ -136,12 +136,13 @@ func unlessUnavailable(err error) error {
 	return refusal(bus.KindDenied, "%w", err)
 }
 
-// pieces reads a file piece by piece.
+// pieces reads a file piece by piece. It downloads one ahead, so that the parser seldom waits.
 type pieces struct {
 	ctx   context.Context //nolint:containedctx // an io.Reader knows no contexts
 	files Files
 	at    bus.PieceOf
 	left  []byte
+	ahead func() ([]byte, error) // waits for the piece at at; nil before the first
 }
 
 func (s *Signer) fetch(ctx context.Context, f bus.RepositoryFile) *pieces {
@@ -164,7 +165,10 @@ func (p *pieces) Read(b []byte) (int, error) {
 }
 
 func (p *pieces) next() error {
-	data, err := p.files.Piece(p.ctx, p.at)
+	if p.ahead == nil {
+		p.aim()
+	}
+	data, err := p.ahead()
 	if bus.KindOf(err) == bus.KindNotFound {
 		return fmt.Errorf("%w: %w", repoindex.ErrMissing, err)
 	}
@@ -173,7 +177,17 @@ func (p *pieces) next() error {
 	}
 	p.left = data
 	p.at.Number++
+	if p.at.Number < p.at.File.Pieces() {
+		p.aim()
+		go p.ahead() //nolint:errcheck // the next call gets the same result
+	}
 	return nil
+}
+
+// aim lets ahead download the next piece, once.
+func (p *pieces) aim() {
+	at := p.at
+	p.ahead = sync.OnceValues(func() ([]byte, error) { return p.files.Piece(p.ctx, at) })
 }
 
 // earlier holds the indexes that a new one is compared with. They list nothing if there is none.

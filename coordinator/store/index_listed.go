@@ -22,7 +22,6 @@ func (w *Writer) FileDecisions(ctx context.Context, suites []string, files []att
 		       SELECT a.release,
 		              CASE WHEN r.signed_at IS NOT NULL THEN 'ready'
 		                   WHEN r.ended_at IS NOT NULL THEN 'stopped'
-		                   WHEN d.certificates = '{}' AND EXISTS (SELECT FROM evidence_bundles b WHERE b.release = r.id OFFSET 0) THEN 'ready'
 		                   ELSE 'waiting' END AS evidence,
 		              row_number() OVER (ORDER BY r.ended_at IS NOT NULL, r.signed_at IS NULL, array_position($1, a.suite), i.index DESC) AS rank
 		         FROM artifacts a

@@ -7,9 +7,9 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
@@ -71,21 +71,19 @@ func TestLongAnIndexWaitsForTheEvidenceOfItsPackages(t *testing.T) {
 
 func TestLongEvidenceOfAnotherSuiteIsServedOnlyUnderAlso(t *testing.T) {
 	t.Parallel()
-	s := newServedSuite(t, harness.Options{UnsignedAfter: time.Millisecond})
+	s := newServedSuite(t, harness.Options{})
 	s.nextPolicy(func(p *policy.Policy) {
 		other := p.Suites[0]
 		other.Name = "testing"
 		other.Indexes = nil
-		other.Certificates = nil // its evidence has no signatures
+		i := slices.IndexFunc(other.Certificates, func(c policy.Certificate) bool { return c.Use == policy.UseArtifacts })
+		other.Certificates = other.Certificates[i : i+1]
+		other.Certificates[0].Shared = true // in both suites
 		p.Suites = append(p.Suites, other)
 		p.Publishers[0].Suites = append(p.Publishers[0].Suites, other.Name)
 	})
 	own := s.decide("stable", "signed", "aa")
-	other := s.decide("testing", "logged", "aa", "bb")
-	testkit.Eventually(t, "unsigned evidence", func() bool {
-		_, err := s.Reader.Evidence(t.Context(), other)
-		return err == nil
-	})
+	other := s.decide("testing", "signed", "aa", "bb")
 	s.sign(nil, "aa", "bb")
 	s.wantNoEvidence("bb")
 	s.nextPolicy(func(p *policy.Policy) { p.Suites[0].Indexes[0].Also = []string{"testing"} })
