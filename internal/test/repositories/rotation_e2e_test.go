@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
@@ -272,6 +273,8 @@ func TestE2EARenewalIsContinuedAndBringsNoOldDatabaseBack(t *testing.T) {
 	w.Run(t, 0, "cp", "-a", k.dir, "before")
 	sign(t, k, w)
 	signed := filesBelow(t, k.dir)
+	// The inventory has the time of the run.
+	timeless := cmpopts.IgnoreMapEntries(func(path, _ string) bool { return filepath.Base(path) == ".inventory.json" })
 	// As if the run had ended before it wrote the files database, and before it wrote anything.
 	for _, lost := range []string{"main.files*", "*"} {
 		w.Run(t, 0, "sh", "-c", `cp -a before/`+lost+` "$0"`, k.dir)
@@ -281,7 +284,7 @@ func TestE2EARenewalIsContinuedAndBringsNoOldDatabaseBack(t *testing.T) {
 		}
 		suite := &k.Version.Suites[0]
 		_, err = k.client.CheckAndSignIndex(t.Context(), x, publisher.IndexTarget{Suite: suite, Index: &suite.Indexes[0]})
-		if diff := cmp.Diff(signed, filesBelow(t, k.dir)); err != nil || diff != "" {
+		if diff := cmp.Diff(signed, filesBelow(t, k.dir), timeless); err != nil || diff != "" {
 			t.Fatalf("without %s: %v; the second run wrote (-first +second):\n%s", lost, err, diff)
 		}
 	}
