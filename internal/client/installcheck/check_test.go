@@ -171,7 +171,7 @@ func TestAnAllowedFileRequiresNoRepository(t *testing.T) {
 	f.wantRefused("unknown file")
 }
 
-// A suite need not have a certificate for its packages.
+// A thief of the key could add the signature.
 func TestVotesSufficeWithoutASignatureOverThePackage(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
