@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime/debug"
 	"slices"
 	"strings"
 
@@ -23,6 +24,7 @@ func (a *app) hookCommand() *cobra.Command {
 		ValidArgs: []string{string(policy.IndexApt), string(policy.IndexPacman)},
 		Args:      cobra.MatchAll(cobra.ExactArgs(1), cobra.OnlyValidArgs),
 	}, func(ctx context.Context, m *installcheck.Machine, args []string) error {
+		debug.SetGCPercent(400) // the heap is small, so the default collects after every few packages
 		verdicts, err := m.Check(ctx, policy.IndexFormat(args[0]), a.stdin)
 		if errors.Is(err, installcheck.ErrOnlyWarn) {
 			a.Warnf("%s: %v", installcheck.OwnPackage, err)

@@ -9,7 +9,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
@@ -184,9 +183,9 @@ func (r *repository) judge(ctx context.Context, mirror Mirror, claims []*claim) 
 			byEvidence[path] = append(byEvidence[path], c)
 		}
 	}
-	r.fetch(ctx, mirror, "its evidence", slices.Sorted(maps.Keys(byEvidence)), evidence.MaxBundle, func(path string, data []byte, err error) {
+	r.fetch(ctx, mirror, slices.Sorted(maps.Keys(byEvidence)), func(path string, data []byte, err error) {
 		for _, c := range byEvidence[path] {
-			r.judgePackage(c, data, err)
+			r.judgePackage(c, data, explainFetch("its evidence", err))
 		}
 	})
 }

@@ -32,14 +32,15 @@ func (r *repository) verifyIndex(ctx context.Context, mirror Mirror, path string
 	if err != nil {
 		return nil, adviseOnIndex(fmt.Errorf("the index that lists it is not as reprosign signs one: %w", err))
 	}
-	data, err := r.download(ctx, mirror, "the evidence of the index that lists it", repoevidence.EvidencePath(r.Suite, attest.SHA256(content)), evidence.MaxBundle)
-	if errors.Is(err, ErrMissing) {
-		return nil, adviseOnIndex(err)
+	served := &download{what: "the evidence of the index that lists it", path: repoevidence.EvidencePath(r.Suite, attest.SHA256(content))}
+	r.download(ctx, mirror, served)
+	if errors.Is(served.err, ErrMissing) {
+		return nil, adviseOnIndex(served.err)
 	}
-	if err != nil {
-		return nil, err
+	if served.err != nil {
+		return nil, served.err
 	}
-	rules, err := r.openIndex(data, filepath.Base(path), stored)
+	rules, err := r.openIndex(served.data, filepath.Base(path), stored)
 	if err != nil {
 		return nil, adviseOnIndex(fmt.Errorf("the index that lists it: %w", err))
 	}

@@ -28,17 +28,19 @@ func (r *repository) refresh(ctx context.Context, mirror Mirror) error {
 
 // learn takes in the repository's trust file and notices, and stores nothing.
 func (r *repository) learn(ctx context.Context, mirror Mirror) error {
-	data, err := r.download(ctx, mirror, "the trust file", repoevidence.TrustPath(r.Suite), evidence.MaxTrust)
-	if err != nil {
-		return r.adviseIfMissing(err)
+	trust := &download{what: "the trust file", path: repoevidence.TrustPath(r.Suite)}
+	list := &download{what: "the list of withdrawals", path: repoevidence.NoticesPath(r.Suite)}
+	r.download(ctx, mirror, trust, list)
+	if trust.err != nil {
+		return r.adviseIfMissing(trust.err)
 	}
-	if err := r.learnTrust(data); err != nil {
+	if err := r.learnTrust(trust.data); err != nil {
 		return failure.New(failure.Unverified, err)
 	}
-	if data, err = r.download(ctx, mirror, "the list of withdrawals", repoevidence.NoticesPath(r.Suite), repoevidence.MaxNotices); err != nil {
-		return r.adviseIfMissing(err)
+	if list.err != nil {
+		return r.adviseIfMissing(list.err)
 	}
-	notices, err := repoevidence.ParseNotices(data)
+	notices, err := repoevidence.ParseNotices(list.data)
 	if err != nil {
 		return failure.Newf(failure.Unverified, "the repository's list of withdrawals is invalid: %w", err)
 	}

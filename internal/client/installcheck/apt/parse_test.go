@@ -72,12 +72,14 @@ func FuzzNoVersionHidesAFile(f *testing.F) {
 }
 
 func FuzzSkimFindsEveryRegularEntry(f *testing.F) {
-	f.Add("package : a\r\nVersion: 1\nArchitecture: all\nFilename: a\nSize: 1\nX:\n Version: 2\nSHA256: " + strings.Repeat("a", 64))
+	rest := "Version: 1\nArchitecture: all\nFilename: a\nSize: 1\nX:\n Version: 2\nSHA256: " + strings.Repeat("a", 64)
+	f.Add("package : a\r\n" + rest)
+	f.Add("Package: b\n\nPackage: c\n\r\nPackage: a\n" + rest + "\n\n")
 	f.Fuzz(func(t *testing.T, list string) {
 		found := map[[3]string]bool{}
-		_ = skim(strings.NewReader(list), func(e *skimmed) { found[[3]string{string(e.name), string(e.version), string(e.sha256)}] = true })
+		_ = skim(strings.NewReader(list), map[string][]file{"a": {{}}}, func(e *skimmed) { found[[3]string{string(e.name), string(e.version), string(e.sha256)}] = true })
 		_ = repoindex.ReadParagraphs(strings.NewReader(list), func(p *repoindex.Paragraph) error {
-			if e, err := p.Entry(); err == nil && e.Irregular == "" && !found[[3]string{e.Name, e.Version, p.Get("SHA256")}] {
+			if e, err := p.Entry(); err == nil && e.Irregular == "" && e.Name == "a" && !found[[3]string{e.Name, e.Version, p.Get("SHA256")}] {
 				t.Errorf("%+v was missed", e)
 			}
 			return nil

@@ -38,7 +38,7 @@ func search(lists []list, files []file) map[file]bool {
 			break
 		}
 		_ = l.read(func(r io.Reader) error {
-			return skim(r, func(e *skimmed) {
+			return skim(r, byName, func(e *skimmed) {
 				for _, f := range byName[strings.ToLower(string(e.name))] {
 					if e.describes(f) {
 						found[f] = true
@@ -58,11 +58,23 @@ func without(files []file, set map[file]bool) []file {
 // skimmed has the fields of an entry that tell its file.
 type skimmed struct{ name, version, sha256, sha512 []byte }
 
-// skim calls each for every entry of a list. The entry is valid only during the call.
-func skim(list io.Reader, each func(*skimmed)) error {
+// skim calls each at least for the entries of a list that have a wanted name. The entry is valid
+// only during the call.
+func skim(list io.Reader, wanted map[string][]file, each func(*skimmed)) error {
 	var e skimmed
 	lines := bufio.NewScanner(list)
 	lines.Buffer(make([]byte, 64<<10), maxLine)
+	lines.Split(func(data []byte, atEOF bool) (int, []byte, error) {
+		advance, line, err := bufio.ScanLines(data, atEOF)
+		// Debian's list has a million lines, so an entry of the usual form is passed over as one empty line.
+		name, usual := bytes.CutPrefix(line, []byte("Package: "))
+		if usual && wanted[strings.ToLower(string(bytes.TrimSpace(name)))] == nil {
+			if end := bytes.Index(data, []byte("\n\n")); end >= 0 && bytes.IndexByte(data[:end], '\r') < 0 {
+				return end + 2, data[:0], nil
+			}
+		}
+		return advance, line, err
+	})
 	for lines.Scan() {
 		if line := lines.Bytes(); len(line) > 0 {
 			e.add(line)
