@@ -19,7 +19,7 @@ func TestLongAUserChecksInstallsAsThePageSays(t *testing.T) {
 	one.Start(t, "python3 -u -m http.server --bind "+one.Address+" --directory apt 8000")
 
 	user := g.Machines["user"]
-	user.Mounts = harness.Overlay(t, "/usr") + harness.Overlay(t, "/var") + harness.Overlay(t, "/etc")
+	user.Mounts = harness.Overlay(t, "/usr") + harness.Overlay(t, "/var") + harness.NoPackages + harness.Overlay(t, "/etc")
 	user.Env = []string{"repository=http://" + one.Address + ":8000/"}
 	user.Run(t, `rm -r /etc/apt
 mkdir -p /etc/apt/sources.list.d /etc/apt/preferences.d /etc/apt/apt.conf.d

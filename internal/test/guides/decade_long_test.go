@@ -45,7 +45,7 @@ func newDecade(t *testing.T) *decade {
 	}
 
 	for _, m := range []*harness.Machine{d.user, d.sleeper} {
-		m.Mounts = harness.Overlay(t, "/usr") + harness.Overlay(t, "/var") + library + harness.Overlay(t, "/etc", clock+"/etc")
+		m.Mounts = harness.Overlay(t, "/usr") + harness.Overlay(t, "/var") + harness.NoPackages + library + harness.Overlay(t, "/etc", clock+"/etc")
 		// The clients date their copies as the server does. These dates must not move with the clock.
 		m.Env = []string{"NO_FAKE_STAT=1", "FAKE_UTIME=0"}
 	}

@@ -22,3 +22,10 @@ func Overlay(t *testing.T, dir string, layers ...string) string {
 	testkit.Check(t, os.Mkdir(filepath.Join(changes, "upper"), 0o755), os.Mkdir(filepath.Join(changes, "work"), 0o755))
 	return fmt.Sprintf("mount -t overlay none -o lowerdir=%s,upperdir=%s/upper,workdir=%[2]s/work %s\n", strings.Join(append(layers, dir), ":"), changes, dir)
 }
+
+// NoPackages are lines for [Machine].Mounts that give dpkg an empty database of the machine's own.
+// Through an [Overlay], it would see what somebody installs on the real system meanwhile.
+const NoPackages = `mkdir -p /srv/dpkg/info /srv/dpkg/updates
+: >>/srv/dpkg/status
+mount --bind /srv/dpkg /var/lib/dpkg
+`
