@@ -218,7 +218,7 @@ linters:
       # What is deprecated uses and tests what is deprecated with it.
       - {path: '(^|/)deprecated(_test)?\.go$', linters: [staticcheck], text: '^SA1019:'}
       # Tests write scripts and modes, use weak vectors and fixed keys on purpose.
-      - {path: '_test\.go$', linters: [gosec], text: '^G(101|104|107|110|112|114|301|302|303|306|401|402|404|501|505|703|704):'}
+      - {path: '_test\.go$', linters: [gosec], text: '^G(101|104|107|110|112|114|301|302|303|306|401|402|404|501|505|702|703|704|705):'}
       # A deferred close loses nothing: what is written is closed with a check first.
       - {linters: [errcheck], source: '^\s*defer .*\.Close\(\)'}
       - {path: '_test\.go$', linters: [errcheck], source: '\.Close\(\)'}

@@ -3,11 +3,13 @@ package installcheck
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
@@ -121,16 +123,14 @@ func (r *repository) read(file string, v any) error {
 		return err
 	}
 	defer f.Close()
-	decoder := json.NewDecoder(f)
-	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(v); err != nil {
+	if err := json.UnmarshalRead(f, v, json.RejectUnknownMembers(true)); err != nil {
 		return fmt.Errorf("reading %s: %w", f.Name(), err)
 	}
 	return nil
 }
 
 func (r *repository) write(file string, v any) error {
-	data, err := json.MarshalIndent(v, "", "  ")
+	data, err := json.Marshal(v, json.Deterministic(true), jsontext.WithIndent("  "))
 	if err != nil {
 		return err
 	}
