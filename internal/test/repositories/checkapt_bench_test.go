@@ -1,4 +1,4 @@
-//go:build e2e && bench
+//go:build bench
 
 package repositories_test
 
