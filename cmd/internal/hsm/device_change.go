@@ -52,10 +52,11 @@ func (d *Device) markBackupDue() error {
 	return nil
 }
 
-// Finish ends a change. It gives the signer a new passphrase if the person asked for that. Then it
-// makes a backup, unless nothing has changed since the last one.
+// Finish ends a change. It gives the signer a new passphrase if the person asked for that, or if
+// this machine does so after each change. Then it makes a backup, unless nothing has changed since the last one.
 func (d *Device) Finish(ctx context.Context) error {
-	if d.access.NewSignerPassphrase {
+	always := exists(d.place.Private("hsm", "renew-signer-passphrase")) // the signer's image creates this file
+	if d.access.NewSignerPassphrase || always && exists(d.place.HSMBackupDue()) {
 		if err := d.renewOperator(ctx); err != nil {
 			return err
 		}

@@ -256,3 +256,15 @@ func TestUnlockNeedsEnoughSharesAndOnlyIfTheDeviceIsLocked(t *testing.T) {
 	s.must(s.command(unlock))
 	s.expectComplete()
 }
+
+func TestInTheImageEachChangeAndNothingElseRenewsTheSignersPassphrase(t *testing.T) {
+	t.Parallel()
+	s := newSealedSite(t)
+	old := s.read(passphraseFile)
+	s.write("private/hsm/renew-signer-passphrase", "")
+	s.unchanged(func() { s.must(s.setup(hsm.SetupOptions{})) })
+	s.edit("[[certificate]]", s.table("further")+"[[certificate]]")
+	s.must(s.setup(hsm.SetupOptions{}))
+	s.refused(s.logIn("releases~signer", old), "401")
+	s.expectComplete()
+}
