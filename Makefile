@@ -46,6 +46,11 @@ dist: ## Build packages, tarballs and a container image into dist/, for amd64 an
 	@rm -rf dist
 	@GO="$(GO)" .ci/dist dist
 
+.PHONY: image
+image: ## As root: build the system for the signer's host into image/: make image KEY=FILE CERTIFICATE=FILE
+	@.ci/setup image
+	@GO="$(GO)" .ci/image image
+
 .PHONY: check
 check: ## Check formatting, lint, and look for dead code and changed exported names
 	@.ci/setup check
@@ -57,7 +62,7 @@ check: ## Check formatting, lint, and look for dead code and changed exported na
 	lint=$$($(TOOL) -n golangci-lint); CGO_ENABLED=1 $$lint run --allow-parallel-runners $(PKCS11)
 	@deadcode=$$($(TOOL) -n deadcode); out=$$(CGO_ENABLED=1 $$deadcode $(PKCS11)); test -z "$$out" || { echo "$$out"; exit 1; }
 	@# Examples that need a server are compiled but never run.
-	@out=$$($(TOOL) deadcode -test -tags e2e,long,bench ./... | sed '/example_test\.go:.* unreachable func: Example$$/d'); test -z "$$out" || { echo "$$out"; exit 1; }
+	@out=$$($(TOOL) deadcode -test -tags e2e,long,bench,image ./... | sed '/example_test\.go:.* unreachable func: Example$$/d'); test -z "$$out" || { echo "$$out"; exit 1; }
 	GO="$(GO)" .ci/api
 	@# Debian's mypy comes first: it finds Debian's package cryptography.
 	PATH="/usr/bin:$$PATH" mypy --strict --no-error-summary --cache-dir=/dev/null examples/python internal/source/project/rules
@@ -77,6 +82,12 @@ test-long: ## Run the remaining tests, and every fuzz target for FUZZTIME
 	@.ci/setup long
 	@$(TEST) -timeout 2h -tags e2e,long -run '^TestLong' $$(.ci/packages TestLong)
 	@GO="$(GO)" .ci/fuzz $(FUZZTIME)
+
+.PHONY: test-image
+test-image: ## As root: build the signer's image, and boot it in QEMU
+	@.ci/setup test-image
+	shellcheck -x $$(grep -rlE '^#(!| shellcheck shell)' deploy/image)
+	@$(TEST) -v -timeout 3h -tags e2e,image -run '^TestImage' ./internal/test/image
 
 .PHONY: test-portable
 test-portable: ## As root: run the demo and the tests on a minimal Debian 13, as a user and as Docker's root

@@ -12,7 +12,7 @@ import (
 
 // TestTheManualNamesEveryFile compares the pages for operators with this directory: nobody
 // installs a file that they do not name. The unit and the settings of a process go by its name.
-// What packages are built from concerns only developers.
+// What packages and the image are built from concerns only developers.
 func TestTheManualNamesEveryFile(t *testing.T) {
 	var text strings.Builder
 	for _, dir := range []string{"start", "guides", "operate"} {
@@ -27,7 +27,7 @@ func TestTheManualNamesEveryFile(t *testing.T) {
 	manual := text.String()
 	ofProcess := regexp.MustCompile(`^(?:systemd/reprosign-(\w+)@?\.(?:service|timer)|config/(\w+)\.toml)$`)
 	err := fs.WalkDir(os.DirFS("."), ".", func(file string, entry fs.DirEntry, err error) error {
-		if file == "package" {
+		if file == "package" || file == "image" {
 			return fs.SkipDir
 		}
 		if err != nil || entry.IsDir() || strings.HasSuffix(file, ".go") {

@@ -39,7 +39,7 @@ Instead of a NetHSM, --hsm can name gpg-agent, which reaches OpenPGP cards such 
 --certificate then uses a key that the device holds already, in the way of --import-key (docs/operate/other-devices.md).
 
 With --hsm none this machine gets neither signer nor rebuilder, and never has access to the HSM. Both join from their
-own machines with reprosign join, and the first signer creates the signing keys (docs/operate/signer-host.md).
+own machines with reprosign join, and the first signer creates the signing keys (docs/operate/signers.md).
 
 With --database the command creates roles, database and tables on your PostgreSQL server (docs/operate/database.md). It
 does not store the admin's password. With --bus the processes use one NATS server, or a cluster of at least three. These

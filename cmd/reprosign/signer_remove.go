@@ -19,7 +19,7 @@ func (a *app) signerRemoveCommand() *cobra.Command {
 HSM's encrypted backups stay. Under systemd the command stops the signer's services.
 
 It refuses until reprosign invite signer --move has handed everything over, and the policy no longer names this
-signer. See the new one sign first (docs/operate/signer-host.md). Run it again after an interruption: it continues.`,
+signer. See the new one sign first (docs/operate/signers.md). Run it again after an interruption: it continues.`,
 		Example: `  reprosign signer remove --dry-run`,
 		Args:    cobra.NoArgs,
 	}
@@ -48,7 +48,7 @@ signer. See the new one sign first (docs/operate/signer-host.md). Run it again a
 			return err
 		}
 		a.Printf("The signer is removed.")
-		a.Warnf("earlier backups of this machine still have its passphrases; replace them on the new signer (docs/operate/signer-host.md)")
+		a.Warnf("earlier backups of this machine still have its passphrases; replace them on the new signer (docs/operate/signers.md)")
 		return nil
 	})
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be deleted, and delete nothing")

@@ -3,12 +3,9 @@
 package guides_test
 
 import (
-	"os"
-	"regexp"
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/test/harness"
-	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // withHolders defines shell functions for the installation in $D: shares has two holders decrypt
@@ -58,25 +55,15 @@ reprosign hsm restore --rehearse --url https://192.0.2.3 --hsm-trust "$(reprosig
 reprosign hsm check $SHARES
 `
 
-// startHSM starts a new device, and returns its TLS fingerprint.
-func startHSM(t *testing.T, m *harness.Machine, address string) string {
-	t.Helper()
-	m.Start(t, "reprosign-softhsm --listen "+address+":443")
-	m.Ready(t)
-	said, err := os.ReadFile(m.Logs[len(m.Logs)-1])
-	testkit.Check(t, err)
-	return string(regexp.MustCompile(`sha256:\w+`).Find(said))
-}
-
 func TestE2EALostHSMIsReplacedAsThePageSaysWithoutAFalseAlarm(t *testing.T) {
 	t.Parallel()
 	g := harness.NewGuide(t, "signer", "lost", "spare", "holder")
 	signer, lost, holder := g.Machines["signer"], g.Machines["lost"], g.Machines["holder"]
 	const dir = "/srv/reprosign"
 	holder.Run(t, "for holder in first second third; do age-keygen -o $holder.key; age-keygen -y $holder.key >$holder.pub; done")
-	signer.Run(t, "reprosign init --snapshots none --name log.example.org --user-id Example --dir "+dir+" --hsm https://192.0.2.2 --hsm-trust "+startHSM(t, lost, "192.0.2.2")+
+	signer.Run(t, "reprosign init --snapshots none --name log.example.org --user-id Example --dir "+dir+" --hsm https://192.0.2.2 --hsm-trust "+harness.StartHSM(t, lost, "192.0.2.2")+
 		" --threshold 2 --holder first=first.pub --holder second=second.pub --holder third=third.pub")
-	signer.Env = []string{"REPROSIGN_CONFIG=" + dir + "/config.toml", "FINGERPRINT=" + startHSM(t, g.Machines["spare"], "192.0.2.3")}
+	signer.Env = []string{"REPROSIGN_CONFIG=" + dir + "/config.toml", "FINGERPRINT=" + harness.StartHSM(t, g.Machines["spare"], "192.0.2.3")}
 	signer.Start(t, "reprosign run "+dir)
 
 	_, printed := g.Follow(t, "operate/backup.md#back-up-the-hsm", func(m *harness.Machine, _ string) {
@@ -94,9 +81,9 @@ func TestE2EALostHSMIsReplacedAsThePageSaysWithoutAFalseAlarm(t *testing.T) {
 
 	signer.Interrupt(t)
 	g.Machines["spare"].Interrupt(t)
-	startHSM(t, lost, "192.0.2.2")
+	harness.StartHSM(t, lost, "192.0.2.2")
 	harness.Expect(t, holder.Run(t, "D=/srv/restored\n"+withHolders+bothLost), "if the HSM is lost too", "these keys match their certificates: stable")
 
-	startHSM(t, g.Machines["spare"], "192.0.2.3")
+	harness.StartHSM(t, g.Machines["spare"], "192.0.2.3")
 	harness.Expect(t, holder.Run(t, "D=/srv/restored\n"+withHolders+rehearsal), "match their certificates: stable", "to its factory state now")
 }

@@ -36,8 +36,8 @@ func TestLongTwoSignersJoinAndEachSignsAlone(t *testing.T) {
 	one, first, second := g.Machines["one"], g.Machines["two"], g.Machines["three"]
 	const dir = "/srv/reprosign"
 	one.Run(t, signerKeys)
-	first.Env = []string{"FINGERPRINT=" + startHSM(t, g.Machines["hsm"], "192.0.2.4")}
-	g.Follow(t, "operate/signer-host.md#let-signers-join", func(_ *harness.Machine, text string) {
+	first.Env = []string{"FINGERPRINT=" + harness.StartHSM(t, g.Machines["hsm"], "192.0.2.4")}
+	g.Follow(t, "operate/signers.md#let-signers-join", func(_ *harness.Machine, text string) {
 		if strings.Contains(text, "policy edit") {
 			harness.Expect(t, one.In(t, dir, `refused reprosign submit $D/sample/*.dsc --suite stable
 refused reprosign policy edit --add signer2.txt --key $D/private/admin/example.pem`), "no signer yet", "request of the first signer")
@@ -45,7 +45,7 @@ refused reprosign policy edit --add signer2.txt --key $D/private/admin/example.p
 	})
 	awaitExport(t, one, "index apt of stable")
 	first.In(t, dir, noSettings+"for who in first third; do reprosign share decrypt $D/private/hsm/secrets.sealed --identity $who.key --out $who.share; done")
-	g.Follow(t, "operate/signer-host.md#pass-on-a-change", func(*harness.Machine, string) {})
+	g.Follow(t, "operate/signers.md#pass-on-a-change", func(*harness.Machine, string) {})
 
 	const (
 		invite = "reprosign invite signer --to signer2.pub --dir $D >signer2.age\n"
@@ -128,7 +128,7 @@ func TestLongTheSignerMovesAndLeavesNoSecretBehind(t *testing.T) {
 	old.Run(t, signerKeys+"\nreprosign init --name log.example.org --user-id Example --hsm software --address 192.0.2.1 --dir "+dir)
 	old.Start(t, "reprosign run "+dir)
 	old.In(t, dir, "cat $D/private/signer/passphrase $D/private/hsm/*admin $D/private/hsm-backup/passphrase >passphrases")
-	_, printed := g.Follow(t, "operate/signer-host.md#move-the-signer", func(_ *harness.Machine, text string) {
+	_, printed := g.Follow(t, "operate/signers.md#move-the-signer", func(_ *harness.Machine, text string) {
 		for step, why := range map[string]string{"--move": "no successor has got", "policy edit": "has not replaced signer"} {
 			if strings.Contains(text, step) {
 				harness.Expect(t, old.In(t, dir, "refused reprosign signer remove"), why)

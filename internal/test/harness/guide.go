@@ -148,6 +148,18 @@ func (g *Guide) Follow(t *testing.T, page string, before func(m *Machine, text s
 	return commands, printed
 }
 
+// Block returns the first block for a machine in a page or section, for a test that runs it in its own way.
+func Block(t *testing.T, page, machine string) string {
+	t.Helper()
+	for _, b := range block.FindAllStringSubmatch(readPage(t, page), -1) {
+		if b[1] == machine {
+			return b[2]
+		}
+	}
+	t.Fatalf("%s has no commands for machine %s", page, machine)
+	return ""
+}
+
 // Each returns the machine of that name, or else the machines NAME1, NAME2 and so on.
 func (g *Guide) Each(name string) []*Machine {
 	if m := g.Machines[name]; m != nil {

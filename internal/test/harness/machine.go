@@ -134,3 +134,13 @@ func (m *Machine) In(t *testing.T, dir, script string) string {
 	m.Ready(t)
 	return m.Run(t, "D="+dir+"\n"+withReleases+script)
 }
+
+// StartHSM starts a new soft HSM with TLS, and returns its fingerprint.
+func StartHSM(t *testing.T, m *Machine, address string) string {
+	t.Helper()
+	m.Start(t, "reprosign-softhsm --listen "+address+":443")
+	m.Ready(t)
+	said, err := os.ReadFile(m.Logs[len(m.Logs)-1])
+	testkit.Check(t, err)
+	return string(regexp.MustCompile(`sha256:\w+`).Find(said))
+}
