@@ -3,7 +3,7 @@ version: "2"
 
 run:
   timeout: 15m
-  build-tags: [e2e, long, bench]
+  build-tags: [e2e, long, bench, image]
 
 formatters:
   enable: [gofumpt, goimports]

@@ -19,7 +19,7 @@ type declaredTest struct {
 
 var declaredTests = sync.OnceValues(func() (tests []declaredTest, err error) {
 	function := regexp.MustCompile(`\nfunc (Test\w+)\(\w+ \*testing\.T\)`)
-	constraint := regexp.MustCompile(`\A//go:build (e2e|long|bench)\b`)
+	constraint := regexp.MustCompile(`\A//go:build (e2e|long|bench|image)\b`)
 	tree := os.DirFS(testkit.Path())
 	err = fs.WalkDir(tree, ".", func(path string, entry fs.DirEntry, err error) error {
 		if path == ".git" && entry.IsDir() || path == "demo" { // the demo's state may be another user's
@@ -46,7 +46,7 @@ func TestEveryTestIsNamedForItsTier(t *testing.T) {
 	t.Parallel()
 	tests, err := declaredTests()
 	testkit.Check(t, err)
-	prefixes := map[string]string{"e2e": "TestE2E", "long": "TestLong", "bench": "TestBench"}
+	prefixes := map[string]string{"e2e": "TestE2E", "long": "TestLong", "bench": "TestBench", "image": "TestImage"}
 	for _, test := range tests {
 		for tag, prefix := range prefixes {
 			if (test.tag == tag) != strings.HasPrefix(test.name, prefix) {

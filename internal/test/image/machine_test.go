@@ -1,0 +1,148 @@
+//go:build image
+
+package image_test
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// patience is how long one step of the guest may take. Without KVM, a boot takes minutes.
+const patience = 10 * time.Minute
+
+// bridge connects the guest to the test's machines, and to nothing else.
+const bridge = `ip link add bridge type bridge
+ip tuntap add tap mode tap
+for link in eth0 tap; do ip link set $link master bridge up; done
+ip link set bridge up`
+
+// qemu starts the computer in the directory $board. swtpm ends with it.
+const qemu = `mkdir -p $board
+cp -n /usr/share/OVMF/OVMF_VARS_4M.fd $board/firmware
+swtpm_setup --tpm2 --tpmstate $board --not-overwrite --pcr-banks sha256 >/dev/null
+swtpm socket --tpm2 --daemon --terminate --tpmstate dir=$board --ctrl type=unixio,path=$board/tpm
+exec qemu-system-x86_64 -machine q35,smm=on,accel=kvm:tcg -m 2G -nodefaults -display none -serial stdio \
+	-global driver=cfi.pflash01,property=secure,value=on \
+	-drive if=pflash,format=raw,readonly=on,file=/usr/share/OVMF/OVMF_CODE_4M.secboot.fd \
+	-drive if=pflash,format=raw,file=$board/firmware \
+	-chardev socket,id=tpm,path=$board/tpm -tpmdev emulator,id=tpm,chardev=tpm -device tpm-crb,tpmdev=tpm \
+	-netdev tap,id=net,ifname=tap,script=no,downscript=no -device virtio-net,netdev=net,romfile= -device virtio-rng \
+	-drive if=none,id=disk,format=raw,cache=unsafe,file=$disk -device virtio-blk,drive=disk,bootindex=0 \
+	-drive if=virtio,format=raw,cache=unsafe,file=medium.raw `
+
+// guest is a running virtual machine with its serial console.
+type guest struct {
+	t        *testing.T
+	process  *exec.Cmd
+	keyboard io.Writer
+	screen   *os.File
+	shown    []byte
+	unread   []byte // what expect has not returned yet
+}
+
+// powerOn boots a disk on a board, which has its own TPM and firmware settings. The medium gets the
+// files of the directory medium.
+func powerOn(t *testing.T, host *harness.Machine, board, disk, options string) *guest {
+	t.Helper()
+	host.Run(t, "rm -f medium.raw\nmformat -C -F -T 2097152 -v REPROSIGN -i medium.raw\nmcopy -s -i medium.raw medium/* ::")
+	screen, output, err := os.Pipe()
+	testkit.Check(t, err)
+	defer output.Close()
+	g := &guest{t: t, screen: screen, process: host.Command("board=/home/" + board + "\ndisk=" + disk + "\n" + qemu + options)}
+	g.keyboard = testkit.Must(g.process.StdinPipe())
+	g.process.Stdout = output
+	g.process.Stderr = output
+	testkit.Check(t, g.process.Start())
+	t.Cleanup(g.powerOff)
+	return g
+}
+
+// powerOff cuts the power.
+func (g *guest) powerOff() {
+	if g.process.ProcessState == nil {
+		_ = g.process.Process.Signal(syscall.SIGTERM) // it may have failed already
+		testkit.Check(g.t, g.process.Wait(), g.screen.Close())
+	}
+}
+
+var controls = regexp.MustCompile(`\x1b\[[0-9:;?=!]*[A-Za-z]|\r`)
+
+// expect waits for a pattern, and returns all that the console has shown up to its end.
+func (g *guest) expect(pattern string) string {
+	g.t.Helper()
+	wanted := regexp.MustCompile(pattern)
+	testkit.Check(g.t, g.screen.SetReadDeadline(time.Now().Add(patience)))
+	chunk := make([]byte, 4096)
+	for {
+		if found := wanted.FindIndex(g.unread); found != nil {
+			shown := string(g.unread[:found[1]])
+			g.unread = g.unread[found[1]:]
+			return shown
+		}
+		if bytes.Contains(g.unread, []byte(stopped)) {
+			g.t.Fatalf("the guest has stopped before %q", pattern)
+		}
+		n, err := g.screen.Read(chunk)
+		if err != nil {
+			g.t.Fatalf("the console does not show %q: %v", pattern, err)
+		}
+		g.shown = append(g.shown, chunk[:n]...)
+		before := bytes.LastIndexByte(g.unread, '\n') + 1
+		g.unread = controls.ReplaceAll(append(g.unread, chunk[:n]...), nil)
+		for line := range bytes.Lines(g.unread[before : bytes.LastIndexByte(g.unread, '\n')+1]) {
+			fmt.Fprintln(g.t.Output(), time.Now().Format(time.TimeOnly), words.Plain(string(bytes.TrimSpace(line))))
+		}
+	}
+}
+
+// stopped is the last that the entry sign says after an error.
+const stopped = "The signer is not running."
+
+func (g *guest) press(keys string) {
+	testkit.Must(io.WriteString(g.keyboard, keys))
+}
+
+// administer chooses an entry by its place in the boot menu, and goes on until it reads the shares.
+func (g *guest) administer(place string) {
+	g.t.Helper()
+	g.expect(`Boot in \d`)
+	g.press(place + "\r")
+	g.expect(`press Enter\. `)
+	g.press("\n")
+}
+
+// run types each line of a script at the prompt, and wants it to succeed.
+func (g *guest) run(script string) string {
+	g.t.Helper()
+	var all strings.Builder
+	for line := range strings.Lines(script) {
+		g.expect(`administer# `)
+		g.press(strings.TrimSpace(line) + "; echo status=$?\n")
+		shown := g.expect(`status=\d+\n`)
+		if !strings.HasSuffix(shown, "status=0\n") {
+			g.t.Fatalf("on the console: %s", shown)
+		}
+		all.WriteString(shown)
+	}
+	return all.String()
+}
+
+// leave ends the shell, which restarts the machine.
+func (g *guest) leave() {
+	g.t.Helper()
+	g.expect(`administer# `)
+	g.press("exit\n")
+	g.expect(`Restarting system`)
+}
