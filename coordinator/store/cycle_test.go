@@ -228,3 +228,18 @@ func TestAbandonedRequestEndsAndMayBeAskedForAgain(t *testing.T) {
 		t.Fatalf("%d wait after it was asked for again, %v", len(waiting), err)
 	}
 }
+
+func TestARequestThatIsOpenedDuringItsRepetitionGetsNoSecondAttempt(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	s := w.submission("hello", "1.0", nil)
+	_, _, err := w.writer.Submit(t.Context(), s, 2)
+	testkit.Check(t, err)
+	// This is what Submit sees if another replica's Open commits between its two queries.
+	w.count(`UPDATE request_progress SET attempts = 1, wanted = false RETURNING 1`)
+	_, _, err = w.writer.Submit(t.Context(), s, 2)
+	testkit.Check(t, err)
+	if _, attempts, err := w.writer.Unopened(t.Context(), 10, 0); err != nil || len(attempts) != 0 {
+		t.Fatalf("the attempts %v are wanted, %v", attempts, err)
+	}
+}

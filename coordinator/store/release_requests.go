@@ -39,15 +39,16 @@ func (w *Writer) Submit(ctx context.Context, s coordinator.Submission, quota int
 		if !errors.Is(err, pgx.ErrNoRows) {
 			return err
 		}
-		var open, known, wanted bool
+		// Another replica may have opened it since that query. Its row then looks as if it was given up.
+		var open, known, underWay bool
 		if err := tx.QueryRow(ctx, `
 			SELECT count(*) < $2, EXISTS (SELECT FROM requests WHERE digest = $3),
-			       EXISTS (SELECT FROM request_progress WHERE request = $3 AND wanted)
+			       EXISTS (SELECT FROM request_progress WHERE request = $3 AND (wanted OR attempts > 0))
 			  FROM (SELECT FROM request_progress WHERE publisher = $1 AND open LIMIT $2) AS counted`,
-			s.Request.Publisher, quota, s.Digest[:]).Scan(&open, &known, &wanted); err != nil {
+			s.Request.Publisher, quota, s.Digest[:]).Scan(&open, &known, &underWay); err != nil {
 			return err
 		}
-		if wanted {
+		if underWay {
 			return nil
 		}
 		if err := refuseMovedTag(ctx, tx, s.Request); err != nil {
