@@ -15,6 +15,7 @@ import (
 	"io/fs"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -88,8 +89,8 @@ func (w *Writer) Refresh(ctx context.Context, suite string) error {
 func (w *Writer) Add(ctx context.Context, x Index) error {
 	dir := &directory{root: w.Root, suite: x.Suite}
 	err := dir.create()
-	if errors.Is(err, fs.ErrPermission) { // no client can depend on it yet
-		w.warnf("the repository gets no evidence for reprosign-verify: %v; create %s for this user", err, dir.path())
+	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.ENOTDIR) { // no client can depend on it yet
+		w.warnf("the repository gets no evidence for reprosign-verify: %v; create the directory %s for this user", err, dir.path())
 		return nil
 	}
 	if err != nil {
