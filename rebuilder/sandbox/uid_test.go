@@ -75,7 +75,7 @@ type agent struct {
 
 func startAgent(t *testing.T, level attest.Isolation, work, locks string) *agent {
 	t.Helper()
-	a := &agent{cmd: exec.CommandContext(t.Context(), os.Args[0], work, locks)} //nolint:gosec // the test itself
+	a := &agent{cmd: exec.CommandContext(t.Context(), os.Args[0], work, locks)}
 	a.cmd.Env = []string{agentVariable + "=" + string(level), "PATH=/usr/bin:/bin"}
 	a.cmd.Stderr = os.Stderr
 	var err error
