@@ -81,7 +81,7 @@ func (f *Follower) Contradiction() string { return f.index.contradicted }
 // source ([ErrNameSource]).
 func (f *Follower) CheckName(suite, source, name string, sha256 attest.Digest) error {
 	x := &f.index
-	o, taken := x.names[keyOfName(suite, name)]
+	o, taken := x.names[suite][name]
 	if !taken {
 		return nil
 	}
@@ -137,7 +137,7 @@ func (f *Follower) FirstDecisionSince(sha512 attest.Digest512, certificate strin
 // whether the log has signatures on a release with these bytes in any suite.
 func (f *Follower) Deciding(suite, name string) (releases []Release, signed bool) {
 	x := &f.index
-	o, known := x.names[keyOfName(suite, name)]
+	o, known := x.names[suite][name]
 	if !known {
 		return nil, false
 	}

@@ -1,7 +1,6 @@
 package translog
 
 import (
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,8 +9,9 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// index holds what facts say. Its large maps hold no pointers, so that the
-// garbage collector does not walk the memory of millions of entries.
+// index holds what facts say. Its large maps hold no pointers, so that the garbage collector does
+// not walk the memory of millions of entries. names is the exception: with digests as its keys,
+// hashing would be half the work of judging a repository index.
 type index struct {
 	versions []*policy.Version // that releases were opened under
 	words    []string          // suites, sources, publishers: few, and often named
@@ -20,8 +20,8 @@ type index struct {
 	files    []attest.Digest // SHA-256 of what was decided, release after release
 	sha512s  []bytesKey      // of the same files
 	byID     map[attest.Digest]uint32
-	names    map[nameKey]owner
-	packages map[attest.Key]uint32 // the word for the version of each decided package file
+	names    map[string]map[string]owner // by suite and file name
+	packages map[attest.Key]uint32       // the word for the version of each decided package file
 	// first is the release of the first decision about some bytes, more are those
 	// of the decisions that follow it.
 	first map[bytesKey]uint32
@@ -78,9 +78,6 @@ func (t turn) after(u turn) bool {
 // signedKey is a release, by its number, and a certificate.
 type signedKey struct{ release, certificate uint32 }
 
-// nameKey is the SHA-256 of suite and name.
-type nameKey [sha256.Size]byte
-
 // bytesKey is the first half of a SHA-512: enough to tell contents apart.
 type bytesKey [32]byte
 
@@ -93,7 +90,7 @@ type owner struct {
 
 func newIndex() index {
 	return index{
-		wordOf: map[string]uint32{}, byID: map[attest.Digest]uint32{}, names: map[nameKey]owner{}, packages: map[attest.Key]uint32{},
+		wordOf: map[string]uint32{}, byID: map[attest.Digest]uint32{}, names: map[string]map[string]owner{}, packages: map[attest.Key]uint32{},
 		first: map[bytesKey]uint32{}, more: map[bytesKey][]uint32{}, signatures: map[signedKey]int64{},
 		withdrawals: map[attest.Digest][]withdrawal{}, reopened: map[attest.Digest]turn{}, equivocators: map[attest.Digest][]string{}, complainants: map[attest.Digest][]string{}, refused: map[attest.Digest]string{},
 		indexes: map[indexName]*history{}, listed: map[attest.Digest]*indexed{}, exempt: map[attest.Digest]Exemption{},
@@ -101,8 +98,6 @@ func newIndex() index {
 		approvals: newApprovals(),
 	}
 }
-
-func keyOfName(suite, name string) nameKey { return sha256.Sum256([]byte(suite + "\x00" + name)) }
 
 func keyOfBytes(d attest.Digest512) bytesKey { return bytesKey(d[:len(bytesKey{})]) }
 
@@ -281,12 +276,15 @@ func (x *index) decided(at int64, fact *Fact) error {
 	r.artifacts, r.files = uint16(len(d.Artifacts)), uint32(len(x.files))
 	r.late = fact.Late != ""
 	suite := x.words[r.suite]
+	if x.names[suite] == nil {
+		x.names[suite] = map[string]owner{}
+	}
 	for _, a := range d.Artifacts {
 		x.files = append(x.files, a.SHA256)
 		x.sha512s = append(x.sha512s, keyOfBytes(a.SHA512))
 		// A decision that was seen too late gives way to that of the next attempt.
-		if o, taken := x.names[keyOfName(suite, a.Name)]; !taken || !x.counts(&x.releases[o.release]) {
-			x.names[keyOfName(suite, a.Name)] = owner{uint32(len(x.files) - 1), r.source, i}
+		if o, taken := x.names[suite][a.Name]; !taken || !x.counts(&x.releases[o.release]) {
+			x.names[suite][a.Name] = owner{uint32(len(x.files) - 1), r.source, i}
 		}
 		x.decidedPackage(r, a)
 		key := keyOfBytes(a.SHA512)

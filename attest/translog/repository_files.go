@@ -13,7 +13,7 @@ import (
 // false if there is no decision. Decisions that came too late and are not signed do not count.
 func (f *Follower) DecidedFile(suite, name string) (sha256 attest.Digest, ok bool) {
 	x := &f.index
-	o, known := x.names[keyOfName(suite, name)]
+	o, known := x.names[suite][name]
 	if !known || !x.counts(&x.releases[o.release]) {
 		return sha256, false
 	}
@@ -22,7 +22,7 @@ func (f *Follower) DecidedFile(suite, name string) (sha256 attest.Digest, ok boo
 
 // DecidedWith reports whether the file of [Follower.DecidedFile] was decided with this SHA-512.
 func (f *Follower) DecidedWith(suite, name string, sha512 attest.Digest512) bool {
-	o, known := f.index.names[keyOfName(suite, name)]
+	o, known := f.index.names[suite][name]
 	return known && f.index.sha512s[o.file] == keyOfBytes(sha512)
 }
 
@@ -30,7 +30,7 @@ func (f *Follower) DecidedWith(suite, name string, sha512 attest.Digest512) bool
 // [Follower.DecidedFile]. Both are empty if there is no decision.
 func (f *Follower) DecidedSource(suite, name string) (source, version string) {
 	x := &f.index
-	o, known := x.names[keyOfName(suite, name)]
+	o, known := x.names[suite][name]
 	if !known {
 		return "", ""
 	}
@@ -40,7 +40,7 @@ func (f *Follower) DecidedSource(suite, name string) (source, version string) {
 // DecidedFromTag reports whether the request behind [Follower.DecidedFile] was for a Git tag.
 func (f *Follower) DecidedFromTag(suite, name string) bool {
 	x := &f.index
-	o, known := x.names[keyOfName(suite, name)]
+	o, known := x.names[suite][name]
 	return known && x.words[x.releases[o.release].tag] != ""
 }
 
@@ -48,7 +48,7 @@ func (f *Follower) DecidedFromTag(suite, name string) bool {
 // no decision.
 func (f *Follower) DecidedPolicy(suite, name string) *policy.Version {
 	x := &f.index
-	o, known := x.names[keyOfName(suite, name)]
+	o, known := x.names[suite][name]
 	if !known {
 		return nil
 	}
