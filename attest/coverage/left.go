@@ -44,8 +44,8 @@ func (e *evaluation) leave(now *Listing) {
 
 // keys yields those under which the listed packages replace others, some of them more than once.
 func (l *Listing) keys(yield func(attest.Key) bool) {
-	for i := range l.packages {
-		if p := &l.packages[i]; !yield(p.id) || !yield(p.beside) {
+	for _, p := range l.packages {
+		if !yield(p.id) || !yield(p.beside) {
 			return
 		}
 	}
@@ -65,8 +65,8 @@ func (e *evaluation) replacedLater(now *Listing) (files []attest.Key) {
 			removed[attest.Removed{Package: pkg, File: file}] = struct{}{}
 		}
 	}
-	for i := range now.packages {
-		for _, r := range now.packages[i].removed() {
+	for _, p := range now.packages {
+		for _, r := range p.removed() {
 			delete(removed, r)
 		}
 	}

@@ -27,7 +27,7 @@ const sizeOfListed = 384
 // Listing is the list of packages of a repository index. It has each file once.
 type Listing struct {
 	format        *indexformat.Format // nil in the zero value, which lists nothing
-	packages      []listed
+	packages      []*listed
 	files         map[attest.Digest]uint32 // place in packages, by the files' SHA-256
 	size          int                      // see [MaxListing]
 	architectures map[string]struct{}      // see [Listing.Architectures]
@@ -102,9 +102,9 @@ const otherName = "in the index it has another name, version or architecture tha
 
 // add takes in a package. Several lists may name one file, such as one for all architectures;
 // a client believes each of them.
-func (l *Listing) add(p listed) error {
+func (l *Listing) add(p *listed) error {
 	if i, known := l.files[p.sha256]; known {
-		return l.packages[i].merge(&p)
+		return l.packages[i].merge(p)
 	}
 	l.size += sizeOfListed + len(p.path) + len(p.called) + len(p.irregular)
 	if len(l.packages) == MaxPackages || l.size > MaxListing {
@@ -115,9 +115,6 @@ func (l *Listing) add(p listed) error {
 	}
 	p.id, p.beside, p.instead = keysOf(p.called.name(), p.called.architecture())
 	l.files[p.sha256] = uint32(len(l.packages))
-	if n := len(l.packages); n == cap(l.packages) { // append would grow it by a quarter, and copy it four times as often
-		l.packages = slices.Grow(l.packages, n)
-	}
 	l.packages = append(l.packages, p)
 	return nil
 }
@@ -156,15 +153,15 @@ func (l *Listing) pairs(other *Listing) iter.Seq2[*listed, *listed] {
 	return func(yield func(p, q *listed) bool) {
 		// Two versions of an index have nearly the same order, which saves most lookups.
 		next := uint32(0)
-		for i := range l.packages {
-			p := &l.packages[i]
+		for _, p := range l.packages {
 			at, found := next, int(next) < len(other.packages) && other.packages[next].sha256 == p.sha256
 			if !found {
 				at, found = other.files[p.sha256]
 			}
 			var q *listed
 			if found {
-				q, next = &other.packages[at], at+1
+				q = other.packages[at]
+				next = at + 1
 			}
 			if !yield(p, q) {
 				return

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
@@ -67,7 +66,6 @@ func read(ctx context.Context, format policy.IndexFormat, parse func(f *indexfor
 		}
 		return l.addEntry(e)
 	})
-	l.packages = slices.Clone(l.packages) // without spare capacity: the signer keeps several listings
 	return l, err
 }
 
@@ -86,7 +84,7 @@ func (l *Listing) addEntry(e repoindex.Entry) error {
 		l.architectures[architecture] = struct{}{}
 	}
 	name, filePrefix := l.format.Identify(e.Name, e.Version, e.Architecture)
-	p := listed{path: e.File, sha256: e.SHA256, irregular: e.Irregular, called: callAs(name, architecture, e.Version, e.Source, e.SourceVersion)}
+	p := &listed{path: e.File, sha256: e.SHA256, irregular: e.Irregular, called: callAs(name, architecture, e.Version, e.Source, e.SourceVersion)}
 	p.relations = attest.SHA256([]byte(e.Relations))
 	if !e.SHA512.IsZero() {
 		p.sha512 = new(e.SHA512)

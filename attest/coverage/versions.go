@@ -70,8 +70,7 @@ func (l *Listing) namesNotIn(other *Listing, names map[string]struct{}) {
 
 func (v *versions) offersOf(l *Listing, names map[string]struct{}) offers {
 	all := offers{}
-	for i := range l.packages {
-		p := &l.packages[i]
+	for _, p := range l.packages {
 		if _, wanted := names[p.called.name()]; wanted {
 			all[p.slot()] = v.better(all[p.slot()], v.offer(p.called.version(), attest.KeyOf(p.sha256), p))
 		}

@@ -145,7 +145,7 @@ func SearchList(f File, r io.Reader, wanted func(name string) bool, each func(En
 	if err := readPackages(f.Name, plain, wanted, each); err != nil {
 		return fmt.Errorf("list %s: %w", f.Name, err)
 	}
-	if _, err := io.Copy(io.Discard, source); err != nil {
+	if err := discard(source); err != nil {
 		return fmt.Errorf("list %s: %w", f.Name, err)
 	}
 	return nil
@@ -153,7 +153,11 @@ func SearchList(f File, r io.Reader, wanted func(name string) bool, each func(En
 
 func (l List) read(open func(File) (io.ReadCloser, error), mayMiss func(string) bool, each func(Entry) error) error {
 	// The first form that is there gives the entries; the others are equal.
-	consume := func(r io.Reader) error { return readPackages(l.Name, r, nil, each) }
+	parse := func(r io.Reader) error { return readPackages(l.Name, r, nil, each) }
+	consume := parse
+	if l.Size > aheadSize {
+		consume = func(r io.Reader) error { return readAhead(r, parse) }
+	}
 	found := false
 	for _, form := range append([]File{l.File}, l.Packed...) {
 		file, err := open(form)
@@ -167,10 +171,7 @@ func (l List) read(open func(File) (io.ReadCloser, error), mayMiss func(string) 
 			return err
 		}
 		found = true
-		consume = func(r io.Reader) error {
-			_, err := io.Copy(io.Discard, r)
-			return err
-		}
+		consume = discard
 	}
 	if !found && !mayMiss(l.Name) {
 		return fmt.Errorf("%w: neither the list nor a compressed form of it", ErrMissing)
@@ -194,6 +195,10 @@ func (l List) readForm(form File, file io.ReadCloser, consume func(io.Reader) er
 		return fmt.Errorf("unpacking %s: %w", form.Name, err)
 	}
 	// What a decoder leaves, the digest still covers.
-	_, err = io.Copy(io.Discard, source)
+	return discard(source)
+}
+
+func discard(r io.Reader) error {
+	_, err := io.Copy(io.Discard, r)
 	return err
 }

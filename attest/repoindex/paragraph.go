@@ -89,7 +89,7 @@ type scanner struct {
 	line        int // number of the last one read
 	size, total int // bytes read of this paragraph, and of the file
 	paragraph   Paragraph
-	names       map[string]*fieldName // by their spelling in lower case
+	names       map[string]*fieldName // by each spelling, and in lower case
 }
 
 // fieldName tells in constant time whether a paragraph has a field already.
@@ -185,23 +185,15 @@ func (s *scanner) add(line []byte, begin int) error {
 	p := &s.paragraph
 	if len(p.fields) == 0 || line[0] != ' ' && line[0] != '\t' {
 		colon := bytes.IndexByte(line, ':')
-		name := line[:max(colon, 0)]
-		for len(name) > 0 && isBlank(rune(name[len(name)-1])) {
-			name = name[:len(name)-1]
-		}
-		if !isFieldName(name) {
+		known := s.name(line[:max(colon, 0)])
+		if known == nil {
 			return fmt.Errorf("%.80q is not a field", line)
 		}
 		if len(p.fields) == maxFields {
 			return fmt.Errorf("paragraph has more than %d fields", maxFields)
 		}
-		known := s.names[string(toLower(name))]
-		if known == nil {
-			known = &fieldName{name: string(name)}
-			s.names[known.name] = known
-		}
 		if len(p.fields) > 0 && known.line >= p.fields[0].line {
-			return fmt.Errorf("field %s is given twice, first on line %d", name, known.line)
+			return fmt.Errorf("field %s is given twice, first on line %d", known.name, known.line)
 		}
 		known.line = s.line
 		p.fields = append(p.fields, field{name: known.name, line: s.line, begin: begin + colon + 1})
@@ -209,6 +201,22 @@ func (s *scanner) add(line []byte, begin int) error {
 	p.fields[len(p.fields)-1].end = len(p.text)
 	p.text = append(p.text, '\n')
 	return nil
+}
+
+// name returns the field name that stands before a colon, or nil if it is none.
+func (s *scanner) name(spelled []byte) *fieldName {
+	if known := s.names[string(spelled)]; known != nil {
+		return known
+	}
+	if spelled = bytes.TrimRightFunc(spelled, isBlank); !isFieldName(spelled) {
+		return nil
+	}
+	lower := strings.ToLower(string(spelled))
+	if s.names[lower] == nil {
+		s.names[lower] = &fieldName{name: lower}
+	}
+	s.names[string(spelled)] = s.names[lower]
+	return s.names[lower]
 }
 
 // isFieldName reports whether a name is printable ASCII without blanks that

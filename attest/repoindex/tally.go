@@ -13,9 +13,7 @@ const (
 // tally checks what concerns all entries of an index together.
 type tally struct {
 	entries, text int
-	// digests are by file name. A name is kept as half of its own digest: two names that
-	// collide would only have an index refused.
-	digests map[[16]byte]attest.Digest
+	digests       map[string]attest.Digest // by file name
 }
 
 func (t *tally) add(e Entry) error {
@@ -28,13 +26,12 @@ func (t *tally) add(e Entry) error {
 		return malformed("index has more than %d entries, or more than %d bytes of names and versions", maxEntries, maxText)
 	}
 	if t.digests == nil {
-		t.digests = make(map[[16]byte]attest.Digest)
+		t.digests = make(map[string]attest.Digest)
 	}
-	name := e.SHA256 // an entry without a file name counts as a file of its own
-	if e.File != "" {
-		name = attest.SHA256([]byte(e.File))
+	key := e.File
+	if key == "" { // it counts as a file of its own; no name has a NUL
+		key = "\x00" + e.SHA256.String()
 	}
-	key := [16]byte(name[:16])
 	if earlier, known := t.digests[key]; known && earlier != e.SHA256 {
 		return malformed("file %.80q is listed with two different SHA256 values", e.File)
 	}
