@@ -66,18 +66,28 @@ func (d *directory) scan() error {
 		if !part.IsDir() || len(part.Name()) != len("ab") {
 			continue
 		}
-		entries, err := os.ReadDir(filepath.Join(d.path(), part.Name()))
+		names, err := namesIn(filepath.Join(d.path(), part.Name()))
 		if err != nil {
 			return err
 		}
-		for _, e := range entries {
-			name, isJSON := strings.CutSuffix(e.Name(), ".json")
+		for _, name := range names {
+			name, isJSON := strings.CutSuffix(name, ".json")
 			if file, err := attest.ParseDigest(name); err == nil && isJSON && strings.HasPrefix(name, part.Name()) {
 				d.present[file] = true
 			}
 		}
 	}
 	return nil
+}
+
+// namesIn is [os.ReadDir] without the time to sort.
+func namesIn(path string) ([]string, error) {
+	dir, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer dir.Close()
+	return dir.Readdirnames(0)
 }
 
 // read returns the evidence of a file, and does not verify it.
