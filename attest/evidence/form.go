@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/canonical"
 )
 
 // form is a bundle of any kind.
@@ -13,7 +14,12 @@ type form interface{ check() error }
 
 // decode accepts exactly the bytes that encode writes.
 func decode(data []byte, into form) error {
-	err := attest.UnmarshalStrict(data, MaxBundle, into)
+	var err error
+	if b, ok := into.(*Bundle); ok {
+		err = canonical.Read(data, MaxBundle, b.walk)
+	} else {
+		err = attest.UnmarshalStrict(data, MaxBundle, into)
+	}
 	if err == nil {
 		return into.check()
 	}

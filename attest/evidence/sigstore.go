@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"fmt"
+	"reflect"
 
 	"golang.org/x/mod/sumdb/tlog"
 
@@ -200,11 +201,7 @@ func (s *Sigstore) open(signer string, signers attest.Keys, log attest.VerifierK
 	}
 	// Much is in a Sigstore bundle twice or follows from the rest. Making it
 	// again proves that none of it says anything else.
-	want, err := made.Encode()
-	if err != nil {
-		return translog.Proof{}, err
-	}
-	if have, err := s.Encode(); err != nil || !bytes.Equal(have, want) {
+	if !reflect.DeepEqual(s, made) {
 		return translog.Proof{}, malformed("members of the Sigstore bundle contradict its statement or its log entry")
 	}
 	return proof, nil
