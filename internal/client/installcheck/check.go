@@ -161,22 +161,19 @@ func (r *repository) judge(ctx context.Context, mirror Mirror, claims []*claim) 
 	if len(claims) == 0 {
 		return
 	}
-	if err := r.refresh(ctx, mirror); err != nil {
+	indexes, downloads := r.readIndexes(claims)
+	if err := r.refresh(ctx, mirror, downloads...); err != nil {
 		r.reject(claims, err)
 		return
 	}
-	byIndex := map[string][]*claim{}
-	for _, c := range claims {
-		byIndex[c.Index] = append(byIndex[c.Index], c)
-	}
 	byEvidence := map[string][]*claim{}
-	for index, listed := range byIndex {
-		rules, err := r.verifyIndex(ctx, mirror, index)
+	for _, x := range indexes {
+		rules, err := r.verifyIndex(x)
 		if err != nil {
-			r.reject(listed, err)
+			r.reject(x.claims, err)
 			continue
 		}
-		for _, c := range listed {
+		for _, c := range x.claims {
 			c.rules = rules
 			c.Repository = r.name
 			path := repoevidence.EvidencePath(r.Suite, c.Package.SHA256)

@@ -2,7 +2,6 @@ package installcheck
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -17,9 +16,34 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// verifyIndex verifies the evidence of an index that the package manager has stored, and returns
-// what the newest policy says about that index.
-func (r *repository) verifyIndex(ctx context.Context, mirror Mirror, path string) (*policy.Index, error) {
+// index is one that the package manager has stored.
+type index struct {
+	name     string
+	stored   []byte
+	evidence *download
+	claims   []*claim
+}
+
+// readIndexes returns the indexes of some claims, and what must be downloaded to verify them. It
+// rejects the claims of an index that it cannot read.
+func (r *repository) readIndexes(claims []*claim) (indexes []*index, downloads []*download) {
+	byIndex := map[string][]*claim{}
+	for _, c := range claims {
+		byIndex[c.Index] = append(byIndex[c.Index], c)
+	}
+	for path, listed := range byIndex {
+		x, err := r.readIndex(path, listed)
+		if err != nil {
+			r.reject(listed, err)
+			continue
+		}
+		indexes = append(indexes, x)
+		downloads = append(downloads, x.evidence)
+	}
+	return indexes, downloads
+}
+
+func (r *repository) readIndex(path string, claims []*claim) (*index, error) {
 	format, err := indexformat.Lookup(r.Manager)
 	if err != nil {
 		return nil, err
@@ -33,14 +57,20 @@ func (r *repository) verifyIndex(ctx context.Context, mirror Mirror, path string
 		return nil, adviseOnIndex(fmt.Errorf("the index that lists it is not as reprosign signs one: %w", err))
 	}
 	served := &download{what: "the evidence of the index that lists it", path: repoevidence.EvidencePath(r.Suite, attest.SHA256(content))}
-	r.download(ctx, mirror, served)
+	return &index{name: filepath.Base(path), stored: stored, evidence: served, claims: claims}, nil
+}
+
+// verifyIndex verifies the downloaded evidence of an index, and returns what the newest policy says
+// about that index.
+func (r *repository) verifyIndex(x *index) (*policy.Index, error) {
+	served := x.evidence
 	if errors.Is(served.err, ErrMissing) {
 		return nil, adviseOnIndex(served.err)
 	}
 	if served.err != nil {
 		return nil, served.err
 	}
-	rules, err := r.openIndex(served.data, filepath.Base(path), stored)
+	rules, err := r.openIndex(served.data, x.name, x.stored)
 	if err != nil {
 		return nil, adviseOnIndex(fmt.Errorf("the index that lists it: %w", err))
 	}

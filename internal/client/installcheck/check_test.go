@@ -63,6 +63,14 @@ func (f *fixture) listAlsoIn(index string) string {
 	return repoevidence.EvidencePath(suite, attest.SHA256([]byte(index)))
 }
 
+func TestAnIndexMayBeStoredUnderTwoNames(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	testkit.Check(t, f.enable(f.Envelope))
+	f.listAlsoIn(string(f.NewIndex().Content))
+	f.wantRebuilt()
+}
+
 func TestRelationsAreComparedIfThePolicySaysSo(t *testing.T) {
 	t.Parallel()
 	for _, compared := range []bool{false, true} {

@@ -3,7 +3,6 @@ package installcheck
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/reprosign/reprosign/attest/evidence"
@@ -26,15 +25,20 @@ type download struct {
 }
 
 // download gets a few files at once, because each call of a mirror starts programs.
-func (r *repository) download(ctx context.Context, mirror Mirror, files ...*download) {
-	paths := make([]string, len(files))
-	for i, f := range files {
-		paths[i] = f.path
+func (r *repository) download(ctx context.Context, mirror Mirror, files []*download) {
+	var paths []string
+	byPath := map[string][]*download{} // apt stores an index twice if the sources have two names for it
+	for _, f := range files {
+		if byPath[f.path] == nil {
+			paths = append(paths, f.path)
+		}
+		byPath[f.path] = append(byPath[f.path], f)
 	}
 	r.fetch(ctx, mirror, paths, func(path string, data []byte, err error) {
-		f := files[slices.Index(paths, path)]
-		f.data = data
-		f.err = explainFetch(f.what, err)
+		for _, f := range byPath[path] {
+			f.data = data
+			f.err = explainFetch(f.what, err)
+		}
 	})
 }
 

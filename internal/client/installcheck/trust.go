@@ -16,21 +16,22 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// refresh brings the stored trust file and notices up to those of the repository.
-func (r *repository) refresh(ctx context.Context, mirror Mirror) error {
+// refresh brings the stored trust file and notices up to those of the repository. It downloads
+// some other files along with them.
+func (r *repository) refresh(ctx context.Context, mirror Mirror, along ...*download) error {
 	if err := r.load(); err != nil {
 		return err
 	}
-	err := r.learn(ctx, mirror)
+	err := r.learn(ctx, mirror, along...)
 	// A new policy counts from now on, even if the notices are unavailable.
 	return cmp.Or(err, r.save())
 }
 
 // learn takes in the repository's trust file and notices, and stores nothing.
-func (r *repository) learn(ctx context.Context, mirror Mirror) error {
+func (r *repository) learn(ctx context.Context, mirror Mirror, along ...*download) error {
 	trust := &download{what: "the trust file", path: repoevidence.TrustPath(r.Suite)}
 	list := &download{what: "the list of withdrawals", path: repoevidence.NoticesPath(r.Suite)}
-	r.download(ctx, mirror, trust, list)
+	r.download(ctx, mirror, append([]*download{trust, list}, along...))
 	if trust.err != nil {
 		return r.adviseIfMissing(trust.err)
 	}
