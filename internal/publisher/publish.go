@@ -49,7 +49,7 @@ func (c *Client) Publish(ctx context.Context, p Publication) (*IndexResult, erro
 	if err != nil {
 		return nil, err
 	}
-	t, err := all.one(p.Dir)
+	t, err := all.prefer(func(t IndexTarget) bool { return t.isIn(p.Dir) }).one(p.Dir)
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
@@ -66,6 +67,14 @@ func ownerOf(found repository.Found, format *indexformat.Format) IndexName {
 		_, request, _ = readEvidence(format.EvidencePath(found.Current))
 	}
 	return nameOf(request)
+}
+
+// isIn reports whether a directory has a repository that was signed as this index.
+func (t IndexTarget) isIn(dir string) bool {
+	format, err := indexformat.Lookup(t.Index.Format)
+	return err == nil && slices.ContainsFunc(repository.Find(dir, format.Name), func(found repository.Found) bool {
+		return ownerOf(found, format) == t.Name()
+	})
 }
 
 // isPublishedAs reports whether the policy still has an index, and under this name.

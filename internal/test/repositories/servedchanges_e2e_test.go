@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -163,5 +164,27 @@ func TestE2EServedEvidenceIsRepairedBeforeTheTrustFileChanges(t *testing.T) {
 	s.sign(nil, "stays")
 	if s.trust().Policy.Digest() != s.Version.Digest {
 		t.Errorf("the trust file does not pass the lost policy: %q", s.notices)
+	}
+}
+
+func TestE2EPublishKeepsToItsIndexWhenThePolicyGetsAnother(t *testing.T) {
+	t.Parallel()
+	s := newServedSuite(t, harness.Options{})
+	_, err := s.client.Publish(t.Context(), publisher.Publication{Dir: s.dir})
+	testkit.Check(t, err)
+	s.nextPolicy(func(p *policy.Policy) {
+		other := p.Suites[0].Indexes[0]
+		other.Name = "other"
+		other.PublishedAs = "other"
+		p.Suites[0].Certificates = append(p.Suites[0].Certificates, policy.Certificate{Fingerprint: strings.Repeat("A", 40), Index: other.Name, Use: policy.UseIndex})
+		p.Suites[0].Indexes = append(p.Suites[0].Indexes, other)
+	})
+	_, err = s.client.Publish(t.Context(), publisher.Publication{Dir: s.dir})
+	testkit.Check(t, err)
+	if s.trust().Policy.Digest() != s.Version.Digest {
+		t.Error("clients do not get the new policy")
+	}
+	if _, err := s.client.Publish(t.Context(), publisher.Publication{Dir: t.TempDir()}); err == nil {
+		t.Error("the index of a new repository is guessed")
 	}
 }
