@@ -40,6 +40,9 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 func (a *app) execute(ctx context.Context, args []string) error {
 	root := a.verifyCommand()
 	root.AddCommand(a.installCommands()...)
+	if root.HasSubCommands() {
+		root.Long = "To have apt or pacman verify packages before they install them, see reprosign-verify enable --help.\n\n" + root.Long
+	}
 	root.PersistentFlags().StringVar(&a.Color, "color", "auto", "auto, always or never")
 	root.SilenceErrors = true
 	root.SilenceUsage = true

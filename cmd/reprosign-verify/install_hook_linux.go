@@ -41,14 +41,20 @@ func (a *app) hookCommand() *cobra.Command {
 	})
 }
 
+// file tells packages apart. One that two enabled repositories list has two verdicts.
+type file struct{ name, path string }
+
+func fileOf(v installcheck.Verdict) file { return file{v.Package.Name, v.Package.Path} }
+
 // printExceptions prints each package that is not shown to be rebuilt, and counts those refused.
-func (a *app) printExceptions(m *installcheck.Machine, verdicts []installcheck.Verdict) (refused int) {
+func (a *app) printExceptions(m *installcheck.Machine, verdicts []installcheck.Verdict) int {
+	refused := map[file]bool{}
 	var advised []string // many packages may have the same reason
 	for _, v := range verdicts {
 		title := strings.TrimSpace(v.Package.Name+" "+v.Package.Version) + " from " + v.Repository
 		switch {
 		case v.Refused():
-			refused++
+			refused[fileOf(v)] = true
 			a.Say("error", fmt.Sprintf("%s is refused: %v", title, v.Err))
 			for _, hint := range failure.Advice(v.Err) {
 				if !slices.Contains(advised, hint) {
@@ -56,8 +62,8 @@ func (a *app) printExceptions(m *installcheck.Machine, verdicts []installcheck.V
 					a.Hintf("%s", hint)
 				}
 			}
-			if file := v.Package.SHA256; !file.IsZero() {
-				a.Hintf("only if you trust this file: %s", m.Command("allow", v.Repository, file.String()))
+			if sum := v.Package.SHA256; !sum.IsZero() {
+				a.Hintf("only if you trust this file: %s", m.Command("allow", v.Repository, sum.String()))
 			}
 		case v.Err != nil:
 			a.Warnf("%s is not verified: %v", title, v.Err)
@@ -67,11 +73,12 @@ func (a *app) printExceptions(m *installcheck.Machine, verdicts []installcheck.V
 			a.Printf("%s: %s is not rebuilt: exempted by %s until %v: %q", installcheck.OwnPackage, title, words.Names(v.Exempt.By), v.Exempt.Until, v.Exempt.Reason)
 		}
 	}
-	return refused
+	return len(refused)
 }
 
 // printRebuilt prints one line about all verified packages, with the least that holds for each.
 func (a *app) printRebuilt(verdicts []installcheck.Verdict) {
+	rebuilt := map[file]bool{}
 	var operators []int
 	var from []string
 	var unwitnessed, insecure string
@@ -79,6 +86,7 @@ func (a *app) printRebuilt(verdicts []installcheck.Verdict) {
 		if v.Rebuilt == nil {
 			continue
 		}
+		rebuilt[fileOf(v)] = true
 		operators = append(operators, v.Rebuilt.Operators)
 		if !slices.Contains(from, v.Repository) {
 			from = append(from, v.Repository)
@@ -92,6 +100,6 @@ func (a *app) printRebuilt(verdicts []installcheck.Verdict) {
 	}
 	if operators != nil {
 		a.Printf("%s: verified%s: %s from %s, built by at least %s%s", installcheck.OwnPackage, unwitnessed,
-			words.Count(len(operators), "package"), words.And(from), words.Count(slices.Min(operators), "operator"), insecure)
+			words.Count(len(rebuilt), "package"), words.And(from), words.Count(slices.Min(operators), "operator"), insecure)
 	}
 }

@@ -268,5 +268,6 @@ func (a *app) explainExemption(until attest.Time, listable []string) {
 		a.Hintf("the approval is accepted; it has an effect if the withdrawals are lifted before %v", until)
 	default:
 		a.Hintf("exempt until %v: indexes may list %s", until, strings.Join(listable, ", "))
+		a.Hintf("machines with reprosign-verify get the exemption when you next publish each repository")
 	}
 }

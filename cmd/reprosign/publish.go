@@ -51,7 +51,7 @@ If the policy gives the index the member published_as, that replaces SUITE or IN
 			defer a.watchHealth(ctx, c.Conn)()
 			result, err := c.Publish(ctx, publisher.Publication{Dir: args[0], Add: args[1:], Remove: remove, Name: s.name})
 			if result == nil && err == nil {
-				a.Hintf("%s lists these packages already", args[0])
+				a.Hintf("%s lists these packages already; only the evidence for clients was updated, where necessary", args[0])
 			}
 			return errors.Join(a.printIndex(result, output), err)
 		}),

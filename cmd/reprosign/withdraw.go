@@ -100,7 +100,7 @@ func (a *app) printWithdrawn(w *admin.Withdrawn) {
 	}
 	if !w.File.IsZero() {
 		a.Hintf("the file with this SHA-256 is withdrawn by %s %s; no index may list it, and no release with it is signed", w.Role, w.By)
-		a.Hintf("indexes that were signed before stay valid: remove the file from every repository")
+		a.Hintf("indexes that were signed before stay valid: remove the file from every repository, and publish again")
 		return
 	}
 	a.Hintf("withdrawn by %s %s; it gets no further signature and no further attempt", w.Role, w.By)

@@ -38,7 +38,7 @@ func (c *Console) Report(err error) {
 func (c *Console) ReportButWorst(failures []error, statusOf func(error) int) error {
 	worst := Worst(failures, statusOf)
 	for _, err := range failures {
-		if err != worst { //nolint:errorlint // this very error
+		if !errors.Is(worst, err) { // it may join several
 			c.Report(err)
 		}
 	}

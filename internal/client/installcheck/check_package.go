@@ -43,6 +43,9 @@ func (r *repository) judgePackage(c *claim, data []byte, unfetched error) {
 
 func (r *repository) verifyPackage(c *claim, data []byte) (*evidence.Report, error) {
 	bundle, err := evidence.Parse(data)
+	if errors.Is(err, attest.ErrMalformed) {
+		return nil, fmt.Errorf("its evidence, %s, is damaged: %w", repoevidence.EvidencePath(r.Suite, c.Package.SHA256), err)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +80,8 @@ func adviseOnPackage(err error, rule attest.IndexRule) error {
 	case len(failure.Advice(err)) > 0:
 		return err
 	case errors.Is(err, ErrMissing) && rule != attest.IndexAll:
-		return failure.Advise(err, "under its rule %s, the repository may list packages that were not rebuilt; enable --warn only reports these", rule)
+		return failure.Advise(err, "under its rule %s, the repository may list packages that were not rebuilt; "+
+			"enable --warn installs these, but also forged and withdrawn ones", rule)
 	}
 	return failure.Advise(err, "if the mirror is being updated, retry later; otherwise tell the repository's admins")
 }

@@ -27,6 +27,7 @@ func TestAPackageIsRefusedForEachFault(t *testing.T) {
 		"hello-0000 2.10-3":                  func(f *fixture) { f.relabel(func(e *repoindex.Entry) { e.Version = "99" }) },
 		"it was not checked":                 func(f *fixture) { f.pending.Listings = nil },
 		"unreadable list":                    func(f *fixture) { f.pending.Err = errors.New("unreadable list") },
+		".json, is damaged":                  func(f *fixture) { f.served[repoevidence.EvidencePath(suite, f.pending.SHA256)] = []byte(`{"`) },
 		"that of another file": func(f *fixture) {
 			genuine := f.served[repoevidence.EvidencePath(suite, f.pending.SHA256)]
 			f.pending.SHA256 = attest.SHA256([]byte("forged"))

@@ -76,7 +76,7 @@ func (s *Status) warnOfRefusals(suite *policy.Suite) {
 	}
 	for _, x := range suite.Indexes {
 		if x.Format == s.Manager && x.Rule != attest.IndexAll {
-			s.warnf("index %s has the rule %s, so it may list packages that were not rebuilt; they are refused here, unless you enable it with --warn", x.Name, x.Rule)
+			s.warnf("index %s has the rule %s, so it may list packages that were not rebuilt; if you use that index, they are refused here", x.Name, x.Rule)
 		}
 	}
 }
