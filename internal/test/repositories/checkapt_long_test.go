@@ -16,7 +16,7 @@ import (
 )
 
 func TestLongDebian13InstallsOnlyWhatTheOperatorsBuilt(t *testing.T) {
-	system := harness.InstallDebian(t, "trixie", "unattended-upgrades", "pacman-package-manager", "gpg")
+	system := harness.InstallDebian(t, "trixie", "unattended-upgrades", "pacman-package-manager", "gpg", "curl")
 	t.Run("pacman 7", func(t *testing.T) { checkInstalls(t, pacmanOf(system, "DownloadUser = alpm\n")) })
 	t.Run("apt 3", func(t *testing.T) { checkInstalls(t, debianApt(system, "apt --yes upgrade")) })
 	t.Run("unattended-upgrades", func(t *testing.T) { checkInstalls(t, debianApt(system, "unattended-upgrade --verbose")) })
