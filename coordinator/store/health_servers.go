@@ -55,8 +55,10 @@ func probeServer(ctx context.Context, config *pgx.ConnConfig) health.Server {
 	if secured, ok := conn.PgConn().Conn().(*tls.Conn); ok {
 		s.Certificate = health.FirstToEnd(secured.ConnectionState())
 	}
-	s.Err = conn.QueryRow(ctx, `SELECT current_setting('transaction_read_only') = 'off'`).Scan(&s.Primary)
-	if !s.Primary {
+	var hasStandby bool // without one, a timeout below would be blamed on it
+	s.Err = conn.QueryRow(ctx, `SELECT current_setting('transaction_read_only') = 'off', current_setting('synchronous_standby_names') <> ''`).
+		Scan(&s.Primary, &hasStandby)
+	if !s.Primary || !hasStandby {
 		return s
 	}
 	// This role may not read pg_stat_replication, which also lists a frozen standby for a minute.
