@@ -225,6 +225,7 @@ func mains(t *testing.T) []string {
 func debianWithSystemd(t *testing.T, suite string) string {
 	t.Helper()
 	root := harness.InstallDebian(t, suite, "age", "init", "bubblewrap", "build-essential", "gpg-agent", "passwd", "postgresql", "uidmap", "xz-utils")
+	harness.BuildNATS(t, root+"/usr/local/bin") // a unit names it, and only hosts of the bus install it
 	harness.Succeed(t, "", nil, "cp", "-r", "../testdata/packages", root+"/packages")
 	harness.Succeed(t, "", nil, "mv", root+"/packages/test.service", root+"/etc/systemd/system/")
 	return root
