@@ -26,7 +26,7 @@ func buildImages(t *testing.T, programs string) string {
 		return dir
 	}
 	build(t, dir, "PATH="+programs+`:$PATH
-for who in first second third identity; do age-keygen -o $who.key; age-keygen -y $who.key >$who.pub; done
+for who in first second third; do age-keygen -o $who.key; age-keygen -y $who.key >$who.pub; done
 `+harness.Block(t, page+"#build-the-image", "builder")+`
 for who in first third; do reprosign share decrypt boot.sealed --identity $who.key --out $who.boot; done
 `+harness.Block(t, page+"#update", "builder"))

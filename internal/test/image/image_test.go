@@ -24,6 +24,7 @@ type site struct {
 	built    string
 	releases int
 	promises string // the signer's metric after the last release
+	backedUp string // and when the backup was taken
 }
 
 func TestImageSignsThroughItsLifeAndOpensOnlyForEnoughHolders(t *testing.T) {
@@ -35,10 +36,12 @@ func TestImageSignsThroughItsLifeAndOpensOnlyForEnoughHolders(t *testing.T) {
 		{"the first boot joins", s.firstBoot},
 		{"it signs after a power cut", s.reboot},
 		{"holders change the HSM, and only a signed update is installed", s.administer},
+		{"an update whose signer does not get ready falls back", s.unreadyUpdate},
 		{"an update with a changed block falls back", s.failedUpdate},
 		{"an update boots", s.update},
 		{"a changed command line is refused", s.changedCommandLine},
 		{"another machine requires enough shares", s.otherMachine},
+		{"the holders restore the backup on a new disk", s.lostDisk},
 		{"another build has the same root hash", func(t *testing.T) { wantReproducible(t, s.built) }},
 	} {
 		if !t.Run(step.name, step.run) {
@@ -100,7 +103,13 @@ func (s *site) firstBoot(t *testing.T) {
 	const dropped = "status=0\ncurl -s --connect-timeout 3 %s || status=$?\ntest $status = 28"
 	s.stranger.Run(t, fmt.Sprintf(dropped, metrics))
 	s.coordinator.Run(t, fmt.Sprintf(dropped, "http://192.0.2.20:22"))
-	s.host.Run(t, "for holder in first third; do\n"+harness.Block(t, page+"#administer", "holder")+"done")
+	s.decryptShares(t, "#administer")
+}
+
+// decryptShares has two holders follow a section of the page.
+func (s *site) decryptShares(t *testing.T, section string) {
+	t.Helper()
+	s.host.Run(t, "for holder in first third; do\n"+harness.Block(t, page+section, "holder")+"done")
 }
 
 func (s *site) reboot(t *testing.T) {
@@ -125,11 +134,12 @@ echo >>changed/SHA256SUMS
 while read -r _ name; do echo 9 >swapped/$name; done <update/SHA256SUMS`
 
 func (s *site) administer(t *testing.T) {
-	s.host.Run(t, "cp -r identity.pub "+s.built+"/image/2/update medium/\n"+forgeUpdates)
+	s.host.Run(t, "cp -r "+s.built+"/image/2/update medium/\n"+forgeUpdates)
 	g := s.boot(t)
 	g.administer("1")
 	g.run(`systemctl start reprosign-signer; ! systemctl is-active reprosign-signer
 ! touch /usr/file
+grep -F '[confidentiality]' /sys/kernel/security/lockdown
 ! curl -sS http://192.0.2.3/
 /usr/lib/systemd/systemd-pcrextend enter-initrd
 ! cryptsetup open --test-passphrase --token-only /dev/disk/by-partlabel/reprosign-var
@@ -141,8 +151,20 @@ cp private/signer/passphrase /tmp/before`)
 	} {
 		harness.Expect(t, g.run("! reprosign-host update /media/"+update), reason)
 	}
+	g.run(harness.Block(t, page+"#take-a-backup", "console"))
 	g.run(harness.Block(t, page+"#update", "console"))
 	g.leave()
+	s.host.Run(t, "mcopy -i medium.raw '::backup.*' medium/")
+	s.backedUp = s.promises
+}
+
+func (s *site) unreadyUpdate(t *testing.T) {
+	s.host.Run(t, "cp --sparse=always disk.raw unready.raw\nip link set tap nomaster")
+	g := powerOn(t, s.host, "board", "unready.raw", "")
+	g.expect(`version 2, on trial`)
+	g.expect(`reprosign signer, version 1,`)
+	g.expect(`Waiting for the network`) // the TPM has opened /var
+	s.host.Run(t, "rm unready.raw\nip link set tap master bridge")
 }
 
 func (s *site) failedUpdate(t *testing.T) {
@@ -202,3 +224,22 @@ reprosign-host holders --threshold 2 --holder first=/var/host/holders/first.pub 
 }
 
 const askForShare = `Share 2 of 2 .*Enter to stop`
+
+func (s *site) lostDisk(t *testing.T) {
+	const section = "#replace-a-lost-disk"
+	s.host.Run(t, "cp --sparse=always "+s.built+`/image/2/signer.raw disk.raw
+truncate -s 8GB disk.raw
+rm medium/signer.json medium/var.sealed medium/*.share`)
+	g := s.boot(t)
+	g.expect(`the medium has no invitation`)
+	g.powerOff()
+	s.host.Run(t, "mcopy -i medium.raw ::var.sealed medium/")
+	s.decryptShares(t, section)
+
+	g = s.boot(t)
+	g.administer("1")
+	g.run(harness.Block(t, page+section, "console"))
+	g.leave()
+	s.promises = s.backedUp
+	s.wantSigning(t, g, "2")
+}

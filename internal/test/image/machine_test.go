@@ -19,8 +19,9 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// patience is how long one step of the guest may take. Without KVM, a boot takes minutes.
-const patience = 10 * time.Minute
+// patience is how long one step of the guest may take. Without KVM, a boot takes minutes, and an update
+// is on trial for ten.
+const patience = 15 * time.Minute
 
 // bridge connects the guest to the test's machines, and to nothing else.
 const bridge = `ip link add bridge type bridge
