@@ -128,10 +128,13 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 	if c.id.Role == RoleBus { // only its own server knows its key
 		options = append(options, nats.IgnoreDiscoveredServers())
 	}
+	if c.id.outside() { // the house is near the bus, and all others wait for it
+		c.links.longestUpload = maxUpload
+	}
 	if cfg.Metrics != nil {
 		cfg.Metrics.MustRegister(c.Collectors()...)
 	}
-	if err := c.dial(ctx, cfg, seed.Public(), append(options, c.watchLinks)); err != nil {
+	if err := c.dial(ctx, cfg, seed.Public(), append(options, c.links.wrap)); err != nil {
 		return nil, err
 	}
 	c.js, err = jetstream.NewWithAPIPrefix(c.nc, c.id.api(),

@@ -2,9 +2,11 @@ package bus
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -47,10 +49,15 @@ func (l *link) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Write implements [net.Conn].
+// Write implements [net.Conn]. It leaves it to Read to report that the server has closed the
+// connection: after a failed write, the library would not read that the server has refused the key.
 func (l *link) Write(p []byte) (int, error) {
 	l.unconfirmed.Add(int64(len(p)))
-	return l.Conn.Write(p)
+	n, err := l.Conn.Write(p)
+	if errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET) {
+		return len(p), nil
+	}
+	return n, err
 }
 
 // Close implements [net.Conn].
@@ -91,16 +98,13 @@ func (d *linkDialer) Dial(network, address string) (net.Conn, error) {
 	return l, nil
 }
 
-// watchLinks is the last [nats.Option]: it wraps the dialer that the others have chosen.
-func (c *Conn) watchLinks(o *nats.Options) error {
-	c.links.next = o.CustomDialer
-	if c.links.next == nil {
-		c.links.next = &net.Dialer{Timeout: o.Timeout}
+// wrap is the last [nats.Option]: it wraps the dialer that the others have chosen.
+func (d *linkDialer) wrap(o *nats.Options) error {
+	d.next = o.CustomDialer
+	if d.next == nil {
+		d.next = &net.Dialer{Timeout: o.Timeout}
 	}
-	if c.id.outside() { // the house is near the bus, and all others wait for it
-		c.links.longestUpload = maxUpload
-	}
-	o.CustomDialer = &c.links
+	o.CustomDialer = d
 	return nil
 }
 

@@ -1,11 +1,14 @@
 package bus
 
 import (
+	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/nats-io/nats.go"
@@ -68,4 +71,33 @@ func TestOnlyOtherMachinesWithTLSAreTriedAtPort443(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", addresses, got, want)
 		}
 	}
+}
+
+// closedAfterLogin is a connection that the server has closed as soon as it had the client's CONNECT.
+type closedAfterLogin struct {
+	net.Conn
+
+	writes int
+}
+
+func (c *closedAfterLogin) Dial(network, address string) (_ net.Conn, err error) {
+	c.Conn, err = new(net.Dialer).Dial(network, address)
+	return c, err
+}
+
+func (c *closedAfterLogin) Write(p []byte) (int, error) {
+	const login = 3 // the HTTP request, and header and content of a frame
+	if c.writes++; c.writes > login {
+		return 0, &net.OpError{Op: "write", Err: syscall.EPIPE}
+	}
+	return c.Conn.Write(p)
+}
+
+func TestAServerThatRefusesBeforeTheClientHasFinishedIsStillReached(t *testing.T) {
+	t.Parallel()
+	web := boxtest.Address(t)
+	config := fmt.Sprintf("jetstream {}\nauthorization { token: other }\nwebsocket { listen: %q, no_tls: true }", web)
+	server := testkit.Must(natsbox.Start(t.Context(), config, natsbox.Options{Dir: t.TempDir(), Listen: "127.0.0.1:0"}))
+	defer server.Shutdown()
+	testkit.Check(t, probe("ws://"+web, nil, nats.SetCustomDialer(&closedAfterLogin{})))
 }

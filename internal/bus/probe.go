@@ -31,7 +31,7 @@ func probe(address string, ca []byte, options ...nats.Option) error {
 		}
 		options = append(options, nats.Secure(&tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}))
 	}
-	nc, err := nats.Connect(address, options...)
+	nc, err := nats.Connect(address, append(options, new(linkDialer).wrap)...)
 	certificate, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	switch {
 	case err == nil:
