@@ -2,6 +2,8 @@ package bus
 
 import (
 	"context"
+	"errors"
+	"fmt"
 
 	"github.com/reprosign/reprosign/attest"
 )
@@ -66,7 +68,7 @@ type Notice struct {
 }
 
 // ListedAPI is what a [StatusAPI] implements to answer the methods of [Conn] with the same names.
-// Older coordinators refuse them with [KindInvalid].
+// Older coordinators refuse them, and the error is then [ErrNoListedAPI].
 type ListedAPI interface {
 	FileDecisions(ctx context.Context, suites []string, files []attest.Digest) ([]FileDecision, *Error)
 	ChangedFiles(ctx context.Context, suites []string, since int64) (Changes, *Error)
@@ -91,22 +93,34 @@ func (q ListedRequest) dispatch(ctx context.Context, api StatusAPI) (r ListedRep
 	return r, err
 }
 
+// ErrNoListedAPI says that the coordinator that has answered is too old. During an upgrade, the
+// next question may reach a newer one.
+var ErrNoListedAPI = errors.New("the coordinator is too old")
+
+func (c *Conn) askListed(ctx context.Context, q ListedRequest) (ListedReply, error) {
+	r, err := c.statusOnce(ctx, StatusRequest{Listed: &q})
+	if KindOf(err) == KindInvalid {
+		err = fmt.Errorf("%w: %w", ErrNoListedAPI, err)
+	}
+	return r.Listed, err
+}
+
 // FileDecisions returns the decisions about 1 to [MaxListed] files, for each file the best first. It
 // leaves out those for which a withdrawal covers the file.
 func (c *Conn) FileDecisions(ctx context.Context, suites []string, files []attest.Digest) ([]FileDecision, error) {
-	r, err := c.statusOnce(ctx, StatusRequest{Listed: &ListedRequest{Suites: suites, Files: files}})
-	return r.Listed.Decisions, err
+	r, err := c.askListed(ctx, ListedRequest{Suites: suites, Files: files})
+	return r.Decisions, err
 }
 
 // ChangedFiles returns what has changed since the published log had a size.
 func (c *Conn) ChangedFiles(ctx context.Context, suites []string, since int64) (Changes, error) {
-	r, err := c.statusOnce(ctx, StatusRequest{Listed: &ListedRequest{Suites: suites, ChangedSince: &since}})
-	return r.Listed.Changes, err
+	r, err := c.askListed(ctx, ListedRequest{Suites: suites, ChangedSince: &since})
+	return r.Changes, err
 }
 
 // Notices returns the next withdrawals, lifts and exemptions after a position, which is 0 at first.
 // There are none at the end.
 func (c *Conn) Notices(ctx context.Context, suites []string, after int64) ([]Notice, error) {
-	r, err := c.statusOnce(ctx, StatusRequest{Listed: &ListedRequest{Suites: suites, NoticesAfter: &after}})
-	return r.Listed.Notices, err
+	r, err := c.askListed(ctx, ListedRequest{Suites: suites, NoticesAfter: &after})
+	return r.Notices, err
 }

@@ -117,15 +117,14 @@ func (w *Writer) change(ctx context.Context, dir *directory, do func(*update) er
 	if err := u.followPolicies(ctx); err != nil {
 		return err
 	}
-	err = u.writeNotices(ctx)
-	if bus.KindOf(err) == bus.KindInvalid {
-		w.warnf("the coordinator is too old to fill %s, so machines with reprosign-verify refuse this index; upgrade it, and publish again", dir.path())
-		return nil
+	if err = u.writeNotices(ctx); err == nil {
+		err = do(u)
 	}
-	if err == nil {
-		err = errors.Join(do(u), u.save())
+	if errors.Is(err, bus.ErrNoListedAPI) {
+		w.warnf("the coordinator is too old to fill %s, so machines with reprosign-verify refuse this index; upgrade all coordinators, and publish again", dir.path())
+		err = nil
 	}
-	if err != nil {
+	if err := errors.Join(err, u.save()); err != nil {
 		return fmt.Errorf("updating the evidence in %s: %w", dir.path(), err)
 	}
 	return nil
