@@ -80,11 +80,12 @@ func TestEveryLineThatSha256sumTakesIsChecked(t *testing.T) {
 	for _, list := range []string{
 		digest + "  app\r\n", digest + " app", digest + "\t*app\n", `\` + digest + "  app\n", strings.ToUpper(digest) + "  app\n",
 		"# Release\n\nSome text.\n    " + digest + "  app\nMore.\n", padding + digest + "  app\n", text + digest + " app\x00 b/c\n",
-		"SHA256(app)" + padding + "=" + digest + "\r\n", text + "SHA256 (app) = " + digest + "\x00x\n",
+		"SHA256(app)" + padding + "=" + digest + "\r\n",
 	} {
 		run(t, "sha256sum -c", list)
 		wantChecked(t, "notes", list)
 	}
+	wantChecked(t, "notes", text+"SHA256 (app) = "+digest+"\x00x\n") // coreutils 9.1 takes it, and 9.7 does not
 }
 
 func TestARefusalNamesLineAndCause(t *testing.T) {
