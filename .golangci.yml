@@ -81,6 +81,7 @@ linters:
             - github.com/klauspost/compress
             - github.com/pierrec/lz4
             - github.com/ulikunitz/xz
+            - golang.org/x/crypto/blake2b
             - golang.org/x/crypto/cryptobyte
             - golang.org/x/mod
             - github.com/ProtonMail/go-crypto

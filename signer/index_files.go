@@ -86,8 +86,9 @@ func (l *listings) put(of reading, r *repository) {
 	}
 }
 
-// read returns a repository by its index file, as the rules have it read.
-func (s *Signer) read(ctx context.Context, rules *policy.Index, file attest.IndexFile) (*repository, error) {
+// read returns a repository by its index file, as the rules have it read. similar only saves
+// time and memory.
+func (s *Signer) read(ctx context.Context, rules *policy.Index, file attest.IndexFile, similar *coverage.Listing) (*repository, error) {
 	format, err := indexformat.Lookup(rules.Format)
 	if err != nil {
 		return nil, refusal(bus.KindDenied, "%w", err)
@@ -105,7 +106,7 @@ func (s *Signer) read(ctx context.Context, rules *policy.Index, file attest.Inde
 	}
 	r := &repository{}
 	if r.index, err = indexfile.Parse(format, content); err == nil {
-		r.listing, err = coverage.ReadIndex(ctx, rules, content, func(f repoindex.File) (io.ReadCloser, error) { return s.openList(ctx, f) })
+		r.listing, err = similar.ReadNext(ctx, rules, content, func(f repoindex.File) (io.ReadCloser, error) { return s.openList(ctx, f) })
 	}
 	if err != nil {
 		return nil, unlessUnavailable(err)
@@ -201,21 +202,21 @@ func (s *Signer) readIndexes(ctx context.Context, c *indexCase) (now *repository
 	if s.files == nil {
 		return nil, e, refusal(bus.KindUnavailable, "this signer reads no repositories")
 	}
-	if e.signed, err = s.readEarlier(ctx, c.signed); err != nil {
+	if e.signed, err = s.readEarlier(ctx, c.signed, &coverage.Listing{}); err != nil {
 		return nil, e, err
 	}
-	if e.decided, err = s.readEarlier(ctx, c.before); err != nil {
+	if e.decided, err = s.readEarlier(ctx, c.before, e.signed.listing); err != nil {
 		return nil, e, err
 	}
-	now, err = s.read(ctx, c.rules, c.request.File)
+	now, err = s.read(ctx, c.rules, c.request.File, e.decided.listing)
 	return now, e, err
 }
 
-func (s *Signer) readEarlier(ctx context.Context, index *decidedIndex) (*repository, error) {
+func (s *Signer) readEarlier(ctx context.Context, index *decidedIndex, similar *coverage.Listing) (*repository, error) {
 	if index == nil {
 		return &repository{listing: &coverage.Listing{}}, nil
 	}
-	r, err := s.read(ctx, index.rules, index.file)
+	r, err := s.read(ctx, index.rules, index.file, similar)
 	if err != nil {
 		return nil, refusal(bus.KindUnavailable, "the index before this one must be read again, to see what left it; "+
 			"run reprosign index check on a copy of it, which uploads its files again: %w", err)

@@ -9,7 +9,9 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
 // MaxPackages is the largest number of packages in an index. Debian has half a million in
@@ -34,8 +36,9 @@ type Listing struct {
 	fileLists     bool
 }
 
-// listed is one package file of an index.
+// listed is one package file of an index. Listings share it, so it never changes once it is in one.
 type listed struct {
+	text   repoindex.TextID // of the entry from which all else follows; zero if unknown, or if entries differ
 	path   string
 	called packageKey // by its first entry
 	// irregular says why no decision can cover the file as it is listed, "" if one can.
@@ -60,19 +63,23 @@ func callAs(name, architecture, version, source, sourceVersion string) packageKe
 	return packageKey(strings.Join([]string{name, architecture, version, source, sourceVersion}, "\x00"))
 }
 
-func (k packageKey) part(n int) string {
-	part, rest := "", string(k)
-	for range n + 1 {
-		part, rest, _ = strings.Cut(rest, "\x00")
-	}
-	return part
+func (k packageKey) name() string {
+	name, _, _ := strings.Cut(string(k), "\x00")
+	return name
 }
 
-func (k packageKey) name() string          { return k.part(0) }
-func (k packageKey) architecture() string  { return k.part(1) }
-func (k packageKey) version() string       { return k.part(2) }
-func (k packageKey) source() string        { return k.part(3) }
-func (k packageKey) sourceVersion() string { return k.part(4) }
+func (k packageKey) architecture() string { return k.split().Architecture }
+func (k packageKey) version() string      { return k.split().Version }
+
+// split is the reverse of [callAs]. The result has no Kind.
+func (k packageKey) split() tagpackage.Package {
+	var parts [5]string
+	rest := string(k)
+	for i := range parts {
+		parts[i], rest, _ = strings.Cut(rest, "\x00")
+	}
+	return tagpackage.Package{Name: parts[0], Architecture: parts[1], Version: parts[2], Source: parts[3], SourceVersion: parts[4]}
+}
 
 // Architectures in keys of packages.
 const (
@@ -104,7 +111,13 @@ const otherName = "in the index it has another name, version or architecture tha
 // a client believes each of them.
 func (l *Listing) add(p *listed) error {
 	if i, known := l.files[p.sha256]; known {
-		return l.packages[i].merge(p)
+		merged := *l.packages[i]
+		err := merged.merge(p)
+		if merged != *l.packages[i] {
+			merged.text = repoindex.TextID{}
+			l.packages[i] = new(merged)
+		}
+		return err
 	}
 	l.size += sizeOfListed + len(p.path) + len(p.called) + len(p.irregular)
 	if len(l.packages) == MaxPackages || l.size > MaxListing {
@@ -113,7 +126,6 @@ func (l *Listing) add(p *listed) error {
 	if l.files == nil {
 		l.files = map[attest.Digest]uint32{}
 	}
-	p.id, p.beside, p.instead = keysOf(p.called.name(), p.called.architecture())
 	l.files[p.sha256] = uint32(len(l.packages))
 	l.packages = append(l.packages, p)
 	return nil

@@ -17,12 +17,19 @@ import (
 // unknown format. It stops at the next entry when ctx ends. open opens the lists that the index
 // names, as for [repoindex.Release.Read].
 func ReadIndex(ctx context.Context, rules *policy.Index, content []byte, open func(repoindex.File) (io.ReadCloser, error)) (*Listing, error) {
-	return read(ctx, rules.Format, func(f *indexformat.Format, each func(repoindex.Entry) error) error {
+	return new(Listing).ReadNext(ctx, rules, content, open)
+}
+
+// ReadNext gives the same result as [ReadIndex], and does not change l. For entries of apt that l
+// has too, it takes a fraction of the time and shares their memory.
+func (l *Listing) ReadNext(ctx context.Context, rules *policy.Index, content []byte, open func(repoindex.File) (io.ReadCloser, error)) (*Listing, error) {
+	known := l.byText()
+	return read(ctx, rules.Format, known, func(f *indexformat.Format, each func(repoindex.Entry) error) error {
 		index, err := indexfile.Parse(f, content)
 		if err != nil {
 			return err
 		}
-		return index.Read(open, rules.MayMiss, each)
+		return index.ReadAgain(open, rules.MayMiss, known.recall, each)
 	})
 }
 
@@ -34,7 +41,7 @@ func ReadApt(release *repoindex.Release, open func(repoindex.File) (io.ReadClose
 // ReadAptContext reads the package lists of an apt repository. It stops at the next entry when
 // ctx ends. The other arguments are those of [repoindex.Release.Read].
 func ReadAptContext(ctx context.Context, release *repoindex.Release, open func(repoindex.File) (io.ReadCloser, error), mayMiss func(name string) bool) (*Listing, error) {
-	return read(ctx, policy.IndexApt, func(_ *indexformat.Format, each func(repoindex.Entry) error) error {
+	return read(ctx, policy.IndexApt, nil, func(_ *indexformat.Format, each func(repoindex.Entry) error) error {
 		return release.Read(open, mayMiss, each)
 	})
 }
@@ -48,25 +55,54 @@ func ReadPacman(database io.Reader) (*Listing, error) {
 // ends. It refuses entries that contain a signature, because their digest does not decide what
 // pacman installs.
 func ReadPacmanContext(ctx context.Context, database io.Reader) (*Listing, error) {
-	return read(ctx, policy.IndexPacman, func(_ *indexformat.Format, each func(repoindex.Entry) error) error {
+	return read(ctx, policy.IndexPacman, nil, func(_ *indexformat.Format, each func(repoindex.Entry) error) error {
 		return repoindex.ReadPacman(database, each)
 	})
 }
 
 // read returns a listing of the entries that a parser passes to each.
-func read(ctx context.Context, format policy.IndexFormat, parse func(f *indexformat.Format, each func(repoindex.Entry) error) error) (*Listing, error) {
+func read(ctx context.Context, format policy.IndexFormat, known byText, parse func(f *indexformat.Format, each func(repoindex.Entry) error) error) (*Listing, error) {
 	f, err := indexformat.Lookup(format)
 	if err != nil {
 		return nil, err
 	}
-	l := &Listing{format: f, architectures: map[string]struct{}{}}
+	l := &Listing{format: f, files: make(map[attest.Digest]uint32, len(known)), architectures: map[string]struct{}{}}
 	err = parse(f, func(e repoindex.Entry) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
+		if p := known[e.Text]; p != nil {
+			return l.add(p)
+		}
 		return l.addEntry(e)
 	})
 	return l, err
+}
+
+// byText holds packages by the text of their entries.
+type byText map[repoindex.TextID]*listed
+
+// byText leaves out irregular entries, whose names it may have in another spelling.
+func (l *Listing) byText() byText {
+	known := make(byText, len(l.packages))
+	for _, p := range l.packages {
+		if p.text != (repoindex.TextID{}) && p.irregular == "" {
+			known[p.text] = p
+		}
+	}
+	return known
+}
+
+func (known byText) recall(text repoindex.TextID) (repoindex.Entry, bool) {
+	p := known[text]
+	if p == nil {
+		return repoindex.Entry{}, false
+	}
+	as := p.called.split()
+	return repoindex.Entry{
+		Name: as.Name, Version: as.Version, Architecture: as.Architecture, Source: as.Source, SourceVersion: as.SourceVersion,
+		File: p.path, SHA256: p.sha256,
+	}, true
 }
 
 var errHasSignature = errors.New("the entry has a field PGPSIG, so pacman would not check its SHA256SUM; " +
@@ -84,7 +120,8 @@ func (l *Listing) addEntry(e repoindex.Entry) error {
 		l.architectures[architecture] = struct{}{}
 	}
 	name, filePrefix := l.format.Identify(e.Name, e.Version, e.Architecture)
-	p := &listed{path: e.File, sha256: e.SHA256, irregular: e.Irregular, called: callAs(name, architecture, e.Version, e.Source, e.SourceVersion)}
+	p := &listed{text: e.Text, path: e.File, sha256: e.SHA256, irregular: e.Irregular, called: callAs(name, architecture, e.Version, e.Source, e.SourceVersion)}
+	p.id, p.beside, p.instead = keysOf(name, architecture)
 	p.relations = attest.SHA256([]byte(e.Relations))
 	if !e.SHA512.IsZero() {
 		p.sha512 = new(e.SHA512)

@@ -17,10 +17,8 @@ type tagHistory interface {
 func (e *evaluation) contradiction(p *listed, suite string) string {
 	file := p.file()
 	source, version := e.log.DecidedSource(suite, file)
-	entry := tagpackage.Package{
-		Kind: e.versions.format.PackageKind, Name: p.called.name(), Version: p.called.version(), Architecture: p.called.architecture(),
-		Source: p.called.source(), SourceVersion: p.called.sourceVersion(),
-	}
+	entry := p.called.split()
+	entry.Kind = e.versions.format.PackageKind
 	named := !p.otherName
 	built := version == "" || source == entry.Source && version == entry.SourceVersion
 	if log, ok := e.log.(tagHistory); ok && log.DecidedFromTag(suite, file) {

@@ -43,6 +43,8 @@ type Entry struct {
 	// Relations is the text of docs/spec/relations.md. If the entry is correct, packaging.Relations
 	// returns the same for the file.
 	Relations string
+	// Text is set by [Release.ReadAgain], for most entries. Those where it is zero cannot be recalled.
+	Text TextID
 }
 
 // Limits of the text in an entry, in bytes.

@@ -88,6 +88,13 @@ func listsOf(files []File, lines []int) ([]List, error) {
 // mayMiss reports whether another file, given by its name, may be missing too. Clients might
 // then read a list that nobody has checked. A nil mayMiss allows none.
 func (r *Release) Read(open func(File) (io.ReadCloser, error), mayMiss func(name string) bool, each func(Entry) error) error {
+	return r.read(open, mayMiss, each, func(list string, r io.Reader, each func(Entry) error) error { return readPackages(list, r, nil, each) })
+}
+
+// parser calls each for the entries of an uncompressed list.
+type parser func(list string, r io.Reader, each func(Entry) error) error
+
+func (r *Release) read(open func(File) (io.ReadCloser, error), mayMiss func(string) bool, each func(Entry) error, parse parser) error {
 	var seen tally
 	take := func(e Entry) error {
 		if err := seen.add(e); err != nil {
@@ -99,7 +106,7 @@ func (r *Release) Read(open func(File) (io.ReadCloser, error), mayMiss func(name
 		mayMiss = func(string) bool { return false }
 	}
 	for _, l := range r.Lists {
-		if err := l.read(open, mayMiss, take); err != nil {
+		if err := l.read(open, mayMiss, func(r io.Reader) error { return parse(l.Name, r, take) }); err != nil {
 			return fmt.Errorf("list %s: %w", l.Name, err)
 		}
 	}
@@ -151,9 +158,8 @@ func SearchList(f File, r io.Reader, wanted func(name string) bool, each func(En
 	return nil
 }
 
-func (l List) read(open func(File) (io.ReadCloser, error), mayMiss func(string) bool, each func(Entry) error) error {
+func (l List) read(open func(File) (io.ReadCloser, error), mayMiss func(string) bool, parse func(io.Reader) error) error {
 	// The first form that is there gives the entries; the others are equal.
-	parse := func(r io.Reader) error { return readPackages(l.Name, r, nil, each) }
 	consume := parse
 	if l.Size > aheadSize {
 		consume = func(r io.Reader) error { return readAhead(r, parse) }

@@ -18,16 +18,21 @@ func readPackages(list string, r io.Reader, wanted func(string) bool, each func(
 		if wanted != nil && !wanted(strings.ToLower(p.Get("package"))) {
 			return nil
 		}
-		e, err := p.Entry()
+		e, err := p.withRelations()
 		if err != nil {
 			return err
 		}
-		e.List, e.Relations = list, p.relations(e.SHA256)
-		if err := each(e); err != nil {
-			return fmt.Errorf("line %d, package %.80q: %w", p.fields[0].line, e.Name, err)
-		}
-		return nil
+		return pass(e, list, p.fields[0].line, each)
 	})
+}
+
+// pass calls each for the entry at a line of a list.
+func pass(e Entry, list string, line int, each func(Entry) error) error {
+	e.List = list
+	if err := each(e); err != nil {
+		return fmt.Errorf("line %d, package %.80q: %w", line, e.Name, err)
+	}
+	return nil
 }
 
 // Entry returns the package that a paragraph of a Packages file describes, without List and
@@ -80,13 +85,18 @@ func (p *Paragraph) Entry() (Entry, error) {
 	return e, nil
 }
 
-// relations returns [Entry].Relations.
-func (p *Paragraph) relations(file attest.Digest) string {
+// withRelations is [Paragraph.Entry] with Relations.
+func (p *Paragraph) withRelations() (Entry, error) {
+	e, err := p.Entry()
+	if err != nil {
+		return e, err
+	}
 	var fields relations.Deb
 	for _, f := range p.fields {
 		fields.Set(f.name, p.text[f.begin:f.end])
 	}
-	return string(fields.Text(file))
+	e.Relations = string(fields.Text(e.SHA256))
+	return e, nil
 }
 
 // checkDebian notes what is irregular, and changes it to what apt makes of it.

@@ -44,6 +44,12 @@ func (f *Follower) DecidedFromTag(suite, name string) bool {
 	return known && x.words[x.releases[o.release].tag] != ""
 }
 
+// DecidedAndSigned reports whether the log has signatures on the decision behind [Follower.DecidedFile].
+func (f *Follower) DecidedAndSigned(suite, name string) bool {
+	o, known := f.index.names[suite][name]
+	return known && f.index.releases[o.release].signed
+}
+
 // DecidedPolicy returns the policy of the decision behind [Follower.DecidedFile], or nil if there is
 // no decision.
 func (f *Follower) DecidedPolicy(suite, name string) *policy.Version {

@@ -21,7 +21,7 @@ func parseRelease(content []byte) (*Index, error) {
 	}
 	x := &Index{
 		Codename: r.Codename, Suite: r.Suite, Dates: indexformat.Dates{Date: r.Date, ValidUntil: r.ValidUntil},
-		needed: r.Needed, read: r.Read, digests: lists(r.Lists).digests,
+		needed: r.Needed, read: r.Read, readAgain: r.ReadAgain, digests: lists(r.Lists).digests,
 	}
 	for _, l := range r.Lists {
 		x.Lists = append(append(x.Lists, l.File), l.Packed...)

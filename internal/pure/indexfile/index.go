@@ -35,8 +35,9 @@ type Index struct {
 
 	needed func(mayMiss func(name string) bool) []repoindex.File // nil if there are no lists
 	read   func(open func(repoindex.File) (io.ReadCloser, error), mayMiss func(name string) bool, each func(repoindex.Entry) error) error
-	// digests, if not nil, is quicker than read.
-	digests func(open func(repoindex.File) (io.ReadCloser, error)) ([]attest.Digest, error)
+	// readAgain and digests, if not nil, are quicker than read.
+	readAgain func(open func(repoindex.File) (io.ReadCloser, error), mayMiss func(name string) bool, recall repoindex.Recall, each func(repoindex.Entry) error) error
+	digests   func(open func(repoindex.File) (io.ReadCloser, error)) ([]attest.Digest, error)
 }
 
 // Parse reads an index file, without a signature around it. It does not read the packages, so
@@ -55,6 +56,14 @@ func Parse(f *indexformat.Format, content []byte) (*Index, error) {
 // entries before it returns nil. open and mayMiss are as for [repoindex.Release.Read].
 func (x *Index) Read(open func(repoindex.File) (io.ReadCloser, error), mayMiss func(name string) bool, each func(repoindex.Entry) error) error {
 	return x.read(open, mayMiss, each)
+}
+
+// ReadAgain is [Index.Read]. Where the format allows it, it works like [repoindex.Release.ReadAgain].
+func (x *Index) ReadAgain(open func(repoindex.File) (io.ReadCloser, error), mayMiss func(name string) bool, recall repoindex.Recall, each func(repoindex.Entry) error) error {
+	if x.readAgain == nil {
+		return x.read(open, mayMiss, each)
+	}
+	return x.readAgain(open, mayMiss, recall, each)
 }
 
 // Digests returns the SHA-256 of each entry in the lists that are there. It may check nothing, so

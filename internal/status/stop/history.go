@@ -20,6 +20,9 @@ type History struct{ *translog.Follower }
 // The log does not say who voted. So a file that is not signed loses its cover at any doubt, until the
 // signer has judged its votes again. One that is signed loses it only if there is no doubt.
 func (h History) Stopped(suite, name string) (err error) {
+	if h.InForce().Stolen == nil && h.DecidedAndSigned(suite, name) { // as for nearly every package of a large index
+		return nil
+	}
 	releases, signed := h.Deciding(suite, name)
 	for _, r := range releases {
 		if err = checkSurelyStolen(h.InForce(), r); err == nil && !signed {
