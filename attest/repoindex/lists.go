@@ -95,7 +95,7 @@ func (r *Release) Read(open func(File) (io.ReadCloser, error), mayMiss func(name
 type parser func(list string, r io.Reader, each func(Entry) error) error
 
 func (r *Release) read(open func(File) (io.ReadCloser, error), mayMiss func(string) bool, each func(Entry) error, parse parser) error {
-	var seen tally
+	seen := newTally(r.Lists)
 	take := func(e Entry) error {
 		if err := seen.add(e); err != nil {
 			return err
@@ -160,10 +160,7 @@ func SearchList(f File, r io.Reader, wanted func(name string) bool, each func(En
 
 func (l List) read(open func(File) (io.ReadCloser, error), mayMiss func(string) bool, parse func(io.Reader) error) error {
 	// The first form that is there gives the entries; the others are equal.
-	consume := parse
-	if l.Size > aheadSize {
-		consume = func(r io.Reader) error { return readAhead(r, parse) }
-	}
+	consume := func(r io.Reader) error { return readAhead(r, l.Size, parse) }
 	found := false
 	for _, form := range append([]File{l.File}, l.Packed...) {
 		file, err := open(form)
@@ -197,7 +194,8 @@ func (l List) readForm(form File, file io.ReadCloser, consume func(io.Reader) er
 	if err != nil {
 		return fmt.Errorf("unpacking %s: %w", form.Name, err)
 	}
-	if err := consume(newCheckedReader(plain, l.File)); err != nil {
+	err = readAhead(plain, l.Size, func(plain io.Reader) error { return consume(newCheckedReader(plain, l.File)) })
+	if err != nil {
 		return fmt.Errorf("unpacking %s: %w", form.Name, err)
 	}
 	// What a decoder leaves, the digest still covers.

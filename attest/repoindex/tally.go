@@ -16,6 +16,16 @@ type tally struct {
 	digests       map[string]attest.Digest // by file name
 }
 
+// newTally has room for the longest of some lists, because a growing map takes twice the time.
+func newTally(lists []List) tally {
+	const usualEntry = 768 // bytes
+	var longest int64
+	for _, l := range lists {
+		longest = max(longest, l.Size)
+	}
+	return tally{digests: make(map[string]attest.Digest, min(longest, MaxList)/usualEntry)}
+}
+
 func (t *tally) add(e Entry) error {
 	t.entries++
 	t.text += len(e.Name) + len(e.Version) + len(e.Architecture) + len(e.File)

@@ -31,7 +31,7 @@ func ByEnding(ending string, r io.Reader) (io.Reader, error) {
 	if !known {
 		return nil, fmt.Errorf("no decoder for %q", ending)
 	}
-	packed := bufio.NewReader(r)
+	packed := bufio.NewReaderSize(r, 64<<10)
 	if _, err := packed.Peek(1); errors.Is(err, io.EOF) {
 		return bytes.NewReader(nil), nil // scripts make an empty list with touch
 	} else if err != nil {
