@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 
@@ -138,19 +139,16 @@ func (x *Index) read() (listing *coverage.Listing, err error) {
 	return x.listing, err
 }
 
-// open opens a list that the Release file names.
+// open opens a list that the Release file names. As for the signer, any file with its digest will do.
 func (x *Index) open(f repoindex.File) (io.ReadCloser, error) {
 	if f.Size == 0 {
 		return io.NopCloser(strings.NewReader("")), nil
 	}
-	path, err := x.find(f)
-	if err != nil {
-		return nil, err
-	}
-	if path == "" {
+	at := slices.IndexFunc(x.files, func(found File) bool { return found.SHA256 == f.SHA256 })
+	if at < 0 {
 		return nil, repoindex.ErrMissing
 	}
-	return os.Open(path)
+	return os.Open(x.files[at].Path)
 }
 
 // request returns what a publisher asks to have the file signed as an index.

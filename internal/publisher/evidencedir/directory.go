@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/base/durable"
@@ -56,38 +58,43 @@ func makeDirectory(path string) error {
 
 // scan finds out which files have evidence. It opens none.
 func (d *directory) scan() error {
-	d.present = set{}
 	d.unsynced = map[string]bool{}
 	parts, err := os.ReadDir(d.path())
 	if err != nil {
 		return err
 	}
-	for _, part := range parts {
-		if !part.IsDir() || len(part.Name()) != len("ab") {
-			continue
-		}
-		names, err := namesIn(filepath.Join(d.path(), part.Name()))
-		if err != nil {
-			return err
-		}
-		for _, name := range names {
-			name, isJSON := strings.CutSuffix(name, ".json")
-			if file, err := attest.ParseDigest(name); err == nil && isJSON && strings.HasPrefix(name, part.Name()) {
-				d.present[file] = true
-			}
+	found := make([][]attest.Digest, len(parts))
+	var reading errgroup.Group
+	reading.SetLimit(atOnce)
+	for i, part := range parts {
+		if part.IsDir() && len(part.Name()) == len("ab") {
+			reading.Go(func() (err error) {
+				found[i], err = d.filesIn(part.Name())
+				return err
+			})
 		}
 	}
-	return nil
+	err = reading.Wait()
+	d.present = setOf(slices.Concat(found...))
+	return err
 }
 
-// namesIn is [os.ReadDir] without the time to sort.
-func namesIn(path string) ([]string, error) {
-	dir, err := os.Open(path)
+// filesIn returns the files whose evidence is in one subdirectory.
+func (d *directory) filesIn(part string) ([]attest.Digest, error) {
+	dir, err := os.Open(filepath.Join(d.path(), part))
 	if err != nil {
 		return nil, err
 	}
 	defer dir.Close()
-	return dir.Readdirnames(0)
+	names, err := dir.Readdirnames(0) // os.ReadDir would take time to sort them
+	files := make([]attest.Digest, 0, len(names))
+	for _, name := range names {
+		name, isJSON := strings.CutSuffix(name, ".json")
+		if file, err := attest.ParseDigest(name); err == nil && isJSON && strings.HasPrefix(name, part) {
+			files = append(files, file)
+		}
+	}
+	return files, err
 }
 
 // read returns the evidence of a file, and does not verify it.

@@ -19,8 +19,7 @@ func (u *update) add(ctx context.Context, x Index) error {
 	if err != nil {
 		return err
 	}
-	asked := next.Open.sorted()
-	decisions, err := u.awaitDecisions(ctx, u.suites(x.Name), asked)
+	decisions, err := u.awaitDecisions(ctx, u.suites(x.Name), next.Open)
 	if err != nil {
 		return err
 	}
@@ -32,17 +31,20 @@ func (u *update) add(ctx context.Context, x Index) error {
 	if err := u.supply(ctx, decisions); err != nil {
 		return err
 	}
-	for _, file := range asked {
+	var open, complete, undecided ordered
+	for _, file := range next.Open {
 		switch {
 		case u.problems[file] != nil || decisions.waiting(file):
-			continue
+			open = append(open, file)
 		case u.dir.present[file]:
-			next.Complete[file] = true
+			complete = append(complete, file)
 		default:
-			next.Undecided[file] = true
+			undecided = append(undecided, file)
 		}
-		delete(next.Open, file)
 	}
+	next.Open = open
+	next.Complete = next.Complete.with(complete)
+	next.Undecided = next.Undecided.with(undecided)
 	if err := u.store(ctx, x.Evidence, []attest.Digest{x.SHA256}); err != nil {
 		return err
 	}
@@ -65,22 +67,18 @@ func (u *update) carryOver(ctx context.Context, x Index) (*listing, error) {
 	if x.SHA256 == before.Index && !changes.All && len(changes.Files) == 0 {
 		changes.LogSize = before.LogSize // a run with nothing new changes no file
 	}
-	changed := set{}
-	for _, file := range changes.Files {
-		changed[file] = true
-	}
-	next := &listing{
-		Index: x.SHA256, LogSize: changes.LogSize,
-		Complete: make(set, len(before.Complete)), Undecided: make(set, len(before.Undecided)), Open: set{},
-	}
-	for _, file := range x.Packages {
+	changed := setOf(changes.Files)
+	complete := before.Complete
+	undecided := before.Undecided
+	next := &listing{Index: x.SHA256, LogSize: changes.LogSize, Complete: make(ordered, 0, len(complete)), Undecided: make(ordered, 0, len(undecided))}
+	for _, file := range inOrder(slices.Clone(x.Packages)) {
 		switch same := !changes.All && !changed[file]; {
-		case same && before.Complete[file] && u.dir.present[file]:
-			next.Complete[file] = true
-		case same && before.Undecided[file]:
-			next.Undecided[file] = true
+		case same && complete.skipTo(file) && u.dir.present[file]:
+			next.Complete = append(next.Complete, file)
+		case same && undecided.skipTo(file):
+			next.Undecided = append(next.Undecided, file)
 		default:
-			next.Open[file] = true
+			next.Open = append(next.Open, file)
 		}
 	}
 	return next, nil

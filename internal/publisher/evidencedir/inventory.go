@@ -1,9 +1,6 @@
 package evidencedir
 
 import (
-	"bytes"
-	"crypto/sha256"
-	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -40,13 +37,13 @@ type inventory struct {
 type listing struct {
 	Index     attest.Digest `json:"index"`
 	LogSize   int64         `json:"logSize"` // up to which the sets are right; 0 if they may not be
-	Complete  set           `json:"complete"`
-	Undecided set           `json:"undecided"`
-	Open      set           `json:"open"` // each run asks for these again
+	Complete  ordered       `json:"complete"`
+	Undecided ordered       `json:"undecided"`
+	Open      ordered       `json:"open"` // each run asks for these again
 }
 
 func (l *listing) needs(file attest.Digest) bool {
-	return l.Complete[file] || l.Undecided[file] || l.Open[file] || l.Index == file
+	return l.Complete.has(file) || l.Undecided.has(file) || l.Open.has(file) || l.Index == file
 }
 
 func (v *inventory) needs(file attest.Digest) bool {
@@ -66,8 +63,8 @@ func (v *inventory) replace(name string, next *listing, present set, now time.Ti
 	if before == nil {
 		return
 	}
-	for file := range present {
-		if !v.needs(file) && before.needs(file) {
+	for _, file := range slices.Concat(before.Complete.without(next.Complete), before.Undecided.without(next.Undecided), before.Open, ordered{before.Index}) {
+		if present[file] && !v.needs(file) {
 			v.Unlisted[file] = now
 		}
 	}
@@ -128,36 +125,4 @@ func (u *update) save() error {
 		return err
 	}
 	return install(filepath.Join(u.dir.path(), inventoryName), data)
-}
-
-// set holds files by their SHA-256. In JSON it is one byte string, which is smaller and quicker than a list.
-type set map[attest.Digest]bool
-
-func (s set) sorted() []attest.Digest {
-	return slices.SortedFunc(maps.Keys(s), func(a, b attest.Digest) int { return bytes.Compare(a[:], b[:]) })
-}
-
-// MarshalJSON implements [json.Marshaler].
-func (s set) MarshalJSON() ([]byte, error) {
-	packed := make([]byte, 0, len(s)*sha256.Size)
-	for _, file := range s.sorted() {
-		packed = append(packed, file[:]...)
-	}
-	return json.Marshal(packed)
-}
-
-// UnmarshalJSON implements [json.Unmarshaler].
-func (s *set) UnmarshalJSON(data []byte) error {
-	var packed []byte
-	if err := json.Unmarshal(data, &packed); err != nil {
-		return err
-	}
-	if len(packed)%sha256.Size != 0 {
-		return fmt.Errorf("%d bytes are no list of digests", len(packed))
-	}
-	*s = make(set, len(packed)/sha256.Size)
-	for file := range slices.Chunk(packed, sha256.Size) {
-		(*s)[attest.Digest(file)] = true
-	}
-	return nil
 }

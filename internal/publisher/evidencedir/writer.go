@@ -54,7 +54,7 @@ type Index struct {
 	Suite, Name string
 	SHA256      attest.Digest
 	Evidence    []byte
-	Packages    []attest.Digest
+	Packages    []attest.Digest // in any order; sorted is quickest
 }
 
 // update is a change of the directory of one suite, under its lock.

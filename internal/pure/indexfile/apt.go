@@ -68,7 +68,7 @@ func scanDigests(list repoindex.File, open func(repoindex.File) (io.ReadCloser, 
 		}
 		var digest attest.Digest
 		value, isField := bytes.CutPrefix(bytes.TrimSpace(line[len(field):]), []byte(":"))
-		if isField && digest.UnmarshalText(bytes.ToLower(bytes.TrimSpace(value))) == nil {
+		if value = bytes.TrimSpace(value); isField && (digest.UnmarshalText(value) == nil || digest.UnmarshalText(bytes.ToLower(value)) == nil) {
 			digests = append(digests, digest)
 		}
 	}

@@ -3,9 +3,11 @@
 package indexfile
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/openpgp"
@@ -66,16 +68,18 @@ func (x *Index) ReadAgain(open func(repoindex.File) (io.ReadCloser, error), mayM
 	return x.readAgain(open, mayMiss, recall, each)
 }
 
-// Digests returns the SHA-256 of each entry in the lists that are there. It may check nothing, so
-// the result is right only for an index that [Index.Read] accepts, such as a signed one.
+// Digests returns the SHA-256 of each entry in the lists that are there, sorted. It may check
+// nothing, so the result is right only for an index that [Index.Read] accepts, such as a signed one.
 func (x *Index) Digests(open func(repoindex.File) (io.ReadCloser, error)) (all []attest.Digest, err error) {
 	if x.digests != nil {
-		return x.digests(open)
+		all, err = x.digests(open)
+	} else {
+		err = x.read(open, func(string) bool { return true }, func(e repoindex.Entry) error {
+			all = append(all, e.SHA256)
+			return nil
+		})
 	}
-	err = x.read(open, func(string) bool { return true }, func(e repoindex.Entry) error {
-		all = append(all, e.SHA256)
-		return nil
-	})
+	slices.SortFunc(all, func(a, b attest.Digest) int { return bytes.Compare(a[:], b[:]) })
 	return all, err
 }
 

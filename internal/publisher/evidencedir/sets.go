@@ -1,0 +1,110 @@
+package evidencedir
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/go-json-experiment/json"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// ordered holds files by their SHA-256, sorted and each once. For all packages of an index it is much
+// quicker to load, compare and store than a map. In JSON it is one byte string.
+type ordered []attest.Digest
+
+func compare(a, b attest.Digest) int { return bytes.Compare(a[:], b[:]) }
+
+// inOrder reuses the memory of files.
+func inOrder(files []attest.Digest) ordered {
+	slices.SortFunc(files, compare)
+	return slices.Compact(files)
+}
+
+func (o ordered) has(file attest.Digest) bool {
+	_, found := slices.BinarySearchFunc(o, file, compare)
+	return found
+}
+
+// skipTo drops the files before one, and reports whether that is there.
+func (o *ordered) skipTo(file attest.Digest) bool {
+	for len(*o) > 0 && compare((*o)[0], file) < 0 {
+		*o = (*o)[1:]
+	}
+	return len(*o) > 0 && (*o)[0] == file
+}
+
+// with returns the files of both.
+func (o ordered) with(other ordered) ordered {
+	all := make(ordered, 0, len(o)+len(other))
+	for _, file := range other {
+		if at, found := slices.BinarySearchFunc(o, file, compare); !found {
+			all = append(append(all, o[:at]...), file)
+			o = o[at:]
+		}
+	}
+	return append(all, o...)
+}
+
+// without returns the files that other does not have.
+func (o ordered) without(other ordered) (rest ordered) {
+	for _, file := range o {
+		if !other.skipTo(file) {
+			rest = append(rest, file)
+		}
+	}
+	return rest
+}
+
+// MarshalJSON implements [json.Marshaler].
+func (o ordered) MarshalJSON() ([]byte, error) {
+	packed := make([]byte, 0, len(o)*sha256.Size)
+	for _, file := range o {
+		packed = append(packed, file[:]...)
+	}
+	return json.Marshal(packed)
+}
+
+// UnmarshalJSON implements [json.Unmarshaler].
+func (o *ordered) UnmarshalJSON(data []byte) error {
+	var packed []byte
+	if err := json.Unmarshal(data, &packed); err != nil {
+		return err
+	}
+	if len(packed)%sha256.Size != 0 {
+		return fmt.Errorf("%d bytes are no list of digests", len(packed))
+	}
+	files := make([]attest.Digest, 0, len(packed)/sha256.Size)
+	for file := range slices.Chunk(packed, sha256.Size) {
+		files = append(files, attest.Digest(file))
+	}
+	*o = inOrder(files)
+	return nil
+}
+
+// set holds files that are added one by one. In JSON it is like [ordered].
+type set map[attest.Digest]bool
+
+func (s set) sorted() []attest.Digest { return slices.SortedFunc(maps.Keys(s), compare) }
+
+// MarshalJSON implements [json.Marshaler].
+func (s set) MarshalJSON() ([]byte, error) { return ordered(s.sorted()).MarshalJSON() }
+
+// UnmarshalJSON implements [json.Unmarshaler].
+func (s *set) UnmarshalJSON(data []byte) error {
+	var files ordered
+	err := files.UnmarshalJSON(data)
+	*s = setOf(files)
+	return err
+}
+
+func setOf(files []attest.Digest) set {
+	s := make(set, len(files))
+	for _, file := range files {
+		s[file] = true
+	}
+	return s
+}
