@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"sync"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/source/project"
@@ -25,13 +26,16 @@ const (
 type absence struct {
 	lack    lack
 	what    string // with the pattern's groups as $1 and $2
-	pattern *regexp.Regexp
+	pattern func() *regexp.Regexp
 }
 
 // says compiles a pattern for lines of a log. Only names and versions are taken: people read them, and a source could print anything.
-func says(pattern string) *regexp.Regexp {
-	groups := strings.NewReplacer("NAME", `([\w.+-]{1,80})`, "NUMBER", `(\d{1,8}(?:\.\d{1,8}){0,3})`, "REQUIREMENT", `([\w.*~!<=>,\[\] -]{1,80})`)
-	return regexp.MustCompile("(?m)" + groups.Replace(pattern))
+// It does so at the first use, because these patterns would add 10 ms to the start of every command.
+func says(pattern string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp {
+		groups := strings.NewReplacer("NAME", `([\w.+-]{1,80})`, "NUMBER", `(\d{1,8}(?:\.\d{1,8}){0,3})`, "REQUIREMENT", `([\w.*~!<=>,\[\] -]{1,80})`)
+		return regexp.MustCompile("(?m)" + groups.Replace(pattern))
+	})
 }
 
 // The first that matches counts, so those that end a build come before those that may be about something optional.
@@ -87,18 +91,18 @@ func lacking(site *Site, p *project.Project, said []byte, notRun bool) error {
 	const lastBytes = 2 << 10
 	said = said[max(0, len(said)-lastBytes):]
 	for _, a := range absences {
-		all := a.pattern.FindAllSubmatchIndex(said, -1)
+		all := a.pattern().FindAllSubmatchIndex(said, -1)
 		// On a host the build would be retried, so there the log alone is not enough.
 		if all == nil || site.Root == "" && (a.lack == lacksPackage || a.lack == lacksProgram && !notRun) {
 			continue
 		}
-		name := strings.TrimSpace(string(a.pattern.Expand(nil, []byte(a.what), said, all[len(all)-1])))
+		name := strings.TrimSpace(string(a.pattern().Expand(nil, []byte(a.what), said, all[len(all)-1])))
 		if site.Root != "" {
 			return &Failure{Outcome: attest.BuildFailed, Err: a.inEnvironment(p, name, said)}
 		}
 		err := fmt.Errorf("the build requires %s, which is not installed on this machine", name)
 		if a.lack == lacksPythonPackage {
-			err = p.AdviseLock(err, "install it", requirementsIn(said, backendAsked)...)
+			err = p.AdviseLock(err, "install it", requirementsIn(said, backendAsked())...)
 		}
 		return Fault(attest.CauseDependencies, "install "+name, err)
 	}
@@ -109,14 +113,14 @@ const triedNetwork = "the build failed after it had tried to use the network, wh
 
 // lackingWheel returns the error of a build that has found no suitable wheel or has made an empty one, else nil.
 func lackingWheel(p *project.Project, said []byte) error {
-	if wheelEmpty.Match(said) {
+	if wheelEmpty().Match(said) {
 		return errors.New("the wheel is empty; name the project's modules in its settings, and include them in the sdist, from which the wheel is built")
 	}
-	if unfit := requirementsIn(said, wheelsUnfit); unfit != nil {
+	if unfit := requirementsIn(said, wheelsUnfit()); unfit != nil {
 		err := fmt.Errorf("the locked files have no wheels of %s for the build's Python and machine", unfit[0])
-		return p.AdviseLock(err, p.NewerTools(), requirementsIn(said, backendAsked)...)
+		return p.AdviseLock(err, p.NewerTools(), requirementsIn(said, backendAsked())...)
 	}
-	if missing := requirementsIn(said, pipFindsNothing); missing != nil {
+	if missing := requirementsIn(said, pipFindsNothing()); missing != nil {
 		return p.AdviseLock(fmt.Errorf("%s, for the Python package %s", triedNetwork, missing[0]), "add it to a lock that you have", missing...)
 	}
 	return nil
@@ -144,8 +148,8 @@ func (a absence) inEnvironment(p *project.Project, name string, said []byte) err
 	err := fmt.Errorf("the build requires %s, which %s lacks", name, place)
 	switch {
 	case a.lack == lacksPythonPackage:
-		return p.AdviseLock(err, step, requirementsIn(said, backendAsked)...)
-	case a.lack == lacksPythonModule && backendFailed.Match(said):
+		return p.AdviseLock(err, step, requirementsIn(said, backendAsked())...)
+	case a.lack == lacksPythonModule && backendFailed().Match(said):
 		return fmt.Errorf("%w; add its project to build-system.requires in pyproject.toml, or, if the module is your own, include it in the sdist", err)
 	}
 	return fmt.Errorf("%w; %s", err, step)
@@ -157,10 +161,10 @@ var otherEngine = says(`^npm (?i:warn) EBADENGINE`)
 // adviseOnLog adds the next step to the error of a build whose log names nothing that is missing.
 func adviseOnLog(err error, p *project.Project, said []byte) error {
 	// An old back-end takes a newer setting for a mistake, and does not say that it is old.
-	if unlockedFailed.Match(said) {
-		return p.AdviseLock(fmt.Errorf("%w, perhaps because Python's build tools are too old", err), p.NewerTools(), requirementsIn(said, backendAsked)...)
+	if unlockedFailed().Match(said) {
+		return p.AdviseLock(fmt.Errorf("%w, perhaps because Python's build tools are too old", err), p.NewerTools(), requirementsIn(said, backendAsked())...)
 	}
-	if otherEngine.Match(said) {
+	if otherEngine().Match(said) {
 		return fmt.Errorf("%w, perhaps because Node.js is too old; %s", err, p.NewerTools())
 	}
 	return fmt.Errorf("%w; see the build log", err)
