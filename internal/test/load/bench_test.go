@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -13,6 +14,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"runtime"
 	"runtime/pprof"
 	"slices"
 	"strconv"
@@ -76,7 +78,8 @@ func TestBenchProcess(t *testing.T) {
 		return
 	}
 	dir := os.Getenv("BENCH_DIR")
-	if profiles := os.Getenv("BENCH_PROFILES"); profiles != "" {
+	profiles := os.Getenv("BENCH_PROFILES")
+	if profiles != "" {
 		f, err := os.Create(filepath.Join(profiles, role+".pprof"))
 		if err != nil {
 			t.Fatal(err)
@@ -92,7 +95,17 @@ func TestBenchProcess(t *testing.T) {
 		defer pprof.StopCPUProfile()
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	go func() { _, _ = io.Copy(io.Discard, os.Stdin); cancel() }()
+	go func() {
+		defer cancel()
+		_, _ = io.Copy(io.Discard, os.Stdin)
+		if profiles != "" {
+			var heap bytes.Buffer
+			runtime.GC()
+			if err := errors.Join(pprof.WriteHeapProfile(&heap), os.WriteFile(filepath.Join(profiles, role+".heap"), heap.Bytes(), 0o600)); err != nil {
+				t.Error(err)
+			}
+		}
+	}()
 	switch role {
 	case "nats":
 		benchNATS(ctx, t, dir)

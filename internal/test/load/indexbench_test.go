@@ -66,7 +66,7 @@ func writeRepository(t *testing.T, dir, list string, date time.Time) string {
 // peakUntil returns the peak memory of a short process in MiB, as it was last seen. What
 // the system says of it at its end is that of the test, from which it was forked.
 func peakUntil(pid int, ended <-chan struct{}) (peak float64) {
-	ticker := time.NewTicker(5 * time.Millisecond)
+	ticker := time.NewTicker(25 * time.Millisecond) // at 5 ms, looking takes 4% of a core
 	defer ticker.Stop()
 	for {
 		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid)) // it may be over
