@@ -31,7 +31,10 @@ func (s *Signer) Decide(ctx context.Context, req bus.DecideRequest) bus.DecideRe
 	}
 	// One look at the log for all cases.
 	log := make([]*logView, len(req.Cases))
+	end := func() {}
+	defer func() { end() }()
 	err := s.recall(ctx, func(v ledger.View) bool { return allOpened(v, req.Cases) }, func(v ledger.View) {
+		end = s.pending.begin(v)
 		for i, c := range req.Cases {
 			log[i] = s.viewLog(v, c.Opening, c.Artifacts)
 		}

@@ -1,6 +1,7 @@
 package signer
 
 import (
+	"maps"
 	"sync"
 	"time"
 
@@ -22,7 +23,9 @@ const (
 type pending struct {
 	mu    sync.Mutex
 	names map[suiteName]claimed
-	sweep int
+	last  attest.Time // of the last claim
+	sweep int         // number of names at which old ones are looked for
+	views int         // of the log, by which names may still be claimed
 }
 
 type suiteName struct{ suite, name string }
@@ -31,6 +34,32 @@ type claimed struct {
 	sha256 attest.Digest
 	source string
 	until  attest.Time
+}
+
+// decidedNames is the log.
+type decidedNames interface {
+	DecidedFile(suite, name string) (sha256 attest.Digest, ok bool)
+}
+
+// begin is called with the view of the log by which names will be claimed, and end after the last
+// claim. It forgets names that have expired. It also forgets those that the log has, unless an
+// earlier view, which may lack them, is still in use.
+func (p *pending) begin(log decidedNames) (end func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.names) >= p.sweep {
+		maps.DeleteFunc(p.names, func(n suiteName, c claimed) bool {
+			_, logged := log.DecidedFile(n.suite, n.name)
+			return c.until <= p.last || logged && p.views == 0
+		})
+		p.sweep = 2*len(p.names) + sweepEvery
+	}
+	p.views++
+	return func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.views--
+	}
 }
 
 // claim takes the names of a release's artifacts, all or none.
@@ -44,14 +73,7 @@ func (p *pending) claim(suite, source string, artifacts attest.Artifacts, at att
 				"once that is in the log, or in %v at the latest, this can be judged", a.Name, pendingTime)
 		}
 	}
-	if len(p.names) >= p.sweep {
-		for name, c := range p.names {
-			if c.until <= at {
-				delete(p.names, name)
-			}
-		}
-		p.sweep = 2*len(p.names) + sweepEvery
-	}
+	p.last = at
 	for _, a := range artifacts {
 		p.names[suiteName{suite, a.Name}] = claimed{a.SHA256, source, at.Add(pendingTime)}
 	}
