@@ -3,6 +3,7 @@
 package repositories_test
 
 import (
+	"context"
 	"errors"
 	"math/rand/v2"
 	"os"
@@ -14,7 +15,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -95,11 +98,11 @@ func TestLongEvidenceOfAnotherSuiteIsServedOnlyUnderAlso(t *testing.T) {
 func TestLongPublishFillsAnOlderRepositoryWithoutANewIndex(t *testing.T) {
 	t.Parallel()
 	upgraded := false
-	s := newServedSuite(t, harness.Options{Store: func(store coordinator.Store) coordinator.Store {
+	s := newServedSuite(t, harness.Options{Store: func(s coordinator.Store) coordinator.Store {
 		if upgraded {
-			return store
+			return s
 		}
-		return struct{ coordinator.Store }{store} // its coordinator answers as older ones do
+		return struct{ coordinator.Store }{s} // its coordinator answers as older ones do
 	}})
 	index := s.publish(t, nil, builtDeb(t, "hello", "1")).SHA256
 	if !strings.Contains(strings.Join(s.notices, "\n"), "coordinator is too old") {
@@ -112,4 +115,20 @@ func TestLongPublishFillsAnOlderRepositoryWithoutANewIndex(t *testing.T) {
 		t.Error("another index was signed")
 	}
 	s.verified(index)
+}
+
+// partlyUpgraded answers as a new coordinator does, and then as an old one.
+type partlyUpgraded struct{ *store.Writer }
+
+func (partlyUpgraded) ChangedFiles(context.Context, []string, int64) (bus.Changes, error) {
+	return bus.Changes{}, bus.Errorf(bus.KindInvalid, "unknown member")
+}
+
+func TestLongPublishOnlyWarnsWhileSomeCoordinatorsAreOld(t *testing.T) {
+	t.Parallel()
+	s := newServedSuite(t, harness.Options{Store: func(s coordinator.Store) coordinator.Store { return partlyUpgraded{s.(*store.Writer)} }})
+	s.publish(t, nil, builtDeb(t, "hello", "1"))
+	if !strings.Contains(strings.Join(s.notices, "\n"), "upgrade all coordinators") {
+		t.Errorf("warnings: %q", s.notices)
+	}
 }
