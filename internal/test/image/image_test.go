@@ -216,7 +216,11 @@ func (s *site) otherMachine(t *testing.T) {
 	g.expect(askForShare)
 	g.press(third)
 	g.run(`cp /run/var.key /tmp/old
-reprosign-host holders --threshold 2 --holder first=/var/host/holders/first.pub --holder second=/var/host/holders/second.pub
+mv /media/holders/third.pub /media/holders/successor.pub
+sed -i 's/^threshold.*/threshold = 3/' /media/host.conf
+reprosign-host holders
+test "$(ls /var/host/holders | xargs)" = 'first.pub second.pub successor.pub'
+grep -q '^threshold *= 3$' /var/host/host.conf
 ! cryptsetup open --test-passphrase --key-file /tmp/old /dev/disk/by-partlabel/reprosign-var`)
 	g.run(harness.Block(t, page+"#recover-on-another-machine", "console"))
 	g.leave()
