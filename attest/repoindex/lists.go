@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprosign/reprosign/attest/repoindex/internal/ahead"
 	"github.com/reprosign/reprosign/attest/repoindex/internal/compression"
 )
 
@@ -160,7 +161,7 @@ func SearchList(f File, r io.Reader, wanted func(name string) bool, each func(En
 
 func (l List) read(open func(File) (io.ReadCloser, error), mayMiss func(string) bool, parse func(io.Reader) error) error {
 	// The first form that is there gives the entries; the others are equal.
-	consume := func(r io.Reader) error { return readAhead(r, l.Size, parse) }
+	consume := func(r io.Reader) error { return ahead.Read(r, l.Size, parse) }
 	found := false
 	for _, form := range append([]File{l.File}, l.Packed...) {
 		file, err := open(form)
@@ -194,7 +195,7 @@ func (l List) readForm(form File, file io.ReadCloser, consume func(io.Reader) er
 	if err != nil {
 		return fmt.Errorf("unpacking %s: %w", form.Name, err)
 	}
-	err = readAhead(plain, l.Size, func(plain io.Reader) error { return consume(newCheckedReader(plain, l.File)) })
+	err = ahead.Read(plain, l.Size, func(plain io.Reader) error { return consume(newCheckedReader(plain, l.File)) })
 	if err != nil {
 		return fmt.Errorf("unpacking %s: %w", form.Name, err)
 	}

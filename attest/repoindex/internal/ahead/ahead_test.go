@@ -1,8 +1,9 @@
-package repoindex
+package ahead
 
 import (
 	"errors"
 	"io"
+	"math"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -11,16 +12,16 @@ import (
 
 func TestReadingAheadGivesAllBytesAndThenTheError(t *testing.T) {
 	t.Parallel()
-	for _, size := range []int{0, 1, aheadSize, 3*aheadBlocks*aheadSize + 1} {
+	for _, size := range []int{0, 1, blockSize, 3*ringSize*blockSize + 1} {
 		want := strings.Repeat("blocks differ", size/13+1)[:size]
-		err := readAhead(iotest.DataErrReader(io.MultiReader(strings.NewReader(want), iotest.ErrReader(ErrMalformed))), MaxList, func(r io.Reader) error {
+		err := Read(iotest.DataErrReader(io.MultiReader(strings.NewReader(want), iotest.ErrReader(io.ErrUnexpectedEOF))), math.MaxInt64, func(r io.Reader) error {
 			got, err := io.ReadAll(r)
 			if string(got) != want {
 				t.Errorf("got %d bytes, want %d", len(got), size)
 			}
 			return err
 		})
-		if !errors.Is(err, ErrMalformed) {
+		if !errors.Is(err, io.ErrUnexpectedEOF) {
 			t.Errorf("%d bytes end with %v", size, err)
 		}
 	}
@@ -29,7 +30,7 @@ func TestReadingAheadGivesAllBytesAndThenTheError(t *testing.T) {
 func TestReadingAheadEndsWithItsConsumer(t *testing.T) {
 	t.Parallel()
 	endless := rand.NewChaCha8([32]byte{})
-	if err := readAhead(endless, MaxList, func(io.Reader) error { return ErrMalformed }); !errors.Is(err, ErrMalformed) {
+	if err := Read(endless, math.MaxInt64, func(io.Reader) error { return io.ErrUnexpectedEOF }); !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -40,7 +41,7 @@ func (panicking) Read([]byte) (int, error) { panic("out of range") }
 
 func TestAPanicWhileReadingAheadIsAnError(t *testing.T) {
 	t.Parallel()
-	if err := readAhead(panicking{}, MaxList, discard); err == nil || !strings.Contains(err.Error(), "out of range") {
+	if err := Read(panicking{}, math.MaxInt64, func(r io.Reader) error { return iotest.TestReader(r, []byte("any")) }); err == nil || !strings.Contains(err.Error(), "out of range") {
 		t.Errorf("got %v", err)
 	}
 }
