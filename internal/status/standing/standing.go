@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
@@ -87,7 +88,11 @@ func Order(backend string) func(a, b string) int {
 		return packaging.ComparePacmanVersions
 	}
 	plain := func(version string) string {
-		return preRelease.ReplaceAllString(strings.TrimPrefix(version, "v"), "$1~$2")
+		version = strings.TrimPrefix(version, "v")
+		if !strings.ContainsFunc(version, unicode.IsLetter) { // the pattern takes ten times as long as the comparison
+			return version
+		}
+		return preRelease.ReplaceAllString(version, "$1~$2")
 	}
 	return func(a, b string) int { return packaging.CompareVersions(plain(a), plain(b)) }
 }

@@ -661,6 +661,7 @@ func TestBenchLatencyFromTheDecidingVoteToTheSignature(t *testing.T) {
 	// The database's clock is this machine's, so the row itself tells when the
 	// signature was stored.
 	published := make([]time.Time, n)
+	h.profile(t)
 	ticker := time.NewTicker(time.Second / perSecond)
 	var sending sync.WaitGroup
 	for i := range n {
