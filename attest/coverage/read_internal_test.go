@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"pgregory.net/rapid"
-
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
@@ -29,21 +27,28 @@ func entryOf(name string, digest int, fields string) string {
 
 func TestAListingDoesNotDependOnTheOneBeforeItNorChangeIt(t *testing.T) {
 	t.Parallel()
-	lists := rapid.SliceOfN(rapid.SampledFrom([]string{
+	entries := []string{
 		entryOf("a", 1, ""), entryOf("a", 1, "Depends: b\n"), entryOf("alias", 1, ""), entryOf("a", 1, fmt.Sprintf("SHA512: %0128x\n", 1)),
 		entryOf("b", 2, "Source: s (2)\n"), entryOf("b", 3, ""), entryOf("Capital", 4, ""),
-	}), 2, 6)
-	rapid.Check(t, func(r *rapid.T) {
-		first, second := lists.Draw(r, "first"), lists.Draw(r, "second")
+	}
+	var lists [][]string
+	for _, a := range entries {
+		for _, b := range entries {
+			lists = append(lists, []string{entryOf("first", 9, ""), a, b}) // the first entry is never recalled
+		}
+	}
+	for _, first := range lists {
 		before, _ := readAfter(t, &Listing{}, first)
-		got, err := readAfter(t, before, second)
-		if want, wantErr := readAfter(t, &Listing{}, second); !reflect.DeepEqual(got, want) || fmt.Sprint(err) != fmt.Sprint(wantErr) {
-			r.Errorf("the second listing differs from one that is read alone: %v, want %v", err, wantErr)
+		for _, second := range lists {
+			got, err := readAfter(t, before, second)
+			if want, wantErr := readAfter(t, &Listing{}, second); !reflect.DeepEqual(got, want) || fmt.Sprint(err) != fmt.Sprint(wantErr) {
+				t.Fatalf("after %q, the listing of %q differs: %v, want %v", first, second, err, wantErr)
+			}
 		}
 		if want, _ := readAfter(t, &Listing{}, first); !reflect.DeepEqual(before, want) {
-			r.Error("the first listing has changed")
+			t.Fatalf("the listing of %q has changed", first)
 		}
-	})
+	}
 }
 
 func TestListingsShareTheMemoryOfUnchangedPackages(t *testing.T) {
