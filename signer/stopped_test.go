@@ -71,6 +71,25 @@ func TestAReleaseThatMayBeStoppedCoversNoPackageUntilItIsSigned(t *testing.T) {
 	b.publishIndex(t, b.archive.release(b.clock, p))
 }
 
+func TestANameThatIsReservedLaterLosesItsCoverUnlessItIsSigned(t *testing.T) {
+	for _, signed := range []bool{false, true} {
+		b := newBench(t, evidencetest.FromGit())
+		if signed {
+			b.Log.Append(t, b.signer.Sign(t.Context(), b.signRequest(t)).Made, b.Signer.VerifierKey)
+		}
+		b.next(t, func(p *policy.Policy) {
+			p.Suites = slices.Clone(p.Suites)
+			p.Suites[0].Tags = []policy.TagRule{evidencetest.TagRule(evidencetest.Source+"-0*", "bob")}
+		})
+		err := b.memory.Ask(t.Context(), 0, nil, func(v ledger.View) error {
+			return stop.History{Follower: v.Follower}.Stopped(evidencetest.Suite, b.release.Artifacts[0].Name)
+		})
+		if (err == nil) != signed {
+			t.Errorf("signed: %t; got %v", signed, err)
+		}
+	}
+}
+
 func TestASignedReleaseThatNeededAStolenKeyCoversNoPackageUntilItIsDecidedAgain(t *testing.T) {
 	b := newIndexBench(t, attest.IndexAll)
 	p := evidencetest.Package{Name: "hello-0000", Source: evidencetest.Source, Version: evidencetest.Version, Content: string(b.release.Files[0])}
