@@ -20,7 +20,7 @@ func compare(a, b attest.Digest) int { return bytes.Compare(a[:], b[:]) }
 
 // inOrder reuses the memory of files.
 func inOrder(files []attest.Digest) ordered {
-	slices.SortFunc(files, compare)
+	attest.SortDigests(files)
 	return slices.Compact(files)
 }
 

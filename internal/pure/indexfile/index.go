@@ -3,11 +3,9 @@
 package indexfile
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/openpgp"
@@ -79,7 +77,7 @@ func (x *Index) Digests(open func(repoindex.File) (io.ReadCloser, error)) (all [
 			return nil
 		})
 	}
-	slices.SortFunc(all, func(a, b attest.Digest) int { return bytes.Compare(a[:], b[:]) })
+	attest.SortDigests(all)
 	return all, err
 }
 
