@@ -59,10 +59,10 @@ func describeDelivery(ctx context.Context, tx pgx.Tx, q bus.DeliveryRequest, d *
 		SELECT a.name, EXISTS (SELECT FROM agreed_copies g WHERE g.release = a.release AND g.name = a.name), u.*
 		  FROM artifacts a CROSS JOIN LATERAL (
 		       SELECT COALESCE(max(c.pieces) FILTER (WHERE c.state = 'partial'), 0),
-		              COALESCE(bool_or(`+uploading+`), false),
+		              COALESCE(bool_or(c.state = 'partial' AND c.used_at > now() - $3::interval), false),
 		              array_agg(c.rebuilder) FILTER (WHERE c.state = 'failed')
 		         FROM delivery_copies c WHERE c.release = a.release AND c.name = a.name AND c.sha256 = a.sha256) u
-		 WHERE a.release = $1 AND a.name = ANY($2) AND a.size > 0 ORDER BY a.name`, q.Release[:], q.Names)
+		 WHERE a.release = $1 AND a.name = ANY($2) AND a.size > 0 ORDER BY a.name`, q.Release[:], q.Names, bus.PieceTimeout)
 	if err != nil {
 		return nil, err
 	}

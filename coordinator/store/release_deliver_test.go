@@ -170,6 +170,20 @@ func TestOneRebuilderOfTheAgreedSetIsAskedAndTheNextIfItFails(t *testing.T) {
 	}
 }
 
+func TestAnUploadHasStoppedOnlyWhenItsPieceIsOverdue(t *testing.T) {
+	t.Parallel()
+	d := newWorld(t).toDeliver("1.0").sign()
+	if d.request(); !d.asked(d.offered("alpha", false, false)) {
+		t.Fatal("alpha is not asked")
+	}
+	for silence, stopped := range map[string]bool{"4 seconds": false, "21 seconds": true} {
+		d.changeCopies(`used_at = now() - interval '` + silence + `'`)
+		if s := d.request(); (s.Asked != nil) != stopped {
+			t.Errorf("after %s without a piece, the publisher waits for %v", silence, s.Asked)
+		}
+	}
+}
+
 func TestUploadsUnderTheEmbargoTellNobodyWhatOthersBuilt(t *testing.T) {
 	t.Parallel()
 	d := newWorld(t).toDeliver("1.0")

@@ -16,11 +16,9 @@ import (
 )
 
 const (
-	// uploading says that pieces of the copy c are arriving.
-	uploading = `(c.state = 'partial' AND c.used_at > now() - interval '3 seconds')`
-	// onSchedule says that they also arrive at 2.5 MB a second. Otherwise the next rebuilder is
-	// asked as well, so that one cannot delay a file for long by sending it slowly.
-	onSchedule = `(` + uploading + ` AND c.begun_at + c.pieces * interval '250 milliseconds' > now() - interval '3 seconds')`
+	// onSchedule says that pieces of the copy c are arriving, at 2.5 MB a second. Otherwise the next
+	// rebuilder is asked as well, so that one cannot delay a file for long by sending it slowly.
+	onSchedule = `(c.state = 'partial' AND LEAST(c.used_at, c.begun_at + c.pieces * interval '250 milliseconds') > now() - interval '3 seconds')`
 
 	// failureStays is how long a rebuilder is not asked again for a file that it did not have, or
 	// had wrong. partialStays is how long an interrupted upload can be continued.

@@ -13,6 +13,9 @@ import (
 // together, in bytes.
 const MaxDelivery = 8 << 30
 
+// PieceTimeout is how long one piece may be under way. An upload has not stopped before it passes.
+const PieceTimeout = requestTimeout
+
 // DeliveryRequest asks the coordinators to get artifacts of a signed release from its rebuilders.
 // It holds for half a minute, so repeat it until they are stored.
 type DeliveryRequest struct {

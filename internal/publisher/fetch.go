@@ -18,9 +18,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// uploadTimeout is how long rebuilders may be silent before that is told as a reason to wait,
-// or lets the deadline count: an upload that advances is not cut off.
-const uploadTimeout = 2 * time.Second
+// offerTimeout is how long rebuilders have to begin an upload, before that is told as a reason to
+// wait, or lets the deadline count. An upload that advances is not cut off.
+const offerTimeout = 2 * time.Second
 
 // saveFiles completes the results of verified releases with their files in o.OutDir.
 func (c *Client) saveFiles(ctx context.Context, results []WaitResult, o WaitOptions) {
@@ -109,8 +109,10 @@ func (c *Client) download(ctx context.Context, out *outDir, missing []attest.Art
 		case d.Uploaded >= uploaded+bus.MaxPiece && d.Uploaded <= sizeOf(missing): // so no answer can postpone the deadline for ever
 			advanced = time.Now()
 			uploaded = d.Uploaded
-			c.Progress.Transfer("a rebuilder uploads the files", d.Uploaded, sizeOf(missing))
-		case time.Since(advanced) > uploadTimeout:
+			fallthrough
+		case len(d.Asked) == 0 && time.Since(advanced) < bus.PieceTimeout:
+			c.Progress.Transfer("a rebuilder uploads the files", uploaded, sizeOf(missing))
+		case time.Since(advanced) > offerTimeout:
 			if err := c.stalled(out, d); err != nil {
 				return err
 			}

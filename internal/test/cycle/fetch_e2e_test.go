@@ -12,8 +12,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
@@ -116,11 +118,16 @@ func TestE2EReleasesShareADirectoryAndNoOtherFileIsReplaced(t *testing.T) {
 type tampering struct {
 	*store.Writer
 
-	piece *atomic.Pointer[func(bus.ArtifactPiece, []byte) (available bool)]
-	state *atomic.Pointer[func(*coordinator.DeliveryState)]
+	piece atomic.Pointer[func(bus.ArtifactPiece, []byte) (available bool)]
+	state atomic.Pointer[func(*coordinator.DeliveryState)]
 }
 
-func (s tampering) ArtifactPiece(ctx context.Context, p bus.ArtifactPiece) ([]byte, error) {
+func (s *tampering) wrap(writer coordinator.Store) coordinator.Store {
+	s.Writer, _ = writer.(*store.Writer)
+	return s
+}
+
+func (s *tampering) ArtifactPiece(ctx context.Context, p bus.ArtifactPiece) ([]byte, error) {
 	data, err := s.Writer.ArtifactPiece(ctx, p)
 	if change := s.piece.Load(); change != nil && err == nil && !(*change)(p, data) {
 		err = coordinator.ErrUnavailable
@@ -128,7 +135,7 @@ func (s tampering) ArtifactPiece(ctx context.Context, p bus.ArtifactPiece) ([]by
 	return data, err
 }
 
-func (s tampering) RequestArtifacts(ctx context.Context, q bus.DeliveryRequest, limit int64) (coordinator.DeliveryState, error) {
+func (s *tampering) RequestArtifacts(ctx context.Context, q bus.DeliveryRequest, limit int64) (coordinator.DeliveryState, error) {
 	d, err := s.Writer.RequestArtifacts(ctx, q, limit)
 	if change := s.state.Load(); change != nil && q.Names != nil {
 		(*change)(&d)
@@ -152,27 +159,35 @@ func (d *depot) startFetch(t *testing.T, release attest.Digest, until string) *e
 	return c
 }
 
+// askRebuilder has a rebuilder without a process asked for a file, and returns what uploads it.
+func (d *depot) askRebuilder(t *testing.T, release attest.Digest, o output) (upload func()) {
+	t.Helper()
+	_, err := d.PublisherConn.RequestArtifacts(t.Context(), d.Publisher.Name(), bus.DeliveryRequest{Release: release, Names: []string{o.name}})
+	testkit.Check(t, err)
+	name := d.Rebuilders[1].Name()
+	client := bus.ExplainClient{Conn: d.Agents[name], Rebuilder: name}
+	next, err := client.OfferArtifacts(t.Context(), bus.Offer{Release: release})
+	if next == nil {
+		t.Fatalf("%s is not asked: %v", name, err)
+	}
+	return func() {
+		if err := client.UploadBuildFile(t.Context(), next.BuildFile(), o.content()); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
 func TestE2EADownloadSurvivesFaultsOrEndsWithTheirCause(t *testing.T) {
 	t.Parallel()
-	var piece atomic.Pointer[func(bus.ArtifactPiece, []byte) bool]
-	var state atomic.Pointer[func(*coordinator.DeliveryState)]
-	d := newDepot(t, harness.Options{Store: func(s coordinator.Store) coordinator.Store {
-		writer, _ := s.(*store.Writer)
-		return tampering{writer, &piece, &state}
-	}})
+	var tamper tampering
+	d := newDepot(t, harness.Options{Store: tamper.wrap})
 	large := output{"large", 20 << 20}
 	release := d.release(t, "1.0", large)
 
-	// The rebuilder that is asked first never sends anything.
-	_, err := d.PublisherConn.RequestArtifacts(t.Context(), d.Publisher.Name(), bus.DeliveryRequest{Release: release, Names: []string{large.name}})
-	testkit.Check(t, err)
-	idle := d.Rebuilders[1].Name()
-	if next, err := (bus.ExplainClient{Conn: d.Agents[idle], Rebuilder: idle}).OfferArtifacts(t.Context(), bus.Offer{Release: release}); next == nil {
-		t.Fatalf("%s is not asked: %v", idle, err)
-	}
+	d.askRebuilder(t, release, large) // it never sends anything
 	d.serveOutputs(t)
 
-	piece.Store(new(func(p bus.ArtifactPiece, _ []byte) bool { return p.Number <= 10 }))
+	tamper.piece.Store(new(func(p bus.ArtifactPiece, _ []byte) bool { return p.Number <= 10 }))
 	interrupted := d.startFetch(t, release, "downloading large")
 	testkit.Check(t, interrupted.Process.Signal(os.Interrupt))
 	if err := interrupted.Wait(); interrupted.ProcessState.ExitCode() != failure.Interrupted {
@@ -186,7 +201,7 @@ func TestE2EADownloadSurvivesFaultsOrEndsWithTheirCause(t *testing.T) {
 
 	lasting := d.startFetch(t, release, "downloading large")
 	d.RestartNATS(t, &d.Policy)
-	piece.Store(nil)
+	tamper.piece.Store(nil)
 	testkit.Check(t, lasting.Wait())
 	d.wantFiles(t, "dist", "large", "large.asc", release.String()+".evidence.json")
 	d.run(t, 0, "verify", "--dir", "dist")
@@ -194,20 +209,42 @@ func TestE2EADownloadSurvivesFaultsOrEndsWithTheirCause(t *testing.T) {
 	full := d.command(t)
 	full.Args = []string{"unshare", "-rm", "sh", "-c", "mkdir full && mount -t tmpfs -o size=1m none full && ./reprosign fetch " + release.String() + " --out full; echo left: $(ls -A full)."}
 	full.Env = append(full.Env, "PATH="+os.Getenv("PATH"))
-	full.Path, err = exec.LookPath("unshare")
-	testkit.Check(t, err)
+	full.Path = testkit.Must(exec.LookPath("unshare"))
 	out, err := full.CombinedOutput()
 	testkit.Check(t, err)
 	harness.Expect(t, string(out), "no space left on device", "make room on the disk of full", "left: .")
 
-	piece.Store(new(func(_ bus.ArtifactPiece, data []byte) bool { data[0]++; return true }))
+	tamper.piece.Store(new(func(_ bus.ArtifactPiece, data []byte) bool { data[0]++; return true }))
 	harness.Expect(t, d.get(t, failure.Failed, release, "changed"), "does not match its digest")
 	d.wantFiles(t, "changed")
 	var answers atomic.Int64
-	state.Store(new(func(s *coordinator.DeliveryState) { s.Stored, s.Uploaded = nil, answers.Add(1)%2*bus.MaxPiece }))
+	tamper.state.Store(new(func(s *coordinator.DeliveryState) { s.Stored, s.Uploaded = nil, answers.Add(1)%2*bus.MaxPiece }))
 	harness.Expect(t, d.get(t, failure.Timeout, release, "changed", "--timeout=0"), "does not advance")
-	state.Store(new(func(s *coordinator.DeliveryState) { s.Size = bus.MaxDelivery + 1 }))
+	tamper.state.Store(new(func(s *coordinator.DeliveryState) { s.Size = bus.MaxDelivery + 1 }))
 	harness.Expect(t, d.get(t, failure.Denied, release, "changed"), "the limit for downloads is 8 GiB", "put them into changed")
+}
+
+func TestE2EASlowUploadIsNotCutOff(t *testing.T) {
+	t.Parallel()
+	var tamper tampering
+	d := newDepot(t, harness.Options{Store: tamper.wrap})
+	file := output{"file", 10}
+	release := d.release(t, "1.0", file)
+	upload := d.askRebuilder(t, release, file)
+
+	// The piece is under way for as long as on a link of 1 Mbit/s.
+	first := sync.OnceValue(time.Now)
+	tamper.state.Store(new(func(*coordinator.DeliveryState) {
+		if time.Since(first()) > 7*time.Second {
+			tamper.state.Store(nil)
+			upload()
+		}
+	}))
+	out := d.get(t, 0, release, "dist", "--timeout=0")
+	harness.Expect(t, out, "progress: a rebuilder uploads the files: 0%")
+	if strings.Contains(out, "waiting:") {
+		t.Errorf("the command blames the rebuilders:\n%s", out)
+	}
 }
 
 func TestE2EFilesThatNobodyHasEndTheDownload(t *testing.T) {
