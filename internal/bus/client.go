@@ -96,12 +96,16 @@ func required[T any](member *T, err error, kind Kind, missing string) (zero T, _
 }
 
 // askOnce sends a request and reads the answer.
-func askOnce[R, Q any](ctx context.Context, c *Conn, subject string, timeout time.Duration, q Q) (R, error) {
-	var reply R
+func askOnce[R, Q any](ctx context.Context, c *Conn, subject string, timeout time.Duration, q Q) (reply R, err error) {
 	question, err := encode(q, MaxMessage)
 	if err != nil {
 		return reply, c.classify(ctx, err, "asking %s", subject)
 	}
+	leave, err := c.window.enter(ctx, q)
+	if err != nil {
+		return reply, c.classify(ctx, err, "asking %s", subject)
+	}
+	defer func() { leave(err == nil) }()
 	ctx, done := c.guard(ctx, publishing, subject)
 	defer done()
 	ctx, cancel := context.WithTimeout(ctx, timeout)

@@ -85,6 +85,7 @@ type Conn struct {
 	replica   *replica
 	detour    atomic.Pointer[detour] // one is enough: a party asks either coordinators or signers
 	exchanges atomic.Int64           // that wait for their answer
+	window    *window
 	metrics   *metrics
 	closed    chan struct{}
 	once      sync.Once
@@ -111,6 +112,7 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 		retries: retryPolicy{timeout: cfg.Patience, waiting: cfg.Waiting, lost: make(chan struct{})},
 		prober:  prober{addresses: cfg.URL, caFile: cfg.CAFile, seed: seed},
 		replica: newReplica(),
+		window:  newWindow(),
 		metrics: newMetrics(),
 		closed:  make(chan struct{}),
 	}
