@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -21,23 +22,18 @@ const NoDebugger = "-ldflags=-w"
 var (
 	linkPlain  = sync.OnceValues(func() (string, error) { return link("bin/.test", testkit.Path("cmd/..."), "go", "build") })
 	linkRacing = sync.OnceValues(func() (string, error) {
-		return link("bin/.test-race", testkit.Path("cmd/..."), "env", "CGO_ENABLED=1", "go", "build", "-race", "-gcflags="+ownBuildFlag("-gcflags"))
+		build := strings.Fields("env CGO_ENABLED=1 go build -race " + os.Getenv("TEST_RACE_FLAGS")) // see .ci/test
+		return link("bin/.test-race", testkit.Path("cmd/..."), build...)
 	})
 	linkNATS = sync.OnceValues(func() (string, error) {
 		return link("bin/.test-nats", "github.com/nats-io/nats-server/v2", "go", "build")
 	})
 )
 
-// ownBuildFlag returns the value of a flag with which this test was compiled, or "".
-func ownBuildFlag(name string) string {
-	if info, ok := debug.ReadBuildInfo(); ok {
-		for _, setting := range info.Settings {
-			if setting.Key == name {
-				return setting.Value
-			}
-		}
-	}
-	return ""
+// racing reports whether this test has the race detector.
+func racing() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }
 
 // link builds programs into a directory of the tree, and returns its path with a final slash.
@@ -75,7 +71,7 @@ func BuildCommand(t *testing.T, dir string) string {
 // fails its test if the detector reports a race.
 func BuildRacingPrograms(t *testing.T, dir string) {
 	t.Helper()
-	if ownBuildFlag("-race") == "true" {
+	if racing() {
 		copyPrograms(t, linkRacing, ".", dir)
 		return
 	}
