@@ -72,10 +72,11 @@ test: ## Run the unit tests and one signing cycle of each kind; RACE=1 adds the 
 	@.ci/setup test
 	@$(TEST) -timeout 10m ./...
 
+# One package for each core: each runs several installations, whose requests time out without CPU.
 .PHONY: test-e2e
 test-e2e: ## Test crashes, replicas, restores, the first guide and upgrades; RACE=1 as above
 	@.ci/setup e2e
-	@$(TEST) -timeout 40m -tags e2e -run '^TestE2E' $$(.ci/packages TestE2E)
+	@$(TEST) -p $$(nproc) -timeout 40m -tags e2e -run '^TestE2E' $$(.ci/packages TestE2E)
 
 .PHONY: test-long
 test-long: ## Run the remaining tests, and every fuzz target for FUZZTIME
