@@ -1,0 +1,213 @@
+// Package issuer tells which keys an OpenPGP signature names as its makers. It verifies nothing.
+//
+// gpg and Sequoia verify a signature only with a key that the signature names. So if a package manager
+// has accepted a signature that does not name a key, the holder of that key has not made it. Package
+// openpgp cannot answer this, because it reads only the signatures that reprosign makes.
+package issuer
+
+import (
+	"bytes"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+
+	"github.com/ProtonMail/go-crypto/openpgp/packet"
+	"golang.org/x/crypto/cryptobyte"
+)
+
+// MaxSignatures is the size limit of the signatures in one file, in bytes. Debian's take 2 KB.
+const MaxSignatures = 1 << 20
+
+// KeyID is the long id of a key: 16 hexadecimal digits in upper case.
+type KeyID string
+
+// KeyIDOf returns the id of a version 4 key, whose fingerprint is given as gpg prints it.
+func KeyIDOf(fingerprint string) KeyID {
+	return KeyID(fingerprint[max(0, len(fingerprint)-2*idSize):])
+}
+
+// These numbers are from RFC 9580.
+const (
+	idSize          = 8 // bytes
+	signaturePacket = 2
+	criticalBit     = 0x80
+	issuerKeyID     = 16
+	issuerPrint     = 33
+)
+
+var errTruncated = errors.New("a signature is cut short")
+
+// KeyIDs returns every key that the signatures in a file name. The file is a detached signature, binary
+// or armored, or a cleartext signed message such as InRelease. It is an error if any part of it could
+// hide a further signature, or if a signature names no key.
+func KeyIDs(file []byte) ([]KeyID, error) {
+	binary, err := signaturesIn(file)
+	if err != nil {
+		return nil, err
+	}
+	var all []KeyID
+	packets := packet.NewOpaqueReader(bytes.NewReader(binary))
+	for {
+		p, err := packets.Next()
+		if err == io.EOF && len(all) > 0 { //nolint:errorlint // the reader returns it as it is
+			return all, nil
+		}
+		if err != nil {
+			return nil, errors.New("it is not a sequence of OpenPGP signatures")
+		}
+		if p.Tag != signaturePacket {
+			return nil, fmt.Errorf("it has a packet of type %d, which is no signature", p.Tag)
+		}
+		named, err := namedBy(p.Contents)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, named...)
+	}
+}
+
+const (
+	beginMessage   = "-----BEGIN PGP SIGNED MESSAGE-----"
+	beginSignature = "-----BEGIN PGP SIGNATURE-----"
+)
+
+// armoredBlock is stricter than the readers of gpg and go-crypto. Those pass over different kinds of
+// stray text, in which one of them could find a signature that the other does not see.
+var armoredBlock = regexp.MustCompile(`\A` + beginSignature + `\r?\n` +
+	`(?:[A-Za-z-]+: [^\n]*\n)*\r?\n` +
+	`((?:[A-Za-z0-9+/][A-Za-z0-9+/=]*\r?\n|==?\r?\n)+)` +
+	`(?:=[A-Za-z0-9+/]{4}\r?\n)?` +
+	`-----END PGP SIGNATURE-----\s*`)
+
+// signaturesIn returns the packets of the signatures in a file.
+func signaturesIn(file []byte) ([]byte, error) {
+	if bytes.HasPrefix(file, []byte(beginMessage)) {
+		_, after, _ := bytes.Cut(file, []byte("\n"+beginSignature))
+		file = append([]byte(beginSignature), after...)
+	}
+	if len(file) > MaxSignatures {
+		return nil, fmt.Errorf("its signatures have more than %d bytes", MaxSignatures)
+	}
+	if !bytes.HasPrefix(file, []byte(beginSignature)) {
+		return file, nil
+	}
+	var binary []byte
+	for len(file) > 0 {
+		block := armoredBlock.FindSubmatch(file)
+		if block == nil {
+			return nil, errors.New("its armor has an unusual form")
+		}
+		var err error
+		binary, err = base64.StdEncoding.AppendDecode(binary, block[1])
+		if err != nil {
+			return nil, fmt.Errorf("its armor is damaged: %w", err)
+		}
+		file = file[len(block[0]):]
+	}
+	return binary, nil
+}
+
+// namedBy returns the keys that the body of one signature packet names.
+func namedBy(body cryptobyte.String) ([]KeyID, error) {
+	var version uint8
+	if !body.ReadUint8(&version) {
+		return nil, errTruncated
+	}
+	var lengthSize int
+	switch version {
+	case 2, 3:
+		return namedByOld(body)
+	case 4, 5:
+		lengthSize = 2
+	case 6:
+		lengthSize = 4
+	default:
+		return nil, fmt.Errorf("a signature has the unknown version %d", version)
+	}
+	const typeAndAlgorithms = 3
+	if !body.Skip(typeAndAlgorithms) {
+		return nil, errTruncated
+	}
+	// Verifiers also follow the second area, which the signature does not protect.
+	var subpackets []*packet.OpaqueSubpacket
+	for range 2 {
+		area, err := readArea(&body, lengthSize)
+		if err != nil {
+			return nil, err
+		}
+		subpackets = append(subpackets, area...)
+	}
+	return namedIn(subpackets)
+}
+
+// namedByOld reads a signature of version 3, which has the id of its key at a fixed place.
+func namedByOld(body cryptobyte.String) ([]KeyID, error) {
+	const typeAndTime = 6
+	var id []byte
+	if !body.Skip(typeAndTime) || !body.ReadBytes(&id, idSize) {
+		return nil, errTruncated
+	}
+	return checkedIDs([][]byte{id})
+}
+
+// readArea reads subpackets that follow their total length, which has lengthSize bytes.
+func readArea(body *cryptobyte.String, lengthSize int) ([]*packet.OpaqueSubpacket, error) {
+	var digits, area []byte
+	if !body.ReadBytes(&digits, lengthSize) {
+		return nil, errTruncated
+	}
+	length := 0
+	for _, digit := range digits {
+		length = length<<8 | int(digit)
+	}
+	if !body.ReadBytes(&area, length) {
+		return nil, errTruncated
+	}
+	subpackets, err := packet.OpaqueSubpackets(area)
+	if err != nil {
+		return nil, errTruncated
+	}
+	return subpackets, nil
+}
+
+func namedIn(subpackets []*packet.OpaqueSubpacket) ([]KeyID, error) {
+	var ids [][]byte
+	for _, s := range subpackets {
+		switch s.SubType &^ criticalBit {
+		case issuerKeyID:
+			ids = append(ids, s.Contents)
+		case issuerPrint:
+			ids = append(ids, idInFingerprint(s.Contents))
+		}
+	}
+	return checkedIDs(ids)
+}
+
+// idInFingerprint takes a key's version and fingerprint. It returns nil if they do not fit each other.
+func idInFingerprint(versioned []byte) []byte {
+	switch {
+	case len(versioned) == 1+20 && versioned[0] == 4:
+		return versioned[len(versioned)-idSize:]
+	case len(versioned) == 1+32 && versioned[0] > 4:
+		return versioned[1 : 1+idSize]
+	}
+	return nil
+}
+
+// checkedIDs refuses the ids of a signature that a verifier might try with any key.
+func checkedIDs(ids [][]byte) ([]KeyID, error) {
+	if len(ids) == 0 {
+		return nil, errors.New("a signature names no key")
+	}
+	wildcard := make([]byte, idSize)
+	var named []KeyID
+	for _, id := range ids {
+		if len(id) != idSize || bytes.Equal(id, wildcard) {
+			return nil, errors.New("a signature names its key in an unusual form")
+		}
+		named = append(named, KeyID(fmt.Sprintf("%X", id)))
+	}
+	return named, nil
+}
