@@ -40,7 +40,7 @@ type description struct {
 	directory, name, version string
 
 	members map[string]bool
-	fields  map[string]string // only those of kind entryField have a value here
+	fields  map[string]string // only %PGPSIG% and the fields of kind entryField have a value here
 	lists   relations.Pacman
 }
 
@@ -113,6 +113,9 @@ func (s *memberState) add(line []byte) error {
 			return err
 		}
 	}
+	if s.field == "%PGPSIG%" {
+		s.fields[s.field] = string(line)
+	}
 	if s.kind == listField && s.member != "files" { // which has only paths, and millions of them
 		s.lists.AddListed(s.field, line)
 	}
@@ -168,7 +171,7 @@ func (d *description) entry() (Entry, error) {
 		Name: d.name, Version: d.version, Architecture: d.fields["%ARCH%"], File: d.fields["%FILENAME%"],
 		Source: cmp.Or(d.fields["%BASE%"], d.name), SourceVersion: d.version,
 	}
-	_, e.HasSignature = d.fields["%PGPSIG%"]
+	e.Signature, e.HasSignature = d.fields["%PGPSIG%"]
 	_, listed := d.fields["%FILES%"]
 	e.HasFileList = listed || d.members["files"]
 	e.irregular("name", pacmanName.check(e.Name))

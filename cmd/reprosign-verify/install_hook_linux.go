@@ -14,44 +14,78 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/installcheck"
+	"github.com/reprosign/reprosign/internal/client/installcheck/apt"
 )
+
+// aptDownload is the hook that apt runs at each step of its work. It acts only after --download-only.
+const aptDownload = "apt-download"
 
 func (a *app) hookCommand() *cobra.Command {
 	return a.onMachine(&cobra.Command{
-		Use:       "hook (apt | pacman)",
+		Use:       "hook (apt | pacman | apt-download)",
 		Short:     "Verify what the package manager is about to install",
 		Hidden:    true,
-		ValidArgs: []string{string(policy.IndexApt), string(policy.IndexPacman)},
+		ValidArgs: []string{string(policy.IndexApt), string(policy.IndexPacman), aptDownload},
 		Args:      cobra.MatchAll(cobra.ExactArgs(1), cobra.OnlyValidArgs),
 	}, func(ctx context.Context, m *installcheck.Machine, args []string) error {
-		debug.SetGCPercent(400) // the heap is small, so the default collects after every few packages
-		verdicts, err := m.Check(ctx, policy.IndexFormat(args[0]), a.stdin)
-		if errors.Is(err, installcheck.ErrOnlyWarn) {
-			a.Warnf("%s: %v", installcheck.OwnPackage, err)
-			return nil
+		if args[0] == aptDownload {
+			return a.refreshAfterDownload(ctx, m)
 		}
-		if err != nil {
-			return fmt.Errorf("%s: %w", installcheck.OwnPackage, err)
-		}
-		if refused := a.printExceptions(m, verdicts); refused > 0 {
-			return failure.Newf(failure.Unverified, "%s refused %s, so nothing is installed", installcheck.OwnPackage, words.Count(refused, "package"))
-		}
-		a.printRebuilt(verdicts)
-		return nil
+		return a.checkTransaction(ctx, m, policy.IndexFormat(args[0]))
 	})
 }
 
-// file tells packages apart. One that two enabled repositories list has two verdicts.
+func (a *app) refreshAfterDownload(ctx context.Context, m *installcheck.Machine) error {
+	downloaded, err := apt.AwaitDownload()
+	if err != nil || !downloaded {
+		return err
+	}
+	return a.ReportButWorst(m.Refresh(ctx), failure.StatusOf)
+}
+
+func (a *app) checkTransaction(ctx context.Context, m *installcheck.Machine, manager policy.IndexFormat) error {
+	debug.SetGCPercent(400) // the heap is small, so the default collects after every few packages
+	verdicts, err := m.Check(ctx, manager, a.stdin)
+	if errors.Is(err, installcheck.ErrOnlyWarn) {
+		a.Warnf("%s: %v", installcheck.OwnPackage, err)
+		return nil
+	}
+	if indexes, ok := errors.AsType[installcheck.RefusedIndexes](err); ok {
+		for _, refusal := range indexes {
+			a.Report(refusal)
+		}
+		err = failure.Newf(failure.Unverified, "%s refused an index that %s has used, so nothing is changed", installcheck.OwnPackage, manager)
+		return failure.Advise(err, "to go on without that index, repeat the command, but do not update the package lists first")
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", installcheck.OwnPackage, err)
+	}
+	if refused := a.printExceptions(verdicts); refused > 0 {
+		return failure.Newf(failure.Unverified, "%s refused %s, so nothing is installed", installcheck.OwnPackage, words.Count(refused, "package"))
+	}
+	a.printRebuilt(verdicts)
+	return nil
+}
+
+// file tells packages apart. With pacman, a file that two repositories list has two verdicts.
 type file struct{ name, path string }
 
 func fileOf(v installcheck.Verdict) file { return file{v.Package.Name, v.Package.Path} }
 
+func titleOf(v installcheck.Verdict) string {
+	title := strings.TrimSpace(v.Package.Name + " " + v.Package.Version)
+	if v.Repository == "" {
+		return title
+	}
+	return title + " from " + v.Repository
+}
+
 // printExceptions prints each package that is not shown to be rebuilt, and counts those refused.
-func (a *app) printExceptions(m *installcheck.Machine, verdicts []installcheck.Verdict) int {
+func (a *app) printExceptions(verdicts []installcheck.Verdict) int {
 	refused := map[file]bool{}
 	var advised []string // many packages may have the same reason
 	for _, v := range verdicts {
-		title := strings.TrimSpace(v.Package.Name+" "+v.Package.Version) + " from " + v.Repository
+		title := titleOf(v)
 		switch {
 		case v.Refused():
 			refused[fileOf(v)] = true
@@ -61,9 +95,6 @@ func (a *app) printExceptions(m *installcheck.Machine, verdicts []installcheck.V
 					advised = append(advised, hint)
 					a.Hintf("%s", hint)
 				}
-			}
-			if sum := v.Package.SHA256; !sum.IsZero() {
-				a.Hintf("only if you trust this file: %s", m.Command("allow", v.Repository, sum.String()))
 			}
 		case v.Err != nil:
 			a.Warnf("%s is not verified: %v", title, v.Err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
@@ -42,7 +43,9 @@ func (a *app) onMachine(cmd *cobra.Command, action func(context.Context, *instal
 			return err
 		}
 		return action(ctx, &installcheck.Machine{
-			State: dir, Program: program, Now: time.Now, Waiting: func(why string) { a.Say(installcheck.OwnPackage, why) },
+			State: dir, Program: program, Now: time.Now,
+			Waiting:  func(why string) { a.Say(installcheck.OwnPackage, why) },
+			Warning:  func(err error) { a.Warnf("%v", failure.InlineAdvice(err)) },
 			Managers: map[policy.IndexFormat]installcheck.Manager{policy.IndexApt: apt.Manager{}, policy.IndexPacman: pacman.Manager{}},
 		}, args)
 	})
@@ -53,24 +56,25 @@ func (a *app) enableCommand() *cobra.Command {
 	var s installcheck.Settings
 	var trustFile string
 	cmd := &cobra.Command{
-		Use:   "enable NAME (--apt URL | --pacman REPOSITORY) --suite SUITE --trust FILE",
+		Use:   "enable NAME (--apt URL | --pacman REPOSITORY) --trust FILE",
 		Short: "Have apt or pacman verify a repository's packages before it installs them",
-		Long: `Install a hook that verifies the evidence of each package from one repository, and of the index that lists it,
-before anything is unpacked. Other repositories are left alone. Add the repository to apt or pacman first.
+		Long: `Install a hook that verifies a repository's index, and the evidence of each of its packages, before anything is
+unpacked. Repositories that are signed with other keys are left alone. Add the repository to apt or pacman first.
 
-NAME is your own name for it. Get the trust file from the repository's admins, never from its server. Later ones come
-from the repository, and count only if they follow from this one.
+NAME is your own name for the repository. Get the trust file from the repository's admins, never from its server, and
+compare the checksum that this command prints with theirs. Later trust files come from the repository, and count only
+if they follow from your trust file.
 
 Run the command again to change the settings. That also ends what you have allowed.`,
-		Example: `  reprosign-verify enable example --apt https://repo.example.org/ --suite stable --trust trust.json --operators 2
-  reprosign-verify enable example --pacman example --suite stable --trust trust.json --warn`,
+		Example: `  reprosign-verify enable example --apt https://repo.example.org/ --trust trust.json
+  reprosign-verify enable example --pacman example --suite stable --trust trust.json --operators 2`,
 		Args: takes("NAME"),
 	}
 	cmd.Flags().StringVar(&s.Location, "apt", "", "URL of the repository, as in apt's sources")
 	cmd.Flags().StringVar(&s.Location, "pacman", "", "name of the repository, as in pacman.conf")
-	cmd.Flags().StringVar(&s.Suite, "suite", "", "the policy's suite that the repository must belong to")
+	cmd.Flags().StringVar(&s.Suite, "suite", "", "the policy's suite that the repository must belong to (default the only suite with an index for this package manager)")
 	cmd.Flags().StringVar(&trustFile, "trust", "", "trust file: the admins' trust.json or signed policy")
-	cmd.Flags().IntVar(&s.Operators, "operators", 0, "least number of operators who built each package (default what the policy requires)")
+	cmd.Flags().IntVar(&s.Operators, "operators", 0, "least number of operators who built each package (default what the newest policy requires)")
 	cmd.Flags().BoolVar(&s.Witnessed, "witnessed", false, "require that independent witnesses have cosigned the log")
 	cmd.Flags().BoolVar(&s.Warn, "warn", false, "only report what does not verify, and install it")
 	return a.onMachine(cmd, func(ctx context.Context, m *installcheck.Machine, args []string) error {
@@ -78,8 +82,8 @@ Run the command again to change the settings. That also ends what you have allow
 		switch {
 		case given("apt") == given("pacman") || s.Location == "":
 			return failure.Usagef("give either --apt URL or --pacman REPOSITORY")
-		case s.Suite == "" || trustFile == "":
-			return failure.Usagef("give --suite and --trust; the repository's admins publish both")
+		case trustFile == "":
+			return failure.Usagef("give --trust with the trust file that the repository's admins publish")
 		case given("operators") && s.Operators < 1:
 			return failure.Usagef("--operators is %d, must be at least 1", s.Operators)
 		case given("apt"):
@@ -96,21 +100,36 @@ Run the command again to change the settings. That also ends what you have allow
 			return err
 		}
 		a.printStatus(status)
-		return nil
+		return a.printChecksum(trust)
 	})
+}
+
+// printChecksum is about the user's own trust file. The machine may already trust a later policy.
+func (a *app) printChecksum(trust evidence.Trust) error {
+	pinned, _, err := trust.Pinned()
+	if err != nil {
+		return err
+	}
+	checksum, err := verify.TrustChecksum(trust)
+	if err != nil {
+		return err
+	}
+	a.Printf("the trust file has policy %d with the checksum %v", pinned.Serial, checksum)
+	a.Hintf("compare the checksum with what the repository's admins publish; if it differs, disable the repository")
+	return nil
 }
 
 func (a *app) allowCommand() *cobra.Command {
 	return a.onMachine(&cobra.Command{
 		Use:   "allow NAME SHA256",
 		Short: "Let one file be installed although it does not verify",
-		Long: `Let the package with this SHA-256 be installed from the repository NAME, without any check. A refusal prints this
-command. The permission lasts until you run enable again.`,
+		Long: `Let the package with this SHA-256 be installed from the repository NAME, without any check of its evidence. Use it
+only for a file that you have reason to trust. The index must still verify. The permission lasts until you run enable again.`,
 		Args: takes("NAME", "SHA256"),
 	}, func(ctx context.Context, m *installcheck.Machine, args []string) error {
 		file, err := userfile.ParseDigest(args[1])
 		if err != nil {
-			return failure.Usagef("%.80q is no SHA-256; copy the command from the refusal, or use sha256sum", args[1])
+			return failure.Usagef("%.80q is no SHA-256; sha256sum FILE prints it", args[1])
 		}
 		if err := m.Allow(ctx, args[0], file); err != nil {
 			return err
@@ -123,9 +142,13 @@ command. The permission lasts until you run enable again.`,
 func (a *app) refreshCommand() *cobra.Command {
 	return a.onMachine(&cobra.Command{
 		Use:   "refresh",
-		Short: "Get the repositories' newest trust files and withdrawals",
-		Long: `Get the newest trust file, withdrawals and exemptions of each enabled repository. apt update does this too, and so
-does each installation from the repository.`,
+		Short: "Verify the stored indexes, and get the newest trust files, withdrawals and evidence",
+		Long: `Get the newest trust file, withdrawals and exemptions of each enabled repository. Then verify the indexes that apt or
+pacman has stored, and replace an index that fails by the last index that verified. Also store the evidence of
+downloaded and upgradable packages, so that they can be installed while the repository is unreachable.
+
+apt update runs this command, and so does apt-get --download-only. pacman runs no hook when it only downloads, so
+run this command yourself after pacman -Syw.`,
 		Args: takes(),
 	}, func(ctx context.Context, m *installcheck.Machine, _ []string) error {
 		return a.ReportButWorst(m.Refresh(ctx), failure.StatusOf)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest/policy"
@@ -18,7 +17,7 @@ import (
 // Verdict says whether a package may be installed, and why.
 type Verdict struct {
 	Package    *Package
-	Repository string // the name under which it is enabled
+	Repository string // the name under which it is enabled; empty if no enabled repository lists the package
 
 	// Exactly one of these four is set.
 	Rebuilt *Rebuilt
@@ -41,31 +40,38 @@ type Rebuilt struct {
 // ErrOnlyWarn is wrapped by an error of [Machine.Check] that must not stop the transaction.
 var ErrOnlyWarn = errors.New("the packages were not checked")
 
-// Check reads the input of a hook, and judges each package that is about to be installed from an
-// enabled repository. The transaction must stop if one is refused, or after an error.
+// RefusedIndexes is an error of [Machine.Check]: the package manager has planned its transaction with
+// indexes that do not verify. It has one error for each of them.
+type RefusedIndexes []error
+
+// Error implements error.
+func (r RefusedIndexes) Error() string { return errors.Join(r...).Error() }
+
+// errNotJudged is the verdict until there is another, so that a package that is overlooked is refused.
+var errNotJudged = errors.New("it was not checked")
+
+// Check reads the input of a hook, and judges each package that is about to be installed. It returns no
+// verdict on the user's own files, or on packages of other sources. The transaction must stop if a package
+// is refused, or after an error.
 func (m *Machine) Check(ctx context.Context, manager policy.IndexFormat, input io.Reader) ([]Verdict, error) {
 	all, err := m.repositories()
 	if err != nil {
 		return nil, err
 	}
-	all = slices.DeleteFunc(all, func(r *repository) bool { return r.Manager != manager })
-	if len(all) == 0 {
+	enabled := ofManager(all, manager)
+	if len(enabled) == 0 {
 		return nil, m.errNoSettings(ctx, manager)
 	}
-	verdicts, err := m.check(ctx, m.Managers[manager], all, input)
-	if err != nil && onlyWarn(all) {
+	verdicts, err := m.check(ctx, enabled, input)
+	if err != nil && onlyWarn(enabled) {
 		return nil, fmt.Errorf("%w: %w", ErrOnlyWarn, err)
 	}
 	return verdicts, err
 }
 
-func (m *Machine) check(ctx context.Context, manager Manager, all []*repository, input io.Reader) ([]Verdict, error) {
-	at := map[string][]*repository{}
-	for _, r := range all {
-		at[r.Location] = append(at[r.Location], r)
-	}
-	batches, err := manager.Pending(ctx, input, slices.Sorted(maps.Keys(at)))
-	if err != nil || len(batches) == 0 {
+func (m *Machine) check(ctx context.Context, enabled []*repository, input io.Reader) ([]Verdict, error) {
+	t, err := m.Managers[enabled[0].Manager].Begin(ctx, input)
+	if err != nil || t == nil {
 		return nil, err
 	}
 	locked, err := m.lock(ctx)
@@ -73,10 +79,23 @@ func (m *Machine) check(ctx context.Context, manager Manager, all []*repository,
 		return nil, err
 	}
 	defer locked.Close()
-	var verdicts []Verdict
-	for _, b := range batches {
-		verdicts = append(verdicts, checkBatch(ctx, at[b.Location], b)...)
+	if err := loadAll(enabled); err != nil {
+		return nil, err
 	}
+
+	// A forged index can steer a transaction that takes no file from it, so all indexes must verify.
+	s := newSurvey(t, enabled)
+	if refusals := s.verifyIndexes(ctx); len(refusals) > 0 {
+		return nil, RefusedIndexes(refusals)
+	}
+	sources := s.sources()
+	packages, err := t.Packages(ctx, sources)
+	if err != nil {
+		return nil, err
+	}
+	verdicts := s.judge(ctx, packages)
+	verdicts = reconsider(ctx, t, sources, verdicts)
+	s.prepareNewIndexes(ctx)
 	return verdicts, nil
 }
 
@@ -94,106 +113,83 @@ func (m *Machine) errNoSettings(ctx context.Context, manager policy.IndexFormat)
 		"enable the repository again, or delete %s", words.And(paths))
 }
 
-func onlyWarn(all []*repository) bool {
-	return !slices.ContainsFunc(all, func(r *repository) bool { return !r.Warn })
-}
-
-// claim is one listing of a package, and what has become of it.
+// claim is one listing of a package, and the verdict on it.
 type claim struct {
 	Listing
 	Verdict
-
-	rules *policy.Index // set once the evidence of its index has verified
 }
 
-// errNotJudged is the verdict until there is another, so that a package that is overlooked is refused.
-var errNotJudged = errors.New("it was not checked")
-
-// checkBatch judges packages from one location. Several suites may be enabled there, and the
-// evidence of an index says which one it belongs to.
-func checkBatch(ctx context.Context, enabled []*repository, b Batch) []Verdict {
-	verdicts := make([]Verdict, len(b.Packages))
-	claims := make([][]*claim, len(b.Packages))
-	for i := range b.Packages {
-		p := &b.Packages[i]
-		if by := slices.IndexFunc(enabled, func(r *repository) bool { return r.allows(p.SHA256) }); by >= 0 {
-			verdicts[i] = Verdict{Package: p, Repository: enabled[by].name, Allowed: true}
-			continue
-		}
-		verdicts[i] = Verdict{Package: p, Repository: enabled[0].name, Err: cmp.Or(p.Err, errNotJudged), Warn: onlyWarn(enabled)}
-		if p.Err != nil {
-			continue
-		}
+// judge returns one verdict for each package.
+func (s *survey) judge(ctx context.Context, packages []*Package) []Verdict {
+	byIndex := map[*Index][]*claim{}
+	byPackage := map[*Package][]*claim{}
+	for _, p := range packages {
 		for _, l := range p.Listings {
-			claims[i] = append(claims[i], &claim{Listing: l, Verdict: verdicts[i]})
-		}
-	}
-	open := slices.Concat(claims...)
-	for _, r := range enabled {
-		r.judge(ctx, b.Mirror, open)
-		open = slices.DeleteFunc(open, func(c *claim) bool { return c.rules != nil })
-	}
-	return b.conclude(verdicts, claims)
-}
-
-// conclude gives each package the worst verdict of its claims, and leaves out those that are another
-// repository's after all.
-func (b Batch) conclude(verdicts []Verdict, claims [][]*claim) (own []Verdict) {
-	for i, v := range verdicts {
-		for _, c := range claims[i] {
-			if v = c.Verdict; v.Err != nil {
-				break
+			c := &claim{Listing: l, Verdict: Verdict{Package: p, Err: errNotJudged}}
+			byPackage[p] = append(byPackage[p], c)
+			if s.allowing(p) == nil {
+				byIndex[l.Index] = append(byIndex[l.Index], c)
 			}
 		}
-		if v.Err != nil && b.Reconsider != nil {
-			if v.Err = b.Reconsider(*v.Package, v.Err); v.Err == nil {
-				continue
-			}
-		}
-		own = append(own, v)
 	}
-	return own
+	for _, x := range s.checked {
+		if claims := byIndex[x.verified]; len(claims) > 0 {
+			x.judge(ctx, claims)
+		}
+	}
+	verdicts := make([]Verdict, len(packages))
+	for i, p := range packages {
+		verdicts[i] = s.conclude(p, byPackage[p])
+	}
+	return verdicts
 }
 
-// judge gives its verdict on the claims whose index is of the repository's suite. The others get
-// the reason why theirs is not.
-func (r *repository) judge(ctx context.Context, mirror Mirror, claims []*claim) {
+// allowing returns a repository for which the user has allowed a package, or nil.
+func (s *survey) allowing(p *Package) *repository {
+	for _, r := range s.enabled {
+		if r.allows(p.SHA256) {
+			return r
+		}
+	}
+	return nil
+}
+
+// conclude gives a package the worst verdict of its claims.
+func (s *survey) conclude(p *Package, claims []*claim) Verdict {
+	if r := s.allowing(p); r != nil {
+		return Verdict{Package: p, Repository: r.name, Allowed: true}
+	}
 	if len(claims) == 0 {
-		return
+		// A repository that only warns must not cover for another.
+		return Verdict{Package: p, Err: cmp.Or(p.Err, errNotJudged), Warn: onlyWarn(s.enabled)}
 	}
-	indexes, downloads := r.readIndexes(claims)
-	if err := r.refresh(ctx, mirror, downloads...); err != nil {
-		r.reject(claims, err)
-		return
-	}
-	byEvidence := map[string][]*claim{}
-	for _, x := range indexes {
-		rules, err := r.verifyIndex(x)
-		if err != nil {
-			r.reject(x.claims, err)
-			continue
+	worst := claims[0]
+	for _, c := range claims {
+		if c.Refused() {
+			return c.Verdict
 		}
-		for _, c := range x.claims {
-			c.rules = rules
-			c.Repository = r.name
-			path := repoevidence.EvidencePath(r.Suite, c.Package.SHA256)
-			byEvidence[path] = append(byEvidence[path], c)
+		if c.Err != nil {
+			worst = c
 		}
 	}
-	r.fetch(ctx, mirror, slices.Sorted(maps.Keys(byEvidence)), func(path string, data []byte, err error) {
-		for _, c := range byEvidence[path] {
-			r.judgePackage(c, data, explainFetch("its evidence", err))
-		}
-	})
+	return worst.Verdict
 }
 
-// reject gives claims a reason. That a file is missing says least, because each suite lacks the
-// evidence of the others' indexes.
-func (r *repository) reject(claims []*claim, reason error) {
-	for _, c := range claims {
-		if errors.Is(c.Err, errNotJudged) || !errors.Is(reason, ErrMissing) {
-			c.Repository = r.name
-			c.Err = reason
+// reconsider leaves out the packages that do not verify, but come from another source.
+func reconsider(ctx context.Context, t Transaction, sources Sources, verdicts []Verdict) []Verdict {
+	reasons := map[*Package]error{}
+	for _, v := range verdicts {
+		if v.Err != nil {
+			reasons[v.Package] = v.Err
 		}
 	}
+	if len(reasons) == 0 {
+		return verdicts
+	}
+	t.Reconsider(ctx, sources, reasons)
+	verdicts = slices.DeleteFunc(verdicts, func(v Verdict) bool { return v.Err != nil && reasons[v.Package] == nil })
+	for i, v := range verdicts {
+		verdicts[i].Err = reasons[v.Package]
+	}
+	return verdicts
 }

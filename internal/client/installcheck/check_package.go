@@ -1,10 +1,14 @@
 package installcheck
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/coverage"
@@ -12,39 +16,96 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// judgePackage gives the verdict on a package of a verified index. unfetched says why there is no
-// evidence.
-func (r *repository) judgePackage(c *claim, data []byte, unfetched error) {
-	var report *evidence.Report
-	var publisher string
-	err := unfetched
-	if err == nil {
-		report, err = r.verifyPackage(c, data)
+// offlinePatience is how long the hook waits for the newest withdrawals if it needs nothing else from the server.
+const offlinePatience = 15 * time.Second
+
+var errNoAnswer = fmt.Errorf("the repository did not answer within %v", offlinePatience)
+
+// judge gives its verdict on each claim of a verified index.
+func (x *source) judge(ctx context.Context, claims []*claim) {
+	r := x.owner
+	byFile := map[attest.Digest][]*claim{}
+	for _, c := range claims {
+		c.Repository = r.name
+		c.Warn = onlyWarn(x.candidates)
+		if c.Package.Err != nil {
+			c.Err = c.Package.Err
+			continue
+		}
+		byFile[c.Package.SHA256] = append(byFile[c.Package.SHA256], c)
 	}
-	if err == nil {
-		publisher = report.Request.Publisher
-	}
-	if w, ok := r.seen.Notices.Withdrawal(c.Package.SHA256, publisher); ok {
-		c.Err = failure.Advise(fmt.Errorf("it was withdrawn by %s %s: %q", w.Role, w.By, w.Reason), "update the package lists: the repository may have a replacement")
+	files := slices.Collect(maps.Keys(byFile))
+	if err := x.catchUp(ctx, files); err != nil {
+		for _, c := range claims {
+			c.Err = err
+		}
 		return
 	}
-	if err != nil {
-		c.Exempt, c.Err = r.exemption(c, adviseOnPackage(err, c.rules.Rule))
-		return
+	failures := r.obtainEvidence(ctx, x.Index, files, func(file attest.Digest, data []byte) error {
+		report, err := x.verifyPackageEvidence(file, data)
+		if err != nil {
+			return err
+		}
+		for _, c := range byFile[file] {
+			c.Rebuilt, c.Err = x.judgeRebuilt(c, report)
+		}
+		return nil
+	})
+	for file, reason := range failures {
+		for _, c := range byFile[file] {
+			c.Exempt, c.Err = x.judgeUnverified(c, reason)
+		}
 	}
-	c.Err = nil
-	c.Rebuilt = &Rebuilt{len(report.Operators), report.Unwitnessed, report.Insecure}
 }
 
-func (r *repository) verifyPackage(c *claim, data []byte) (*evidence.Report, error) {
+// catchUp gets the newest trust file and withdrawals before some files are installed. It returns an
+// error if no package of the index may be installed.
+func (x *source) catchUp(ctx context.Context, files []attest.Digest) error {
+	r := x.owner
+	within := ctx
+	if r.hasEvidenceOfAll(files) {
+		var cancel context.CancelFunc
+		within, cancel = context.WithTimeoutCause(ctx, offlinePatience, errNoAnswer)
+		defer cancel()
+	}
+	err := r.update(within, x.Location, x.Mirror)
+	if isConflict(err) {
+		return err
+	}
+	if err != nil {
+		r.warnOfStaleTrust(err)
+	}
+	return x.verifyAgain(ctx)
+}
+
+func (r *repository) hasEvidenceOfAll(files []attest.Digest) bool {
+	return !slices.ContainsFunc(files, func(file attest.Digest) bool { return !osfile.Exists(r.evidencePath(file)) })
+}
+
+func (r *repository) warnOfStaleTrust(reason error) {
+	if r.warned {
+		return
+	}
+	r.warned = true
+	if failure.StatusOf(reason) == failure.Unavailable {
+		reason = errors.New(reason.Error()) // the user need not follow the advice to retry
+	}
+	r.machine.Warning(fmt.Errorf("%s: this machine may not know the newest withdrawals: %w", r.name, reason))
+}
+
+// verifyPackageEvidence verifies that enough operators have built a file for this index.
+func (x *source) verifyPackageEvidence(file attest.Digest, data []byte) (*evidence.Report, error) {
+	r := x.owner
 	bundle, err := evidence.Parse(data)
 	if errors.Is(err, attest.ErrMalformed) {
-		return nil, fmt.Errorf("its evidence, %s, is damaged: %w", repoevidence.EvidencePath(r.Suite, c.Package.SHA256), err)
+		return nil, fmt.Errorf("its evidence, %s, is damaged: %w", repoevidence.EvidencePath(r.Suite, file), err)
 	}
 	if err != nil {
 		return nil, err
@@ -54,61 +115,118 @@ func (r *repository) verifyPackage(c *claim, data []byte) (*evidence.Report, err
 		return nil, err
 	}
 	// The OpenPGP signature over the file is not checked: it shows nothing if the key is stolen.
-	files := report.Decision.Files()
-	i := slices.IndexFunc(files, func(a attest.Agreed) bool { return a.SHA256 == c.Package.SHA256 })
-	if q := report.Request; i < 0 {
-		return nil, fmt.Errorf("its evidence is that of another file, of %s %s", q.Source, q.Version)
+	if decidedName(report, file) == "" {
+		return nil, fmt.Errorf("its evidence is about another file, of %s %s", report.Request.Source, report.Request.Version)
 	}
 	want := verify.Expected{Suite: r.Suite, Operators: r.Operators, Witnessed: r.Witnessed}
-	if slices.Contains(c.rules.Also, report.Request.Suite) {
+	if slices.Contains(x.rules.Also, report.Request.Suite) {
 		want.Suite = report.Request.Suite
 	}
 	if err := want.CheckRelease(report); err != nil {
 		return nil, err
 	}
-	// Relations have name, version and architecture too. With a vote on them, the package need not be read.
-	listed := attest.SHA256([]byte(c.Entry.Relations))
-	name := attest.DeriveRelations.NameFor(files[i].Name)
-	if slices.ContainsFunc(report.Decision.Artifacts, func(a attest.Agreed) bool { return a.Name == name && a.SHA256 == listed }) {
-		return report, nil
-	}
-	return report, c.compareEntry(c.rules.Relations)
-}
-
-func adviseOnPackage(err error, rule attest.IndexRule) error {
-	switch {
-	case len(failure.Advice(err)) > 0:
-		return err
-	case errors.Is(err, ErrMissing) && rule != attest.IndexAll:
-		return failure.Advise(err, "under its rule %s, the repository may list packages that were not rebuilt; "+
-			"enable --warn installs these, but also forged and withdrawn ones", rule)
-	}
-	return failure.Advise(err, "if the mirror is being updated, retry later; otherwise tell the repository's admins")
-}
-
-// exemption returns the exemption of a package that does not verify, or else the reason to refuse it.
-func (r *repository) exemption(c *claim, unverified error) (*repoevidence.Exemption, error) {
-	e, err := r.seen.Notices.Exemption(c.Package.SHA256, r.chain.Newest().Admins, attest.At(r.machine.Now()))
-	if errors.Is(err, repoevidence.ErrNotExempt) {
-		return nil, unverified
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%w, and %w", unverified, err)
-	}
-	if err := c.compareEntry(false); err != nil {
+	if err := r.checkThreshold(report); err != nil {
 		return nil, err
 	}
+	return report, nil
+}
+
+// decidedName returns the name under which a release has a file, or "".
+func decidedName(report *evidence.Report, file attest.Digest) string {
+	for _, decided := range report.Decision.Files() {
+		if decided.SHA256 == file {
+			return decided.Name
+		}
+	}
+	return ""
+}
+
+// checkThreshold refuses a release that was decided under an earlier policy with a lower threshold.
+func (r *repository) checkThreshold(report *evidence.Report) error {
+	newest := later(report.Pinned, report.Policy)
+	required := repoevidence.RequiredOperators(&newest.Policy, r.Suite, report.Request.Suite)
+	if len(report.Operators) >= required {
+		return nil
+	}
+	err := fmt.Errorf("it was built by %s (%s), and policy %d requires %d",
+		words.Count(len(report.Operators), "operator"), strings.Join(report.Operators, ", "), newest.Serial, required)
+	return failure.Advise(err, "ask the admins of %s (%s) to have it rebuilt; if they do not know this version, somebody has misused their earlier keys",
+		newest.Log.Origin, words.Names(newest.Admins.Keys))
+}
+
+// judgeRebuilt gives the verdict on a package whose evidence verifies.
+func (x *source) judgeRebuilt(c *claim, report *evidence.Report) (*Rebuilt, error) {
+	if err := x.owner.checkNotWithdrawn(c.Package.SHA256, report.Request.Publisher); err != nil {
+		return nil, err
+	}
+	// Relations have name, version and architecture too. With a vote on them, the package need not be read.
+	if !c.hasVotedRelations(report) {
+		if err := c.compareEntry(x.rules.Format, x.rules.Relations); err != nil {
+			return nil, x.owner.adviseOfTheft(err)
+		}
+	}
+	return &Rebuilt{len(report.Operators), report.Unwitnessed, report.Insecure}, nil
+}
+
+// hasVotedRelations reports whether the rebuilders voted for exactly the relations that the entry has.
+func (c *claim) hasVotedRelations(report *evidence.Report) bool {
+	name := attest.DeriveRelations.NameFor(decidedName(report, c.Package.SHA256))
+	listed := attest.SHA256([]byte(c.Entry.Relations))
+	return slices.ContainsFunc(report.Decision.Artifacts, func(a attest.Agreed) bool { return a.Name == name && a.SHA256 == listed })
+}
+
+// checkNotWithdrawn takes the publisher that the evidence of the file names, or "".
+func (r *repository) checkNotWithdrawn(file attest.Digest, publisher string) error {
+	w, withdrawn := r.seen.Notices.Withdrawal(file, publisher)
+	if !withdrawn {
+		return nil
+	}
+	return failure.Advise(fmt.Errorf("it was withdrawn by %s %s: %q", w.Role, w.By, w.Reason), "update the package lists: the repository may have a replacement")
+}
+
+// judgeUnverified returns the exemption of a package without valid evidence, or else the reason to refuse it.
+func (x *source) judgeUnverified(c *claim, unverified error) (*repoevidence.Exemption, error) {
+	r := x.owner
+	file := c.Package.SHA256
+	if err := r.checkNotWithdrawn(file, ""); err != nil {
+		return nil, err
+	}
+	e, err := r.seen.Notices.Exemption(file, r.chain.Newest().Admins, attest.At(r.machine.Now()))
+	if errors.Is(err, repoevidence.ErrNotExempt) {
+		return nil, x.adviseOnPackage(file, unverified)
+	}
+	if err != nil {
+		return nil, failure.Advise(fmt.Errorf("%w, and %w", unverified, err), "ask the repository's admins to exempt it again")
+	}
+	if err := c.compareEntry(x.rules.Format, false); err != nil {
+		return nil, r.adviseOfTheft(err)
+	}
 	return &e, nil
+}
+
+// adviseOnPackage suggests the command allow only where an honest repository lists packages without evidence.
+func (x *source) adviseOnPackage(file attest.Digest, unverified error) error {
+	r := x.owner
+	switch {
+	case len(failure.Advice(unverified)) > 0:
+		return unverified
+	case !errors.Is(unverified, ErrMissing):
+		return r.adviseOfTheft(unverified)
+	case x.rules.Rule == attest.IndexAll:
+		return r.adviseOfTheft(failure.Advise(unverified, "a mirror that is being updated can cause this too; it then ends within minutes"))
+	}
+	unverified = failure.Advise(unverified, "only if you trust this file: %s", r.machine.Command("allow", r.name, file.String()))
+	return failure.Advise(unverified, "under its rule %s, the repository may list packages that were not rebuilt, and nobody can tell them from forgeries", x.rules.Rule)
 }
 
 // compareEntry compares the index with the package itself. The signer has done so too, but whoever
 // has its key could offer a genuine package under another name or a higher version, or make it
 // remove other packages.
-func (c *claim) compareEntry(relations bool) error {
-	if c.rules.Format == policy.IndexPacman && !relations {
+func (c *claim) compareEntry(manager policy.IndexFormat, relations bool) error {
+	if manager == policy.IndexPacman && !relations {
 		return nil // pacman has compared name and version
 	}
-	format, err := indexformat.Lookup(c.rules.Format)
+	format, err := indexformat.Lookup(manager)
 	if err != nil {
 		return err
 	}

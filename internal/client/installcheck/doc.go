@@ -2,8 +2,14 @@
 // unpacks them. It does the work of reprosign-verify enable, and of the hooks that this installs.
 //
 // Whoever has the repository's signing key writes its index and all that the repository serves. So
-// nothing from there counts unless it follows from the trust file that the user gave, and a package
-// that cannot be judged is refused.
+// nothing from there counts unless it follows from the trust file that the user gave. The hook takes
+// three steps, see [Machine.Check]:
+//
+//  1. It sorts the stored indexes into those that the holder of the key can have written, and the others.
+//  2. It verifies each index of the first kind. If an index fails, the transaction stops, and the last
+//     index that verified takes its place.
+//  3. It passes a file only if the file has valid evidence, if the user named it, or if it comes from
+//     one of the other sources.
 //
 // The packages apt and pacman below this one implement [Manager].
 package installcheck

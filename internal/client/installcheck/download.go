@@ -25,20 +25,17 @@ type download struct {
 }
 
 // download gets a few files at once, because each call of a mirror starts programs.
-func (r *repository) download(ctx context.Context, mirror Mirror, files []*download) {
+func (r *repository) download(ctx context.Context, mirror Mirror, files ...*download) {
 	var paths []string
-	byPath := map[string][]*download{} // apt stores an index twice if the sources have two names for it
+	byPath := map[string]*download{}
 	for _, f := range files {
-		if byPath[f.path] == nil {
-			paths = append(paths, f.path)
-		}
-		byPath[f.path] = append(byPath[f.path], f)
+		paths = append(paths, f.path)
+		byPath[f.path] = f
 	}
 	r.fetch(ctx, mirror, paths, func(path string, data []byte, err error) {
-		for _, f := range byPath[path] {
-			f.data = data
-			f.err = explainFetch(f.what, err)
-		}
+		f := byPath[path]
+		f.data = data
+		f.err = explainFetch(f.what, err)
 	})
 }
 

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
@@ -17,16 +15,18 @@ import (
 )
 
 // Enable has the packages of a repository checked from now on. It changes nothing if the repository
-// serves no evidence, unless the settings only warn, or if its policy can never meet them.
+// serves no evidence, unless the settings only warn, or if its policy can never meet them. The settings
+// need no suite if only one fits.
 //
 // For a name that is enabled, it replaces the settings, and with them the allowed files. What the
 // machine has learnt stays, so an older trust file does not take it back.
 func (m *Machine) Enable(ctx context.Context, name string, s Settings, trust evidence.Trust) (*Status, error) {
-	if err := checkNames(name, s.Suite); err != nil {
-		return nil, err
+	if attest.CheckName(name) != nil {
+		return nil, failure.Usagef("%.80q cannot name a repository; choose a short name of lower-case letters, digits and hyphens", name)
 	}
-	var err error
-	if s.Location, err = m.Managers[s.Manager].Locate(ctx, s.Location); err != nil {
+	r := m.newRepository(name)
+	r.Settings = s
+	if err := r.complete(ctx, trust); err != nil {
 		return nil, err
 	}
 	if err := durable.InstallDirectory(m.State, 0o755); err != nil {
@@ -41,31 +41,83 @@ func (m *Machine) Enable(ctx context.Context, name string, s Settings, trust evi
 	if err != nil {
 		return nil, err
 	}
-	r := &repository{Settings: s, machine: m, name: name}
 	if err := r.begin(all, trust); err != nil {
 		return nil, err
 	}
-	warnings, err := r.probe(ctx)
+	store, err := m.Managers[r.Manager].Open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	warnings, err := r.probe(ctx, store)
 	if err != nil {
 		return nil, err
 	}
 	if err := r.install(ctx); err != nil {
 		return nil, err
 	}
+	r.endAlarm()
+	warnings = append(warnings, r.keepStoredIndexes(ctx, store)...)
 	status := r.status(ctx, all)
 	status.Warnings = append(warnings, status.Warnings...)
 	return status, nil
 }
 
-// checkNames refuses names that cannot be part of a path.
-func checkNames(name, suite string) error {
-	if attest.CheckName(name) != nil {
-		return failure.Usagef("%.80q cannot name a repository; choose a short name of lower-case letters, digits and hyphens", name)
+// complete finds the suite if the user gave none, and gives the location its stored form.
+func (r *repository) complete(ctx context.Context, trust evidence.Trust) (err error) {
+	if r.Suite == "" {
+		r.Suite, err = onlySuite(trust, r.Manager)
+		if err != nil {
+			return err
+		}
 	}
-	if err := attest.CheckName(suite); err != nil {
+	// The suite becomes part of a path.
+	if err := attest.CheckName(r.Suite); err != nil {
 		return failure.Usagef("the suite: %w", err)
 	}
-	return nil
+	r.Location, err = r.machine.Managers[r.Manager].Locate(ctx, r.Location)
+	return err
+}
+
+// onlySuite asks the user's trust file alone. A server that could choose would choose the weakest suite.
+func onlySuite(trust evidence.Trust, manager policy.IndexFormat) (string, error) {
+	pinned, _, err := trust.Pinned()
+	if err != nil {
+		return "", err
+	}
+	suites := suitesWithIndex(pinned, manager)
+	switch len(suites) {
+	case 0:
+		return "", failure.Advise(failure.Usagef("policy %d has no index for %s", pinned.Serial, manager), "ask the repository's admins for their newest trust file")
+	case 1:
+		return suites[0], nil
+	}
+	return "", failure.Advise(failure.Usagef("several suites have an index for %s", manager), "give --suite with %s; the repository's admins can tell you which", words.Or(suites))
+}
+
+func suitesWithIndex(p *policy.Version, manager policy.IndexFormat) (suites []string) {
+	for _, s := range p.Suites {
+		if slices.ContainsFunc(s.Indexes, func(x policy.Index) bool { return x.Format == manager }) {
+			suites = append(suites, s.Name)
+		}
+	}
+	return suites
+}
+
+// keepStoredIndexes verifies the indexes that the package manager has at the repository's location, so that
+// the machine has an index to go back to. It returns warnings, and raises no alarm, because these indexes
+// may be from before the repository used reprosign.
+func (r *repository) keepStoredIndexes(ctx context.Context, store Store) (warnings []string) {
+	s := newSurvey(store, []*repository{r})
+	for _, x := range s.checked {
+		if !x.IsAt(r.Location) {
+			continue
+		}
+		if err := s.verifyIndex(ctx, x); err != nil {
+			warnings = append(warnings, fmt.Sprintf("the stored index of %s does not verify: %v; update the package lists", x.Title, err))
+		}
+	}
+	s.prepareNewIndexes(ctx)
+	return warnings
 }
 
 // begin sets the trust to the later one of the user's, and of what is stored under the same name.
@@ -105,12 +157,13 @@ func (r *repository) sameLocation(other *repository) bool {
 }
 
 // probe finds now what would otherwise refuse every package later.
-func (r *repository) probe(ctx context.Context) (warnings []string, err error) {
-	mirror, err := r.machine.Managers[r.Manager].Mirror(ctx, r.Location)
+func (r *repository) probe(ctx context.Context, store Store) (warnings []string, err error) {
+	mirror, err := store.Mirror(r.Location)
 	if err != nil {
 		return nil, err
 	}
 	unlearnt := r.learn(ctx, mirror)
+	r.updated[r.Location] = unlearnt
 	// A wrong suite is the likely reason for missing files, so the policy comes first.
 	if err := r.checkPolicy(); err != nil && (unlearnt == nil || errors.Is(unlearnt, ErrMissing)) {
 		return nil, failure.New(failure.Usage, err)
@@ -127,12 +180,7 @@ func (r *repository) checkPolicy() error {
 	if err != nil {
 		return err
 	}
-	var suites []string
-	for _, s := range newest.Suites {
-		if slices.ContainsFunc(s.Indexes, func(x policy.Index) bool { return x.Format == r.Manager }) {
-			suites = append(suites, s.Name)
-		}
-	}
+	suites := suitesWithIndex(newest, r.Manager)
 	suite, err := newest.Suite(r.Suite)
 	switch {
 	case suites == nil:
@@ -169,54 +217,4 @@ func (r *repository) install(ctx context.Context) error {
 
 func (m *Machine) hooks(ctx context.Context, manager policy.IndexFormat) ([]Hook, error) {
 	return m.Managers[manager].Hooks(ctx, append([]string{m.Program}, m.stateFlag()...))
-}
-
-// Disable ends the checks of a repository, and forgets all about it, even if its files are
-// damaged. With the last repository of a package manager, it removes the hooks.
-func (m *Machine) Disable(ctx context.Context, name string) error {
-	if err := m.checkEnabled(name); err != nil {
-		return err
-	}
-	locked, err := m.lock(ctx)
-	if err != nil {
-		return err
-	}
-	defer locked.Close()
-	names, err := m.names()
-	if err != nil {
-		return err
-	}
-	others := slices.DeleteFunc(names, func(other string) bool { return other == name })
-	for manager := range m.Managers {
-		mayUse := func(name string) bool {
-			r, err := m.repository(name)
-			return err != nil || r.Manager == manager
-		}
-		if mayUse(name) && !slices.ContainsFunc(others, mayUse) {
-			if err := m.removeHooks(ctx, manager); err != nil {
-				return err
-			}
-		}
-	}
-	r := &repository{machine: m, name: name}
-	if err := os.Remove(r.path(settingsFile)); err != nil {
-		return err
-	}
-	return os.RemoveAll(r.path(""))
-}
-
-func (m *Machine) removeHooks(ctx context.Context, manager policy.IndexFormat) error {
-	hooks, err := m.hooks(ctx, manager)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil // this machine does not have that package manager
-	}
-	if err != nil {
-		return err
-	}
-	for _, h := range hooks {
-		if err := os.Remove(h.Path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return adviseRoot(err)
-		}
-	}
-	return nil
 }

@@ -3,7 +3,6 @@ package installcheck
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -28,6 +27,8 @@ type Machine struct {
 	Now      func() time.Time // for the end of exemptions
 	// Waiting is told why a call takes long, possibly from another goroutine.
 	Waiting func(why string)
+	// Warning is told of a failure after which the call goes on.
+	Warning func(error)
 }
 
 // Command returns a command line of the program, for a person to run.
@@ -121,34 +122,23 @@ func (m *Machine) Allow(ctx context.Context, name string, file attest.Digest) er
 	return r.write(settingsFile, r.Settings)
 }
 
-// Refresh gets the trust file and the notices of each repository. So a machine learns of a
-// withdrawal or a stolen key although it installs nothing. It returns one error for each failure.
-func (m *Machine) Refresh(ctx context.Context) []error {
-	locked, err := m.lock(ctx)
-	if err != nil {
-		return []error{err}
-	}
-	defer locked.Close()
-	all, err := m.repositories()
-	if err != nil {
-		return []error{err}
-	}
-	var failures []error
+func ofManager(all []*repository, manager policy.IndexFormat) []*repository {
+	return slices.DeleteFunc(slices.Clone(all), func(r *repository) bool { return r.Manager != manager })
+}
+
+func loadAll(all []*repository) error {
 	for _, r := range all {
-		mirror, err := m.Managers[r.Manager].Mirror(ctx, r.Location)
-		if err == nil {
-			err = r.refresh(ctx, mirror)
-		}
-		if err != nil {
-			failures = append(failures, fmt.Errorf("%s: %w", r.name, adviseIfMoved(err)))
+		if err := r.load(); err != nil {
+			return err
 		}
 	}
-	return failures
+	return nil
 }
 
 func adviseIfMoved(err error) error {
 	if !errors.Is(err, ErrNotConfigured) {
 		return err
 	}
-	return failure.Advise(err, "if the repository has moved, its packages are NOT checked until you run %s enable with the new location; otherwise disable it", OwnPackage)
+	return failure.Advise(err, "if the repository has moved, run %s enable with the new location, because until then "+
+		"only its known keys tell it from other repositories; otherwise disable it", OwnPackage)
 }

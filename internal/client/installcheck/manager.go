@@ -25,21 +25,23 @@ type Manager interface {
 	// Locate returns a location as the user wrote it in the form that is stored and shown, which
 	// has no credentials. The error wraps [ErrNotConfigured], and then says which there are.
 	Locate(ctx context.Context, given string) (location string, err error)
-	// Mirror returns the way to the files of a repository, outside a transaction.
-	Mirror(ctx context.Context, location string) (Mirror, error)
 	// Hooks returns the files that make the package manager run a command before it unpacks anything.
 	// The command is an absolute path, and flags. The hooks add "hook NAME" or "refresh" to it, and do
 	// nothing if the program is gone.
 	Hooks(ctx context.Context, command []string) ([]Hook, error)
-	// Pending reads the input of the hook, and returns what is about to be installed from some
-	// locations. An error stops the whole transaction.
-	Pending(ctx context.Context, input io.Reader, locations []string) ([]Batch, error)
+	// Open returns what the package manager has downloaded, outside a transaction.
+	Open(ctx context.Context) (Store, error)
+	// Begin reads the input of the hook. It returns nil if there is nothing to check. An error stops
+	// the whole transaction.
+	Begin(ctx context.Context, input io.Reader) (Transaction, error)
 }
 
 // Hook is a file in the configuration of a package manager.
 type Hook struct {
 	Path    string
 	Content []byte
+	// Optional says that packages are checked without this file too.
+	Optional bool
 }
 
 // Mirror downloads files of a repository, with the package manager's proxy and credentials.
@@ -50,14 +52,72 @@ type Mirror interface {
 	Fetch(ctx context.Context, paths []string, limit int64, each func(path string, data []byte, err error))
 }
 
-// Batch is the part of a transaction that comes, or may come, from one repository.
-type Batch struct {
+// Store is what a package manager has downloaded from its sources.
+type Store interface {
+	// Mirror returns the way to the files at a location. The error wraps [ErrNotConfigured].
+	Mirror(location string) (Mirror, error)
+	// Indexes returns the stored index of every source, whether it is enabled or not.
+	Indexes() []*Index
+	// Read calls each for the entries of an index whose name is wanted. It compares the digests of the
+	// lists, and reads them as the signer does. With a nil wanted, it checks every field of every entry.
+	Read(x *Index, wanted func(name string) bool, each func(repoindex.Entry) error) error
+	// ChangeIndexes calls change, which replaces or deletes files of indexes, and makes sure that the
+	// package manager does not go on with their old content.
+	ChangeIndexes(change func() error) error
+	// Upcoming returns the packages that are in the cache, and those that a full upgrade would
+	// download, as far as the package manager can tell.
+	Upcoming(ctx context.Context) []Version
+}
+
+// Index is the stored index of one source. Its files are named relative to Dir.
+type Index struct {
+	Title    string // for messages
 	Location string
-	Mirror   Mirror // with the settings of this transaction
-	Packages []Package
-	// Reconsider may be nil. It gets the reason to refuse a package, and returns the one to show, or nil
-	// if the package comes from another repository after all. That is too costly to find out for each.
-	Reconsider func(p Package, refusal error) error
+	// IsAt reports whether a location is another spelling of Location.
+	IsAt   func(location string) bool
+	Mirror Mirror
+
+	Dir string
+	// ID is a file name that stays the same when the source publishes its next index.
+	ID string
+	// Main is the InRelease file, the Release file, or the database. It is empty if a source has only lists.
+	Main string
+	// Signature has the signatures over Main, and may be the same file. It is empty if there are none.
+	Signature string
+	Lists     []List
+	Extras    []string // other files that Main vouches for, such as translations
+}
+
+// List is a list of packages that belongs to a Release file.
+type List struct {
+	Name string // as in the Release file
+	File string // the package manager may have compressed it
+}
+
+// Version names a version of a package.
+type Version struct{ Name, Version string }
+
+// Transaction is what a package manager is about to do.
+type Transaction interface {
+	Store
+	// Packages returns the files that need evidence or another account. It leaves out the user's own files.
+	Packages(ctx context.Context, s Sources) ([]*Package, error)
+	// Reconsider gets the packages that would be refused. It deletes those that come from one of the
+	// other sources after all, which is too costly to find out for each package. It may add advice to
+	// the reasons that stay.
+	Reconsider(ctx context.Context, s Sources, refused map[*Package]error)
+}
+
+// Sources are the indexes of a [Store], sorted by who can have written them.
+type Sources struct {
+	// Verified are the indexes of the enabled repositories.
+	Verified []*Index
+	// Others are the indexes that no key of an enabled repository has signed.
+	Others []*Index
+	// Waived are the indexes that do not verify, but for which the user wants only warnings.
+	Waived []*Index
+	// CheckForeign returns an error if an OpenPGP signature may be by the key of an enabled repository.
+	CheckForeign func(signature []byte) error
 }
 
 // Package is a file that is about to be installed.
@@ -66,15 +126,15 @@ type Package struct {
 	Path          string        // of the downloaded file
 	SHA256        attest.Digest // of that file; zero only with Err
 
-	// Listings has the file's entry in each index of the repository that lists it. All of them must
-	// verify, because the package manager may have used any.
+	// Listings has the file's entry in each verified index that lists it. All of them must pass,
+	// because the package manager may have used any.
 	Listings []Listing
-	// Err says why the package has no listing, although it may be from this repository. It is refused.
+	// Err says why no evidence can help the package.
 	Err error
 }
 
-// Listing is an entry of an index that the package manager has stored.
+// Listing is an entry of one of [Sources].Verified.
 type Listing struct {
 	Entry repoindex.Entry
-	Index string // path of the InRelease file, the Release file, or the database
+	Index *Index
 }

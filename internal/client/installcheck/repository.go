@@ -32,7 +32,7 @@ type Settings struct {
 	Manager   policy.IndexFormat `json:"manager"`
 	Location  string             `json:"location"`  // see [Manager]
 	Suite     string             `json:"suite"`     // of the policy
-	Operators int                `json:"operators"` // the least number; 0 leaves it to the policy
+	Operators int                `json:"operators"` // the least number, even if the policy requires fewer
 	Witnessed bool               `json:"witnessed"`
 	Warn      bool               `json:"warn"`             // report, and refuse nothing
 	Allowed   []attest.Digest    `json:"allowed,omitzero"` // SHA-256 of files that are not checked
@@ -61,11 +61,20 @@ type repository struct {
 	chain *policy.Chain   // of trust
 	batch *evidence.Batch // verifies with trust
 	seen  seen
+
+	// These last for one command.
+	updated map[string]error // the result of update for each location that was asked
+	needed  map[string]bool  // names of the evidence files that were looked for
+	warned  bool             // the user knows that the trust file may be old
+}
+
+func (m *Machine) newRepository(name string) *repository {
+	return &repository{machine: m, name: name, updated: map[string]error{}, needed: map[string]bool{}}
 }
 
 // repository reads the settings of an enabled repository.
 func (m *Machine) repository(name string) (*repository, error) {
-	r := &repository{machine: m, name: name}
+	r := m.newRepository(name)
 	if err := r.read(settingsFile, &r.Settings); err != nil {
 		return nil, r.damaged(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
 // Status describes an enabled repository. Its JSON is part of the command's output.
@@ -18,7 +19,7 @@ type Status struct {
 	Policy    uint64 `json:"policy"`    // the serial of the newest one that the machine knows
 	Log       string `json:"log"`       // its origin
 	Threshold int    `json:"threshold"` // operators that this policy requires
-	// Problems say why packages are not checked, or why all are refused.
+	// Problems say why packages are not checked, why all are refused, or why the last index was refused.
 	Problems []string `json:"problems,omitzero"`
 	Warnings []string `json:"warnings,omitzero"`
 }
@@ -43,7 +44,7 @@ func (r *repository) status(ctx context.Context, enabled []*repository) *Status 
 	newest := r.chain.Newest()
 	s := &Status{Settings: r.Settings, Name: r.name, Policy: newest.Serial, Log: newest.Log.Origin}
 	_, unused := r.machine.Managers[r.Manager].Locate(ctx, r.Location)
-	for _, err := range []error{adviseIfMoved(unused), r.checkHooks(ctx), r.checkPolicy()} {
+	for _, err := range []error{adviseIfMoved(unused), r.checkHooks(ctx), r.checkPolicy(), r.checkAlarm()} {
 		if err != nil {
 			s.Problems = append(s.Problems, failure.InlineAdvice(err).Error())
 		}
@@ -62,6 +63,7 @@ func (r *repository) status(ctx context.Context, enabled []*repository) *Status 
 	if suite, err := newest.Suite(r.Suite); err == nil {
 		s.Threshold = suite.Threshold
 		s.warnOfRefusals(suite)
+		s.warnOfWeakerSuites(&newest.Policy, suite)
 	}
 	return s
 }
@@ -81,6 +83,21 @@ func (s *Status) warnOfRefusals(suite *policy.Suite) {
 	}
 }
 
+// warnOfWeakerSuites says where fewer operators suffice than the threshold of the enabled suite.
+func (s *Status) warnOfWeakerSuites(newest *policy.Policy, suite *policy.Suite) {
+	for _, x := range suite.Indexes {
+		if x.Format != s.Manager {
+			continue
+		}
+		for _, other := range x.Also {
+			required := max(s.Operators, repoevidence.RequiredOperators(newest, suite.Name, other))
+			if required < suite.Threshold {
+				s.warnf("index %s also lists packages of suite %s, which need only %s; --operators requires more", x.Name, other, words.Count(required, "operator"))
+			}
+		}
+	}
+}
+
 func (s *Status) warnf(format string, args ...any) {
 	s.Warnings = append(s.Warnings, fmt.Sprintf(format, args...))
 }
@@ -91,7 +108,7 @@ func (r *repository) checkHooks(ctx context.Context) error {
 		return err
 	}
 	for _, h := range hooks {
-		if !hasContent(h.Path, h.Content) {
+		if !h.Optional && !hasContent(h.Path, h.Content) {
 			return fmt.Errorf("the hook %s is missing or changed, so packages may not be checked; run enable again", h.Path)
 		}
 	}

@@ -48,12 +48,6 @@ func (a address) place() string {
 	return host + path.Clean(unescape(a.path))
 }
 
-// alwaysCached reports whether apt puts every package from here into its cache. From file: and
-// cdrom:, which a list of mirrors may name too, it installs them where they are.
-func (a address) alwaysCached() bool {
-	return a.scheme == "http" || a.scheme == "https"
-}
-
 var credentialsInText = regexp.MustCompile(`//[^/\s]*@`)
 
 // presentable makes a message of apt one short line without credentials. A server may have written it.

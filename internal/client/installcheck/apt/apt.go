@@ -1,8 +1,9 @@
 // Package apt connects the checks at install time to apt 2 and 3, and to the programs that use its
 // library, such as unattended-upgrades.
 //
-// apt does not tell a hook which repository a file is from, so this package finds the file's digest
-// in apt's lists. It never reads apt's configuration or the network itself, but runs apt's programs.
+// apt does not tell a hook which source a file is from, and the path of a file does not show it either.
+// So a file counts as a source's only if the lists of that source have its digest. This package
+// never reads apt's configuration or the network itself, but runs apt's programs.
 package apt
 
 import (
@@ -24,36 +25,24 @@ func (Manager) Locate(ctx context.Context, given string) (string, error) {
 	if !strings.Contains(given, ":/") {
 		return "", failure.Usagef("give the whole URL as apt's sources have it, such as https://repo.example.org/")
 	}
-	m, err := configuredMirror(ctx, given)
+	s, err := openStore(ctx, nil)
 	if err != nil {
 		return "", err
 	}
-	return m.base.String(), nil
+	base, err := s.find(given)
+	if err != nil {
+		return "", err
+	}
+	return base.String(), nil
 }
 
-// Mirror implements [installcheck.Manager].
-func (Manager) Mirror(ctx context.Context, location string) (installcheck.Mirror, error) {
-	m, err := configuredMirror(ctx, location)
+// Open implements [installcheck.Manager].
+func (Manager) Open(ctx context.Context) (installcheck.Store, error) {
+	s, err := openStore(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
-	return m, nil
-}
-
-func configuredMirror(ctx context.Context, location string) (mirror, error) {
-	c, err := readConfig(ctx, nil)
-	if err != nil {
-		return mirror{}, err
-	}
-	all, err := c.lists(ctx)
-	if err != nil {
-		return mirror{}, err
-	}
-	r := newRepository(location, all)
-	if len(r.lists) == 0 {
-		return mirror{}, fmt.Errorf("%s: %w; apt has %s", r.base, installcheck.ErrNotConfigured, describeSources(all))
-	}
-	return mirror{c, r.base}, nil
+	return s, nil
 }
 
 // hookName sorts before the hooks of apt-listchanges and debconf. The latter runs scripts of the
@@ -69,6 +58,12 @@ DPkg::Tools::Options::hook=reprosign-verify::Version "3";
 APT::Update::Post-Invoke-Success::reprosign-verify "%[1]s refresh || true";
 `
 
+// downloadHookText is for the only hooks that apt and apt-get run after --download-only, see [AwaitDownload].
+const downloadHookText = `// Written by reprosign-verify enable, and removed by reprosign-verify disable.
+AptCli::Hooks::Install::reprosign-verify "hook=reprosign-verify %[1]s hook apt-download || true";
+AptCli::Hooks::Upgrade::reprosign-verify "hook=reprosign-verify %[1]s hook apt-download || true";
+`
+
 // Hooks implements [installcheck.Manager].
 func (Manager) Hooks(ctx context.Context, command []string) ([]installcheck.Hook, error) {
 	c, err := readConfig(ctx, nil)
@@ -79,8 +74,8 @@ func (Manager) Hooks(ctx context.Context, command []string) ([]installcheck.Hook
 	if strings.ContainsAny(script, "\"\t\r\n") {
 		return nil, fmt.Errorf("apt's configuration cannot hold the command %q; use paths without double quotes, tabs and line breaks", command)
 	}
-	return []installcheck.Hook{{
-		Path:    filepath.Join(c.partsDir, hookName),
-		Content: fmt.Appendf(nil, hookText, script),
-	}}, nil
+	return []installcheck.Hook{
+		{Path: filepath.Join(c.partsDir, hookName), Content: fmt.Appendf(nil, hookText, script)},
+		{Path: filepath.Join(c.partsDir, hookName+"-download"), Content: fmt.Appendf(nil, downloadHookText, script), Optional: true},
+	}, nil
 }

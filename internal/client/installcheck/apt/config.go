@@ -29,6 +29,7 @@ type config struct {
 	inherited []setting
 
 	partsDir, listsDir, cacheDir string
+	parsedLists                  []string // files in which apt keeps the lists in its own form
 	authFile                     string
 	sandboxUser                  string
 }
@@ -43,6 +44,8 @@ func readConfig(ctx context.Context, inherited []setting) (*config, error) {
 		"parts", "Dir::Etc::parts/d",
 		"lists", "Dir::State::lists/d",
 		"cache", "Dir::Cache::archives/d",
+		"parsed", "Dir::Cache::pkgcache/f",
+		"parsedSources", "Dir::Cache::srcpkgcache/f",
 		"auth", "Dir::Etc::netrc/f",
 		"user", "APT::Sandbox::User")
 	if err != nil {
@@ -56,6 +59,7 @@ func readConfig(ctx context.Context, inherited []setting) (*config, error) {
 	c.partsDir = values["parts"]
 	c.listsDir = values["lists"]
 	c.cacheDir = values["cache"]
+	c.parsedLists = []string{values["parsed"], values["parsedSources"]}
 	c.authFile = values["auth"]
 	c.sandboxUser = values["user"]
 	return c, nil

@@ -1,103 +1,149 @@
 package apt
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
-// maxInput is the size limit of what apt hands to the hook, in bytes. A package takes about 200.
-const maxInput = 32 << 20
+// maxListings limits the entries that the verified indexes have for one version of a package.
+const maxListings = 64
 
-// transaction is what apt is about to do.
+// Reasons to refuse a package.
+var (
+	errUnlisted = failure.Advise(errors.New("no index lists this file's SHA-256 under this name, version and architecture, and the command line does not name the file"),
+		"if it is left from an earlier download, run apt clean and retry; if it is your own file, install it with apt install ./FILE")
+	errAmbiguous = failure.Advise(errors.New("the repository also lists another file under this name and version"), "tell the repository's admins")
+	errRemoval   = errors.New("apt would remove it, which ends these checks; if you want that, run apt remove " + installcheck.OwnPackage)
+)
+
+// transaction implements [installcheck.Transaction].
 type transaction struct {
-	settings []setting
-	command  []string // the words of its command line; only apt and apt-get tell them
-	installs []install
-	removals []string // names of packages
+	*store
+	*plan
+
+	identities map[*installcheck.Package]identity // of the files that Packages has returned
 }
 
-// identity is how apt names a package. It takes that from a list, not from the file.
-type identity struct{ name, version, architecture string }
-
-// install is a file that dpkg is to unpack.
-type install struct {
-	identity
-	path string
-}
-
-// actionLine has the name; version, architecture and Multi-Arch before and after; and the action.
-// apt copies these from a list without escapes, even blanks and line feeds. So a line of any other
-// form may hide a file, and must not be skipped.
-var actionLine = regexp.MustCompile(`^([!-~]+)(?: [!-~]+){3} [<=>] ([!-~]+) ([!-~]+) [a-z]+ (/.+|\*\*(?:CONFIGURE|REMOVE)\*\*)\n$`)
-
-// readTransaction reads version 3 of the protocol of DPkg::Pre-Install-Pkgs, see apt.conf(5).
-func readTransaction(input io.Reader) (*transaction, error) {
-	data, err := io.ReadAll(io.LimitReader(input, maxInput+1))
+// Begin implements [installcheck.Manager].
+func (Manager) Begin(ctx context.Context, input io.Reader) (installcheck.Transaction, error) {
+	p, err := readPlan(input)
+	if err != nil {
+		return nil, errUnreadablePlan(err)
+	}
+	if len(p.installs) == 0 && len(p.removals) == 0 && p.damage == nil {
+		return nil, nil
+	}
+	s, err := openStore(ctx, p.settings)
 	if err != nil {
 		return nil, err
 	}
-	if len(data) > maxInput {
-		return nil, fmt.Errorf("it has more than %d bytes", maxInput)
-	}
-	text, versioned := strings.CutPrefix(string(data), "VERSION 3\n")
-	settings, actions, complete := strings.Cut(text, "\n\n")
-	if !versioned || !complete {
-		return nil, errors.New("it is not in version 3 of the protocol; run reprosign-verify enable again to repair the hook")
-	}
-	var t transaction
-	for line := range strings.SplitSeq(settings, "\n") {
-		name, value, _ := strings.Cut(line, "=")
-		t.settings = append(t.settings, setting{unescape(name), unescape(value)})
-		if name == "CommandLine::AsString" {
-			t.command = strings.Fields(unescape(value))
-		}
-	}
-	for line := range strings.Lines(actions) {
-		m := actionLine.FindStringSubmatch(line)
-		switch {
-		case m == nil:
-			return nil, fmt.Errorf("%.200q has no valid name, version, architecture and file; the repository that lists this package is damaged", line)
-		case m[4] == "**REMOVE**":
-			t.removals = append(t.removals, m[1])
-		case m[4] != "**CONFIGURE**":
-			t.installs = append(t.installs, install{identity{m[1], m[2], m[3]}, m[4]})
-		}
-	}
-	return &t, nil
+	return &transaction{s, p, map[*installcheck.Package]identity{}}, nil
 }
 
-// removesUnasked reports whether a package goes although the command line does not say so.
-func (t *transaction) removesUnasked(name string) bool {
-	removing := false
-	for _, word := range t.command {
-		word, minus := strings.CutSuffix(word, "-")
-		pattern, _, _ := strings.Cut(word, ":")
-		if named, _ := path.Match(pattern, name); named && (removing || minus) {
-			return false
-		}
-		removing = removing || slices.Contains([]string{"remove", "purge", "autoremove", "autopurge"}, word)
+func errUnreadablePlan(cause error) error {
+	return fmt.Errorf("reading what apt is about to do: %w", cause)
+}
+
+// Packages implements [installcheck.Transaction].
+//
+// It returns every file that the user has not named. That a verified index does not list a file proves
+// nothing: apt reuses a file in its cache if only the size fits, even after its entry has gone.
+func (t *transaction) Packages(_ context.Context, sources installcheck.Sources) ([]*installcheck.Package, error) {
+	if t.damage != nil {
+		return nil, errUnreadablePlan(t.damage)
 	}
-	return slices.Contains(t.removals, name)
-}
-
-// names reports whether a file is on the command line. The hook runs in apt's working directory.
-func (t *transaction) names(file string) bool {
-	return slices.ContainsFunc(t.command, func(word string) bool {
-		return strings.Contains(word, "/") && sameFile(word, file)
-	})
-}
-
-func sameFile(a, b string) bool {
-	first, err := os.Stat(a)
+	packages, err := t.readFiles()
 	if err != nil {
-		return false
+		return nil, err
 	}
-	second, err := os.Stat(b)
-	return err == nil && os.SameFile(first, second)
+	listings, err := t.findListings(sources.Verified)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range packages {
+		p.Listings, p.Err = listingsOfFile(p, listings[t.identities[p]])
+	}
+	// A forged relation can make apt remove any package, also without installing one.
+	if t.removesUnasked(installcheck.OwnPackage) {
+		packages = append(packages, &installcheck.Package{Name: installcheck.OwnPackage, Err: errRemoval})
+	}
+	return packages, nil
+}
+
+// readFiles returns the files that apt is about to install, without the user's own files.
+func (t *transaction) readFiles() (packages []*installcheck.Package, _ error) {
+	own := readOwnFiles(t.plan)
+	for _, i := range t.installs {
+		digest, _, err := osfile.Digest(i.path)
+		if err != nil {
+			return nil, fmt.Errorf("reading package %s: %w", i.name, err)
+		}
+		if own.has(digest) {
+			continue
+		}
+		p := &installcheck.Package{Name: i.name, Version: i.version, Path: i.path, SHA256: digest}
+		t.identities[p] = i.identity
+		packages = append(packages, p)
+	}
+	return packages, nil
+}
+
+// findListings returns all entries of some indexes that apt may have taken for the files.
+func (t *transaction) findListings(indexes []*installcheck.Index) (map[identity][]installcheck.Listing, error) {
+	listings := map[identity][]installcheck.Listing{}
+	names := map[string]bool{}
+	for _, id := range t.identities {
+		listings[id] = nil
+		names[strings.ToLower(id.name)] = true
+	}
+	if len(names) == 0 {
+		return nil, nil
+	}
+	for _, x := range indexes {
+		err := t.Read(x, func(name string) bool { return names[name] }, func(e repoindex.Entry) error {
+			id := identity{e.Name, e.Version, e.Architecture}
+			earlier, wanted := listings[id]
+			if wanted && len(earlier) <= maxListings {
+				listings[id] = append(earlier, installcheck.Listing{Entry: e, Index: x})
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, fmt.Errorf("reading the index of %s: %w", x.Title, err)
+		}
+	}
+	return listings, nil
+}
+
+// listingsOfFile takes the entries with the name, version and architecture of a package. It returns the
+// entries that have its file too, and the reason why no evidence can help the package, if there is one.
+func listingsOfFile(p *installcheck.Package, entries []installcheck.Listing) (own []installcheck.Listing, refusal error) {
+	var ofOtherFiles []string // locations
+	for _, l := range entries {
+		if l.Entry.SHA256 == p.SHA256 {
+			own = append(own, l)
+		} else {
+			ofOtherFiles = append(ofOtherFiles, l.Index.Location)
+		}
+	}
+	// apt may have followed the relations of the entry for the other file.
+	isAmbiguous := func(l installcheck.Listing) bool { return slices.Contains(ofOtherFiles, l.Index.Location) }
+	switch {
+	case len(entries) > maxListings:
+		return own, fmt.Errorf("it is listed more than %d times", maxListings)
+	case len(own) == 0:
+		return nil, errUnlisted
+	case slices.ContainsFunc(own, isAmbiguous):
+		return own, errAmbiguous
+	}
+	return own, nil
 }

@@ -89,6 +89,22 @@ func (c *config) database(repository string) string {
 	return filepath.Join(c.dbPath, "sync", repository+".db")
 }
 
+// allDatabases returns the repositories of pacman.conf, and all others that have a database.
+func (c *config) allDatabases() []string {
+	names := slices.Clone(c.repositories)
+	files, _ := os.ReadDir(filepath.Join(c.dbPath, "sync")) // it is missing before the first update
+	for _, file := range files {
+		name, isDatabase := strings.CutSuffix(file.Name(), ".db")
+		if isDatabase && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// lockFile exists while a program uses the databases.
+func (c *config) lockFile() string { return filepath.Join(c.dbPath, "db.lck") }
+
 // installsFrom reports whether pacman looks in a repository for a target that names none.
 func (c *config) installsFrom(repository string) bool {
 	return slices.Contains(c.usage[repository], "All") || slices.Contains(c.usage[repository], "Install")

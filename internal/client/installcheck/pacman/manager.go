@@ -9,14 +9,13 @@
 //   - The file has the entry's SHA-256, unless the entry contains a signature.
 //
 // Each file that meets these counts as being installed, until it is shown to be another repository's.
+// A name that no verified database lists is another repository's, or the user's own file. pacman accepts
+// every key for every repository, so the hook also makes sure that the key has not signed such a package.
 package pacman
 
 import (
 	"context"
-	"fmt"
-	"slices"
 
-	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
@@ -25,23 +24,21 @@ type Manager struct{}
 
 // Locate implements [installcheck.Manager].
 func (m Manager) Locate(ctx context.Context, given string) (string, error) {
-	if _, err := m.Mirror(ctx, given); err != nil {
+	s, err := m.Open(ctx)
+	if err != nil {
+		return "", err
+	}
+	if _, err := s.Mirror(given); err != nil {
 		return "", err
 	}
 	return given, nil
 }
 
-// Mirror implements [installcheck.Manager].
-func (Manager) Mirror(ctx context.Context, location string) (installcheck.Mirror, error) {
+// Open implements [installcheck.Manager].
+func (Manager) Open(ctx context.Context) (installcheck.Store, error) {
 	c, err := readConfig(ctx, commandLine{})
 	if err != nil {
 		return nil, err
 	}
-	if len(c.repositories) == 0 {
-		return nil, fmt.Errorf("%w: pacman.conf has no repositories", installcheck.ErrNotConfigured)
-	}
-	if !slices.Contains(c.repositories, location) {
-		return nil, fmt.Errorf("%w: pacman.conf has only %s", installcheck.ErrNotConfigured, words.And(c.repositories))
-	}
-	return c.mirror(location), nil
+	return &store{config: c, names: c.repositories}, nil
 }

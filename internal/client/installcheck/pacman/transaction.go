@@ -5,11 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"maps"
-	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -17,7 +14,6 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
-	"github.com/reprosign/reprosign/internal/base/process"
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
@@ -26,17 +22,18 @@ const maxInput = 16 << 20
 
 var errNotCached = errors.New("its file is in no CacheDir of pacman.conf")
 
-// transaction is what pacman is about to install.
+// transaction implements [installcheck.Transaction].
 type transaction struct {
-	*config
+	*store
 
 	line    commandLine
-	names   map[string]bool
-	entries map[string]map[string]repoindex.Entry // what listed has read, by repository
+	targets map[string]bool                       // the names that pacman is about to install
+	entries map[string]map[string]repoindex.Entry // what listed has read, by the path of the database
+	origins map[*installcheck.Package]string      // the repository of each package that Packages has returned
 }
 
-// Pending implements [installcheck.Manager].
-func (Manager) Pending(ctx context.Context, input io.Reader, locations []string) ([]installcheck.Batch, error) {
+// Begin implements [installcheck.Manager].
+func (Manager) Begin(ctx context.Context, input io.Reader) (installcheck.Transaction, error) {
 	names, err := readNames(input)
 	if err != nil || len(names) == 0 {
 		return nil, err
@@ -45,16 +42,7 @@ func (Manager) Pending(ctx context.Context, input io.Reader, locations []string)
 	if err != nil {
 		return nil, err
 	}
-	var batches []installcheck.Batch
-	for _, repository := range locations {
-		if packages := t.packages(ctx, repository); len(packages) > 0 {
-			batches = append(batches, installcheck.Batch{
-				Location: repository, Mirror: t.mirror(repository), Packages: packages,
-				Reconsider: func(p installcheck.Package, refusal error) error { return t.reconsider(repository, p, refusal) },
-			})
-		}
-	}
-	return batches, nil
+	return t, nil
 }
 
 // readNames reads the input of the hook. A line with a slash is the path of this program, which
@@ -86,7 +74,7 @@ func newTransaction(ctx context.Context, line commandLine, names map[string]bool
 	if err != nil {
 		return nil, err
 	}
-	if !osfile.Exists(filepath.Join(c.dbPath, "db.lck")) {
+	if !osfile.Exists(c.lockFile()) {
 		return nil, failure.Advise(fmt.Errorf("the databases of this transaction are not those in %s", c.dbPath),
 			"set DBPath in pacman.conf, or run pacman itself inside this system")
 	}
@@ -94,73 +82,58 @@ func newTransaction(ctx context.Context, line commandLine, names map[string]bool
 	if file, ok := packaging.ParseFileName(path.Base(line.onlyTarget())); ok && line.files {
 		delete(names, file.Name)
 	}
-	return &transaction{c, line, names, map[string]map[string]repoindex.Entry{}}, nil
+	s := &store{config: c, names: c.repositories, locked: true}
+	if !line.known {
+		s.names = c.allDatabases() // the program may have other sections than pacman.conf
+	}
+	return &transaction{s, line, names, map[string]map[string]repoindex.Entry{}, map[*installcheck.Package]string{}}, nil
 }
 
-// packages returns those that may come from a repository.
-func (t *transaction) packages(ctx context.Context, repository string) (packages []installcheck.Package) {
-	if t.line.known && !slices.Contains(t.repositories, repository) {
-		return nil
-	}
-	entries, err := t.listed(repository)
-	if err != nil {
-		err = failure.Advise(fmt.Errorf("reading %s: %w", t.database(repository), err), "run pacman -Syy; if that does not help, tell the repository's admins")
-		for _, name := range t.listedForPacman(ctx, repository) {
-			packages = append(packages, installcheck.Package{Name: name, Err: err})
+// Packages implements [installcheck.Transaction].
+func (t *transaction) Packages(ctx context.Context, sources installcheck.Sources) ([]*installcheck.Package, error) {
+	var packages []*installcheck.Package
+	for _, x := range sources.Verified {
+		entries, err := t.listed(databasePath(x))
+		if err != nil {
+			return nil, fmt.Errorf("reading the database of %s: %w", x.Title, err)
 		}
-		return packages
+		for _, name := range slices.Sorted(maps.Keys(entries)) {
+			if p, possible := t.find(installcheck.Listing{Entry: entries[name], Index: x}); possible {
+				t.origins[p] = x.Location
+				packages = append(packages, p)
+			}
+		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(entries)) {
-		if p, possible := t.find(installcheck.Listing{Entry: entries[name], Index: t.database(repository)}); possible {
+	for _, x := range sources.Others {
+		for _, p := range t.signedWithOurKey(ctx, x, sources) {
+			t.origins[p] = x.Location
 			packages = append(packages, p)
 		}
 	}
-	return packages
+	return packages, nil
 }
 
-// listed returns a repository's entries for the names of the transaction.
-func (t *transaction) listed(repository string) (map[string]repoindex.Entry, error) {
-	if entries, ok := t.entries[repository]; ok {
+// listed returns the entries of a database for the names of the transaction.
+func (t *transaction) listed(database string) (map[string]repoindex.Entry, error) {
+	if entries, ok := t.entries[database]; ok {
 		return entries, nil
 	}
-	database, err := os.Open(t.database(repository))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	defer database.Close()
 	entries := map[string]repoindex.Entry{}
-	wanted := func(name string) bool { return t.names[name] }
-	err = repoindex.SearchPacman(database, wanted, func(e repoindex.Entry) error {
+	wanted := func(name string) bool { return t.targets[name] }
+	err := readDatabase(database, wanted, func(e repoindex.Entry) error {
 		entries[e.Name] = e
 		return nil
 	})
-	if err != nil {
+	if osfile.IgnoreMissing(err) != nil {
 		return nil, err
 	}
-	t.entries[repository] = entries
+	t.entries[database] = entries
 	return entries, nil
 }
 
-// listedForPacman returns the names of the transaction that pacman finds in a malformed database,
-// so that this does not stop other repositories. If pacman does not say, it returns all.
-func (t *transaction) listedForPacman(ctx context.Context, repository string) []string {
-	names := slices.Sorted(maps.Keys(t.names))
-	tool := process.Tool{Program: "pacman", Args: []string{"-Slq", "--config", "/dev/stdin", "--dbpath", t.dbPath}}
-	tool.Stdin = strings.NewReader("[" + repository + "]\nSigLevel = Never\n")
-	out, _, err := tool.Output(ctx)
-	if err != nil {
-		return names
-	}
-	listed := strings.Split(out, "\n")
-	return slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(listed, name) })
-}
-
 // find returns the file that pacman installs if it has chosen an entry, and whether it can have.
-func (t *transaction) find(l installcheck.Listing) (p installcheck.Package, possible bool) {
-	p = installcheck.Package{Name: l.Entry.Name, Version: l.Entry.Version}
+func (t *transaction) find(l installcheck.Listing) (p *installcheck.Package, possible bool) {
+	p = &installcheck.Package{Name: l.Entry.Name, Version: l.Entry.Version, Listings: []installcheck.Listing{l}}
 	for _, p.Path = range t.cached(l.Entry.File) {
 		p.SHA256, _, p.Err = osfile.Digest(p.Path)
 		switch {
@@ -170,10 +143,9 @@ func (t *transaction) find(l installcheck.Listing) (p installcheck.Package, poss
 			p.Err = failure.Advise(errors.New("its entry contains a signature, so pacman does not compare its SHA-256"), "tell the repository's admins")
 			return p, true
 		case p.SHA256 == l.Entry.SHA256:
-			p.Listings = []installcheck.Listing{l}
 			return p, true
 		}
 	}
 	missing := failure.Advise(errNotCached, "add the cache there, or run pacman itself inside this system")
-	return installcheck.Package{Name: p.Name, Version: p.Version, Err: missing}, !t.line.known
+	return &installcheck.Package{Name: p.Name, Version: p.Version, Listings: p.Listings, Err: missing}, !t.line.known
 }

@@ -1,0 +1,63 @@
+package apt
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+)
+
+// The hook speaks version 0.1 of the protocol in apt's doc/json-hooks-protocol.md.
+const (
+	helloAnswer = `{"jsonrpc":"2.0","id":0,"result":{"version":"0.1"}}` + "\n\n"
+	endOfWork   = "org.debian.apt.hooks.install.post"
+)
+
+// downloadOnly matches the ways to ask for --download-only. A further match costs only time.
+var downloadOnly = regexp.MustCompile(`^-[a-zA-Z]*d|(?i)download-only`)
+
+// AwaitDownload answers one call of a JSON hook, which apt makes at each step of an installation. It reports
+// whether apt has just finished downloading packages without installing them.
+func AwaitDownload() (bool, error) {
+	descriptor, err := strconv.Atoi(os.Getenv("APT_HOOK_SOCKET"))
+	if err != nil {
+		return false, errors.New("only apt runs this hook")
+	}
+	socket := os.NewFile(uintptr(descriptor), "apt")
+	defer socket.Close()
+	finished, err := readNotifications(socket)
+	if err != nil {
+		return false, fmt.Errorf("reading what apt has done: %w", err)
+	}
+	return finished && slices.ContainsFunc(callerArguments(), downloadOnly.MatchString), nil
+}
+
+// readNotifications reads until apt closes the connection, and reports whether apt has finished its work.
+func readNotifications(apt io.ReadWriter) (finished bool, _ error) {
+	messages := jsontext.NewDecoder(io.LimitReader(apt, maxInput), jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true))
+	for greeted := false; ; greeted = true {
+		var message struct {
+			Method string `json:"method"`
+		}
+		err := json.UnmarshalDecode(messages, &message)
+		if errors.Is(err, io.EOF) {
+			return finished, nil
+		}
+		if err != nil {
+			return false, err
+		}
+		finished = finished || message.Method == endOfWork
+		if greeted {
+			continue
+		}
+		if _, err := io.WriteString(apt, helloAnswer); err != nil {
+			return false, err
+		}
+	}
+}

@@ -1,0 +1,69 @@
+package apt
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/client/installcheck"
+)
+
+// Read implements [installcheck.Store].
+func (*store) Read(x *installcheck.Index, wanted func(string) bool, each func(repoindex.Entry) error) error {
+	release, err := readRelease(filepath.Join(x.Dir, x.Main))
+	if err != nil {
+		return err
+	}
+	for _, l := range x.Lists {
+		i := slices.IndexFunc(release.Files, func(f repoindex.File) bool { return f.Name == l.Name })
+		if i < 0 {
+			return errors.New("its Release file has no SHA-256 of the list " + l.Name)
+		}
+		named := release.Files[i]
+		named.SHA512 = attest.Digest512{} // one digest binds the list, and this digest takes longer
+		search := func(content io.Reader) error { return repoindex.SearchList(named, content, wanted, each) }
+		if err := readList(x, l, search); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readRelease reads an InRelease or Release file, whose size apt has limited.
+func readRelease(path string) (*repoindex.Release, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	if strings.HasSuffix(path, "_InRelease") {
+		text, _, err = openpgp.DecodeCleartext(text)
+		if err != nil {
+			return nil, fmt.Errorf("reading %s: %w", path, err)
+		}
+	}
+	return repoindex.ParseRelease(text)
+}
+
+// readList calls use with the uncompressed content of a list.
+func readList(x *installcheck.Index, l installcheck.List, use func(io.Reader) error) error {
+	stored, err := os.Open(filepath.Join(x.Dir, l.File))
+	if err != nil {
+		return err
+	}
+	defer stored.Close()
+	// The name of the copy has the dots of the host too, which are no endings.
+	ending := l.File[strings.LastIndexByte(l.File, '_')+1:]
+	plain, err := repoindex.Unpack(ending, stored)
+	if err != nil {
+		return err
+	}
+	defer plain.Close()
+	return use(plain)
+}

@@ -1,0 +1,146 @@
+package apt
+
+import (
+	"context"
+	"crypto/sha512"
+	"encoding/hex"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/client/installcheck"
+)
+
+// errAllFound ends the reading of a list early.
+var errAllFound = errors.New("all files are found")
+
+// search is a look for some files in the lists of other sources.
+type search struct {
+	wanted map[string][]wantedFile // by the name of the package
+	found  func(*installcheck.Package)
+}
+
+// wantedFile is a file, with the name, version and architecture under which apt installs it.
+type wantedFile struct {
+	*installcheck.Package
+
+	id identity
+}
+
+// Reconsider implements [installcheck.Transaction]. A file comes from another source if a list of that
+// source has its digest, under the name, version and architecture that apt installs it as.
+func (t *transaction) Reconsider(ctx context.Context, sources installcheck.Sources, refused map[*installcheck.Package]error) {
+	s := search{wanted: map[string][]wantedFile{}, found: func(p *installcheck.Package) { delete(refused, p) }}
+	for p := range refused {
+		if id, isFile := t.identities[p]; isFile {
+			s.wanted[id.name] = append(s.wanted[id.name], wantedFile{p, id})
+		}
+	}
+	var unusual []string // paths of the lists that the strict parser refuses
+	for _, x := range slices.Concat(sources.Others, sources.Waived) {
+		for _, l := range x.Lists {
+			if len(s.wanted) == 0 {
+				return
+			}
+			err := readList(x, l, s.inList)
+			if err != nil && !errors.Is(err, errAllFound) {
+				unusual = append(unusual, filepath.Join(x.Dir, l.File))
+			}
+		}
+	}
+	if len(s.wanted) > 0 && len(unusual) > 0 {
+		s.askApt(ctx, t.config, unusual)
+	}
+}
+
+func (s *search) inList(list io.Reader) error {
+	return repoindex.ReadParagraphs(list, func(p *repoindex.Paragraph) error {
+		name := strings.ToLower(p.Get("package"))
+		if s.wanted[name] == nil {
+			return nil
+		}
+		digest := "SHA256:" + p.Get("sha256")
+		if p.Get("sha256") == "" {
+			digest = "SHA512:" + p.Get("sha512")
+		}
+		s.take(identity{name, p.Get("version"), p.Get("architecture")}, digest)
+		if len(s.wanted) == 0 {
+			return errAllFound
+		}
+		return nil
+	})
+}
+
+// take accounts for the files that an entry of another source describes. The digest has apt's form, SHA256:….
+func (s *search) take(id identity, digest string) {
+	s.wanted[id.name] = slices.DeleteFunc(s.wanted[id.name], func(f wantedFile) bool {
+		if f.id != id || !f.hasDigest(digest) {
+			return false
+		}
+		s.found(f.Package)
+		return true
+	})
+	if len(s.wanted[id.name]) == 0 {
+		delete(s.wanted, id.name)
+	}
+}
+
+func (f wantedFile) hasDigest(digest string) bool {
+	algorithm, listed, _ := strings.Cut(digest, ":")
+	switch algorithm {
+	case "SHA256":
+		return strings.EqualFold(listed, f.SHA256.String())
+	case "SHA512":
+		sum, err := sha512Of(f.Path)
+		return err == nil && strings.EqualFold(listed, sum)
+	}
+	return false
+}
+
+func sha512Of(path string) (string, error) {
+	content, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer content.Close()
+	hash := sha512.New()
+	_, err = io.Copy(hash, content)
+	return hex.EncodeToString(hash.Sum(nil)), err
+}
+
+// askApt has apt read some lists, and nothing else. What apt accepts from other sources must stay
+// installable, even if the strict parser refuses it. If apt fails, the files stay without an account.
+func (s *search) askApt(ctx context.Context, c *config, lists []string) {
+	dir, err := os.MkdirTemp("", "reprosign-verify-")
+	if err != nil {
+		return
+	}
+	defer os.RemoveAll(dir) //nolint:errcheck // nobody else can read it
+	for _, list := range lists {
+		// Two sources can share a list. Any other failure leaves the list out.
+		_ = os.Symlink(list, filepath.Join(dir, filepath.Base(list)))
+	}
+	args := []string{
+		"download", "--print-uris", "-o", "Acquire::ForceHash=", "-o", "Dir::State::status=/dev/null", "-o", "Dir::State::lists=" + dir,
+		"-o", "Dir::Cache::pkgcache=" + filepath.Join(dir, "parsed"), "-o", "Dir::Cache::srcpkgcache=", "--",
+	}
+	var ids []identity
+	for _, files := range s.wanted {
+		for _, f := range files {
+			ids = append(ids, f.id)
+		}
+	}
+	// Each package has a run of its own, because apt prints nothing if it misses one of them.
+	for _, id := range ids {
+		out, _ := c.run(ctx, aptGet, append(args, id.name+":"+id.architecture+"="+id.version)...)
+		for _, d := range readDownloads(out) {
+			if listed, ok := identityOfFile(d.file); ok {
+				s.take(listed, d.digest)
+			}
+		}
+	}
+}

@@ -1,0 +1,100 @@
+package apt
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+)
+
+// ownFiles are the packages that the user has named. They are known by their content, because apt
+// downloads a repository's copy of a named file if there is one.
+type ownFiles struct {
+	digests map[attest.Digest]bool
+	lists   [][]byte // .changes files, and lists of --with-source
+}
+
+// readOwnFiles reads the files on apt's command line. The hook runs in apt's working directory. A word that
+// is no readable file names nothing.
+func readOwnFiles(p *plan) ownFiles {
+	own := ownFiles{digests: map[attest.Digest]bool{}}
+	// apt hands over only the start of its command line, and other programs hand over none.
+	named := slices.Concat(p.command, callerArguments())
+	slices.Sort(named)
+	for _, word := range slices.Compact(named) {
+		// apt takes any other word for the name of a package.
+		if strings.HasPrefix(word, "/") || strings.HasPrefix(word, ".") {
+			own.add(word, filepath.Ext(word) == ".changes")
+		}
+	}
+	for _, s := range p.settings {
+		if strings.EqualFold(s.name, "APT::Sources::With::") {
+			own.add(s.value, !isPackageFile(s.value))
+		}
+	}
+	return own
+}
+
+func isPackageFile(path string) bool {
+	return slices.Contains([]string{".deb", ".ddeb", ".udeb"}, filepath.Ext(path))
+}
+
+func (o *ownFiles) add(path string, isList bool) {
+	info, err := os.Stat(path)
+	if err != nil || !info.Mode().IsRegular() {
+		return
+	}
+	switch {
+	case isList:
+		if list, err := userfile.ReadFile(path, repoindex.MaxList); err == nil {
+			o.lists = append(o.lists, list)
+		}
+	case isPackageFile(path):
+		if digest, _, err := osfile.Digest(path); err == nil {
+			o.digests[digest] = true
+		}
+	}
+}
+
+func (o *ownFiles) has(file attest.Digest) bool {
+	mentions := func(list []byte) bool { return bytes.Contains(list, []byte(file.String())) }
+	return o.digests[file] || slices.ContainsFunc(o.lists, mentions)
+}
+
+// hookMark is in the command line of the shell that apt starts for a hook.
+const hookMark = "hook=reprosign-verify "
+
+// callerArguments returns the arguments of the program that runs the hook, or nil if /proc is missing.
+func callerArguments() []string {
+	parent := strconv.Itoa(os.Getppid())
+	args := argumentsOf(parent)
+	// Some shells replace themselves with their last command, and others stay.
+	isHookScript := func(arg string) bool { return strings.HasPrefix(arg, hookMark) }
+	if slices.ContainsFunc(args, isHookScript) {
+		return argumentsOf(parentOf(parent))
+	}
+	return args
+}
+
+func argumentsOf(process string) []string {
+	text, err := os.ReadFile(filepath.Join("/proc", process, "cmdline"))
+	if err != nil || process == "" {
+		return nil
+	}
+	return strings.Split(strings.TrimSuffix(string(text), "\x00"), "\x00")[1:]
+}
+
+// parentOf returns the id of a process's parent, or "".
+func parentOf(process string) string {
+	status, _ := os.ReadFile(filepath.Join("/proc", process, "status"))
+	_, rest, _ := strings.Cut(string(status), "\nPPid:\t")
+	parent, _, _ := strings.Cut(rest, "\n")
+	return parent
+}

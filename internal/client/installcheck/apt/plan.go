@@ -1,0 +1,90 @@
+package apt
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// maxInput is the size limit of what apt hands to the hook, in bytes. A package takes about 200.
+const maxInput = 32 << 20
+
+// plan is what apt is about to do.
+type plan struct {
+	settings []setting
+	command  []string // the words of its command line; only apt and apt-get tell them
+	installs []install
+	removals []string // names of packages
+	// damage says why installs and removals are incomplete. The settings are known nevertheless, so that
+	// the hook can look for a forged index, which is the likely cause.
+	damage error
+}
+
+// identity is how apt names a package. It takes that from a list, not from the file.
+type identity struct{ name, version, architecture string }
+
+// install is a file that dpkg is to unpack.
+type install struct {
+	identity
+	path string
+}
+
+// actionLine has the name; version, architecture and Multi-Arch before and after; and the action.
+// apt copies these from a list without escapes, even blanks and line feeds. So a line of any other
+// form may hide a file, and must not be skipped.
+var actionLine = regexp.MustCompile(`^([!-~]+)(?: [!-~]+){3} [<=>] ([!-~]+) ([!-~]+) [a-z]+ (/.+|\*\*(?:CONFIGURE|REMOVE)\*\*)\n$`)
+
+// readPlan reads version 3 of the protocol of DPkg::Pre-Install-Pkgs, see apt.conf(5).
+func readPlan(input io.Reader) (*plan, error) {
+	data, err := io.ReadAll(io.LimitReader(input, maxInput+1))
+	if err != nil {
+		return nil, err
+	}
+	if len(data) > maxInput {
+		return nil, fmt.Errorf("it has more than %d bytes", maxInput)
+	}
+	text, versioned := strings.CutPrefix(string(data), "VERSION 3\n")
+	settings, actions, complete := strings.Cut(text, "\n\n")
+	if !versioned || !complete {
+		return nil, errors.New("it is not in version 3 of the protocol; run reprosign-verify enable again to repair the hook")
+	}
+	var p plan
+	for line := range strings.SplitSeq(settings, "\n") {
+		name, value, _ := strings.Cut(line, "=")
+		p.settings = append(p.settings, setting{unescape(name), unescape(value)})
+		if name == "CommandLine::AsString" {
+			p.command = strings.Fields(unescape(value))
+		}
+	}
+	for line := range strings.Lines(actions) {
+		m := actionLine.FindStringSubmatch(line)
+		switch {
+		case m == nil:
+			p.damage = fmt.Errorf("%.200q has no valid name, version, architecture and file; the repository that lists this package is damaged", line)
+			return &p, nil
+		case m[4] == "**REMOVE**":
+			p.removals = append(p.removals, m[1])
+		case m[4] != "**CONFIGURE**":
+			p.installs = append(p.installs, install{identity{m[1], m[2], m[3]}, m[4]})
+		}
+	}
+	return &p, nil
+}
+
+// removesUnasked reports whether a package goes although the command line does not say so.
+func (p *plan) removesUnasked(name string) bool {
+	removing := false
+	for _, word := range p.command {
+		word, minus := strings.CutSuffix(word, "-")
+		pattern, _, _ := strings.Cut(word, ":")
+		if named, _ := path.Match(pattern, name); named && (removing || minus) {
+			return false
+		}
+		removing = removing || slices.Contains([]string{"remove", "purge", "autoremove", "autopurge"}, word)
+	}
+	return slices.Contains(p.removals, name)
+}

@@ -1,0 +1,61 @@
+package installcheck
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// Disable ends the checks of a repository, and forgets all about it, even if its files are
+// damaged. With the last repository of a package manager, it removes the hooks.
+func (m *Machine) Disable(ctx context.Context, name string) error {
+	if err := m.checkEnabled(name); err != nil {
+		return err
+	}
+	locked, err := m.lock(ctx)
+	if err != nil {
+		return err
+	}
+	defer locked.Close()
+	names, err := m.names()
+	if err != nil {
+		return err
+	}
+	others := slices.DeleteFunc(names, func(other string) bool { return other == name })
+	for manager := range m.Managers {
+		mayUse := func(name string) bool {
+			r, err := m.repository(name)
+			return err != nil || r.Manager == manager
+		}
+		if mayUse(name) && !slices.ContainsFunc(others, mayUse) {
+			if err := m.removeHooks(ctx, manager); err != nil {
+				return err
+			}
+		}
+	}
+	r := m.newRepository(name)
+	if err := os.Remove(r.path(settingsFile)); err != nil {
+		return err
+	}
+	return os.RemoveAll(r.path(""))
+}
+
+func (m *Machine) removeHooks(ctx context.Context, manager policy.IndexFormat) error {
+	hooks, err := m.hooks(ctx, manager)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil // this machine does not have that package manager
+	}
+	if err != nil {
+		return err
+	}
+	for _, h := range hooks {
+		if err := os.Remove(h.Path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return adviseRoot(err)
+		}
+	}
+	return nil
+}

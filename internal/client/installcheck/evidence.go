@@ -1,0 +1,94 @@
+package installcheck
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/format/repoevidence"
+)
+
+// evidenceDir holds the evidence of indexes and packages that has verified, so that the hook works
+// without the network. The hook verifies it again at each use.
+const evidenceDir = "evidence"
+
+// verifier returns why data is not valid evidence of a file.
+type verifier func(file attest.Digest, data []byte) error
+
+func evidenceName(file attest.Digest) string { return file.String() + ".json" }
+
+func (r *repository) evidencePath(file attest.Digest) string {
+	return r.path(filepath.Join(evidenceDir, evidenceName(file)))
+}
+
+// readEvidence returns the stored evidence of a file, and notes that it is still needed.
+func (r *repository) readEvidence(file attest.Digest) ([]byte, error) {
+	r.needed[evidenceName(file)] = true
+	return userfile.ReadFile(r.evidencePath(file), evidence.MaxBundle)
+}
+
+// storeEvidence does not wait for the disk. Evidence that a crash has damaged is downloaded again.
+func (r *repository) storeEvidence(file attest.Digest, data []byte) error {
+	if err := durable.InstallDirectory(r.path(evidenceDir), 0o755); err != nil {
+		return err
+	}
+	return os.WriteFile(r.evidencePath(file), data, 0o600)
+}
+
+// obtainEvidence verifies the stored evidence of some files, and downloads the evidence that is missing or
+// no longer verifies. It returns the reason for each file that is left without valid evidence.
+func (r *repository) obtainEvidence(ctx context.Context, x *Index, files []attest.Digest, verify verifier) map[attest.Digest]error {
+	var lacking []attest.Digest
+	for _, file := range files {
+		data, err := r.readEvidence(file)
+		if err != nil || verify(file, data) != nil {
+			lacking = append(lacking, file)
+		}
+	}
+	return r.downloadEvidence(ctx, x, lacking, verify)
+}
+
+// downloadEvidence downloads the evidence of some files from the source of an index, and stores what
+// verifies. It returns the reason for each other file.
+func (r *repository) downloadEvidence(ctx context.Context, x *Index, files []attest.Digest, verify verifier) map[attest.Digest]error {
+	failures := map[attest.Digest]error{}
+	// The user must not wait twice for a server that does not answer.
+	if earlier := r.updated[x.Location]; failure.StatusOf(earlier) == failure.Unavailable {
+		for _, file := range files {
+			failures[file] = r.errNotStored(x)
+		}
+		return failures
+	}
+	var paths []string
+	byPath := map[string]attest.Digest{}
+	for _, file := range files {
+		path := repoevidence.EvidencePath(r.Suite, file)
+		paths = append(paths, path)
+		byPath[path] = file
+	}
+	r.fetch(ctx, x.Mirror, paths, func(path string, data []byte, err error) {
+		file := byPath[path]
+		if err != nil {
+			failures[file] = explainFetch("its evidence", err)
+			return
+		}
+		if err := verify(file, data); err != nil {
+			failures[file] = err
+			return
+		}
+		if err := r.storeEvidence(file, data); err != nil {
+			r.machine.Warning(err)
+		}
+	})
+	return failures
+}
+
+func (r *repository) errNotStored(x *Index) error {
+	err := failure.Newf(failure.Unavailable, "this machine has not stored its evidence, and %s is unavailable", x.Location)
+	return failure.Advise(err, "retry when this machine can reach the repository; to install offline, run %s after the download", r.machine.Command("refresh"))
+}

@@ -1,0 +1,115 @@
+package installcheck
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// alarmFile says why the last index of a repository was refused, until a later index verifies. The
+// status shows it, because nobody reads what an unattended update prints.
+const alarmFile = "alarm.txt"
+
+// verifyIndexes verifies all indexes that need it, and puts aside those that fail. It returns an error for
+// each of these. If the user wants only warnings for an index, it warns and leaves the index in place.
+func (s *survey) verifyIndexes(ctx context.Context) (refusals []error) {
+	reasons := map[*source]error{}
+	for _, x := range s.checked {
+		reasons[x] = s.verifyIndex(ctx, x)
+		if x.isNew {
+			x.owner.endAlarm()
+		}
+	}
+	if ctx.Err() != nil {
+		return []error{context.Cause(ctx)}
+	}
+	for _, x := range s.checked {
+		switch reason := reasons[x]; {
+		case reason == nil:
+		case onlyWarn(x.candidates):
+			x.candidates[0].machine.Warning(x.describeFailure(reason))
+		default:
+			refusals = append(refusals, s.refuseIndex(x, reason))
+		}
+	}
+	return refusals
+}
+
+func (x *source) describeFailure(reason error) error {
+	return fmt.Errorf("%s: the index of %s does not verify: %w", x.candidates[0].name, x.Title, reason)
+}
+
+// refuseIndex puts an index aside, and returns what the user must know about that.
+func (s *survey) refuseIndex(x *source, reason error) error {
+	r := x.candidates[0]
+	refusal := x.describeFailure(reason)
+	if isSuspicious(reason) {
+		refusal = failure.New(failure.Unverified, x.adviseOnSuspicion(refusal))
+		r.raiseAlarm(refusal)
+	}
+	restored, err := s.putAside(x)
+	switch {
+	case err != nil:
+		return fmt.Errorf("%w\n%s still has this index, so the hook will refuse its transactions: %w", refusal, r.Manager, err)
+	case restored:
+		return fmt.Errorf("%w\n%s goes on with the last index of this source that has verified", refusal, r.Manager)
+	case r.Manager == policy.IndexPacman:
+		refusal = failure.Advise(refusal, "pacman needs a database for each section, so comment out [%s] in pacman.conf if this lasts", x.Location)
+	}
+	return fmt.Errorf("%w\n%s does not use this source until it has an index that verifies", refusal, r.Manager)
+}
+
+// isSuspicious reports whether a reason to refuse an index can mean that somebody has misused the key.
+func isSuspicious(reason error) bool {
+	return failure.StatusOf(reason) != failure.Unavailable && !errors.Is(reason, policy.ErrUnreadable)
+}
+
+// adviseOnSuspicion names the harmless causes of a refusal after the worst cause.
+func (x *source) adviseOnSuspicion(refusal error) error {
+	r := x.candidates[0]
+	missing := errors.Is(refusal, ErrMissing)
+	hasOtherSuites := len(suitesWithIndex(r.chain.Newest(), r.Manager)) > 1
+	if !x.IsAt(r.Location) || missing && hasOtherSuites {
+		refusal = failure.Advise(refusal, "if you added this source for another suite of the same admins, enable that suite too")
+	}
+	if missing {
+		refusal = failure.Advise(refusal, "old package lists, or a mirror that is being updated, can cause this too; the next update then ends it")
+	}
+	return r.adviseOfTheft(refusal)
+}
+
+// adviseOfTheft says whom to tell. The names are from the trust file, which a thief cannot change.
+func (r *repository) adviseOfTheft(err error) error {
+	newest := r.chain.Newest()
+	return failure.Advise(err, "the signing key may be stolen; tell the admins of %s (%s), and do not rely on the repository's server to reach them",
+		newest.Log.Origin, words.Names(newest.Admins.Keys))
+}
+
+func (r *repository) raiseAlarm(refusal error) {
+	text := fmt.Appendf(nil, "at %v, %v", attest.At(r.machine.Now()), failure.InlineAdvice(refusal))
+	if err := install(r.path(alarmFile), text); err != nil {
+		r.machine.Warning(err)
+	}
+}
+
+func (r *repository) endAlarm() {
+	if err := osfile.IgnoreMissing(os.Remove(r.path(alarmFile))); err != nil {
+		r.machine.Warning(err)
+	}
+}
+
+// checkAlarm returns the reason for which the last index was refused, or nil.
+func (r *repository) checkAlarm() error {
+	text, err := os.ReadFile(r.path(alarmFile))
+	if err != nil {
+		return osfile.IgnoreMissing(err)
+	}
+	return errors.New(string(text))
+}

@@ -1,0 +1,183 @@
+package installcheck
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+)
+
+// errOtherSigner replaces the errors of the OpenPGP parser, which would hide what has happened.
+var errOtherSigner = errors.New("it was signed by another program than reprosign")
+
+// signedIndex is the InRelease file, the Release file or the database of a source.
+type signedIndex struct {
+	name   string
+	stored []byte
+	digest attest.Digest // of the signed text, under which the repository has the evidence
+}
+
+// verifyIndex verifies the evidence of a stored index, and then its lists. Afterwards the machine has its
+// own copy of the index. It uses the network only if it has not stored that evidence.
+func (s *survey) verifyIndex(ctx context.Context, x *source) error {
+	signed, err := x.readSigned()
+	if err != nil {
+		return err
+	}
+	owner, rules, err := x.findOwner(ctx, signed)
+	if err != nil {
+		return err
+	}
+	x.signed = signed
+	x.owner = owner
+	x.pinned = owner.chain.Newest().Digest
+	x.rules = rules
+	kept := owner.keptCopy(x.Index)
+	if !sameFiles(x.Index, kept) {
+		// The copy is checked, and not the original, which the package manager may replace at any time.
+		checkCopy := func(copied *Index) error { return s.checkLists(copied, signed) }
+		if err := owner.keep(x.Index, checkCopy); err != nil {
+			return err
+		}
+		x.isNew = true
+	}
+	x.verified = kept
+	return nil
+}
+
+// verifyAgain verifies the evidence of a verified index if the machine has learnt a new policy since. That
+// policy may have other rules, or declare the key stolen that decided the index.
+func (x *source) verifyAgain(ctx context.Context) error {
+	pinned := x.owner.chain.Newest().Digest
+	if pinned == x.pinned {
+		return nil
+	}
+	rules, err := x.owner.verifyStoredIndexEvidence(x.signed)
+	if err != nil {
+		rules, err = x.owner.downloadIndexEvidence(ctx, x.Index, x.signed)
+	}
+	if err != nil {
+		return failure.Advise(fmt.Errorf("the index that lists it no longer verifies: %w", err), "update the package lists, and retry")
+	}
+	x.pinned = pinned
+	x.rules = rules
+	return nil
+}
+
+func (x *source) readSigned() (*signedIndex, error) {
+	if x.unreadable != nil {
+		return nil, fmt.Errorf("it is unknown which key has signed it: %w", x.unreadable)
+	}
+	if x.Main == "" {
+		return nil, errors.New("it has no Release file")
+	}
+	format, err := indexformat.Lookup(x.candidates[0].Manager)
+	if err != nil {
+		return nil, err
+	}
+	stored, err := userfile.ReadFile(filepath.Join(x.Dir, x.Main), attest.MaxIndex)
+	if err != nil {
+		return nil, err
+	}
+	content, _, err := format.Unwrap(stored)
+	if err != nil {
+		return nil, errOtherSigner
+	}
+	return &signedIndex{name: x.Main, stored: stored, digest: attest.SHA256(content)}, nil
+}
+
+// findOwner returns the candidate whose evidence verifies the index, and the rules for the index.
+func (x *source) findOwner(ctx context.Context, signed *signedIndex) (*repository, *policy.Index, error) {
+	for _, r := range x.candidates {
+		rules, err := r.verifyStoredIndexEvidence(signed)
+		if err == nil {
+			return r, rules, nil
+		}
+	}
+	var reason error
+	for _, r := range x.candidates {
+		rules, err := r.downloadIndexEvidence(ctx, x.Index, signed)
+		if err == nil {
+			return r, rules, nil
+		}
+		// That evidence is missing says least, because each suite lacks the evidence of the others' indexes.
+		if reason == nil || errors.Is(reason, ErrMissing) {
+			reason = err
+		}
+	}
+	return nil, nil, reason
+}
+
+func (r *repository) verifyStoredIndexEvidence(signed *signedIndex) (*policy.Index, error) {
+	data, err := r.readEvidence(signed.digest)
+	if err != nil {
+		return nil, err
+	}
+	return r.verifyIndexEvidence(data, signed)
+}
+
+func (r *repository) downloadIndexEvidence(ctx context.Context, x *Index, signed *signedIndex) (*policy.Index, error) {
+	// A new index may have been decided under a new policy.
+	conflict := r.update(ctx, x.Location, x.Mirror)
+	var rules *policy.Index
+	failures := r.downloadEvidence(ctx, x, []attest.Digest{signed.digest}, func(_ attest.Digest, data []byte) (err error) {
+		rules, err = r.verifyIndexEvidence(data, signed)
+		return err
+	})
+	err := failures[signed.digest]
+	if err != nil && isConflict(conflict) {
+		return nil, conflict
+	}
+	return rules, err
+}
+
+// verifyIndexEvidence returns what the newest policy says about an index, if the evidence verifies.
+func (r *repository) verifyIndexEvidence(data []byte, signed *signedIndex) (*policy.Index, error) {
+	bundle, err := evidence.ParseIndex(data)
+	if err != nil {
+		return nil, fmt.Errorf("its evidence is damaged: %w", err)
+	}
+	report, err := evidence.VerifyIndex(bundle, r.trust)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := report.CheckFile(signed.name, bytes.NewReader(signed.stored)); err != nil {
+		return nil, err
+	}
+	want := verify.Expected{Suite: r.Suite, Witnessed: r.Witnessed}
+	if err := want.CheckIndex(report); err != nil {
+		return nil, err
+	}
+	suite, err := later(report.Pinned, report.Policy).Suite(r.Suite)
+	if err != nil {
+		return nil, err
+	}
+	return suite.Index(report.Decision.Index)
+}
+
+// later returns the policy with the higher serial. Evidence can lead beyond the stored trust file.
+func later(a, b *policy.Version) *policy.Version {
+	if b.Serial > a.Serial {
+		return b
+	}
+	return a
+}
+
+// checkLists reads all lists of an index as the signer does. Valid evidence does not make that
+// unnecessary, because whoever controls the signer's host can make evidence for any index.
+func (s *survey) checkLists(x *Index, signed *signedIndex) error {
+	if !hasContent(filepath.Join(x.Dir, x.Main), signed.stored) {
+		return errChanged
+	}
+	return s.store.Read(x, nil, func(repoindex.Entry) error { return nil })
+}

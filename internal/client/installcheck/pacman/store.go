@@ -1,0 +1,129 @@
+package pacman
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/process"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/client/installcheck"
+)
+
+// store implements [installcheck.Store].
+type store struct {
+	*config
+
+	names  []string // of the repositories whose databases count
+	locked bool     // the pacman that runs the hook has locked the databases
+}
+
+// Mirror implements [installcheck.Store].
+func (s *store) Mirror(location string) (installcheck.Mirror, error) {
+	if len(s.repositories) == 0 {
+		return nil, fmt.Errorf("%w: pacman.conf has no repositories", installcheck.ErrNotConfigured)
+	}
+	if !slices.Contains(s.repositories, location) {
+		return nil, fmt.Errorf("%w: pacman.conf has only %s", installcheck.ErrNotConfigured, words.And(s.repositories))
+	}
+	return s.mirror(location), nil
+}
+
+// Indexes implements [installcheck.Store].
+func (s *store) Indexes() (indexes []*installcheck.Index) {
+	for _, name := range s.names {
+		database := s.database(name)
+		if !osfile.Exists(database) {
+			continue
+		}
+		x := &installcheck.Index{
+			Title:    "[" + name + "]",
+			Location: name,
+			IsAt:     func(location string) bool { return location == name },
+			Mirror:   s.mirror(name),
+			Dir:      filepath.Dir(database),
+			ID:       filepath.Base(database),
+			Main:     filepath.Base(database),
+		}
+		if osfile.Exists(database + ".sig") {
+			x.Signature = x.Main + ".sig"
+		}
+		indexes = append(indexes, x)
+	}
+	return indexes
+}
+
+func databasePath(x *installcheck.Index) string { return filepath.Join(x.Dir, x.Main) }
+
+// Read implements [installcheck.Store].
+func (*store) Read(x *installcheck.Index, wanted func(string) bool, each func(repoindex.Entry) error) error {
+	return readDatabase(databasePath(x), wanted, each)
+}
+
+func readDatabase(path string, wanted func(string) bool, each func(repoindex.Entry) error) error {
+	database, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer database.Close()
+	return repoindex.SearchPacman(database, wanted, each)
+}
+
+// ChangeIndexes implements [installcheck.Store]. It takes pacman's lock. Otherwise a pacman that has read
+// a forged database could run the hook just after that database has gone.
+func (s *store) ChangeIndexes(change func() error) error {
+	if s.locked {
+		return change()
+	}
+	lock := durable.File{Path: s.lockFile(), NoReplace: true}
+	err := lock.Write()
+	if errors.Is(err, fs.ErrExist) {
+		return fmt.Errorf("pacman is running, or has left its lock %s", lock.Path)
+	}
+	if err != nil {
+		return err
+	}
+	err = change()
+	return errors.Join(err, os.Remove(lock.Path))
+}
+
+// Upcoming implements [installcheck.Store]. It leaves out installed versions, because pacman keeps them in its cache.
+func (s *store) Upcoming(ctx context.Context) []installcheck.Version {
+	versions := slices.Concat(s.upgrades(ctx), s.cachedVersions())
+	return slices.DeleteFunc(versions, func(v installcheck.Version) bool {
+		return osfile.Exists(filepath.Join(s.dbPath, "local", v.Name+"-"+v.Version))
+	})
+}
+
+// upgrades returns what pacman -Su would install. If pacman finds no way to upgrade, it downloads nothing either.
+func (s *store) upgrades(ctx context.Context) (versions []installcheck.Version) {
+	tool := process.Tool{Program: "pacman", Args: []string{"-Su", "--noconfirm", "--print-format", "%n %v", "--dbpath", s.dbPath}, Detached: true}
+	out, _, _ := tool.Output(ctx)
+	for line := range strings.Lines(out) {
+		if fields := strings.Fields(line); len(fields) == 2 {
+			versions = append(versions, installcheck.Version{Name: fields[0], Version: fields[1]})
+		}
+	}
+	return versions
+}
+
+func (s *store) cachedVersions() (versions []installcheck.Version) {
+	for _, cache := range s.caches {
+		files, _ := os.ReadDir(cache) // a missing cache is empty
+		for _, file := range files {
+			if named, ok := packaging.ParseFileName(file.Name()); ok {
+				versions = append(versions, installcheck.Version{Name: named.Name, Version: named.Version})
+			}
+		}
+	}
+	return versions
+}

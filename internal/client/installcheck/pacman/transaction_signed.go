@@ -1,0 +1,89 @@
+package pacman
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/process"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/client/installcheck"
+	"github.com/reprosign/reprosign/internal/pure/issuer"
+)
+
+// signedWithOurKey returns the packages of another repository that pacman may have accepted for the key of
+// an enabled repository.
+//
+// Arch Linux signs its packages, and not its databases. Any mirror can therefore list a package of its own,
+// and pacman installs that package if any key in its keyring has signed it.
+func (t *transaction) signedWithOurKey(ctx context.Context, x *installcheck.Index, sources installcheck.Sources) []*installcheck.Package {
+	if x.Signature != "" {
+		return nil // another key vouches for the whole database
+	}
+	entries, err := t.listed(databasePath(x))
+	if err != nil {
+		return t.refuseAllOf(ctx, x, err)
+	}
+	var packages []*installcheck.Package
+	for _, name := range slices.Sorted(maps.Keys(entries)) {
+		e := entries[name]
+		for _, path := range t.cached(e.File) {
+			refusal := checkSignatures(e, path, sources)
+			if refusal == nil {
+				continue
+			}
+			digest, _, _ := osfile.Digest(path) // an unreadable file is refused without its digest
+			packages = append(packages, &installcheck.Package{Name: e.Name, Version: e.Version, Path: path, SHA256: digest, Err: refusal})
+		}
+	}
+	return packages
+}
+
+// checkSignatures looks at the signature that pacman verifies: the entry's, or else the one beside the file.
+func checkSignatures(e repoindex.Entry, path string, sources installcheck.Sources) error {
+	var signature []byte
+	var err error
+	switch {
+	case e.Signature != "":
+		signature, err = base64.StdEncoding.DecodeString(e.Signature)
+	case osfile.NameExists(path + ".sig"):
+		signature, err = userfile.ReadFile(path+".sig", issuer.MaxSignatures)
+	default:
+		return nil // pacman.conf requires no key for this repository
+	}
+	if err != nil {
+		return fmt.Errorf("reading its signature: %w", err)
+	}
+	return sources.CheckForeign(signature)
+}
+
+// refuseAllOf refuses what pacman finds in a database that the hook cannot read. So that database does not
+// stop other repositories.
+func (t *transaction) refuseAllOf(ctx context.Context, x *installcheck.Index, unreadable error) (packages []*installcheck.Package) {
+	err := fmt.Errorf("it is unknown which key has signed it, because the database of %s cannot be read: %w", x.Title, unreadable)
+	err = failure.Advise(err, "run pacman -Syy; if that does not help, use another mirror, or tell that repository's admins")
+	for _, name := range t.listedForPacman(ctx, x.Location) {
+		packages = append(packages, &installcheck.Package{Name: name, Err: err})
+	}
+	return packages
+}
+
+// listedForPacman returns the names of the transaction that pacman finds in a repository. If pacman does
+// not say, it returns all.
+func (t *transaction) listedForPacman(ctx context.Context, repository string) []string {
+	names := slices.Sorted(maps.Keys(t.targets))
+	tool := process.Tool{Program: "pacman", Args: []string{"-Slq", "--config", "/dev/stdin", "--dbpath", t.dbPath}}
+	tool.Stdin = strings.NewReader("[" + repository + "]\nSigLevel = Never\n")
+	out, _, err := tool.Output(ctx)
+	if err != nil {
+		return names
+	}
+	listed := strings.Split(out, "\n")
+	return slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(listed, name) })
+}

@@ -1,0 +1,127 @@
+package installcheck
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+)
+
+// Refresh is what follows an update of the package lists. It gets the trust file and the notices of each
+// repository, so that a machine learns of a withdrawal or a stolen key although it installs nothing. It
+// verifies the stored indexes, and puts aside those that fail. And it stores the evidence that an
+// installation without the network would need. It returns one error for each failure.
+func (m *Machine) Refresh(ctx context.Context) []error {
+	locked, err := m.lock(ctx)
+	if err != nil {
+		return []error{err}
+	}
+	defer locked.Close()
+	all, err := m.repositories()
+	if err != nil {
+		return []error{err}
+	}
+	var failures []error
+	for _, manager := range slices.Sorted(maps.Keys(m.Managers)) {
+		if enabled := ofManager(all, manager); len(enabled) > 0 {
+			failures = append(failures, m.refresh(ctx, manager, enabled)...)
+		}
+	}
+	return failures
+}
+
+func (m *Machine) refresh(ctx context.Context, manager policy.IndexFormat, enabled []*repository) []error {
+	if err := loadAll(enabled); err != nil {
+		return []error{err}
+	}
+	store, err := m.Managers[manager].Open(ctx)
+	if err != nil {
+		return []error{err}
+	}
+	var failures []error
+	for _, r := range enabled {
+		if err := r.updateFromOwnLocation(ctx, store); err != nil {
+			failures = append(failures, fmt.Errorf("%s: %w", r.name, adviseIfMoved(err)))
+		}
+	}
+	s := newSurvey(store, enabled)
+	refusals := s.verifyIndexes(ctx)
+	failures = append(failures, refusals...)
+	for _, x := range s.checked {
+		if x.verified == nil {
+			continue
+		}
+		if err := s.prepareOffline(ctx, x); err != nil {
+			failures = append(failures, fmt.Errorf("%s: %w", x.owner.name, err))
+		}
+	}
+	// After a failure, it is unknown what the machine still needs.
+	if len(failures) == 0 {
+		failures = append(failures, s.prune()...)
+	}
+	if err := m.addOptionalHooks(ctx, manager); err != nil {
+		failures = append(failures, err)
+	}
+	return failures
+}
+
+func (r *repository) updateFromOwnLocation(ctx context.Context, store Store) error {
+	mirror, err := store.Mirror(r.Location)
+	if err != nil {
+		return err
+	}
+	return r.update(ctx, r.Location, mirror)
+}
+
+// addOptionalHooks serves machines that an earlier version has enabled, which did not write these files.
+func (m *Machine) addOptionalHooks(ctx context.Context, manager policy.IndexFormat) error {
+	hooks, err := m.hooks(ctx, manager)
+	if err != nil {
+		return err
+	}
+	for _, h := range hooks {
+		if h.Optional && !osfile.NameExists(h.Path) {
+			if err := install(h.Path, h.Content); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// prune deletes the evidence that this refresh has not needed, and the copies of indexes that are gone.
+func (s *survey) prune() (failures []error) {
+	stored := map[string]bool{}
+	for _, x := range s.checked {
+		stored[x.ID] = true
+	}
+	for _, r := range s.enabled {
+		err := errors.Join(deleteAllBut(r.path(evidenceDir), r.needed), deleteAllBut(r.path(copiesDir), stored))
+		if err != nil {
+			failures = append(failures, err)
+		}
+	}
+	return failures
+}
+
+func deleteAllBut(dir string, keep map[string]bool) error {
+	names, err := namesIn(dir)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if keep[name] {
+			continue
+		}
+		if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
