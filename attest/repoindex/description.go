@@ -171,7 +171,7 @@ func (d *description) entry() (Entry, error) {
 		Name: d.name, Version: d.version, Architecture: d.fields["%ARCH%"], File: d.fields["%FILENAME%"],
 		Source: cmp.Or(d.fields["%BASE%"], d.name), SourceVersion: d.version,
 	}
-	e.Signature, e.HasSignature = d.fields["%PGPSIG%"]
+	_, e.HasSignature = d.fields["%PGPSIG%"]
 	_, listed := d.fields["%FILES%"]
 	e.HasFileList = listed || d.members["files"]
 	e.irregular("name", pacmanName.check(e.Name))

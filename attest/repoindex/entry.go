@@ -32,8 +32,6 @@ type Entry struct {
 	// HasSignature says that the entry contains a signature of the package. pacman then checks
 	// this signature, and not SHA256.
 	HasSignature bool
-	// Signature is that signature in base64, as the entry has it.
-	Signature string
 	// HasFileList says that the entry of a pacman database has a list of the package's files,
 	// as in NAME.files.
 	HasFileList bool

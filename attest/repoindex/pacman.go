@@ -34,6 +34,12 @@ func ReadPacman(database io.Reader, each func(Entry) error) error {
 // SearchPacman is [ReadPacman] for the packages whose name is wanted. It is faster, because it does
 // not read the fields of the others: pacman takes a name from the directory. A nil wanted takes all.
 func SearchPacman(database io.Reader, wanted func(name string) bool, each func(Entry) error) error {
+	return SearchPacmanSigned(database, wanted, func(e Entry, _ string) error { return each(e) })
+}
+
+// SearchPacmanSigned is [SearchPacman], and also passes the signature of each package as its entry has it,
+// in base64. The signature is empty if the entry has none.
+func SearchPacmanSigned(database io.Reader, wanted func(name string) bool, each func(e Entry, signature string) error) error {
 	if err := readPacman(database, wanted, each); err != nil {
 		return fmt.Errorf("pacman database: %w", err)
 	}
@@ -46,7 +52,7 @@ type databaseReader struct {
 	archive tarReader
 	content *bufio.Reader // of the current member
 	wanted  func(string) bool
-	each    func(Entry) error
+	each    func(e Entry, signature string) error
 
 	current *description
 	names   map[string]bool // of all packages so far
@@ -56,7 +62,7 @@ type databaseReader struct {
 	lines            int
 }
 
-func readPacman(database io.Reader, wanted func(string) bool, each func(Entry) error) error {
+func readPacman(database io.Reader, wanted func(string) bool, each func(Entry, string) error) error {
 	plain, err := compression.ByContent(database)
 	if err != nil {
 		return fmt.Errorf("unpacking: %w", err)
@@ -146,7 +152,7 @@ func (d *databaseReader) finish() error {
 		err = d.seen.add(e)
 	}
 	if err == nil {
-		err = d.each(e)
+		err = d.each(e, described.fields["%PGPSIG%"])
 	}
 	if err != nil {
 		return fmt.Errorf("%.85q: %w", described.directory+"/desc", err)

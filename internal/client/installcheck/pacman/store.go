@@ -66,16 +66,16 @@ func databasePath(x *installcheck.Index) string { return filepath.Join(x.Dir, x.
 
 // Read implements [installcheck.Store].
 func (*store) Read(x *installcheck.Index, wanted func(string) bool, each func(repoindex.Entry) error) error {
-	return readDatabase(databasePath(x), wanted, each)
+	return readDatabase(databasePath(x), wanted, func(e repoindex.Entry, _ string) error { return each(e) })
 }
 
-func readDatabase(path string, wanted func(string) bool, each func(repoindex.Entry) error) error {
+func readDatabase(path string, wanted func(string) bool, each func(e repoindex.Entry, signature string) error) error {
 	database, err := os.Open(path)
 	if err != nil {
 		return err
 	}
 	defer database.Close()
-	return repoindex.SearchPacman(database, wanted, each)
+	return repoindex.SearchPacmanSigned(database, wanted, each)
 }
 
 // ChangeIndexes implements [installcheck.Store]. It takes pacman's lock. Otherwise a pacman that has read

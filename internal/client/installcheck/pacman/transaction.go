@@ -27,9 +27,16 @@ type transaction struct {
 	*store
 
 	line    commandLine
-	targets map[string]bool                       // the names that pacman is about to install
-	entries map[string]map[string]repoindex.Entry // what listed has read, by the path of the database
-	origins map[*installcheck.Package]string      // the repository of each package that Packages has returned
+	targets map[string]bool                  // the names that pacman is about to install
+	entries map[string]map[string]entry      // what listed has read, by the path of the database
+	origins map[*installcheck.Package]string // the repository of each package that Packages has returned
+}
+
+// entry is what a database says about a package.
+type entry struct {
+	repoindex.Entry
+
+	signature string // in base64; empty if the database has none
 }
 
 // Begin implements [installcheck.Manager].
@@ -86,7 +93,7 @@ func newTransaction(ctx context.Context, line commandLine, names map[string]bool
 	if !line.known {
 		s.names = c.allDatabases() // the program may have other sections than pacman.conf
 	}
-	return &transaction{s, line, names, map[string]map[string]repoindex.Entry{}, map[*installcheck.Package]string{}}, nil
+	return &transaction{s, line, names, map[string]map[string]entry{}, map[*installcheck.Package]string{}}, nil
 }
 
 // Packages implements [installcheck.Transaction].
@@ -98,7 +105,7 @@ func (t *transaction) Packages(ctx context.Context, sources installcheck.Sources
 			return nil, fmt.Errorf("reading the database of %s: %w", x.Title, err)
 		}
 		for _, name := range slices.Sorted(maps.Keys(entries)) {
-			if p, possible := t.find(installcheck.Listing{Entry: entries[name], Index: x}); possible {
+			if p, possible := t.find(installcheck.Listing{Entry: entries[name].Entry, Index: x}); possible {
 				t.origins[p] = x.Location
 				packages = append(packages, p)
 			}
@@ -114,14 +121,14 @@ func (t *transaction) Packages(ctx context.Context, sources installcheck.Sources
 }
 
 // listed returns the entries of a database for the names of the transaction.
-func (t *transaction) listed(database string) (map[string]repoindex.Entry, error) {
+func (t *transaction) listed(database string) (map[string]entry, error) {
 	if entries, ok := t.entries[database]; ok {
 		return entries, nil
 	}
-	entries := map[string]repoindex.Entry{}
+	entries := map[string]entry{}
 	wanted := func(name string) bool { return t.targets[name] }
-	err := readDatabase(database, wanted, func(e repoindex.Entry) error {
-		entries[e.Name] = e
+	err := readDatabase(database, wanted, func(e repoindex.Entry, signature string) error {
+		entries[e.Name] = entry{e, signature}
 		return nil
 	})
 	if osfile.IgnoreMissing(err) != nil {

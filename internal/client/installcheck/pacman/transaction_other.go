@@ -74,7 +74,7 @@ func (t *transaction) preferred(checked, name string) (string, repoindex.Entry) 
 			break
 		}
 		if e, ok := entries[name]; ok && (isNamed || t.installsFrom(repository)) {
-			return repository, e
+			return repository, e.Entry
 		}
 	}
 	return "", repoindex.Entry{}

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/process"
@@ -46,12 +45,12 @@ func (t *transaction) signedWithOurKey(ctx context.Context, x *installcheck.Inde
 }
 
 // checkSignatures looks at the signature that pacman verifies: the entry's, or else the one beside the file.
-func checkSignatures(e repoindex.Entry, path string, sources installcheck.Sources) error {
+func checkSignatures(e entry, path string, sources installcheck.Sources) error {
 	var signature []byte
 	var err error
 	switch {
-	case e.Signature != "":
-		signature, err = base64.StdEncoding.DecodeString(e.Signature)
+	case e.signature != "":
+		signature, err = base64.StdEncoding.DecodeString(e.signature)
 	case osfile.NameExists(path + ".sig"):
 		signature, err = userfile.ReadFile(path+".sig", issuer.MaxSignatures)
 	default:
