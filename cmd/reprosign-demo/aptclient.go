@@ -64,12 +64,14 @@ func (c *aptClient) run(ctx context.Context, program string, args ...string) (st
 	return stdout + stderr, err
 }
 
-// install gets the index and installs a package. It returns what the installation printed.
+// install gets the index and installs a package. It returns what both commands printed.
 func (c *aptClient) install(ctx context.Context, name string) (string, error) {
-	if _, err := c.run(ctx, aptProgram, "-qq", "--error-on=any", "update"); err != nil {
-		return "", err
+	updating, err := c.run(ctx, aptProgram, "-qq", "--error-on=any", "update")
+	if err != nil {
+		return updating, err
 	}
-	return c.run(ctx, aptProgram, "-qq", "install", "--yes", name)
+	installing, err := c.run(ctx, aptProgram, "-qq", "install", "--yes", name)
+	return updating + installing, err
 }
 
 // installed returns name and version of each package that dpkg has unpacked, one a line.
