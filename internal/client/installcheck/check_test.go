@@ -4,6 +4,7 @@ import (
 	"errors"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -20,56 +21,34 @@ import (
 func TestAPackageIsRefusedForEachFault(t *testing.T) {
 	t.Parallel()
 	for reason, spoil := range map[string]func(*fixture){
-		"the trust file is missing":          func(f *fixture) { delete(f.served, repoevidence.TrustPath(suite)) },
-		"the list of withdrawals is missing": func(f *fixture) { delete(f.served, repoevidence.NoticesPath(suite)) },
-		"list of withdrawals is invalid":     func(f *fixture) { f.served[repoevidence.NoticesPath(suite)] = []byte("<html>") },
-		"to the package hello-0000":          func(f *fixture) { f.relabel(func(e *repoindex.Entry) { e.Name = "bash" }) },
-		"hello-0000 2.10-3":                  func(f *fixture) { f.relabel(func(e *repoindex.Entry) { e.Version = "99" }) },
-		"it was not checked":                 func(f *fixture) { f.pending.Listings = nil },
-		"unreadable list":                    func(f *fixture) { f.pending.Err = errors.New("unreadable list") },
-		".json, is damaged":                  func(f *fixture) { f.served[repoevidence.EvidencePath(suite, f.pending.SHA256)] = []byte(`{"`) },
-		"that of another file": func(f *fixture) {
+		"to the package hello-0000": func(f *fixture) { f.relabel(func(e *repoindex.Entry) { e.Name = "bash" }) },
+		"hello-0000 2.10-3":         func(f *fixture) { f.relabel(func(e *repoindex.Entry) { e.Version = "99" }) },
+		"it was not checked":        func(f *fixture) { f.isUnlisted = true },
+		"unreadable list":           func(f *fixture) { f.pending.Err = errors.New("unreadable list") },
+		".json, is damaged":         func(f *fixture) { f.served[repoevidence.EvidencePath(suite, f.pending.SHA256)] = []byte(`{"`) },
+		"about another file": func(f *fixture) {
 			genuine := f.served[repoevidence.EvidencePath(suite, f.pending.SHA256)]
 			f.pending.SHA256 = attest.SHA256([]byte("forged"))
 			f.served[repoevidence.EvidencePath(suite, f.pending.SHA256)] = genuine
-		},
-		"the index that lists it is missing": func(f *fixture) { f.listAlsoIn("Suite: forged\n") },
-		"the decision has": func(f *fixture) {
-			f.served[f.listAlsoIn("Suite: forged\n")] = f.served[repoevidence.EvidencePath(suite, f.NewIndex().Decision.File.SHA256)]
 		},
 	} {
 		t.Run(reason, func(t *testing.T) {
 			t.Parallel()
 			f := newFixture(t, nil)
 			testkit.Check(t, f.enable(f.Envelope))
+			f.forgetEvidence()
 			spoil(f)
-			f.wantRefused(reason)
+			if advice := f.wantRefused(reason); strings.Contains(advice, "allow") {
+				t.Errorf("the refusal suggests allow: %s", advice)
+			}
 		})
 	}
 }
 
 // relabel changes the package's entry.
 func (f *fixture) relabel(change func(*repoindex.Entry)) {
-	e := &f.pending.Listings[0].Entry
-	e.Relations += "conflicts: openssh-server\n"
-	change(e)
-}
-
-// listAlsoIn puts another index before the genuine one, and returns the path of its evidence.
-func (f *fixture) listAlsoIn(index string) string {
-	l := f.pending.Listings[0]
-	l.Index += ".other"
-	testkit.Check(f.t, os.WriteFile(l.Index, []byte(index), 0o644))
-	f.pending.Listings = slices.Insert(f.pending.Listings, 0, l)
-	return repoevidence.EvidencePath(suite, attest.SHA256([]byte(index)))
-}
-
-func TestAnIndexMayBeStoredUnderTwoNames(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, nil)
-	testkit.Check(t, f.enable(f.Envelope))
-	f.listAlsoIn(string(f.NewIndex().Content))
-	f.wantRebuilt()
+	f.entry.Relations += "conflicts: openssh-server\n"
+	change(&f.entry)
 }
 
 func TestRelationsAreComparedIfThePolicySaysSo(t *testing.T) {
@@ -125,13 +104,17 @@ func newSecondSuite(t *testing.T, also ...string) *fixture {
 	for path, data := range maps.Clone(f.served) {
 		f.served[strings.Replace(path, suite, "next", 1)] = data
 	}
+	f.serveSecondSuitesIndex()
+	return f
+}
+
+func (f *fixture) serveSecondSuitesIndex() {
 	x := f.NewIndex()
 	x.Request.Suite = "next"
 	x.Decision.Suite = "next"
 	f.serveIndex(x)
 	index := x.Decision.File.SHA256
 	f.served[repoevidence.EvidencePath(suite, index)] = f.served[repoevidence.EvidencePath("next", index)]
-	return f
 }
 
 func TestAPackageOfAnotherSuiteRequiresAlsoInThePolicy(t *testing.T) {
@@ -146,12 +129,14 @@ func TestEachSuiteOfOneLocationIsEnabledByItself(t *testing.T) {
 	t.Parallel()
 	f := newSecondSuite(t, suite)
 	testkit.Check(t, f.enable(f.Envelope))
-	f.wantRefused(`index of suite "next"`)
+	f.wantIndexRefused(`index of suite "next"`)
+	f.serveSecondSuitesIndex()
 	f.settings.Suite = "next"
 	f.settings.Warn = true
 	testkit.Must(f.machine.Enable(t.Context(), "second", f.settings, trustIn(f.Envelope)))
 	f.wantRebuilt()
 	delete(f.served, repoevidence.EvidencePath("next", f.pending.SHA256))
+	testkit.Check(t, os.RemoveAll(filepath.Join(f.machine.State, "second", "evidence")))
 	f.wantRefused("its evidence is missing") // the first does not only warn
 }
 
@@ -177,7 +162,21 @@ func TestAnAllowedFileRequiresNoRepository(t *testing.T) {
 		t.Errorf("verdict %+v, want allowed", v)
 	}
 	f.pending = installcheck.Package{Err: errors.New("unknown file")}
+	f.isUnlisted = true
 	f.wantRefused("unknown file")
+}
+
+func TestAllowIsSuggestedOnlyIfTheRuleAdmitsUnbuiltPackages(t *testing.T) {
+	t.Parallel()
+	for rule, want := range map[attest.IndexRule]bool{attest.IndexReport: true, attest.IndexAll: false} {
+		f := newFixture(t, func(p *policy.Policy) { p.Suites[0].Indexes[0].Rule = rule })
+		delete(f.served, repoevidence.EvidencePath(suite, f.pending.SHA256))
+		testkit.Check(t, f.enable(f.Envelope))
+		advice := f.wantRefused("its evidence is missing")
+		if got := strings.Contains(advice, "allow example "+f.pending.SHA256.String()); got != want {
+			t.Errorf("under the rule %s, the refusal is: %s", rule, advice)
+		}
+	}
 }
 
 // A thief of the key could add the signature.

@@ -36,6 +36,36 @@ func TestEnableChangesNothingIfEveryPackageWouldBeRefused(t *testing.T) {
 	}
 }
 
+func TestEnableFindsTheOnlySuiteThatFits(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	f.settings.Suite = ""
+	testkit.Check(t, f.enable(f.Envelope))
+	if got := f.status().Suite; got != suite {
+		t.Errorf("the suite is %q", got)
+	}
+}
+
+func TestEnableAsksForTheSuiteIfSeveralFit(t *testing.T) {
+	t.Parallel()
+	f := newSecondSuite(t)
+	f.settings.Suite = ""
+	wantText(t, fmt.Sprint(failure.InlineAdvice(f.enable(f.Envelope))), "--suite with stable or next")
+}
+
+func TestRefreshAddsTheHooksThatEarlierVersionsLacked(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	testkit.Check(t, f.enable(f.Envelope), os.Remove(f.hook+"-optional"))
+	if problems := f.status().Problems; problems != nil {
+		t.Errorf("without an optional hook, the status has %q", problems)
+	}
+	testkit.Check(t, f.machine.Refresh(t.Context())...)
+	if !osfile.Exists(f.hook + "-optional") {
+		t.Error("the hook is still missing")
+	}
+}
+
 func TestTheHookGoesWithTheLastRepository(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)

@@ -3,10 +3,12 @@ package installcheck_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,6 +18,8 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -35,9 +39,20 @@ type fixture struct {
 	machine  *installcheck.Machine
 	settings installcheck.Settings
 	served   map[string][]byte
-	pending  installcheck.Package
-	broken   error // of the package manager
 	hook     string
+
+	index   *installcheck.Index
+	others  []*installcheck.Index // of further sources
+	entry   repoindex.Entry       // the only entry of index
+	pending installcheck.Package
+
+	// These are faults.
+	broken     error // of the package manager
+	malformed  error // of the lists
+	unreached  error // of the server
+	isUnlisted bool  // no index lists the pending package
+
+	warnings []error
 }
 
 func newFixture(t *testing.T, change func(*policy.Policy)) *fixture {
@@ -53,17 +68,16 @@ func newFixture(t *testing.T, change func(*policy.Policy)) *fixture {
 	}
 	f.machine = &installcheck.Machine{
 		State: filepath.Join(dir, "state"), Program: "/usr/bin/reprosign-verify", Now: evidencetest.Opened.Time, Waiting: func(string) {},
+		Warning:  func(err error) { f.warnings = append(f.warnings, err) },
 		Managers: map[policy.IndexFormat]installcheck.Manager{policy.IndexApt: f},
 	}
-	entry := repoindex.Entry{
+	f.entry = repoindex.Entry{
 		Name: "hello-0000", Version: evidencetest.Version, Architecture: evidencetest.Architecture, SHA256: attest.SHA256(deb),
 		Relations: string(testkit.Must(packaging.Relations(bytes.NewReader(deb), int64(len(deb)), packaging.Deb))),
 	}
-	f.pending = installcheck.Package{
-		Name: entry.Name, Version: entry.Version, Path: path, SHA256: entry.SHA256,
-		Listings: []installcheck.Listing{{Entry: entry, Index: filepath.Join(dir, "Release")}},
-	}
-	f.served[repoevidence.EvidencePath(suite, entry.SHA256)] = testkit.Must(f.Release(t, 1).Bundle(t).Encode())
+	f.pending = installcheck.Package{Name: f.entry.Name, Version: f.entry.Version, Path: path, SHA256: f.entry.SHA256}
+	f.index = f.newSource(f.settings.Location)
+	f.served[repoevidence.EvidencePath(suite, f.entry.SHA256)] = testkit.Must(f.Release(t, 1).Bundle(t).Encode())
 	f.serveIndex(f.NewIndex())
 	f.serveTrust(f.Envelope)
 	f.serveNotices(repoevidence.Notices{})
@@ -83,8 +97,33 @@ func buildPackage(t *testing.T, dir string) (path string, content []byte) {
 }
 
 func (f *fixture) serveIndex(x *evidencetest.Index) {
+	x.Decision.Counts = attest.Counts{Packages: 1, Covered: 1}
 	f.served[repoevidence.EvidencePath(x.Decision.Suite, x.Decision.File.SHA256)] = testkit.Must(x.Sign(f.t).Bundle(f.t).Encode())
-	testkit.Check(f.t, os.WriteFile(f.pending.Listings[0].Index, x.Content, 0o644))
+	f.store(f.index, f.index.Main, string(x.Content))
+}
+
+// newSource returns an index whose files are still to be stored.
+func (f *fixture) newSource(location string) *installcheck.Index {
+	return &installcheck.Index{
+		Title: location, Location: location, IsAt: func(other string) bool { return other == location }, Mirror: f,
+		Dir: f.t.TempDir(), ID: filepath.Base(location), Main: "Release",
+	}
+}
+
+// store writes a file of an index, as an update of the package manager does.
+func (f *fixture) store(x *installcheck.Index, file, content string) {
+	testkit.Check(f.t, os.WriteFile(filepath.Join(x.Dir, file), []byte(content), 0o644))
+}
+
+// storedIndex returns the index that the package manager has, or "".
+func (f *fixture) storedIndex() string {
+	content, _ := os.ReadFile(filepath.Join(f.index.Dir, f.index.Main))
+	return string(content)
+}
+
+// forgetEvidence deletes the evidence that the machine has stored.
+func (f *fixture) forgetEvidence() {
+	testkit.Check(f.t, os.RemoveAll(filepath.Join(f.machine.State, name, "evidence")))
 }
 
 // serveTrust serves the trust file of some policies, oldest first.
@@ -142,10 +181,36 @@ func (f *fixture) wantRebuilt() {
 	}
 }
 
-func (f *fixture) wantRefused(reason string) {
+// wantRefused returns the refusal with its advice.
+func (f *fixture) wantRefused(reason string) string {
 	f.t.Helper()
-	if v := f.verdict(); !v.Refused() || !strings.Contains(v.Err.Error(), reason) {
+	v := f.verdict()
+	if !v.Refused() {
 		f.t.Fatalf("verdict %+v, want a refusal with %q", v, reason)
+	}
+	wantText(f.t, v.Err.Error(), reason)
+	return failure.InlineAdvice(v.Err).Error()
+}
+
+// wantIndexRefused returns the refusal with its advice.
+func (f *fixture) wantIndexRefused(reason string) string {
+	f.t.Helper()
+	_, err := f.machine.Check(f.t.Context(), policy.IndexApt, nil)
+	refusals, ok := errors.AsType[installcheck.RefusedIndexes](err)
+	if !ok {
+		f.t.Fatalf("Check = %v, want a refused index", err)
+	}
+	text := failure.InlineAdvice(refusals[0]).Error()
+	wantText(f.t, text, reason)
+	return text
+}
+
+func wantText(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			t.Fatalf("%q lacks %q", text, part)
+		}
 	}
 }
 
@@ -155,21 +220,56 @@ func (f *fixture) status() *installcheck.Status {
 
 func (*fixture) Locate(_ context.Context, given string) (string, error) { return given, nil }
 
-func (f *fixture) Mirror(context.Context, string) (installcheck.Mirror, error) { return f, nil }
+func (f *fixture) Mirror(string) (installcheck.Mirror, error) { return f, nil }
 
 func (f *fixture) Hooks(_ context.Context, command []string) ([]installcheck.Hook, error) {
-	return []installcheck.Hook{{Path: f.hook, Content: []byte(strings.Join(command, " "))}}, nil
+	content := []byte(strings.Join(command, " "))
+	return []installcheck.Hook{{Path: f.hook, Content: content}, {Path: f.hook + "-optional", Content: content, Optional: true}}, nil
 }
 
-func (f *fixture) Pending(_ context.Context, _ io.Reader, locations []string) ([]installcheck.Batch, error) {
-	return []installcheck.Batch{{Location: locations[0], Mirror: f, Packages: []installcheck.Package{f.pending}}}, f.broken
+func (f *fixture) Open(context.Context) (installcheck.Store, error) { return f, nil }
+
+func (f *fixture) Begin(context.Context, io.Reader) (installcheck.Transaction, error) {
+	return f, f.broken
 }
+
+func (f *fixture) Indexes() []*installcheck.Index {
+	isGone := func(x *installcheck.Index) bool { return !osfile.Exists(filepath.Join(x.Dir, x.Main)) }
+	return slices.DeleteFunc(append([]*installcheck.Index{f.index}, f.others...), isGone)
+}
+
+func (f *fixture) Read(_ *installcheck.Index, _ func(string) bool, each func(repoindex.Entry) error) error {
+	if f.malformed != nil {
+		return f.malformed
+	}
+	return each(f.entry)
+}
+
+func (*fixture) ChangeIndexes(change func() error) error { return change() }
+
+func (*fixture) Upcoming(context.Context) []installcheck.Version { return nil }
+
+func (f *fixture) Packages(_ context.Context, s installcheck.Sources) ([]*installcheck.Package, error) {
+	p := f.pending
+	for _, x := range s.Verified {
+		if !f.isUnlisted {
+			p.Listings = append(p.Listings, installcheck.Listing{Entry: f.entry, Index: x})
+		}
+	}
+	return []*installcheck.Package{&p}, nil
+}
+
+func (*fixture) Reconsider(context.Context, installcheck.Sources, map[*installcheck.Package]error) {}
 
 func (f *fixture) Fetch(_ context.Context, paths []string, _ int64, each func(string, []byte, error)) {
 	for _, path := range paths {
-		if data, ok := f.served[path]; ok {
+		data, served := f.served[path]
+		switch {
+		case f.unreached != nil:
+			each(path, nil, f.unreached)
+		case served:
 			each(path, data, nil)
-		} else {
+		default:
 			each(path, nil, installcheck.ErrMissing)
 		}
 	}

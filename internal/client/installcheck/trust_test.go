@@ -1,8 +1,11 @@
 package installcheck_test
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
@@ -16,7 +19,7 @@ func TestTrustNeverGoesBack(t *testing.T) {
 	testkit.Check(t, f.enable(f.Envelope))
 	f.serveTrust(f.Envelope, second)
 	delete(f.served, repoevidence.NoticesPath(suite))
-	f.wantRefused("withdrawals is missing") // and yet it has seen the policy
+	f.wantRebuilt() // it sees the policy, although the withdrawals are missing
 	f.serveNotices(repoevidence.Notices{})
 	f.serveTrust(f.Envelope)
 	f.wantRefused("older than before")
@@ -60,6 +63,41 @@ func TestAPolicyOfOtherAdminsIsRefusedWhateverItsSerial(t *testing.T) {
 	}
 	f.serveTrust(f.Envelope)
 	f.wantRebuilt()
+}
+
+func TestAPolicyOfALaterFormatRefusesWithAWayOut(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	testkit.Check(t, f.enable(f.Envelope))
+	next := f.Policy
+	next.Serial = 2
+	next.Previous = f.Version.Digest
+	later := string(testkit.Must(f.SealLater(t, next, evidencetest.LaterFormat()).Encode()))
+	first := string(testkit.Must(f.Envelope.Encode()))
+	for _, served := range []string{later, `{"mediaType":"later","policy":` + later + `,"previous":[` + first + `]}`} {
+		f.served[repoevidence.TrustPath(suite)] = []byte(served)
+		wantText(t, f.wantRefused("policy 2 has format"), "apt install ./FILE")
+	}
+
+	// The index under that policy cannot verify, and that is no sign of theft.
+	f.store(f.index, f.index.Main, "Suite: later\n")
+	if advice := f.wantIndexRefused("apt install ./FILE"); strings.Contains(advice, "stolen") {
+		t.Errorf("the refusal is: %s", advice)
+	}
+}
+
+func TestALaterFormatThatTheAdminsHaveNotSignedBlocksNothing(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	testkit.Check(t, f.enable(f.Envelope))
+	thieves := *f.World
+	thieves.Admins = []attest.SigningKey{evidencetest.Ed25519Key(t, "thief", "one")}
+	next := f.Policy
+	next.Serial = 2
+	next.Previous = f.Version.Digest
+	f.served[repoevidence.TrustPath(suite)] = testkit.Must(thieves.SealLater(t, next, evidencetest.LaterFormat()).Encode())
+	f.wantRebuilt()
+	wantText(t, fmt.Sprint(f.warnings), "trust file is invalid")
 }
 
 func TestARepositoryCannotChooseTheWitnesses(t *testing.T) {

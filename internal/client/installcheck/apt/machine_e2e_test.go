@@ -3,7 +3,10 @@
 package apt
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -91,15 +94,15 @@ func (m *machine) publish(dir, name string, entries ...string) {
 // enable installs the hooks and gets the lists. The program that the hooks run always fails.
 func (m *machine) enable() {
 	m.t.Helper()
-	m.write(recorder, "#!/bin/sh\ncat >"+m.dir+"/\"$*\"\nexit 1\n")
+	m.write(recorder, "#!/bin/sh\n[ \"$2\" = apt-download ] && exit\ncat >"+m.dir+"/\"$*\"\nexit 1\n")
 	for _, h := range testkit.Must(Manager{}.Hooks(m.t.Context(), []string{filepath.Join(m.dir, recorder)})) {
 		m.write(h.Path, string(h.Content))
 	}
 	m.run("apt-get", "update")
 }
 
-// pending runs apt-get as far as the hook.
-func (m *machine) pending(locations []string, args ...string) ([]installcheck.Batch, error) {
+// begin runs apt-get as far as the hook.
+func (m *machine) begin(args ...string) installcheck.Transaction {
 	m.t.Helper()
 	out, stopped := exec.CommandContext(m.t.Context(), "apt-get", append([]string{"--yes"}, args...)...).CombinedOutput()
 	input, err := os.Open("hook apt")
@@ -108,31 +111,42 @@ func (m *machine) pending(locations []string, args ...string) ([]installcheck.Ba
 	}
 	defer input.Close()
 	testkit.Check(m.t, os.Remove(input.Name()))
-	return Manager{}.Pending(m.t.Context(), input, locations)
+	return testkit.Must(Manager{}.Begin(m.t.Context(), input))
 }
 
-// listed is the outcome for a package that is returned with its entry.
-const listed = "has an entry"
-
-// want wants exactly these packages from a location, each listed or with a text in its error.
-func (m *machine) want(location string, want map[string]string, args ...string) {
-	m.t.Helper()
-	batches, err := m.pending([]string{location}, args...)
-	testkit.Check(m.t, err)
-	got := map[string]string{}
-	for _, b := range batches {
-		for _, p := range b.Packages {
-			got[p.Name] = fmt.Sprint(p.Err)
-			if p.Err == nil && p.Listings[0].Entry.SHA256 == p.SHA256 {
-				got[p.Name] = listed
-			}
+// sourcesOf takes the indexes at a location for verified.
+func sourcesOf(s installcheck.Store, location string) (sources installcheck.Sources) {
+	for _, x := range s.Indexes() {
+		if x.IsAt(location) {
+			sources.Verified = append(sources.Verified, x)
+		} else {
+			sources.Others = append(sources.Others, x)
 		}
 	}
-	equal := len(got) == len(want)
-	for name, text := range want {
-		equal = equal && strings.Contains(got[name], text)
+	return sources
+}
+
+// listed is the outcome for a package that needs evidence, because only the checked repository lists it.
+const listed = "has an entry"
+
+// want wants exactly these packages to be left without an account if none has evidence. Each is listed, or
+// has a text in its error.
+func (m *machine) want(location string, want map[string]string, args ...string) {
+	m.t.Helper()
+	t := m.begin(args...)
+	sources := sourcesOf(t, location)
+	packages, err := t.Packages(m.t.Context(), sources)
+	testkit.Check(m.t, err)
+	refused := map[*installcheck.Package]error{}
+	for _, p := range packages {
+		refused[p] = cmp.Or(p.Err, errors.New(listed))
 	}
-	if !equal {
+	t.Reconsider(m.t.Context(), sources, refused)
+	got := map[string]string{}
+	for p, reason := range refused {
+		got[p.Name] = reason.Error()
+	}
+	if !maps.EqualFunc(got, want, strings.Contains) {
 		m.t.Errorf("apt-get %q:\n got %q\nwant %q", args, got, want)
 	}
 }

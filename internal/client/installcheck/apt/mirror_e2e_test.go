@@ -23,7 +23,7 @@ import (
 var errUnavailable = errors.New("unavailable")
 
 func (m *machine) mirror(location string) installcheck.Mirror {
-	return testkit.Must(Manager{}.Mirror(m.t.Context(), location))
+	return testkit.Must(testkit.Must(Manager{}.Open(m.t.Context())).Mirror(location))
 }
 
 func withCredentials(url, credentials string) string {
@@ -128,11 +128,12 @@ func TestE2ESettingsOfTheRunningAptCount(t *testing.T) {
 	m.write("etc/apt/sources.list.d/unused.list", "damaged\n")
 	m.write("more.conf", `Dir::State::lists "Ann's lists"; Dir::Etc::sourcelist "moved.list"; Dir::Etc::sourceparts "-";`)
 	m.write("etc/apt/apt.conf.d/proxy", `Acquire::http::Proxy::127.0.0.1 "DIRECT";`)
-	batches, err := m.pending([]string{location}, "install", "ours", "-c", "more.conf", "-o", "APT::Status-Fd=1", "-qq",
+	begun := m.begin("install", "ours", "-c", "more.conf", "-o", "APT::Status-Fd=1", "-qq",
 		"-o", "Acquire::http::Proxy::127.0.0.1=", "-o", "Acquire::http::Proxy="+withCredentials(proxy, `user:secret";#`))
-	testkit.Check(t, err)
-	testkit.Check(t, batches[0].Packages[0].Err)
-	wantFiles(t, batches[0].Mirror, 100, map[string]error{"proxied": nil})
+	sources := sourcesOf(begun, location)
+	packages := testkit.Must(begun.Packages(t.Context(), sources))
+	testkit.Check(t, packages[0].Err)
+	wantFiles(t, sources.Verified[0].Mirror, 100, map[string]error{"proxied": nil})
 }
 
 func TestE2EDownloadsDoNotRunAsRoot(t *testing.T) {

@@ -1,11 +1,12 @@
 package apt
 
 import (
+	"io"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestSpellingsOfAURLAreOnePlace(t *testing.T) {
@@ -44,7 +45,7 @@ func TestRemovalMustBeOnTheCommandLine(t *testing.T) {
 		"apt autoremove":           true,
 		"":                         true,
 	} {
-		removal := transaction{command: strings.Fields(command), removals: []string{"hello"}}
+		removal := plan{command: strings.Fields(command), removals: []string{"hello"}}
 		if got := removal.removesUnasked("hello"); got != want {
 			t.Errorf("%q: unasked is %t", command, got)
 		}
@@ -54,7 +55,7 @@ func TestRemovalMustBeOnTheCommandLine(t *testing.T) {
 func TestInputOfAnotherFormIsRefused(t *testing.T) {
 	t.Parallel()
 	for _, input := range []string{"", "/a.deb\n", "VERSION 2\nA=b\n\n", "VERSION 3\nA=b\n", "VERSION 3\nA=b\n\na - - none < 1 all none **ERROR**\n"} {
-		if _, err := readTransaction(strings.NewReader(input)); err == nil {
+		if p, err := readPlan(strings.NewReader(input)); err == nil && p.damage == nil {
 			t.Errorf("%q was accepted", input)
 		}
 	}
@@ -64,25 +65,28 @@ func FuzzNoVersionHidesAFile(f *testing.F) {
 	f.Add("1:2-3")
 	f.Add("1 all none **REMOVE**\n b")
 	f.Fuzz(func(t *testing.T, version string) {
-		got, err := readTransaction(strings.NewReader("VERSION 3\nA=b\n\na - - none < " + version + " all none /a.deb\n"))
-		if err == nil && !slices.ContainsFunc(got.installs, func(i install) bool { return strings.HasSuffix(i.path, "/a.deb") }) {
+		got, err := readPlan(strings.NewReader("VERSION 3\nA=b\n\na - - none < " + version + " all none /a.deb\n"))
+		if err == nil && got.damage == nil && !slices.ContainsFunc(got.installs, func(i install) bool { return strings.HasSuffix(i.path, "/a.deb") }) {
 			t.Errorf("got %+v", got)
 		}
 	})
 }
 
-func FuzzSkimFindsEveryRegularEntry(f *testing.F) {
-	rest := "Version: 1\nArchitecture: all\nFilename: a\nSize: 1\nX:\n Version: 2\nSHA256: " + strings.Repeat("a", 64)
-	f.Add("package : a\r\n" + rest)
-	f.Add("Package: b\n\nPackage: c\n\r\nPackage: a\n" + rest + "\n\n")
-	f.Fuzz(func(t *testing.T, list string) {
-		found := map[[3]string]bool{}
-		_ = skim(strings.NewReader(list), map[string][]file{"a": {{}}}, func(e *skimmed) { found[[3]string{string(e.name), string(e.version), string(e.sha256)}] = true })
-		_ = repoindex.ReadParagraphs(strings.NewReader(list), func(p *repoindex.Paragraph) error {
-			if e, err := p.Entry(); err == nil && e.Irregular == "" && e.Name == "a" && !found[[3]string{e.Name, e.Version, p.Get("SHA256")}] {
-				t.Errorf("%+v was missed", e)
-			}
-			return nil
-		})
-	})
+func TestOnlyTheEndOfAptsWorkCountsAsFinished(t *testing.T) {
+	t.Parallel()
+	for method, want := range map[string]bool{endOfWork: true, "org.debian.apt.hooks.install.pre-prompt": false} {
+		var answers strings.Builder
+		messages := `{"method":"hello"}` + "\n\n" + `{"method":"` + method + `","params":{"name":"` + "\xff" + `"}}` + "\n\n" + `{"method":"bye"}` + "\n\n"
+		finished, err := readNotifications(struct {
+			io.Reader
+			io.Writer
+		}{strings.NewReader(messages), &answers})
+		testkit.Check(t, err)
+		if finished != want {
+			t.Errorf("after %s, finished is %t", method, finished)
+		}
+		if answers.String() != helloAnswer {
+			t.Errorf("the hook answered %q", answers.String())
+		}
+	}
 }

@@ -7,10 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -59,52 +62,115 @@ func TestE2EOnlyFilesOfOtherRepositoriesAreLeftAlone(t *testing.T) {
 		"ours": listed, "capitals": listed, "taken": listed, "renamed": listed, "raised": listed,
 		"twice": errAmbiguous.Error(), "planted": errUnlisted.Error(), "wide": errUnlisted.Error(),
 	}, "install", "?not(?virtual)")
-
-	batches, err := m.pending([]string{location, m.url + "/other/"}, "install", "planted")
-	if len(batches) != 2 {
-		t.Errorf("a file of unknown origin is in %d batches, %v; want it in both", len(batches), err)
-	}
 }
 
-func TestE2EDamagedIndexStopsOnlyItsOwnPackages(t *testing.T) {
+func TestE2EAnotherSourceAccountsOnlyForItsOwnArchitecture(t *testing.T) {
+	m := newMachine(t)
+	foreign := strings.Replace(m.entry("library", "old"), "Architecture: all", "Architecture: amd64", 1)
+	location := m.offer([]string{m.entry("library", "old")}, []string{foreign + "Depends: unobtainable\n"})
+	m.want(location, map[string]string{"library": listed}, "install", "library")
+}
+
+func TestE2EOneUnusualEntryLeavesAnotherSourceUsable(t *testing.T) {
+	m := newMachine(t)
+	twice := "Version: 0\n" + strings.Replace(m.entry("twice", "twice"), "Version: 1", "Version: 1:1", 1)
+	location := m.offer(nil, []string{twice, m.entry("after", "after"), m.entry("planted", "good")})
+	m.write("var/cache/apt/archives/planted_1_all.deb", "evil")
+	m.want(location, map[string]string{"planted": errUnlisted.Error()}, "install", "twice", "after", "planted")
+}
+
+func TestE2EListsAreReadAsTheSignerReadsThem(t *testing.T) {
 	m := newMachine(t)
 	ours := m.entry("ours", "ours")
-	location := m.offer([]string{ours}, []string{m.entry("theirs", "theirs")})
-	stored := strings.TrimSuffix(testkit.Must(filepath.Glob("var/lib/apt/lists/*checked*Packages"))[0], "Packages")
+	location := m.offer([]string{ours}, nil)
+	s := testkit.Must(Manager{}.Open(t.Context()))
+	x := sourcesOf(s, location).Verified[0]
+	stored := filepath.Join(x.Dir, x.ID)
+	wantError := func(reason string) {
+		t.Helper()
+		err := s.Read(x, nil, func(repoindex.Entry) error { return nil })
+		if !strings.Contains(fmt.Sprint(err), reason) {
+			t.Errorf("got %v, want %q", err, reason)
+		}
+	}
 	for reason, list := range map[string]string{
-		"given twice":      "Package: decoy\n" + ours,
-		"SHA":              m.entryWithSHA512("ours"),
-		"listed more than": strings.Repeat(ours+"\n", maxListings+1),
+		"given twice":                "Package: decoy\n" + ours,
+		"no SHA256":                  m.entryWithSHA512("ours"),
+		"continues on the next line": strings.Replace(ours, "SHA256: ", "SHA256:\n ", 1),
 	} {
 		m.publish("checked", "Packages", list)
 		testkit.Check(t, os.Rename("www/checked/Packages", stored+"Packages"), os.Rename("www/checked/Release", stored+"Release"))
-		m.want(location, map[string]string{"ours": reason}, "install", "ours", "theirs")
+		wantError(reason)
 	}
 	m.write(stored+"Packages", ours)
-	m.want(location, map[string]string{"ours": "given in the Release file"}, "install", "ours", "theirs")
+	wantError("given in the Release file")
+	m.write(stored+"Release", "Date: Wed, 01 Jan 2020 00:00:00 UTC\n")
+	wantError("no SHA-256 of the list")
+}
+
+func TestE2EAVersionThatIsListedTooOftenIsRefused(t *testing.T) {
+	m := newMachine(t)
+	location := m.offer(slices.Repeat([]string{m.entry("ours", "ours")}, maxListings+1), nil)
+	m.want(location, map[string]string{"ours": "listed more than"}, "install", "ours")
+}
+
+func TestE2EAptForgetsAReplacedListOfTheSameSizeAndTime(t *testing.T) {
+	m := newMachine(t)
+	location := m.offer([]string{m.entry("forged", "same")}, nil)
+	s := testkit.Must(Manager{}.Open(t.Context()))
+	x := sourcesOf(s, location).Verified[0]
+	list := filepath.Join(x.Dir, x.Lists[0].File)
+	before := testkit.Must(os.Stat(list))
+	testkit.Check(t, s.ChangeIndexes(func() error {
+		m.write(list, m.entry("honest", "same"))
+		return os.Chtimes(list, before.ModTime(), before.ModTime())
+	}))
+	if names := testkit.Must(exec.CommandContext(t.Context(), "apt-cache", "pkgnames").Output()); string(names) != "honest\n" {
+		t.Errorf("apt knows %q", names)
+	}
+}
+
+func TestE2EUpcomingHasUpgradesTheirNewDependenciesAndTheCache(t *testing.T) {
+	m := newMachine(t)
+	m.write("var/lib/dpkg/status", "Package: old\nVersion: 0\nArchitecture: all\nStatus: install ok installed\n")
+	m.offer([]string{m.entry("old", "old") + "Depends: new\n", m.entry("new", "new"), m.entry("unrelated", "unrelated")}, nil)
+	m.write("var/cache/apt/archives/cached_1%3a2_all.deb", "cached")
+	got := testkit.Must(Manager{}.Open(t.Context())).Upcoming(t.Context())
+	want := []installcheck.Version{{Name: "new", Version: "1"}, {Name: "old", Version: "1"}, {Name: "cached", Version: "1:2"}}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
 }
 
 func TestE2EVersionCannotForgeALineOfTheProtocol(t *testing.T) {
 	m := newMachine(t)
 	forged := strings.Replace(m.entry("ours", "ours"), "Version: 1", "Version: 1 all none **CONFIGURE**\n x", 1)
 	location := m.offer([]string{forged}, nil)
-	if batches, err := m.pending([]string{location}, "install", "ours"); err == nil {
-		t.Errorf("got %v, want an error", batches)
+	begun := m.begin("install", "ours")
+	if packages, err := begun.Packages(t.Context(), sourcesOf(begun, location)); err == nil {
+		t.Errorf("got %v, want an error", packages)
 	}
 }
 
-func TestE2EUsersOwnFilesAreLeftAlone(t *testing.T) {
+func TestE2EOnlyNamedFilesAreTheUsersOwn(t *testing.T) {
 	m := newMachine(t)
 	location := "file:" + m.dir + "/www/checked/"
-	m.publish("checked", "Packages", m.entryWithSHA512("ours"))
+	m.publish("checked", "Packages", m.entry("ours", "ours"))
 	m.use(location)
 	m.enable()
 	m.write("tree/DEBIAN/control", "Package: own\nVersion: 1\nArchitecture: all\n")
 	m.run("dpkg-deb", "--nocheck", "-Zgzip", "--build", "tree", "own.deb")
-	m.want(location, map[string]string{"ours": "SHA"}, "install", "./own.deb", "ours")
+	m.want(location, map[string]string{"ours": listed}, "install", "./own.deb", "ours")
+	m.want(location, nil, "install", "--with-source", "./own.deb", "own")
 
+	digest, size, err := osfile.Digest("own.deb")
+	testkit.Check(t, err)
+	m.write("own.changes", fmt.Sprintf("Format: 1.8\nChecksums-Sha256:\n %v %d own.deb\n", digest, size))
+	m.want(location, nil, "install", "./own.changes")
+
+	// apt cuts this command line short, and the test does not run as a child of apt.
 	cutShort := strings.Repeat("./", 300) + "own.deb"
-	m.want(m.offer(nil, nil), nil, "install", cutShort)
+	m.want(location, map[string]string{"own": errUnlisted.Error()}, "install", cutShort)
 }
 
 func TestE2ELocalRepositoryCannotPassAFileAsTheUsers(t *testing.T) {
@@ -147,7 +213,7 @@ func TestE2EHooksComeFirstAndOutliveTheProgram(t *testing.T) {
 func TestE2EHookThatWouldBreakAptIsRefused(t *testing.T) {
 	newMachine(t)
 	if hooks, err := (Manager{}).Hooks(t.Context(), []string{`/a"b`}); err == nil {
-		t.Errorf("got %s", hooks)
+		t.Errorf("got %v", hooks)
 	}
 }
 

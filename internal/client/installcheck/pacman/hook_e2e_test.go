@@ -3,6 +3,7 @@
 package pacman
 
 import (
+	"encoding/base64"
 	"net/http"
 	"path/filepath"
 	"testing"
@@ -72,8 +73,32 @@ var hookCases = map[string]func(m *machine){
 		} {
 			m.serve("checked", pkg{name: "tool", built: true, forge: forge})
 			m.refuses("pacman -S tool", reason)
-			m.sh(0, "pacman -S only-in-first only-in-last")
 		}
+	},
+	"a package of another repository that our key has signed": func(m *machine) {
+		const besideFile = "printf '" + ourSignature + "' >/var/cache/pacman/pkg/tool.first.pkg.tar.sig; "
+		m.serve("first", tool)
+		m.refuses("pacman -Sw tool; "+besideFile+"pacman -S tool", "signed "+ourSignature)
+
+		// The entry's signature hides the signature beside the file from pacman.
+		signedBy := func(who string) pkg {
+			return pkg{name: "tool", forge: []string{"%ARCH%", "%PGPSIG%\n" + base64.StdEncoding.EncodeToString([]byte(who)) + "\n\n%ARCH%"}}
+		}
+		m.serve("first", signedBy("by another key"))
+		m.installs("pacman -S tool", "first")
+		m.serve("first", signedBy(ourSignature))
+		m.refuses("rm /var/cache/pacman/pkg/*.sig; pacman -S tool", "signed "+ourSignature)
+
+		// The same file in the checked repository helps only if it has evidence.
+		m.serve("checked", pkg{name: "tool", origin: "first"})
+		m.refuses("pacman -S tool", "signed "+ourSignature)
+		m.serve("checked", pkg{name: "tool", origin: "first", built: true})
+		m.installs("pacman -S tool", "first", "verified tool")
+	},
+	"an unsigned database of another repository that only pacman accepts": func(m *machine) {
+		m.serve("first", pkg{name: "tool", forge: []string{"%FILENAME%", "%FILENAME%\ndecoy\n\n%FILENAME%"}})
+		m.refuses("pacman -S tool", "cannot be read")
+		m.sh(0, "pacman -S only-in-last")
 	},
 	"a package whose own name differs, which pacman refuses": func(m *machine) {
 		m.serve("checked", pkg{name: "tool", forge: []string{"tool-1-1", "decoy-1-1"}})
@@ -85,7 +110,6 @@ var hookCases = map[string]func(m *machine){
 		m.serve("checked", tool)
 		m.serve("last", tool)
 		m.installs("rm -r /srv/checked; pacman -Su last/tool", "last")
-		m.installs(": >/var/lib/pacman/sync/checked.db; pacman -Su tool", "last")
 	},
 	"other caches": func(m *machine) {
 		m.serve("checked", tool)

@@ -8,12 +8,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/words"
@@ -36,23 +39,58 @@ func TestMain(m *testing.M) {
 	}
 }
 
+// ourSignature stands for a signature by the key of the repository checked.
+const ourSignature = "by our key"
+
 // hook accepts a package of the repository checked if that serves a file named after its digest.
 func hook(ctx context.Context) error {
-	batches, err := Manager{}.Pending(ctx, os.Stdin, []string{"checked"})
-	for _, b := range batches {
-		for _, p := range b.Packages {
-			refusal := p.Err
-			if refusal == nil {
-				b.Mirror.Fetch(ctx, []string{p.SHA256.String()}, 100, func(_ string, _ []byte, err error) { refusal = err })
-			}
-			if refusal == nil {
-				fmt.Println("verified", p.Name)
-			} else {
-				err = errors.Join(err, b.Reconsider(p, fmt.Errorf("refused %s: %w", p.Path, refusal)))
-			}
+	t, err := Manager{}.Begin(ctx, os.Stdin)
+	if err != nil || t == nil {
+		return err
+	}
+	sources, err := sortSources(t)
+	if err != nil {
+		return err
+	}
+	packages, err := t.Packages(ctx, sources)
+	if err != nil {
+		return err
+	}
+	refused := map[*installcheck.Package]error{}
+	for _, p := range packages {
+		refusal := p.Err
+		if refusal == nil {
+			p.Listings[0].Index.Mirror.Fetch(ctx, []string{p.SHA256.String()}, 100, func(_ string, _ []byte, err error) { refusal = err })
+		}
+		if refusal == nil {
+			fmt.Println("verified", p.Name)
+		} else {
+			refused[p] = fmt.Errorf("refused %s: %w", p.Path, refusal)
 		}
 	}
-	return err
+	t.Reconsider(ctx, sources, refused)
+	return errors.Join(slices.Collect(maps.Values(refused))...)
+}
+
+// sortSources takes the database of the repository checked for verified if the strict parser reads it.
+func sortSources(s installcheck.Store) (installcheck.Sources, error) {
+	sources := installcheck.Sources{CheckForeign: func(signature []byte) error {
+		if string(signature) == ourSignature {
+			return errors.New("signed " + ourSignature)
+		}
+		return nil
+	}}
+	for _, x := range s.Indexes() {
+		if !x.IsAt("checked") {
+			sources.Others = append(sources.Others, x)
+			continue
+		}
+		if err := s.Read(x, nil, func(repoindex.Entry) error { return nil }); err != nil {
+			return sources, err
+		}
+		sources.Verified = append(sources.Verified, x)
+	}
+	return sources, nil
 }
 
 // pkg is a package and its entry. It installs /from/NAME, which contains its origin.
