@@ -25,7 +25,7 @@ func (c *Client) serving(ctx context.Context, root, suite string, sign func(*Cli
 	own.served.Prove = c.prover(c.Deadline).WithProof
 	result, err := sign(&own)
 	if errors.Is(err, ErrRefused) && ctx.Err() == nil { // the reason may be newer than the request
-		if err := own.served.Refresh(ctx, suite); err != nil {
+		if err := own.served.RefreshAndWarn(ctx, suite); err != nil {
 			c.Progress.Warnf("%v", err)
 		}
 	}
@@ -43,7 +43,8 @@ func (c *Client) serve(ctx context.Context, x *Index, as IndexName, bundle []byt
 	if err != nil {
 		return err
 	}
-	return AdviseRetry(c.served.Add(ctx, evidencedir.Index{Suite: as.Suite, Name: as.Index, SHA256: x.files[0].SHA256, Evidence: bundle, Packages: packages}))
+	signed := evidencedir.Index{Suite: as.Suite, Name: as.Index, SHA256: x.files[0].SHA256, Evidence: bundle, Packages: packages, Entries: x.Packages}
+	return AdviseRetry(c.served.Add(ctx, signed))
 }
 
 // servePublished completes the evidence of an index that needs no new signature.

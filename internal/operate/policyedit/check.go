@@ -135,7 +135,7 @@ func warnings(p policy.Policy, now attest.Time) []string {
 // ChangeWarnings returns what may surprise the admins who sign the later of two policies.
 func ChangeWarnings(before, after policy.Policy) []string {
 	all := slices.Concat(endingKeys(after), tagWarnings(&after, after.Issued), approvalWarnings(&after), changedUses(&before, &after))
-	all = slices.Concat(all, secureBootWarnings(&after), secureBootChanges(&before, &after))
+	all = slices.Concat(all, secureBootWarnings(&after), secureBootChanges(&before, &after), raisedThresholds(&before, &after))
 	if reflect.DeepEqual(before.Witnesses, after.Witnesses) {
 		return all
 	}
@@ -144,6 +144,30 @@ func ChangeWarnings(before, after policy.Policy) []string {
 			words.Count(after.Witnesses.Quorum, "cosignature"), words.Names(witnessKeys(&after))))
 	}
 	return append(all, witnessWarnings(after)...)
+}
+
+// raisedThresholds returns a warning for each suite whose packages an index may list, and whose threshold rises.
+func raisedThresholds(before, after *policy.Policy) (warnings []string) {
+	for _, suite := range after.Suites {
+		old, err := before.Suite(suite.Name)
+		if err == nil && suite.Threshold > old.Threshold && isListed(after, suite.Name) {
+			warnings = append(warnings, fmt.Sprintf("machines with reprosign-verify will refuse the packages of suite %s that fewer than %d operators built; "+
+				"the next reprosign publish names them, and reprosign submit --again has them rebuilt", suite.Name, suite.Threshold))
+		}
+	}
+	return warnings
+}
+
+// isListed reports whether an index takes the packages of a suite.
+func isListed(p *policy.Policy, suite string) bool {
+	for _, s := range p.Suites {
+		for _, x := range s.Indexes {
+			if s.Name == suite || slices.Contains(x.Also, suite) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // witnessWarnings returns what is weak about a policy's witnesses.

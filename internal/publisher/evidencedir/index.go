@@ -3,7 +3,6 @@ package evidencedir
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -49,10 +48,7 @@ func (u *update) add(ctx context.Context, x Index) error {
 		return err
 	}
 	u.inventory.replace(x.Name, next, u.dir.present, time.Now())
-	for _, name := range slices.Sorted(maps.Keys(u.inventory.Indexes)) {
-		u.warnOfProblems(name, u.inventory.Indexes[name])
-	}
-	u.warnOfExemptions(next)
+	u.warnOfRefusals(x.Entries)
 	return u.inventory.prune(u.dir, time.Now())
 }
 

@@ -26,9 +26,11 @@ const (
 // Without it all evidence is verified again. Evidence that it does not know is never deleted.
 type inventory struct {
 	// Policy is the one with which all evidence verifies, but for that of Invalid.
-	Policy  attest.Digest       `json:"policy,omitzero"`
-	Invalid set                 `json:"invalid"`
-	Indexes map[string]*listing `json:"indexes"`
+	Policy  attest.Digest `json:"policy,omitzero"`
+	Invalid set           `json:"invalid"`
+	// BelowThreshold has the files whose evidence verifies, but has fewer operators than Policy requires.
+	BelowThreshold set                 `json:"belowThreshold"`
+	Indexes        map[string]*listing `json:"indexes"`
 	// Unlisted says since when no index needs the evidence of a file.
 	Unlisted map[attest.Digest]time.Time `json:"unlisted"`
 }
@@ -53,6 +55,27 @@ func (v *inventory) needs(file attest.Digest) bool {
 		}
 	}
 	return false
+}
+
+// meetsThreshold reports whether an earlier run has seen enough operators in the evidence of a file.
+func (v *inventory) meetsThreshold(file attest.Digest) bool {
+	for _, l := range v.Indexes {
+		if l.Complete.has(file) {
+			return !v.BelowThreshold[file]
+		}
+	}
+	return false
+}
+
+// recordOperators records whether the evidence that some files now have is below the threshold.
+func (v *inventory) recordOperators(files []attest.Digest, belowThreshold bool) {
+	for _, file := range files {
+		if belowThreshold {
+			v.BelowThreshold[file] = true
+		} else {
+			delete(v.BelowThreshold, file)
+		}
+	}
 }
 
 // replace records the next version of an index, and when files with evidence have left it.
@@ -81,6 +104,7 @@ func (v *inventory) prune(dir *directory, now time.Time) error {
 		}
 		delete(v.Unlisted, file)
 		delete(v.Invalid, file)
+		delete(v.BelowThreshold, file)
 	}
 	return nil
 }
@@ -90,7 +114,12 @@ func parseInventory(data []byte) *inventory {
 	var v inventory
 	err := json.Unmarshal(data, &v)
 	if err != nil || v.Invalid == nil || v.Indexes == nil || v.Unlisted == nil || slices.Contains(slices.Collect(maps.Values(v.Indexes)), nil) {
-		return &inventory{Invalid: set{}, Indexes: map[string]*listing{}, Unlisted: map[attest.Digest]time.Time{}}
+		return &inventory{Invalid: set{}, BelowThreshold: set{}, Indexes: map[string]*listing{}, Unlisted: map[attest.Digest]time.Time{}}
+	}
+	if v.BelowThreshold == nil {
+		// An earlier version wrote it, and counted no operators. So all evidence is verified once more.
+		v.BelowThreshold = set{}
+		v.Policy = attest.Digest{}
 	}
 	return &v
 }

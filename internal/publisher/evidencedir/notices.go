@@ -58,26 +58,25 @@ func encodeNewest(n repoevidence.Notices) (data []byte, omitted int, err error) 
 	}
 }
 
-// warnOfExemptions tells of listed packages whose exemption the signer counts, and clients do not.
-func (u *update) warnOfExemptions(l *listing) {
-	now := attest.At(time.Now())
+// exemptions has an entry for each listed file that depends on an exemption. It is nil if clients count
+// the exemption, and otherwise says why only the signer does.
+func (u *update) exemptions() map[attest.Digest]error {
 	var known repoevidence.Known
-	exempt := set{}
+	var files []attest.Digest
 	for _, e := range u.notices.Approvals {
 		a, err := attest.ParseApproval(e.Payload)
 		if err != nil || a.Kind != attest.ApprovalListing {
 			continue
 		}
 		known.Exemptions = append(known.Exemptions, e)
-		for _, file := range a.Digests {
-			if l.needs(file) && !u.valid(file) {
-				exempt[file] = true
-			}
+		files = append(files, a.Digests...)
+	}
+	now := attest.At(time.Now())
+	all := map[attest.Digest]error{}
+	for _, file := range inOrder(files) {
+		if u.inventory.needs(file) && !u.acceptable(file) {
+			_, all[file] = known.Exemption(file, u.chain.Newest().Admins, now)
 		}
 	}
-	for _, file := range exempt.sorted() {
-		if _, err := known.Exemption(file, u.chain.Newest().Admins, now); err != nil {
-			u.warnf("machines with reprosign-verify refuse the package with the SHA-256 %v: %v. Have the admins run reprosign index exempt again, or remove it", file, err)
-		}
-	}
+	return all
 }

@@ -54,7 +54,7 @@ func (u *update) awaitDecisions(ctx context.Context, suites []string, files []at
 			return nil, err
 		}
 		maps.Copy(all, found)
-		files = slices.DeleteFunc(slices.Clone(files), func(file attest.Digest) bool { return !all.waiting(file) || u.valid(file) })
+		files = slices.DeleteFunc(slices.Clone(files), func(file attest.Digest) bool { return !all.waiting(file) || u.acceptable(file) })
 		if len(files) == 0 || time.Now().After(end) {
 			return all, nil
 		}
@@ -65,8 +65,8 @@ func (u *update) awaitDecisions(ctx context.Context, suites []string, files []at
 	}
 }
 
-// supply gives each file the evidence of its best decision that verifies. If there is none, the file
-// keeps what it has.
+// supply gives each file the evidence of its best decision that verifies, and prefers a decision with
+// enough operators. If none verifies, the file keeps what it has.
 func (u *update) supply(ctx context.Context, all decisions) error {
 	for file := range all {
 		u.problems[file] = errStopped // until evidence is stored, or fails for a reason of its own
@@ -74,7 +74,8 @@ func (u *update) supply(ctx context.Context, all decisions) error {
 	for rank := range bus.MaxDecisions {
 		releases := map[attest.Digest][]attest.Digest{}
 		for file, d := range all {
-			if u.problems[file] != nil && rank < len(d) && d[rank].Evidence == bus.EvidenceReady {
+			lacking := u.problems[file] != nil || !u.acceptable(file)
+			if lacking && rank < len(d) && d[rank].Evidence == bus.EvidenceReady {
 				releases[d[rank].Release] = append(releases[d[rank].Release], file)
 			}
 		}
@@ -104,7 +105,14 @@ func (u *update) fetchRelease(ctx context.Context, release attest.Digest, files 
 	var lacking []attest.Digest
 	for _, group := range u.dir.linked(files) {
 		f, err := u.dir.read(group[0])
-		if err != nil || f.Release == nil || f.Release.Opening.Digest() != release || !u.keep(group) {
+		if err != nil || f.Release == nil {
+			lacking = append(lacking, group...)
+			continue
+		}
+		if err := u.recount(ctx, group); err != nil {
+			return err
+		}
+		if f.Release.Opening.Digest() != release || !u.keep(group) {
 			lacking = append(lacking, group...)
 		}
 	}
@@ -116,6 +124,18 @@ func (u *update) fetchRelease(ctx context.Context, release attest.Digest, files 
 		return u.giveUp(ctx, lacking, err)
 	}
 	return u.store(ctx, reply.Evidence, lacking)
+}
+
+// recount reviews the evidence that some files share, unless it is known to have enough operators.
+// A run that was killed may have written evidence that the inventory does not describe.
+func (u *update) recount(ctx context.Context, files []attest.Digest) error {
+	u.mu.Lock()
+	inDoubt := slices.ContainsFunc(files, func(file attest.Digest) bool { return !u.inventory.meetsThreshold(file) })
+	u.mu.Unlock()
+	if !inDoubt {
+		return nil
+	}
+	return u.review(ctx, files)
 }
 
 // keep leaves files with the evidence that they have, and reports whether all of it is valid.
@@ -133,4 +153,9 @@ func (u *update) keep(files []attest.Digest) bool {
 
 func (u *update) valid(file attest.Digest) bool {
 	return u.dir.present[file] && !u.inventory.Invalid[file]
+}
+
+// acceptable reports whether clients accept the evidence of a file.
+func (u *update) acceptable(file attest.Digest) bool {
+	return u.valid(file) && !u.inventory.BelowThreshold[file]
 }

@@ -3,6 +3,10 @@ package evidencedir
 import (
 	"context"
 	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
@@ -10,11 +14,16 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// Why a file has no valid evidence, besides the errors of verification.
+// mostNamed bounds the packages that one warning names.
+const mostNamed = 20
+
+// Why clients refuse a file, besides the errors of verification.
 var (
 	errWaiting = errors.New("its release is decided, but not signed yet")
 	errStopped = errors.New("its release ended before it was signed")
 	errInvalid = errors.New("its evidence does not verify with the newest policy")
+
+	errBelowThreshold = errors.New("fewer operators built it than the newest policy requires")
 )
 
 // giveUp records why files get no evidence. It returns the error if trying again can help.
@@ -30,31 +39,69 @@ func (u *update) giveUp(ctx context.Context, files []attest.Digest, why error) e
 	return nil
 }
 
-// warnOfProblems tells what clients of an index will refuse for its evidence.
-func (u *update) warnOfProblems(name string, l *listing) {
-	if why := u.problems[l.Index]; why != nil {
-		u.warnf("machines with reprosign-verify refuse index %s: %v; publish it again", name, why)
-	}
-	waiting := set{}
-	failed := set{}
-	for file, why := range u.problems {
-		switch {
-		case file == l.Index || !l.needs(file):
-		case errors.Is(why, errWaiting):
-			waiting[file] = true
-		default:
-			failed[file] = true
+// warnOfRefusals tells what clients will refuse in each index of the suite. entries may be nil.
+func (u *update) warnOfRefusals(entries Entries) {
+	exemptions := u.exemptions()
+	for _, index := range slices.Sorted(maps.Keys(u.inventory.Indexes)) {
+		l := u.inventory.Indexes[index]
+		if why := u.problems[l.Index]; why != nil {
+			u.warnf("machines with reprosign-verify refuse index %s: %v; publish it again", index, why)
+		}
+		byAdvice := map[string]refusals{}
+		for file, why := range u.refusedIn(l, exemptions) {
+			advice := adviceOn(why, exemptions[file])
+			if byAdvice[advice] == nil {
+				byAdvice[advice] = refusals{}
+			}
+			byAdvice[advice][file] = why
+		}
+		for _, advice := range slices.Sorted(maps.Keys(byAdvice)) {
+			u.warnf("machines with reprosign-verify refuse %s. %s, and publish again", u.describe(index, byAdvice[advice], entries), advice)
 		}
 	}
-	u.warnOfPackages(name, waiting, "Wait for it with reprosign wait SHA256")
-	u.warnOfPackages(name, failed, "Submit their sources again or remove them")
 }
 
-func (u *update) warnOfPackages(index string, files set, advice string) {
-	if len(files) == 0 {
-		return
+// refusals says why clients refuse each of some packages.
+type refusals map[attest.Digest]error
+
+// refusedIn returns the packages of an index that clients refuse for their evidence or their exemption.
+func (u *update) refusedIn(l *listing, exemptions map[attest.Digest]error) refusals {
+	refused := refusals{}
+	for file := range u.inventory.BelowThreshold {
+		refused[file] = errBelowThreshold
 	}
-	first := files.sorted()[0]
-	u.warnf("machines with reprosign-verify refuse %s of index %s, such as that with the SHA-256 %v: %v. %s, and publish again",
-		words.Count(len(files), "package"), index, first, u.problems[first], advice)
+	maps.Copy(refused, u.problems)
+	maps.Copy(refused, exemptions) // an exemption that counts takes the reason away
+	maps.DeleteFunc(refused, func(file attest.Digest, why error) bool { return why == nil || file == l.Index || !l.needs(file) })
+	return refused
+}
+
+// adviceOn returns the next step for packages that are refused for a reason.
+func adviceOn(why, ofExemption error) string {
+	switch {
+	case ofExemption != nil:
+		return "Have the admins run reprosign index exempt again or remove the packages"
+	case errors.Is(why, errWaiting):
+		return "Wait for the packages with reprosign wait FILE"
+	case errors.Is(why, errBelowThreshold):
+		return "Have the packages rebuilt with reprosign submit SOURCE --again --wait, or exempt or remove them"
+	default:
+		return "Submit their sources with reprosign submit SOURCE --again --wait or remove the packages"
+	}
+}
+
+// describe names some of the refused packages, and gives the reason for the first.
+func (u *update) describe(index string, refused refusals, entries Entries) string {
+	files := inOrder(slices.Collect(maps.Keys(refused)))
+	named := files[:min(len(files), mostNamed)]
+	names := u.namesOf(named, entries)
+	slices.SortFunc(named, func(a, b attest.Digest) int { return strings.Compare(names[a], names[b]) })
+	var list []string
+	for _, file := range named {
+		list = append(list, names[file])
+	}
+	if more := len(files) - len(named); more > 0 {
+		list = append(list, fmt.Sprintf("%d more", more))
+	}
+	return fmt.Sprintf("%s of index %s: %s. Reason for %s: %v", words.Count(len(files), "package"), index, words.And(list), list[0], refused[named[0]])
 }

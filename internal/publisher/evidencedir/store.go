@@ -10,19 +10,27 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/format/evidencefile"
+	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
 // atOnce bounds the evidence that is in memory at one time.
 const atOnce = 4
 
-// store writes the evidence of some files if it verifies, and else records why not.
+// finding is what verified evidence says.
+type finding struct {
+	about          []attest.Digest // all its files
+	belowThreshold bool            // clients require more operators than it has
+}
+
+// store writes the evidence of some files if it verifies, and else records why not. Evidence that is
+// below the threshold never replaces valid evidence, because clients would gain nothing.
 func (u *update) store(ctx context.Context, data []byte, files []attest.Digest) error {
-	var about []attest.Digest
+	var found finding
 	var verified []byte
 	_, err := u.Prove(ctx, data, func(data []byte) (err error) {
 		var f *evidencefile.File
 		if f, verified, err = withShortProof(data); err == nil {
-			about, err = u.verify(f, files)
+			found, err = u.verify(f, files)
 		}
 		return err
 	})
@@ -31,9 +39,14 @@ func (u *update) store(ctx context.Context, data []byte, files []attest.Digest) 
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if err := u.dir.write(verified, files, about); err != nil {
+	replaced := files
+	if found.belowThreshold {
+		replaced = slices.DeleteFunc(slices.Clone(files), u.valid)
+	}
+	if err := u.dir.write(verified, replaced, found.about); err != nil {
 		return err
 	}
+	u.inventory.recordOperators(replaced, found.belowThreshold)
 	for _, file := range files {
 		delete(u.problems, file)
 		delete(u.inventory.Invalid, file)
@@ -53,34 +66,36 @@ func withShortProof(data []byte) (*evidencefile.File, []byte, error) {
 	return f, data, err
 }
 
-// verify verifies with the newest policy that evidence is about some files. It returns all that it is about.
-func (u *update) verify(f *evidencefile.File, files []attest.Digest) (about []attest.Digest, _ error) {
+// verify verifies with the newest policy that evidence is about some files.
+func (u *update) verify(f *evidencefile.File, files []attest.Digest) (finding, error) {
+	var found finding
 	var suite string
 	switch {
 	case f.Index != nil:
 		r, err := evidence.VerifyIndex(f.Index, u.newest)
 		if err != nil {
-			return nil, err
+			return finding{}, err
 		}
 		suite = r.Request.Suite
-		about = append(about, r.Request.File.SHA256)
+		found.about = append(found.about, r.Request.File.SHA256)
 	case f.Release != nil:
 		r, err := u.batch.Verify(f.Release)
 		if err != nil {
-			return nil, err
+			return finding{}, err
 		}
 		suite = r.Request.Suite
+		found.belowThreshold = len(r.Operators) < repoevidence.RequiredOperators(&u.chain.Newest().Policy, u.dir.suite, suite)
 		for _, a := range r.Decision.Files() {
-			about = append(about, a.SHA256)
+			found.about = append(found.about, a.SHA256)
 		}
 	}
-	if slices.ContainsFunc(files, func(file attest.Digest) bool { return !slices.Contains(about, file) }) {
-		return nil, fmt.Errorf("%w: it is about other files", evidence.ErrNotVerified)
+	if slices.ContainsFunc(files, func(file attest.Digest) bool { return !slices.Contains(found.about, file) }) {
+		return finding{}, fmt.Errorf("%w: it is about other files", evidence.ErrNotVerified)
 	}
 	if !slices.Contains(u.suites(""), suite) {
-		return nil, fmt.Errorf("%w: it is of suite %s, whose decisions do not count here", evidence.ErrNotVerified, suite)
+		return finding{}, fmt.Errorf("%w: it is of suite %s, whose decisions do not count here", evidence.ErrNotVerified, suite)
 	}
-	return about, nil
+	return found, nil
 }
 
 // each calls do for several items at once, until the first error, and shows how far it is.

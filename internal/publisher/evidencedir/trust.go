@@ -68,6 +68,7 @@ func (u *update) repair(ctx context.Context) error {
 	}
 	u.inventory.Policy = attest.Digest{} // until the repair is complete
 	clear(u.inventory.Invalid)
+	clear(u.inventory.BelowThreshold)
 	clear(u.problems)
 	if err := each(ctx, u, "verifying evidence with the newest policy", u.dir.linked(u.dir.present.sorted()), u.review); err != nil {
 		return err
@@ -90,12 +91,15 @@ func (u *update) repair(ctx context.Context) error {
 	return u.save()
 }
 
-// review marks the evidence that some files share as invalid, unless it verifies. That of an index
-// is replaced at once.
+// review records whether the evidence that some files share verifies, and whether it has enough
+// operators. Invalid evidence of an index is replaced at once.
 func (u *update) review(ctx context.Context, files []attest.Digest) error {
 	f, unreadable := u.dir.read(files[0])
 	if unreadable == nil {
-		if _, err := u.verify(f, files); err == nil {
+		if found, err := u.verify(f, files); err == nil {
+			u.mu.Lock()
+			defer u.mu.Unlock()
+			u.inventory.recordOperators(files, found.belowThreshold)
 			return nil
 		}
 	}

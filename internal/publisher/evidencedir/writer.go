@@ -5,7 +5,8 @@
 // index. Both can be repeated after an interruption, and wait for other writers of the suite.
 //
 // An error says that the directory is not ready, and that a later call can succeed. Evidence that does
-// not exist or does not verify is only a warning, so that one package cannot block a repository.
+// not exist, does not verify or has too few operators is only a warning, so that one package cannot
+// block a repository.
 package evidencedir
 
 import (
@@ -55,6 +56,7 @@ type Index struct {
 	SHA256      attest.Digest
 	Evidence    []byte
 	Packages    []attest.Digest // in any order; sorted is quickest
+	Entries     Entries         // read only to name refused packages that have no evidence
 }
 
 // update is a change of the directory of one suite, under its lock.
@@ -82,6 +84,25 @@ func (w *Writer) Refresh(ctx context.Context, suite string) error {
 		return nil
 	}
 	return w.change(ctx, dir, func(u *update) error { return u.advanceTrust(ctx) })
+}
+
+// RefreshAndWarn is [Writer.Refresh] for a run that adds no index. Like [Writer.Add], it names the
+// packages that clients refuse.
+func (w *Writer) RefreshAndWarn(ctx context.Context, suite string) error {
+	dir := &directory{root: w.Root, suite: suite}
+	if !osfile.Exists(dir.path()) {
+		return nil
+	}
+	return w.change(ctx, dir, func(u *update) error {
+		if err := u.advanceTrust(ctx); err != nil {
+			return err
+		}
+		if err := u.repair(ctx); err != nil {
+			return err
+		}
+		u.warnOfRefusals(nil)
+		return nil
+	})
 }
 
 // Add is [Writer.Refresh], and also writes the evidence of an index and its packages. It deletes

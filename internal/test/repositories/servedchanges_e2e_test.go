@@ -103,6 +103,7 @@ func TestE2ENoticesReachTheRepositoryAlthoughItsIndexIsRefused(t *testing.T) {
 	})
 	s.sign(nil, "aa", "blob")
 	s.wantWarning("index exempt again")
+	s.wantWarning("blob_1.0_amd64.deb")
 }
 
 func TestE2EServedEvidenceIsRepairedBeforeTheTrustFileChanges(t *testing.T) {

@@ -1,0 +1,35 @@
+package policyedit_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+)
+
+func TestAdminsAreWarnedThatAHigherThresholdRefusesListedPackages(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		index  policy.IndexFormat
+		change int
+		warned bool
+	}{
+		"a higher threshold":       {policy.IndexApt, 1, true},
+		"the same threshold":       {policy.IndexApt, 0, false},
+		"a lower threshold":        {policy.IndexApt, -1, false},
+		"a suite without an index": {"", 1, false},
+	} {
+		before := evidencetest.New(t, evidencetest.Options{Index: c.index}).Policy
+		after := before
+		after.Suites = slices.Clone(before.Suites)
+		after.Suites[0].Threshold += c.change
+		warnings := fmt.Sprint(policyedit.ChangeWarnings(before, after))
+		if strings.Contains(warnings, "will refuse the packages of suite stable") != c.warned {
+			t.Errorf("%s: the warnings are %s", name, warnings)
+		}
+	}
+}
