@@ -2,7 +2,9 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -11,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/client/enrol"
 	"github.com/reprosign/reprosign/internal/client/export"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
@@ -90,6 +93,9 @@ func (a *app) trustExportCommand() *cobra.Command {
   tlog-policy            the log and its witnesses (C2SP tlog-policy), for tools that check tlog-proofs
   README                 what a check with each tool proves, and what it does not
 
+On standard error the command prints the checksum of the trust file. For each index, it also prints the lines with
+which users add the repository and enable reprosign-verify. The README has the same lines.
+
 The newest policy that follows from the trust file is exported. The command asks the dashboard or the coordinator
 for it, if the settings name one. Earlier policies also come from files policy*.json in the current directory and
 beside the trust file.
@@ -121,6 +127,7 @@ Distribute these files over a channel that people already trust, and never toget
 		if r.Version != "" {
 			a.Hintf("the keyring packages have version %s; if that is new, build and publish them", r.Version)
 		}
+		a.hintUsers(r.Users)
 		return nil
 	})
 	cmd.Flags().StringArrayVar(&options.Certificates, "certificate", nil, "file with an OpenPGP or X.509 certificate; may be given several times")
@@ -130,6 +137,24 @@ Distribute these files over a channel that people already trust, and never toget
 	to.define(cmd)
 	a.addSettingFlags(cmd, append(busSettings, "trust", "dashboard")...)
 	return cmd
+}
+
+// hintUsers prints the lines for users without a prefix, so that they can be pasted. They go to standard
+// error, because scripts read the list of files.
+func (a *app) hintUsers(users enrol.Instructions) {
+	a.Hintf("%s", users.Checksum)
+	if len(users.Repositories) == 0 {
+		return
+	}
+	a.Hintf("reprosign-verify enable prints that checksum too; give users the checksum and these files over a channel other than the repository's server")
+	a.Hintf("to check packages at install time, users set repository=URL, and run these lines as root beside the files:")
+	for _, r := range users.Repositories {
+		fmt.Fprintf(a.Stderr, "\n# %s\n", r.Title)
+		for _, note := range r.Notes {
+			fmt.Fprintf(a.Stderr, "# %s\n", note)
+		}
+		fmt.Fprintln(a.Stderr, strings.Join(r.Lines, "\n"))
+	}
 }
 
 // exportTrust exports with the trust file and the servers of the settings.

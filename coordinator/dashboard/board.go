@@ -115,7 +115,7 @@ func (b *Board) Handler() http.Handler {
 	b.serve(mux, "/releases/{id}/comparisons/{number}", download, b.comparison)
 	b.serve(mux, "/releases/{id}/environment", b.page("environment"), b.environment)
 	b.serve(mux, "/releases/{id}/files/{sha256}", b.buildFile, nothing)
-	b.serve(mux, "/indexes", b.page("indexes"), b.indexes)
+	b.serve(mux, "/indexes", b.page("indexes"), b.repositories)
 	b.serve(mux, "/approvals", b.page("approvals"), b.approvals)
 	b.serve(mux, "/approvals/{approval}", b.page("approval"), b.approval)
 	b.serve(mux, "/approvals/{approval}/{file}", download, b.approvalSignature)

@@ -5,7 +5,9 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/client/enrol"
 )
 
 const (
@@ -28,19 +30,45 @@ func (Indexes) Soon(e coordinator.Exemption) bool { return endsSoon(e) }
 
 func endsSoon(e coordinator.Exemption) bool { return e.Until < attest.At(time.Now()).Add(notice) }
 
-func (b *Board) indexes(r *http.Request) (any, error) {
+// repositoriesPage is the page about indexes. Its JSON has only the decisions.
+type repositoriesPage struct {
+	Decisions Indexes
+	Users     enrol.Instructions
+}
+
+func (b *Board) repositories(r *http.Request) (any, error) {
+	decisions, err := b.readIndexes(r)
+	if err != nil {
+		return nil, err
+	}
+	page := repositoriesPage{Decisions: decisions}
+	policies, err := b.reader.Policies(r.Context())
+	if err != nil || len(policies) == 0 {
+		return page, err
+	}
+	newest := policies[0]
+	if _, err := b.policies.parse(newest); err != nil { // its error says that this program is outdated
+		return nil, err
+	}
+	page.Users, err = enrol.For(evidence.Trust{Policy: newest})
+	return page, err
+}
+
+func (b *Board) indexes(r *http.Request) (any, error) { return b.readIndexes(r) }
+
+func (b *Board) readIndexes(r *http.Request) (Indexes, error) {
 	page := Indexes{Schema: "reprosign.indexes.v1"}
 	var err error
 	if page.Indexes, err = b.reader.Indexes(r.Context(), mostIndexes); err != nil {
-		return nil, err
+		return Indexes{}, err
 	}
 	for i, v := range page.Indexes {
 		if page.Indexes[i].Insecure, err = b.marks.insecure(r.Context(), v.Policy); err != nil {
-			return nil, err
+			return Indexes{}, err
 		}
 	}
 	if page.Withdrawn, err = b.withdrawals.FileWithdrawals(r.Context(), attest.Digest{}, mostWithdrawn); err != nil {
-		return nil, err
+		return Indexes{}, err
 	}
 	page.Exemptions, err = b.reader.Exemptions(r.Context())
 	return page, err

@@ -5,6 +5,9 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -40,4 +43,24 @@ func TestEveryPageSaysWhatIsExemptAndWhatSoonEnds(t *testing.T) {
 	for _, path := range pages {
 		wantText(t, h.page(path), `<a href="/indexes#exempt">2 files</a> from the rules of repositories. <b>This ends soon for 1 of them.</b>`)
 	}
+}
+
+func TestThePageOfRepositoriesHasTheLinesForUsersAsText(t *testing.T) {
+	t.Parallel()
+	h := houseOf(t, storetest.Borrow(t), evidencetest.Options{Index: policy.IndexApt}, func(p *policy.Policy) {
+		p.Suites[0].Indexes[0].PublishedAs = "<i>$(id)"
+	})
+	page := h.page("/indexes")
+	wantText(t, page,
+		`"${repository:?}" '<i>$(id)' >/etc/apt/sources.list.d/`,
+		`reprosign-verify enable log-example-org-stable-main --apt "${repository:?}" --trust trust.json`,
+		"the trust file has policy 1 with the checksum "+h.world.Version.Digest.String(),
+		"over a channel other than the repository's server",
+		"packages that were not rebuilt")
+	refuseText(t, page, "<i>")
+}
+
+func TestThePageOfRepositoriesHasNoLinesForAPolicyWithoutIndexes(t *testing.T) {
+	t.Parallel()
+	refuseText(t, newHouse(t).page("/indexes"), "reprosign-verify", "#enable")
 }

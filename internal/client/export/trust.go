@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/client/enrol"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/client/verify"
 )
@@ -55,6 +56,7 @@ type Exported struct {
 	Policy  *policy.Version // the newest one
 	Version string          // of the keyring packages; empty if there are none
 	Files   []File
+	Users   enrol.Instructions // as in the README
 }
 
 // Trust writes the newest policy that follows from a trust file, and the keys of all policies, to a
@@ -78,10 +80,14 @@ func Trust(ctx context.Context, trust evidence.Trust, o Options) (*Exported, err
 	if k.foreign {
 		before.Packages = edition{}
 	}
+	users, err := enrol.For(k.trust)
+	if err != nil {
+		return nil, err
+	}
 	var c collection
-	k.addFiles(&c, o.LogURL)
+	k.addFiles(&c, o.LogURL, users)
 	k.addArchives(&c, o)
-	result := &Exported{Policy: k.policy}
+	result := &Exported{Policy: k.policy, Users: users}
 	now := before.Packages
 	if p := k.withoutApproved().packages(cmp.Or(o.Keyring, now.Name), o.Warn); p != nil {
 		now = p.add(&c, now)
@@ -184,7 +190,7 @@ func newKeys(p *policies, o Options) (*keys, error) {
 }
 
 // addFiles adds all but the keyring packages.
-func (k *keys) addFiles(c *collection, logURL string) {
+func (k *keys) addFiles(c *collection, logURL string, users enrol.Instructions) {
 	c.encode(trustFile, k.trust.Encode)
 	for _, v := range k.policies {
 		c.encode(fmt.Sprintf("policies/%d.json", v.Serial), v.Envelope.Encode)
@@ -197,7 +203,7 @@ func (k *keys) addFiles(c *collection, logURL string) {
 		signer = cmp.Or(signer, name)
 	}
 	c.encode("tlog-policy", k.tlogPolicy(logURL).Marshal)
-	k.addReadme(c, signer, k.addKeyrings(c))
+	k.addReadme(c, signer, k.addKeyrings(c), users)
 	k.addKeyFiles(c)
 	k.addPrimaryKeys(c)
 	k.addSecureBoot(c)
@@ -229,7 +235,7 @@ func (k *keys) tlogPolicy(logURL string) translog.TLogPolicy {
 }
 
 // addReadme uses the names of a signer's file and of a keyring in its examples, if there are any.
-func (k *keys) addReadme(to *collection, signer, keyring string) {
+func (k *keys) addReadme(to *collection, signer, keyring string, users enrol.Instructions) {
 	approved, _ := k.history.split()
 	to.render("README", "README", struct {
 		Origin          string
@@ -243,6 +249,7 @@ func (k *keys) addReadme(to *collection, signer, keyring string) {
 		Approved        bool
 		SecureBoot      bool
 		Signer, Keyring string
+		Users           enrol.Instructions
 	}{
 		Origin: k.policy.Log.Origin, Serial: k.policy.Serial, Digest: k.policy.Digest, Expires: k.policy.Expires,
 		Witnesses: k.witnesses.Names(), Quorum: k.witnesses.Quorum,
@@ -251,6 +258,7 @@ func (k *keys) addReadme(to *collection, signer, keyring string) {
 		Approved:    len(approved) > 0,
 		SecureBoot:  len(k.boot) > 0,
 		Signer:      cmp.Or(signer, "statement-SIGNER.pub"), Keyring: cmp.Or(keyring, "SUITE.pgp"),
+		Users: users,
 	})
 }
 

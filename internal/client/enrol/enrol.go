@@ -1,0 +1,152 @@
+// Package enrol writes the lines with which users add a repository to their machine, and have
+// reprosign-verify check its packages. reprosign trust export and the dashboard both show them.
+package enrol
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/client/verify"
+)
+
+// repositoryURL stands for the URL, which no policy has. A shell runs no command that needs it while
+// the variable is empty.
+const repositoryURL = `"${repository:?}"`
+
+// Instructions are what the users of a policy's repositories need.
+type Instructions struct {
+	// Checksum is the line that reprosign-verify enable prints for the same trust file.
+	Checksum     string
+	Repositories []Repository // one for each index of the policy
+}
+
+// Repository has the instructions for one index.
+type Repository struct {
+	Title string // such as "apt, index main of suite stable"
+	// Lines are for a shell of root, in a directory with the files of reprosign trust export. The
+	// variable repository must have the URL.
+	Lines []string
+	Notes []string // sentences
+}
+
+// For returns the instructions for the pinned policy of a trust file.
+func For(trust evidence.Trust) (Instructions, error) {
+	newest, _, err := trust.Pinned()
+	if err != nil {
+		return Instructions{}, err
+	}
+	checksum, err := verify.TrustChecksum(trust)
+	if err != nil {
+		return Instructions{}, err
+	}
+	all := Instructions{Checksum: fmt.Sprintf("the trust file has policy %d with the checksum %v", newest.Serial, checksum)}
+	for _, suite := range newest.Suites {
+		for _, x := range suite.Indexes {
+			all.Repositories = append(all.Repositories, index{x, suite, &newest.Policy}.repository())
+		}
+	}
+	return all, nil
+}
+
+// index is an index with its place in a policy.
+type index struct {
+	policy.Index
+
+	suite  policy.Suite
+	policy *policy.Policy
+}
+
+func (x index) repository() Repository {
+	r := Repository{Title: fmt.Sprintf("%s, index %s of suite %s", x.Format, x.Name, x.suite.Name)}
+	switch x.Format {
+	case policy.IndexApt:
+		r.Lines = x.aptLines()
+	case policy.IndexPacman:
+		r.Lines = x.pacmanLines()
+	}
+	if x.Rule != attest.IndexAll {
+		r.Notes = append(r.Notes, fmt.Sprintf("Under the rule %q, this index may list packages that were not rebuilt. reprosign-verify refuses those packages.", x.Rule))
+	}
+	return r
+}
+
+func (x index) aptLines() []string {
+	keyring := "/etc/apt/keyrings/" + x.localName() + ".gpg"
+	sources := "/etc/apt/sources.list.d/" + x.localName() + ".list"
+	entry := "deb [signed-by=" + keyring + `] %s %s main\n`
+	distribution := cmp.Or(x.PublishedAs, x.suite.Name)
+	return []string{
+		words.Shell("install", "-D", "-m", "644", x.certificateFile(), keyring),
+		fmt.Sprintf("printf %s %s %s >%s", words.Shell(entry), repositoryURL, words.Shell(distribution), sources),
+		x.enableLine("--apt " + repositoryURL),
+		"apt-get update",
+	}
+}
+
+func (x index) pacmanLines() []string {
+	const (
+		config  = "/etc/pacman.conf"
+		section = `\n%s\nSigLevel = PackageNever DatabaseRequired\nServer = %s\n`
+	)
+	database := cmp.Or(x.PublishedAs, x.Name)
+	heading := words.Shell("[" + database + "]")
+	return []string{
+		words.Shell("pacman-key", "--add", x.certificateFile()),
+		"pacman-key --lsign-key " + words.Shell(x.fingerprints()...),
+		// pacman refuses a second section of the same name.
+		fmt.Sprintf("grep -qxF %s %s || printf %s %[1]s %[4]s >>%[2]s", heading, config, words.Shell(section), repositoryURL),
+		x.enableLine(words.Shell("--pacman", database)),
+		"pacman -Sy",
+	}
+}
+
+// enableLine takes the flag that names the repository, as a shell reads it.
+func (x index) enableLine(location string) string {
+	line := "reprosign-verify enable " + x.localName() + " " + location
+	if x.sharesFormat() {
+		line += " " + words.Shell("--suite", x.suite.Name)
+	}
+	return line + " --trust trust.json"
+}
+
+// sharesFormat reports whether another suite has an index of this format, so that enable cannot find the suite.
+func (x index) sharesFormat() bool {
+	for _, suite := range x.policy.Suites {
+		if suite.Name != x.suite.Name && slices.ContainsFunc(suite.Indexes, func(other policy.Index) bool { return other.Format == x.Format }) {
+			return true
+		}
+	}
+	return false
+}
+
+// certificateFile returns the name under which reprosign trust export writes the certificates of the index.
+func (x index) certificateFile() string { return x.suite.Name + "." + x.Name + ".pgp" }
+
+// fingerprints returns the keys that sign the index. gpg finds a certificate by a subkey too.
+func (x index) fingerprints() (all []string) {
+	for _, c := range x.suite.Certificates {
+		if c.Use == policy.UseIndex && c.Index == x.Name {
+			all = append(all, c.Fingerprint)
+		}
+	}
+	return all
+}
+
+// localName returns the name of the repository on a user's machine. It passes [attest.CheckName], and
+// has the log's name because a machine may use the repositories of several installations.
+func (x index) localName() string {
+	full := x.policy.Log.Origin + "." + x.suite.Name + "." + x.Name
+	name := strings.ReplaceAll(full, ".", "-")
+	// A digest keeps names apart that are cut, or that would be equal: suite a-b with index c, and suite a with index b-c.
+	if len(name) <= attest.MaxName && !strings.Contains(x.Name, "-") {
+		return name
+	}
+	ending := "-" + attest.SHA256([]byte(full)).String()[:8]
+	return name[:min(len(name), attest.MaxName-len(ending))] + ending
+}
