@@ -60,7 +60,7 @@ func (a *app) printStatus(s *installcheck.Status) {
 		otherwise = "reported, and installed"
 	}
 	a.Printf("%s: %s repository %s, suite %s", s.Name, s.Manager, s.Location, s.Suite)
-	a.Printf("  trusts policy %d of %s", s.Policy, s.Log)
+	a.Printf("  trusts policy %d of %s, with the checksum %v", s.Policy, s.Log, s.Checksum)
 	a.Printf("  requires %s; a package that falls short is %s", required, otherwise)
 	for _, file := range s.Allowed {
 		a.Printf("  allows the file %v", file)

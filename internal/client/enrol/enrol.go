@@ -30,7 +30,8 @@ type Instructions struct {
 type Repository struct {
 	Title string // such as "apt, index main of suite stable"
 	// Lines are for a shell of root, in a directory with the files of reprosign trust export. The
-	// variable repository must have the URL.
+	// variable repository must have the URL. The last line enables the check, so that a script fails if
+	// the machine is left without it.
 	Lines []string
 	Notes []string // sentences
 }
@@ -84,8 +85,8 @@ func (x index) aptLines() []string {
 	return []string{
 		words.Shell("install", "-D", "-m", "644", x.certificateFile(), keyring),
 		fmt.Sprintf("printf %s %s %s >%s", words.Shell(entry), repositoryURL, words.Shell(distribution), sources),
-		x.enableLine("--apt " + repositoryURL),
 		"apt-get update",
+		x.enableLine("--apt " + repositoryURL),
 	}
 }
 
@@ -101,8 +102,8 @@ func (x index) pacmanLines() []string {
 		"pacman-key --lsign-key " + words.Shell(x.fingerprints()...),
 		// pacman refuses a second section of the same name.
 		fmt.Sprintf("grep -qxF %s %s || printf %s %[1]s %[4]s >>%[2]s", heading, config, words.Shell(section), repositoryURL),
-		x.enableLine(words.Shell("--pacman", database)),
 		"pacman -Sy",
+		x.enableLine(words.Shell("--pacman", database)),
 	}
 }
 

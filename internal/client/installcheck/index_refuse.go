@@ -51,8 +51,8 @@ func (s *survey) refuseIndex(x *source, reason error) error {
 	r := x.candidates[0]
 	refusal := x.describeFailure(reason)
 	if isSuspicious(reason) {
+		r.raiseAlarm(fmt.Errorf("the index of %s did not verify: %w", x.Title, reason))
 		refusal = failure.New(failure.Unverified, x.adviseOnSuspicion(refusal))
-		r.raiseAlarm(refusal)
 	}
 	restored, err := s.putAside(x)
 	switch {
@@ -80,7 +80,7 @@ func (x *source) adviseOnSuspicion(refusal error) error {
 		refusal = failure.Advise(refusal, "if you added this source for another suite of the same admins, enable that suite too")
 	}
 	if missing {
-		refusal = failure.Advise(refusal, "old package lists, or a mirror that is being updated, can cause this too; the next update then ends it")
+		refusal = failure.Advise(refusal, "a mirror that is being updated can cause this too; a later update then gets an index that verifies")
 	}
 	return r.adviseOfTheft(refusal)
 }
@@ -93,7 +93,7 @@ func (r *repository) adviseOfTheft(err error) error {
 }
 
 func (r *repository) raiseAlarm(refusal error) {
-	text := fmt.Appendf(nil, "at %v, %v", attest.At(r.machine.Now()), failure.InlineAdvice(refusal))
+	text := fmt.Appendf(nil, "at %v, %v", attest.At(r.machine.Now()), refusal)
 	if err := install(r.path(alarmFile), text); err != nil {
 		r.machine.Warning(err)
 	}
@@ -111,5 +111,6 @@ func (r *repository) checkAlarm() error {
 	if err != nil {
 		return osfile.IgnoreMissing(err)
 	}
-	return errors.New(string(text))
+	err = failure.Advise(errors.New(string(text)), "this ends when a later index verifies: update the package lists, and run %s", r.machine.Command("refresh"))
+	return r.adviseOfTheft(err)
 }

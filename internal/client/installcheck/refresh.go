@@ -61,6 +61,9 @@ func (m *Machine) refresh(ctx context.Context, manager policy.IndexFormat, enabl
 			failures = append(failures, fmt.Errorf("%s: %w", x.owner.name, err))
 		}
 	}
+	if len(refusals) == 0 {
+		m.warnOfAlarms(enabled)
+	}
 	// After a failure, it is unknown what the machine still needs.
 	if len(failures) == 0 {
 		failures = append(failures, s.prune()...)
@@ -69,6 +72,15 @@ func (m *Machine) refresh(ctx context.Context, manager policy.IndexFormat, enabl
 		failures = append(failures, err)
 	}
 	return failures
+}
+
+// warnOfAlarms keeps a refresh that has seen only the restored indexes from looking as if all were well.
+func (m *Machine) warnOfAlarms(enabled []*repository) {
+	for _, r := range enabled {
+		if err := r.checkAlarm(); err != nil {
+			m.Warning(fmt.Errorf("%s: %w", r.name, err))
+		}
+	}
 }
 
 func (r *repository) updateFromOwnLocation(ctx context.Context, store Store) error {

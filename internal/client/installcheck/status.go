@@ -8,6 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
@@ -15,10 +16,11 @@ import (
 type Status struct {
 	Settings
 
-	Name      string `json:"name"`
-	Policy    uint64 `json:"policy"`    // the serial of the newest one that the machine knows
-	Log       string `json:"log"`       // its origin
-	Threshold int    `json:"threshold"` // operators that this policy requires
+	Name      string        `json:"name"`
+	Policy    uint64        `json:"policy"`    // the serial of the newest one that the machine knows
+	Log       string        `json:"log"`       // its origin
+	Checksum  attest.Digest `json:"checksum"`  // of the trust file with that policy; see [verify.TrustChecksum]
+	Threshold int           `json:"threshold"` // operators that this policy requires
 	// Problems say why packages are not checked, why all are refused, or why the last index was refused.
 	Problems []string `json:"problems,omitzero"`
 	Warnings []string `json:"warnings,omitzero"`
@@ -44,7 +46,9 @@ func (r *repository) status(ctx context.Context, enabled []*repository) *Status 
 	newest := r.chain.Newest()
 	s := &Status{Settings: r.Settings, Name: r.name, Policy: newest.Serial, Log: newest.Log.Origin}
 	_, unused := r.machine.Managers[r.Manager].Locate(ctx, r.Location)
-	for _, err := range []error{adviseIfMoved(unused), r.checkHooks(ctx), r.checkPolicy(), r.checkAlarm()} {
+	checksum, unencodable := verify.TrustChecksum(r.trust)
+	s.Checksum = checksum
+	for _, err := range []error{unencodable, adviseIfMoved(unused), r.checkHooks(ctx), r.checkPolicy(), r.checkAlarm()} {
 		if err != nil {
 			s.Problems = append(s.Problems, failure.InlineAdvice(err).Error())
 		}

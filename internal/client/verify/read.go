@@ -3,6 +3,8 @@ package verify
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
@@ -11,9 +13,16 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
+// certificateEndings are the endings of the files that users get along with a trust file.
+var certificateEndings = []string{".asc", ".gpg", ".pgp"}
+
 // ReadTrust reads a trust file: a signed policy, or what reprosign trust export or trust new writes.
 func ReadTrust(path string) (evidence.Trust, error) {
 	data, err := userfile.ReadJSON(path, evidence.MaxTrust)
+	if errors.Is(err, attest.ErrMalformed) && slices.Contains(certificateEndings, filepath.Ext(path)) {
+		return evidence.Trust{}, failure.Advise(fmt.Errorf("parsing trust file: %s: %w: it seems to be an OpenPGP certificate", path, attest.ErrMalformed),
+			"give the admins' trust.json; the certificate is for apt, pacman or gpg")
+	}
 	if errors.Is(err, attest.ErrMalformed) {
 		return evidence.Trust{}, failure.Advise(fmt.Errorf("parsing trust file: %w", err),
 			"a trust file is the signed policy, as reprosign policy sign writes it, the trust.json of trust export, or the output of trust new")
