@@ -36,9 +36,7 @@ func (s *survey) prepareNewIndexes(ctx context.Context) {
 // index. A package without valid evidence is no error here, because the hook explains its refusal.
 func (s *survey) prepareOffline(ctx context.Context, x *source) error {
 	// A further mirror has not been asked yet. A failure is reported when the hook needs that mirror.
-	if err := x.owner.update(ctx, x.Location, x.Mirror); isConflict(err) {
-		return nil
-	}
+	answered := x.owner.update(ctx, x.Location, x.Mirror) == nil
 	files, err := s.likelyFiles(ctx, x.verified)
 	if err != nil {
 		return err
@@ -47,7 +45,7 @@ func (s *survey) prepareOffline(ctx context.Context, x *source) error {
 		_, err := x.verifyPackageEvidence(file, data)
 		return err
 	})
-	if x.owner.updated[x.Location] != nil {
+	if !answered {
 		return nil
 	}
 	for _, reason := range failures {
