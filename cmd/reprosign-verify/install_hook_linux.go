@@ -36,7 +36,7 @@ func (a *app) hookCommand() *cobra.Command {
 }
 
 func (a *app) refreshAfterDownload(ctx context.Context, m *installcheck.Machine) error {
-	downloaded, err := apt.AwaitDownload()
+	downloaded, err := apt.AwaitDownload(ctx)
 	if err != nil || !downloaded {
 		return err
 	}

@@ -26,6 +26,8 @@ type Verdict struct {
 	Err     error // why the package does not verify, with advice
 
 	Warn bool // the package is installed in spite of Err
+
+	final bool // Err stands even if another source has the file
 }
 
 // Refused reports whether the package must not be installed.
@@ -137,11 +139,22 @@ func (s *survey) judge(ctx context.Context, packages []*Package) []Verdict {
 			x.judge(ctx, claims)
 		}
 	}
+	// A later mirror may have had the evidence that an unavailable mirror owed.
+	for _, x := range s.checked {
+		if claims := slices.DeleteFunc(byIndex[x.verified], x.isSettled); len(claims) > 0 {
+			x.judge(ctx, claims)
+		}
+	}
 	verdicts := make([]Verdict, len(packages))
 	for i, p := range packages {
 		verdicts[i] = s.conclude(p, byPackage[p])
 	}
 	return verdicts
+}
+
+// isSettled reports whether judging a claim again would change nothing.
+func (x *source) isSettled(c *claim) bool {
+	return failure.StatusOf(c.Err) != failure.Unavailable || x.owner.needsServer(c.Package.SHA256)
 }
 
 // allowing returns a repository for which the user has allowed a package, or nil.
@@ -165,21 +178,31 @@ func (s *survey) conclude(p *Package, claims []*claim) Verdict {
 	}
 	worst := claims[0]
 	for _, c := range claims {
-		if c.Refused() {
-			return c.Verdict
-		}
-		if c.Err != nil {
+		if c.severity() > worst.severity() {
 			worst = c
 		}
 	}
 	return worst.Verdict
 }
 
+// severity orders verdicts from those that pass to those that nothing can change.
+func (v *Verdict) severity() int {
+	switch {
+	case v.Err == nil:
+		return 0
+	case v.Warn:
+		return 1
+	case !v.final:
+		return 2
+	}
+	return 3
+}
+
 // reconsider leaves out the packages that do not verify, but come from another source.
 func reconsider(ctx context.Context, t Transaction, sources Sources, verdicts []Verdict) []Verdict {
 	reasons := map[*Package]error{}
 	for _, v := range verdicts {
-		if v.Err != nil {
+		if v.Err != nil && !v.final {
 			reasons[v.Package] = v.Err
 		}
 	}
@@ -187,9 +210,15 @@ func reconsider(ctx context.Context, t Transaction, sources Sources, verdicts []
 		return verdicts
 	}
 	t.Reconsider(ctx, sources, reasons)
-	verdicts = slices.DeleteFunc(verdicts, func(v Verdict) bool { return v.Err != nil && reasons[v.Package] == nil })
-	for i, v := range verdicts {
-		verdicts[i].Err = reasons[v.Package]
+	var left []Verdict
+	for _, v := range verdicts {
+		if v.Err != nil && !v.final {
+			v.Err = reasons[v.Package]
+			if v.Err == nil {
+				continue
+			}
+		}
+		left = append(left, v)
 	}
-	return verdicts
+	return left
 }

@@ -26,10 +26,31 @@ import (
 // offlinePatience is how long the hook waits for the newest withdrawals if it needs nothing else from the server.
 const offlinePatience = 15 * time.Second
 
-var errNoAnswer = fmt.Errorf("the repository did not answer within %v", offlinePatience)
+var (
+	errNoAnswer       = fmt.Errorf("the repository did not answer within %v", offlinePatience)
+	errOtherRelations = errors.New(coverage.OtherRelations)
+)
 
 // judge gives its verdict on each claim of a verified index.
 func (x *source) judge(ctx context.Context, claims []*claim) {
+	x.judgeByEvidence(ctx, claims)
+	if x.rules.Rule != attest.IndexAll || !x.rules.Relations {
+		return
+	}
+	// A refused file may still pass as another source's. But the package manager may have followed this
+	// index's entry for the file, and under these rules an honest entry has the relations of its file.
+	for _, c := range claims {
+		if c.Err == nil || c.Package.Err != nil {
+			continue
+		}
+		if err := c.compareEntry(x.rules.Format, true); errors.Is(err, errOtherRelations) {
+			c.Err = x.owner.adviseOfTheft(err)
+			c.final = true
+		}
+	}
+}
+
+func (x *source) judgeByEvidence(ctx context.Context, claims []*claim) {
 	r := x.owner
 	byFile := map[attest.Digest][]*claim{}
 	for _, c := range claims {
@@ -70,7 +91,7 @@ func (x *source) judge(ctx context.Context, claims []*claim) {
 func (x *source) catchUp(ctx context.Context, files []attest.Digest) error {
 	r := x.owner
 	within := ctx
-	if r.hasEvidenceOfAll(files) {
+	if !slices.ContainsFunc(files, r.needsServer) {
 		var cancel context.CancelFunc
 		within, cancel = context.WithTimeoutCause(ctx, offlinePatience, errNoAnswer)
 		defer cancel()
@@ -85,8 +106,17 @@ func (x *source) catchUp(ctx context.Context, files []attest.Digest) error {
 	return x.verifyAgain(ctx)
 }
 
-func (r *repository) hasEvidenceOfAll(files []attest.Digest) bool {
-	return !slices.ContainsFunc(files, func(file attest.Digest) bool { return !osfile.Exists(r.evidencePath(file)) })
+// needsServer reports whether a file can only pass with something that the machine has not stored.
+func (r *repository) needsServer(file attest.Digest) bool {
+	if osfile.Exists(r.evidencePath(file)) {
+		return false
+	}
+	_, err := r.exemption(file)
+	return err != nil
+}
+
+func (r *repository) exemption(file attest.Digest) (repoevidence.Exemption, error) {
+	return r.seen.Notices.Exemption(file, r.chain.Newest().Admins, attest.At(r.machine.Now()))
 }
 
 func (r *repository) warnOfStaleTrust(reason error) {
@@ -191,7 +221,7 @@ func (x *source) judgeUnverified(c *claim, unverified error) (*repoevidence.Exem
 	if err := r.checkNotWithdrawn(file, ""); err != nil {
 		return nil, err
 	}
-	e, err := r.seen.Notices.Exemption(file, r.chain.Newest().Admins, attest.At(r.machine.Now()))
+	e, err := r.exemption(file)
 	if errors.Is(err, repoevidence.ErrNotExempt) {
 		return nil, x.adviseOnPackage(file, unverified)
 	}
@@ -210,6 +240,8 @@ func (x *source) adviseOnPackage(file attest.Digest, unverified error) error {
 	switch {
 	case len(failure.Advice(unverified)) > 0:
 		return unverified
+	case errors.Is(unverified, evidence.ErrStolen):
+		return failure.Advise(unverified, "update the package lists: the admins know of the theft, and may have published a replacement")
 	case !errors.Is(unverified, ErrMissing):
 		return r.adviseOfTheft(unverified)
 	case x.rules.Rule == attest.IndexAll:
@@ -251,7 +283,7 @@ func (c *claim) compareEntry(manager policy.IndexFormat, relations bool) error {
 	case d.Name != e.Name || d.Version != e.Version || d.Architecture != e.Architecture:
 		return fmt.Errorf("the index gives this name and version to the package %s %s (%s)", d.Name, d.Version, d.Architecture)
 	case relations:
-		return errors.New(coverage.OtherRelations)
+		return errOtherRelations
 	}
 	return nil
 }

@@ -162,7 +162,7 @@ func (r *repository) probe(ctx context.Context, store Store) (warnings []string,
 	if err != nil {
 		return nil, err
 	}
-	unlearnt := r.learn(ctx, mirror)
+	unlearnt := r.learn(ctx, r.Location, mirror)
 	r.updated[r.Location] = unlearnt
 	// A wrong suite is the likely reason for missing files, so the policy comes first.
 	if err := r.checkPolicy(); err != nil && (unlearnt == nil || errors.Is(unlearnt, ErrMissing)) {

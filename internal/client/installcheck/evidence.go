@@ -2,6 +2,8 @@ package installcheck
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 
@@ -44,13 +46,26 @@ func (r *repository) storeEvidence(file attest.Digest, data []byte) error {
 // no longer verifies. It returns the reason for each file that is left without valid evidence.
 func (r *repository) obtainEvidence(ctx context.Context, x *Index, files []attest.Digest, verify verifier) map[attest.Digest]error {
 	var lacking []attest.Digest
+	outdated := map[attest.Digest]error{}
 	for _, file := range files {
 		data, err := r.readEvidence(file)
-		if err != nil || verify(file, data) != nil {
+		if err != nil {
 			lacking = append(lacking, file)
+			continue
+		}
+		if err := verify(file, data); err != nil {
+			lacking = append(lacking, file)
+			outdated[file] = err
 		}
 	}
-	return r.downloadEvidence(ctx, x, lacking, verify)
+	failures := r.downloadEvidence(ctx, x, lacking, verify)
+	// That the repository is unavailable must not hide why a later policy refuses the stored evidence.
+	for file, why := range outdated {
+		if failure.StatusOf(failures[file]) == failure.Unavailable && !errors.Is(why, attest.ErrMalformed) {
+			failures[file] = fmt.Errorf("%w, and %s is unavailable", why, x.Location)
+		}
+	}
+	return failures
 }
 
 // downloadEvidence downloads the evidence of some files from the source of an index, and stores what
@@ -58,9 +73,9 @@ func (r *repository) obtainEvidence(ctx context.Context, x *Index, files []attes
 func (r *repository) downloadEvidence(ctx context.Context, x *Index, files []attest.Digest, verify verifier) map[attest.Digest]error {
 	failures := map[attest.Digest]error{}
 	// The user must not wait twice for a server that does not answer.
-	if earlier := r.updated[x.Location]; failure.StatusOf(earlier) == failure.Unavailable {
+	if r.silent[x.Location] {
 		for _, file := range files {
-			failures[file] = r.errNotStored(x)
+			failures[file] = r.explainEvidenceFetch(x, errors.New("the server does not answer"))
 		}
 		return failures
 	}
@@ -74,7 +89,7 @@ func (r *repository) downloadEvidence(ctx context.Context, x *Index, files []att
 	r.fetch(ctx, x.Mirror, paths, func(path string, data []byte, err error) {
 		file := byPath[path]
 		if err != nil {
-			failures[file] = explainFetch("its evidence", err)
+			failures[file] = r.explainEvidenceFetch(x, err)
 			return
 		}
 		if err := verify(file, data); err != nil {
@@ -88,7 +103,11 @@ func (r *repository) downloadEvidence(ctx context.Context, x *Index, files []att
 	return failures
 }
 
-func (r *repository) errNotStored(x *Index) error {
-	err := failure.Newf(failure.Unavailable, "this machine has not stored its evidence, and %s is unavailable", x.Location)
+func (r *repository) explainEvidenceFetch(x *Index, cause error) error {
+	err := explainFetch("its evidence", cause)
+	if failure.StatusOf(err) != failure.Unavailable {
+		return err
+	}
+	err = failure.Newf(failure.Unavailable, "this machine has not stored its evidence, and %s is unavailable: %w", x.Location, cause)
 	return failure.Advise(err, "retry when this machine can reach the repository; to install offline, run %s after the download", r.machine.Command("refresh"))
 }

@@ -47,10 +47,11 @@ type fixture struct {
 	pending installcheck.Package
 
 	// These are faults.
-	broken     error // of the package manager
-	malformed  error // of the lists
-	unreached  error // of the server
-	isUnlisted bool  // no index lists the pending package
+	broken     error  // of the package manager
+	malformed  error  // of the lists
+	unreached  error  // of the server
+	forbidden  string // the path of a file that the server refuses
+	isUnlisted bool   // no index lists the pending package
 
 	warnings []error
 }
@@ -247,6 +248,8 @@ func (f *fixture) Read(_ *installcheck.Index, _ func(string) bool, each func(rep
 
 func (*fixture) ChangeIndexes(change func() error) error { return change() }
 
+func (*fixture) IsUsual() bool { return true }
+
 func (*fixture) Upcoming(context.Context) []installcheck.Version { return nil }
 
 func (f *fixture) Packages(_ context.Context, s installcheck.Sources) ([]*installcheck.Package, error) {
@@ -267,6 +270,8 @@ func (f *fixture) Fetch(_ context.Context, paths []string, _ int64, each func(st
 		switch {
 		case f.unreached != nil:
 			each(path, nil, f.unreached)
+		case path == f.forbidden:
+			each(path, nil, errors.New("403 Forbidden"))
 		case served:
 			each(path, data, nil)
 		default:

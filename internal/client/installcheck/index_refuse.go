@@ -50,8 +50,8 @@ func (x *source) describeFailure(reason error) error {
 func (s *survey) refuseIndex(x *source, reason error) error {
 	r := x.candidates[0]
 	refusal := x.describeFailure(reason)
+	r.raiseAlarm(x, reason)
 	if isSuspicious(reason) {
-		r.raiseAlarm(fmt.Errorf("the index of %s did not verify: %w", x.Title, reason))
 		refusal = failure.New(failure.Unverified, x.adviseOnSuspicion(refusal))
 	}
 	restored, err := s.putAside(x)
@@ -92,8 +92,16 @@ func (r *repository) adviseOfTheft(err error) error {
 		newest.Log.Origin, words.Names(newest.Admins.Keys))
 }
 
-func (r *repository) raiseAlarm(refusal error) {
-	text := fmt.Appendf(nil, "at %v, %v", attest.At(r.machine.Now()), refusal)
+// raiseAlarm also records an index whose evidence was unavailable, because a thief can cause that too.
+func (r *repository) raiseAlarm(x *source, reason error) {
+	alarm := fmt.Errorf("at %v, the index of %s did not verify: %v", attest.At(r.machine.Now()), x.Title, reason.Error())
+	switch {
+	case isSuspicious(reason):
+		alarm = failure.InlineAdvice(r.adviseOfTheft(alarm))
+	case osfile.Exists(r.path(alarmFile)):
+		return // the earlier reason may be worse
+	}
+	text := []byte(alarm.Error())
 	if err := install(r.path(alarmFile), text); err != nil {
 		r.machine.Warning(err)
 	}
@@ -111,6 +119,6 @@ func (r *repository) checkAlarm() error {
 	if err != nil {
 		return osfile.IgnoreMissing(err)
 	}
-	err = failure.Advise(errors.New(string(text)), "this ends when a later index verifies: update the package lists, and run %s", r.machine.Command("refresh"))
-	return r.adviseOfTheft(err)
+	return failure.Advise(errors.New(string(text)), "this ends when you run enable again, or when a later index verifies: update the package lists, and run %s",
+		r.machine.Command("refresh"))
 }

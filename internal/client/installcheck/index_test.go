@@ -4,6 +4,7 @@ import (
 	"crypto/sha512"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -135,7 +136,7 @@ func TestStatusShowsARefusedIndexUntilALaterIndexVerifies(t *testing.T) {
 	}
 }
 
-func TestAnUnreachableRepositoryRaisesNoAlarm(t *testing.T) {
+func TestAnIndexWithUnavailableEvidenceIsRefusedWithoutTalkOfTheft(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
 	testkit.Check(t, f.enable(f.Envelope))
@@ -144,9 +145,16 @@ func TestAnUnreachableRepositoryRaisesNoAlarm(t *testing.T) {
 	if refusal := f.wantIndexRefused("unavailable"); strings.Contains(refusal, "stolen") {
 		t.Errorf("the refusal is: %s", refusal)
 	}
-	if problems := f.status().Problems; problems != nil {
-		t.Errorf("the status has %q", problems)
-	}
+	wantText(t, fmt.Sprint(f.status().Problems), "unavailable")
+}
+
+func TestUnavailableWithdrawalsDoNotBlockANewIndex(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	testkit.Check(t, f.enable(f.Envelope))
+	f.publishNext()
+	f.forbidden = repoevidence.NoticesPath(suite)
+	f.wantRebuilt()
 }
 
 func TestAForgedIndexStaysIfTheUserWantsOnlyWarnings(t *testing.T) {
@@ -190,6 +198,29 @@ func TestASecondMirrorNeedsNoEnabling(t *testing.T) {
 	testkit.Check(t, f.enable(f.Envelope))
 	f.addSource(evidencetest.IndexName, f.storedIndex())
 	testkit.Check(t, os.RemoveAll(f.index.Dir))
+	f.wantRebuilt()
+}
+
+// mirrorOf serves other files than the fixture.
+func (f *fixture) mirrorOf(served map[string][]byte) *fixture { return &fixture{served: served} }
+
+func TestASecondMirrorMayLagBehind(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	testkit.Check(t, f.enable(f.Envelope))
+	f.addSource(evidencetest.IndexName, f.storedIndex()).Mirror = f.mirrorOf(maps.Clone(f.served))
+	f.serveTrust(f.Envelope, f.successor(2))
+	f.wantRebuilt()
+}
+
+func TestASecondMirrorStandsInForAnUnavailableMirror(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	f.addSource(evidencetest.IndexName, f.storedIndex()).Mirror = f.mirrorOf(f.served)
+	testkit.Check(t, f.enable(f.Envelope))
+	testkit.Check(t, f.machine.Refresh(t.Context())...)
+	testkit.Check(t, os.Remove(filepath.Join(f.machine.State, name, "evidence", f.pending.SHA256.String()+".json")))
+	f.unreached = errors.New("no route")
 	f.wantRebuilt()
 }
 

@@ -64,6 +64,9 @@ type Store interface {
 	// ChangeIndexes calls change, which replaces or deletes files of indexes, and makes sure that the
 	// package manager does not go on with their old content.
 	ChangeIndexes(change func() error) error
+	// IsUsual reports whether the store has the machine's own sources and directories. Options of the
+	// command that runs a hook can replace them.
+	IsUsual() bool
 	// Upcoming returns the packages that are in the cache, and those that a full upgrade would
 	// download, as far as the package manager can tell.
 	Upcoming(ctx context.Context) []Version

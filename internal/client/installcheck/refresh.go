@@ -46,7 +46,9 @@ func (m *Machine) refresh(ctx context.Context, manager policy.IndexFormat, enabl
 	}
 	var failures []error
 	for _, r := range enabled {
-		if err := r.updateFromOwnLocation(ctx, store); err != nil {
+		err := r.updateFromOwnLocation(ctx, store)
+		isLeftOut := errors.Is(err, ErrNotConfigured) && !store.IsUsual()
+		if err != nil && !isLeftOut {
 			failures = append(failures, fmt.Errorf("%s: %w", r.name, adviseIfMoved(err)))
 		}
 	}
@@ -64,8 +66,8 @@ func (m *Machine) refresh(ctx context.Context, manager policy.IndexFormat, enabl
 	if len(refusals) == 0 {
 		m.warnOfAlarms(enabled)
 	}
-	// After a failure, it is unknown what the machine still needs.
-	if len(failures) == 0 {
+	// Otherwise it is unknown what the machine still needs.
+	if len(failures) == 0 && store.IsUsual() {
 		failures = append(failures, s.prune()...)
 	}
 	if err := m.addOptionalHooks(ctx, manager); err != nil {

@@ -64,12 +64,14 @@ type repository struct {
 
 	// These last for one command.
 	updated map[string]error // the result of update for each location that was asked
+	silent  map[string]bool  // the locations that let update wait in vain
+	aliases map[string]bool  // other spellings of Location that the package manager uses
 	needed  map[string]bool  // names of the evidence files that were looked for
 	warned  bool             // the user knows that the trust file may be old
 }
 
 func (m *Machine) newRepository(name string) *repository {
-	return &repository{machine: m, name: name, updated: map[string]error{}, needed: map[string]bool{}}
+	return &repository{machine: m, name: name, updated: map[string]error{}, silent: map[string]bool{}, aliases: map[string]bool{}, needed: map[string]bool{}}
 }
 
 // repository reads the settings of an enabled repository.
@@ -82,6 +84,11 @@ func (m *Machine) repository(name string) (*repository, error) {
 		return nil, r.damaged(fmt.Errorf("%s lacks the package manager, the location or the suite", r.path(settingsFile)))
 	}
 	return r, nil
+}
+
+// isOwn reports whether a location is the enabled location, and not a further mirror.
+func (r *repository) isOwn(location string) bool {
+	return location == r.Location || r.aliases[location]
 }
 
 func (r *repository) path(file string) string { return filepath.Join(r.machine.State, r.name, file) }

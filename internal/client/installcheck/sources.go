@@ -55,6 +55,7 @@ func newSurvey(store Store, enabled []*repository) *survey {
 		for _, r := range enabled {
 			if index.IsAt(r.Location) {
 				x.candidates = append(x.candidates, r)
+				r.aliases[index.Location] = true
 			}
 		}
 		if len(x.candidates) == 0 && index.Signature != "" {

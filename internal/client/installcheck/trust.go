@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/go-json-experiment/json"
 
@@ -39,7 +40,9 @@ func (r *repository) update(ctx context.Context, location string, mirror Mirror)
 	if err, asked := r.updated[location]; asked {
 		return err
 	}
-	unlearnt := r.learn(ctx, mirror)
+	began := time.Now()
+	unlearnt := r.learn(ctx, location, mirror)
+	r.silent[location] = failure.StatusOf(unlearnt) == failure.Unavailable && time.Since(began) > quietFor
 	// A new policy counts from now on, even if the notices are unavailable.
 	unsaved := r.save()
 	r.updated[location] = cmp.Or(unlearnt, unsaved)
@@ -47,11 +50,11 @@ func (r *repository) update(ctx context.Context, location string, mirror Mirror)
 }
 
 // learn takes in the repository's trust file and notices, and stores nothing.
-func (r *repository) learn(ctx context.Context, mirror Mirror) error {
+func (r *repository) learn(ctx context.Context, location string, mirror Mirror) error {
 	trust := &download{what: "the trust file", path: repoevidence.TrustPath(r.Suite)}
 	notices := &download{what: "the list of withdrawals", path: repoevidence.NoticesPath(r.Suite)}
 	r.download(ctx, mirror, trust, notices)
-	trustErr := r.learnTrust(trust)
+	trustErr := r.learnTrust(trust, location)
 	noticesErr := r.learnNotices(notices)
 	return r.adviseIfMissing(cmp.Or(trustErr, noticesErr))
 }
@@ -76,7 +79,7 @@ func (r *repository) learnNotices(file *download) error {
 	return nil
 }
 
-func (r *repository) learnTrust(file *download) error {
+func (r *repository) learnTrust(file *download, location string) error {
 	if file.err != nil {
 		return file.err
 	}
@@ -89,8 +92,11 @@ func (r *repository) learnTrust(file *download) error {
 		return err
 	}
 	if err := r.follow(served); err != nil {
-		err = failure.Newf(failure.Unverified, "the repository's trust file does not follow from this machine's: %w", err)
+		err = failure.Newf(failure.Unverified, "the trust file of %s does not follow from this machine's: %w", location, err)
 		return conflictError{failure.Advise(err, "it is of another installation, or forged; ask the repository's admins, and take no trust file from that server")}
+	}
+	if !r.isOwn(location) {
+		return nil // a further mirror may lag behind, or be ahead
 	}
 	if head.Serial < r.seen.Serial {
 		err = failure.Newf(failure.Unverified, "the repository's trust file is older than before: it has policy %d, and had policy %d", head.Serial, r.seen.Serial)

@@ -36,12 +36,19 @@ func (Manager) Locate(ctx context.Context, given string) (string, error) {
 	return base.String(), nil
 }
 
-// Open implements [installcheck.Manager].
+// Open implements [installcheck.Manager]. If a hook of apt or apt-get runs this program, the options of
+// that command count too, such as its proxy.
 func (Manager) Open(ctx context.Context) (installcheck.Store, error) {
-	s, err := openStore(ctx, nil)
+	c := findCaller()
+	settings, err := c.settings(ctx)
 	if err != nil {
 		return nil, err
 	}
+	s, err := openStore(ctx, settings)
+	if err != nil {
+		return nil, err
+	}
+	s.unusual = c.mayChangeDirectories()
 	return s, nil
 }
 
@@ -60,8 +67,8 @@ APT::Update::Post-Invoke-Success::reprosign-verify "%[1]s refresh || true";
 
 // downloadHookText is for the only hooks that apt and apt-get run after --download-only, see [AwaitDownload].
 const downloadHookText = `// Written by reprosign-verify enable, and removed by reprosign-verify disable.
-AptCli::Hooks::Install::reprosign-verify "hook=reprosign-verify %[1]s hook apt-download || true";
-AptCli::Hooks::Upgrade::reprosign-verify "hook=reprosign-verify %[1]s hook apt-download || true";
+AptCli::Hooks::Install::reprosign-verify "%[1]s hook apt-download || true";
+AptCli::Hooks::Upgrade::reprosign-verify "%[1]s hook apt-download || true";
 `
 
 // Hooks implements [installcheck.Manager].

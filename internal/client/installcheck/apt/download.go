@@ -1,6 +1,7 @@
 package apt
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -8,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -19,12 +21,12 @@ const (
 	endOfWork   = "org.debian.apt.hooks.install.post"
 )
 
-// downloadOnly matches the ways to ask for --download-only. A further match costs only time.
-var downloadOnly = regexp.MustCompile(`^-[a-zA-Z]*d|(?i)download-only`)
+// downloadOnly matches the flags that ask apt only to download. A further match costs only time.
+var downloadOnly = regexp.MustCompile(`^-[a-zA-Z]*d|^--download-only`)
 
 // AwaitDownload answers one call of a JSON hook, which apt makes at each step of an installation. It reports
 // whether apt has just finished downloading packages without installing them.
-func AwaitDownload() (bool, error) {
+func AwaitDownload(ctx context.Context) (bool, error) {
 	descriptor, err := strconv.Atoi(os.Getenv("APT_HOOK_SOCKET"))
 	if err != nil {
 		return false, errors.New("only apt runs this hook")
@@ -35,7 +37,19 @@ func AwaitDownload() (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("reading what apt has done: %w", err)
 	}
-	return finished && slices.ContainsFunc(callerArguments(), downloadOnly.MatchString), nil
+	if !finished {
+		return false, nil
+	}
+	return findCaller().onlyDownloads(ctx)
+}
+
+func (c caller) onlyDownloads(ctx context.Context) (bool, error) {
+	if slices.ContainsFunc(c.args, downloadOnly.MatchString) {
+		return true, nil
+	}
+	settings, err := c.settings(ctx)
+	isDownloadOnly := func(s setting) bool { return strings.EqualFold(s.name, "APT::Get::Download-Only") }
+	return slices.ContainsFunc(settings, isDownloadOnly), err
 }
 
 // readNotifications reads until apt closes the connection, and reports whether apt has finished its work.

@@ -1,6 +1,7 @@
 package apt
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha512"
 	"encoding/hex"
@@ -67,7 +68,7 @@ func (s *search) inList(list io.Reader) error {
 		if p.Get("sha256") == "" {
 			digest = "SHA512:" + p.Get("sha512")
 		}
-		s.take(identity{name, p.Get("version"), p.Get("architecture")}, digest)
+		s.take(identity{name, p.Get("version"), cmp.Or(p.Get("architecture"), "none")}, digest)
 		if len(s.wanted) == 0 {
 			return errAllFound
 		}

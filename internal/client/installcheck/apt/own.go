@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
@@ -26,7 +25,7 @@ type ownFiles struct {
 func readOwnFiles(p *plan) ownFiles {
 	own := ownFiles{digests: map[attest.Digest]bool{}}
 	// apt hands over only the start of its command line, and other programs hand over none.
-	named := slices.Concat(p.command, callerArguments())
+	named := slices.Concat(p.command, findCaller().args)
 	slices.Sort(named)
 	for _, word := range slices.Compact(named) {
 		// apt takes any other word for the name of a package.
@@ -66,35 +65,4 @@ func (o *ownFiles) add(path string, isList bool) {
 func (o *ownFiles) has(file attest.Digest) bool {
 	mentions := func(list []byte) bool { return bytes.Contains(list, []byte(file.String())) }
 	return o.digests[file] || slices.ContainsFunc(o.lists, mentions)
-}
-
-// hookMark is in the command line of the shell that apt starts for a hook.
-const hookMark = "hook=reprosign-verify "
-
-// callerArguments returns the arguments of the program that runs the hook, or nil if /proc is missing.
-func callerArguments() []string {
-	parent := strconv.Itoa(os.Getppid())
-	args := argumentsOf(parent)
-	// Some shells replace themselves with their last command, and others stay.
-	isHookScript := func(arg string) bool { return strings.HasPrefix(arg, hookMark) }
-	if slices.ContainsFunc(args, isHookScript) {
-		return argumentsOf(parentOf(parent))
-	}
-	return args
-}
-
-func argumentsOf(process string) []string {
-	text, err := os.ReadFile(filepath.Join("/proc", process, "cmdline"))
-	if err != nil || process == "" {
-		return nil
-	}
-	return strings.Split(strings.TrimSuffix(string(text), "\x00"), "\x00")[1:]
-}
-
-// parentOf returns the id of a process's parent, or "".
-func parentOf(process string) string {
-	status, _ := os.ReadFile(filepath.Join("/proc", process, "status"))
-	_, rest, _ := strings.Cut(string(status), "\nPPid:\t")
-	parent, _, _ := strings.Cut(rest, "\n")
-	return parent
 }

@@ -38,6 +38,7 @@ func TestRemovalMustBeOnTheCommandLine(t *testing.T) {
 	for command, want := range map[string]bool{
 		"apt remove hello":         false,
 		"apt -y purge hello:amd64": false,
+		"apt remove hello=1":       false,
 		"apt autopurge hel*":       false,
 		"apt install other hello-": false,
 		"apt install hello":        true,
@@ -49,6 +50,15 @@ func TestRemovalMustBeOnTheCommandLine(t *testing.T) {
 		if got := removal.removesUnasked("hello"); got != want {
 			t.Errorf("%q: unasked is %t", command, got)
 		}
+	}
+}
+
+func TestOnlyOptionsThatConfigureAptAreTakenOver(t *testing.T) {
+	t.Parallel()
+	c := caller{args: strings.Fields("-qq -o A=1 -oB=2 --option=C=3 update -yc more.conf --config-file /d.conf -t stable -- -o E=5")}
+	want := strings.Fields("-o A=1 -o B=2 -o C=3 -c more.conf -c /d.conf")
+	if got := c.options(); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 

@@ -52,12 +52,10 @@ func readPlan(input io.Reader) (*plan, error) {
 	if !versioned || !complete {
 		return nil, errors.New("it is not in version 3 of the protocol; run reprosign-verify enable again to repair the hook")
 	}
-	var p plan
-	for line := range strings.SplitSeq(settings, "\n") {
-		name, value, _ := strings.Cut(line, "=")
-		p.settings = append(p.settings, setting{unescape(name), unescape(value)})
-		if name == "CommandLine::AsString" {
-			p.command = strings.Fields(unescape(value))
+	p := plan{settings: readSettings(settings)}
+	for _, s := range p.settings {
+		if s.name == "CommandLine::AsString" {
+			p.command = strings.Fields(s.value)
 		}
 	}
 	for line := range strings.Lines(actions) {
@@ -75,12 +73,24 @@ func readPlan(input io.Reader) (*plan, error) {
 	return &p, nil
 }
 
+// readSettings reads lines of the form name=value, in which apt has escaped both parts.
+func readSettings(text string) (settings []setting) {
+	for line := range strings.SplitSeq(text, "\n") {
+		name, value, _ := strings.Cut(line, "=")
+		settings = append(settings, setting{unescape(name), unescape(value)})
+	}
+	return settings
+}
+
 // removesUnasked reports whether a package goes although the command line does not say so.
 func (p *plan) removesUnasked(name string) bool {
 	removing := false
 	for _, word := range p.command {
 		word, minus := strings.CutSuffix(word, "-")
-		pattern, _, _ := strings.Cut(word, ":")
+		pattern := word
+		if end := strings.IndexAny(word, ":=/"); end >= 0 { // an architecture, a version or a suite follows
+			pattern = word[:end]
+		}
 		if named, _ := path.Match(pattern, name); named && (removing || minus) {
 			return false
 		}

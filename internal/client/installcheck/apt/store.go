@@ -19,6 +19,7 @@ type store struct {
 	*config
 
 	targets []target
+	unusual bool // options have changed where apt has its files
 }
 
 // target is a file that a source asks for, such as a list of packages. apt need not have it.
@@ -179,6 +180,9 @@ func (s *store) ChangeIndexes(change func() error) error {
 	}
 	return nil
 }
+
+// IsUsual implements [installcheck.Store].
+func (s *store) IsUsual() bool { return !s.unusual }
 
 // Upcoming implements [installcheck.Store].
 func (s *store) Upcoming(ctx context.Context) (versions []installcheck.Version) {

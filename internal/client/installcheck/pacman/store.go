@@ -96,6 +96,9 @@ func (s *store) ChangeIndexes(change func() error) error {
 	return errors.Join(err, os.Remove(lock.Path))
 }
 
+// IsUsual implements [installcheck.Store].
+func (s *store) IsUsual() bool { return !s.locked }
+
 // Upcoming implements [installcheck.Store]. It leaves out installed versions, because pacman keeps them in its cache.
 func (s *store) Upcoming(ctx context.Context) []installcheck.Version {
 	versions := slices.Concat(s.upgrades(ctx), s.cachedVersions())
