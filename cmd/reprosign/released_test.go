@@ -30,5 +30,5 @@ func TestPrintedJSONHasTheMembersOfAReleasedVersion(t *testing.T) {
 		wiretest.Full[approveDocument](), wiretest.Full[signDocument](), wiretest.Full[approvedEvidenceDocument](), wiretest.Full[attachDocument](),
 		wiretest.Full[backupDocument](), wiretest.Full[restoreDocument](), wiretest.Full[doctorDocument](), wiretest.Full[hsmCheckDocument](),
 		wiretest.Full[updateDocument](), wiretest.Full[sealedDocument](), wiretest.Full[gateDocument](), wiretest.Full[attest.Recipe](),
-		wiretest.Full[signstar.Response]())
+		wiretest.Full[signstar.Response](), wiretest.Full[attachDirDocument](), wiretest.Full[itemsDocument]())
 }

@@ -77,6 +77,8 @@ var kinds = []kind{
 	kindOf[bus.ExplainReply]("upload"),
 	kindOf[bus.LogRequest]("piece"),
 	kindOf[bus.LogReply]("piece"),
+	kindOf[bus.Report](),
+	kindOf[bus.ReportReply](),
 }
 
 func (k kind) name() string { return reflect.TypeOf(k.full).Elem().Name() }
@@ -174,7 +176,7 @@ func added(t *testing.T, then, now []byte) []string {
 func TestPartiesMayUseTheSubjectsOfAReleasedVersion(t *testing.T) {
 	t.Parallel()
 	var today bytes.Buffer
-	for _, id := range []bus.Identity{one, hsm, alpha, press} {
+	for _, id := range []bus.Identity{one, hsm, alpha, press, {Role: bus.RoleMonitor, Name: "watcher"}} {
 		p := bus.PermissionsOf(id)
 		for _, subject := range p.Publish {
 			fmt.Fprintf(&today, "%s publishes %s\n", id.Role, subject)
