@@ -47,8 +47,20 @@ func eachWithSuites(t *testing.T, test func(t *testing.T, then released)) {
 	})
 }
 
+// eachWithMachines runs a test on the directory machines of the versions that have one.
+func eachWithMachines(t *testing.T, test func(t *testing.T, then released)) {
+	t.Helper()
+	runOn(t, slices.DeleteFunc(allReleased(t), released.beforeMachines), func(t *testing.T, then released) {
+		test(t, then.part("machines"))
+	})
+}
+
 // part returns a further installation of the version.
 func (r released) part(name string) released { return released{dir: filepath.Join(r.dir, name)} }
+
+// beforeMachines reports whether this is one of the first three versions. They had no signers
+// that join, no lock files, no evidence in repositories and no checks at install time.
+func (r released) beforeMachines() bool { return r.early() || filepath.Base(r.dir) == "c581744a" }
 
 // early reports whether this is one of the first two versions. They had no releases from Git tags,
 // approvals, revocation certificates, backups or signed lists of files for pacman.

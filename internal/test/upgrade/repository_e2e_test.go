@@ -121,11 +121,7 @@ func (u *upgraded) wantRepositoriesContinued(t *testing.T) {
 // request then, and finds the end of the release that it had left open.
 func (u *upgraded) wantImportContinued(t *testing.T) {
 	t.Helper()
-	listener, err := net.Listen("tcp", u.now(thenArchive))
-	testkit.Check(t, err)
-	archive := &httptest.Server{Listener: listener, Config: &http.Server{Handler: http.FileServer(http.Dir(u.path("archive")))}}
-	archive.Start()
-	t.Cleanup(archive.Close)
+	serve(t, u.now(thenArchive), u.path("archive"))
 
 	var done struct {
 		Requested, Failed int
@@ -140,4 +136,14 @@ func (u *upgraded) wantImportContinued(t *testing.T) {
 	if strings.Count(open, "\n") != 1 || !strings.HasPrefix(open, done.Releases[0]+` "second"`) {
 		t.Errorf("open releases are %q, want that of the source second alone", open)
 	}
+}
+
+// serve serves the files of a directory until the test ends.
+func serve(t *testing.T, address, dir string) {
+	t.Helper()
+	listener, err := net.Listen("tcp", address)
+	testkit.Check(t, err)
+	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: http.FileServer(http.Dir(dir))}}
+	server.Start()
+	t.Cleanup(server.Close)
 }

@@ -83,6 +83,7 @@ const (
 func lay(t *testing.T, then released) *upgraded {
 	t.Helper()
 	u := layState(t, then, "publisher/config.toml")
+	u.promised = u.read(t, promisesFile)
 	// What was built then is published long since; the agents clear their spools.
 	testkit.Check(t, os.CopyFS(u.path("published"), os.DirFS(u.path("alpha/spool"))))
 	return u
@@ -95,7 +96,6 @@ func layState(t *testing.T, then released, settings string) *upgraded {
 	then.unpack(t, "state.tar.gz", dir)
 	u := &upgraded{dir: dir, settings: settings}
 	u.now = u.place(t)
-	u.promised = u.read(t, promisesFile)
 	return u
 }
 
