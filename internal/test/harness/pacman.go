@@ -43,15 +43,29 @@ func (p *Pacman) Configure(t *testing.T, text string) {
 	p.Write(t, "etc/pacman.conf", "[options]\nArchitecture = x86_64\nSigLevel = Never\n"+text)
 }
 
+// keyringHome is the directory of pacman's keyring.
+const keyringHome = "/etc/pacman.d/gnupg"
+
 // Trust makes the certificate in a file the one that pacman accepts.
 func (p *Pacman) Trust(t *testing.T, file, fingerprint string) {
 	t.Helper()
-	const home = "/etc/pacman.d/gnupg"
-	p.Write(t, home+"/gpg.conf", "disable-dirmngr\nno-autostart\ntrusted-key "+fingerprint+"\n")
-	p.Write(t, home+"/pubring.gpg", "") // pacman looks for this file
-	p.Write(t, "root/certificate.asc", string(testkit.Must(os.ReadFile(file))))
-	p.Run(t, 0, "gpg", "--homedir", home, "--batch", "--import", "/root/certificate.asc")
-	p.Run(t, 0, "gpg", "--homedir", home, "--batch", "--check-trustdb")
+	p.TrustAll(t, map[string]string{fingerprint: file})
+}
+
+// TrustAll is [Pacman.Trust] for several files, which are given by their fingerprints.
+func (p *Pacman) TrustAll(t *testing.T, files map[string]string) {
+	t.Helper()
+	options := []byte("disable-dirmngr\nno-autostart\n")
+	var certificates []byte
+	for fingerprint, file := range files {
+		options = append(options, "trusted-key "+fingerprint+"\n"...)
+		certificates = append(certificates, testkit.Must(os.ReadFile(file))...)
+	}
+	p.Write(t, keyringHome+"/gpg.conf", string(options))
+	p.Write(t, keyringHome+"/pubring.gpg", "") // pacman looks for this file
+	p.Write(t, "root/certificate.asc", string(certificates))
+	p.Run(t, 0, "gpg", "--homedir", keyringHome, "--batch", "--import", "/root/certificate.asc")
+	p.Run(t, 0, "gpg", "--homedir", keyringHome, "--batch", "--check-trustdb")
 }
 
 // Run runs a program as the machine's root, in /, and wants this exit status.

@@ -17,11 +17,6 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-func TestE2EAptInstallsOnlyWhatTheOperatorsBuilt(t *testing.T) {
-	t.Parallel()
-	checkInstalls(t, hostApt)
-}
-
 // checkInstalls takes a package manager through all forgeries and all uses of the check.
 func checkInstalls(t *testing.T, manager packageManager) {
 	t.Helper()
@@ -151,7 +146,7 @@ var uses = []struct {
 			c.t.Errorf("want one line about 2 packages:\n%s", printed)
 		}
 		testkit.Check(c.t, os.RemoveAll(c.served(repoevidence.Directory(evidencetest.Suite))))
-		c.other.list(truthful(c.laterLibc))
+		c.other.listByHand(truthful(c.laterLibc))
 		if printed := c.wantUpgrade(c.laterLibc); ownLine.MatchString(printed) {
 			c.t.Errorf("want no line about another repository:\n%s", printed)
 		}

@@ -44,7 +44,7 @@ func TestBenchAptChecks200Packages(t *testing.T) {
 			c.filler = lists.checked
 			c.list(entries...)
 			c.other.filler = lists.other
-			c.other.list(truthful(c.libc))
+			c.other.listByHand(truthful(c.libc))
 			c.run(c.update)
 
 			input := words.Shell(filepath.Join(c.root, "input"))

@@ -3,7 +3,6 @@
 package repositories_test
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,13 +11,16 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/test/harness"
-	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestLongDebian13InstallsOnlyWhatTheOperatorsBuilt(t *testing.T) {
 	system := harness.InstallDebian(t, "trixie", "unattended-upgrades", "pacman-package-manager", "gpg", "curl")
-	t.Run("pacman 7", func(t *testing.T) { checkInstalls(t, pacmanOf(system, "DownloadUser = alpm\n")) })
-	t.Run("apt 3", func(t *testing.T) { checkInstalls(t, debianApt(system, "apt --yes upgrade")) })
+	pacman7 := pacmanOf(system, "DownloadUser = alpm\n")
+	apt3 := debianApt(system, "apt --yes upgrade")
+	t.Run("pacman 7", func(t *testing.T) { checkInstalls(t, pacman7) })
+	t.Run("pacman 7 with unusual indexes", func(t *testing.T) { tryUnusualIndexes(t, pacman7, longUnusualCases) })
+	t.Run("apt 3", func(t *testing.T) { checkInstalls(t, apt3) })
+	t.Run("apt 3 with unusual indexes", func(t *testing.T) { tryUnusualIndexes(t, apt3, longUnusualCases) })
 	t.Run("unattended-upgrades", func(t *testing.T) { checkInstalls(t, debianApt(system, "unattended-upgrade --verbose")) })
 }
 
@@ -46,14 +48,10 @@ func debianApt(system, upgrade string) packageManager {
 	return packageManager{policy.IndexApt, func(t *testing.T, s machineSetup) userMachine {
 		t.Helper()
 		dir := t.TempDir()
-		changes := harness.Workspace{Dir: filepath.Join(dir, "changes")}
+		changes := &harness.Workspace{Dir: filepath.Join(dir, "changes")}
 		changes.Write(t, "etc/apt/apt.conf.d/99test", debianAptConfig)
-		changes.Write(t, "etc/apt/keyrings/test.asc", string(testkit.Must(os.ReadFile(s.certificate))))
 		changes.Write(t, "etc/apt/sources.list", "")
-		for _, from := range s.sources {
-			changes.Write(t, "etc/apt/sources.list.d/"+from.name+".sources",
-				fmt.Sprintf("Types: deb\nURIs: %s\nSuites: %s\nComponents: main\nSigned-By: /etc/apt/keyrings/test.asc\n", from.url, from.name))
-		}
+		configureApt(t, changes, "/", s)
 		shell := func(script string) *exec.Cmd {
 			cmd := exec.CommandContext(t.Context(), "unshare", "--mount", "--pid", "--kill-child", "sh", "-ec", enterDebian, system, os.TempDir(), script)
 			cmd.Dir = dir
@@ -64,6 +62,8 @@ func debianApt(system, upgrade string) packageManager {
 		if out, err := shell(install).CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}
-		return userMachine{shell: shell, root: changes.Dir, update: "apt update", upgrade: upgrade}
+		m := userMachine{shell: shell, root: changes.Dir, commands: aptCommands("apt", "/")}
+		m.upgrade = upgrade
+		return m
 	}}
 }

@@ -3,16 +3,11 @@
 package repositories_test
 
 import (
-	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"testing"
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/test/harness"
-	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // packageManager is a program with which users upgrade their machines.
@@ -24,15 +19,33 @@ type packageManager struct {
 
 // machineSetup is what a user's machine has at first. It must see all paths as they are.
 type machineSetup struct {
-	programs    string   // directory with reprosign-verify
-	certificate string   // file with the armored certificate of all sources
-	fingerprint string   // of that certificate
-	sources     []source // in the order of their priority
-	installed   []string // package files
+	programs  string   // directory with reprosign-verify
+	workspace string   // directory with the trust file and the packages
+	sources   []source // in the order of their priority
+	installed []string // package files
+
+	// Only apt has these.
+	deb822              bool // the sources are not in the one-line format
+	globalKeys          bool // the keys are in trusted.gpg.d, and so count for all sources
+	compressedLists     bool
+	foreignArchitecture bool
 }
 
 // source is a repository. Its name is the suite for apt, with the component main.
-type source struct{ name, url string }
+type source struct {
+	name, url string
+	key       repositoryKey
+	signed    signedPart
+}
+
+// signedPart is what a package manager requires a signature on.
+type signedPart string
+
+const (
+	signedIndex    signedPart = "index"
+	signedPackages signedPart = "packages" // only for pacman
+	signedNothing  signedPart = "nothing"
+)
 
 // userMachine is a machine with a package manager.
 type userMachine struct {
@@ -40,50 +53,18 @@ type userMachine struct {
 	root  string                        // where the test finds what was unpacked
 	state string                        // for --state; empty for the default
 
-	update, upgrade string // scripts that get the indexes, and install all newer versions
+	commands
 }
 
-// hostApt is the apt of this machine. It works in a directory, and needs no privilege.
-var hostApt = packageManager{policy.IndexApt, startHostApt}
-
-const hostAptConfig = `Dir "%[1]s/";
-Dir::State::status "%[1]s/var/lib/dpkg/status";
-APT::Architecture "amd64";
-APT::Architectures { "amd64"; };
-APT::Sandbox::User "root";
-APT::Update::Error-Mode "any";
-Acquire::Languages "none";
-Acquire::http::Proxy "DIRECT";
-DPkg::Use-Pty "false";
-DPkg::Options { "--root=%[1]s"; "--log=%[1]s/dpkg.log"; "%[2]s"; };
-`
-
-func startHostApt(t *testing.T, s machineSetup) userMachine {
-	t.Helper()
-	const force = "--force-not-root,architecture,unsafe-io,bad-path"
-	w := &harness.Workspace{Dir: t.TempDir()}
-	for _, dir := range []string{
-		"etc/apt/apt.conf.d", "etc/apt/preferences.d", "var/lib/apt/lists/partial", "var/cache/apt/archives/partial", "var/lib/dpkg/updates", "var/log/apt",
-	} {
-		testkit.Check(t, os.MkdirAll(filepath.Join(w.Dir, dir), 0o755))
-	}
-	w.Write(t, "apt.conf", fmt.Sprintf(hostAptConfig, w.Dir, force))
-	w.Write(t, "var/lib/dpkg/status", "")
-	for _, from := range s.sources {
-		w.Write(t, "etc/apt/sources.list.d/"+from.name+".list", fmt.Sprintf("deb [signed-by=%s] %s %s main\n", s.certificate, from.url, from.name))
-	}
-	w.Run(t, 0, append([]string{"dpkg", "--root=" + w.Dir, "--log=dpkg.log", force, "--install"}, s.installed...)...)
-	return userMachine{
-		shell: func(script string) *exec.Cmd {
-			cmd := exec.CommandContext(t.Context(), "sh", "-ec", script)
-			cmd.Env = append(os.Environ(), "LC_ALL=C", "PATH="+s.programs+":"+os.Getenv("PATH"), "APT_CONFIG="+filepath.Join(w.Dir, "apt.conf"))
-			return cmd
-		},
-		root:    w.Dir,
-		state:   filepath.Join(w.Dir, "var/lib/reprosign-verify"),
-		update:  "apt-get update",
-		upgrade: "apt-get --yes upgrade",
-	}
+// commands are the scripts with which a user runs a package manager.
+type commands struct {
+	update            string // gets the indexes
+	interruptedUpdate string // ends before any hook sees them
+	upgrade           string // installs all newer versions
+	fullUpgrade       string // may also add, remove and downgrade packages
+	install           string // is followed by names
+	installFile       string // is followed by paths
+	downloadOnly      string // a flag for fullUpgrade and install
 }
 
 // verifier returns the script that runs a command of reprosign-verify.

@@ -35,6 +35,8 @@ type history struct {
 	*life
 
 	programs    string
+	otherKey    repositoryKey       // of another repository
+	strangerKey repositoryKey       // that no machine knows
 	retiredKeys []attest.SigningKey // of the rebuilders in the first policy
 	withdrawal  *attest.Envelope    // of hello
 
@@ -56,6 +58,8 @@ func newHistory(t *testing.T, format policy.IndexFormat) *history {
 	})
 	h.random = rand.New(rand.NewPCG(1, 1))
 	h.relations = true
+	h.otherKey = h.newKey("other")
+	h.strangerKey = h.newKey("stranger")
 	h.succeed(func(p *policy.Policy) {
 		for i, key := range h.Rebuilders {
 			p.Rebuilders[i].Key = key.VerifierKey

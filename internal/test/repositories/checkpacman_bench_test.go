@@ -41,7 +41,7 @@ func TestBenchPacmanChecks200Packages(t *testing.T) {
 			c.filler = databases.checked
 			c.list(entries...)
 			c.other.filler = databases.other
-			c.other.list(truthful(c.libc))
+			c.other.listByHand(truthful(c.libc))
 			c.run(c.update)
 			c.run(words.Shell("echo", printUsage) + " >/usage.py; sed -i 's|^Exec =|& /usr/bin/python3 /usage.py|' /usr/share/libalpm/hooks/*")
 			for range 3 {

@@ -5,7 +5,6 @@ package repositories_test
 import (
 	"fmt"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -20,21 +19,39 @@ func TestE2EPacmanInstallsOnlyWhatTheOperatorsBuilt(t *testing.T) {
 	checkInstalls(t, pacmanOf("/", ""))
 }
 
+var pacmanCommands = commands{
+	update:            "pacman -Sy",
+	interruptedUpdate: "pacman -Sy", // it never runs a hook
+	upgrade:           "pacman --noconfirm -Su",
+	fullUpgrade:       "pacman --noconfirm -Suu",
+	install:           "pacman --noconfirm -S",
+	installFile:       "pacman --noconfirm -U",
+	downloadOnly:      "--downloadonly",
+}
+
+var sigLevels = map[signedPart]string{
+	signedIndex:    "PackageNever DatabaseRequired",
+	signedPackages: "PackageRequired DatabaseOptional",
+	signedNothing:  "Never",
+}
+
 // pacmanOf is the pacman of a root directory, with some lines for [options].
 func pacmanOf(system, options string) packageManager {
 	return packageManager{policy.IndexPacman, func(t *testing.T, s machineSetup) userMachine {
 		t.Helper()
 		p := harness.NewPacman(t)
 		p.System = system
-		p.Shared = []string{s.programs, filepath.Dir(s.certificate)}
+		p.Shared = []string{s.programs, s.workspace}
 		p.Environ = append(p.Environ, "PATH=/usr/bin:"+s.programs)
 		p.Run(t, 0, append([]string{"pacman", "--noconfirm", "-U"}, s.installed...)...)
 		var sections strings.Builder
+		certificates := map[string]string{}
 		for _, from := range s.sources {
-			fmt.Fprintf(&sections, "[%s]\nSigLevel = PackageNever DatabaseRequired\nServer = %s\n", from.name, from.url)
+			fmt.Fprintf(&sections, "[%s]\nSigLevel = %s\nServer = %s\n", from.name, sigLevels[from.signed], from.url)
+			certificates[from.key.Fingerprint()] = from.key.file
 		}
 		p.Configure(t, options+sections.String())
-		p.Trust(t, s.certificate, s.fingerprint)
+		p.TrustAll(t, certificates)
 		return userMachine{
 			shell: func(script string) *exec.Cmd {
 				args := p.Enter("sh", "-ec", script)
@@ -42,9 +59,8 @@ func pacmanOf(system, options string) packageManager {
 				cmd.Env = p.Environ
 				return cmd
 			},
-			root:    p.Dir,
-			update:  "pacman -Sy",
-			upgrade: "pacman --noconfirm -Su",
+			root:     p.Dir,
+			commands: pacmanCommands,
 		}
 	}}
 }

@@ -8,7 +8,9 @@ import (
 	"compress/gzip"
 	"crypto/sha512"
 	"fmt"
+	"os"
 	"path"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -31,19 +33,47 @@ type thief struct {
 
 	t        *testing.T
 	www      harness.Workspace
-	name     string             // of the apt suite or pacman database
+	source   source             // as users add it
 	policies []*attest.Envelope // in its evidence, which is decided under the last
 	log      evidencetest.Log
-	date     attest.Time // of its last index
+	date     attest.Time // of its last Release file
 	filler   string      // entries with which its list or database begins
 }
 
-func (h *history) newThief(t *testing.T, dir, name string) *thief {
+// newThief returns the writer of an apt suite or pacman database in a directory of a site.
+func (h *history) newThief(t *testing.T, s *site, dir, name string, key repositoryKey) *thief {
 	t.Helper()
 	return &thief{
-		history: h, t: t, www: harness.Workspace{Dir: dir}, name: name,
-		policies: []*attest.Envelope{h.Pinned, h.Envelope}, log: evidencetest.Log{Key: h.Log.Key},
+		history:  h,
+		t:        t,
+		www:      harness.Workspace{Dir: filepath.Join(s.dir, dir)},
+		source:   source{name: name, url: s.URL + "/" + dir, key: key, signed: signedIndex},
+		policies: []*attest.Envelope{h.Pinned, h.Envelope},
+		log:      evidencetest.Log{Key: h.Log.Key},
 	}
+}
+
+// serve replaces the repository by an honest one.
+func (x *thief) serve(s stage) {
+	testkit.Check(x.t, os.RemoveAll(x.www.Dir))
+	testkit.Check(x.t, os.CopyFS(x.www.Dir, os.DirFS(x.in(string(s)))))
+}
+
+// serveRenamed is serve, with a copy of the index under the name of the thief's source.
+func (x *thief) serveRenamed(s stage) {
+	x.serve(s)
+	honest := x.indexName()
+	if x.tool.format == policy.IndexApt {
+		x.www.Run(x.t, 0, "cp", "-R", "dists/"+honest, "dists/"+x.source.name)
+		return
+	}
+	x.www.Run(x.t, 0, "cp", honest+".db", x.indexPath())
+	x.www.Run(x.t, 0, "cp", honest+".db.sig", x.indexPath()+".sig")
+}
+
+// removeSignature leaves a database unsigned.
+func (x *thief) removeSignature() {
+	testkit.Check(x.t, os.Remove(filepath.Join(x.www.Dir, x.indexPath()+".sig")))
 }
 
 // entry is what an index says about a file.
@@ -103,16 +133,37 @@ func (x *thief) logged(decision *attest.Envelope) *evidence.Sigstore {
 }
 
 // list serves a signed index of entries, with their files. It returns the path of the index's evidence.
-func (x *thief) list(entries ...entry) string {
-	now := attest.At(time.Now())
-	x.date = max(now+1, x.date) + 1 // later than all before, or apt keeps what it has
-	write := x.writeDatabase
-	var date attest.Time
+func (x *thief) list(entries ...entry) string { return x.signWithEvidence(x.writeIndex(entries)) }
+
+// listByHand is list for somebody who has only the OpenPGP key.
+func (x *thief) listByHand(entries ...entry) { x.signByHand(x.writeIndex(entries), asGPG) }
+
+// writeIndex writes the files of some entries, and returns their index.
+func (x *thief) writeIndex(entries []entry) []byte {
 	if x.tool.format == policy.IndexApt {
-		write = x.writeRelease
-		date = x.date
+		return x.writeRelease(entries)
 	}
-	name, index := write(entries)
+	return x.writeDatabase(entries)
+}
+
+// indexPath returns the path of the Release file or the database.
+func (x *thief) indexPath() string {
+	if x.tool.format == policy.IndexApt {
+		return path.Join("dists", x.source.name, "Release")
+	}
+	return x.source.name + ".db"
+}
+
+// nextDate returns a date for a Release file. It is later than all before, or apt keeps what it has.
+func (x *thief) nextDate() attest.Time {
+	x.date = max(attest.At(time.Now())+1, x.date) + 1
+	return x.date
+}
+
+// signWithEvidence serves an index as the signer would. It returns the path of the evidence.
+func (x *thief) signWithEvidence(index []byte) string {
+	now := attest.At(time.Now())
+	name := x.indexPath()
 	x.www.Write(x.t, name, string(index))
 
 	p := x.policy()
@@ -120,7 +171,7 @@ func (x *thief) list(entries ...entry) string {
 	request := testkit.Must(attest.IndexRequest{Publisher: x.Publisher.Name(), Suite: evidencetest.Suite, Index: evidencetest.IndexName, File: file}.Seal(x.Publisher))
 	decision := testkit.Must(attest.IndexDecision{
 		Signer: x.Signer.Name(), Request: request.Digest(), Policy: p.Digest, PolicySerial: p.Serial, Suite: evidencetest.Suite, Index: evidencetest.IndexName,
-		File: file, Rule: attest.IndexAll, Decided: now, Date: date, Counts: attest.Counts{Packages: len(entries), Covered: len(entries)},
+		File: file, Rule: attest.IndexAll, Decided: now, Date: x.date, Counts: attest.Counts{Packages: 1, Covered: 1},
 	}.Seal(x.Signer))
 	bundle := &evidence.IndexBundle{
 		MediaType: evidence.IndexMediaType, Policies: x.policies, Request: request, Decision: x.logged(decision), Certificate: x.IndexCertificate.Binary(),
@@ -137,7 +188,7 @@ func (x *thief) list(entries ...entry) string {
 }
 
 // writeRelease writes the pool and the list for apt, and returns the Release file.
-func (x *thief) writeRelease(entries []entry) (name string, index []byte) {
+func (x *thief) writeRelease(entries []entry) []byte {
 	var packages []evidencetest.Package
 	for _, e := range entries {
 		p := evidencetest.Package{Name: e.name, Version: e.version, File: e.file.path, Content: string(x.read(e.file.path))}
@@ -148,13 +199,13 @@ func (x *thief) writeRelease(entries []entry) (name string, index []byte) {
 		packages = append(packages, p)
 	}
 	packages[0].Fields = x.filler + packages[0].Fields
-	release, list := evidencetest.Repository(x.date, packages...)
-	x.www.Write(x.t, path.Join("dists", x.name, "main/binary-amd64/Packages"), list)
-	return path.Join("dists", x.name, "Release"), []byte("Codename: " + x.name + "\n" + strings.Replace(release, evidencetest.Suite, x.name, 1))
+	release, list := evidencetest.Repository(x.nextDate(), packages...)
+	x.www.Write(x.t, path.Join("dists", x.source.name, "main/binary-amd64/Packages"), list)
+	return []byte("Codename: " + x.source.name + "\n" + strings.Replace(release, evidencetest.Suite, x.source.name, 1))
 }
 
 // writeDatabase writes the packages for pacman, and returns the database.
-func (x *thief) writeDatabase(entries []entry) (name string, index []byte) {
+func (x *thief) writeDatabase(entries []entry) []byte {
 	var database bytes.Buffer
 	packed := gzip.NewWriter(&database)
 	testkit.Must(packed.Write([]byte(x.filler)))
@@ -171,7 +222,7 @@ func (x *thief) writeDatabase(entries []entry) (name string, index []byte) {
 		testkit.Must(archive.Write(desc))
 	}
 	testkit.Check(x.t, archive.Close(), packed.Close())
-	return x.name + ".db", database.Bytes()
+	return database.Bytes()
 }
 
 // decide serves evidence that a file was rebuilt for a suite, with one vote of each key.

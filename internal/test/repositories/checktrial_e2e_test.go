@@ -3,19 +3,15 @@
 package repositories_test
 
 import (
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/test/harness"
-	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // checkName is what the user calls the checked repository.
@@ -26,30 +22,54 @@ type trial struct {
 	*thief
 	userMachine
 
-	other *thief // has libc, and no evidence of it
+	other *thief // has libc, and a key of its own
+	site  *site  // of the first
 }
 
 // newTrial serves the stage released, and enables the check with some more flags.
 func (h *history) newTrial(t *testing.T, manager packageManager, flags ...string) *trial {
 	t.Helper()
-	dir := t.TempDir()
-	url := serveUndated(t, dir)
-	ours := h.source(url + "/repo")
-	other := source{"other", url + "/repo-other"} // begins like ours
-	c := &trial{thief: h.newThief(t, filepath.Join(dir, "repo"), ours.name), other: h.newThief(t, filepath.Join(dir, "repo-other"), other.name)}
-	c.serve(released)
-	c.other.list(truthful(h.libc))
-	c.userMachine = manager.start(t, h.machineSetup(h.programs, h.installed, ours, other))
-	c.run(c.verifier(append(h.enable(ours.url), flags...)...))
+	c := h.prepareTrial(t)
+	c.start(manager, c.setup(c.thief.source, c.other.source))
+	c.enableCheck(flags...)
 	return c
+}
+
+// prepareTrial returns a trial that has both repositories, but no machine yet.
+func (h *history) prepareTrial(t *testing.T) *trial {
+	t.Helper()
+	c := &trial{site: newSite(t)}
+	c.thief = h.newThief(t, c.site, "repo", h.indexName(), h.indexKey())
+	c.other = h.newThief(t, c.site, "repo-other", "other", h.otherKey) // its URL begins like ours
+	c.serve(released)
+	c.other.listByHand(truthful(h.libc))
+	return c
+}
+
+// setup describes a machine with some sources and the first versions of the packages.
+func (c *trial) setup(sources ...source) machineSetup {
+	return c.machineSetup(c.programs, c.installed, sources...)
+}
+
+func (c *trial) start(manager packageManager, s machineSetup) { c.userMachine = manager.start(c.t, s) }
+
+// enableCheck returns what enable printed.
+func (c *trial) enableCheck(flags ...string) string {
+	c.t.Helper()
+	return c.run(c.verifier(append(c.enable(c.thief.source.url), flags...)...))
+}
+
+// indexName is the name of the repository's suite for apt, or of its database for pacman.
+func (l *life) indexName() string {
+	if l.tool.format == policy.IndexPacman {
+		return evidencetest.IndexName
+	}
+	return evidencetest.Suite
 }
 
 // source returns the repository as users add it.
 func (l *life) source(url string) source {
-	if l.tool.format == policy.IndexPacman {
-		return source{evidencetest.IndexName, url}
-	}
-	return source{evidencetest.Suite, url}
+	return source{name: l.indexName(), url: url, key: l.indexKey(), signed: signedIndex}
 }
 
 // enable returns the arguments that enable the check of the repository, with the first policy.
@@ -62,32 +82,11 @@ func (l *life) enable(url string) []string {
 }
 
 func (l *life) machineSetup(programs string, installed []*packageFile, sources ...source) machineSetup {
-	s := machineSetup{programs: programs, certificate: l.in("certificate.asc"), fingerprint: l.IndexCertificate.Fingerprint(), sources: sources}
+	s := machineSetup{programs: programs, workspace: l.in(""), sources: sources}
 	for _, f := range installed {
 		s.installed = append(s.installed, l.in(f.path))
 	}
 	return s
-}
-
-// serveUndated serves files without their times, so that clients see changes within one second.
-func serveUndated(t *testing.T, dir string) (url string) {
-	t.Helper()
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		f, err := http.Dir(dir).Open(r.URL.Path)
-		if err != nil {
-			http.NotFound(w, r)
-			return
-		}
-		defer f.Close()
-		http.ServeContent(w, r, "", time.Time{}, f)
-	}))
-	t.Cleanup(server.Close)
-	return server.URL
-}
-
-// serve replaces the repository by an honest one.
-func (c *trial) serve(s stage) {
-	testkit.Check(c.t, os.RemoveAll(c.www.Dir), os.CopyFS(c.www.Dir, os.DirFS(c.in(string(s)))))
 }
 
 // served returns the path of a file of the repository.
@@ -106,6 +105,12 @@ func (c *trial) show(s stage) {
 func (c *trial) offer(f *packageFile) entry {
 	c.list(truthful(f), truthful(c.world))
 	return truthful(f)
+}
+
+// attempt runs a script that may fail, and returns what it printed.
+func (c *trial) attempt(script string) string {
+	out, _ := c.shell(script).CombinedOutput()
+	return string(out)
 }
 
 // run runs a script that must succeed, and returns what it printed.

@@ -18,6 +18,11 @@ import (
 // pack builds a package that installs one file: life/NAME, which contains its version.
 func (l *life) pack(f *packageFile) {
 	l.must(os.RemoveAll(l.in("tree")))
+	l.packTree(f)
+}
+
+// packTree is pack, with all that is already in the directory tree.
+func (l *life) packTree(f *packageFile) {
 	l.Write(l.t, "tree/life/"+f.name, f.version())
 	if l.tool.format == policy.IndexApt {
 		f.path = fmt.Sprintf("%s_%s_amd64.deb", f.name, f.version())
@@ -28,7 +33,8 @@ func (l *life) pack(f *packageFile) {
 	}
 	f.path = fmt.Sprintf("%s-%s-x86_64.pkg.tar.zst", f.name, f.version())
 	l.Write(l.t, "tree/.PKGINFO", fmt.Sprintf("pkgname = %s\npkgbase = %[1]s\npkgver = %s\narch = x86_64\nsize = 1\n", f.name, f.version())+f.fields)
-	l.Run(l.t, 0, "bsdtar", "--zstd", "-cf", f.path, "-C", "tree", ".PKGINFO", "life")
+	members := testkit.Must(fs.Glob(os.DirFS(l.in("tree")), "*"))
+	l.Run(l.t, 0, append([]string{"bsdtar", "--zstd", "-cf", f.path, "-C", "tree"}, members...)...)
 }
 
 func (l *life) packed(name string, number int) *packageFile {

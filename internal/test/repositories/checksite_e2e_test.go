@@ -1,0 +1,42 @@
+//go:build e2e
+
+package repositories_test
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// site is a web server on loopback. It serves files without their times, so that clients see
+// changes within one second.
+type site struct {
+	*httptest.Server
+
+	dir string
+}
+
+func newSite(t *testing.T) *site {
+	t.Helper()
+	s := &site{dir: t.TempDir()}
+	// With a file: URL, apt reads the directory as a user of its own.
+	testkit.Check(t, os.Chmod(filepath.Dir(s.dir), 0o755))
+	s.Server = httptest.NewServer(http.HandlerFunc(s.serveFile))
+	t.Cleanup(s.Close)
+	return s
+}
+
+func (s *site) serveFile(w http.ResponseWriter, r *http.Request) {
+	f, err := http.Dir(s.dir).Open(r.URL.Path)
+	if err != nil {
+		http.NotFound(w, r)
+		return
+	}
+	defer f.Close()
+	http.ServeContent(w, r, "", time.Time{}, f)
+}
