@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -18,19 +19,20 @@ import (
 // stage is a copy of the repository as reprosign publish left it.
 type stage string
 
-// The stages, in their order. All list world.
+// The stages, in their order. All but the last list world.
 const (
-	released  stage = "released"  // lists hello
-	withdrawn stage = "withdrawn" // an admin has withdrawn hello
-	lifted    stage = "lifted"    // the admins have lifted that, and it lists hello again
-	exempted  stage = "exempted"  // lists firmware
+	released   stage = "released"    // lists hello
+	withdrawn  stage = "withdrawn"   // an admin has withdrawn hello
+	lifted     stage = "lifted"      // the admins have lifted that, and it lists hello again
+	exempted   stage = "exempted"    // lists firmware
+	builtAlone stage = "built-alone" // lists solo in place of world
 )
 
 // otherSuite is a suite of the policy whose decisions do not count for the repository.
 const otherSuite = "testing"
 
 // history is what an honest installation has published, and the packages that all cases share.
-// Users have its first policy. The second replaced the keys of the rebuilders.
+// Users have its first policy. The second replaced the keys of the rebuilders, and raised the threshold from one.
 type history struct {
 	*life
 
@@ -43,6 +45,8 @@ type history struct {
 	installed         []*packageFile // the first versions of hello, world and libc
 	hello, world      *packageFile   // rebuilt
 	firmware, unbuilt *packageFile   // later versions of hello that nobody rebuilt; the first is exempt
+	solo              *packageFile   // a later version of world that one operator built under the first policy
+	newcomer          *packageFile   // no machine has any version of it
 	libc, laterLibc   *packageFile   // of another repository
 }
 
@@ -54,13 +58,19 @@ func newHistory(t *testing.T, format policy.IndexFormat) *history {
 	h.life = newLife(t, tool, h.programs, func(p *policy.Policy) {
 		p.Suites[0].Indexes[0].Relations = true
 		addOtherSuite(p)
+		p.Suites[0].Threshold = 1
+		p.Insecure = true
 		h.retiredKeys = replaceRebuilderKeys(t, p, "retired")
 	})
 	h.random = rand.New(rand.NewPCG(1, 1))
 	h.relations = true
 	h.otherKey = h.newKey("other")
 	h.strangerKey = h.newKey("stranger")
+	h.solo = h.packed("world", 2)
+	h.rebuildAlone(h.solo)
 	h.succeed(func(p *policy.Policy) {
+		p.Suites[0].Threshold = h.Options.Threshold
+		p.Insecure = false
 		for i, key := range h.Rebuilders {
 			p.Rebuilders[i].Key = key.VerifierKey
 		}
@@ -71,6 +81,7 @@ func newHistory(t *testing.T, format policy.IndexFormat) *history {
 	h.world = h.packed("world", 1)
 	h.firmware = h.packed("hello", 2)
 	h.unbuilt = h.packed("hello", 3)
+	h.newcomer = h.packed("newcomer", 1)
 	h.libc = h.packed("libc", 1)
 	h.laterLibc = h.packed("libc", 2)
 	h.publishStages()
@@ -97,6 +108,17 @@ func replaceRebuilderKeys(t *testing.T, p *policy.Policy, word string) (keys []a
 	return keys
 }
 
+// rebuildAlone is [life.rebuild] under the first policy, with one vote.
+func (h *history) rebuildAlone(f *packageFile) {
+	request, built := h.build(f)
+	f.release = h.Submit(h.t, bus.SubmitRequest{Request: testkit.Must(request.Seal(h.Publisher))})
+	key := h.retiredKeys[0]
+	h.Publish(h.t, key.Name(), h.Statement(h.t, f.release, key, built))
+	h.AwaitState(h.t, f.release, coordinator.Signed)
+}
+
+func (h *history) firstHello() *packageFile { return h.installed[0] }
+
 func (h *history) digest(f *packageFile) attest.Digest { return attest.SHA256(h.read(f.path)) }
 
 func (h *history) publishStages() {
@@ -120,4 +142,5 @@ func (h *history) publishStages() {
 
 	h.exemptFor(h.firmware, 24*time.Hour)
 	publish(exempted, h.firmware.path)
+	publish(builtAlone, h.solo.path)
 }

@@ -11,7 +11,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -135,6 +134,12 @@ func (x *thief) logged(decision *attest.Envelope) *evidence.Sigstore {
 // list serves a signed index of entries, with their files. It returns the path of the index's evidence.
 func (x *thief) list(entries ...entry) string { return x.signWithEvidence(x.writeIndex(entries)) }
 
+// offer serves an index with a file, and with a package that is in order.
+func (x *thief) offer(f *packageFile) entry {
+	x.list(truthful(f), truthful(x.world))
+	return truthful(f)
+}
+
 // listByHand is list for somebody who has only the OpenPGP key.
 func (x *thief) listByHand(entries ...entry) { x.signByHand(x.writeIndex(entries), asGPG) }
 
@@ -171,7 +176,7 @@ func (x *thief) signWithEvidence(index []byte) string {
 	request := testkit.Must(attest.IndexRequest{Publisher: x.Publisher.Name(), Suite: evidencetest.Suite, Index: evidencetest.IndexName, File: file}.Seal(x.Publisher))
 	decision := testkit.Must(attest.IndexDecision{
 		Signer: x.Signer.Name(), Request: request.Digest(), Policy: p.Digest, PolicySerial: p.Serial, Suite: evidencetest.Suite, Index: evidencetest.IndexName,
-		File: file, Rule: attest.IndexAll, Decided: now, Date: x.date, Counts: attest.Counts{Packages: 1, Covered: 1},
+		File: file, Rule: p.Suites[0].Indexes[0].Rule, Decided: now, Date: x.date, Counts: attest.Counts{Packages: 1, Covered: 1},
 	}.Seal(x.Signer))
 	bundle := &evidence.IndexBundle{
 		MediaType: evidence.IndexMediaType, Policies: x.policies, Request: request, Decision: x.logged(decision), Certificate: x.IndexCertificate.Binary(),
@@ -199,9 +204,27 @@ func (x *thief) writeRelease(entries []entry) []byte {
 		packages = append(packages, p)
 	}
 	packages[0].Fields = x.filler + packages[0].Fields
-	release, list := evidencetest.Repository(x.nextDate(), packages...)
-	x.www.Write(x.t, path.Join("dists", x.source.name, "main/binary-amd64/Packages"), list)
-	return []byte("Codename: " + x.source.name + "\n" + strings.Replace(release, evidencetest.Suite, x.source.name, 1))
+	_, list := evidencetest.Repository(x.date, packages...)
+	return x.writeList(list)
+}
+
+// writeList writes any text as the list for apt, and returns the Release file.
+func (x *thief) writeList(list string) []byte {
+	const name = "main/binary-amd64/Packages"
+	x.www.Write(x.t, path.Join("dists", x.source.name, name), list)
+	digests := fmt.Sprintf("SHA256:\n %v %d %s\n", attest.SHA256([]byte(list)), len(list), name)
+	return []byte(x.releaseHead(x.source.name, "amd64") + digests)
+}
+
+// releaseHead returns the fields of a new Release file, without the digests.
+func (x *thief) releaseHead(suite, architectures string) string {
+	return paragraph([]field{
+		{"Suite", suite},
+		{"Codename", suite},
+		{"Date", x.nextDate().Time().UTC().Format(time.RFC1123)},
+		{"Components", "main"},
+		{"Architectures", architectures},
+	})
 }
 
 // writeDatabase writes the packages for pacman, and returns the database.
@@ -244,7 +267,7 @@ func (x *thief) decide(f *packageFile, suite string, voters ...attest.SigningKey
 	d := attest.Decision{
 		Signer: x.Signer.Name(), Release: b.Opening.Digest(), Request: b.Request.Digest(), Policy: p.Digest, PolicySerial: p.Serial,
 		Decided: now, Ground: attest.GroundQuorum, Set: testkit.Must(built.Artifacts.SetDigest()), Artifacts: attest.AgreedOf(built.Artifacts),
-		Threshold: min(len(voters), x.Options.Threshold), Operators: len(x.Rebuilders), Blind: true,
+		Threshold: min(len(voters), p.Suites[0].Threshold), Operators: len(x.Rebuilders), Blind: true,
 	}
 	votes := map[attest.Digest]*attest.Envelope{}
 	for _, key := range voters {

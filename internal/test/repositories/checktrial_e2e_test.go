@@ -5,6 +5,8 @@ package repositories_test
 import (
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -12,25 +14,28 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // checkName is what the user calls the checked repository.
 const checkName = "example"
 
-// trial is a new machine with two repositories. It checks the first, which is in the thief's hands.
+// trial is a new machine with at least two repositories. It checks one, which is in the thief's hands.
 type trial struct {
 	*thief
 	userMachine
 
-	other *thief // has libc, and a key of its own
-	site  *site  // of the first
+	manager packageManager
+	site    *site  // of all repositories
+	other   *thief // has libc, and a key of its own
+	second  *thief // a further source, or nil
 }
 
 // newTrial serves the stage released, and enables the check with some more flags.
 func (h *history) newTrial(t *testing.T, manager packageManager, flags ...string) *trial {
 	t.Helper()
 	c := h.prepareTrial(t)
-	c.start(manager, c.setup(c.thief.source, c.other.source))
+	c.start(manager, c.setup(c.sources()...))
 	c.enableCheck(flags...)
 	return c
 }
@@ -51,12 +56,28 @@ func (c *trial) setup(sources ...source) machineSetup {
 	return c.machineSetup(c.programs, c.installed, sources...)
 }
 
-func (c *trial) start(manager packageManager, s machineSetup) { c.userMachine = manager.start(c.t, s) }
+func (c *trial) sources() []source {
+	usual := []source{c.thief.source, c.other.source}
+	if c.second == nil {
+		return usual
+	}
+	return append([]source{c.second.source}, usual...)
+}
 
-// enableCheck returns what enable printed.
-func (c *trial) enableCheck(flags ...string) string {
+// start gives the trial a new machine, on which the check is not enabled.
+func (c *trial) start(manager packageManager, s machineSetup) {
+	c.manager = manager
+	c.userMachine = manager.start(c.t, s)
+}
+
+func (c *trial) enableCheck(flags ...string) {
 	c.t.Helper()
-	return c.run(c.verifier(append(c.enable(c.thief.source.url), flags...)...))
+	c.run(c.enableScript(flags...))
+}
+
+func (c *trial) enableScript(flags ...string) string {
+	suite := []string{"--suite", evidencetest.Suite}
+	return c.verifier(slices.Concat(c.enable(c.thief.source.url), suite, flags)...)
 }
 
 // indexName is the name of the repository's suite for apt, or of its database for pacman.
@@ -78,7 +99,7 @@ func (l *life) enable(url string) []string {
 	if l.tool.format == policy.IndexPacman {
 		which = "--pacman=" + evidencetest.IndexName
 	}
-	return []string{"enable", checkName, which, "--suite", evidencetest.Suite, "--trust", l.in("trust.json")}
+	return []string{"enable", checkName, which, "--trust", l.in("trust.json")}
 }
 
 func (l *life) machineSetup(programs string, installed []*packageFile, sources ...source) machineSetup {
@@ -101,10 +122,13 @@ func (c *trial) show(s stage) {
 	}
 }
 
-// offer serves an index with a file, and with a package that is in order.
-func (c *trial) offer(f *packageFile) entry {
-	c.list(truthful(f), truthful(c.world))
-	return truthful(f)
+// verifyUpdate gets the indexes and has them verified. pacman has no hook for that.
+func (c *trial) verifyUpdate() {
+	c.t.Helper()
+	c.run(c.update)
+	if c.tool.format == policy.IndexPacman {
+		c.run(c.verifier("refresh"))
+	}
 }
 
 // attempt runs a script that may fail, and returns what it printed.
@@ -141,15 +165,49 @@ func (c *trial) wantUnpacked(printed string, files ...*packageFile) {
 	}
 }
 
+// unpacked returns the digests of what the packages have installed, by their names.
+func (c *trial) unpacked() map[string]string { return filesBelow(c.t, filepath.Join(c.root, "life")) }
+
+// wantNoChange runs a script that must fail without unpacking or removing anything, and returns what it printed.
+func (c *trial) wantNoChange(script string) string {
+	c.t.Helper()
+	before := c.unpacked()
+	out, err := c.shell(script).CombinedOutput()
+	if diff := cmp.Diff(before, c.unpacked()); diff != "" {
+		c.t.Fatalf("%s changed the machine (-before +after):\n%s\n%s", script, diff, out)
+	}
+	if err == nil {
+		c.t.Fatalf("%s did not fail:\n%s", script, out)
+	}
+	return string(out)
+}
+
 // wantRefusal is wantUpgrade for an upgrade that fails because of an entry, and unpacks nothing.
 func (c *trial) wantRefusal(e entry, reason string) string {
 	c.t.Helper()
 	c.run(c.update)
-	before := filesBelow(c.t, filepath.Join(c.root, "life"))
-	out, err := c.shell(c.upgrade).CombinedOutput()
-	if diff := cmp.Diff(before, filesBelow(c.t, filepath.Join(c.root, "life"))); err == nil || diff != "" {
-		c.t.Fatalf("the upgrade ended with %v, and changed (-before +after):\n%s\n%s", err, diff, out)
+	printed := c.wantNoChange(c.upgrade)
+	harness.Expect(c.t, printed, refusalOf(e), reason)
+	return printed
+}
+
+func refusalOf(e entry) string {
+	return e.name + " " + e.version + " from " + checkName + " is refused: "
+}
+
+func (c *trial) wantNoAdviceToAllow(printed string) {
+	c.t.Helper()
+	if allowCommand.MatchString(printed) {
+		c.t.Errorf("the refusal says how to install the forgery:\n%s", printed)
 	}
-	harness.Expect(c.t, string(out), e.name+" "+e.version, reason, "allow "+checkName+" "+c.digest(e.file).String())
-	return string(out)
+}
+
+// replaceInFile replaces the first occurrence of a text, which must be there.
+func replaceInFile(t *testing.T, path, text, by string) {
+	t.Helper()
+	before, after, found := strings.Cut(string(testkit.Must(os.ReadFile(path))), text)
+	if !found {
+		t.Fatalf("%s does not contain %q", path, text)
+	}
+	testkit.Check(t, os.WriteFile(path, []byte(before+by+after), 0o644))
 }

@@ -14,7 +14,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -88,19 +87,10 @@ func (u *unusualTrial) writeUnusualRelease(x *thief) []byte {
 	for _, l := range lists {
 		x.www.Write(u.t, path.Join("dists", x.source.name, l.name), l.value)
 	}
-	release := u.releaseHead(x) + paragraph([]field{{"Architectures", architectures}}) + u.unusualDigests(lists)
+	// Under a second name too, the file keeps the honest suite, because apt objects if that changes.
+	release := x.releaseHead(evidencetest.Suite, architectures) + u.unusualDigests(lists)
 	u.note("its Release file is %q", release)
 	return []byte(release)
-}
-
-// releaseHead keeps the names of the honest Release file, because apt objects if they change.
-func (u *unusualTrial) releaseHead(x *thief) string {
-	return paragraph([]field{
-		{"Suite", evidencetest.Suite},
-		{"Codename", evidencetest.Suite},
-		{"Date", x.nextDate().Time().UTC().Format(time.RFC1123)},
-		{"Components", "main"},
-	})
 }
 
 // unusualDigests returns the part of a Release file that names some lists.

@@ -7,11 +7,14 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -112,6 +115,8 @@ func (l *life) installWithPacman() {
 	}
 }
 
+var checksumLine = regexp.MustCompile(`the trust file has policy 1 with the checksum [0-9a-f]{16,}`)
+
 // installChecked removes what is neither rebuilt nor exempt. A machine with the check enabled must
 // then upgrade to all the rest.
 func (l *life) installChecked(programs string) {
@@ -132,8 +137,13 @@ func (l *life) installChecked(programs string) {
 		}
 		m := manager.start(t, l.machineSetup(programs, first, l.source(l.server)))
 		out, err := m.shell(m.verifier(l.enable(l.server)...) + "\n" + m.update + "\n" + m.upgrade).CombinedOutput()
-		if err != nil || !strings.Contains(string(out), "built by at least 2 operators") {
-			t.Errorf("upgrading to %v: %v\n%s", l.listed.sorted(), err, out)
+		if err != nil {
+			t.Fatalf("upgrading to %v: %v\n%s", l.listed.sorted(), err, out)
+		}
+		// enable gets no --suite, because the policy has only one.
+		harness.Expect(t, string(out), "suite "+evidencetest.Suite, "built by at least 2 operators")
+		if !checksumLine.Match(out) {
+			t.Errorf("enable printed no checksum:\n%s", out)
 		}
 	})
 }
