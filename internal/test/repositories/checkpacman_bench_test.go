@@ -6,50 +6,33 @@ import (
 	"archive/tar"
 	"crypto/rand"
 	"fmt"
-	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// TestBenchPacmanChecks200Packages is [TestBenchAptChecks200Packages] for pacman.
+// TestBenchPacmanChecks200Packages is [TestBenchAptChecks200Packages] for pacman. Its update runs no
+// hook, so the installation includes the check of the new database.
 func TestBenchPacmanChecks200Packages(t *testing.T) {
-	h := newHistory(t, policy.IndexPacman)
-	var entries []entry
-	var names []string
-	for i := range 200 {
-		names = append(names, fmt.Sprintf("measured%d", i))
-		entries = append(entries, truthful(h.packed(names[i], 1)))
+	m := &measurement{
+		history: newHistory(t, policy.IndexPacman),
+		manager: pacmanOf("/", ""),
+		install: pacmanCommands.install,
+		remove:  "pacman --noconfirm -R",
+		forget:  "rm -f /var/cache/pacman/pkg/* /var/lib/pacman/sync/* /var/lib/reprosign-verify/*/evidence/*",
+		wrap:    "sed -i 's|^Exec =|& /usr/bin/python3 /" + usageProgram + "|' /usr/share/libalpm/hooks/*",
 	}
+	m.packPackages()
 	arch := archSizedDatabase(t)
-	usage := regexp.MustCompile(`.* s of CPU.*`)
-	for _, databases := range []struct{ name, checked, other string }{
+	for _, f := range []fillers{
+		{name: "alone"},
 		{name: "beside 15,000 packages", other: arch},
 		{name: "among 15,000 packages", checked: arch},
 	} {
-		t.Run(databases.name, func(t *testing.T) {
-			c := h.newTrial(t, pacmanOf("/", ""))
-			for _, e := range entries {
-				c.decide(e.file, evidencetest.Suite, c.Rebuilders...)
-			}
-			c.filler = databases.checked
-			c.list(entries...)
-			c.other.filler = databases.other
-			c.other.listByHand(truthful(c.libc))
-			c.run(c.update)
-			c.run(words.Shell("echo", printUsage) + " >/usage.py; sed -i 's|^Exec =|& /usr/bin/python3 /usage.py|' /usr/share/libalpm/hooks/*")
-			for range 3 {
-				printed := c.run("pacman --noconfirm -S " + words.Shell(names...))
-				harness.Expect(t, printed, "200 packages")
-				t.Log(usage.FindString(printed))
-			}
-		})
+		t.Run(f.name, func(t *testing.T) { m.compare(t, f) })
 	}
 }
 
