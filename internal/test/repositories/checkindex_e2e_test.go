@@ -4,6 +4,7 @@ package repositories_test
 
 import (
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/policy"
@@ -76,7 +77,7 @@ func forgedIndexScenarios() (all []scenario) {
 			all = append(all, scenario{name: "an update refuses an index with " + f.name, only: policy.IndexApt, run: f.refuseInUpdate})
 		}
 	}
-	return append(all, firstIndexScenarios...)
+	return slices.Concat(all, firstIndexScenarios, steeringScenarios)
 }
 
 func (f forgedIndex) refuseInUpdate(c *trial) {
@@ -135,6 +136,25 @@ var firstIndexScenarios = []scenario{
 		harness.Expect(c.t, c.run(c.enableScript()), doesNotVerify)
 		c.wantAlarm(c.wantNoChange(c.upgrade))
 	}},
+}
+
+// steeringScenarios have a thief with the signer's host list another repository's file.
+var steeringScenarios = []scenario{
+	{name: "refuses forged relations of another repository's file despite valid evidence", only: policy.IndexApt, run: func(c *trial) {
+		c.listOthersFile(field{"Conflicts", "world"})
+		c.run(c.update)
+		harness.Expect(c.t, c.wantNoChange(c.fullUpgrade), "its relations in the index differ", mayBeStolen)
+	}},
+	{name: "installs another repository's file that the index lists truthfully", only: policy.IndexApt, run: func(c *trial) {
+		c.listOthersFile()
+		c.wantUpgrade(c.libc)
+	}},
+}
+
+// listOthersFile serves an index with valid evidence, which lists the other repository's libc with some more fields.
+func (c *trial) listOthersFile(more ...field) {
+	c.serveAs("pool/"+c.libc.path, c.read(c.libc.path))
+	c.signWithEvidence(c.writeList(paragraph(append(c.aptFields(c.libc), more...))))
 }
 
 // wantAlarm wants a message that says what may have happened and whom to tell, and offers no way around.
