@@ -21,8 +21,15 @@ func TestLongDebian13InstallsOnlyWhatTheOperatorsBuilt(t *testing.T) {
 	t.Run("pacman 7 with unusual indexes", func(t *testing.T) { tryUnusualIndexes(t, pacman7, longUnusualCases) })
 	t.Run("apt 3", func(t *testing.T) { checkInstalls(t, apt3) })
 	t.Run("apt 3 with unusual indexes", func(t *testing.T) { tryUnusualIndexes(t, apt3, longUnusualCases) })
-	t.Run("unattended-upgrades", func(t *testing.T) { checkInstalls(t, debianApt(system, "unattended-upgrade --verbose")) })
+	t.Run("unattended-upgrades", func(t *testing.T) { checkInstalls(t, debianApt(system, unattendedUpgrade)) })
 }
+
+// unattendedUpgrade also prints the log in which the hook's messages end up. With --verbose, the
+// program repeats that log only in some of its runs.
+const unattendedUpgrade = `log=/var/log/unattended-upgrades/unattended-upgrades-dpkg.log
+: >"$log"
+trap 'cat "$log"' EXIT
+unattended-upgrade`
 
 const debianAptConfig = `APT::Update::Error-Mode "any";
 Unattended-Upgrade {
