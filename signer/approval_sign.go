@@ -3,13 +3,11 @@ package signer
 import (
 	"cmp"
 	"context"
-	"crypto"
 	"errors"
 	"log/slog"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
@@ -117,16 +115,17 @@ func (s *Signer) orderApproved(v ledger.View, c *approvedCase, d translog.Approv
 	return w, nil
 }
 
+// order describes the one signature over the approved bytes.
 func (w *approvedWarrant) order() order {
 	d, a := w.named.Decision, w.named.Approval
 	return order{
-		name: a.Subject(), certificate: d.Certificate, kind: attest.DetachedBinary, created: d.Decided,
-		promise: promise.Promise{SHA512: a.SHA512, Decision: promise.Decision{Release: d.Approval.Digest(), Statement: w.named.Statement}},
-		sign: func(k crypto.Signer) ([]byte, error) {
-			return openpgp.SignState(w.certificate.Certificate, k, w.state, uint64(a.Size), a.SHA512, openpgp.Options{
-				Created: d.Decided.Time(), Notations: evidence.ApprovedNotations(a.Log, w.named.Statement, d, a.SHA512),
-			})
-		},
+		name:        a.Subject(),
+		certificate: d.Certificate,
+		kind:        attest.DetachedBinary,
+		promise:     promise.Promise{SHA512: a.SHA512, Decision: promise.Decision{Release: d.Approval.Digest(), Statement: w.named.Statement}},
+		created:     d.Decided,
+		notations:   evidence.ApprovedNotations(a.Log, w.named.Statement, d, a.SHA512),
+		file:        &hashedFile{state: w.state, size: a.Size},
 	}
 }
 

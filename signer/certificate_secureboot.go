@@ -1,15 +1,9 @@
 package signer
 
 import (
-	"context"
-	"crypto"
 	"fmt"
 
-	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/authenticode"
-	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/attest/translog"
-	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/signer/key"
 )
 
@@ -36,17 +30,3 @@ type secureBoot struct {
 func (b secureBoot) fingerprint() string { return b.certificate.Fingerprint() }
 
 func (b secureBoot) encoded() []byte { return b.certificate.DER() }
-
-func (b secureBoot) deviceKey(ctx context.Context) crypto.Signer { return key.SHA256Signer(ctx, b.key) }
-
-// sign takes the Authenticode digest from its hash state, which contains all of so short a value.
-func (b secureBoot) sign(k crypto.Signer, a attest.Artifact, state attest.State, named translog.Decided) ([]byte, error) {
-	digest, err := state.Content(a)
-	if err != nil {
-		return nil, err
-	}
-	if len(digest) != len(attest.Digest{}) {
-		return nil, refusal(bus.KindDenied, "the rebuilders voted on %d bytes, which is no Authenticode digest", len(digest))
-	}
-	return authenticode.Sign(b.certificate, k, attest.Digest(digest), evidence.Reference(named.Origin, named.Statement))
-}

@@ -1,26 +1,17 @@
 package signer
 
 import (
-	"context"
 	"crypto"
 	"crypto/rsa"
 	"fmt"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/attest/translog"
-	"github.com/reprosign/reprosign/signer/key"
 )
 
 // signatory is a certificate with its key: OpenPGP or X.509.
 type signatory interface {
 	fingerprint() string
 	encoded() []byte
-	// deviceKey is only for [Signer.ask].
-	deviceKey(ctx context.Context) crypto.Signer
-	// sign signs an artifact of a release. The same arguments give the same bytes.
-	sign(k crypto.Signer, a attest.Artifact, state attest.State, named translog.Decided) ([]byte, error)
 }
 
 // signatory returns a certificate of either kind that is held and not revoked.
@@ -60,12 +51,3 @@ func (s *Signer) dedicate(public crypto.PublicKey, fingerprint string) error {
 func (c Certificate) fingerprint() string { return c.Certificate.Fingerprint() }
 
 func (c Certificate) encoded() []byte { return c.Certificate.Binary() }
-
-func (c Certificate) deviceKey(ctx context.Context) crypto.Signer { return key.Signer(ctx, c.Key) }
-
-func (c Certificate) sign(k crypto.Signer, a attest.Artifact, state attest.State, named translog.Decided) ([]byte, error) {
-	return openpgp.SignState(c.Certificate, k, state, uint64(a.Size), a.SHA512, openpgp.Options{
-		Created:   named.At.Time(),
-		Notations: evidence.Notations(named.Origin, named.Statement, named.Ground, a.SHA512),
-	})
-}

@@ -2,12 +2,10 @@ package signer
 
 import (
 	"context"
-	"crypto"
 	"log/slog"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/pure/indexfile"
@@ -112,20 +110,24 @@ func (s *Signer) indexWarrant(ctx context.Context, request *attest.Envelope, dec
 	if w.certificates, err = s.usableCertificates(named, now.index.Format.SeveralSigners, w.decided); err != nil {
 		return nil, err
 	}
-	w.order(now.index)
+	w.addOrders(now.index)
 	return w, nil
 }
 
-// order orders each signature of the index's format from each certificate.
-func (w *indexWarrant) order(index *indexfile.Index) {
+// addOrders orders, from each certificate, every signature that the format of the index has.
+func (w *indexWarrant) addOrders(index *indexfile.Index) {
 	d, statement := w.decision.Decision, w.decision.Statement
-	options := openpgp.Options{Created: d.Decided.Time(), Notations: evidence.Notations(w.Policy.Log.Origin, statement, attest.GroundCoverage, d.File.SHA512)}
 	for _, c := range w.certificates {
-		for _, wanted := range index.Format.Signatures {
+		for _, kind := range index.Format.Kinds() {
 			w.orders = append(w.orders, order{
-				name: "index " + d.Index, certificate: c.fingerprint(), kind: wanted.Kind(), created: d.Decided, logged: w.decision.Signed,
-				promise: promise.Promise{SHA512: d.File.SHA512, Decision: promise.Decision{Release: d.Request, Statement: statement}},
-				sign:    func(k crypto.Signer) ([]byte, error) { return wanted.Sign(c.Certificate, k, index.Content, options) },
+				name:        "index " + d.Index,
+				certificate: c.fingerprint(),
+				kind:        kind,
+				promise:     promise.Promise{SHA512: d.File.SHA512, Decision: promise.Decision{Release: d.Request, Statement: statement}},
+				created:     d.Decided,
+				notations:   evidence.Notations(w.Policy.Log.Origin, statement, attest.GroundCoverage, d.File.SHA512),
+				logged:      w.decision.Signed,
+				index:       index.Content,
 			})
 		}
 	}

@@ -3,13 +3,13 @@ package signer
 import (
 	"cmp"
 	"context"
-	"crypto"
 	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
@@ -180,17 +180,44 @@ func (w *releaseWarrant) choose(req bus.SignRequest, named map[attest.Digest512]
 		if n.problem != nil {
 			return fmt.Errorf("artifact %s: %w", a.Name, n.problem)
 		}
+		o, err := artifactOrder(req.Certificate, a, req.States[i], n.decision)
+		if err != nil {
+			return fmt.Errorf("artifact %s: %w", a.Name, err)
+		}
+		o.logged = reported
 		w.artifacts = append(w.artifacts, a)
-		w.orders = append(w.orders, order{
-			name: a.Name, certificate: req.Certificate, kind: kind, created: n.decision.At, logged: reported,
-			promise: promise.Promise{SHA512: a.SHA512, Decision: promise.Decision{Release: n.decision.Release, Statement: n.decision.Statement}},
-			sign:    func(k crypto.Signer) ([]byte, error) { return w.certificate.sign(k, a, req.States[i], n.decision) },
-		})
+		w.orders = append(w.orders, o)
 	}
 	if len(w.artifacts) < max(len(req.Only), 1) {
 		return refusal(bus.KindInvalid, "a requested name is not in the artifact set, is listed twice, or is not signed by this certificate")
 	}
 	return nil
+}
+
+// artifactOrder describes a certificate's signature over an artifact, which names the given decision.
+func artifactOrder(certificate string, a attest.Artifact, state attest.State, named translog.Decided) (order, error) {
+	o := order{
+		name:        a.Name,
+		certificate: certificate,
+		kind:        attest.SignatureKindOf(certificate),
+		promise:     promise.Promise{SHA512: a.SHA512, Decision: promise.Decision{Release: named.Release, Statement: named.Statement}},
+		created:     named.At,
+	}
+	if o.kind != attest.Authenticode {
+		o.notations = evidence.Notations(named.Origin, named.Statement, named.Ground, a.SHA512)
+		o.file = &hashedFile{state: state, size: a.Size}
+		return o, nil
+	}
+	// This artifact is an Authenticode digest. It is so short that its hash state contains all of it.
+	digest, err := state.Content(a)
+	if err != nil {
+		return order{}, err
+	}
+	if len(digest) != len(attest.Digest{}) {
+		return order{}, refusal(bus.KindDenied, "the rebuilders voted on %d bytes, which is no Authenticode digest", len(digest))
+	}
+	o.program = &efiProgram{digest: attest.Digest(digest), description: evidence.Reference(named.Origin, named.Statement)}
+	return o, nil
 }
 
 // statement seals what was signed, to be logged.

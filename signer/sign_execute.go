@@ -2,13 +2,11 @@ package signer
 
 import (
 	"context"
-	"crypto"
 	"errors"
 	"fmt"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/signer/ledger"
 	"github.com/reprosign/reprosign/signer/promise"
@@ -17,26 +15,6 @@ import (
 // maxParallel bounds the signatures of one warrant that are asked for at a
 // time. The device has its own, lower limit; this keeps its queue full.
 const maxParallel = 8
-
-// order is one signature that the device is to make.
-type order struct {
-	name        string // of what is signed, for errors
-	certificate string // its fingerprint
-	kind        attest.SignatureKind
-	// promise has the signed bytes and the decision that the signature names. That may be an earlier
-	// one than the warrant's.
-	promise promise.Promise
-	created attest.Time // of that decision, and so of the signature
-	// logged says that the log reports it already, as after a request that this signer got too late.
-	logged bool
-	// sign makes the signature with the certificate's key. It gives the same bytes each time.
-	sign func(crypto.Signer) ([]byte, error)
-}
-
-// subject names the signature: what it says follows from certificate and decision.
-func (o order) subject() string {
-	return o.certificate + string(o.promise.SHA512[:]) + string(o.promise.Decision.Statement[:]) + string(o.kind)
-}
 
 // deviceError says that signatures were permitted, but not made.
 type deviceError struct{ error }
@@ -57,7 +35,7 @@ func (s *Signer) execute(ctx context.Context, w *warrant) ([][]byte, error) {
 	if err := s.promise(w); err != nil {
 		return nil, err
 	}
-	signatures, err := s.askAll(ctx, w.orders)
+	signatures, err := s.signAll(ctx, w.orders)
 	if err != nil {
 		s.metrics.failed.Inc()
 		return nil, deviceError{err}
@@ -90,14 +68,14 @@ func (s *Signer) promise(w *warrant) error {
 	return nil
 }
 
-func (s *Signer) askAll(ctx context.Context, orders []order) ([][]byte, error) {
+func (s *Signer) signAll(ctx context.Context, orders []order) ([][]byte, error) {
 	signatures := make([][]byte, len(orders))
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(maxParallel)
 	for i, o := range orders {
 		group.Go(func() error {
 			err := s.guard(ctx, func() (err error) {
-				signatures[i], err = s.made.signature(ctx, o.subject(), func() ([]byte, error) { return s.ask(ctx, o) })
+				signatures[i], err = s.made.signature(ctx, o.subject(), func() ([]byte, error) { return s.signAndCount(ctx, o) })
 				return err
 			})
 			if err != nil {
@@ -109,14 +87,14 @@ func (s *Signer) askAll(ctx context.Context, orders []order) ([][]byte, error) {
 	return signatures, group.Wait()
 }
 
-// ask has the device make one signature, and counts it.
-func (s *Signer) ask(ctx context.Context, o order) ([]byte, error) {
+// signAndCount has the device make one signature, and counts it.
+func (s *Signer) signAndCount(ctx context.Context, o order) ([]byte, error) {
 	certificate, err := s.signatory(o.certificate)
 	if err != nil {
 		return nil, err
 	}
 	s.metrics.asked.Inc()
-	signature, err := o.sign(certificate.deviceKey(ctx))
+	signature, err := signWithKey(ctx, certificate, o)
 	if err != nil {
 		return nil, err
 	}
