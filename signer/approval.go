@@ -108,7 +108,7 @@ func (s *Signer) approvedCase(v ledger.View, envelope *attest.Envelope, state at
 		return nil, refusal(bus.KindDenied, "%s was withdrawn by %s %s at log entry %d; approve other content, or have the admins lift the withdrawal",
 			c.approval.Subject(), w.Role, w.By, w.Index)
 	}
-	return c, statusOf(v).inForce(c.suite, c.at)
+	return c, statusOf(v).checkInForce(c.suite, c.at)
 }
 
 // stillApproved reports why the approval permits no new signature now.

@@ -87,10 +87,10 @@ func (s *Signer) approvedWarrant(ctx context.Context, sealed *attest.Envelope, s
 // orderApproved makes the warrant for a logged decision.
 func (s *Signer) orderApproved(v ledger.View, c *approvedCase, d translog.ApprovedState) (*approvedWarrant, error) {
 	w := &approvedWarrant{named: d, state: c.state, warrant: warrant{
-		suite: c.suite.Name, decided: d.Decision.Decided, maySign: (*policy.Suite).MaySignApproved, promisedOther: errBeingSigned,
+		suite: c.suite.Name, decided: d.Decision.Decided, checkMaySign: (*policy.Suite).MaySignApproved, promisedOther: errBeingSigned,
 		logged: logged{Decision: stop.Approved(v.Follower, d), late: d.Late, advice: errors.New("approve it again")},
 	}}
-	w.stopped = func(v ledger.View) error { return cmp.Or(stop.Approval(v.Follower, d), stillNamable(v, w.named)) }
+	w.checkNotStopped = func(v ledger.View) error { return cmp.Or(stop.Approval(v.Follower, d), stillNamable(v, w.named)) }
 	// A signature that exists is given again, so that the log can explain the device's count.
 	// The log alone does not prove that it exists: a key of any earlier policy can say so.
 	p, _ := s.promises.Given(d.Decision.Certificate, c.approval.SHA512)

@@ -109,7 +109,7 @@ func (c *indexCase) bind(sealed *attest.Envelope, v ledger.View) error {
 	if c.suite, c.rules, err = c.version.AdmitIndex(c.request.Publisher, c.request.Suite, c.request.Index); err != nil {
 		return refusal(bus.KindDenied, "policy %d: %w", c.version.Serial, err)
 	}
-	if err := statusOf(v).inForce(c.suite, c.at); err != nil {
+	if err := statusOf(v).checkInForce(c.suite, c.at); err != nil {
 		return err
 	}
 	c.newest, c.decided = v.Newest(c.request.Suite, c.request.Index)
@@ -191,7 +191,7 @@ func (s *Signer) decideIndex(ctx context.Context, request *attest.Envelope, chec
 	if err != nil {
 		return nil, err
 	}
-	if err := c.fits(now, before); err != nil {
+	if err := c.checkHeader(now, before); err != nil {
 		return nil, err
 	}
 	var result coverage.Result

@@ -16,12 +16,12 @@ func (c *indexCase) stillNamed(under *policy.Version) ([]policy.Certificate, err
 		return nil, err
 	}
 	return slices.DeleteFunc(suite.IndexCertificates(c.rules.Name), func(was policy.Certificate) bool {
-		return c.maySign(c.suite, was.Fingerprint) != nil
+		return c.checkMaySign(c.suite, was.Fingerprint) != nil
 	}), nil
 }
 
-// maySign reports why a suite does not let a certificate sign the index.
-func (c *indexCase) maySign(suite *policy.Suite, fingerprint string) error {
+// checkMaySign reports why a suite does not let a certificate sign the index.
+func (c *indexCase) checkMaySign(suite *policy.Suite, fingerprint string) error {
 	if !slices.ContainsFunc(suite.IndexCertificates(c.request.Index), func(named policy.Certificate) bool { return named.Fingerprint == fingerprint }) {
 		return fmt.Errorf("certificate %s does not sign index %s; %w", fingerprint, c.request.Index, indexformat.ErrLaterDate)
 	}

@@ -12,10 +12,10 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexfile"
 )
 
-// fits checks what a file says about itself: which index it is, and of which time. Another
+// checkHeader checks what a file says about itself: which index it is, and of which time. Another
 // repository's file would count as the next version of this index, and bar its packages.
 // Every check runs for every format.
-func (c *indexCase) fits(now *repository, e earlier) error {
+func (c *indexCase) checkHeader(now *repository, e earlier) error {
 	var previous attest.Time
 	if c.decided && !c.isNewest() {
 		previous = c.newest.Decision.Date

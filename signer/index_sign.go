@@ -90,10 +90,10 @@ func (s *Signer) indexWarrant(ctx context.Context, request *attest.Envelope, dec
 	w.decision = c.newest
 	w.suite = c.suite.Name
 	w.decided = c.newest.Decision.Decided
-	w.maySign = c.maySign
+	w.checkMaySign = c.checkMaySign
 	w.promisedOther = errSignedBefore
 	var judged int64 // size of the log
-	w.stopped = func(v ledger.View) error {
+	w.checkNotStopped = func(v ledger.View) error {
 		if v.Size() == judged { // a large index takes long to judge
 			return nil
 		}
@@ -161,7 +161,7 @@ func (c *indexCase) confirm(v ledger.View, now *repository, e earlier) error {
 		return refusal(bus.KindDenied, "since index %s of %s was decided, %d packages may not be listed any more, the first is %s",
 			c.rules.Name, c.suite.Name, result.Refused, result.Problems[0])
 	}
-	if err := c.fits(now, e); err != nil {
+	if err := c.checkHeader(now, e); err != nil {
 		return err
 	}
 	var wrong string
@@ -190,7 +190,7 @@ func (c *indexCase) stillValid(v ledger.View, d attest.IndexDecision) (logged, e
 		Decision: stop.Decision{Policy: under, Entry: c.newest.Index, Signer: d.Signer, Publisher: c.request.Publisher},
 		late:     c.newest.Late, advice: indexformat.ErrLaterDate,
 	}
-	if err := l.counts(c.version); err != nil {
+	if err := l.checkDecision(c.version); err != nil {
 		return logged{}, err
 	}
 	// Evidence is judged by the decision's own policy.

@@ -103,8 +103,8 @@ func (s *Signer) viewLog(v ledger.View, opening *attest.Envelope, artifacts atte
 	return m
 }
 
-// inForce reports why nothing may be decided or signed now, whatever it is.
-func (m status) inForce(suite *policy.Suite, at attest.Time) error {
+// checkInForce reports why nothing may be decided or signed now, whatever it is.
+func (m status) checkInForce(suite *policy.Suite, at attest.Time) error {
 	if m.problem != "" {
 		return refusal(bus.KindDenied, "%w (%s); they must sign one that follows", errContradictingPolicies, m.problem)
 	}

@@ -42,7 +42,7 @@ func (v *logView) openCase(request, opening *attest.Envelope, claim *attest.Clai
 	if err != nil {
 		return nil, nil, err
 	}
-	return k, suite, v.inForce(suite, at)
+	return k, suite, v.checkInForce(suite, at)
 }
 
 // openVotes verifies every statement. One that does not verify spoils the

@@ -82,12 +82,12 @@ func (s *Signer) releaseWarrant(ctx context.Context, req bus.SignRequest) (*rele
 		return nil, err
 	}
 	w := &releaseWarrant{decision: d, digest: req.Decision.Digest(), warrant: warrant{
-		suite: log.Suite, decided: d.Decided, maySign: (*policy.Suite).MaySign, promisedOther: errBeingSigned,
+		suite: log.Suite, decided: d.Decided, checkMaySign: (*policy.Suite).MaySign, promisedOther: errBeingSigned,
 		logged: logged{late: log.Decision.Late, advice: errors.New(againAdvice), Decision: stop.Decision{
 			Policy: log.Policy, Entry: log.Decision.Index, Signer: d.Signer, Publisher: log.Publisher, Coordinator: k.Opening.Coordinator,
 		}},
 	}}
-	w.stopped = func(v ledger.View) error {
+	w.checkNotStopped = func(v ledger.View) error {
 		now := s.viewLog(v, req.Opening, req.Artifacts)
 		if err := w.Quorum(now.newest, *k, d); err != nil {
 			return refusal(bus.KindDenied, "%w; %s", err, againAdvice)
@@ -98,7 +98,7 @@ func (s *Signer) releaseWarrant(ctx context.Context, req bus.SignRequest) (*rele
 		w.linkKey = log.Policy.LinkKey
 	}
 	// These come first: they are final, and the cause if no certificate or decision is found below.
-	if err := cmp.Or(w.counts(log.newest), w.names(log.newest, req.Certificate)); err != nil {
+	if err := cmp.Or(w.checkDecision(log.newest), w.checkCertificate(log.newest, req.Certificate)); err != nil {
 		return nil, err
 	}
 	if w.certificate, err = s.signatory(req.Certificate); err != nil {
@@ -120,7 +120,7 @@ func (v *logView) decidedCase(req bus.SignRequest, at attest.Time) (k *policy.Ca
 		return nil, d, err
 	}
 	k.Lists = map[attest.Digest]attest.Artifacts{d.Set: req.Artifacts}
-	if err := v.follows(d, req, k); err != nil {
+	if err := v.checkFollowsFromVotes(d, req, k); err != nil {
 		return nil, d, err
 	}
 	if err := suite.CheckRelease(k.Request.Source, req.Artifacts); err != nil {
@@ -144,11 +144,11 @@ func (v *logView) loggedDecision(req bus.SignRequest) (none attest.Decision, _ e
 	return attest.ParseDecision(req.Decision.Payload)
 }
 
-// follows checks that the decision follows from the votes at its own time, also
+// checkFollowsFromVotes checks that the decision follows from the votes at its own time, also
 // with what the log has against them since, and by the time of the witnesses.
 // Its signature says so already; but a statement key that got out must not be
 // enough for a signature.
-func (v *logView) follows(d attest.Decision, req bus.SignRequest, k *policy.Case) error {
+func (v *logView) checkFollowsFromVotes(d attest.Decision, req bus.SignRequest, k *policy.Case) error {
 	if err := openVotes(k, req.Votes); err != nil {
 		return fmt.Errorf("decision does not follow from the votes: %w", err)
 	}

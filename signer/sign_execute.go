@@ -12,70 +12,101 @@ import (
 	"github.com/reprosign/reprosign/signer/promise"
 )
 
-// maxParallel bounds the signatures of one warrant that are asked for at a
-// time. The device has its own, lower limit; this keeps its queue full.
+// maxParallel limits how many signatures of one warrant the signer requests at a time. The device has a
+// lower limit of its own, so this number only keeps the device's queue full.
 const maxParallel = 8
 
-// deviceError says that signatures were permitted, but not made.
+// deviceError marks an error that occurred after the guards had permitted the signatures.
 type deviceError struct{ error }
 
 func (e deviceError) Unwrap() error { return e.error }
 
-// execute is the only way to the device. It checks a warrant against the newest log, stores the
-// promises, and returns a signature for each order.
+// execute makes the signatures of a warrant, and returns one for each order. Every signature of a
+// running signer is made here, whether for a release, a repository index or an approval.
+//
+// Before this function, [Signer.releaseWarrant], [Signer.indexWarrant] or [Signer.approvedWarrant] has
+// found the decision in the signer's own copy of the log, and has judged its ground again. After it, the
+// caller seals a statement about the signatures, which the coordinator puts into the log.
+//
+// IMPORTANT: a signature cannot be taken back. Package managers accept it without looking at the log,
+// and the coordinator that receives it may be an attacker. The steps must therefore stay in this order,
+// and no error may be returned together with a signature.
 func (s *Signer) execute(ctx context.Context, w *warrant) ([][]byte, error) {
-	stands := func(v ledger.View) error { return s.stands(v, w) }
+	// Step 1: Check the warrant against the newest published log.
+	//
+	// Making the warrant can take many seconds, and an admin may have withdrawn the release or declared a
+	// key stolen in that time. If the signer cannot read the log, it signs nothing.
 	err := s.judge(ctx, nil, func(v ledger.View) error {
-		s.replaceLost(v, w.orders)
-		return stands(v)
+		s.replaceLostPromises(v, w.orders)
+		return s.checkWarrant(v, w)
 	})
 	if err != nil {
 		return nil, err
 	}
-	if err := s.promise(w); err != nil {
+
+	// Step 2: Store on disk which decision each signature will name.
+	//
+	// The coordinator can hide a signature from the log, and the signer can crash right after step 3.
+	// Without the promise, a later decision about the same bytes would then get a second, different
+	// signature. With it, a repeated request gets the same signature, byte for byte.
+	if err := s.storePromises(w); err != nil {
 		return nil, err
 	}
+
+	// Step 3: Have the device sign.
+	//
+	// From here on the signatures exist, and the device has counted them. Monitors compare that count with
+	// the log to detect secret signatures, so a repeated request is answered from a cache.
 	signatures, err := s.signAll(ctx, w.orders)
 	if err != nil {
 		s.metrics.failed.Inc()
 		return nil, deviceError{err}
 	}
-	// A device that hangs, is retried or waits for a touch can answer after an admin has said stop.
-	if err := s.judge(ctx, nil, stands); err != nil {
-		if !errors.Is(err, errNoLog) { // else they are kept for the next try
-			s.discard(w.orders)
-		}
+
+	// Step 4: Check the warrant again, against the log as it is now.
+	//
+	// A device can hang, or wait for a person's touch, for minutes. A stop that an admin published in that
+	// time must still hold, so the signatures leave this process only if the check passes.
+	err = s.judge(ctx, nil, func(v ledger.View) error { return s.checkWarrant(v, w) })
+	if errors.Is(err, errNoLog) {
+		// Nothing is known to forbid the signatures. They stay in the cache for the coordinator's retry.
+		return nil, err
+	}
+	if err != nil {
+		s.discardSignatures(w.orders)
 		return nil, err
 	}
 	return signatures, nil
 }
 
-// promise makes durable which decisions the signatures will name. The device is
-// asked only afterwards: whatever happens then, no other signature is made.
-func (s *Signer) promise(w *warrant) error {
-	promises := map[string][]promise.Promise{}
+// storePromises returns once the promises of all orders are on disk.
+func (s *Signer) storePromises(w *warrant) error {
+	byCertificate := map[string][]promise.Promise{}
 	for _, o := range w.orders {
-		promises[o.certificate] = append(promises[o.certificate], o.promise)
+		byCertificate[o.certificate] = append(byCertificate[o.certificate], o.promise)
 	}
-	for certificate, all := range promises {
-		switch err := s.promises.Give(certificate, all); {
-		case errors.Is(err, promise.ErrOther):
+	for certificate, promises := range byCertificate {
+		err := s.promises.Give(certificate, promises)
+		if errors.Is(err, promise.ErrOther) {
 			return fmt.Errorf("%w: %w", w.promisedOther, err)
-		case err != nil:
+		}
+		if err != nil {
 			return refusal(bus.KindUnavailable, "%w", err)
 		}
 	}
 	return nil
 }
 
+// signAll returns a signature for each order, from the cache or from the device.
 func (s *Signer) signAll(ctx context.Context, orders []order) ([][]byte, error) {
 	signatures := make([][]byte, len(orders))
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(maxParallel)
 	for i, o := range orders {
 		group.Go(func() error {
+			sign := func() ([]byte, error) { return s.signAndCount(ctx, o) }
 			err := s.guard(ctx, func() (err error) {
-				signatures[i], err = s.made.signature(ctx, o.subject(), func() ([]byte, error) { return s.signAndCount(ctx, o) })
+				signatures[i], err = s.made.signature(ctx, o.subject(), sign)
 				return err
 			})
 			if err != nil {
@@ -87,7 +118,8 @@ func (s *Signer) signAll(ctx context.Context, orders []order) ([][]byte, error) 
 	return signatures, group.Wait()
 }
 
-// signAndCount has the device make one signature, and counts it.
+// signAndCount has the device make one signature, and updates the counts that monitors compare with the
+// device's own count.
 func (s *Signer) signAndCount(ctx context.Context, o order) ([]byte, error) {
 	certificate, err := s.signatory(o.certificate)
 	if err != nil {
@@ -106,9 +138,9 @@ func (s *Signer) signAndCount(ctx context.Context, o order) ([]byte, error) {
 	return signature, nil
 }
 
-// discard forgets signatures that were stopped while the device made them. The device has counted
-// them and the log never will, so monitors are told.
-func (s *Signer) discard(orders []order) {
+// discardSignatures drops signatures that were stopped while the device made them. The device has counted
+// them and the log will never report them, so the metric explains the difference to monitors.
+func (s *Signer) discardSignatures(orders []order) {
 	for _, o := range orders {
 		if s.made.forget(o.subject()) {
 			s.metrics.repeated.Inc()

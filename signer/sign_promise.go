@@ -41,9 +41,9 @@ func (s *Signer) named(v ledger.View, certificate string, sha512 attest.Digest51
 	return naming{decision: *r.Decision}
 }
 
-// replaceLost lets orders replace promises whose decisions a restore has lost. No evidence could
+// replaceLostPromises lets orders replace promises whose decisions a restore has lost. No evidence could
 // show such a decision, so their bytes could otherwise never be published again.
-func (s *Signer) replaceLost(v ledger.View, orders []order) {
+func (s *Signer) replaceLostPromises(v ledger.View, orders []order) {
 	for i, o := range orders {
 		if d, given := s.promises.Given(o.certificate, o.promise.SHA512); given && v.Lost(d.Statement) {
 			orders[i].promise.Replaces = d.Statement

@@ -10,58 +10,65 @@ import (
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// warrant is the result of judging a request for signatures. Releases, indexes and approvals each
-// make one by their own rules. What they have in common is checked here, for [Signer.execute].
+// warrant is what the signer concludes from a request for signatures: the logged decision that permits
+// them, and an order for each. Releases, indexes and approvals each make a warrant by their own rules.
+// This file has the guards that apply to all three. [Signer.execute] runs them.
 type warrant struct {
 	logged
 
 	suite   string
 	decided attest.Time
 	orders  []order
-	// maySign reports why a suite does not let a certificate make this kind of signature.
-	maySign func(suite *policy.Suite, certificate string) error
-	// stopped reports what else forbids this kind now. The log is locked meanwhile.
-	stopped func(ledger.View) error
+	// checkMaySign refuses a certificate unless the suite lets it make this kind of signature.
+	checkMaySign func(suite *policy.Suite, certificate string) error
+	// checkNotStopped applies the stops that only this kind of signature has, such as the withdrawal of
+	// a release. The ledger is locked while it runs.
+	checkNotStopped func(ledger.View) error
 	// promisedOther is the refusal if some of the bytes are promised to another decision.
 	promisedOther error
 }
 
-// logged is the decision on which a warrant rests.
+// logged describes the decision in the log on which a warrant rests.
 type logged struct {
 	stop.Decision
 
-	late bool // its policy had ended when it was logged
-	// signed says that its signatures exist, and are only given again. Keys that have merely ended
-	// do not prevent that.
+	// late is true if the decision's policy had already ended when the decision entered the log.
+	late bool
+	// signed is true if the signatures exist, and the signer only returns them again. It may do so with
+	// keys that have since expired or left the policy, but not with keys that were stolen.
 	signed bool
-	advice error // how to get a new decision
+	// advice tells the reader of a refusal how to get a new decision.
+	advice error
 }
 
-// stands reports why a warrant permits no signature now.
-func (s *Signer) stands(v ledger.View, w *warrant) error {
-	newest, at := v.Chain().Newest(), attest.At(s.now())
+// checkWarrant refuses a warrant that permits no signature by the given view of the log, at the
+// signer's present time.
+func (s *Signer) checkWarrant(v ledger.View, w *warrant) error {
+	newest := v.Chain().Newest()
+	now := attest.At(s.now())
 	suite, err := w.Policy.Suite(w.suite)
 	if err != nil {
 		return err
 	}
-	if err := statusOf(v).inForce(suite, at); err != nil {
+	if err := statusOf(v).checkInForce(suite, now); err != nil {
 		return err
 	}
-	if w.decided > at.Add(MaxClockSkew) {
-		return refusal(bus.KindNotReady, "decision is from %v, which is later than the signer's clock (%v)", w.decided, at)
+	if w.decided > now.Add(MaxClockSkew) {
+		return refusal(bus.KindNotReady, "decision is from %v, which is later than the signer's clock (%v)", w.decided, now)
 	}
-	if err := w.counts(newest); err != nil {
+	if err := w.checkDecision(newest); err != nil {
 		return err
 	}
-	if err := w.stopped(v); err != nil {
+	if err := w.checkNotStopped(v); err != nil {
 		return err
 	}
 	for _, o := range w.orders {
-		if err := w.names(newest, o.certificate); err != nil {
+		if err := w.checkCertificate(newest, o.certificate); err != nil {
 			return err
 		}
-		// The signature has the time of its decision, and its users need a certificate that is valid now.
-		until := max(at, o.created)
+		// A signature carries the time of its decision, so the certificate must have been valid then.
+		// A new signature is of use only if the certificate is also valid now.
+		until := max(now, o.created)
 		if w.signed {
 			until = o.created
 		}
@@ -72,46 +79,51 @@ func (s *Signer) stands(v ledger.View, w *warrant) error {
 	return nil
 }
 
-// names refuses a certificate unless both the decision's policy and the newest one name it.
-func (w *warrant) names(newest *policy.Version, certificate string) error {
-	for _, v := range []*policy.Version{w.Policy, newest} {
-		suite, err := v.Suite(w.suite)
-		if err == nil {
-			err = w.maySign(suite, certificate)
-		}
+// checkCertificate refuses a certificate unless both the decision's policy and the newest policy name it.
+func (w *warrant) checkCertificate(newest *policy.Version, certificate string) error {
+	for _, version := range []*policy.Version{w.Policy, newest} {
+		suite, err := version.Suite(w.suite)
 		if err != nil {
-			return refusal(bus.KindDenied, "policy %d: %w", v.Serial, err)
+			return refusal(bus.KindDenied, "policy %d: %w", version.Serial, err)
+		}
+		if err := w.checkMaySign(suite, certificate); err != nil {
+			return refusal(bus.KindDenied, "policy %d: %w", version.Serial, err)
 		}
 	}
 	return nil
 }
 
-// counts reports why the newest policy leaves nothing of a decision. That its own policy has ended
-// is no reason: each renewal would strand what waits between decision and signature.
-func (d logged) counts(newest *policy.Version) error {
-	err := d.Stolen(newest)
-	if err == nil && !d.signed {
-		err = d.outdated(newest)
+// checkDecision refuses a decision that the newest policy has made void. The end of the decision's own
+// policy does not do that: otherwise each renewal of the policy would strand every release that is
+// decided but not yet signed.
+func (d logged) checkDecision(newest *policy.Version) error {
+	if err := d.Stolen(newest); err != nil {
+		return refusal(bus.KindDenied, "%w; %w", err, d.advice)
 	}
-	if err != nil {
+	if d.signed {
+		return nil
+	}
+	if err := d.checkNotOutdated(newest); err != nil {
 		return refusal(bus.KindDenied, "%w; %w", err, d.advice)
 	}
 	return nil
 }
 
-// outdated refuses a late decision, and one by a statement key or in a log that the newest policy
-// no longer has.
-func (d logged) outdated(newest *policy.Version) error {
-	then, err := d.Policy.SignerKey(d.Signer)
+// checkNotOutdated refuses a decision that was logged late, or whose statement key or log key the
+// newest policy has replaced.
+func (d logged) checkNotOutdated(newest *policy.Version) error {
+	keyThen, err := d.Policy.SignerKey(d.Signer)
 	if err != nil {
 		return err
 	}
-	switch now, err := newest.SignerKey(d.Signer); {
-	case err != nil || now.Fingerprint() != then.Fingerprint():
+	keyNow, err := newest.SignerKey(d.Signer)
+	if err != nil || keyNow.Fingerprint() != keyThen.Fingerprint() {
 		return fmt.Errorf("statement key of %q is not trusted any more by policy %d", d.Signer, newest.Serial)
-	case newest.Log.Key.Fingerprint() != d.Policy.Log.Key.Fingerprint():
+	}
+	if newest.Log.Key.Fingerprint() != d.Policy.Log.Key.Fingerprint() {
 		return fmt.Errorf("log of policy %d is not the log of policy %d", d.Policy.Serial, newest.Serial)
-	case d.late:
+	}
+	if d.late {
 		return fmt.Errorf("the decision was logged after its policy %d had ended", d.Policy.Serial)
 	}
 	return nil
