@@ -2,9 +2,7 @@ package signer
 
 import (
 	"context"
-	"crypto/sha512"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -18,14 +16,6 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexfile"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
-
-// Files are the files of repositories, which the coordinators keep. They are not
-// believed: the signer compares each with its digest.
-type Files interface {
-	// Piece returns a piece of a file; its error is a [bus.KindNotFound] if the file
-	// is not there.
-	Piece(ctx context.Context, p bus.PieceOf) ([]byte, error)
-}
 
 // Bounds of the listings that are remembered: of each index there are two, the newest
 // and the one before it. The newest two stay, however long they are.
@@ -97,35 +87,26 @@ func (s *Signer) read(ctx context.Context, rules *policy.Index, file attest.Inde
 	if known := s.listings.get(of); known != nil {
 		return known, nil
 	}
-	content, err := io.ReadAll(s.fetch(ctx, bus.RepositoryFile{SHA256: file.SHA256, Size: file.Size}))
+	content, err := downloadIndex(ctx, s.files, file)
 	if err != nil {
-		return nil, refusal(bus.KindUnavailable, "reading index file %s: %w", file.SHA256.Short(), err)
+		return nil, err
 	}
-	if attest.SHA256(content) != file.SHA256 || sha512.Sum512(content) != file.SHA512 {
-		return nil, refusal(bus.KindInvalid, "index file %s does not match its digests", file.SHA256.Short())
+	openList := func(f repoindex.File) (io.ReadCloser, error) {
+		list, err := downloadList(ctx, s.files, f)
+		if err != nil {
+			return nil, err
+		}
+		return io.NopCloser(list), nil
 	}
 	r := &repository{}
 	if r.index, err = indexfile.Parse(format, content); err == nil {
-		r.listing, err = similar.ReadNext(ctx, rules, content, func(f repoindex.File) (io.ReadCloser, error) { return s.openList(ctx, f) })
+		r.listing, err = similar.ReadNext(ctx, rules, content, openList)
 	}
 	if err != nil {
 		return nil, unlessUnavailable(err)
 	}
 	s.listings.put(of, r)
 	return r, nil
-}
-
-// openList opens a list of packages.
-func (s *Signer) openList(ctx context.Context, f repoindex.File) (io.ReadCloser, error) {
-	if f.Size == 0 {
-		return io.NopCloser(strings.NewReader("")), nil
-	}
-	pieces := s.fetch(ctx, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size})
-	// The first piece shows whether it is there.
-	if err := pieces.next(); err != nil {
-		return nil, err
-	}
-	return io.NopCloser(pieces), nil
 }
 
 // unlessUnavailable turns an error into a refusal of the index, unless it is about files
@@ -135,60 +116,6 @@ func unlessUnavailable(err error) error {
 		return refusal(bus.KindUnavailable, "%w", err)
 	}
 	return refusal(bus.KindDenied, "%w", err)
-}
-
-// pieces reads a file piece by piece. It downloads one ahead, so that the parser seldom waits.
-type pieces struct {
-	ctx   context.Context //nolint:containedctx // an io.Reader knows no contexts
-	files Files
-	at    bus.PieceOf
-	left  []byte
-	ahead func() ([]byte, error) // waits for the piece at at; nil before the first
-}
-
-func (s *Signer) fetch(ctx context.Context, f bus.RepositoryFile) *pieces {
-	return &pieces{ctx: ctx, files: s.files, at: bus.PieceOf{File: f}}
-}
-
-// Read implements [io.Reader].
-func (p *pieces) Read(b []byte) (int, error) {
-	if len(p.left) == 0 {
-		if p.at.Number == p.at.File.Pieces() {
-			return 0, io.EOF
-		}
-		if err := p.next(); err != nil {
-			return 0, err
-		}
-	}
-	n := copy(b, p.left)
-	p.left = p.left[n:]
-	return n, nil
-}
-
-func (p *pieces) next() error {
-	if p.ahead == nil {
-		p.aim()
-	}
-	data, err := p.ahead()
-	if bus.KindOf(err) == bus.KindNotFound {
-		return fmt.Errorf("%w: %w", repoindex.ErrMissing, err)
-	}
-	if err != nil {
-		return err
-	}
-	p.left = data
-	p.at.Number++
-	if p.at.Number < p.at.File.Pieces() {
-		p.aim()
-		go p.ahead() //nolint:errcheck // the next call gets the same result
-	}
-	return nil
-}
-
-// aim lets ahead download the next piece, once.
-func (p *pieces) aim() {
-	at := p.at
-	p.ahead = sync.OnceValues(func() ([]byte, error) { return p.files.Piece(p.ctx, at) })
 }
 
 // earlier holds the indexes that a new one is compared with. They list nothing if there is none.

@@ -1,7 +1,6 @@
 package signer
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"strings"
@@ -11,7 +10,6 @@ import (
 	"github.com/reprosign/reprosign/attest/coverage"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/pure/indexfile"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -39,26 +37,6 @@ func TestLargeListingsAreNotAllRemembered(t *testing.T) {
 		}
 		if len(l.known) != tt.kept || l.get(reading{file: attest.IndexFile{Size: 9}}) == nil || l.get(reading{file: attest.IndexFile{Size: 8}}) == nil {
 			t.Errorf("%d listings of %d packages are remembered, want the newest %d", len(l.known), tt.listing.Len(), tt.kept)
-		}
-	}
-}
-
-// numbered has so many pieces of each file. Their content is their number.
-type numbered int
-
-func (n numbered) Piece(_ context.Context, p bus.PieceOf) ([]byte, error) {
-	if p.Number >= int(n) {
-		return nil, bus.Errorf(bus.KindUnavailable, "gone")
-	}
-	return fmt.Append(nil, p.Number), nil
-}
-
-func TestPiecesThatAreDownloadedAheadKeepTheirOrderAndErrors(t *testing.T) {
-	for _, want := range []string{"", "01", "012"} {
-		s := &Signer{files: numbered(len(want))}
-		got, err := io.ReadAll(s.fetch(t.Context(), bus.RepositoryFile{Size: 3 * bus.MaxPiece}))
-		if string(got) != want || (err == nil) != (want == "012") {
-			t.Errorf("got %q, %v; want %q", got, err, want)
 		}
 	}
 }
