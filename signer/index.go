@@ -5,7 +5,6 @@ import (
 	"context"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -14,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/status/stop"
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
@@ -81,8 +81,6 @@ type indexCase struct {
 	before   *decidedIndex // that the packages are compared with; nil if there is none
 	signed   *decidedIndex // the last signed one; the same pointer as before, if that was signed
 	at       attest.Time
-
-	evaluated *atomic.Pointer[evaluation] // the signer's last one
 }
 
 // indexCase binds a request to what the log says. The same look at the log may judge
@@ -91,7 +89,7 @@ func (s *Signer) indexCase(ctx context.Context, sealed *attest.Envelope, ready f
 	if sealed == nil {
 		return nil, refusal(bus.KindInvalid, "request missing")
 	}
-	c := &indexCase{digest: sealed.Digest(), at: attest.At(s.now()), made: &s.signedIndexes, evaluated: &s.evaluated}
+	c := &indexCase{digest: sealed.Digest(), at: attest.At(s.now()), made: &s.signedIndexes}
 	return c, s.judge(ctx, ready, func(v ledger.View) error {
 		if err := c.bind(sealed, v); err != nil || use == nil {
 			return err
@@ -157,6 +155,12 @@ func decidedUnder(v ledger.View, d attest.IndexDecision) (*decidedIndex, error) 
 	}
 	rules, err := suite.Index(d.Index)
 	return &decidedIndex{d.File, rules}, err
+}
+
+// evaluate judges the packages of an index by what the log says now.
+func (c *indexCase) evaluate(v ledger.View, now *repository, e earlier) coverage.Result {
+	q := coverage.Question{Suite: c.suite.Name, Index: c.rules, Publisher: c.request.Publisher, At: c.at, Previous: c.previous, MayStay: e.signed.listing}
+	return coverage.Judge(stop.History{Follower: v.Follower}, q, now.listing, e.decided.listing)
 }
 
 func verdictOf(rule attest.IndexRule, r coverage.Result) bus.IndexVerdict {

@@ -84,7 +84,6 @@ type Signer struct {
 	made        *signatureCache
 	files       Files
 	listings    listings
-	evaluated   atomic.Pointer[evaluation]
 	// signedIndexes has the decision that was signed last, by suite and index. The next index
 	// can be requested before the published log says so.
 	signedIndexes sync.Map
