@@ -29,6 +29,7 @@ type site struct {
 	mu      sync.Mutex
 	down    string // a server
 	open    []coordinator.Listed
+	dissent []coordinator.LateDissent
 	reports map[string]health.Report
 	seen    map[string]time.Time
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Notice is a state change on its way to a receiver of webhooks. It holds nothing
+// Notice is a state change or late dissent on its way to a receiver of webhooks. It holds nothing
 // that the public may not read.
 type Notice struct {
 	Sequence     int64 // unique; of one release in the order of its states
@@ -24,6 +24,15 @@ type Notice struct {
 	// Approved is set instead of Release, Version and Architecture if the notice is about a
 	// file or a tag that was approved. State is then signed, refused or withdrawn.
 	Approved *ApprovedNotice
+	// Dissent is set if the notice is not about State, but about a vote for other files that came
+	// at the time At, after the votes of the release were closed.
+	Dissent *DissentNotice
+}
+
+// DissentNotice says whose late dissent a [Notice] is about.
+type DissentNotice struct {
+	Rebuilder string
+	Operator  string
 }
 
 // ApprovedNotice says which approval a [Notice] is about.

@@ -144,6 +144,32 @@ BEGIN
 END
 $$;
 
+CREATE FUNCTION reprosign.late_dissent_becomes_public() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'reprosign', 'pg_temp'
+    AS $$
+BEGIN
+    PERFORM webhooks_hear_of_dissent(release, rebuilder, at) FROM late_dissent WHERE release = NEW.id;
+    RETURN NULL;
+END
+$$;
+
+CREATE FUNCTION reprosign.late_dissent_is_recorded() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'reprosign', 'pg_temp'
+    AS $$
+BEGIN
+    INSERT INTO late_dissent (release, rebuilder, operator, at)
+    SELECT NEW.release, NEW.rebuilder, NEW.operator, NEW.received_at
+      FROM releases WHERE id = NEW.release AND agreed_set <> NEW.set_digest
+        ON CONFLICT DO NOTHING;
+    IF FOUND THEN
+        PERFORM webhooks_hear_of_dissent(NEW.release, NEW.rebuilder, NEW.received_at);
+    END IF;
+    RETURN NULL;
+END
+$$;
+
 CREATE FUNCTION reprosign.late_statements_are_told() RETURNS trigger
     LANGUAGE plpgsql
     SET search_path TO 'reprosign', 'pg_temp'
@@ -410,6 +436,23 @@ BEGIN
 END
 $$;
 
+CREATE FUNCTION reprosign.webhooks_hear_of_dissent(about bytea, dissenting text, came timestamp with time zone) RETURNS void
+    LANGUAGE plpgsql
+    SET search_path TO 'reprosign', 'pg_temp'
+    AS $$
+BEGIN
+    INSERT INTO webhook_notices (webhook, release, state, at, dissenter)
+    SELECT w.id, r.id, r.state, came, dissenting
+      FROM releases r
+      JOIN openings o ON o.id = r.id
+      JOIN webhooks w ON w.suites = '{}' OR o.suite = ANY (w.suites)
+     WHERE r.id = about AND r.state IN ('logged', 'signed') AND w.wanted_at > now() - interval '3 days';
+    IF FOUND THEN
+        PERFORM pg_notify('reprosign', 'events');
+    END IF;
+END
+$$;
+
 CREATE FUNCTION reprosign.withdrawal_covers_files() RETURNS trigger
     LANGUAGE plpgsql
     SET search_path TO 'reprosign', 'pg_temp'
@@ -530,6 +573,7 @@ CREATE TRIGGER moves_forward BEFORE UPDATE OF state ON reprosign.releases FOR EA
 CREATE TRIGGER opened AFTER INSERT ON reprosign.releases FOR EACH ROW EXECUTE FUNCTION reprosign.release_event();
 CREATE CONSTRAINT TRIGGER progress_is_told AFTER UPDATE OF reason, views ON reprosign.releases DEFERRABLE INITIALLY DEFERRED FOR EACH ROW WHEN (((old.state = new.state) AND ((old.reason <> new.reason) OR (regexp_replace((old.views)::text, 'agrees|differs|equivocated'::text, 'reported'::text, 'g'::text) IS DISTINCT FROM regexp_replace((new.views)::text, 'agrees|differs|equivocated'::text, 'reported'::text, 'g'::text))))) EXECUTE FUNCTION reprosign.progress_is_told();
 CREATE TRIGGER stays BEFORE DELETE OR TRUNCATE ON reprosign.releases FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+CREATE TRIGGER tell_dissent AFTER UPDATE OF state ON reprosign.releases FOR EACH ROW WHEN (((old.state = 'agreed'::text) AND (new.state = 'logged'::text))) EXECUTE FUNCTION reprosign.late_dissent_becomes_public();
 CREATE TRIGGER tell_standings AFTER UPDATE OF views ON reprosign.releases FOR EACH ROW WHEN (((old.state = ANY (ARRAY['conflict'::text, 'expired'::text])) AND (old.views IS DISTINCT FROM new.views))) EXECUTE FUNCTION reprosign.standings_are_due();
 CREATE TRIGGER words_are_due BEFORE UPDATE OF closed_at, ended_at ON reprosign.releases FOR EACH ROW WHEN (((new.explanation = ''::text) AND (((old.closed_at IS NULL) AND (new.closed_at IS NOT NULL)) OR ((old.ended_at IS NULL) AND (new.ended_at IS NOT NULL))))) EXECUTE FUNCTION reprosign.words_are_due();
 GRANT SELECT,INSERT,UPDATE ON TABLE reprosign.releases TO reprosign_coordinator;
@@ -1091,6 +1135,7 @@ CASE
 END)) NULLS NOT DISTINCT;
 CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.statements FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
 CREATE TRIGGER late_are_told AFTER INSERT ON reprosign.statements REFERENCING NEW TABLE AS added FOR EACH STATEMENT EXECUTE FUNCTION reprosign.late_statements_are_told();
+CREATE TRIGGER record_dissent AFTER INSERT ON reprosign.statements FOR EACH ROW WHEN (((new.disposition = 'late'::text) AND (new.outcome = 'built'::text))) EXECUTE FUNCTION reprosign.late_dissent_is_recorded();
 GRANT SELECT,INSERT ON TABLE reprosign.statements TO reprosign_coordinator;
 
 CREATE VIEW public_face.builds WITH (security_barrier='true') AS
@@ -1600,6 +1645,34 @@ CREATE VIEW public_face.invited_to AS
     invited_to.architecture
    FROM reprosign.invited_to;
 GRANT SELECT ON TABLE public_face.invited_to TO reprosign_dashboard;
+
+CREATE TABLE reprosign.late_dissent (
+    release reprosign.sha256_digest NOT NULL,
+    rebuilder text NOT NULL,
+    operator text NOT NULL,
+    at timestamp with time zone NOT NULL
+);
+ALTER TABLE ONLY reprosign.late_dissent
+    ADD CONSTRAINT late_dissent_pkey PRIMARY KEY (release, rebuilder);
+CREATE INDEX late_dissent_newest ON reprosign.late_dissent USING btree (at);
+CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.late_dissent FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+GRANT SELECT,INSERT ON TABLE reprosign.late_dissent TO reprosign_coordinator;
+
+CREATE VIEW public_face.late_dissent WITH (security_barrier='true') AS
+ SELECT d.release,
+    o.suite,
+    q.source,
+    q.version,
+    q.architecture,
+    d.rebuilder,
+    d.operator,
+    d.at
+   FROM (((reprosign.late_dissent d
+     JOIN reprosign.releases r ON (((r.id)::bytea = (d.release)::bytea)))
+     JOIN reprosign.openings o ON (((o.id)::bytea = (d.release)::bytea)))
+     JOIN reprosign.requests q ON (((q.digest)::bytea = (o.request)::bytea)))
+  WHERE (r.state = ANY (ARRAY['logged'::text, 'signed'::text]));
+GRANT SELECT ON TABLE public_face.late_dissent TO reprosign_dashboard;
 
 CREATE VIEW public_face.lifted_withdrawals WITH (security_barrier='true') AS
  SELECT o.id AS release,
@@ -2667,6 +2740,7 @@ CREATE TABLE reprosign.webhook_notices (
     attempts integer DEFAULT 0 NOT NULL,
     due_at timestamp with time zone DEFAULT now() NOT NULL,
     approval reprosign.sha256_digest,
+    dissenter text,
     CONSTRAINT about_one CHECK ((num_nulls(release, approval) = 1))
 )
 WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='2000');
@@ -2688,7 +2762,7 @@ GRANT SELECT,INSERT,DELETE ON TABLE reprosign.webhook_notices TO reprosign_coord
 GRANT UPDATE(attempts) ON TABLE reprosign.webhook_notices TO reprosign_coordinator;
 GRANT UPDATE(due_at) ON TABLE reprosign.webhook_notices TO reprosign_coordinator;
 
-CREATE VIEW reprosign.next_notices AS
+CREATE VIEW reprosign.ready_notices AS
  SELECT n.webhook,
     n.release,
     n.sequence,
@@ -2696,15 +2770,29 @@ CREATE VIEW reprosign.next_notices AS
     n.at,
     n.attempts,
     n.due_at,
-    n.approval
+    n.approval,
+    n.dissenter
    FROM reprosign.webhook_notices n
   WHERE ((NOT (EXISTS ( SELECT
            FROM reprosign.webhook_notices before
-          WHERE ((before.webhook = n.webhook) AND ((before.release)::bytea = (n.release)::bytea) AND (before.sequence < n.sequence))
+          WHERE ((before.webhook = n.webhook) AND ((before.release)::bytea = (n.release)::bytea) AND (before.sequence < n.sequence) AND (before.dissenter IS NULL))
          OFFSET 0))) AND ((n.approval IS NULL) OR (NOT (EXISTS ( SELECT
            FROM reprosign.webhook_notices before
           WHERE ((before.webhook = n.webhook) AND ((before.approval)::bytea = (n.approval)::bytea) AND (before.sequence < n.sequence))
          OFFSET 0)))));
+GRANT SELECT ON TABLE reprosign.ready_notices TO reprosign_coordinator;
+
+CREATE VIEW reprosign.next_notices AS
+ SELECT ready_notices.webhook,
+    ready_notices.release,
+    ready_notices.sequence,
+    ready_notices.state,
+    ready_notices.at,
+    ready_notices.attempts,
+    ready_notices.due_at,
+    ready_notices.approval
+   FROM reprosign.ready_notices
+  WHERE (ready_notices.dissenter IS NULL);
 GRANT SELECT ON TABLE reprosign.next_notices TO reprosign_coordinator;
 
 CREATE VIEW reprosign.ready_approvals AS
@@ -3001,6 +3089,9 @@ ALTER TABLE ONLY reprosign.index_signed
 
 ALTER TABLE ONLY reprosign.invitations
     ADD CONSTRAINT invitations_release_fkey FOREIGN KEY (release) REFERENCES reprosign.releases(id);
+
+ALTER TABLE ONLY reprosign.late_dissent
+    ADD CONSTRAINT late_dissent_release_fkey FOREIGN KEY (release) REFERENCES reprosign.releases(id);
 
 ALTER TABLE ONLY reprosign.lifted_withdrawals
     ADD CONSTRAINT lifted_withdrawals_leaf_fkey FOREIGN KEY (leaf) REFERENCES reprosign.log_leaves(id);

@@ -54,6 +54,7 @@ type Board struct {
 	queued       valueCache[[]rebuilderd.Job]
 	found        valueCache[[]health.Finding]
 	readFindings func(context.Context) ([]health.Finding, error)
+	readDissent  func(context.Context) (lateDissent, error)
 	sending      *semaphore.Weighted // bytes of large files
 	seconds      *prometheus.HistogramVec
 }
@@ -84,6 +85,7 @@ func New(c Config) (*Board, error) {
 		queued:       valueCache[[]rebuilderd.Job]{fresh: queueFresh, usable: 2 * queueFresh},
 		found:        valueCache[[]health.Finding]{fresh: findingsFresh, usable: 2 * findingsFresh},
 		readFindings: findingsOf(c.Reader),
+		readDissent:  lateDissentOf(c.Reader),
 		sending:      semaphore.NewWeighted(maxSending),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "reprosign_dashboard_request_seconds", Help: "Time to answer a request, by route and status.",

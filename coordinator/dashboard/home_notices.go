@@ -37,6 +37,7 @@ type concerns struct {
 	due        []coordinator.Listed // open, by deadline
 	complaints []coordinator.ComplaintView
 	witnesses  []WitnessRecord
+	dissent    lateDissent
 }
 
 func (b *Board) concerns(ctx context.Context) (*concerns, error) {
@@ -57,6 +58,9 @@ func (b *Board) concerns(ctx context.Context) (*concerns, error) {
 			return nil, err
 		}
 		if c.complaints, err = b.reader.NewestComplaints(ctx, mostNotices); err != nil {
+			return nil, err
+		}
+		if c.dissent, err = b.readDissent(ctx); err != nil {
 			return nil, err
 		}
 		c.witnesses, err = b.witnessRecords(ctx, rules.Witnesses)
@@ -99,6 +103,7 @@ func attention(o *overview, c *concerns, findings []health.Finding, now attest.T
 			notices = append(notices, noticeOf(f, o.policy.Serial))
 		}
 	}
+	notices = append(notices, c.dissent.notices()...)
 	notices = append(notices, stuckNotices(c.stuck)...)
 	for _, made := range c.complaints {
 		if made.At.Add(noticesLast) > now {
@@ -126,7 +131,7 @@ func attention(o *overview, c *concerns, findings []health.Finding, now attest.T
 				r.Deadline.Time().Format("2006-01-02 15:04 UTC"))
 		}
 	}
-	return append(notices, dissent(o, now)...)
+	return append(notices, dissent(o, c.dissent, now)...)
 }
 
 // stuckNotices points to the releases that wait in vain, with one short line for each.
@@ -147,7 +152,8 @@ func stuckNotices(stuck coordinator.Stuck) []Notice {
 }
 
 // dissent points to releases that were decided although some rebuilders built other files.
-func dissent(o *overview, now attest.Time) []Notice {
+// It leaves out the releases that have a notice of late dissent.
+func dissent(o *overview, late lateDissent, now attest.Time) []Notice {
 	var notices []Notice
 	for _, r := range o.releases {
 		if r.State != coordinator.Signed && r.State != coordinator.Logged || r.Opened.Add(noticesLast) <= now {
@@ -159,7 +165,7 @@ func dissent(o *overview, now attest.Time) []Notice {
 				others = append(others, v.Rebuilder)
 			}
 		}
-		if len(others) > 0 && len(notices) < mostNotices {
+		if len(others) > 0 && !late.names(r.Release) && len(notices) < mostNotices {
 			text := fmt.Sprintf("%s %s (%s) was agreed on, but %s built other files.", r.Source, r.Version, r.Architecture, strings.Join(others, ", "))
 			notices = append(notices, Notice{What: "Dissent", Text: text, Link: "/releases/" + r.Release.String()})
 		}

@@ -39,7 +39,7 @@ func (w *Writer) ClaimNotices(ctx context.Context, receiver string, limit int, l
 		err := tx.QueryRow(ctx, `
 			SELECT GREATEST(w.claimable_at, n.due_at) - now()
 			  FROM webhooks w
-			 CROSS JOIN LATERAL (SELECT due_at FROM next_notices WHERE webhook = w.id ORDER BY due_at LIMIT 1) n
+			 CROSS JOIN LATERAL (SELECT due_at FROM ready_notices WHERE webhook = w.id ORDER BY due_at LIMIT 1) n
 			 WHERE w.id = $1`, receiver).Scan(&wait)
 		if errors.Is(err, pgx.ErrNoRows) {
 			return false, nil
@@ -73,8 +73,10 @@ func (w *Writer) ClaimNotices(ctx context.Context, receiver string, limit int, l
 func (w *Writer) dueNotices(ctx context.Context, tx pgx.Tx, receiver string, limit int) ([]coordinator.Notice, error) {
 	rows, err := tx.Query(ctx, `
 		SELECT n.sequence, n.attempts, n.state, n.at, CASE WHEN about.state = n.state THEN about.reason ELSE '' END, about.suite, about.policy,
-		       n.release, about.source, about.version, about.architecture, n.approval, about.kind, about.name, about.sha256
-		  FROM next_notices n
+		       n.release, about.source, about.version, about.architecture, n.approval, about.kind, about.name, about.sha256,
+		       COALESCE(d.rebuilder, ''), COALESCE(d.operator, '')
+		  FROM ready_notices n
+		  LEFT JOIN late_dissent d ON d.release = n.release AND d.rebuilder = n.dissenter
 		 CROSS JOIN LATERAL (
 		       SELECT state, reason, suite, policy, source, version, architecture, '' AS kind, '' AS name, NULL::bytea AS sha256
 		         FROM public_face.releases WHERE id = n.release
@@ -87,11 +89,16 @@ func (w *Writer) dueNotices(ctx context.Context, tx pgx.Tx, receiver string, lim
 	notices, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.Notice, error) {
 		var n coordinator.Notice
 		var a coordinator.ApprovedNotice
+		var d coordinator.DissentNotice
 		var policy attest.Digest
 		err := row.Scan(&n.Sequence, &n.Attempts, &n.State, timestamp{&n.At}, &n.Reason, &n.Suite, digest{&policy},
-			digest{&n.Release}, &n.Source, &n.Version, &n.Architecture, digest{&a.Approval}, &a.Kind, &a.Name, digest{&a.SHA256})
+			digest{&n.Release}, &n.Source, &n.Version, &n.Architecture, digest{&a.Approval}, &a.Kind, &a.Name, digest{&a.SHA256},
+			&d.Rebuilder, &d.Operator)
 		if n.Release.IsZero() {
 			n.Approved = &a
+		}
+		if d.Rebuilder != "" {
+			n.Dissent = &d
 		}
 		policies = append(policies, policy)
 		return n, err

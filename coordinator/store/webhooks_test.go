@@ -55,6 +55,9 @@ type notice struct {
 	SHA256   attest.Digest `json:"sha256"`
 	Result   string        `json:"result"`
 
+	Rebuilder string `json:"rebuilder"`
+	Operator  string `json:"operator"`
+
 	id, text string
 }
 
@@ -391,7 +394,7 @@ func TestWithoutReceiversNothingIsWritten(t *testing.T) {
 func TestWebhooksArePrivate(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	for _, table := range []string{"webhooks", "webhook_notices", "next_notices"} {
+	for _, table := range []string{"webhooks", "webhook_notices", "next_notices", "ready_notices"} {
 		refusedWith(t, w.connect("reprosign_dashboard"), insufficientPrivilege, "SELECT * FROM reprosign."+table)
 	}
 	role := w.connect("reprosign_coordinator")

@@ -11,6 +11,7 @@ import (
 const (
 	releaseSchema  = "reprosign.notice.v1"
 	approvedSchema = "reprosign.approved-notice.v1"
+	dissentSchema  = "reprosign.dissent-notice.v1"
 )
 
 // releaseBody is what a receiver gets about a release.
@@ -45,12 +46,34 @@ type approvedBody struct {
 	Link     string              `json:"link,omitzero"`
 }
 
+// dissentBody is what a receiver gets about late dissent. It has no member "state", so that a
+// receiver that ignores the schema does not take it for a change of the release.
+type dissentBody struct {
+	Schema       string        `json:"schema"`
+	Release      attest.Digest `json:"release"`
+	Suite        string        `json:"suite"`
+	Source       string        `json:"source"`
+	Version      string        `json:"version"`
+	Architecture string        `json:"architecture"`
+	Rebuilder    string        `json:"rebuilder"`
+	Operator     string        `json:"operator"`
+	At           attest.Time   `json:"at"`
+	Insecure     bool          `json:"insecure,omitzero"`
+	Link         string        `json:"link,omitzero"`
+}
+
 // bodyOf returns the id of the release or the approval, and the body of the notice.
 func (s *sender) bodyOf(n coordinator.Notice) (about attest.Digest, body any) {
 	if a := n.Approved; a != nil {
 		return a.Approval, approvedBody{
 			Schema: approvedSchema, Approval: a.Approval, Suite: n.Suite, Kind: a.Kind, Name: a.Name, Source: n.Source, SHA256: a.SHA256,
 			Result: n.State, Reason: n.Reason, At: n.At, Insecure: n.Insecure, Link: s.link("approvals", a.Approval),
+		}
+	}
+	if d := n.Dissent; d != nil {
+		return n.Release, dissentBody{
+			Schema: dissentSchema, Release: n.Release, Suite: n.Suite, Source: n.Source, Version: n.Version, Architecture: n.Architecture,
+			Rebuilder: d.Rebuilder, Operator: d.Operator, At: n.At, Insecure: n.Insecure, Link: s.link("releases", n.Release),
 		}
 	}
 	return n.Release, releaseBody{

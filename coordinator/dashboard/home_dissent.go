@@ -1,0 +1,50 @@
+package dashboard
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// lateDissent is the releases that got a vote for other files after their votes were closed.
+type lateDissent struct {
+	newest []coordinator.LateDissent
+	count  int
+}
+
+// lateDissentOf returns what reads the recent late dissent. Not every [Reader] can.
+func lateDissentOf(r Reader) func(context.Context) (lateDissent, error) {
+	return func(ctx context.Context) (lateDissent, error) {
+		reader, ok := r.(coordinator.LateDissentReader)
+		if !ok {
+			return lateDissent{}, nil
+		}
+		newest, count, err := reader.LateDissent(ctx, noticesLast, mostNotices)
+		return lateDissent{newest, count}, err
+	}
+}
+
+// names reports whether one of the notices is about the release.
+func (l lateDissent) names(release attest.Digest) bool {
+	return slices.ContainsFunc(l.newest, func(d coordinator.LateDissent) bool { return d.Release == release })
+}
+
+func (l lateDissent) notices() []Notice {
+	const what = "Late dissent"
+	var notices []Notice
+	for _, d := range l.newest {
+		text := fmt.Sprintf("%s %s (%s) was agreed on, but %s built other files, too late to count.", d.Source, d.Version, d.Architecture, words.And(d.Rebuilders))
+		notices = append(notices, Notice{
+			What: what, Text: text, Link: "/releases/" + d.Release.String(),
+			Advice: "If the agreed files may be wrong, withdraw the release.",
+		})
+	}
+	if more := l.count - len(l.newest); more > 0 {
+		notices = append(notices, Notice{What: what, Text: plural(more, "more release has late dissent.", "more releases have late dissent."), Link: "/releases"})
+	}
+	return notices
+}

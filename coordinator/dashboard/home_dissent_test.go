@@ -1,0 +1,25 @@
+package dashboard_test
+
+import "testing"
+
+func TestLateDissentNeedsAttentionUntilTheReleaseIsWithdrawn(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t)
+	release := h.open("hello", "1.0")
+	for i := range threshold {
+		h.vote(release.ID, i, build(t, "same", "hello_1.0_amd64.deb"))
+	}
+	h.decide()
+	h.publish()
+	h.sign()
+
+	h.vote(release.ID, threshold, build(t, "other", "hello_1.0_amd64.deb"))
+	h.reword()
+	first := h.page("/")
+	wantText(t, first, "Late dissent", "rebuilder-4 built other files, too late to count.")
+	refuseText(t, first, "rebuilder-4 built other files.")
+
+	h.withdraw(release)
+	h.server = serve(t, h.reader, h.logged) // a board remembers its first page for a while
+	refuseText(t, h.page("/"), "Late dissent")
+}

@@ -1,0 +1,55 @@
+package coordinator
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/service/health"
+)
+
+// lateDissentLasts is how long late dissent is reported after its vote came, unless the release is withdrawn.
+const lateDissentLasts = 7 * 24 * time.Hour
+
+// LateDissent is a logged or signed release for which rebuilders voted for other files after its
+// votes were closed.
+type LateDissent struct {
+	Release      attest.Digest
+	Source       string
+	Version      string
+	Architecture string
+	Rebuilders   []string // sorted
+}
+
+// LateDissentReader is a reader that knows of late dissent.
+type LateDissentReader interface {
+	// LateDissent returns at most limit releases that got late dissent within a time before now,
+	// the newest dissent first, and how many such releases there are.
+	LateDissent(ctx context.Context, within time.Duration, limit int) (newest []LateDissent, count int, err error)
+}
+
+// examineDissent warns of late dissent. The vote came too late to stop the signature, so only a
+// person can still act on it.
+func (e *Examiner) examineDissent(ctx context.Context) ([]health.Finding, error) {
+	reader, ok := e.config.Reader.(LateDissentReader)
+	if !ok {
+		return nil, nil
+	}
+	newest, count, err := reader.LateDissent(ctx, lateDissentLasts, stuckListed)
+	if err != nil || count == 0 {
+		return nil, err
+	}
+	text := "late dissent on " + words.Count(count, "decided release")
+	for _, d := range newest {
+		text += fmt.Sprintf("; %s built other files for %s %s (release %s)", words.And(d.Rebuilders), d.Source, d.Version, d.Release.Short())
+	}
+	if more := count - len(newest); more > 0 {
+		text += fmt.Sprintf("; and %d more", more)
+	}
+	return []health.Finding{{
+		Level: health.Warning, Topic: health.Releases, Name: "late-dissent", Text: text,
+		Advice: "`reprosign explain RELEASE` shows what differs; if the decided files may be wrong, withdraw the release",
+	}}, nil
+}

@@ -1,0 +1,28 @@
+package store
+
+import (
+	"context"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/coordinator"
+)
+
+var _ coordinator.LateDissentReader = (*Reader)(nil)
+
+// LateDissent returns at most limit releases that got late dissent within a time before now,
+// the newest dissent first, and how many such releases there are.
+func (r *Reader) LateDissent(ctx context.Context, within time.Duration, limit int) (newest []coordinator.LateDissent, count int, err error) {
+	rows, err := r.pool.Query(ctx, `
+		SELECT release, source, version, architecture, array_agg(rebuilder ORDER BY rebuilder), count(*) OVER ()
+		  FROM late_dissent WHERE at > $1
+		 GROUP BY release, source, version, architecture
+		 ORDER BY max(at) DESC, release LIMIT $2`, time.Now().Add(-within), limit)
+	newest, err = collect(rows, err, func(row pgx.CollectableRow) (coordinator.LateDissent, error) {
+		var d coordinator.LateDissent
+		err := row.Scan(digest{&d.Release}, &d.Source, &d.Version, &d.Architecture, &d.Rebuilders, &count)
+		return d, err
+	})
+	return newest, count, wrap("reading late dissent", err)
+}
