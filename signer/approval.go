@@ -23,7 +23,8 @@ func (s *Signer) DecideApproved(ctx context.Context, approval *attest.Envelope, 
 	if err != nil {
 		return s.refuseApproved(ctx, err)
 	}
-	if decision := reply.Approved.Decision; decision != nil {
+	decision := reply.Approved.Decision
+	if decision != nil {
 		s.ledger.Own(translog.OwnLeaf(decision, s.key.VerifierKey))
 		s.metrics.decisions.Inc()
 		s.logger.InfoContext(ctx, "approval decided", slog.Any("approval", approval.Digest()), slog.Any("decision", decision.Digest()))
@@ -35,17 +36,19 @@ func (s *Signer) refuseApproved(ctx context.Context, err error, about ...slog.At
 	return s.refuse(ctx, "approval", "approval refused", err, about...)
 }
 
+// decideApproved seals a decision about an approval, or names the decision on which its bytes were signed.
 func (s *Signer) decideApproved(v ledger.View, envelope *attest.Envelope, state attest.State) (*bus.ApprovedAnswer, error) {
-	c, err := s.approvedCase(v, envelope, state)
+	c, err := s.openApprovedCase(v, envelope, state)
 	if err != nil {
 		return nil, err
 	}
+	// This comes before the approval is verified, because the end of an approval does not undo its signature.
 	for _, d := range v.DecisionsOn(envelope.Digest()) {
-		if d.Signed { // its end does not undo a signature
-			return &bus.ApprovedAnswer{Signed: d.Statement}, stillNamable(v, d)
+		if d.Signed {
+			return &bus.ApprovedAnswer{Signed: d.Statement}, checkNamedDecision(v, d)
 		}
 	}
-	approved, err := s.stillApproved(v, c)
+	approved, err := s.verifyApproval(v, c)
 	if err != nil {
 		return nil, err
 	}
@@ -55,10 +58,10 @@ func (s *Signer) decideApproved(v ledger.View, envelope *attest.Envelope, state 
 	}
 	fingerprint := certificate.Certificate.Fingerprint()
 	if d, signed := v.SignedByApproval(c.approval.SHA512, fingerprint); signed {
-		return &bus.ApprovedAnswer{Signed: d.Statement}, stillNamable(v, d)
+		return &bus.ApprovedAnswer{Signed: d.Statement}, checkNamedDecision(v, d)
 	}
-	// A decision would be of no use if these keep it from being signed.
-	if _, _, err := s.promisedApproved(v, fingerprint, c.approval); err != nil {
+	// The signer makes no decision that it could not sign afterwards.
+	if _, _, err := s.promisedApprovedDecision(v, fingerprint, c.approval); err != nil {
 		return nil, err
 	}
 	if err := mayState(s.key, c.version); err != nil {
@@ -78,7 +81,8 @@ func (s *Signer) decideApproved(v ledger.View, envelope *attest.Envelope, state 
 	return &bus.ApprovedAnswer{Decision: decision}, nil
 }
 
-// approvedCase is an approval with its suite in the newest policy. Its signatures are not judged yet.
+// approvedCase is an approval with its suite in the newest policy. The approvers' signatures are not
+// verified yet.
 type approvedCase struct {
 	envelope *attest.Envelope
 	approval attest.SigningApproval
@@ -88,36 +92,43 @@ type approvedCase struct {
 	at       attest.Time
 }
 
-// approvedCase makes the checks that hold also for an approval that was signed before.
-func (s *Signer) approvedCase(v ledger.View, envelope *attest.Envelope, state attest.State) (*approvedCase, error) {
+// openApprovedCase makes the checks that apply even to an approval that was signed before.
+func (s *Signer) openApprovedCase(v ledger.View, envelope *attest.Envelope, state attest.State) (*approvedCase, error) {
 	if envelope == nil {
 		return nil, refusal(bus.KindInvalid, "approval missing")
 	}
 	c := &approvedCase{envelope: envelope, version: v.Chain().Newest(), at: attest.At(s.now())}
 	var err error
-	if c.approval, err = attest.ParseSigningApproval(envelope.Payload); err != nil {
+	c.approval, err = attest.ParseSigningApproval(envelope.Payload)
+	if err != nil {
 		return nil, err
 	}
-	if c.state, err = c.approval.State(state); err != nil {
+	c.state, err = c.approval.State(state)
+	if err != nil {
 		return nil, err
 	}
-	if c.suite, err = c.version.Suite(c.approval.Suite); err != nil {
+	c.suite, err = c.version.Suite(c.approval.Suite)
+	if err != nil {
 		return nil, refusal(bus.KindDenied, "policy %d: %w", c.version.Serial, err)
 	}
 	if w, withdrawn := v.WithdrawnApproval(c.approval); withdrawn {
 		return nil, refusal(bus.KindDenied, "%s was withdrawn by %s %s at log entry %d; approve other content, or have the admins lift the withdrawal",
 			c.approval.Subject(), w.Role, w.By, w.Index)
 	}
-	return c, statusOf(v).checkInForce(c.suite, c.at)
+	if err := statusOf(v).checkInForce(c.suite, c.at); err != nil {
+		return nil, err
+	}
+	return c, nil
 }
 
-// stillApproved reports why the approval permits no new signature now.
-func (s *Signer) stillApproved(v ledger.View, c *approvedCase) (policy.Approved, error) {
+// verifyApproval refuses an approval that permits no new signature now: too few approvers have signed
+// it, it has ended, or the name of its tag is taken.
+func (s *Signer) verifyApproval(v ledger.View, c *approvedCase) (policy.Approved, error) {
 	approved, err := c.version.Approve(c.envelope, c.at)
 	if err != nil {
 		return approved, err
 	}
-	// Verifiers go by the witnesses' time, which may be ahead of this clock.
+	// Verifiers go by the witnesses' time, which may be ahead of the signer's clock.
 	if v.Seen > c.at {
 		if _, err := c.version.Approve(c.envelope, v.Seen); err != nil {
 			return approved, refusal(bus.KindDenied, "by the witnesses' time, %w", err)

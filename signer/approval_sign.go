@@ -1,7 +1,6 @@
 package signer
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -31,6 +30,7 @@ func (s *Signer) SignApproved(ctx context.Context, decision *attest.Envelope, st
 		return s.refuseApproved(ctx, err, approval, named)
 	}
 	signature := signatures[0]
+	// Signing is deterministic, so another signature in the log can only be a forged report.
 	if w.named.Signed && attest.SHA256(signature) != w.named.Signature {
 		return s.refuseApproved(ctx, refusal(bus.KindDenied, "the log names another signature on the decision at entry %d; "+
 			"a signer's statement key may be stolen", w.named.Index))
@@ -55,56 +55,76 @@ type approvedWarrant struct {
 	state       attest.State
 }
 
-// approvedWarrant finds the decision in the signer's copy of the log, and judges its approval once
-// more: a withdrawal or its end may have come since.
+// approvedWarrant finds the decision in the signer's copy of the log, and judges the approval again.
+// Since the decision, an admin may have withdrawn the approval, or it may have ended.
 func (s *Signer) approvedWarrant(ctx context.Context, sealed *attest.Envelope, state attest.State) (w *approvedWarrant, err error) {
 	if sealed == nil {
 		return nil, refusal(bus.KindInvalid, "decision missing")
 	}
-	// The log has verified the signature on a decision with this digest, if it has one.
+	// Parsing is enough here. The decision counts only if the log has it, and the ledger verified its
+	// signature when it read the entry.
 	decision, err := attest.ParseApprovedDecision(sealed.Payload)
 	if err != nil {
 		return nil, err
 	}
 	statement := sealed.Digest()
-	published := func(v ledger.View) bool { _, there := v.ApprovedDecision(statement); return there }
-	err = s.judge(ctx, published, func(v ledger.View) error {
-		c, err := s.approvedCase(v, decision.Approval, state)
+	isPublished := func(v ledger.View) bool {
+		_, found := v.ApprovedDecision(statement)
+		return found
+	}
+	err = s.judge(ctx, isPublished, func(v ledger.View) error {
+		c, err := s.openApprovedCase(v, decision.Approval, state)
 		if err != nil {
 			return err
 		}
-		d, there := v.ApprovedDecision(statement)
-		if !there {
-			_, err := s.stillApproved(v, c) // it names the cause for which the log refuses a decision
-			return cmp.Or(err, refusal(bus.KindNotReady, "the published log has no valid decision %s about an approval", statement.Short()))
+		d, found := v.ApprovedDecision(statement)
+		if !found {
+			// The log ignores a decision about a bad approval. In that case the refusal names the real cause.
+			if _, err := s.verifyApproval(v, c); err != nil {
+				return err
+			}
+			return refusal(bus.KindNotReady, "the published log has no valid decision %s about an approval", statement.Short())
 		}
-		w, err = s.orderApproved(v, c, d)
+		w, err = s.warrantForApprovedDecision(v, c, d)
 		return err
 	})
 	return w, err
 }
 
-// orderApproved makes the warrant for a logged decision.
-func (s *Signer) orderApproved(v ledger.View, c *approvedCase, d translog.ApprovedState) (*approvedWarrant, error) {
-	w := &approvedWarrant{named: d, state: c.state, warrant: warrant{
-		suite: c.suite.Name, decided: d.Decision.Decided, checkMaySign: (*policy.Suite).MaySignApproved, promisedOther: errBeingSigned,
-		logged: logged{Decision: stop.Approved(v.Follower, d), late: d.Late, advice: errors.New("approve it again")},
-	}}
-	w.checkNotStopped = func(v ledger.View) error { return cmp.Or(stop.Approval(v.Follower, d), stillNamable(v, w.named)) }
-	// A signature that exists is given again, so that the log can explain the device's count.
-	// The log alone does not prove that it exists: a key of any earlier policy can say so.
-	p, _ := s.promises.Given(d.Decision.Certificate, c.approval.SHA512)
-	w.signed = p.Statement == d.Statement && (d.Signed || s.made.has(w.order().subject()))
+// warrantForApprovedDecision makes the warrant for a logged decision.
+func (s *Signer) warrantForApprovedDecision(v ledger.View, c *approvedCase, d translog.ApprovedState) (*approvedWarrant, error) {
+	w := &approvedWarrant{named: d, state: c.state}
+	w.Decision = stop.Approved(v.Follower, d)
+	w.late = d.Late
+	w.advice = errors.New("approve it again")
+	w.suite = c.suite.Name
+	w.decided = d.Decision.Decided
+	w.promisedOther = errBeingSigned
+	w.checkMaySign = (*policy.Suite).MaySignApproved
+	w.checkNotStopped = func(v ledger.View) error {
+		if err := stop.Approval(v.Follower, d); err != nil {
+			return err
+		}
+		return checkNamedDecision(v, w.named)
+	}
+
+	// The signer returns an existing signature again, so that the log can explain the device's count. It
+	// believes the log's report of a signature only if it has promised this decision itself, because the
+	// statement key of any earlier policy can write such a report.
+	own, _ := s.promises.Given(d.Decision.Certificate, c.approval.SHA512)
+	if own.Statement == d.Statement {
+		w.signed = d.Signed || s.made.has(w.order().subject())
+	}
 	var err error
 	if w.signed {
-		w.certificate, err = s.certificateAgain(c, d.Decision.Certificate)
+		w.certificate, err = s.certificateForExistingSignature(c, d.Decision.Certificate)
 	} else {
-		w.certificate, err = s.stillDecided(v, c, d)
+		w.certificate, err = s.certificateForNewSignature(v, c, d)
 	}
 	if err != nil {
 		return nil, err
 	}
-	earlier, promised, err := s.promisedApproved(v, d.Decision.Certificate, c.approval)
+	earlier, promised, err := s.promisedApprovedDecision(v, d.Decision.Certificate, c.approval)
 	if err != nil {
 		return nil, err
 	}
@@ -129,18 +149,23 @@ func (w *approvedWarrant) order() order {
 	}
 }
 
-// stillNamable refuses the decision that the one signature over some bytes names, if it rests on a
-// stolen key. A new approval cannot help: the evidence of the signature has only this decision.
-func stillNamable(v ledger.View, d translog.ApprovedState) error {
-	if err := cmp.Or(stop.Approval(v.Follower, d), stop.Approved(v.Follower, d).Stolen(v.Chain().Newest())); err != nil {
-		return refusal(bus.KindDenied, "%w; a certificate signs the same bytes on only one decision, so approve other bytes, or rotate the key for approvals", err)
+// checkNamedDecision refuses the decision that the one signature over some bytes names, if that decision
+// is stopped or rests on a stolen key. A new approval cannot help, because the evidence of the signature
+// contains only this decision.
+func checkNamedDecision(v ledger.View, d translog.ApprovedState) error {
+	const advice = "a certificate signs the same bytes on only one decision, so approve other bytes, or rotate the key for approvals"
+	if err := stop.Approval(v.Follower, d); err != nil {
+		return refusal(bus.KindDenied, "%w; %s", err, advice)
+	}
+	if err := stop.Approved(v.Follower, d).Stolen(v.Chain().Newest()); err != nil {
+		return refusal(bus.KindDenied, "%w; %s", err, advice)
 	}
 	return nil
 }
 
-// certificateAgain returns the certificate for a signature that exists already, as long as
-// the newest policy lets it sign by approval.
-func (s *Signer) certificateAgain(c *approvedCase, fingerprint string) (Certificate, error) {
+// certificateForExistingSignature returns the certificate of a signature that was made before, if
+// the newest policy still lets that certificate sign by approval.
+func (s *Signer) certificateForExistingSignature(c *approvedCase, fingerprint string) (Certificate, error) {
 	if err := c.suite.MaySignApproved(fingerprint); err != nil {
 		return Certificate{}, refusal(bus.KindDenied, "policy %d: %w", c.version.Serial, err)
 	}
@@ -151,36 +176,39 @@ func (s *Signer) certificateAgain(c *approvedCase, fingerprint string) (Certific
 	return certificate, nil
 }
 
-// stillDecided refuses an unsigned decision that the signer would not make now, and returns its
-// certificate. A conflict has the coordinator ask for a new decision.
-func (s *Signer) stillDecided(v ledger.View, c *approvedCase, state translog.ApprovedState) (Certificate, error) {
-	if _, err := s.stillApproved(v, c); err != nil {
+// certificateForNewSignature returns the certificate of an unsigned decision, if the signer would make
+// the same decision now. A refusal of the kind conflict makes the coordinator ask for a new decision.
+func (s *Signer) certificateForNewSignature(v ledger.View, c *approvedCase, state translog.ApprovedState) (Certificate, error) {
+	if _, err := s.verifyApproval(v, c); err != nil {
 		return Certificate{}, err
 	}
 	d := state.Decision
-	switch other, signed := v.SignedByApproval(c.approval.SHA512, d.Certificate); {
-	case state.Late || d.Policy != c.version.Digest:
+	if state.Late || d.Policy != c.version.Digest {
 		return Certificate{}, refusal(bus.KindConflict, "policy %d of the decision has ended; the approval must be decided again under policy %d", d.PolicySerial, c.version.Serial)
-	case signed:
+	}
+	if other, signed := v.SignedByApproval(c.approval.SHA512, d.Certificate); signed {
 		return Certificate{}, refusal(bus.KindConflict, "the same bytes were signed on the decision at log entry %d, and get no second signature", other.Index)
 	}
 	certificate, err := s.approvedCertificate(c.suite, c.at)
-	if err == nil && certificate.fingerprint() != d.Certificate {
-		err = refusal(bus.KindConflict, "the decision names certificate %s, but %s signs; the approval must be decided again", d.Certificate, certificate.fingerprint())
+	if err != nil {
+		return Certificate{}, err
 	}
-	return certificate, err
+	if certificate.fingerprint() != d.Certificate {
+		return Certificate{}, refusal(bus.KindConflict, "the decision names certificate %s, but %s signs; the approval must be decided again", d.Certificate, certificate.fingerprint())
+	}
+	return certificate, nil
 }
 
-// promisedApproved returns the decision that a certificate's one signature over the approved bytes
-// names, if one was promised.
-func (s *Signer) promisedApproved(v ledger.View, certificate string, a attest.SigningApproval) (d translog.ApprovedState, promised bool, _ error) {
+// promisedApprovedDecision returns the decision that the signer has promised for a certificate's one
+// signature over the approved bytes, if there is such a promise.
+func (s *Signer) promisedApprovedDecision(v ledger.View, certificate string, a attest.SigningApproval) (d translog.ApprovedState, promised bool, _ error) {
 	p, promised := s.promises.Given(certificate, a.SHA512)
 	if !promised || v.Lost(p.Statement) {
 		return d, false, nil
 	}
-	d, there := v.ApprovedDecision(p.Statement)
-	if !there || d.Late {
+	d, found := v.ApprovedDecision(p.Statement)
+	if !found || d.Late {
 		return d, true, refusal(bus.KindDenied, "%s: its one signature by certificate %s names decision %s, %s", a.Subject(), certificate, p.Statement, notInThisLog)
 	}
-	return d, true, stillNamable(v, d)
+	return d, true, checkNamedDecision(v, d)
 }

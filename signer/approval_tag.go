@@ -1,7 +1,6 @@
 package signer
 
 import (
-	"cmp"
 	"maps"
 	"sync"
 
@@ -11,13 +10,19 @@ import (
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// checkTag refuses a tag whose name stands for another text. The log frees the name of a tag that
-// was never signed, but a coordinator can keep a signature out of the log. So a promise holds the
-// name too.
+// checkTag refuses a tag whose name already stands for another text.
 func (s *Signer) checkTag(v ledger.View, a attest.SigningApproval, at attest.Time) error {
-	if err := cmp.Or(v.CheckTag(a, at), s.lost.CheckTag(v.Follower, a), v.CheckLostTag(a)); err != nil {
+	if err := v.CheckTag(a, at); err != nil {
 		return err
 	}
+	if err := s.lost.CheckTag(v.Follower, a); err != nil {
+		return err
+	}
+	if err := v.CheckLostTag(a); err != nil {
+		return err
+	}
+	// The log frees the name of a tag that was never signed, but a coordinator can keep a signature out of
+	// the log. So the signer also treats a name as taken once it has promised a signature for it.
 	for _, d := range v.DecisionsOnTag(a) {
 		_, promised := s.promises.Given(d.Decision.Certificate, d.Approval.SHA512)
 		_, withdrawn := v.WithdrawnApproval(d.Approval)
@@ -29,8 +34,9 @@ func (s *Signer) checkTag(v ledger.View, a attest.SigningApproval, at attest.Tim
 	return nil
 }
 
-// pendingTags is [pending] for the names of tags. The log takes a decision about a second text
-// for a fault of the signer.
+// pendingTags holds the names of tags in decisions that are on their way into the log, as [pending] does
+// for files. Without it the signer could decide two texts of one tag, and monitors would report the second
+// decision as the signer's fault.
 type pendingTags struct {
 	mu    sync.Mutex
 	names map[tagName]pendingTag
@@ -43,7 +49,7 @@ type pendingTag struct {
 	until          attest.Time
 }
 
-// claim takes the name of a tag for a decision, until the log has it. A file takes no name.
+// claim reserves the name of a tag until the log has the decision. An approved file reserves no name.
 func (p *pendingTags) claim(v ledger.View, a attest.SigningApproval, decision attest.Digest, at attest.Time) error {
 	if a.Kind != attest.ApprovedTag {
 		return nil
@@ -55,7 +61,8 @@ func (p *pendingTags) claim(v ledger.View, a attest.SigningApproval, decision at
 		return logged || t.until <= at
 	})
 	name := tagName{a.Suite, policy.NormalName(a.Source), a.Name}
-	if t, taken := p.names[name]; taken && t.text != a.SHA256 {
+	t, taken := p.names[name]
+	if taken && t.text != a.SHA256 {
 		return refusal(bus.KindNotReady, "%s was decided a moment ago with another text; "+
 			"once that is in the log, or in %v at the latest, this can be judged", a.Subject(), pendingTime)
 	}

@@ -8,9 +8,9 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// guard turns a panic into an error. The bus does so for the goroutine that
-// handles a request; a request that has more of them needs it in each, or one bad
-// message would end the signer, and again after each start.
+// guard turns a panic into an error. The bus does that only for the goroutine that handles a request, so
+// every further goroutine needs this function. Otherwise one bad message would end the signer, and the
+// coordinator's retry would end it again after each start.
 func (s *Signer) guard(ctx context.Context, do func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {

@@ -8,22 +8,23 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// stillNamed returns the certificates that the policy of a decision names for the index, and the
-// newest policy too.
-func (c *indexCase) stillNamed(under *policy.Version) ([]policy.Certificate, error) {
-	suite, err := under.Suite(c.suite.Name)
+// certificatesOfBothPolicies returns the certificates that the policy of a decision names for the
+// index, and that the newest policy still names.
+func (c *indexCase) certificatesOfBothPolicies(decidedUnder *policy.Version) ([]policy.Certificate, error) {
+	suiteThen, err := decidedUnder.Suite(c.suite.Name)
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(suite.IndexCertificates(c.rules.Name), func(was policy.Certificate) bool {
-		return c.checkMaySign(c.suite, was.Fingerprint) != nil
-	}), nil
+	wasRemoved := func(named policy.Certificate) bool { return c.checkMaySign(c.suite, named.Fingerprint) != nil }
+	return slices.DeleteFunc(suiteThen.IndexCertificates(c.rules.Name), wasRemoved), nil
 }
 
-// checkMaySign reports why a suite does not let a certificate sign the index.
+// checkMaySign refuses a certificate unless the suite names it for this index.
 func (c *indexCase) checkMaySign(suite *policy.Suite, fingerprint string) error {
-	if !slices.ContainsFunc(suite.IndexCertificates(c.request.Index), func(named policy.Certificate) bool { return named.Fingerprint == fingerprint }) {
-		return fmt.Errorf("certificate %s does not sign index %s; %w", fingerprint, c.request.Index, indexformat.ErrLaterDate)
+	for _, named := range suite.IndexCertificates(c.request.Index) {
+		if named.Fingerprint == fingerprint {
+			return nil
+		}
 	}
-	return nil
+	return fmt.Errorf("certificate %s does not sign index %s; %w", fingerprint, c.request.Index, indexformat.ErrLaterDate)
 }

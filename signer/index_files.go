@@ -2,7 +2,6 @@ package signer
 
 import (
 	"context"
-	"errors"
 	"io"
 	"slices"
 	"strings"
@@ -17,12 +16,12 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// Bounds of the listings that are remembered: of each index there are two, the newest
-// and the one before it. The newest two stay, however long they are.
+// Limits of the [listingCache]. The two newest listings stay whatever their size, because the signer
+// compares each index with the index before it.
 const (
-	mostListings = 6
-	mostPackages = 128 << 10 // in all of them; 60,000 take some 20 MiB
-	mostContent  = 64 << 20  // bytes of all index files; pacman's file lists are large
+	maxListings = 6
+	maxPackages = 128 << 10 // in all listings together; 60,000 packages take about 20 MiB
+	maxContent  = 64 << 20  // bytes of all index files together; pacman's file lists are large
 )
 
 // repository is an index with all packages that it lists.
@@ -31,65 +30,59 @@ type repository struct {
 	listing *coverage.Listing
 }
 
-// listings remembers the newest repositories that were read, by their index file:
-// each is needed three times, for its decision, its signature and its successor.
-type listings struct {
-	mu    sync.Mutex
-	known []knownListing // the newest last
+// earlierIndexes are the indexes that a new index is compared with. For the first index, both list no packages.
+type earlierIndexes struct {
+	decided *repository // the index of the previous decision
+	signed  *repository // the last index that was signed
 }
 
-type knownListing struct {
-	reading    reading
-	repository *repository
-}
-
-// reading is all that a listing follows from. An index that may miss lists is
-// another one to an index that may not.
-type reading struct {
-	file      attest.IndexFile
-	format    policy.IndexFormat
-	unchecked string
-}
-
-func (l *listings) get(r reading) *repository {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, k := range l.known {
-		if k.reading == r {
-			return k.repository
-		}
+// readIndexes reads the requested index, and the indexes that it is compared with.
+func (s *Signer) readIndexes(ctx context.Context, c *indexCase) (requested *repository, earlier earlierIndexes, err error) {
+	if s.files == nil {
+		return nil, earlier, refusal(bus.KindUnavailable, "this signer reads no repositories")
 	}
-	return nil
-}
-
-func (l *listings) put(of reading, r *repository) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.known = append(l.known, knownListing{of, r})
-	packages, content := 0, 0
-	for i, k := range slices.Backward(l.known) {
-		packages, content = packages+k.repository.listing.Len(), content+len(k.repository.index.Content)
-		if n := len(l.known) - i; n > mostListings || n > 2 && (packages > mostPackages || content > mostContent) {
-			l.known = slices.Delete(l.known, 0, i+1)
-			return
-		}
+	earlier.signed, err = s.readEarlierIndex(ctx, c.signed, &coverage.Listing{})
+	if err != nil {
+		return nil, earlier, err
 	}
+	earlier.decided, err = s.readEarlierIndex(ctx, c.before, earlier.signed.listing)
+	if err != nil {
+		return nil, earlier, err
+	}
+	requested, err = s.readIndex(ctx, c.rules, c.request.File, earlier.decided.listing)
+	return requested, earlier, err
 }
 
-// read returns a repository by its index file, as the rules have it read. similar only saves
-// time and memory.
-func (s *Signer) read(ctx context.Context, rules *policy.Index, file attest.IndexFile, similar *coverage.Listing) (*repository, error) {
+func (s *Signer) readEarlierIndex(ctx context.Context, index *decidedIndex, similar *coverage.Listing) (*repository, error) {
+	if index == nil {
+		return &repository{listing: &coverage.Listing{}}, nil
+	}
+	r, err := s.readIndex(ctx, index.rules, index.file, similar)
+	if err != nil {
+		return nil, refusal(bus.KindUnavailable, "the index before this one must be read again, to see what left it; "+
+			"run reprosign index check on a copy of it, which uploads its files again: %w", err)
+	}
+	return r, nil
+}
+
+// readIndex downloads and parses an index file and its lists. Entries that have the same bytes in the
+// similar listing are not parsed again. That saves time and memory, and does not change the result.
+func (s *Signer) readIndex(ctx context.Context, rules *policy.Index, file attest.IndexFile, similar *coverage.Listing) (*repository, error) {
 	format, err := indexformat.Lookup(rules.Format)
 	if err != nil {
 		return nil, refusal(bus.KindDenied, "%w", err)
 	}
-	of := reading{file, rules.Format, strings.Join(rules.Unchecked, " ")} // no pattern has a blank
-	if known := s.listings.get(of); known != nil {
+	key := listingKey{file: file, format: rules.Format, unchecked: strings.Join(rules.Unchecked, " ")}
+	if known := s.listings.get(key); known != nil {
 		return known, nil
 	}
 	content, err := downloadIndex(ctx, s.files, file)
 	if err != nil {
 		return nil, err
+	}
+	index, err := indexfile.Parse(format, content)
+	if err != nil {
+		return nil, refuseIndex(err)
 	}
 	openList := func(f repoindex.File) (io.ReadCloser, error) {
 		list, err := downloadList(ctx, s.files, f)
@@ -98,55 +91,70 @@ func (s *Signer) read(ctx context.Context, rules *policy.Index, file attest.Inde
 		}
 		return io.NopCloser(list), nil
 	}
-	r := &repository{}
-	if r.index, err = indexfile.Parse(format, content); err == nil {
-		r.listing, err = similar.ReadNext(ctx, rules, content, openList)
-	}
+	listing, err := similar.ReadNext(ctx, rules, content, openList)
 	if err != nil {
-		return nil, unlessUnavailable(err)
+		return nil, refuseIndex(err)
 	}
-	s.listings.put(of, r)
+	r := &repository{index: index, listing: listing}
+	s.listings.put(key, r)
 	return r, nil
 }
 
-// unlessUnavailable turns an error into a refusal of the index, unless it is about files
-// that could not be downloaded just now.
-func unlessUnavailable(err error) error {
-	if kind := bus.KindOf(err); kind == bus.KindUnavailable || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
+// refuseIndex turns an error of reading an index into a refusal. The refusal is final, unless a download
+// failed and the coordinator should retry.
+func refuseIndex(err error) error {
+	if bus.KindOf(err) == bus.KindUnavailable || isContextError(err) {
 		return refusal(bus.KindUnavailable, "%w", err)
 	}
 	return refusal(bus.KindDenied, "%w", err)
 }
 
-// earlier holds the indexes that a new one is compared with. They list nothing if there is none.
-type earlier struct {
-	decided *repository // of the previous decision
-	signed  *repository // the last signed one
+// listingCache remembers the repositories that the signer has parsed last. The signer needs each of
+// them three times: to decide it, to sign it, and to judge its successor. The cache holds no verdicts.
+type listingCache struct {
+	mu    sync.Mutex
+	known []cachedListing // the newest is last
 }
 
-// readIndexes reads the requested index, and those that it is compared with.
-func (s *Signer) readIndexes(ctx context.Context, c *indexCase) (now *repository, e earlier, err error) {
-	if s.files == nil {
-		return nil, e, refusal(bus.KindUnavailable, "this signer reads no repositories")
-	}
-	if e.signed, err = s.readEarlier(ctx, c.signed, &coverage.Listing{}); err != nil {
-		return nil, e, err
-	}
-	if e.decided, err = s.readEarlier(ctx, c.before, e.signed.listing); err != nil {
-		return nil, e, err
-	}
-	now, err = s.read(ctx, c.rules, c.request.File, e.decided.listing)
-	return now, e, err
+type cachedListing struct {
+	key        listingKey
+	repository *repository
 }
 
-func (s *Signer) readEarlier(ctx context.Context, index *decidedIndex, similar *coverage.Listing) (*repository, error) {
-	if index == nil {
-		return &repository{listing: &coverage.Listing{}}, nil
+// listingKey is everything that determines a listing.
+type listingKey struct {
+	file   attest.IndexFile
+	format policy.IndexFormat
+	// unchecked has the patterns of the lists that may be missing, joined by blanks, which no pattern
+	// contains. A listing that was read under lenient patterns must not pass under stricter ones.
+	unchecked string
+}
+
+func (l *listingCache) get(key listingKey) *repository {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, cached := range l.known {
+		if cached.key == key {
+			return cached.repository
+		}
 	}
-	r, err := s.read(ctx, index.rules, index.file, similar)
-	if err != nil {
-		return nil, refusal(bus.KindUnavailable, "the index before this one must be read again, to see what left it; "+
-			"run reprosign index check on a copy of it, which uploads its files again: %w", err)
+	return nil
+}
+
+// put adds a repository, and drops the oldest repositories that exceed a limit.
+func (l *listingCache) put(key listingKey, r *repository) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.known = append(l.known, cachedListing{key, r})
+	var count, packages, content int
+	for i, cached := range slices.Backward(l.known) {
+		count++
+		packages += cached.repository.listing.Len()
+		content += len(cached.repository.index.Content)
+		tooLarge := packages > maxPackages || content > maxContent
+		if count > maxListings || (count > 2 && tooLarge) {
+			l.known = slices.Delete(l.known, 0, i+1)
+			return
+		}
 	}
-	return r, nil
 }

@@ -17,7 +17,7 @@ import (
 // Whoever requests indexes says how long they are.
 func TestLargeListingsAreNotAllRemembered(t *testing.T) {
 	t.Parallel()
-	packages := make([]evidencetest.Package, mostPackages/3+1)
+	packages := make([]evidencetest.Package, maxPackages/3+1)
 	for i := range packages {
 		packages[i] = evidencetest.Package{Name: fmt.Sprint("p", i), Version: "1", Content: fmt.Sprint(i)}
 	}
@@ -30,12 +30,12 @@ func TestLargeListingsAreNotAllRemembered(t *testing.T) {
 		listing *coverage.Listing
 		content []byte
 		kept    int
-	}{{&coverage.Listing{}, nil, mostListings}, {long, nil, 2}, {&coverage.Listing{}, make([]byte, mostContent/3+1), 2}} {
-		var l listings
+	}{{&coverage.Listing{}, nil, maxListings}, {long, nil, 2}, {&coverage.Listing{}, make([]byte, maxContent/3+1), 2}} {
+		var l listingCache
 		for i := range byte(10) {
-			l.put(reading{file: attest.IndexFile{Size: int64(i)}}, &repository{listing: tt.listing, index: &indexfile.Index{Content: tt.content}})
+			l.put(listingKey{file: attest.IndexFile{Size: int64(i)}}, &repository{listing: tt.listing, index: &indexfile.Index{Content: tt.content}})
 		}
-		if len(l.known) != tt.kept || l.get(reading{file: attest.IndexFile{Size: 9}}) == nil || l.get(reading{file: attest.IndexFile{Size: 8}}) == nil {
+		if len(l.known) != tt.kept || l.get(listingKey{file: attest.IndexFile{Size: 9}}) == nil || l.get(listingKey{file: attest.IndexFile{Size: 8}}) == nil {
 			t.Errorf("%d listings of %d packages are remembered, want the newest %d", len(l.known), tt.listing.Len(), tt.kept)
 		}
 	}

@@ -1,7 +1,6 @@
 package signer
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,52 +11,74 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexfile"
 )
 
-// checkHeader checks what a file says about itself: which index it is, and of which time. Another
-// repository's file would count as the next version of this index, and bar its packages.
-// Every check runs for every format.
-func (c *indexCase) checkHeader(now *repository, e earlier) error {
-	var previous attest.Time
-	if c.decided && !c.isNewest() {
-		previous = c.newest.Decision.Date
-	}
-	err := cmp.Or(
-		now.index.CheckSignable(),
-		now.index.CheckName(c.rules, e.signed.index),
-		c.repeatsPackages(now, e.decided),
-		c.sameArchitecture(now, e.signed),
-		now.index.Format.CheckNewDates(now.index.Dates, c.rules, c.at, previous),
-	)
-	if err != nil {
+// checkHeader checks what a file says about itself: which index it is, and its date. If the signer took
+// another repository's file for the next version of this index, every package of this index would count
+// as removed, and could not be listed again.
+func (c *indexCase) checkHeader(requested *repository, earlier earlierIndexes) error {
+	if err := c.checkIsNextVersion(requested, earlier); err != nil {
 		return refusal(bus.KindDenied, "index %s of %s: %w", c.rules.Name, c.suite.Name, err)
 	}
 	return nil
 }
 
-// repeatsPackages checks that an index with file lists has the packages of the one before it.
-func (c *indexCase) repeatsPackages(now, decided *repository) error {
-	if now.listing.HasFileLists() && !now.listing.SamePackages(decided.listing) {
+// checkIsNextVersion has the checks of [indexCase.checkHeader]. Each of them runs for every format.
+func (c *indexCase) checkIsNextVersion(requested *repository, earlier earlierIndexes) error {
+	index := requested.index
+	if err := index.CheckSignable(); err != nil {
+		return err
+	}
+	if err := index.CheckName(c.rules, earlier.signed.index); err != nil {
+		return err
+	}
+	if err := c.checkFileLists(requested, earlier.decided); err != nil {
+		return err
+	}
+	if err := c.checkArchitecture(requested, earlier.signed); err != nil {
+		return err
+	}
+	var previousDate attest.Time
+	if c.decided && !c.isNewest() {
+		previousDate = c.newest.Decision.Date
+	}
+	return index.Format.CheckNewDates(index.Dates, c.rules, c.at, previousDate)
+}
+
+// checkFileLists refuses a database with file lists unless it repeats the packages of the database before it.
+func (c *indexCase) checkFileLists(requested, decided *repository) error {
+	if !requested.listing.HasFileLists() {
+		return nil
+	}
+	if !requested.listing.SamePackages(decided.listing) {
 		return errors.New("this database has file lists, and other packages than the database before it; have NAME.db signed first, then NAME.files")
 	}
-	if now.listing.HasFileLists() && c.rules.Relations && !now.listing.SameRelations(decided.listing) {
+	if c.rules.Relations && !requested.listing.SameRelations(decided.listing) {
 		return errors.New("this database has file lists, and other relations than the database before it; write NAME.db and NAME.files together")
 	}
 	return nil
 }
 
-// sameArchitecture checks that an index for one architecture has the one that the policy names
-// or, if that names none, that of the last signed index.
-func (c *indexCase) sameArchitecture(now, signed *repository) error {
-	have, before := now.listing.Architectures(), signed.listing.Architectures()
-	if want := c.rules.Architecture; want != "" {
-		if i := slices.IndexFunc(have, func(a string) bool { return a != want }); i >= 0 {
-			return fmt.Errorf("the database has packages for %q, but the policy gives this index the architecture %q; %s", have[i], want, indexfile.OtherRepository)
+// checkArchitecture refuses a database for another architecture than the policy names. If the policy
+// names none, the database must share an architecture with the last signed database.
+func (c *indexCase) checkArchitecture(requested, signed *repository) error {
+	have := requested.listing.Architectures()
+	want := c.rules.Architecture
+	if want != "" {
+		for _, architecture := range have {
+			if architecture != want {
+				return fmt.Errorf("the database has packages for %q, but the policy gives this index the architecture %q; %s", architecture, want, indexfile.OtherRepository)
+			}
 		}
 		return nil
 	}
-	wasThere := func(a string) bool { _, found := slices.BinarySearch(before, a); return found }
-	if len(have) > 0 && len(before) > 0 && !slices.ContainsFunc(have, wasThere) {
-		return fmt.Errorf("the database has packages for %q, but the one before it for %q; %s; to change this one, set its architecture in the policy",
-			have[0], strings.Join(before, ", "), indexfile.OtherRepository)
+	before := signed.listing.Architectures()
+	if len(have) == 0 || len(before) == 0 {
+		return nil
 	}
-	return nil
+	for _, architecture := range have {
+		if _, found := slices.BinarySearch(before, architecture); found {
+			return nil
+		}
+	}
+	return fmt.Errorf("the database has packages for %q, but the one before it for %q; %s; to change this one, set its architecture in the policy",
+		have[0], strings.Join(before, ", "), indexfile.OtherRepository)
 }

@@ -20,9 +20,10 @@ type indexWarrant struct {
 	warrant
 
 	decision     translog.IndexState
-	certificates []Certificate // one or two; the orders of each follow one another
+	certificates []Certificate // two while a key is replaced, and otherwise one
 }
 
+// signIndex returns the signatures of an index whose decision is in the log.
 func (s *Signer) signIndex(ctx context.Context, request *attest.Envelope, decision attest.Digest) (bus.SignReply, error) {
 	w, err := s.indexWarrant(ctx, request, decision)
 	if err != nil {
@@ -32,25 +33,26 @@ func (s *Signer) signIndex(ctx context.Context, request *attest.Envelope, decisi
 	if err != nil {
 		return bus.SignReply{}, err
 	}
-	first, err := s.indexStatement(w, w.certificates[0], signatures)
+	first, err := s.sealIndexSignatures(w, w.certificates[0], signatures)
 	if err != nil {
 		return bus.SignReply{}, err
 	}
 	reply := bus.SignReply{Signatures: first.Signatures, Made: first.Made, Certificate: first.Certificate}
 	if len(w.certificates) > 1 {
-		if reply.Second, err = s.indexStatement(w, w.certificates[1], signatures); err != nil {
+		reply.Second, err = s.sealIndexSignatures(w, w.certificates[1], signatures)
+		if err != nil {
 			return bus.SignReply{}, err
 		}
 	}
 	d := w.decision.Decision
-	s.signedIndexes.Store([2]string{d.Suite, d.Index}, w.decision.Statement)
+	s.signedIndexes.Store(indexName{d.Suite, d.Index}, w.decision.Statement)
 	s.logger.InfoContext(ctx, "index signed", slog.String("suite", d.Suite), slog.String("index", d.Index), slog.Any("decision", w.decision.Statement))
 	return reply, nil
 }
 
-// indexStatement returns those of a warrant's signatures that are by one certificate, and the
-// statement about them.
-func (s *Signer) indexStatement(w *indexWarrant, c Certificate, signatures [][]byte) (*bus.IndexSignatures, error) {
+// sealIndexSignatures picks the signatures of one certificate, and seals the statement that reports
+// them to the log.
+func (s *Signer) sealIndexSignatures(w *indexWarrant, c Certificate, signatures [][]byte) (*bus.IndexSignatures, error) {
 	out := &bus.IndexSignatures{Certificate: c.encoded()}
 	made := attest.IndexSigned{Signer: s.key.Name(), Decision: w.decision.Statement, LogIndex: w.decision.Index, Certificate: c.fingerprint()}
 	for i, o := range w.orders {
@@ -60,30 +62,35 @@ func (s *Signer) indexStatement(w *indexWarrant, c Certificate, signatures [][]b
 		}
 	}
 	var err error
-	if out.Made, err = made.Seal(s.key); err != nil {
+	out.Made, err = made.Seal(s.key)
+	if err != nil {
 		return nil, err
 	}
 	s.ledger.Own(translog.OwnLeaf(out.Made, s.key.VerifierKey))
 	return out, nil
 }
 
-// indexWarrant requires that the decision is the newest about its index, and that the packages are
-// still allowed. That the decision says so is not enough, since a statement key can get out.
+// indexWarrant finds the decision about an index in the log, and reads the index again. The decision
+// alone is not enough, because a thief of the statement key could have forged it. So the warrant's
+// checkNotStopped judges all packages again.
 func (s *Signer) indexWarrant(ctx context.Context, request *attest.Envelope, decision attest.Digest) (*indexWarrant, error) {
 	w := &indexWarrant{}
-	published := func(v ledger.View) bool { _, there := v.IndexDecision(decision); return there }
-	c, err := s.indexCase(ctx, request, published, func(c *indexCase, v ledger.View) (err error) {
-		w.logged, err = c.decidedAs(v, decision)
+	isPublished := func(v ledger.View) bool {
+		_, found := v.IndexDecision(decision)
+		return found
+	}
+	c, err := s.openIndexCase(ctx, request, isPublished, func(c *indexCase, v ledger.View) (err error) {
+		w.logged, err = c.findDecision(v, decision)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	now, before, err := s.readIndexes(ctx, c)
+	requested, earlier, err := s.readIndexes(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	named, err := c.stillNamed(w.Policy)
+	named, err := c.certificatesOfBothPolicies(w.Policy)
 	if err != nil {
 		return nil, err
 	}
@@ -92,25 +99,30 @@ func (s *Signer) indexWarrant(ctx context.Context, request *attest.Envelope, dec
 	w.decided = c.newest.Decision.Decided
 	w.checkMaySign = c.checkMaySign
 	w.promisedOther = errSignedBefore
-	var judged int64 // size of the log
+
+	// The first call always judges the packages. The call after the device has signed does so only if the
+	// log has grown, because judging a large index locks the ledger for a quarter of a second.
+	var judgedLogSize int64
 	w.checkNotStopped = func(v ledger.View) error {
-		if v.Size() == judged { // a large index takes long to judge
+		if v.Size() == judgedLogSize {
 			return nil
 		}
-		judged = v.Size()
+		judgedLogSize = v.Size()
 		c.at = attest.At(s.now())
-		if err := c.bind(request, v); err != nil {
+		if err := c.verifyRequest(request, v); err != nil {
 			return err
 		}
-		if _, err := c.decidedAs(v, decision); err != nil {
+		if _, err := c.findDecision(v, decision); err != nil {
 			return err
 		}
-		return c.confirm(v, now, before)
+		return c.checkDecisionMatchesIndex(v, requested, earlier)
 	}
-	if w.certificates, err = s.usableCertificates(named, now.index.Format.SeveralSigners, w.decided); err != nil {
+
+	w.certificates, err = s.usableCertificates(named, requested.index.Format.SeveralSigners, w.decided)
+	if err != nil {
 		return nil, err
 	}
-	w.addOrders(now.index)
+	w.addOrders(requested.index)
 	return w, nil
 }
 
@@ -133,76 +145,87 @@ func (w *indexWarrant) addOrders(index *indexfile.Index) {
 	}
 }
 
-// decidedAs requires that a decision is about the request, is the newest about its index, and can
-// still be signed on.
-func (c *indexCase) decidedAs(v ledger.View, decision attest.Digest) (logged, error) {
-	state, there := v.IndexDecision(decision)
-	d := state.Decision
-	switch {
-	case !there:
+// findDecision returns a decision from the log, if it is about this request, is the newest decision
+// about the index, and is still valid. From then on the case compares with the indexes before that decision.
+func (c *indexCase) findDecision(v ledger.View, decision attest.Digest) (logged, error) {
+	state, found := v.IndexDecision(decision)
+	if !found {
 		return logged{}, refusal(bus.KindNotReady, "the published log has no valid decision %s about an index", decision.Short())
-	case d.Request != c.digest || d.File != c.request.File:
+	}
+	d := state.Decision
+	if d.Request != c.digest || d.File != c.request.File {
 		return logged{}, refusal(bus.KindDenied, "decision %s is about another request", decision.Short())
-	case c.newest.Statement != decision:
+	}
+	// A signature on an older decision would let the repository move back.
+	if c.newest.Statement != decision {
 		return logged{}, refusal(bus.KindConflict, "a later decision about index %s of %s is in the log, at entry %d", c.rules.Name, c.suite.Name, c.newest.Index)
-	case v.SignedIndex(c.suite.Name, c.rules.Name, c.request.File, decision):
+	}
+	if v.SignedIndex(c.suite.Name, c.rules.Name, c.request.File, decision) {
 		return logged{}, errSignedBefore
 	}
-	if err := c.follow(v, d.Previous); err != nil {
+	if err := c.findEarlierIndexes(v, d.Previous); err != nil {
 		return logged{}, err
 	}
-	return c.stillValid(v, d)
+	return c.validDecision(v, d)
 }
 
-// confirm compares the newest decision with the index itself, and with a new evaluation of it.
-func (c *indexCase) confirm(v ledger.View, now *repository, e earlier) error {
-	d, result := c.newest.Decision, c.evaluate(v, now, e)
-	if result.Refused > 0 {
-		return refusal(bus.KindDenied, "since index %s of %s was decided, %d packages may not be listed any more, the first is %s",
-			c.rules.Name, c.suite.Name, result.Refused, result.Problems[0])
-	}
-	if err := c.checkHeader(now, e); err != nil {
-		return err
-	}
-	var wrong string
-	switch date, until := now.index.Dates.Recorded(); {
-	case d.Date != date || d.ValidUntil != until:
-		wrong = "has other dates than the index"
-	case d.Counts.Packages != result.Counts.Packages || d.Counts.Covered > result.Counts.Covered || result.Overstated(d.Counts):
-		wrong = "counts other packages than the index has"
-	case result.Omitted(v, c.newest.Statement):
-		wrong = "omits packages that left the index"
-	default:
-		return nil
-	}
-	return refusal(bus.KindDenied, "the decision about index %s of %s %s; write the index again, and unless the policy changed or relations were voted on meanwhile, "+
-		"treat statement key %q as stolen", c.rules.Name, c.suite.Name, wrong, d.Signer)
-}
-
-// stillValid refuses a decision whose policy has ended, or whose statement key or certificates the
-// newest policy has replaced. It must be the newest about its index.
-func (c *indexCase) stillValid(v ledger.View, d attest.IndexDecision) (logged, error) {
-	under, known := v.Chain().ByDigest(d.Policy)
+// validDecision describes the newest decision about the index for a warrant. It refuses the decision if
+// its policy has ended, or if the newest policy has replaced its statement key or all its certificates.
+func (c *indexCase) validDecision(v ledger.View, d attest.IndexDecision) (logged, error) {
+	decidedUnder, known := v.Chain().ByDigest(d.Policy)
 	if !known {
 		return logged{}, refusal(bus.KindDenied, "policy %d of the decision is not known", d.PolicySerial)
 	}
 	l := logged{
-		Decision: stop.Decision{Policy: under, Entry: c.newest.Index, Signer: d.Signer, Publisher: c.request.Publisher},
-		late:     c.newest.Late, advice: indexformat.ErrLaterDate,
+		Decision: stop.Decision{Policy: decidedUnder, Entry: c.newest.Index, Signer: d.Signer, Publisher: c.request.Publisher},
+		late:     c.newest.Late,
+		advice:   indexformat.ErrLaterDate,
 	}
 	if err := l.checkDecision(c.version); err != nil {
 		return logged{}, err
 	}
-	// Evidence is judged by the decision's own policy.
-	if err := under.InForce(c.at); err != nil {
+	// Verifiers judge the evidence of an index by the policy of its decision.
+	if err := decidedUnder.InForce(c.at); err != nil {
 		return logged{}, refusal(bus.KindDenied, "%w; %w", err, indexformat.ErrLaterDate)
 	}
-	named, err := c.stillNamed(under)
+	named, err := c.certificatesOfBothPolicies(decidedUnder)
 	if err != nil {
 		return logged{}, err
 	}
 	if len(named) == 0 {
-		return logged{}, refusal(bus.KindDenied, "policy %d names another certificate for it than policy %d, under which it was decided; %w", c.version.Serial, under.Serial, indexformat.ErrLaterDate)
+		return logged{}, refusal(bus.KindDenied, "policy %d names another certificate for it than policy %d, under which it was decided; %w",
+			c.version.Serial, decidedUnder.Serial, indexformat.ErrLaterDate)
 	}
 	return l, nil
+}
+
+// checkDecisionMatchesIndex judges the index again, and compares the result with the newest decision.
+func (c *indexCase) checkDecisionMatchesIndex(v ledger.View, requested *repository, earlier earlierIndexes) error {
+	result := c.evaluate(v, requested, earlier)
+	if result.Refused > 0 {
+		return refusal(bus.KindDenied, "since index %s of %s was decided, %d packages may not be listed any more, the first is %s",
+			c.rules.Name, c.suite.Name, result.Refused, result.Problems[0])
+	}
+	if err := c.checkHeader(requested, earlier); err != nil {
+		return err
+	}
+	d := c.newest.Decision
+	date, validUntil := requested.index.Dates.Recorded()
+	if d.Date != date || d.ValidUntil != validUntil {
+		return c.refuseFalseDecision("has other dates than the index")
+	}
+	// Packages can have been decided since, so the decision may count fewer covered packages, but not more.
+	if d.Counts.Packages != result.Counts.Packages || d.Counts.Covered > result.Counts.Covered || result.Overstated(d.Counts) {
+		return c.refuseFalseDecision("counts other packages than the index has")
+	}
+	if result.Omitted(v, c.newest.Statement) {
+		return c.refuseFalseDecision("omits packages that left the index")
+	}
+	return nil
+}
+
+// refuseFalseDecision returns the refusal of a decision that says something untrue about its index.
+func (c *indexCase) refuseFalseDecision(fault string) error {
+	return refusal(bus.KindDenied, "the decision about index %s of %s %s; write the index again, and unless the policy changed or relations were voted on meanwhile, "+
+		"treat statement key %q as stolen", c.rules.Name, c.suite.Name, fault, c.newest.Decision.Signer)
 }

@@ -9,27 +9,30 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// witnessed returns when the witnesses of the release's own policy saw its
-// opening and its decision. The request proves both under checkpoints of the
-// coordinator's choice: the earliest ones, whose times are the best.
-func (v *logView) witnessed(req bus.SignRequest, coordinator, signer string) (policy.Seen, error) {
+// witnessedTimes returns when the witnesses of the release's own policy saw its opening and its
+// decision. The coordinator chooses the checkpoints under which it proves both entries. An honest
+// coordinator chooses the earliest ones, whose times are closest to the events.
+func (v *logView) witnessedTimes(req bus.SignRequest, coordinator, signer string) (policy.Seen, error) {
 	var seen policy.Seen
 	opener, err := v.Policy.CoordinatorKey(coordinator)
 	if err != nil {
 		return seen, err
 	}
-	if seen.Opening, err = v.seenAt("opening", translog.OwnLeaf(req.Opening, opener), v.Index, req.OpeningProof); err != nil {
+	seen.Opening, err = v.witnessedTime("opening", translog.OwnLeaf(req.Opening, opener), v.Index, req.OpeningProof)
+	if err != nil {
 		return seen, err
 	}
 	decider, err := v.Policy.SignerKey(signer)
 	if err != nil {
 		return seen, err
 	}
-	seen.Decision, err = v.seenAt("decision", translog.OwnLeaf(req.Decision, decider), v.Decision.Index, req.Proof)
+	seen.Decision, err = v.witnessedTime("decision", translog.OwnLeaf(req.Decision, decider), v.Decision.Index, req.Proof)
 	return seen, err
 }
 
-func (v *logView) seenAt(what string, leaf []byte, index int64, shown bus.LogProof) (attest.Time, error) {
+// witnessedTime verifies that a leaf is in the log at an index, and returns the witnesses' time of the
+// checkpoint in the proof.
+func (v *logView) witnessedTime(what string, leaf []byte, index int64, shown bus.LogProof) (attest.Time, error) {
 	if shown.Index != index {
 		return 0, refusal(bus.KindDenied, "%s is at entry %d of the log, the proof is of entry %d", what, index, shown.Index)
 	}

@@ -8,10 +8,12 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// openCase binds what a message says of a release to what the log says, and returns
-// the case, still without votes, with the rules of its suite. Nothing on which it rests
-// is stopped. The opening's signature was verified with its entry in the
-// log, and its digest is the release's id.
+// openCase makes the checks that a decision and a signature both need. The opening must be in the log,
+// the publisher must have signed the request, the policy must admit the request, and nothing may have
+// stopped the release. It returns the case, still without votes, and the rules of its suite.
+//
+// The digest of the opening is the release's id. The ledger verified the opening's signature when it read
+// the entry.
 func (v *logView) openCase(request, opening *attest.Envelope, claim *attest.Claim, at attest.Time) (*policy.Case, *policy.Suite, error) {
 	if request == nil || opening == nil {
 		return nil, nil, refusal(bus.KindInvalid, "request or opening missing")
@@ -21,18 +23,21 @@ func (v *logView) openCase(request, opening *attest.Envelope, claim *attest.Clai
 		return nil, nil, refusal(bus.KindNotReady, "opening of release %s is not in the published log", k.Release.Short())
 	}
 	var err error
-	if k.Opening, err = attest.ParseOpening(opening.Payload); err != nil {
+	k.Opening, err = attest.ParseOpening(opening.Payload)
+	if err != nil {
 		return nil, nil, err
 	}
-	if k.Request, err = attest.OpenRequest(request, v.Policy.PublisherKey); err != nil {
+	k.Request, err = attest.OpenRequest(request, v.Policy.PublisherKey)
+	if err != nil {
 		return nil, nil, err
 	}
-	switch {
-	case k.Opening.Request != k.RequestDigest:
+	if k.Opening.Request != k.RequestDigest {
 		return nil, nil, fmt.Errorf("opening is of request %s, not of %s", k.Opening.Request.Short(), k.RequestDigest.Short())
-	case v.stopped != nil:
+	}
+	if v.stopped != nil {
 		return nil, nil, v.stopped
-	case k.Opening.Opened > at.Add(MaxClockSkew):
+	}
+	if k.Opening.Opened > at.Add(MaxClockSkew) {
 		return nil, nil, refusal(bus.KindNotReady, "opening is from %v, which is later than the signer's clock (%v)", k.Opening.Opened, at)
 	}
 	if err := v.Policy.Admit(k.Request); err != nil {
@@ -42,11 +47,14 @@ func (v *logView) openCase(request, opening *attest.Envelope, claim *attest.Clai
 	if err != nil {
 		return nil, nil, err
 	}
-	return k, suite, v.checkInForce(suite, at)
+	if err := v.checkInForce(suite, at); err != nil {
+		return nil, nil, err
+	}
+	return k, suite, nil
 }
 
-// openVotes verifies every statement. One that does not verify spoils the
-// case: a coordinator that stores only verified statements has none to send.
+// openVotes verifies every vote, and adds the votes to the case. One bad vote makes the signer refuse the
+// whole case, because an honest coordinator stores and sends only votes that it has verified.
 func openVotes(k *policy.Case, envelopes []*attest.Envelope) error {
 	k.Votes = make([]policy.Vote, 0, len(envelopes))
 	seen := make(map[attest.Digest]bool, len(envelopes))

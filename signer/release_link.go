@@ -8,9 +8,11 @@ import (
 	"github.com/reprosign/reprosign/attest/link"
 )
 
-// links signs the files of a warrant for rebuilderd's clients, if the admins want that. A
-// missing key is only a warning, so that it does not hold up the OpenPGP signatures.
-func (s *Signer) links(ctx context.Context, w *releaseWarrant) ([][]byte, error) {
+// signLinks attests the files of a release for rebuilderd's clients, if the policy names a link key. That
+// key is in a file and not in the device. Call this only after [Signer.execute] has passed the warrant.
+//
+// A missing key is only a warning, so that it does not hold up the OpenPGP signatures.
+func (s *Signer) signLinks(ctx context.Context, w *releaseWarrant) ([][]byte, error) {
 	if w.linkKey.IsZero() {
 		return nil, nil
 	}
@@ -24,10 +26,11 @@ func (s *Signer) links(ctx context.Context, w *releaseWarrant) ([][]byte, error)
 		if attest.IsDerived(a.Name) {
 			continue
 		}
-		var err error
-		if signatures[i], err = link.Sign(s.linkKey, a); err != nil {
+		signature, err := link.Sign(s.linkKey, a)
+		if err != nil {
 			return nil, err
 		}
+		signatures[i] = signature
 	}
 	return signatures, nil
 }

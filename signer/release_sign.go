@@ -1,7 +1,6 @@
 package signer
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,11 +20,12 @@ import (
 // againAdvice ends the refusal of a decision that will never be signed.
 const againAdvice = "the release must be built and decided again"
 
-// Sign has the device sign artifacts of a decision that is in the log. The signature
-// depends only on decision, artifact and certificate, and which decision it names is
-// stored before (package promise). So the same request gives the same bytes again.
+// Sign has the device sign artifacts of a decision that is in the log. A signature depends
+// only on the artifact, the certificate and the decision that it names, and the signer stores that
+// decision first (package promise). So the same request gives the same bytes again.
 func (s *Signer) Sign(ctx context.Context, req bus.SignRequest) bus.SignReply {
-	if req.Index != nil || req.Approved != nil { // released versions took indexes here; the bus calls their own methods
+	// Programs written for released versions pass indexes and approvals to this method too.
+	if req.Index != nil || req.Approved != nil {
 		return req.Dispatch(ctx, s)
 	}
 	certificate := slog.String("certificate", req.Certificate)
@@ -37,11 +37,11 @@ func (s *Signer) Sign(ctx context.Context, req bus.SignRequest) bus.SignReply {
 	if err != nil {
 		return s.refuse(ctx, "sign", "signature refused", err, slog.Any("release", w.decision.Release), certificate)
 	}
-	links, err := s.links(ctx, w)
+	links, err := s.signLinks(ctx, w)
 	if err != nil {
 		return bus.SignReply{Error: answer(refusal(bus.KindInternal, "%w", err))}
 	}
-	made, err := s.statement(w, signatures)
+	made, err := s.sealSignaturesMade(w, signatures)
 	if err != nil {
 		return bus.SignReply{Error: answer(refusal(bus.KindInternal, "%w", err))}
 	}
@@ -60,60 +60,95 @@ type releaseWarrant struct {
 	artifacts   []attest.Artifact  // one for each order
 }
 
+// namedDecision is the result of [Signer.decisionToName] for one artifact. The error matters only if
+// the artifact is to be signed.
+type namedDecision struct {
+	decision translog.Decided
+	err      error
+}
+
+// releaseWarrant verifies a request for signatures, and orders one signature for each requested artifact.
 func (s *Signer) releaseWarrant(ctx context.Context, req bus.SignRequest) (*releaseWarrant, error) {
 	if req.Decision == nil || req.Opening == nil {
 		return nil, refusal(bus.KindInvalid, "decision or opening missing")
 	}
+
+	// The signer copies what it needs from the log, so that the ledger is not locked while it verifies votes.
 	var log *logView
-	var reported bool
-	named := map[attest.Digest512]naming{}
-	err := s.recall(ctx, func(v ledger.View) bool { return v.Size() > req.Proof.Index }, func(v ledger.View) {
+	var signaturesLogged bool
+	named := map[attest.Digest512]namedDecision{}
+	isPublished := func(v ledger.View) bool { return v.Size() > req.Proof.Index }
+	err := s.recall(ctx, isPublished, func(v ledger.View) {
 		log = s.viewLog(v, req.Opening, req.Artifacts)
-		reported = v.HasSignatures(req.Opening.Digest(), req.Certificate)
+		signaturesLogged = v.HasSignatures(req.Opening.Digest(), req.Certificate)
 		for _, a := range req.Artifacts {
-			named[a.SHA512] = s.named(v, req.Certificate, a.SHA512)
+			decision, err := s.decisionToName(v, req.Certificate, a.SHA512)
+			named[a.SHA512] = namedDecision{decision, err}
 		}
 	})
 	if err != nil {
 		return nil, err
 	}
-	k, d, err := log.decidedCase(req, attest.At(s.now()))
+	k, d, err := log.verifySignRequest(req, attest.At(s.now()))
 	if err != nil {
 		return nil, err
 	}
-	w := &releaseWarrant{decision: d, digest: req.Decision.Digest(), warrant: warrant{
-		suite: log.Suite, decided: d.Decided, checkMaySign: (*policy.Suite).MaySign, promisedOther: errBeingSigned,
-		logged: logged{late: log.Decision.Late, advice: errors.New(againAdvice), Decision: stop.Decision{
-			Policy: log.Policy, Entry: log.Decision.Index, Signer: d.Signer, Publisher: log.Publisher, Coordinator: k.Opening.Coordinator,
-		}},
-	}}
+
+	w := &releaseWarrant{decision: d, digest: req.Decision.Digest()}
+	w.Decision = stop.Decision{
+		Policy: log.Policy, Entry: log.Decision.Index, Signer: d.Signer, Publisher: log.Publisher, Coordinator: k.Opening.Coordinator,
+	}
+	w.late = log.Decision.Late
+	w.advice = errors.New(againAdvice)
+	w.suite = log.Suite
+	w.decided = d.Decided
+	w.promisedOther = errBeingSigned
+	w.checkMaySign = (*policy.Suite).MaySign
 	w.checkNotStopped = func(v ledger.View) error {
-		now := s.viewLog(v, req.Opening, req.Artifacts)
-		if err := w.Quorum(now.newest, *k, d); err != nil {
-			return refusal(bus.KindDenied, "%w; %s", err, againAdvice)
-		}
-		return cmp.Or(now.stopped, now.names)
+		return w.checkReleaseNotStopped(s.viewLog(v, req.Opening, req.Artifacts), k)
 	}
 	if log.Policy.LinkKey.Fingerprint() == log.newest.LinkKey.Fingerprint() {
 		w.linkKey = log.Policy.LinkKey
 	}
-	// These come first: they are final, and the cause if no certificate or decision is found below.
-	if err := cmp.Or(w.checkDecision(log.newest), w.checkCertificate(log.newest, req.Certificate)); err != nil {
+
+	// Signer.execute repeats these two checks. They also run here because their refusals are final, and
+	// name the real cause when the steps below would only miss a certificate or a decision.
+	if err := w.checkDecision(log.newest); err != nil {
 		return nil, err
 	}
-	if w.certificate, err = s.signatory(req.Certificate); err != nil {
+	if err := w.checkCertificate(log.newest, req.Certificate); err != nil {
 		return nil, err
 	}
-	return w, w.choose(req, named, reported)
+	w.certificate, err = s.signatory(req.Certificate)
+	if err != nil {
+		return nil, err
+	}
+	if err := w.addOrders(req, named, signaturesLogged); err != nil {
+		return nil, err
+	}
+	return w, nil
 }
 
-// decidedCase verifies all that a request for signatures says, under the release's own policy.
-func (v *logView) decidedCase(req bus.SignRequest, at attest.Time) (k *policy.Case, d attest.Decision, err error) {
+// checkReleaseNotStopped refuses a release if its quorum needs a stolen key, if the log has stopped it,
+// or if one of its files may not have its name.
+func (w *releaseWarrant) checkReleaseNotStopped(now *logView, k *policy.Case) error {
+	if err := w.Quorum(now.newest, *k, w.decision); err != nil {
+		return refusal(bus.KindDenied, "%w; %s", err, againAdvice)
+	}
+	if now.stopped != nil {
+		return now.stopped
+	}
+	return now.names
+}
+
+// verifySignRequest verifies everything that a request for signatures says, under the release's own policy.
+func (v *logView) verifySignRequest(req bus.SignRequest, at attest.Time) (k *policy.Case, d attest.Decision, err error) {
 	k, suite, err := v.openCase(req.Request, req.Opening, req.Claim, at)
 	if err != nil {
 		return nil, d, err
 	}
-	if d, err = v.loggedDecision(req); err != nil {
+	d, err = v.findDecision(req)
+	if err != nil {
 		return nil, d, err
 	}
 	if err := d.Decides(req.Artifacts); err != nil {
@@ -126,28 +161,34 @@ func (v *logView) decidedCase(req bus.SignRequest, at attest.Time) (k *policy.Ca
 	if err := suite.CheckRelease(k.Request.Source, req.Artifacts); err != nil {
 		return nil, d, err
 	}
-	return k, d, attest.CheckStates(req.Artifacts, req.States)
+	// The device signs what the hash states say, so they must be those of the decided artifacts.
+	if err := attest.CheckStates(req.Artifacts, req.States); err != nil {
+		return nil, d, err
+	}
+	return k, d, nil
 }
 
-// loggedDecision returns the decision, if exactly it stands in the log where the request
-// says. Its signature was verified with its entry.
-func (v *logView) loggedDecision(req bus.SignRequest) (none attest.Decision, _ error) {
-	d, release := v.Decision, req.Opening.Digest().Short()
-	switch {
-	case d == nil && v.Refused != "":
-		return none, refusal(bus.KindDenied, "the log has no valid decision about release %s: %s", release, v.Refused)
-	case d == nil:
-		return none, refusal(bus.KindNotReady, "the published log has no decision about release %s", release)
-	case d.Statement != req.Decision.Digest() || d.Index != req.Proof.Index:
-		return none, refusal(bus.KindDenied, "the decision about release %s in the log is another one, at entry %d", release, d.Index)
+// findDecision parses the request's decision, if the log has exactly this decision at the entry that
+// the request names. The ledger verified the decision's signature when it read that entry.
+func (v *logView) findDecision(req bus.SignRequest) (attest.Decision, error) {
+	d := v.Decision
+	release := req.Opening.Digest().Short()
+	if d == nil && v.Refused != "" {
+		return attest.Decision{}, refusal(bus.KindDenied, "the log has no valid decision about release %s: %s", release, v.Refused)
+	}
+	if d == nil {
+		return attest.Decision{}, refusal(bus.KindNotReady, "the published log has no decision about release %s", release)
+	}
+	if d.Statement != req.Decision.Digest() || d.Index != req.Proof.Index {
+		return attest.Decision{}, refusal(bus.KindDenied, "the decision about release %s in the log is another one, at entry %d", release, d.Index)
 	}
 	return attest.ParseDecision(req.Decision.Payload)
 }
 
-// checkFollowsFromVotes checks that the decision follows from the votes at its own time, also
-// with what the log has against them since, and by the time of the witnesses.
-// Its signature says so already; but a statement key that got out must not be
-// enough for a signature.
+// checkFollowsFromVotes verifies the votes and evaluates them again. They must lead to the same decision,
+// also with the objections that the log has gained since, and also by the witnesses' time.
+//
+// A signer has sealed this decision, but a stolen statement key must not be enough for a signature.
 func (v *logView) checkFollowsFromVotes(d attest.Decision, req bus.SignRequest, k *policy.Case) error {
 	if err := openVotes(k, req.Votes); err != nil {
 		return fmt.Errorf("decision does not follow from the votes: %w", err)
@@ -158,7 +199,7 @@ func (v *logView) checkFollowsFromVotes(d attest.Decision, req bus.SignRequest, 
 	if v.Policy.Witnesses.IsZero() {
 		return nil
 	}
-	seen, err := v.witnessed(req, k.Opening.Coordinator, d.Signer)
+	seen, err := v.witnessedTimes(req, k.Opening.Coordinator, d.Signer)
 	if err != nil {
 		return err
 	}
@@ -168,27 +209,27 @@ func (v *logView) checkFollowsFromVotes(d attest.Decision, req bus.SignRequest, 
 	return nil
 }
 
-// choose orders the artifacts that are asked for, in the order of the set, each
-// with the decision that its signature names. Reported says that the log has these signatures.
-func (w *releaseWarrant) choose(req bus.SignRequest, named map[attest.Digest512]naming, reported bool) error {
+// addOrders orders a signature for each requested artifact, in the order of the artifact set.
+func (w *releaseWarrant) addOrders(req bus.SignRequest, named map[attest.Digest512]namedDecision, signaturesLogged bool) error {
 	kind := attest.SignatureKindOf(req.Certificate)
 	for i, a := range req.Artifacts {
-		if !kind.Signs(a.Name) || len(req.Only) > 0 && !slices.Contains(req.Only, a.Name) {
+		isRequested := len(req.Only) == 0 || slices.Contains(req.Only, a.Name)
+		if !isRequested || !kind.Signs(a.Name) {
 			continue
 		}
 		n := named[a.SHA512]
-		if n.problem != nil {
-			return fmt.Errorf("artifact %s: %w", a.Name, n.problem)
+		if n.err != nil {
+			return fmt.Errorf("artifact %s: %w", a.Name, n.err)
 		}
 		o, err := artifactOrder(req.Certificate, a, req.States[i], n.decision)
 		if err != nil {
 			return fmt.Errorf("artifact %s: %w", a.Name, err)
 		}
-		o.logged = reported
+		o.logged = signaturesLogged
 		w.artifacts = append(w.artifacts, a)
 		w.orders = append(w.orders, o)
 	}
-	if len(w.artifacts) < max(len(req.Only), 1) {
+	if len(w.orders) == 0 || len(w.orders) < len(req.Only) {
 		return refusal(bus.KindInvalid, "a requested name is not in the artifact set, is listed twice, or is not signed by this certificate")
 	}
 	return nil
@@ -220,8 +261,8 @@ func artifactOrder(certificate string, a attest.Artifact, state attest.State, na
 	return o, nil
 }
 
-// statement seals what was signed, to be logged.
-func (s *Signer) statement(w *releaseWarrant, signatures [][]byte) (*attest.Envelope, error) {
+// sealSignaturesMade seals the statement that reports the signatures to the log.
+func (s *Signer) sealSignaturesMade(w *releaseWarrant, signatures [][]byte) (*attest.Envelope, error) {
 	made := attest.SignaturesMade{
 		Signer: s.key.Name(), Release: w.decision.Release, Decision: w.digest, LogIndex: w.Entry,
 		Certificate: w.certificate.fingerprint(), Kind: attest.SignatureKindOf(w.certificate.fingerprint()),

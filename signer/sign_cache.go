@@ -8,41 +8,42 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// mostMade bounds the signatures that are remembered; with RSA-4096 they take
-// some 3 MiB.
-const mostMade = 1 << 12
+// maxCachedSignatures limits the [signatureCache]. With RSA-4096, that many take about 3 MiB.
+const maxCachedSignatures = 1 << 12
 
-// signatureCache remembers the newest signatures. Who asks again, because the answer got
-// lost or came too late, or because a coordinator was restarted, is told the same
-// without the device: it counts what it makes, and the log explains each once.
+// signatureCache remembers the newest signatures. A coordinator asks again if the answer got lost or
+// came too late, or after its restart. The device counts every signature that it makes, but the log
+// reports each only once, so asking the device again would look like a secret signature.
+//
+// The cache permits nothing. [Signer.execute] runs all guards before and after it uses the cache.
 type signatureCache struct {
 	mu         sync.Mutex
-	signatures map[string]*cachedSignature // by subject
-	oldest     []string                    // subjects of what was made, in a ring
-	next       int
+	signatures map[string]*cachedSignature // by [order.subject]
+	ring       []string                    // the subjects of finished signatures
+	oldest     int                         // the place in ring that the next subject overwrites
 }
 
-// cachedSignature is a signature that is made, or was.
+// cachedSignature is a signature that is finished, or that the device is making.
 type cachedSignature struct {
-	done      chan struct{} // closed when the others are settled
+	done      chan struct{} // closed once signature and err are final
 	signature []byte
 	err       error
 }
 
-// errUnfinished is what the others get of a making that panicked.
+// errUnfinished is what waiting requests get if the request that was signing panics.
 var errUnfinished = refusal(bus.KindInternal, "making a signature was interrupted")
 
 func newSignatureCache() *signatureCache {
-	return &signatureCache{signatures: map[string]*cachedSignature{}, oldest: make([]string, mostMade)}
+	return &signatureCache{signatures: map[string]*cachedSignature{}, ring: make([]string, maxCachedSignatures)}
 }
 
-// signature returns the signature about a subject, and has it made unless it is
-// known. Who asks while it is being made waits for the same one.
+// signature returns the signature with a subject, and calls sign unless the cache has it. If another
+// request is making the same signature, this request waits for it.
 func (c *signatureCache) signature(ctx context.Context, subject string, sign func() ([]byte, error)) ([]byte, error) {
 	for {
-		s, own := c.join(subject)
-		if own {
-			defer c.settle(subject, s)
+		s, isNew := c.findOrAdd(subject)
+		if isNew {
+			defer c.finish(subject, s)
 			s.signature, s.err = sign()
 			return s.signature, s.err
 		}
@@ -51,46 +52,53 @@ func (c *signatureCache) signature(ctx context.Context, subject string, sign fun
 		case <-ctx.Done():
 			return nil, refusal(bus.KindUnavailable, "waiting for the same signature, which another request has started: %w", ctx.Err())
 		}
-		if !errors.Is(s.err, context.Canceled) && !errors.Is(s.err, context.DeadlineExceeded) {
+		if !isContextError(s.err) {
 			return s.signature, s.err
 		}
-		// The patience of another ended, not ours.
+		// The other request was cancelled or timed out. This request still has time, so it tries itself.
 	}
 }
 
-// has reports whether the signature about a subject is made and still remembered.
+// isContextError reports whether an error comes from a context that was cancelled or timed out.
+func isContextError(err error) bool {
+	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
+}
+
+// has reports whether the cache holds the finished signature with a subject.
 func (c *signatureCache) has(subject string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.settled(subject)
+	return c.isFinished(subject)
 }
 
-// forget drops the signature about a subject, and reports whether there was one.
+// forget drops the finished signature with a subject, and reports whether there was one.
 func (c *signatureCache) forget(subject string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.settled(subject) {
+	if !c.isFinished(subject) {
 		return false
 	}
 	delete(c.signatures, subject)
 	return true
 }
 
-func (c *signatureCache) settled(subject string) bool {
+// isFinished is [signatureCache.has] for a caller that holds the lock.
+func (c *signatureCache) isFinished(subject string) bool {
 	s, known := c.signatures[subject]
 	if !known {
 		return false
 	}
 	select {
 	case <-s.done:
-		return true // a failure is forgotten when it is settled
+		return true // finish removes failures, so this is a signature
 	default:
 		return false
 	}
 }
 
-// join returns the making of a subject, and whether it is the caller's to do.
-func (c *signatureCache) join(subject string) (s *cachedSignature, own bool) {
+// findOrAdd returns the entry of a subject. If the entry is new, the caller must make the signature
+// and call finish.
+func (c *signatureCache) findOrAdd(subject string) (s *cachedSignature, isNew bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s, known := c.signatures[subject]; known {
@@ -101,8 +109,9 @@ func (c *signatureCache) join(subject string) (s *cachedSignature, own bool) {
 	return s, true
 }
 
-// settle keeps what was made, in the place of the oldest, and forgets a failure.
-func (c *signatureCache) settle(subject string, s *cachedSignature) {
+// finish wakes the waiting requests. A signature takes the place of the oldest one. A failure is
+// removed, so that the next request asks the device again.
+func (c *signatureCache) finish(subject string, s *cachedSignature) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	close(s.done)
@@ -110,7 +119,7 @@ func (c *signatureCache) settle(subject string, s *cachedSignature) {
 		delete(c.signatures, subject)
 		return
 	}
-	delete(c.signatures, c.oldest[c.next])
-	c.oldest[c.next] = subject
-	c.next = (c.next + 1) % mostMade
+	delete(c.signatures, c.ring[c.oldest])
+	c.ring[c.oldest] = subject
+	c.oldest = (c.oldest + 1) % maxCachedSignatures
 }

@@ -57,15 +57,15 @@ func TestWhoIsTiredOfWaitingMayAskAgain(t *testing.T) {
 
 func TestOldSignaturesMakeRoomForNewOnes(t *testing.T) {
 	m := newSignatureCache()
-	for i := range mostMade + 10 {
+	for i := range maxCachedSignatures + 10 {
 		if _, err := m.signature(t.Context(), strconv.Itoa(i), func() ([]byte, error) { return []byte("signature"), nil }); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if len(m.signatures) != mostMade {
-		t.Errorf("%d signatures are remembered, at most %d should be", len(m.signatures), mostMade)
+	if len(m.signatures) != maxCachedSignatures {
+		t.Errorf("%d signatures are remembered, at most %d should be", len(m.signatures), maxCachedSignatures)
 	}
-	for i, want := range map[int]bool{9: false, 10: true, mostMade + 9: true} {
+	for i, want := range map[int]bool{9: false, 10: true, maxCachedSignatures + 9: true} {
 		if _, known := m.signatures[strconv.Itoa(i)]; known != want {
 			t.Errorf("signature %d is known: %v", i, known)
 		}

@@ -6,29 +6,30 @@ import (
 )
 
 // NoteEntry is a [ledger.Observer]. It counts the signatures that this signer had begun, and that
-// another one has brought into the log. The device may have made each twice, with the same bytes, and
-// monitors would take one for a secret signature (docs/design/invariants.md, 11).
+// another signer has brought into the log. The device may have made each of them twice, with the same bytes.
+// Without this count, monitors would take the second for a secret signature (docs/design/invariants.md, 11).
 func (s *Signer) NoteEntry(log *translog.Follower, fact *translog.Fact, statement *attest.Envelope) {
-	note := func(signer, certificate string, sha512 attest.Digest512, signatures int) {
-		if _, begun := s.promises.Given(certificate, sha512); begun && signer != s.key.Name() {
+	countIfOvertaken := func(signer, certificate string, sha512 attest.Digest512, signatures int) {
+		_, begun := s.promises.Given(certificate, sha512)
+		if begun && signer != s.key.Name() {
 			s.metrics.repeated.Add(float64(signatures))
 		}
 	}
-	// The follower has parsed each statement, and found its decision.
+	// The follower has already parsed the statement and found its decision, so the calls below cannot fail.
 	switch fact.Kind {
 	case translog.KindSignatures:
 		made, _ := attest.ParseSignaturesMade(statement.Payload)
 		for _, one := range made.Signatures {
-			note(made.Signer, made.Certificate, one.SHA512, 1)
+			countIfOvertaken(made.Signer, made.Certificate, one.SHA512, 1)
 		}
 	case translog.KindIndexSigned:
 		made, _ := fact.IndexSigned()
-		on, _ := log.IndexDecision(made.Decision)
-		note(made.Signer, made.Certificate, on.Decision.File.SHA512, len(made.Signatures))
+		decided, _ := log.IndexDecision(made.Decision)
+		countIfOvertaken(made.Signer, made.Certificate, decided.Decision.File.SHA512, len(made.Signatures))
 	case translog.KindApprovedSigned:
 		made, _ := fact.ApprovedSigned()
-		on, _ := log.ApprovedDecision(made.Decision)
-		note(made.Signer, made.Certificate, on.Approval.SHA512, 1)
+		decided, _ := log.ApprovedDecision(made.Decision)
+		countIfOvertaken(made.Signer, made.Certificate, decided.Approval.SHA512, 1)
 	default:
 	}
 }

@@ -83,7 +83,7 @@ type Signer struct {
 	pendingTags pendingTags
 	made        *signatureCache
 	files       Files
-	listings    listings
+	listings    listingCache
 	// signedIndexes has the decision that was signed last, by suite and index. The next index
 	// can be requested before the published log says so.
 	signedIndexes sync.Map

@@ -1,0 +1,134 @@
+package signer
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/coverage"
+	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/signer/ledger"
+)
+
+// decideIndex judges an index. If the index follows its rule and checkOnly is false, the answer
+// contains the sealed decision that the index may be signed.
+func (s *Signer) decideIndex(ctx context.Context, request *attest.Envelope, checkOnly bool) (*bus.IndexAnswer, error) {
+	// The signer downloads nothing before it knows that a publisher of this index has asked.
+	c, err := s.openIndexCase(ctx, request, nil, nil)
+	if err != nil {
+		return nil, err
+	}
+	if c.isNewest() && !checkOnly {
+		return nil, refusal(bus.KindConflict, "index %s of %s is decided already, at log entry %d, at the request of another publisher or time",
+			c.rules.Name, c.suite.Name, c.newest.Index)
+	}
+	requested, earlier, err := s.readIndexes(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.checkHeader(requested, earlier); err != nil {
+		return nil, err
+	}
+
+	// The download can take seconds, so the packages are judged by a new view of the log.
+	var result coverage.Result
+	previous := c.newest.Statement
+	c, err = s.openIndexCase(ctx, request, nil, func(c *indexCase, v ledger.View) error {
+		if c.newest.Statement != previous {
+			return refusal(bus.KindNotReady, "index %s of %s got another decision in the meantime; retry", c.rules.Name, c.suite.Name)
+		}
+		if err := c.checkNotSignedBefore(v, earlier, checkOnly); err != nil {
+			return err
+		}
+		result = c.evaluate(v, requested, earlier)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	out := &bus.IndexAnswer{Verdict: verdictOf(c.rules.Rule, result)}
+	if result.Refused > 0 {
+		return out, nil
+	}
+	if err := s.checkCanSign(c, requested.index.Format); err != nil {
+		return nil, err
+	}
+
+	decision := attest.IndexDecision{
+		Signer: s.key.Name(), Request: c.digest, Policy: c.version.Digest, PolicySerial: c.version.Serial,
+		Suite: c.suite.Name, Index: c.rules.Name, File: c.request.File, Rule: c.rules.Rule,
+		Decided: max(c.at, c.newest.Decision.Decided), Previous: previous,
+		Counts: result.Counts, Removed: result.Removed, Barred: result.Barred,
+	}
+	decision.Date, decision.ValidUntil = requested.index.Dates.Recorded()
+	if checkOnly {
+		// A decision lists the packages that left the index, and can be too long. A check must say so too.
+		_, err := decision.Encode()
+		return out, err
+	}
+	out.Decision, err = decision.Seal(s.key)
+	if err != nil {
+		return nil, err
+	}
+	s.ledger.Own(translog.OwnLeaf(out.Decision, s.key.VerifierKey))
+	s.metrics.decisions.Inc()
+	s.logger.InfoContext(ctx, "index decided", slog.String("suite", c.suite.Name), slog.String("index", c.rules.Name),
+		slog.Int("packages", result.Counts.Packages), slog.Int("covered", result.Counts.Covered), slog.Any("decision", out.Decision.Digest()))
+	return out, nil
+}
+
+// isNewest reports whether the newest decision is about the requested file.
+func (c *indexCase) isNewest() bool { return c.decided && c.newest.Decision.File == c.request.File }
+
+// checkNotSignedBefore refuses a file that cannot get a signature any more.
+//
+// A publisher who only checks may name a file that is published now, and that is no fault. Such a file
+// is the newest index, or the pacman database that the newest index repeats with file lists.
+func (c *indexCase) checkNotSignedBefore(v ledger.View, earlier earlierIndexes, checkOnly bool) error {
+	var published attest.Digest // the one decision on which the file may have been signed
+	if checkOnly {
+		switch {
+		case c.isNewest() && !c.newest.Signed:
+			// A request for this file would be signed on the existing decision, so that must still hold.
+			_, err := c.validDecision(v, c.newest.Decision)
+			return err
+		case c.isNewest():
+			published = c.newest.Statement
+		case earlier.decided.listing.HasFileLists():
+			published = c.newest.Decision.Previous
+		}
+	}
+	if v.SignedIndex(c.suite.Name, c.rules.Name, c.request.File, published) {
+		return errSignedBefore
+	}
+	return nil
+}
+
+// checkCanSign refuses an index that this signer could decide but not sign.
+func (s *Signer) checkCanSign(c *indexCase, format *indexformat.Format) error {
+	if err := mayState(s.key, c.version); err != nil {
+		return err
+	}
+	_, err := s.usableCertificates(c.suite.IndexCertificates(c.rules.Name), format.SeveralSigners, c.at)
+	return err
+}
+
+// verdictOf turns a result into the answer that the publisher sees.
+func verdictOf(rule attest.IndexRule, r coverage.Result) bus.IndexVerdict {
+	v := bus.IndexVerdict{
+		Rule: rule, Packages: r.Counts.Packages, Covered: r.Counts.Covered, Exempt: r.Counts.Exempt, Kept: r.Counts.Kept, Refused: r.Refused,
+		Uncompared: r.Counts.Uncompared,
+	}
+	for _, p := range r.Problems {
+		v.Problems = append(v.Problems, attest.CleanReason(p.String()))
+	}
+	for _, path := range r.Uncompared {
+		v.UncomparedFiles = append(v.UncomparedFiles, attest.CleanReason(path))
+	}
+	for _, p := range r.Uncovered {
+		v.Uncovered = append(v.Uncovered, attest.CleanReason(p.String()))
+	}
+	return v
+}
