@@ -19,22 +19,22 @@ import (
 
 const directoryMode = 0o700
 
-// whatToDo ends every message about promises that are lost.
+// whatToDo ends every error message about lost promises.
 const whatToDo = "what was promised there is not known, and nothing is signed; " +
 	"docs/operate/troubleshooting.md, \"The signer's promises are damaged\", says what to do"
 
 var (
 	// ErrOther says that another decision was promised for some bytes.
 	ErrOther = errors.New("another decision was promised")
-	// ErrBroken says that the file could not be written. What is on disk is known
-	// again after a restart.
+	// ErrBroken says that a write to the file failed. The book cannot tell what reached the disk
+	// until the signer is restarted.
 	ErrBroken = errors.New("promises cannot be written any more")
 )
 
-// Decision is what a promise names. The statement fixes all that a signature says:
-// the time, the ground and, by the policy that it names, the log's origin.
+// Decision is what a promise names. The decision's statement determines everything that a signature
+// says: its time, its ground and, through the statement's policy, the log's origin.
 type Decision struct {
-	Release   attest.Digest // that it is about; or the request of an index, or an approval
+	Release   attest.Digest // what was decided: a release, the request of an index, or an approval
 	Statement attest.Digest // the decision's own digest
 }
 
@@ -49,50 +49,56 @@ type Promise struct {
 
 // Config is what a book needs.
 type Config struct {
-	// Directory is where the book keeps its file; it is made if it is not there.
+	// Directory is where the book keeps its file. [Open] creates it if it is missing.
 	Directory string
-	// Used says that the signer has worked before: then a file that is not there
-	// was lost, and none is made in its place.
+	// Used says that the signer has worked before. A missing file was then lost, and [Open] does
+	// not create an empty one in its place.
 	Used bool
 	Log  *slog.Logger // nil discards
 }
 
 // Book holds the promises of a signer. It is safe for concurrent use.
+//
+// Requests that promise at the same time share one write. Each adds its promises to the open batch,
+// and the first of them that gets the lock for writing puts the whole batch on disk.
 type Book struct {
 	count  prometheus.Gauge
-	broken chan struct{} // closed once the file could not be written
+	broken chan struct{} // closed when a write fails
 
-	mu           sync.Mutex
-	decisions    []Decision
-	earlier      uint32 // the first decisions, which an earlier process promised
+	mu        sync.Mutex
+	decisions []Decision
+	// earlier is how many of the first decisions were read from the file, and so promised by an earlier process.
+	earlier uint32
+	// certificates numbers the fingerprints, and promised gives an index into decisions. A large map
+	// without pointers costs the garbage collector no time.
 	certificates map[string]uint32
-	promised     map[subject]uint32 // a place in decisions; no pointers, for the garbage collector
-	open         *batch             // what the next write puts on disk
-	fault        error              // wraps ErrBroken
+	promised     map[subject]uint32
+	open         *batch // what the next write puts on disk
+	fault        error  // wraps ErrBroken
 
-	writing sync.Mutex // held by whoever writes; taken before mu
+	writing sync.Mutex // held during a write; always taken before mu
 	file    *file
 }
 
-// subject is what one signature is about. The first half of a SHA-512 is enough
-// to tell contents apart.
+// subject identifies one signature.
 type subject struct {
-	bytes       [32]byte
-	certificate uint32
+	bytes       [32]byte // the first half of a SHA-512, which is enough to tell contents apart
+	certificate uint32   // a number from Book.certificates
 }
 
-// batch are promises that one write makes durable.
+// batch holds the promises that one write puts on disk.
 type batch struct {
 	entries []entry
-	size    int // promises in entries
+	size    int // the number of promises in entries
 
-	written bool // or failed; guarded by Book.writing, as err is
+	// Book.writing guards these two. If written is true, err is the result of the write.
+	written bool
 	err     error
 }
 
-// Open reads what was promised. Whatever is wrong with the file, apart from a torn
-// end, is an error, and so is a used signer's file that is not there. An empty file
-// promises nothing: then the log alone says what was signed.
+// Open reads the promises from their file. It cuts off a torn last line. Any other damage is an
+// error, and so is a missing file if the signer has worked before. An empty file is valid: the signer
+// then knows only from the log what it has signed.
 func Open(c Config) (*Book, error) {
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	began := time.Now()
@@ -104,14 +110,15 @@ func Open(c Config) (*Book, error) {
 		return nil, fmt.Errorf("opening the signer's promises: %w", err)
 	}
 	path := filepath.Join(c.Directory, fileName)
-	if _, err := os.Lstat(path); c.Used && errors.Is(err, fs.ErrNotExist) {
+	_, err := os.Lstat(path)
+	if c.Used && errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("opening the signer's promises: %s is missing, but this signer has run before: %s", path, whatToDo)
 	}
-	var err error
-	if b.file, err = openFile(path); err != nil {
+	b.file, err = openFile(path)
+	if err != nil {
 		return nil, fmt.Errorf("opening the signer's promises %s: %w", path, err)
 	}
-	cut, err := b.file.load(b.learn)
+	cut, err := b.file.load(b.loadLine)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("reading the signer's promises: %s is damaged: %w; %s", path, err, whatToDo), b.Close())
 	}
@@ -124,8 +131,8 @@ func Open(c Config) (*Book, error) {
 // Close releases the file.
 func (b *Book) Close() error { return b.file.f.Close() }
 
-// Given returns what was promised for some bytes and a certificate, by the
-// fingerprint. It may not be on disk yet: see [Book.Give].
+// Given returns the decision that was promised for some bytes and the certificate with a fingerprint.
+// The promise may not be on disk yet. Only [Book.Give] waits for that.
 func (b *Book) Given(certificate string, sha512 attest.Digest512) (d Decision, given bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -154,29 +161,35 @@ func (b *Book) Earlier(certificate string, sha512 attest.Digest512) bool {
 	return known && given && i < b.earlier
 }
 
-// Give promises for a certificate, all or nothing, and returns when all is on
-// disk: then, and not before, the device may be asked. What was promised before is
-// promised again at no cost. An error that wraps [ErrOther] says that another
-// decision was promised for some of the bytes, one that wraps [ErrBroken] that
-// nothing can be promised any more.
+// Give stores promises for a certificate, all of them or none, and returns when they are on disk. The
+// caller may ask the device only after that. Repeating an earlier promise writes nothing.
+//
+// The error wraps [ErrOther] if another decision was promised for some of the bytes, and [ErrBroken] if
+// the file cannot be written any more.
 func (b *Book) Give(certificate string, promises []Promise) error {
 	if certificate == "" || len(certificate) > maxCertificate || len(promises) > MaxBatch {
 		return fmt.Errorf("%d promises for certificate %.64q, at most %d for a fingerprint allowed", len(promises), certificate, MaxBatch)
 	}
 	for {
-		joined, room, err := b.join(certificate, promises)
+		open, added, err := b.addToOpenBatch(certificate, promises)
 		if err != nil {
 			return err
 		}
-		if err := b.write(joined); err != nil || room {
+		if err := b.write(open); err != nil {
 			return err
 		}
+		if added {
+			return nil
+		}
+		// The batch was full. It is on disk now, so the next batch may have room.
 	}
 }
 
-// join adds promises to the open batch, if it has room for them. Whoever has
-// nothing to add waits for it too: another's promise of the same may be in it.
-func (b *Book) join(certificate string, promises []Promise) (joined *batch, room bool, err error) {
+// addToOpenBatch adds promises to the open batch if they fit, and returns that batch.
+//
+// The caller must wait for the batch even if all its promises were known. Another request may have
+// added the same promises a moment ago, and then they are not on disk yet.
+func (b *Book) addToOpenBatch(certificate string, promises []Promise) (open *batch, added bool, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.fault != nil {
@@ -186,35 +199,42 @@ func (b *Book) join(certificate string, promises []Promise) (joined *batch, room
 		return b.open, false, nil
 	}
 	for _, p := range promises {
-		if d, given := b.given(certificate, p.SHA512); given && d != p.Decision && d.Statement != p.Replaces {
+		d, given := b.given(certificate, p.SHA512)
+		if given && d != p.Decision && d.Statement != p.Replaces {
 			return nil, false, fmt.Errorf("%w: decision %s about release %s", ErrOther, d.Statement.Short(), d.Release.Short())
 		}
 	}
 	for _, p := range promises {
-		if d, given := b.given(certificate, p.SHA512); given && d == p.Decision {
-			continue
+		d, given := b.given(certificate, p.SHA512)
+		if !given || d != p.Decision {
+			b.add(certificate, p)
 		}
-		n := len(b.open.entries)
-		if n == 0 || !b.open.entries[n-1].fits(certificate, p) {
-			b.open.entries = append(b.open.entries, entry{Certificate: certificate, Release: p.Decision.Release, Statement: p.Decision.Statement, Replaces: p.Replaces})
-			b.decisions, n = append(b.decisions, p.Decision), n+1
-		}
-		b.open.entries[n-1].SHA512 = append(b.open.entries[n-1].SHA512, p.SHA512)
-		b.open.size++
-		b.note(certificate, p.SHA512)
 	}
 	return b.open, true, nil
 }
 
+// add puts a new promise into the open batch and into memory.
+func (b *Book) add(certificate string, p Promise) {
+	open := b.open
+	if len(open.entries) == 0 || !open.entries[len(open.entries)-1].canHold(certificate, p) {
+		open.entries = append(open.entries, entry{Certificate: certificate, Release: p.Decision.Release, Statement: p.Decision.Statement, Replaces: p.Replaces})
+		b.decisions = append(b.decisions, p.Decision)
+	}
+	last := &open.entries[len(open.entries)-1]
+	last.SHA512 = append(last.SHA512, p.SHA512)
+	open.size++
+	b.promiseLastDecision(certificate, p.SHA512)
+}
+
 func (e *entry) decision() Decision { return Decision{e.Release, e.Statement} }
 
-// fits reports whether a promise differs from those of the entry only in its bytes.
-func (e *entry) fits(certificate string, p Promise) bool {
+// canHold reports whether a promise differs from the entry's promises only in its bytes.
+func (e *entry) canHold(certificate string, p Promise) bool {
 	return e.Certificate == certificate && e.decision() == p.Decision && e.Replaces == p.Replaces
 }
 
-// note makes a promise of the newest decision.
-func (b *Book) note(certificate string, sha512 attest.Digest512) {
+// promiseLastDecision notes in memory that the last of b.decisions is promised for some bytes.
+func (b *Book) promiseLastDecision(certificate string, sha512 attest.Digest512) {
 	number, known := b.certificates[certificate]
 	if !known {
 		number = uint32(len(b.certificates))
@@ -223,8 +243,7 @@ func (b *Book) note(certificate string, sha512 attest.Digest512) {
 	b.promised[subject{[32]byte(sha512[:32]), number}] = uint32(len(b.decisions) - 1)
 }
 
-// write returns when a batch is on disk, which it is for all that have joined it
-// once the first of them has come here.
+// write returns when a batch is on disk. The first caller writes it, and the others get the same result.
 func (b *Book) write(joined *batch) error {
 	b.writing.Lock()
 	defer b.writing.Unlock()
@@ -232,12 +251,15 @@ func (b *Book) write(joined *batch) error {
 		return joined.err
 	}
 	b.mu.Lock()
-	b.open = &batch{} // nobody joins any more
+	b.open = &batch{} // later promises go into the next write
 	joined.err = b.fault
 	b.mu.Unlock()
 	joined.written = true
-	if joined.err != nil || joined.size == 0 {
+	if joined.err != nil {
 		return joined.err
+	}
+	if joined.size == 0 {
+		return nil
 	}
 	if err := b.file.append(joined.entries); err != nil {
 		joined.err = fmt.Errorf("%w: %w", ErrBroken, err)
@@ -264,15 +286,16 @@ func (b *Book) Watch(ctx context.Context) error {
 	return b.fault
 }
 
-// learn takes in a line of the file.
-func (b *Book) learn(l line) error {
+// loadLine puts the promises of one line of the file into memory.
+func (b *Book) loadLine(l line) error {
 	for _, e := range l.Promises {
 		b.decisions = append(b.decisions, e.decision())
 		for _, sha512 := range e.SHA512 {
-			if d, twice := b.given(e.Certificate, sha512); twice && d.Statement != e.Replaces {
+			d, twice := b.given(e.Certificate, sha512)
+			if twice && d.Statement != e.Replaces {
 				return fmt.Errorf("it promises for bytes %s what was promised before", sha512)
 			}
-			b.note(e.Certificate, sha512)
+			b.promiseLastDecision(e.Certificate, sha512)
 		}
 	}
 	return nil

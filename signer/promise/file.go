@@ -19,7 +19,7 @@ const (
 // file is the book's file, held by one process.
 type file struct {
 	f    *durable.Locked
-	last attest.Digest // the sum of the last line
+	last attest.Digest // the checksum of the last line
 }
 
 func openFile(path string) (*file, error) {
@@ -30,49 +30,52 @@ func openFile(path string) (*file, error) {
 	return &file{f: f, last: attest.SHA256([]byte(form))}, nil
 }
 
-// load hands over all lines and cuts off a torn one at the end. It returns how
-// many bytes that was.
+// load calls take for each line, and cuts off a torn line at the end. It returns how many bytes it cut off.
 func (c *file) load(take func(line) error) (cut int64, err error) {
 	info, err := c.f.Stat()
 	if err != nil {
 		return 0, err
 	}
-	var whole int64
+	var intact int64 // the length of the lines that were read
 	lines := bufio.NewReaderSize(io.NewSectionReader(c.f, 0, info.Size()), 1<<16)
 	for n := 1; ; n++ {
 		data, err := durable.ReadLine(lines, maxLine)
-		end := whole + int64(len(data))
-		if errors.Is(err, io.EOF) || errors.Is(err, durable.ErrTorn) || end == info.Size() && holey(data) {
+		if errors.Is(err, io.EOF) || errors.Is(err, durable.ErrTorn) {
 			break
 		}
-		var l line
-		if err == nil {
-			l, err = parse(c.last, bytes.TrimSuffix(data, []byte{'\n'}))
-		}
-		if err == nil {
-			err = take(l)
+		end := intact + int64(len(data))
+		if end == info.Size() && hasHoles(data) {
+			break
 		}
 		if err != nil {
 			return 0, fmt.Errorf("line %d: %w", n, err)
 		}
-		whole, c.last = end, l.Sum
+		l, err := parse(c.last, bytes.TrimSuffix(data, []byte{'\n'}))
+		if err != nil {
+			return 0, fmt.Errorf("line %d: %w", n, err)
+		}
+		if err := take(l); err != nil {
+			return 0, fmt.Errorf("line %d: %w", n, err)
+		}
+		intact = end
+		c.last = l.Sum
 	}
-	if whole == info.Size() {
+	if intact == info.Size() {
 		return 0, nil
 	}
-	if err := c.f.Truncate(whole); err != nil {
+	if err := c.f.Truncate(intact); err != nil {
 		return 0, err
 	}
-	return info.Size() - whole, c.f.Sync()
+	return info.Size() - intact, c.f.Sync()
 }
 
-// holey reports whether pages of a line never reached the disk: they are zero, and no
-// whole line holds a zero.
-func holey(data []byte) bool { return bytes.IndexByte(data, 0) >= 0 }
+// hasHoles reports whether a crash kept some pages of a line from the disk. Such pages read as zeros,
+// and an intact line contains no zero byte.
+func hasHoles(data []byte) bool { return bytes.IndexByte(data, 0) >= 0 }
 
 // append adds a line and returns when it is on disk.
 func (c *file) append(promises []entry) error {
-	data, own, err := encode(c.last, promises)
+	data, checksum, err := encode(c.last, promises)
 	if err != nil {
 		return err
 	}
@@ -82,6 +85,6 @@ func (c *file) append(promises []entry) error {
 	if err := c.f.Sync(); err != nil {
 		return err
 	}
-	c.last = own
+	c.last = checksum
 	return nil
 }

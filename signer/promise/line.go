@@ -10,20 +10,20 @@ import (
 const (
 	// MaxBatch bounds the promises of one line, and of one call of [Book.Give].
 	MaxBatch = 1 << 13
-	// maxLine bounds a line of the file, in bytes: each promise may be about
-	// another decision, which with the names of the members takes some 460.
+	// maxLine limits a line of the file, in bytes. If each promise of a batch names another decision,
+	// each takes about 460 bytes.
 	maxLine = MaxBatch * 512
 	// maxCertificate bounds the fingerprint of a certificate, in bytes.
 	maxCertificate = 64
 )
 
-// form is in the sum of the first line, so that a file of another form is refused.
+// form enters the checksum of the first line, so that the book refuses a file of another format.
 const form = "reprosign signer's promises, form 1"
 
 // line is one line of the file.
 type line struct {
 	Promises []entry `json:"promises"`
-	// Sum is over the line before's, or the form, and over Promises: see sum.
+	// Sum covers Promises and the previous line's Sum, so a missing or changed line is noticed.
 	Sum attest.Digest `json:"sum"`
 }
 
@@ -36,7 +36,7 @@ type entry struct {
 	Statement   attest.Digest      `json:"statement"`
 }
 
-// sum is the SHA-256 of the sum before and of promises in canonical JSON.
+// sum returns the SHA-256 of the previous checksum and of the promises in canonical JSON.
 func sum(before attest.Digest, promises []entry) (attest.Digest, error) {
 	data, err := attest.MarshalCanonical(promises)
 	if err != nil {
@@ -45,22 +45,24 @@ func sum(before attest.Digest, promises []entry) (attest.Digest, error) {
 	return attest.SHA256(append(before[:], data...)), nil
 }
 
-// encode returns a line that follows one with the sum before, with its end.
-func encode(before attest.Digest, promises []entry) (data []byte, own attest.Digest, err error) {
-	if own, err = sum(before, promises); err != nil {
-		return nil, own, err
+// encode returns the line, with its line feed, that follows a line with the checksum before.
+func encode(before attest.Digest, promises []entry) (data []byte, checksum attest.Digest, err error) {
+	checksum, err = sum(before, promises)
+	if err != nil {
+		return nil, checksum, err
 	}
-	if data, err = attest.MarshalCanonical(line{promises, own}); err != nil {
-		return nil, own, err
+	data, err = attest.MarshalCanonical(line{promises, checksum})
+	if err != nil {
+		return nil, checksum, err
 	}
 	if len(data) >= maxLine {
-		return nil, own, fmt.Errorf("line of %d bytes, at most %d allowed", len(data), maxLine-1)
+		return nil, checksum, fmt.Errorf("line of %d bytes, at most %d allowed", len(data), maxLine-1)
 	}
-	return append(data, '\n'), own, nil
+	return append(data, '\n'), checksum, nil
 }
 
-// parse reads a line, without its end, that follows one with the sum before. It
-// takes exactly what encode writes.
+// parse reads a line, without its line feed, that follows a line with the checksum before. It accepts
+// only what encode writes.
 func parse(before attest.Digest, data []byte) (line, error) {
 	var l line
 	if err := attest.UnmarshalStrict(data, maxLine, &l); err != nil {
