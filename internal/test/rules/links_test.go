@@ -74,20 +74,24 @@ func TestOfflineVerifierNeedsNeitherUnixNorNetwork(t *testing.T) {
 	}
 }
 
-func TestSignerLinksOnlyItsListedModules(t *testing.T) {
+// The signer holds the HSM's credentials, and the small verifier runs as root.
+func TestProgramsLinkOnlyTheirListedModules(t *testing.T) {
 	t.Parallel()
-	const list = "cmd/reprosign-signer/modules.txt"
-	listed := []string{module}
-	for line := range strings.Lines(string(testkit.Must(os.ReadFile(testkit.Path(list))))) {
-		// A module without a reason does not count.
-		if words := strings.Fields(line); len(words) > 1 && words[0] != "#" {
-			listed = append(listed, words[0])
+	for _, program := range []string{"cmd/reprosign-signer", "cmd/reprosign-verify"} {
+		list := program + "/modules.txt"
+		listed := []string{module}
+		for line := range strings.Lines(string(testkit.Must(os.ReadFile(testkit.Path(list))))) {
+			// A module without a reason does not count.
+			words := strings.Fields(line)
+			if len(words) > 1 && words[0] != "#" {
+				listed = append(listed, words[0])
+			}
 		}
-	}
-	linked := strings.Fields(goFor(t, "linux", "list", "-deps", "-f", "{{with .Module}}{{.Path}}{{end}}", module+"/cmd/reprosign-signer"))
-	slices.Sort(listed)
-	slices.Sort(linked)
-	if diff := cmp.Diff(listed, slices.Compact(linked)); diff != "" {
-		t.Errorf("%s (-listed with a reason +linked):\n%s", list, diff)
+		linked := strings.Fields(goFor(t, "linux", "list", "-deps", "-f", "{{with .Module}}{{.Path}}{{end}}", module+"/"+program))
+		slices.Sort(listed)
+		slices.Sort(linked)
+		if diff := cmp.Diff(listed, slices.Compact(linked)); diff != "" {
+			t.Errorf("%s (-listed with a reason +linked):\n%s", list, diff)
+		}
 	}
 }
