@@ -61,7 +61,7 @@ func (e *Examiner) examineWaits(ctx context.Context, p *policy.Policy) ([]health
 	if err != nil {
 		return nil, err
 	}
-	findings := []health.Finding{waitingReleases(counts, signing)}
+	findings := append(ofStolenReleases(counts), waitingReleases(counts, signing))
 	// An index may wait for the checkpoint of the one before it, and then for its own.
 	waits, err := e.config.Store.Waits(ctx, health.LongWait+2*p.CheckpointInterval.Duration())
 	for _, w := range waits {

@@ -216,14 +216,9 @@ func (c *Coordinator) namesAll(ctx context.Context, rules *policy.Index, index a
 	if format.SelfContained || index.Size > format.MaxSize {
 		return nil
 	}
-	var text []byte
-	file := bus.RepositoryFile{SHA256: index.SHA256, Size: index.Size}
-	for number := range file.Pieces() {
-		piece, err := c.store.Piece(ctx, bus.PieceOf{File: file, Number: number})
-		if err != nil {
-			return err
-		}
-		text = append(text, piece...)
+	text, err := c.uploaded(ctx, bus.RepositoryFile{SHA256: index.SHA256, Size: index.Size})
+	if err != nil {
+		return err
 	}
 	parsed, err := indexfile.Parse(format, text)
 	if err != nil {
@@ -254,7 +249,7 @@ func (c *Coordinator) checkIndex(ctx context.Context, publisher string, q bus.In
 		return nil, bus.Errorf(bus.KindUnavailable, "the signer is checking other indexes; try again")
 	}
 	defer c.checking.Release(1)
-	reply, err := c.askIndex(ctx, q.Request, c.signer.CheckIndex)
+	reply, err := c.askIndexUnlessStolen(ctx, q.Request, c.signer.CheckIndex)
 	if err != nil {
 		return nil, err
 	}

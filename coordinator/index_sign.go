@@ -100,7 +100,7 @@ func (c *Coordinator) askIndex(ctx context.Context, request *attest.Envelope, ca
 // decideIndex gets a decision from the signer, and stores it if it is about what
 // was asked.
 func (c *Coordinator) decideIndex(ctx context.Context, j IndexJob, request attest.IndexRequest) error {
-	reply, err := c.askIndex(ctx, j.Envelope, c.signer.DecideIndex)
+	reply, err := c.askIndexUnlessStolen(ctx, j.Envelope, c.signer.DecideIndex)
 	switch {
 	case err != nil:
 		return err
@@ -157,6 +157,9 @@ func (c *Coordinator) finishIndex(ctx context.Context, j IndexJob) error {
 		return &bus.Error{Kind: bus.KindDenied, Message: fmt.Sprintf("%v; %v", err, indexformat.ErrLaterDate), Code: bus.CodeLaterDate}
 	}
 	if err != nil {
+		return err
+	}
+	if err := c.checkNotStolen(ctx, j.Envelope); err != nil {
 		return err
 	}
 	reply, err := c.askIndex(ctx, j.Envelope, func(ctx context.Context, request *attest.Envelope) (bus.SignReply, error) {

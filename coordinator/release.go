@@ -21,6 +21,9 @@ const (
 	Conflict  State = "conflict"
 	Expired   State = "expired"
 	Withdrawn State = "withdrawn"
+	// Stolen is only shown, never stored: the release is signed, or logged for good, but it needed a key
+	// that is declared stolen, and no other release has confirmed its files.
+	Stolen State = "stolen"
 )
 
 // Decided reports whether a release in this state has a logged or loggable

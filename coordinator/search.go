@@ -76,5 +76,28 @@ func (c *Coordinator) items(ctx context.Context, q bus.ItemsRequest) (*bus.Items
 		}
 		return read[digest], err
 	}
-	return by.Page(ctx, index, q.Kind, q.After)
+	page, err := by.Page(ctx, index, q.Kind, q.After)
+	if err != nil || q.Kind != bus.ItemRelease {
+		return page, err
+	}
+	return page, c.showStolen(ctx, page.List)
+}
+
+// showStolen gives releases the state [Stolen], which only the reader knows.
+func (c *Coordinator) showStolen(ctx context.Context, releases []bus.Item) error {
+	reader, ok := c.reader.(theftReader)
+	if !ok || len(releases) == 0 {
+		return nil
+	}
+	ids := make([]attest.Digest, len(releases))
+	for i, r := range releases {
+		ids[i] = r.ID
+	}
+	views, err := reader.ReleasesOf(ctx, ids)
+	for _, v := range views {
+		if v.State == Stolen {
+			releases[slices.Index(ids, v.Release)].State = string(Stolen)
+		}
+	}
+	return err
 }

@@ -114,7 +114,7 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 	d := x.Release
 	state := query.Verdict(d.State, d.Insecure)
 	switch {
-	case d.State == "signed", d.State == "withdrawn":
+	case d.State == "signed", d.State == "withdrawn", d.State == "stolen":
 		a.Printf("%s: %s", d.Title(), state)
 	case d.State == "conflict" && reason.Ended{Reason: d.Reason, Code: d.Code, Differences: x.Differences}.BuildFailed():
 		a.Printf("%s: the build failed; its state is %s", d.Title(), state)
@@ -158,7 +158,7 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 	case d.Git != nil:
 		a.Hintf("reprosign fetch %v downloads its files", d.Release)
 	default:
-		a.Hintf("an index may list it, unless it rests on a key that is declared stolen; to add it, use reprosign publish or the repository's own tool")
+		a.Hintf("an index may list it; to add it, use reprosign publish or the repository's own tool")
 	}
 }
 

@@ -31,6 +31,7 @@ func (a *app) installedCommand() *cobra.Command {
   approved     a file of this version was signed because people approved it, and was not rebuilt
   differs      the rebuilders did not get the same file, or not the published one
   not rebuilt  nothing is known about this version
+  stolen       its release needed a key that is declared stolen, and no other keys have confirmed it
   withdrawn    the package was signed or decided, and then withdrawn
 
 The packages that are not signed are listed with links to their releases. Those that differ or were withdrawn come

@@ -217,7 +217,7 @@ func TestInstalledSaysWhatIsWrong(t *testing.T) {
 	}{
 		"no dashboard":        {[]string{"--dpkg-status", status}, failure.Usage, "give --dashboard URL, or --export FILE"},
 		"nothing installed":   {[]string{"--root", dir, "--export", export}, failure.Usage, "no installed packages in " + dir},
-		"unknown status":      {[]string{"--status", "bad"}, failure.Usage, "not-rebuilt, approved, differs or withdrawn"},
+		"unknown status":      {[]string{"--status", "bad"}, failure.Usage, "not-rebuilt, approved, differs, stolen or withdrawn"},
 		"unknown package":     {[]string{"--dpkg-status", status, "gone"}, failure.Usage, "gone is not installed"},
 		"path without lists":  {[]string{"--dpkg-status", status, "/bin/bash"}, failure.Usage, "name the package, or use --root"},
 		"no status file":      {[]string{"--dpkg-status", export, "--export", export}, failure.Usage, "is it the status file of dpkg?"},

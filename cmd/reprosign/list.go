@@ -18,7 +18,7 @@ import (
 )
 
 // releaseStates are the states that docs/design/states.md describes.
-var releaseStates = []string{"building", "held", "agreed", "logged", "signed", "conflict", "expired", "withdrawn"}
+var releaseStates = []string{"building", "held", "agreed", "logged", "signed", "conflict", "expired", "withdrawn", "stolen"}
 
 type listDocument struct {
 	Schema   string         `json:"schema"`

@@ -223,10 +223,9 @@ func (a *app) hintConsequences(f proposalFlags, before policy.Policy, r policyed
 	}
 	a.Hintf("to see what rests on the stolen key: %s list%s --since %d", a.self(), keys.String(), since)
 	a.Hintf("to keep a release that you know to be good, have it rebuilt with submit --again")
-	a.Hintf("after the export, this fails for an affected release: %s wait RELEASE --trust trust/trust.json", a.self())
-	a.Hintf("indexes may list its files until you withdraw it: %s withdraw RELEASE --reason 'stolen key' --as admin --key %s", a.self(), a.adminKey(f))
+	a.Hintf("an affected release has the state stolen until other keys confirm it, or you withdraw it: %s withdraw RELEASE --reason 'stolen key' --as admin --key %s", a.self(), a.adminKey(f))
 	a.Hintf("then remove its files from each repository, as with publish --remove; to have the package signed again, submit it with a higher version")
-	a.Hintf("every publisher must replace the file of its setting trust with trust/trust.json; until then its commands accept affected releases")
+	a.Hintf("every publisher must replace the file of its setting trust with trust/trust.json; until then reprosign verify accepts affected releases")
 }
 
 // self returns how this program is called with the settings file that it has now.

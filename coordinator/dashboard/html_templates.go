@@ -184,6 +184,8 @@ func lookOfState(s coordinator.State) look {
 		return look{"clock", "expired", "calm"}
 	case coordinator.Withdrawn:
 		return look{"back", "withdrawn", "calm"}
+	case coordinator.Stolen:
+		return look{"back", "stolen key", "notice"}
 	}
 	return look{"dots", string(s), "calm"}
 }

@@ -71,6 +71,9 @@ func (b *Board) badge(r *http.Request) (any, error) {
 		s = slices.MaxFunc(found, func(a, b badgeContent) int {
 			return cmp.Or(packaging.CompareVersions(a.version, b.version), slices.Index(worse, a.result)-slices.Index(worse, b.result))
 		})
+		if i := slices.IndexFunc(found, func(other badgeContent) bool { return other.state == coordinator.Stolen && other.version == s.version }); i >= 0 {
+			s = found[i]
+		}
 		s.insecure = slices.ContainsFunc(found, func(other badgeContent) bool { return other.insecure && other.version == s.version })
 	}
 	return response.File{Data: s.draw(), ContentType: typeSVG, Cache: cacheBadge}, nil
@@ -116,6 +119,8 @@ func (c badgeContent) words() (text, color string) {
 	switch {
 	case c.state == coordinator.Withdrawn:
 		return "withdrawn " + c.version, badgeNotice
+	case c.state == coordinator.Stolen:
+		return "stolen key: " + c.version, badgeNotice
 	case c.result == coordinator.ResultEqual && c.insecure:
 		return "reproducible: " + lookOfState(c.state).Word + " " + c.version, badgeNotice
 	case c.result == coordinator.ResultEqual:

@@ -35,7 +35,7 @@ var listParameters = parameters{
 // states are all states of a release, in the order pages show them.
 var states = []coordinator.State{
 	coordinator.Signed, coordinator.Logged, coordinator.Agreed, coordinator.Building,
-	coordinator.Held, coordinator.Conflict, coordinator.Expired, coordinator.Withdrawn,
+	coordinator.Held, coordinator.Conflict, coordinator.Expired, coordinator.Withdrawn, coordinator.Stolen,
 }
 
 // List holds the contents of the page that lists releases.

@@ -32,6 +32,8 @@ func headOf(v *coordinator.View) string {
 		return "Not signed"
 	case coordinator.Withdrawn:
 		return "Withdrawn"
+	case coordinator.Stolen:
+		return "Rests on a stolen key"
 	}
 	return string(v.State)
 }
@@ -42,8 +44,11 @@ func sentenceOf(v *coordinator.View) string {
 	return strings.TrimPrefix(v.Reason, "withdrawn: ") + "."
 }
 
-// nextStep says what helps a release that ended unsigned, and nothing for others.
+// nextStep says what helps a release that ended unsigned or rests on a stolen key, and nothing for others.
 func nextStep(v *coordinator.View, git bool, found *bus.Differences) string {
+	if v.State == coordinator.Stolen {
+		return reason.AfterTheft
+	}
 	if !v.Final || v.Newest != v.Release || v.State != coordinator.Conflict && v.State != coordinator.Expired {
 		return ""
 	}

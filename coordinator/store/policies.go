@@ -44,6 +44,8 @@ func (w *Writer) AddPolicy(ctx context.Context, serial uint64, digest attest.Dig
 		exec(b, `INSERT INTO policies (serial, digest, envelope, leaf) VALUES ($1, $2::bytea, $3, $4)`, serial, digest[:], encoded, leaf)
 		exec(b, `SELECT FROM releases WHERE state IN ('building', 'held') AND closed_at IS NULL ORDER BY id FOR NO KEY UPDATE`)
 		exec(b, `UPDATE releases SET due_at = now() WHERE state IN ('building', 'held') AND closed_at IS NULL`)
+		// A policy that declares a key stolen changes the states in the list of packages.
+		exec(b, `UPDATE package_list SET changed_at = GREATEST(date_trunc('second', clock_timestamp()), changed_at + interval '1 second')`)
 		if err := send(ctx, tx, b); err != nil {
 			return err
 		}

@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -18,6 +19,7 @@ type Reader struct {
 	pool     *pgxpool.Pool
 	watch    *watch
 	timeouts timeouts
+	thefts   atomic.Pointer[thefts]
 }
 
 var _ coordinator.StatusReader = (*Reader)(nil)
@@ -36,7 +38,7 @@ func openReader(ctx context.Context, dsn string, p timeouts) (*Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Reader{pool, watch, p}, nil
+	return &Reader{pool: pool, watch: watch, timeouts: p}, nil
 }
 
 // Close ends all connections. It waits for those in use.
@@ -78,6 +80,9 @@ func (r *Reader) View(ctx context.Context, release attest.Digest) (*coordinator.
 			return err
 		}
 		if err := showWithdrawn(ctx, tx, view); err != nil {
+			return err
+		}
+		if err := r.showStolen(ctx, tx, view); err != nil {
 			return err
 		}
 		view.Artifacts, err = artifactsOf(ctx, tx, release)
@@ -142,9 +147,16 @@ func (r *Reader) NewestOfSource(ctx context.Context, source string) (attest.Dige
 }
 
 // ByArtifact returns the release whose decision, first in the log, holds an
-// artifact with this SHA-256; one that is withdrawn or expired only if all are.
+// artifact with this SHA-256; one that is withdrawn or expired only if all are. A release
+// that needed a stolen key gives way to the release that has confirmed the artifact.
 func (r *Reader) ByArtifact(ctx context.Context, sha256 attest.Digest) (attest.Digest, error) {
-	return r.one(ctx, "looking for an artifact", `SELECT release FROM artifacts a WHERE sha256 = $1 ORDER BY `+bestFirst+` LIMIT 1`, sha256[:])
+	const doing = "looking for an artifact"
+	release, err := r.one(ctx, doing, `SELECT release FROM artifacts a WHERE sha256 = $1 ORDER BY `+bestFirst+` LIMIT 1`, sha256[:])
+	if err != nil {
+		return release, err
+	}
+	release, err = r.confirming(ctx, release, sha256)
+	return release, wrap(doing, err)
 }
 
 // ReleasesWith returns at most limit releases whose logged decision holds a file with this SHA-512,

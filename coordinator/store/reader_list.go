@@ -36,7 +36,10 @@ func (r *Reader) ReleasesOf(ctx context.Context, ids []attest.Digest) ([]*coordi
 	if err != nil {
 		return nil, wrap(doing, err)
 	}
-	return found, wrap(doing, showWithdrawn(ctx, r.pool, found...))
+	if err := showWithdrawn(ctx, r.pool, found...); err != nil {
+		return nil, wrap(doing, err)
+	}
+	return found, wrap(doing, r.showStolen(ctx, r.pool, found...))
 }
 
 // Listing looks for releases in the narrow list, newest first, at most limit. The view of a
@@ -52,13 +55,16 @@ func (r *Reader) Listing(ctx context.Context, f coordinator.Filter, limit int) (
 		c.add("id = ANY($%d)", column(attempts))
 	}
 	c.equal([2]string{"suite", f.Suite}, [2]string{"source", f.Source}, [2]string{"version", f.Version},
-		[2]string{"architecture", f.Architecture}, [2]string{"state", string(f.State)}, [2]string{"result", string(f.Result)})
+		[2]string{"architecture", f.Architecture}, [2]string{"result", string(f.Result)})
+	if err := r.addState(ctx, &c, f.State); err != nil {
+		return nil, wrap("looking for releases", err)
+	}
 	narrowed := len(c.args) > 0
 	from := "listing"
 	switch {
 	case f.Result != "":
 		from = "standings"
-	case !f.LastTries || f.State.Decided():
+	case !f.LastTries || f.State.Decided() || f.State == coordinator.Stolen:
 	case f.State != "":
 		c.add("NOT followed") // as the index listing_last_in_state says it
 	default:
@@ -133,6 +139,9 @@ func (r *Reader) listed(ctx context.Context, from string, args ...any) ([]coordi
 		err := row.Scan(digest{&l.Release}, &l.Suite, &l.Source, &l.Version, &l.Architecture, &l.State, timestamp{&l.Opened}, timestamp{&l.Deadline}, digest{&l.Policy})
 		return l, err
 	})
+	if err == nil {
+		err = markStolen(ctx, r, found, func(l *coordinator.Listed) (attest.Digest, *coordinator.State) { return l.Release, &l.State })
+	}
 	return found, wrap("looking for releases", err)
 }
 
@@ -155,6 +164,9 @@ func (r *Reader) counts(ctx context.Context, from string) (map[string]map[coordi
 		counts[c.Suite][c.State] = c.N
 		return nil
 	})
+	if err == nil {
+		err = r.countStolen(ctx, counts)
+	}
 	return counts, wrap("counting releases", err)
 }
 

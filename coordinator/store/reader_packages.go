@@ -73,6 +73,9 @@ func (r *Reader) Packages(ctx context.Context, f coordinator.PackageFilter, limi
 			&p.Result, digest{&p.SHA256}, timestamp{&p.Opened}, &p.Newest, &p.State, digest{&p.Policy}, &p.Counted)
 		return p, err
 	})
+	if err == nil {
+		err = markStolen(ctx, r, found, func(p *coordinator.PackageView) (attest.Digest, *coordinator.State) { return p.Release, &p.State })
+	}
 	return found, wrap("listing packages", err)
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 )
 
@@ -34,6 +35,9 @@ func (r *Reader) Rebuilds(ctx context.Context) ([]coordinator.Rebuild, error) {
 			&b.Architecture, &b.Result, &b.State, timestamp{&b.Opened}, timestamp{&b.Built}, &b.HasLink, &b.Comparison, digest{&b.Policy})
 		return b, err
 	})
+	if err == nil {
+		err = markStolen(ctx, r, found, func(b *coordinator.Rebuild) (attest.Digest, *coordinator.State) { return b.Release, &b.State })
+	}
 	return found, wrap("listing the newest packages", err)
 }
 

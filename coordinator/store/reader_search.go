@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/status/search"
 )
 
@@ -59,7 +60,18 @@ func (r *Reader) matches(ctx context.Context, sql string, args ...any) ([]search
 	if err != nil || len(found) == 0 {
 		return nil, wrap(doing, err)
 	}
-	return found, wrap(doing, r.describeMatches(ctx, found))
+	for i, m := range found {
+		if m.By != bus.MatchedFile {
+			continue
+		}
+		if found[i].Release, err = r.confirming(ctx, m.Release, m.Digest); err != nil {
+			return nil, wrap(doing, err)
+		}
+	}
+	if err := r.describeMatches(ctx, found); err != nil {
+		return nil, wrap(doing, err)
+	}
+	return found, wrap(doing, markStolen(ctx, r, found, func(m *search.Row) (attest.Digest, *string) { return m.Release, &m.State }))
 }
 
 // describeMatches adds what their releases are, and sorts them. The order is that of the log,

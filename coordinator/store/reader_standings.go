@@ -48,6 +48,9 @@ func (r *Reader) Standings(ctx context.Context, f coordinator.Filter, limit int)
 		}
 		return s, err
 	})
+	if err == nil {
+		err = markStolen(ctx, r, found, func(s *coordinator.Standing) (attest.Digest, *coordinator.State) { return s.Release, &s.State })
+	}
 	return found, wrap("listing the newest versions of packages", err)
 }
 

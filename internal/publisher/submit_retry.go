@@ -147,7 +147,8 @@ func (c *Client) againGit(ctx context.Context, r *Request, withPackages bool, al
 		return nil, nil
 	}
 	newest := all[0]
-	if newest.status.State != "signed" || !alike(newest) || !maps.Equal(newest.request.Recipe.Parameters, r.Statement.Recipe.Parameters) {
+	wasSigned := newest.status.State == "signed" || newest.status.State == "stolen"
+	if !wasSigned || !alike(newest) || !maps.Equal(newest.request.Recipe.Parameters, r.Statement.Recipe.Parameters) {
 		return nil, nil
 	}
 	statement, err := openedRelease{newest.status, newest.sealed}.again(c.Key)

@@ -94,6 +94,8 @@ func (e exported) status() Status {
 		return Signed
 	case e.State == "withdrawn":
 		return Withdrawn
+	case e.State == "stolen":
+		return Stolen
 	}
 	return Decided
 }

@@ -26,14 +26,15 @@ const (
 	Approved   Status = "approved" // signed by approval, and not rebuilt
 	Differs    Status = "differs"
 	Withdrawn  Status = "withdrawn"
+	Stolen     Status = "stolen" // its release needed a key that is declared stolen
 	NotRebuilt Status = "not rebuilt"
 )
 
 var (
 	// Statuses are all statuses, the most urgent one last.
-	Statuses = []Status{Signed, Decided, NotRebuilt, Approved, Differs, Withdrawn}
+	Statuses = []Status{Signed, Decided, NotRebuilt, Approved, Differs, Stolen, Withdrawn}
 	// precedence decides for a version that is in several suites: the later status wins.
-	precedence = []Status{NotRebuilt, Approved, Differs, Decided, Signed, Withdrawn}
+	precedence = []Status{NotRebuilt, Approved, Differs, Stolen, Decided, Signed, Withdrawn}
 )
 
 // StatusWords returns [Statuses] without spaces, for a command line.
@@ -80,7 +81,7 @@ type Package struct {
 // Report is the result of [Compare]. Its numbers include the packages that are not listed.
 type Report struct {
 	Installed int            `json:"installed"`          // number of packages
-	Counts    map[Status]int `json:"counts"`             // Decided, Approved and Withdrawn only if they occur
+	Counts    map[Status]int `json:"counts"`             // Decided, Approved, Stolen and Withdrawn only if they occur
 	Insecure  map[Status]int `json:"insecure,omitempty"` // how many of these are marked insecure
 	Packages  []Package      `json:"packages"`           // those that need attention first
 	// Unrelated says that the export has no result for any version of any installed package.

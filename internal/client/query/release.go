@@ -134,6 +134,8 @@ func (d *Release) Advice() string {
 	switch {
 	case d.State == "signed":
 		return fmt.Sprintf("reprosign wait %v --timeout=0 verifies the evidence here", d.Release)
+	case d.State == "stolen":
+		return strings.ReplaceAll(reason.AfterTheft, "`", "")
 	case d.Newest != d.Release:
 		return fmt.Sprintf("there is a newer attempt: reprosign status %v", d.Newest)
 	case d.State == "held":
@@ -148,7 +150,7 @@ func (d *Release) Advice() string {
 	return fmt.Sprintf("reprosign wait %v returns when it is signed", d.Release)
 }
 
-// EndedUnsigned reports whether the release has ended without signatures.
+// EndedUnsigned reports whether the release has ended without signatures that can be relied on.
 func (d *Release) EndedUnsigned() bool { return d.Final && d.State != "signed" }
 
 // NotSigned returns the error for a release that has ended without signatures. It is never nil.
@@ -162,7 +164,7 @@ func (d *Release) NotSigned() error {
 
 // hints say why a release was not signed, where to see more, and what helps.
 func (d *Release) hints() []string {
-	if d.State == "withdrawn" {
+	if d.State == "withdrawn" || d.State == "stolen" {
 		return []string{d.Advice()}
 	}
 	var hints []string
@@ -181,6 +183,9 @@ type NotSignedError struct{ Release *Release }
 
 // Error implements error.
 func (e *NotSignedError) Error() string {
+	if e.Release.State == "stolen" {
+		return e.Release.Title() + " rests on a stolen key: " + e.Release.Reason
+	}
 	state := e.Release.State + ": " // the reason of a withdrawal begins with it too
 	return e.Release.Title() + " will not be signed: " + state + strings.TrimPrefix(e.Release.Reason, state)
 }

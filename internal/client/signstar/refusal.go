@@ -22,12 +22,15 @@ const (
 	conflict    = "conflict"
 	expired     = "expired"
 	withdrawn   = "withdrawn"
+	stolenKey   = "stolen key"
 	differs     = "differs"
 	otherSuite  = "another suite"
 	otherKey    = "another key"
 	unverified  = "not verified"
 	unavailable = "service unavailable"
 )
+
+const adviceOnTheft = "have other keys confirm the release with reprosign submit --again"
 
 // refusal is an error about the file, not about the service.
 type refusal struct{ error }
@@ -51,6 +54,9 @@ func notVerified(r query.Listed, err error) error {
 func unsigned(r query.Listed) error {
 	if r.State == "withdrawn" {
 		return refusef(withdrawn, "%s: %s", title(r), strings.TrimPrefix(r.Reason, "withdrawn: "))
+	}
+	if r.State == "stolen" {
+		return failure.Advise(refusef(stolenKey, "%s: %s", title(r), r.Reason), adviceOnTheft)
 	}
 	return failure.Advise(refusef(notYet, "%s is decided: %s", title(r), r.Reason), "retry later")
 }
@@ -94,6 +100,8 @@ func (e *exchange) explainByName(r query.Listed) error {
 	switch {
 	case r.State == "withdrawn":
 		return say(withdrawn, "submit another version")
+	case r.State == "stolen":
+		return say(stolenKey, adviceOnTheft)
 	case r.State == "conflict":
 		return say(conflict, explain)
 	case r.State == "expired" && r.Final:

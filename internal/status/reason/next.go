@@ -11,6 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
+// AfterTheft is the next step for a release that rests on a stolen key, in the form of [Ended.NextStep].
+const AfterTheft = "do not use its files; have other keys confirm them with `reprosign submit --again`, or withdraw the release and remove its files from each repository"
+
 // Ended is a release that is in conflict or has expired, and that no attempt follows.
 type Ended struct {
 	Release     attest.Digest

@@ -42,6 +42,15 @@ func sumOfPackage(name string) attest.Digest {
 // decide brings a new release of some packages to a state.
 func (s *servedSuite) decide(suite, state string, names ...string) attest.Digest {
 	s.t.Helper()
+	release, built := s.request(suite, names...)
+	s.VoteAll(s.t, release, built)
+	s.await(release, state)
+	return release
+}
+
+// request opens a new release of some packages, and returns what its rebuilders are to vote for.
+func (s *servedSuite) request(suite string, names ...string) (attest.Digest, harness.Built) {
+	s.t.Helper()
 	var built harness.Built
 	for _, name := range names {
 		a, hashed, err := attest.HashArtifact(strings.NewReader(harness.PackageNamed(name).Content), name+"_1.0_amd64.deb", "deb")
@@ -57,10 +66,7 @@ func (s *servedSuite) decide(suite, state string, names ...string) attest.Digest
 	request.Recipe.Parameters["executable"] = fmt.Sprint("build", s.count)
 	sealed, err := request.Seal(s.Publisher)
 	testkit.Check(s.t, err)
-	release := s.Submit(s.t, bus.SubmitRequest{Request: sealed})
-	s.VoteAll(s.t, release, built)
-	s.await(release, state)
-	return release
+	return s.Submit(s.t, bus.SubmitRequest{Request: sealed}), built
 }
 
 func (s *servedSuite) await(release attest.Digest, state string) {

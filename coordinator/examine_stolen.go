@@ -1,0 +1,22 @@
+package coordinator
+
+import (
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/service/health"
+)
+
+// ofStolenReleases warns as long as any release is in the state [Stolen].
+func ofStolenReleases(counts map[string]map[State]int) []health.Finding {
+	stolen := 0
+	for _, of := range counts {
+		stolen += of[Stolen]
+	}
+	if stolen == 0 {
+		return nil
+	}
+	return []health.Finding{{
+		Level: health.Warning, Topic: health.Releases, Name: string(Stolen),
+		Text:   words.Count(stolen, "release") + " needed a key that is declared stolen, and no other keys have confirmed the files",
+		Advice: "`reprosign list --state stolen` shows them; have each confirmed with `reprosign submit --again`, or withdraw it",
+	}}
+}

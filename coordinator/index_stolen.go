@@ -1,0 +1,170 @@
+package coordinator
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/coverage"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/pure/indexfile"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/status/theft"
+)
+
+// theftReader is a [Reader] that knows which files and releases rest on stolen keys.
+type theftReader interface {
+	StolenFiles(ctx context.Context, serial uint64) ([]theft.File, error)
+	ReleasesOf(ctx context.Context, ids []attest.Digest) ([]*View, error)
+}
+
+// askIndexUnlessStolen is [Coordinator.askIndex] for an index that lists no package whose quorum
+// needed a stolen key. The log does not say who voted, so the signer would accept such a package.
+// If the index lists one, the signer is asked only for its verdict, to which the package is added.
+func (c *Coordinator) askIndexUnlessStolen(ctx context.Context, request *attest.Envelope, call func(context.Context, *attest.Envelope) (bus.SignReply, error)) (bus.SignReply, error) {
+	stolen, err := c.stolenPackages(ctx, request)
+	if err != nil {
+		return bus.SignReply{}, err
+	}
+	if len(stolen) == 0 {
+		return c.askIndex(ctx, request, call)
+	}
+	reply, err := c.askIndex(ctx, request, c.signer.CheckIndex)
+	if err != nil {
+		return bus.SignReply{}, err
+	}
+	if reply.Index == nil {
+		return bus.SignReply{}, errNoVerdict
+	}
+	return bus.SignReply{Index: &bus.IndexAnswer{Verdict: refusing(reply.Index.Verdict, stolen)}}, nil
+}
+
+// checkNotStolen refuses a decided index if a key was declared stolen since, which one of its packages needed.
+func (c *Coordinator) checkNotStolen(ctx context.Context, request *attest.Envelope) error {
+	stolen, err := c.stolenPackages(ctx, request)
+	if err != nil || len(stolen) == 0 {
+		return err
+	}
+	first := slices.Min(slices.Collect(maps.Keys(stolen)))
+	return bus.Errorf(bus.KindDenied, "since the index was decided, %d packages may not be listed any more, the first is %s: %s", len(stolen), first, stolen[first].Refusal())
+}
+
+// refusing returns a verdict that also refuses some packages.
+func refusing(v bus.IndexVerdict, stolen map[string]theft.Cause) bus.IndexVerdict {
+	for _, path := range slices.Sorted(maps.Keys(stolen)) {
+		isAbout := func(line string) bool { return strings.HasPrefix(line, path+": ") }
+		problem := attest.CleanReason(path + ": " + stolen[path].Refusal())
+		if i := slices.IndexFunc(v.Problems, isAbout); i >= 0 {
+			v.Problems[i] = problem // the signer may advise an exemption, which would not help
+			continue
+		}
+		if slices.ContainsFunc(v.Uncovered, isAbout) {
+			v.Uncovered = slices.DeleteFunc(v.Uncovered, isAbout)
+		} else {
+			v.Covered = max(0, v.Covered-1)
+		}
+		v.Refused = min(v.Refused+1, v.Packages)
+		if len(v.Problems) < coverage.MaxProblems {
+			v.Problems = append(v.Problems, problem)
+		}
+	}
+	return v
+}
+
+// stolenPackages returns, by their paths, the packages of a requested index whose quorum needed a stolen key.
+func (c *Coordinator) stolenPackages(ctx context.Context, sealed *attest.Envelope) (map[string]theft.Cause, error) {
+	reader, ok := c.reader.(theftReader)
+	if !ok {
+		return nil, nil
+	}
+	if err := c.signerCanKnow(ctx); err != nil { // until then, a decision before the newest policy may not be logged
+		return nil, err
+	}
+	newest := c.trust.Newest()
+	files, err := reader.StolenFiles(ctx, newest.Serial)
+	if err != nil || len(files) == 0 {
+		return nil, err
+	}
+	request, err := attest.ParseIndexRequest(sealed.Payload)
+	if err != nil {
+		return nil, err
+	}
+	_, rules, err := newest.AdmitIndex(request.Publisher, request.Suite, request.Index)
+	if err != nil {
+		return nil, bus.Errorf(bus.KindDenied, "policy %d: %v", newest.Serial, err)
+	}
+	counts := func(suite string) bool { return suite == request.Suite || slices.Contains(rules.Also, suite) }
+	causes := map[attest.Digest]theft.Cause{}
+	for _, f := range files {
+		if !slices.ContainsFunc(f.ConfirmedIn, counts) {
+			causes[f.SHA256] = f.Cause
+		}
+	}
+	stolen := map[string]theft.Cause{}
+	err = c.readPackages(ctx, rules, request.File, func(e repoindex.Entry) error {
+		if cause, is := causes[e.SHA256]; is {
+			stolen[e.File] = cause
+		}
+		return ctx.Err()
+	})
+	return stolen, err
+}
+
+// readPackages calls each for every package of an uploaded index. An index that cannot be read is refused.
+func (c *Coordinator) readPackages(ctx context.Context, rules *policy.Index, file attest.IndexFile, each func(repoindex.Entry) error) error {
+	format, err := indexformat.Lookup(rules.Format)
+	if err != nil {
+		return bus.Errorf(bus.KindDenied, "%v", err)
+	}
+	if file.Size > format.MaxSize {
+		return bus.Errorf(bus.KindDenied, "the index file has %d bytes, at most %d allowed", file.Size, format.MaxSize)
+	}
+	content, err := c.uploaded(ctx, bus.RepositoryFile{SHA256: file.SHA256, Size: file.Size})
+	if err != nil {
+		return err
+	}
+	index, err := indexfile.Parse(format, content)
+	if err != nil {
+		return bus.Errorf(bus.KindDenied, "%v", err)
+	}
+	var failed atomic.Pointer[error] // of the database, so that the request is tried again
+	err = index.Read(func(f repoindex.File) (io.ReadCloser, error) {
+		list, err := c.uploaded(ctx, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size})
+		if errors.Is(err, ErrNotFound) {
+			return nil, fmt.Errorf("%w: %w", repoindex.ErrMissing, err)
+		}
+		if err != nil {
+			failed.Store(&err)
+		}
+		return io.NopCloser(bytes.NewReader(list)), err
+	}, rules.MayMiss, each)
+	switch {
+	case failed.Load() != nil:
+		return *failed.Load()
+	case err == nil || ctx.Err() != nil:
+		return ctx.Err()
+	}
+	return bus.Errorf(bus.KindDenied, "%v", err)
+}
+
+// uploaded returns a file that a publisher has uploaded; ErrNotFound if it is not there.
+func (c *Coordinator) uploaded(ctx context.Context, file bus.RepositoryFile) ([]byte, error) {
+	var data []byte
+	for number := range file.Pieces() {
+		piece, err := c.store.Piece(ctx, bus.PieceOf{File: file, Number: number})
+		if err != nil {
+			return nil, err
+		}
+		data = append(data, piece...)
+	}
+	return data, nil
+}

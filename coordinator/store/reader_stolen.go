@@ -1,0 +1,286 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/status/theft"
+)
+
+// doubtfulFile is a file of a release that needed a stolen key.
+type doubtfulFile struct {
+	theft.File // ConfirmedIn may have the file's own suite too
+
+	release attest.Digest
+	suite   string
+	// confirmedBy is a release of the same suite with the same bytes that needed no stolen key, or zero.
+	confirmedBy attest.Digest
+}
+
+// doubtfulFiles returns the files of releases that needed a stolen key, and who has confirmed each.
+func (t *thefts) doubtfulFiles(ctx context.Context, q querier, causes map[attest.Digest]*theft.Cause) ([]doubtfulFile, error) {
+	if len(causes) == 0 {
+		return nil, nil
+	}
+	rows, err := q.Query(ctx, `
+		SELECT a.release, a.suite, a.sha256, same.releases, same.suites
+		  FROM unnest($1::bytea[]) AS u (id)
+		 CROSS JOIN LATERAL (SELECT release, suite, sha256 FROM artifacts WHERE release = u.id OFFSET 0) a
+		 CROSS JOIN LATERAL (
+		       SELECT array_agg(b.release::bytea ORDER BY b.log_index) AS releases, array_agg(b.suite ORDER BY b.log_index) AS suites
+		         FROM artifacts b JOIN listing l ON l.id = b.release
+		        WHERE b.sha256 = a.sha256 AND b.release <> a.release AND l.state IN ('logged', 'signed')) same`,
+		column(slices.Collect(maps.Keys(causes))))
+	if err != nil {
+		return nil, err
+	}
+	var files []doubtfulFile
+	var others []attest.Digest
+	type holder struct {
+		file    int
+		release attest.Digest
+		suite   string
+	}
+	var holders []holder
+	var f doubtfulFile
+	var releases [][]byte
+	var suites []string
+	_, err = pgx.ForEachRow(rows, []any{digest{&f.release}, &f.suite, digest{&f.SHA256}, &releases, &suites}, func() error {
+		for i, release := range releases {
+			holders = append(holders, holder{len(files), attest.Digest(release), suites[i]})
+			others = append(others, attest.Digest(release))
+		}
+		f.Cause = *causes[f.release]
+		files = append(files, f)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	alsoDoubtful, err := t.causes(ctx, q, others)
+	if err != nil {
+		return nil, err
+	}
+	for _, h := range holders {
+		if alsoDoubtful[h.release] != nil {
+			continue
+		}
+		file := &files[h.file]
+		file.ConfirmedIn = append(file.ConfirmedIn, h.suite)
+		if h.suite == file.suite {
+			file.confirmedBy = h.release
+		}
+	}
+	return files, nil
+}
+
+// doubtsAbout returns a file of each of some releases that needed a stolen key. The file is
+// confirmed only if all files of its release are.
+func (r *Reader) doubtsAbout(ctx context.Context, q querier, releases []attest.Digest) (map[attest.Digest]doubtfulFile, error) {
+	t, err := r.currentThefts(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	causes, err := t.causes(ctx, q, releases)
+	if err != nil {
+		return nil, err
+	}
+	files, err := t.doubtfulFiles(ctx, q, causes)
+	return byRelease(files), err
+}
+
+func byRelease(files []doubtfulFile) map[attest.Digest]doubtfulFile {
+	found := map[attest.Digest]doubtfulFile{}
+	for _, f := range files {
+		if _, known := found[f.release]; !known || f.confirmedBy.IsZero() {
+			found[f.release] = f
+		}
+	}
+	return found
+}
+
+// allDoubtfulFiles returns the files of all releases that needed a stolen key, and the serial of the newest policy.
+func (r *Reader) allDoubtfulFiles(ctx context.Context) ([]doubtfulFile, uint64, error) {
+	t, err := r.currentThefts(ctx, r.pool)
+	if err != nil {
+		return nil, 0, err
+	}
+	causes, err := t.allCauses(ctx, r.pool)
+	if err != nil {
+		return nil, 0, err
+	}
+	files, err := t.doubtfulFiles(ctx, r.pool, causes)
+	return files, t.serial, err
+}
+
+// showStolen gives the state [coordinator.Stolen] to the finished releases that needed a stolen key.
+// Once other keys have confirmed a release, only its reason tells of the key. Call it after [showWithdrawn].
+func (r *Reader) showStolen(ctx context.Context, q querier, views ...*coordinator.View) error {
+	var finished []attest.Digest
+	for _, v := range views {
+		if v.Final && v.State.Decided() {
+			finished = append(finished, v.Release)
+		}
+	}
+	if len(finished) == 0 {
+		return nil
+	}
+	doubts, err := r.doubtsAbout(ctx, q, finished)
+	if err != nil {
+		return err
+	}
+	for _, v := range views {
+		f, doubtful := doubts[v.Release]
+		switch {
+		case !doubtful:
+		case f.confirmedBy.IsZero():
+			v.State = coordinator.Stolen
+			v.Reason = f.Cause.String()
+			v.Code = policy.ReasonCode{Kind: policy.ReasonOther}
+		default:
+			v.Reason = fmt.Sprintf("other keys have confirmed its files in release %s, so use the evidence of that release; %v", f.confirmedBy.Short(), f.Cause)
+		}
+	}
+	return nil
+}
+
+// stolenRelease is a release in the state [coordinator.Stolen].
+type stolenRelease struct {
+	suite  string
+	stored coordinator.State // logged or signed
+}
+
+// stolenAmong returns the releases of doubts to which [Reader.showStolen] gives the state.
+func (r *Reader) stolenAmong(ctx context.Context, doubts map[attest.Digest]doubtfulFile) (map[attest.Digest]stolenRelease, error) {
+	maps.DeleteFunc(doubts, func(_ attest.Digest, f doubtfulFile) bool { return !f.confirmedBy.IsZero() })
+	if len(doubts) == 0 {
+		return nil, nil
+	}
+	rows, err := r.pool.Query(ctx, `
+		SELECT id, suite, state FROM listing l
+		 WHERE id = ANY($1) AND (state = 'signed' OR state = 'logged' AND (SELECT final FROM releases r WHERE r.id = l.id))
+		   AND NOT EXISTS (SELECT FROM withdrawn_files w WHERE w.release = l.id OFFSET 0)`, column(slices.Collect(maps.Keys(doubts))))
+	if err != nil {
+		return nil, err
+	}
+	found := map[attest.Digest]stolenRelease{}
+	var id attest.Digest
+	var s stolenRelease
+	_, err = pgx.ForEachRow(rows, []any{digest{&id}, &s.suite, &s.stored}, func() error {
+		found[id] = s
+		return nil
+	})
+	return found, err
+}
+
+// allStolen returns all releases in the state [coordinator.Stolen].
+func (r *Reader) allStolen(ctx context.Context) (map[attest.Digest]stolenRelease, error) {
+	files, _, err := r.allDoubtfulFiles(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return r.stolenAmong(ctx, byRelease(files))
+}
+
+// markStolen is [Reader.showStolen] for the rows of a list. fields returns the release of a row, and its state.
+func markStolen[Row any, State ~string](ctx context.Context, r *Reader, rows []Row, fields func(*Row) (attest.Digest, *State)) error {
+	var decided []attest.Digest
+	for i := range rows {
+		if release, state := fields(&rows[i]); coordinator.State(*state).Decided() {
+			decided = append(decided, release)
+		}
+	}
+	if len(decided) == 0 {
+		return nil
+	}
+	doubts, err := r.doubtsAbout(ctx, r.pool, decided)
+	if err != nil {
+		return err
+	}
+	stolen, err := r.stolenAmong(ctx, doubts)
+	for i := range rows {
+		release, state := fields(&rows[i])
+		if _, is := stolen[release]; is {
+			*state = State(coordinator.Stolen)
+		}
+	}
+	return err
+}
+
+// addState adds the condition that a release is in a state. The lists in the database do not know [coordinator.Stolen].
+func (r *Reader) addState(ctx context.Context, c *conditions, state coordinator.State) error {
+	if state != coordinator.Stolen {
+		c.equal([2]string{"state", string(state)})
+	}
+	if state != coordinator.Stolen && state != coordinator.Signed && state != coordinator.Logged {
+		return nil
+	}
+	stolen, err := r.allStolen(ctx)
+	ids := column(slices.Collect(maps.Keys(stolen)))
+	switch {
+	case state == coordinator.Stolen:
+		c.add("id = ANY($%d)", ids)
+	case len(stolen) > 0:
+		c.add("id <> ALL($%d)", ids)
+	}
+	return err
+}
+
+// countStolen moves the releases in the state [coordinator.Stolen] out of the counts of their stored states.
+func (r *Reader) countStolen(ctx context.Context, counts map[string]map[coordinator.State]int) error {
+	stolen, err := r.allStolen(ctx)
+	for _, s := range stolen {
+		if of := counts[s.suite]; of[s.stored] > 0 { // it may have been signed after the counting
+			of[s.stored]--
+			of[coordinator.Stolen]++
+		}
+	}
+	return err
+}
+
+// confirming returns the release that has confirmed a file of a release that needed a stolen key.
+// Otherwise it returns the given release.
+func (r *Reader) confirming(ctx context.Context, release, file attest.Digest) (attest.Digest, error) {
+	t, err := r.currentThefts(ctx, r.pool)
+	if err != nil {
+		return release, err
+	}
+	causes, err := t.causes(ctx, r.pool, []attest.Digest{release})
+	if err != nil {
+		return release, err
+	}
+	files, err := t.doubtfulFiles(ctx, r.pool, causes)
+	for _, f := range files {
+		if f.SHA256 == file && !f.confirmedBy.IsZero() {
+			return f.confirmedBy, nil
+		}
+	}
+	return release, err
+}
+
+// StolenFiles returns the files whose quorum needed a stolen key, and that other keys have not confirmed
+// in their suite. The error is of [bus.KindNotReady] if the database lacks the policy with this serial.
+func (r *Reader) StolenFiles(ctx context.Context, serial uint64) ([]theft.File, error) {
+	files, newest, err := r.allDoubtfulFiles(ctx)
+	if err != nil {
+		return nil, wrap("looking for files that rest on stolen keys", err)
+	}
+	if newest < serial {
+		return nil, bus.Errorf(bus.KindNotReady, "the database that the coordinator reads does not have policy %d yet", serial)
+	}
+	var stolen []theft.File
+	for _, f := range files {
+		if f.Cause.BreaksQuorum() && f.confirmedBy.IsZero() {
+			stolen = append(stolen, f.File)
+		}
+	}
+	return stolen, nil
+}
