@@ -152,6 +152,9 @@ func kinds(tb testing.TB) []kind {
 			Coordinator: "opener", Request: attest.Digest{11}, Policy: attest.Digest{12}, PolicySerial: 4, Attempt: 1,
 			Nonce: attest.Digest{15}, Opened: opened, Deadline: deadline,
 		}, attest.OpenOpening, attest.ParseOpening),
+		kindOf("revocation", opener, attest.Revocation{
+			Coordinator: "opener", Certificate: []byte("certificate"), Signature: []byte("signature"),
+		}, attest.OpenRevocation, attest.ParseRevocation),
 		kindOf("rebuild", alpha, rebuild(), attest.OpenRebuild, attest.ParseRebuild),
 		kindOf("report", alpha, report(), attest.OpenRebuild, attest.ParseRebuild),
 		kindOf("receipt", opener, attest.Receipt{

@@ -24,6 +24,7 @@ const (
 	WithdrawalType     = specBase + "withdrawal/v1"
 	ComplaintType      = specBase + "complaint/v1"
 	ApprovalType       = specBase + "approval/v1"
+	RevocationType     = specBase + "revocation/v1"
 	IndexRequestType   = specBase + "index-request/v1"
 	IndexDecisionType  = specBase + "index-decision/v1"
 	IndexSignedType    = specBase + "index-signed/v1"

@@ -172,6 +172,7 @@ func TestPredicateTypeTellsWhichParserToTry(t *testing.T) {
 		"signatures-made": attest.SignaturesMadeType, "record": attest.RecordType, "withdrawal": attest.WithdrawalType,
 		"complaint": attest.ComplaintType, "index-request": attest.IndexRequestType, "index-decision": attest.IndexDecisionType,
 		"index-signed": attest.IndexSignedType, "approved-decision": attest.ApprovedDecisionType, "approved-signed": attest.ApprovedSignedType,
+		"revocation": attest.RevocationType,
 	}
 	for _, k := range kinds(t) {
 		e, err := k.seal(k.key)

@@ -159,7 +159,7 @@ type Store interface {
 	// its request gets another attempt. ErrFenced if the lease was lost.
 	RefuseJob(ctx context.Context, j Job, reason string) error
 	// UnpublishedWithdrawal reports whether no published checkpoint covers an admin's withdrawal of
-	// files yet, or the lifting of a withdrawal.
+	// files yet, the lifting of a withdrawal, or a revocation.
 	UnpublishedWithdrawal(ctx context.Context) (bool, error)
 
 	// Withdraw stores a withdrawal with its log entry. From then on no

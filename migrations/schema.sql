@@ -2713,6 +2713,16 @@ ALTER TABLE ONLY reprosign.logged_equivocations
 CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.logged_equivocations FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
 GRANT SELECT,INSERT ON TABLE reprosign.logged_equivocations TO reprosign_coordinator;
 
+CREATE TABLE reprosign.logged_revocations (
+    certificate text NOT NULL,
+    revocation bytea NOT NULL,
+    leaf bigint NOT NULL
+);
+ALTER TABLE ONLY reprosign.logged_revocations
+    ADD CONSTRAINT logged_revocations_pkey PRIMARY KEY (certificate, revocation);
+CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.logged_revocations FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+GRANT SELECT,INSERT ON TABLE reprosign.logged_revocations TO reprosign_coordinator;
+
 CREATE TABLE reprosign.names (
     suite text NOT NULL,
     name text NOT NULL,
@@ -3119,6 +3129,12 @@ ALTER TABLE ONLY reprosign.logged_equivocations
 
 ALTER TABLE ONLY reprosign.logged_equivocations
     ADD CONSTRAINT logged_equivocations_release_operator_fkey FOREIGN KEY (release, operator) REFERENCES reprosign.equivocations(release, operator);
+
+ALTER TABLE ONLY reprosign.logged_revocations
+    ADD CONSTRAINT logged_revocations_leaf_fkey FOREIGN KEY (leaf) REFERENCES reprosign.log_leaves(id);
+
+ALTER TABLE ONLY reprosign.logged_revocations
+    ADD CONSTRAINT logged_revocations_revocation_fkey FOREIGN KEY (revocation) REFERENCES reprosign.revocations(digest);
 
 ALTER TABLE ONLY reprosign.names
     ADD CONSTRAINT names_release_fkey FOREIGN KEY (release) REFERENCES reprosign.openings(id);

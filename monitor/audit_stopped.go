@@ -28,6 +28,9 @@ func (a *auditor) stopped(on subject, certificate string) error {
 	if !slices.ContainsFunc(inForce.Suites, named) {
 		return fmt.Errorf("policy %d no longer has the certificate", inForce.Serial)
 	}
+	if log.Revoked(certificate) {
+		return errors.New("the log has a revocation of the certificate")
+	}
 	if approved, known := log.ApprovedDecision(on.Approved); known {
 		return stop.Approval(log, approved)
 	}
@@ -38,7 +41,7 @@ func (a *auditor) stopped(on subject, certificate string) error {
 	for _, sha256 := range log.DecidedIn(on.Release) {
 		files = append(files, attest.Agreed{Name: sha256.String(), SHA256: sha256})
 	}
-	return cmp.Or(stop.Withdrawn(log, on.Release, files), stop.Tag(log, on.Release, nil))
+	return cmp.Or(stop.Withdrawn(log, on.Release, files), stop.Tag(log, on.Release, log.Revoked))
 }
 
 // learnStolen notes the policy under which signatures are logged, if that is a later one than

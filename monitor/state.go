@@ -42,11 +42,11 @@ const (
 
 // stateSchema names the form of the state file and of the facts. It changes with
 // what facts hold or with what entries mean; after one of [earlierSchemas] the log is read anew.
-const stateSchema = "reprosign/monitor-state/v7"
+const stateSchema = "reprosign/monitor-state/v8"
 
 var earlierSchemas = []string{
 	"reprosign/monitor-state/v1", "reprosign/monitor-state/v2", "reprosign/monitor-state/v3", "reprosign/monitor-state/v4",
-	"reprosign/monitor-state/v5", "reprosign/monitor-state/v6",
+	"reprosign/monitor-state/v5", "reprosign/monitor-state/v6", "reprosign/monitor-state/v7",
 }
 
 // state is what a monitor remembers of a log beside the meaning of its entries.
@@ -165,7 +165,7 @@ func parseState(data []byte) (*state, error) {
 		// The checkpoint that was seen, alarms and the devices' counts stay.
 		s = state{
 			Schema: stateSchema, Trust: s.Trust, Seen: s.Seen, First: s.First, Answered: s.Answered, Rival: s.Rival,
-			Alarms: s.Alarms, Device: s.Device, Restoring: s.Restoring,
+			Alarms: s.Alarms, Device: s.Device, Signers: s.Signers, Restoring: s.Restoring,
 		}
 	}
 	if s.Schema != stateSchema {

@@ -41,7 +41,7 @@ func TestMemoryThatWasChangedIsRefused(t *testing.T) {
 			return []byte(strings.Replace(string(state), `"entries":5`, `"entries":4`, 1)), facts
 		},
 		"a schema": func(state, facts []byte) ([]byte, []byte) {
-			return []byte(strings.Replace(string(state), `state/v7`, `state/v8`, 1)), facts
+			return []byte(strings.Replace(string(state), `state/v8`, `state/v9`, 1)), facts
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

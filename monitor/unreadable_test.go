@@ -85,7 +85,7 @@ func TestMemoryOfAnEarlierFormIsReadAnewWithoutGoingBackOrTellingTwice(t *testin
 
 	s.stop(t)
 	state, facts := fileOf(t, s, "state.json"), fileOf(t, s, "facts")
-	old := strings.Replace(stateOf(t, s), "monitor-state/v7", "monitor-state/v6", 1)
+	old := strings.Replace(stateOf(t, s), "monitor-state/v8", "monitor-state/v6", 1)
 	for path, data := range map[string][]byte{state: []byte(old), facts: bytes.Repeat([]byte("?"), 10_000)} {
 		testkit.Check(t, os.WriteFile(path, data, 0o600))
 	}

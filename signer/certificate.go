@@ -6,6 +6,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/signer/key"
+	"github.com/reprosign/reprosign/signer/ledger"
 )
 
 // Hold adds a certificate to those that the signer signs for, also while it runs. It returns
@@ -45,17 +46,36 @@ func (s *Signer) admit(c Certificate) error {
 func (s *Signer) certificate(fingerprint string) (Certificate, bool) {
 	found, _ := s.certificates.Load(fingerprint)
 	c, held := found.(Certificate)
-	if !held || c.Revoked {
+	if !held || s.revoked(fingerprint) {
 		return Certificate{}, false
 	}
 	return c, true
 }
 
-// revoked reports whether the signer holds a certificate as revoked.
+// obeyRevocations notes the revocations in the log. The signer calls it at each look at the log,
+// and so before and after each signature.
+func (s *Signer) obeyRevocations(v ledger.View) {
+	for _, r := range v.Revocations() {
+		s.revokedInLog.Store(r.Certificate, true)
+		s.revokedInLog.Store(r.Key, true)
+	}
+}
+
+// revoked reports whether the log or the signer's operator has revoked a certificate, or its primary key.
 func (s *Signer) revoked(fingerprint string) bool {
+	if _, revoked := s.revokedInLog.Load(fingerprint); revoked {
+		return true
+	}
 	found, _ := s.certificates.Load(fingerprint)
-	c, _ := found.(Certificate)
-	return c.Revoked
+	c, held := found.(Certificate)
+	if !held {
+		return false
+	}
+	if c.Revoked {
+		return true
+	}
+	_, revoked := s.revokedInLog.Load(c.Certificate.PrimaryFingerprint())
+	return revoked
 }
 
 // unheld says why [Signer.certificate] does not return a certificate.
@@ -63,7 +83,7 @@ func (s *Signer) unheld(fingerprint string) error {
 	if s.revoked(fingerprint) {
 		return refusal(bus.KindUnavailable, "certificate %s is revoked; the admins must add the next one to the policy (docs/operate/stolen-key.md), and remove this one: reprosign policy edit --remove-certificate %[1]s --key KEY", fingerprint)
 	}
-	return refusal(bus.KindUnavailable, "certificate %s is not held by this signer; its operator must add it to the signer's settings", fingerprint)
+	return refusal(bus.KindUnavailable, "certificate %s is not held by this signer; its operator must add it to the signer's settings, or join again if another signer has it", fingerprint)
 }
 
 // Held returns the certificates that the signer signs for, in no particular order.

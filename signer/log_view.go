@@ -60,6 +60,7 @@ func (s *Signer) recall(ctx context.Context, ready func(ledger.View) bool, use f
 	ctx, cancel := context.WithTimeout(ctx, recallTime)
 	defer cancel()
 	err := s.ledger.Ask(ctx, logTimeout, ready, func(v ledger.View) error {
+		s.obeyRevocations(v)
 		use(v)
 		return nil
 	})

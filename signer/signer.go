@@ -90,6 +90,7 @@ type Signer struct {
 	key           attest.SigningKey
 	linkKey       attest.SigningKey
 	certificates  sync.Map // Certificate or secureBoot, by fingerprint
+	revokedInLog  sync.Map // fingerprints of certificates and primary keys; a next log removes none
 	rsaKeys       sync.Map // the first fingerprint that each modulus was held for
 	now           func() time.Time
 	logger        *slog.Logger

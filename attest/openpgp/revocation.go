@@ -82,6 +82,26 @@ func (w whole) revocation(c *Certificate) (*Revocation, error) {
 	return worst, nil
 }
 
+// RevokedKey verifies one binary signature by which the primary key revokes itself or the signing
+// subkey, and returns the fingerprint of the revoked key. Errors wrap [ErrMalformed] or
+// [ErrBadSignature].
+func (c *Certificate) RevokedKey(signature []byte) (string, error) {
+	s, rest, err := readPacket(signature)
+	if err != nil {
+		return "", fmt.Errorf("revocation: %w", err)
+	}
+	if s.tag != tagSignature || !revokesKey(s) || len(rest) > 0 {
+		return "", malformed("revocation is not one signature that revokes a key")
+	}
+	if _, err := c.verifyRevocation(s); err != nil {
+		return "", err
+	}
+	if ofType(typeKeyRevocation)(s) {
+		return c.PrimaryFingerprint(), nil
+	}
+	return c.Fingerprint(), nil
+}
+
 func (c *Certificate) verifyRevocation(p packet) (Revocation, error) {
 	primary, s, err := secondReader(c.primary, p.raw)
 	if err != nil {

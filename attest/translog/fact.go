@@ -25,6 +25,8 @@ const (
 	// approved and nobody rebuilt.
 	KindApprovedDecision Kind = "approved-decision"
 	KindApprovedSigned   Kind = "approved-signed"
+	// KindRevocation is the revocation of an OpenPGP key.
+	KindRevocation Kind = "revocation"
 
 	KindPolicy       = Kind(attest.RecordPolicy)
 	KindWithdrawal   = Kind(attest.RecordWithdrawal)
@@ -57,6 +59,7 @@ type Fact struct {
 	Record     *RecordFact     `json:"record,omitzero"`
 	Index      *IndexFact      `json:"index,omitzero"`
 	Approved   *ApprovedFact   `json:"approved,omitzero"`
+	Revocation *RevocationFact `json:"revocation,omitzero"`
 }
 
 // ApprovedFact is a statement about an approved file or Git tag.

@@ -46,6 +46,8 @@ type index struct {
 	exemptions []exemption                 // in the order of the log
 
 	approvals approvals
+
+	revocations []RevocationFact // in the order of the log
 }
 
 // entryRelease is a release as the index holds it.
@@ -128,6 +130,8 @@ func (x *index) learn(p *policies, at int64, fact *Fact) error {
 		return x.approvals.learnDecision(at, fact)
 	case KindApprovedSigned:
 		return x.approvals.learnSigned(fact)
+	case KindRevocation:
+		return x.learnRevocation(fact.Revocation)
 	case KindForeign:
 		return errFact // it is foreign for a reason
 	case KindPolicy, KindWithdrawal, KindEquivocation, KindComplaint, KindApproval:
@@ -183,7 +187,7 @@ func (x *index) recorded(p *policies, at int64, kind Kind, record *RecordFact) e
 	case KindComplaint:
 		x.complainants[r.id] = append(x.complainants[r.id], record.By)
 	case KindOpening, KindDecision, KindSignatures, KindIndexDecision, KindIndexSigned, KindApprovedDecision, KindApprovedSigned,
-		KindPolicy, KindApproval, KindForeign:
+		KindPolicy, KindApproval, KindRevocation, KindForeign:
 	}
 	return nil
 }

@@ -70,6 +70,7 @@ func (f *Follower) read(e *Entry, fact *Fact) error {
 		attest.DecisionType:       r.decision,
 		attest.SignaturesMadeType: r.signatures,
 		attest.RecordType:         r.record,
+		attest.RevocationType:     r.revocation,
 		attest.IndexDecisionType:  r.indexDecision,
 		attest.IndexSignedType:    r.indexSigned,
 

@@ -23,18 +23,20 @@ const certificatesPause = 5 * time.Second
 
 // certificatePublisher stores the signers' certificates and revocations for the dashboard. Certificates
 // also come with signatures; but users need a key before it signs, and a revoked one signs nothing.
+// It also logs the stored revocations, because signers of earlier versions only report theirs.
 type certificatePublisher struct {
 	trust  *policy.Chain
 	conn   *bus.Conn
 	reader *store.Reader
 	writer *store.Writer
+	api    bus.RevocationAPI
 }
 
 // run returns when ctx ends.
 func (p certificatePublisher) run(ctx context.Context, log *slog.Logger) error {
 	for {
-		if err := errors.Join(p.revocations(ctx), p.certificates(ctx)); err != nil && ctx.Err() == nil {
-			log.WarnContext(ctx, "storing certificates for the dashboard failed", slog.Any("reason", err))
+		if err := errors.Join(p.revocations(ctx), p.certificates(ctx), p.logRevocations(ctx)); err != nil && ctx.Err() == nil {
+			log.WarnContext(ctx, "storing certificates and their revocations failed", slog.Any("reason", err))
 		}
 		if err := retry.Sleep(ctx, certificatesPause); err != nil {
 			return err
@@ -48,6 +50,46 @@ func (p certificatePublisher) revocations(ctx context.Context) error {
 		return nil
 	}
 	return p.writer.AddRevocations(ctx, revocations)
+}
+
+// logRevocations logs each stored revocation that is about a certificate of the newest policy.
+func (p certificatePublisher) logRevocations(ctx context.Context) error {
+	signatures, err := p.reader.Revocations(ctx)
+	if err != nil || len(signatures) == 0 {
+		return err
+	}
+	var errs []error
+	for _, fingerprint := range fingerprints(&p.trust.Newest().Policy) {
+		errs = append(errs, p.logRevocationsOf(ctx, fingerprint, signatures))
+	}
+	return errors.Join(errs...)
+}
+
+func (p certificatePublisher) logRevocationsOf(ctx context.Context, fingerprint string, signatures [][]byte) error {
+	if attest.IsX509(fingerprint) {
+		return nil
+	}
+	stored, err := p.reader.Certificate(ctx, fingerprint)
+	if errors.Is(err, coordinator.ErrNotFound) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	published, err := openpgp.ParsePublished(stored)
+	if err != nil {
+		return err
+	}
+	certificate := published.Certificate()
+	for _, signature := range signatures {
+		if _, err := certificate.RevokedKey(signature); err != nil {
+			continue // The signature is about another key.
+		}
+		if refusal := p.api.LogRevocation(ctx, bus.Revocation{Certificate: certificate.Binary(), Signature: signature}); refusal != nil {
+			return refusal
+		}
+	}
+	return nil
 }
 
 func (p certificatePublisher) certificates(ctx context.Context) error {

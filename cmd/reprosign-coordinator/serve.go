@@ -143,7 +143,7 @@ func work(ctx context.Context, p *program.Program, s settings.Coordinator, trust
 	group.Go(func() error { return domain.Run(ctx) })
 	group.Go(func() error { return keepStreams(ctx, s, trust, w, conn) })
 	group.Go(func() error { return examiner.Run(ctx) })
-	group.Go(func() error { return certificatePublisher{trust, conn, r, w}.run(ctx, p.Log) })
+	group.Go(func() error { return certificatePublisher{trust, conn, r, w, domain.API()}.run(ctx, p.Log) })
 	group.Go(func() error { return anchoring(ctx) })
 	group.Go(func() error { return notifying(ctx) })
 	group.Go(func() error { return conn.ServeAPI(ctx, examiner.Answering(domain.API())) })

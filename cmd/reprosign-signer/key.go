@@ -145,6 +145,8 @@ func (k *keyCommands) revoke() *cobra.Command {
 the SHA-256 and the name of each file, index and tag. The key is revoked when you give that file to the signer and to
 your users. The command prints how. This cannot be undone.
 
+The signer sends the revocation to the log, where all other signers read it. --list says whether the log has it.
+
   superseded, retired        signatures from before the revocation stay valid for sqv
   compromised, unspecified   all signatures are invalid
 
@@ -167,7 +169,7 @@ private/revocations when it creates a key.`,
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "superseded, retired, compromised or unspecified")
 	cmd.Flags().StringVar(&r.Stored, "revocation", "", "file with a revocation that was made before, or by gpg")
-	cmd.Flags().BoolVar(&list, "list", false, "only list what the key signed")
+	cmd.Flags().BoolVar(&list, "list", false, "only list what the key signed, and say whether the log has its revocation")
 	cmd.Flags().StringVar(&r.Out, "out", "revoked.asc", "new file for the revoked certificate")
 	k.idFlag(cmd)
 	cmd.MarkFlagsMutuallyExclusive("reason", "revocation", "list")

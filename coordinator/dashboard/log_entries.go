@@ -12,6 +12,7 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
 )
@@ -152,6 +153,8 @@ func describeStatement(e *attest.Envelope) (line LogLine, about attest.Digest, e
 			line.withdrawal = r.Bodies[0]
 		}
 		return line, about, nil
+	case attest.RevocationType:
+		return describeRevocation(e)
 	case attest.IndexDecisionType:
 		return LogLine{What: "The signer decided about a repository index", Link: "/indexes"}, about, nil
 	case attest.IndexSignedType:
@@ -170,6 +173,18 @@ func describeStatement(e *attest.Envelope) (line LogLine, about attest.Digest, e
 	default:
 		return LogLine{What: "A statement of type " + t}, about, nil
 	}
+}
+
+func describeRevocation(e *attest.Envelope) (line LogLine, about attest.Digest, err error) {
+	r, err := attest.ParseRevocation(e.Payload)
+	if err != nil {
+		return line, about, err
+	}
+	certificate, err := openpgp.ParseCertificate(r.Certificate)
+	if err != nil {
+		return line, about, err
+	}
+	return LogLine{What: "Signing key " + certificate.Fingerprint() + " was revoked"}, about, nil
 }
 
 // wordsOfRecord say what the statements are that a coordinator brought into the log.

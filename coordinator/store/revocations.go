@@ -4,7 +4,12 @@ import (
 	"context"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/coordinator"
 )
+
+var _ coordinator.RevocationStore = (*Writer)(nil)
 
 // AddRevocations stores binary OpenPGP revocations, unless it has them. It does not verify them.
 func (w *Writer) AddRevocations(ctx context.Context, revocations [][]byte) error {
@@ -20,4 +25,37 @@ func (r *Reader) Revocations(ctx context.Context) ([][]byte, error) {
 	rows, err := r.pool.Query(ctx, `SELECT signature FROM revocations ORDER BY signature`)
 	all, err := collect(rows, err, pgx.RowTo[[]byte])
 	return all, wrap("reading revocations", err)
+}
+
+// LogRevocation stores a verified revocation of the certificate with a fingerprint, and its log
+// entry. It returns [coordinator.ErrExists] if the log has that signature for that certificate already.
+func (w *Writer) LogRevocation(ctx context.Context, certificate string, signature []byte, entry coordinator.Entry) error {
+	return w.tx(ctx, "logging the revocation of certificate "+certificate, func(tx pgx.Tx) error {
+		// Several signers and coordinators may bring the same revocation at the same time.
+		if _, err := tx.Exec(ctx, `SELECT pg_advisory_xact_lock(hashtextextended('revocations', 0))`); err != nil {
+			return err
+		}
+		var logged bool
+		if err := tx.QueryRow(ctx, `
+			SELECT EXISTS (SELECT FROM logged_revocations WHERE certificate = $1 AND revocation = sha256($2))`,
+			certificate, signature).Scan(&logged); err != nil {
+			return err
+		}
+		if logged {
+			return coordinator.ErrExists
+		}
+		leaf, err := appendEntry(ctx, tx, entry, attest.Digest{})
+		if err != nil {
+			return err
+		}
+		if _, err := tx.Exec(ctx, `INSERT INTO revocations (digest, signature) VALUES (sha256($1), $1) ON CONFLICT DO NOTHING`, signature); err != nil {
+			return err
+		}
+		if _, err := tx.Exec(ctx, `
+			INSERT INTO logged_revocations (certificate, revocation, leaf) VALUES ($1, sha256($2), $3)`,
+			certificate, signature, leaf); err != nil {
+			return err
+		}
+		return notify(ctx, tx, coordinator.TopicOutbox)
+	})
 }

@@ -92,8 +92,8 @@ func suspend(ctx context.Context, tx pgx.Tx, release attest.Digest) error {
 }
 
 // UnpublishedWithdrawal reports whether no published checkpoint covers an admin's withdrawal of
-// files yet, or the lifting of a withdrawal. Those of publishers do not count: with a stream of
-// them, one publisher could keep everything from being signed.
+// files yet, the lifting of a withdrawal, or a revocation. Withdrawals of publishers do not count:
+// with a stream of them, one publisher could keep everything from being signed.
 func (w *Writer) UnpublishedWithdrawal(ctx context.Context) (waits bool, err error) {
 	err = w.pool.QueryRow(ctx, `
 		WITH unpublished AS (
@@ -103,6 +103,7 @@ func (w *Writer) UnpublishedWithdrawal(ctx context.Context) (waits bool, err err
 		SELECT EXISTS (SELECT FROM withdrawals w WHERE w.leaf >= oldest.leaf
 		                  AND EXISTS (SELECT FROM withdrawn_files f WHERE f.withdrawal = w.digest AND f.role = 'admin' OFFSET 0))
 		       OR EXISTS (SELECT FROM lifted_withdrawals l WHERE l.leaf >= oldest.leaf)
+		       OR EXISTS (SELECT FROM logged_revocations r WHERE r.leaf >= oldest.leaf)
 		  FROM oldest`).Scan(&waits)
 	return waits, wrap("asking whether all withdrawals are published", err)
 }

@@ -47,6 +47,7 @@ type Coordinator interface {
 	OnceAPI
 	ListedAPI
 	SearchAPI
+	RevocationAPI
 }
 
 // ServeAPI answers requests until ctx ends; coordinators share them. If api is an [ExplainAPI]

@@ -85,10 +85,12 @@ func askingSigner(ctx context.Context) (Identity, bool) {
 // dispatch calls the method of api that the request is for.
 func (q PolicyRequest) dispatch(ctx context.Context, api API) (r PolicyReply) {
 	switch signer, isSigner := askingSigner(ctx); {
-	case q.Report == nil && q.Health == nil:
+	case q.Report == nil && q.Health == nil && q.Revocation == nil:
 		r = api.Policies(ctx, q)
 	case !isSigner:
-		r.Error = Errorf(KindDenied, "only a signer may send report or health on %s", subjectPolicy)
+		r.Error = Errorf(KindDenied, "only a signer may send report, health or revocation on %s", subjectPolicy)
+	case q.Revocation != nil:
+		r.Error = q.Revocation.dispatch(ctx, api)
 	case q.Report != nil:
 		r.Error = q.Report.dispatch(ctx, api, signer)
 	default:

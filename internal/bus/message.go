@@ -302,8 +302,9 @@ type SignatureStatus struct {
 type PolicyRequest struct {
 	After uint64 `json:"after"`
 	// A signer may send one of these instead. They share this subject because it may use it everywhere.
-	Report *Report        `json:"report,omitzero"`
-	Health *HealthRequest `json:"health,omitzero"`
+	Report     *Report        `json:"report,omitzero"`
+	Health     *HealthRequest `json:"health,omitzero"`
+	Revocation *Revocation    `json:"revocation,omitzero"`
 }
 
 // PolicyReply holds signed policies, as many as fit.

@@ -65,7 +65,7 @@ var kinds = []kind{
 	kindOf[bus.StatusReply](append(details, "task", "index", "list", "differences", "health", "requested", "found", "items", "listed", "dashboard", "approved",
 		"health.findings[].role", "health.findings[].party", // never sent: see health.WithoutDetails
 		"release.votes[].now", "list[].votes[].now", uncompared, uncomparedFiles)...),
-	kindOf[bus.PolicyRequest]("report", "health"),
+	kindOf[bus.PolicyRequest]("report", "health", "revocation"),
 	kindOf[bus.PolicyReply]("health"),
 	kindOf[bus.ReceiptsRequest](),
 	kindOf[bus.ReceiptsReply](),

@@ -23,7 +23,10 @@ const (
 	maxLine = 64 << 20
 	// fileForm is the form of the file. It changes with what facts hold or with
 	// what entries mean: a file of an earlier form is read anew from the log.
-	fileForm = 6
+	fileForm = 7
+	// oldestKeptForm differs from fileForm only in that it knows fewer kinds of entries. Such a file
+	// is read anew only if it has a foreign entry: after a restore, it may be the only copy of the log.
+	oldestKeptForm = 6
 )
 
 // line is one line of the file: exactly one of its members is there.

@@ -145,16 +145,19 @@ func (l *Ledger) restore(begun bool) error {
 }
 
 func (l *Ledger) load() error {
-	began, rejected := time.Now(), false
+	began := time.Now()
+	var rejected, foreign bool
 	cut, err := l.file.load(func(n line) error {
 		switch {
 		case n.Head != nil:
-			if l.head = *n.Head; l.head.Form != fileForm {
+			l.head = *n.Head
+			if l.head.Form < oldestKeptForm || l.head.Form > fileForm {
 				return fmt.Errorf("it is of form %d, expected form %d", l.head.Form, fileForm)
 			}
 			return nil
 		case n.Fact != nil:
 			rejected = rejected || n.Fact.MayBePolicy()
+			foreign = foreign || n.Fact.Kind == translog.KindForeign
 			return l.follower.Learn(*n.Fact)
 		case n.Proof != nil:
 			return l.proven(n.Proof.Checkpoint)
@@ -164,7 +167,10 @@ func (l *Ledger) load() error {
 	if err != nil {
 		return err
 	}
-	if rejected && l.head.Pinned != l.pinned.Digest && l.follower.Pending() != nil {
+	// What an earlier version has skipped as foreign may be a revocation.
+	mayLackEntry := foreign && l.head.Form < fileForm
+	mayLackPin := rejected && l.head.Pinned != l.pinned.Digest && l.follower.Pending() != nil
+	if mayLackEntry || mayLackPin {
 		if err := l.awaitAgain(l.note); err != nil {
 			return err
 		}

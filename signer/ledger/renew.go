@@ -18,7 +18,7 @@ import (
 // stays binding, and is on disk before the file is emptied.
 func (l *Ledger) renew() error {
 	form, err := l.file.form()
-	if err != nil || form == 0 || form >= fileForm {
+	if err != nil || form == 0 || form >= oldestKeptForm {
 		return err
 	}
 	_, last, err := l.file.lastProof()

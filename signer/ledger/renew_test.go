@@ -139,7 +139,7 @@ func asForm1(file []byte, change func(line []byte) []byte) []byte {
 	digest := regexp.MustCompile(`"file":"[0-9a-f]{64}"`)
 	var out []byte
 	for line := range bytes.Lines(file) {
-		line = change(bytes.Replace(line, []byte(`{"head":{"form":6,`), []byte(`{"head":{"form":1,`), 1))
+		line = change(bytes.Replace(line, []byte(`{"head":{"form":7,`), []byte(`{"head":{"form":1,`), 1))
 		sum := sha256.Sum256(out)
 		out = append(out, digest.ReplaceAll(line, []byte(`"file":"`+hex.EncodeToString(sum[:])+`"`))...)
 	}

@@ -1,6 +1,7 @@
 package signingkey
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -32,6 +33,47 @@ func Revocations(keys []Key, state State) openpgp.Revocations {
 		}
 	}
 	return all
+}
+
+// Certificates returns one version of each certificate in the files of a signer's keys, and of each
+// certificate that the signer has ever used. A file that cannot be read is skipped.
+func Certificates(keys []Key, state State) []Certificate {
+	var files []string
+	if state != "" {
+		files = filesIn(state.path(usedDir), ".asc")
+	}
+	for _, k := range keys {
+		files = append(files, k.File)
+	}
+	var all []Certificate
+	for _, file := range files {
+		c, err := Read(file)
+		if err != nil {
+			continue
+		}
+		if !slices.ContainsFunc(all, func(known Certificate) bool { return known.Fingerprint() == c.Fingerprint() }) {
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+// KeepRevocations stores those of some revocations that are about a signer's certificates, so that
+// [Revocations] returns them from now on. It replaces no file that [State.Use] writes.
+func KeepRevocations(keys []Key, state State, found openpgp.Revocations) error {
+	if len(found) == 0 {
+		return nil
+	}
+	known := Revocations(keys, state)
+	var errs []error
+	for _, c := range Certificates(keys, state) {
+		before := c.With(known)
+		after := before.With(found)
+		if after != before {
+			errs = append(errs, state.store(c.Fingerprint()+".revoked.asc", after))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 func filesIn(dir, ending string) []string {

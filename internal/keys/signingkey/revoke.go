@@ -5,8 +5,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
@@ -27,6 +29,7 @@ func (y Ceremony) Revoke(ctx context.Context, r RevokeOptions) error {
 		return err
 	}
 	if was, revoked := c.Revocation(); revoked && r.Stored == "" && (!was.Reason.KeepsEarlier() || r.Reason.KeepsEarlier()) {
+		y.reportSpread(c)
 		return fmt.Errorf("certificate %s is %s already; --list shows what it signed", c.File, c.Validity())
 	}
 	if err := checkNew(r.Out); err != nil {
@@ -54,12 +57,68 @@ func (y Ceremony) Revoke(ctx context.Context, r RevokeOptions) error {
 	y.reportOthers(c, addition)
 	y.notef("Nothing has changed yet. Keep the file private until you revoke the key: a revocation cannot be undone.")
 	y.advisePublishing(c)
-	why := "If the policy still names the key, new releases will wait for it. Add the next key (docs/operate/stolen-key.md), and remove this one"
+	y.adviseSpreading(c)
+	why := "Once the log has the revocation, new releases wait for the key while the policy names it. Add the next key (docs/operate/stolen-key.md), and remove this one"
 	if y.Policy().ApprovedUses(c.Fingerprint()) > 0 {
 		why = "When the policy has the next key for approvals (docs/operate/signing-key.md), remove this one"
 	}
 	y.notef("%s:\n  reprosign policy edit --remove-certificate %s --key KEY", why, c.Fingerprint())
 	return nil
+}
+
+// untilLogged is the advice for the time in which the log lacks a revocation.
+const untilLogged = "While no coordinator is reachable, or the log waits for its witnesses, replace the certificate's file on each other signer too, " +
+	"or stop those signers."
+
+// adviseSpreading says how the other signers learn of the revocation in a new file.
+func (y Ceremony) adviseSpreading(c Certificate) {
+	y.notef("A signer that loads it sends the revocation to the log. Other signers keep signing with the key until the log has it. To see whether it has:\n"+
+		"  reprosign-signer key revoke %s --list >/dev/null\n%s", words.Shell(c.File), untilLogged)
+}
+
+// reportSpread says whether the other signers know that a certificate is revoked. It says nothing
+// about a certificate that neither its file nor the log revokes.
+func (y Ceremony) reportSpread(c Certificate) {
+	entry, logged := y.findRevocation(c)
+	switch {
+	case logged:
+		y.notef("The revocation is in the log, at entry %d. Every signer reads it before its next signature. "+
+			"Signers of earlier versions ignore it: give them the revoked certificate.", entry)
+	case !c.Revoked():
+	case y.State == "":
+		y.notef("warning: the signer's state is not here; to see whether the log has the revocation, run this on the signer's machine")
+	case !y.signerHasRevoked(c):
+		y.notef("warning: this signer does not have the revocation, so no signer may know of it; replace the certificate's file in the signer's settings with %s", c.File)
+	default:
+		y.notef("warning: the signer's copy of the log lacks the revocation, so other signers may still sign with the key. "+
+			"A running signer sends it every second; `reprosign doctor` says what holds it up. %s", untilLogged)
+	}
+}
+
+// findRevocation returns the first entry in the signer's copy of the log that revokes a certificate.
+func (y Ceremony) findRevocation(c Certificate) (entry int64, logged bool) {
+	if y.State == "" {
+		return 0, false
+	}
+	// A copy that cannot be read does not show the revocation, and the caller warns of that.
+	_ = y.Facts(func(f translog.Fact) error {
+		if r := f.Revocation; r != nil && (r.Certificate == c.Fingerprint() || r.Key == c.primary()) {
+			logged = true
+		}
+		if !logged {
+			entry++
+		}
+		return nil
+	})
+	return entry, logged
+}
+
+// signerHasRevoked reports whether the files of the signer revoke a certificate.
+func (y Ceremony) signerHasRevoked(c Certificate) bool {
+	return slices.ContainsFunc(Revocations(y.Keys, y.State), func(signature []byte) bool {
+		_, err := c.Certificate().RevokedKey(signature)
+		return err == nil
+	})
 }
 
 // reportOthers names the signer's other keys that a certificate revokes, and warns of those that only

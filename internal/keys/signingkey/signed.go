@@ -10,13 +10,20 @@ import (
 )
 
 // ListSigned lists the files, indexes and tags that the key of a certificate signed, by the log: one
-// line for each, with the time of the decision, the suite, the SHA-256 and the name.
+// line for each, with the time of the decision, the suite, the SHA-256 and the name. For a revoked
+// key it also says whether the log has the revocation.
 func (y Ceremony) ListSigned(file string) error {
 	fingerprint, err := Fingerprint(file)
 	if err != nil {
 		return err
 	}
-	return y.listSigned(fingerprint)
+	if err := y.listSigned(fingerprint); err != nil {
+		return err
+	}
+	if c, err := Read(file); err == nil { // A certificate for Secure Boot has no revocation.
+		y.reportSpread(c.With(Revocations(y.Keys, y.State)))
+	}
+	return nil
 }
 
 func (y Ceremony) listSigned(fingerprint string) error {

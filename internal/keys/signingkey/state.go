@@ -162,8 +162,10 @@ func (s State) Choose(c Certificate) (chosen Certificate, refusal string, err er
 }
 
 // Use stores the version of a certificate that the signer uses from now on.
-func (s State) Use(c Certificate) error {
-	file := s.path(usedDir, c.Fingerprint()+".asc")
+func (s State) Use(c Certificate) error { return s.store(c.Fingerprint()+".asc", c) }
+
+func (s State) store(name string, c Certificate) error {
+	file := s.path(usedDir, name)
 	if stored, err := os.ReadFile(file); err == nil && bytes.Equal(stored, c.Armor()) {
 		return nil
 	}

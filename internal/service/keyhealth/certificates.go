@@ -112,7 +112,8 @@ func (h Held) at(fingerprint, users string, now time.Time) health.Finding {
 	remove := "`reprosign policy edit --remove-certificate " + fingerprint + "`"
 	if h.Certificate == nil {
 		f.Text = fmt.Sprintf("the signer lacks certificate %s of %s", fingerprint, users)
-		f.Advice = "it needs a table [[certificate]] in the signer's settings, and its key in the device; or have an admin run " + remove
+		f.Advice = "if another signer has it, run `reprosign invite signer` there, and `reprosign join` again on this signer (docs/operate/signers.md); " +
+			"otherwise it needs a table [[certificate]] in the signer's settings, and its key in the device; if no signer has the key, have an admin run " + remove
 		return f
 	}
 	file := fileName(h.File, fingerprint)

@@ -28,7 +28,7 @@ func checkReserved(newest *policy.Version, r translog.Release, file string) erro
 
 // Tag returns an error if the tag rules in force do not admit a release in the log, or if its Git tag
 // was signed by an approval that is stopped. revoked tells of certificates by their fingerprints, and
-// may be nil: the log does not know of revocations.
+// may be nil. A signer can know of a revocation that the log still lacks.
 func Tag(log *translog.Follower, id attest.Digest, revoked func(certificate string) bool) error {
 	r, known := log.Release(id)
 	if !known {

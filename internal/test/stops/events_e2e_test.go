@@ -43,7 +43,10 @@ func events() []event {
 		all = append(all, inPolicy(r.name+" removed", func(s *scene, p *policy.Policy) { r.replace(s, p) }))
 	}
 	return append(all,
-		atSigner("certificate revoked", func(_ *scene, c *signer.Certificate) { c.Revoked = true }),
+		atSigner("certificate revoked", func(s *scene, c *signer.Certificate) {
+			s.LogRevocation(s.t, c.Certificate, evidencetest.Revoke(s.t, c.Certificate, c.Key.(device).private))
+		}),
+		atSigner("revocation not yet logged", func(_ *scene, c *signer.Certificate) { c.Revoked = true }),
 		atSigner("certificate expired", func(s *scene, c *signer.Certificate) {
 			s.clock += 10
 			c.Certificate = recertify(c, c.Certificate.KeyCreated(), s.clock.Time())

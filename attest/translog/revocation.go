@@ -1,0 +1,60 @@
+package translog
+
+import (
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// RevocationFact is a verified revocation of an OpenPGP key.
+type RevocationFact struct {
+	// Certificate is the fingerprint by which a policy names the certificate in the entry.
+	Certificate string `json:"certificate"`
+	// Key is the fingerprint of the revoked key. If that is a primary key, the revocation also
+	// holds for the other certificates with this primary key.
+	Key string `json:"key"`
+	// Signature is the binary OpenPGP packet.
+	Signature []byte `json:"signature"`
+}
+
+// revocation reads a revocation. No policy has to name its certificate, because a policy that adds
+// the certificate later must not make a revoked key sign.
+func (r *reader) revocation() error {
+	statement, err := attest.ParseRevocation(r.entry.Envelope.Payload)
+	if err != nil {
+		return problemf("%w", err)
+	}
+	if err := r.by(KindRevocation, statement.Coordinator, (*policy.Policy).CoordinatorKey, r.anyPolicy()...); err != nil {
+		return err
+	}
+	certificate, err := openpgp.ParseCertificate(statement.Certificate)
+	if err != nil {
+		return problemf("revocation: %w", err)
+	}
+	key, err := certificate.RevokedKey(statement.Signature)
+	if err != nil {
+		return problemf("%w", err)
+	}
+	r.fact.Revocation = &RevocationFact{Certificate: certificate.Fingerprint(), Key: key, Signature: statement.Signature}
+	return nil
+}
+
+func (x *index) learnRevocation(r *RevocationFact) error {
+	if r == nil {
+		return errFact
+	}
+	x.revocations = append(x.revocations, *r)
+	return nil
+}
+
+// Revocations returns the revocations in the log, oldest first. Do not change their signatures.
+func (f *Follower) Revocations() []RevocationFact { return slices.Clone(f.index.revocations) }
+
+// Revoked reports whether the log has a revocation of the certificate or primary key with a fingerprint.
+func (f *Follower) Revoked(fingerprint string) bool {
+	return slices.ContainsFunc(f.index.revocations, func(r RevocationFact) bool {
+		return r.Certificate == fingerprint || r.Key == fingerprint
+	})
+}

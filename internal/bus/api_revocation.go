@@ -1,0 +1,30 @@
+package bus
+
+import "context"
+
+// Revocation is the revocation of an OpenPGP key, with the certificate against which it verifies.
+// Both are binary.
+type Revocation struct {
+	Certificate []byte `json:"certificate"`
+	Signature   []byte `json:"signature"`
+}
+
+// RevocationAPI is what an [API] implements to answer [Conn.LogRevocation].
+type RevocationAPI interface {
+	LogRevocation(ctx context.Context, r Revocation) *Error
+}
+
+func (r Revocation) dispatch(ctx context.Context, api API) *Error {
+	logging, ok := api.(RevocationAPI)
+	if !ok {
+		return Errorf(KindInvalid, "this coordinator logs no revocations")
+	}
+	return logging.LogRevocation(ctx, r)
+}
+
+// LogRevocation asks a coordinator once to add a revocation to the log. It is no error if the log
+// has the revocation already. Only signers may ask, and older coordinators refuse with [KindInvalid].
+func (c *Conn) LogRevocation(ctx context.Context, r Revocation) error {
+	reply, err := askOnce[PolicyReply](ctx, c, subjectPolicy, reportTimeout, PolicyRequest{Revocation: &r})
+	return replyError(err, reply.Error)
+}

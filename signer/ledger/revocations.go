@@ -1,0 +1,20 @@
+package ledger
+
+import (
+	"context"
+
+	"github.com/reprosign/reprosign/attest/translog"
+)
+
+// Revocations returns the revocations among the entries that the ledger has read, and asks no
+// coordinator. It answers also while the ledger has halted, and fails only if ctx ends before it
+// is its turn.
+func (l *Ledger) Revocations(ctx context.Context) ([]translog.RevocationFact, error) {
+	select {
+	case l.turn <- struct{}{}:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	defer l.unlock()
+	return l.follower.Revocations(), nil
+}
