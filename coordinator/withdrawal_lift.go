@@ -17,7 +17,7 @@ const maxApprovalAhead = 5 * time.Minute
 // WithdrawalStore is what a store knows of withdrawals that cover files.
 type WithdrawalStore interface {
 	// WithdrawFile stores an admin's withdrawal of a file with its log entry. ErrExists
-	// if an admin's withdrawal covers the file already; else ErrTooLate if this one was lifted.
+	// if a withdrawal in force names the file already; else ErrTooLate if this one was lifted.
 	WithdrawFile(ctx context.Context, w attest.Withdrawal, e *attest.Envelope, entry Entry) error
 	// Lift stores that an approval lifts withdrawals, with its log entry. policy is
 	// the serial of the policy whose admins signed it: ErrTooLate if there is a newer

@@ -345,7 +345,9 @@ func (c *coordinator) Withdraw(_ context.Context, q bus.WithdrawRequest) bus.Wit
 	if w.File.IsZero() && w.Release != c.world.first.ID {
 		return bus.WithdrawReply{Error: errNotFound}
 	}
-	c.withdrawn = append(c.withdrawn, q.Withdrawal)
+	if w.File.IsZero() || !slices.ContainsFunc(c.withdrawn, namesFile(w.File)) {
+		c.withdrawn = append(c.withdrawn, q.Withdrawal)
+	}
 	return bus.WithdrawReply{Release: w.Release}
 }
 
@@ -392,7 +394,8 @@ func (c *coordinator) Withdrawable(_ context.Context, about attest.Digest) (*bus
 		out.Holders = append(out.Holders, holder, other)
 	}
 	for _, e := range c.withdrawn {
-		if about == first.ID || about == first.Artifacts[0].SHA256 || about == e.Digest() || namesFile(about)(e) {
+		withRelease := namesFile(attest.Digest{})(e) && slices.ContainsFunc(first.Artifacts, func(a attest.Artifact) bool { return a.SHA256 == about })
+		if about == first.ID || withRelease || about == e.Digest() || namesFile(about)(e) {
 			out.Withdrawals = append(out.Withdrawals, e)
 		}
 	}

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"context"
+
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest"
@@ -12,6 +14,15 @@ import (
 
 func (a *app) admin() admin.Client {
 	return admin.Client{Connect: a.connect, Newest: a.newestPolicy, Hint: a.Hintf, Warn: a.Warnf}
+}
+
+// askingAdmin is [app.admin] for commands that ask on a terminal, unless the person gave --yes.
+func (a *app) askingAdmin(yes bool) admin.Client {
+	c := a.admin()
+	if !yes && a.interactive() && console.IsTerminal(a.Stderr) { // the question needs the hints before it
+		c.Confirm = func(ctx context.Context, question string) (bool, error) { return confirm(ctx, question, "no") }
+	}
+	return c
 }
 
 // approvalFlags are the flags of an approval, which several admins sign.

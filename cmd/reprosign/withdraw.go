@@ -16,6 +16,7 @@ import (
 func (a *app) withdrawCommand() *cobra.Command {
 	var q admin.Withdrawal
 	var output string
+	var yes bool
 	cmd := &cobra.Command{
 		Use:   "withdraw RELEASE|SHA256|FILE|APPROVAL --reason TEXT --as admin|publisher --key FILE",
 		Short: "Stop a release or a file, so that it is never signed",
@@ -24,6 +25,7 @@ who requested the release. The reason is public. You can also name a file of a d
 
 Other releases with the same files are not signed either: no release at all if an admin withdraws, and no
 release of the same publisher if the publisher does. With --only-release the files can be signed in other releases.
+Before it signs, the command lists the files and these other releases. On a terminal, it asks before it stops them.
 
 An admin can also withdraw a file that no release decided, such as an exempt one. No index may list it then,
 whatever its rule, and no release with it is signed. An unknown digest may be a mistyped release id, so it needs
@@ -51,7 +53,7 @@ Without --by, the name is found by the key, in the policy of --trust and those a
 				return err
 			}
 			q.Key = a.settings.Key
-			w, err := a.admin().Withdraw(ctx, q)
+			w, err := a.askingAdmin(yes).Withdraw(ctx, q)
 			if err != nil {
 				return err
 			}
@@ -67,6 +69,7 @@ Without --by, the name is found by the key, in the policy of --trust and those a
 	cmd.Flags().StringVar(&q.By, "by", "", "name of the author in the policy")
 	cmd.Flags().BoolVar(&q.OnlyRelease, "only-release", false, "allow the files in other releases")
 	cmd.Flags().BoolVar(&q.OnlyFile, "only-file", false, "withdraw exactly this file, and no release")
+	cmd.Flags().BoolVar(&yes, "yes", false, "stop other releases without asking; without a terminal, the command never asks")
 	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)
 	program.Require(cmd, "reason", "as")
@@ -120,6 +123,7 @@ func (a *app) printWithdrawn(w *admin.Withdrawn) {
 
 func (a *app) liftCommand() *cobra.Command {
 	var f approvalFlags
+	var yes bool
 	cmd := &cobra.Command{
 		Use:   "lift (RELEASE|SHA256|FILE --reason TEXT | APPROVAL) --key KEY…",
 		Short: "Allow withdrawn files to be signed again; requires several admins",
@@ -130,21 +134,26 @@ This requires as many admins as a new policy. The first admin names what is to b
 gives the public reason. The result is a file, the approval, with one signature for each key. The next admin signs that
 file. With the last required signature, the command sends it to the coordinator, and it goes into the log.
 
-The command shows each admin which withdrawals are lifted. A withdrawal that is made later is not lifted.` + exactReleaseHelp,
+Only what you name is freed. If a withdrawal also covers other files, the command first withdraws each of them by
+itself, with your key, and adds to the reason what is freed. To free all files of a withdrawn release, name the release.
+
+Before an admin signs, the command lists the withdrawals, the files that are freed, the files that stay withdrawn, and
+the releases that have a freed file. On a terminal, it then asks. A withdrawal that is made later is not lifted.` + exactReleaseHelp,
 		Example: `  reprosign withdraw lift hello_1.7_amd64.deb --reason "a false alarm" --key alice.pem --out lift.json
   reprosign withdraw lift lift.json --key bob.pem`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
-			approval, err := a.admin().Lift(ctx, args[0], f.reason, f.keys)
+			approval, err := a.askingAdmin(yes).Lift(ctx, args[0], f.reason, f.keys)
 			if err != nil {
 				return err
 			}
 			return a.printApproval(f, approval, func() {
-				a.Hintf("lifted; the files may be signed again in new releases or by approval, and listed in indexes; withdrawn releases stay withdrawn")
+				a.Hintf("lifted; the freed files may be signed again in new releases or by approval, and listed in indexes; withdrawn releases stay withdrawn")
 			})
 		}),
 	}
 	f.flags(cmd)
+	cmd.Flags().BoolVar(&yes, "yes", false, "sign without asking; without a terminal, the command never asks")
 	a.addSettingFlags(cmd, append(busSettings, "trust")...)
 	return cmd
 }

@@ -86,8 +86,9 @@ func adds(ctx context.Context, tx pgx.Tx, d attest.Digest, w attest.Withdrawal, 
 	return more, err
 }
 
-// WithdrawFile stores an admin's withdrawal of a file with its log entry. ErrExists if an
-// admin's withdrawal covers the file already; else ErrTooLate if this one was lifted.
+// WithdrawFile stores an admin's withdrawal of a file with its log entry. ErrExists if a
+// withdrawal in force names the file already; else ErrTooLate if this one was lifted. The withdrawal
+// of a release is not enough, because the admins may lift it for another file's sake.
 func (w *Writer) WithdrawFile(ctx context.Context, withdrawal attest.Withdrawal, e *attest.Envelope, entry coordinator.Entry) error {
 	encoded, err := e.Encode()
 	if err != nil {
@@ -101,7 +102,8 @@ func (w *Writer) WithdrawFile(ctx context.Context, withdrawal attest.Withdrawal,
 		}
 		var covered, stored bool
 		if err := tx.QueryRow(ctx, `
-			SELECT EXISTS (SELECT FROM covered_files WHERE sha256 = $1 AND role = 'admin'), EXISTS (SELECT FROM withdrawals WHERE digest = $2)`,
+			SELECT EXISTS (SELECT FROM covered_files c JOIN withdrawals w ON w.digest = c.withdrawal WHERE c.sha256 = $1 AND w.release IS NULL),
+			       EXISTS (SELECT FROM withdrawals WHERE digest = $2)`,
 			file[:], d[:]).Scan(&covered, &stored); err != nil {
 			return err
 		}

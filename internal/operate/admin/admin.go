@@ -21,7 +21,7 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 )
 
-// Client acts for the person at the terminal. All fields are required.
+// Client acts for the person at the terminal. All fields but Confirm are required.
 type Client struct {
 	// Connect connects to the bus. Each method calls it once, and closes the connection.
 	Connect func(context.Context) (*bus.Conn, error)
@@ -29,6 +29,23 @@ type Client struct {
 	Newest func(context.Context, *bus.Conn) (*policy.Version, error)
 	// Hint and Warn report what the person is about to sign, and what stands against it.
 	Hint, Warn func(format string, args ...any)
+	// Confirm asks the person a question before a key signs. If it is nil, nobody is asked.
+	Confirm func(ctx context.Context, question string) (bool, error)
+}
+
+// confirm returns an error unless the person agrees, or is not asked.
+func (c Client) confirm(ctx context.Context, question string) error {
+	if c.Confirm == nil {
+		return nil
+	}
+	agreed, err := c.Confirm(ctx, question)
+	if err != nil {
+		return err
+	}
+	if !agreed {
+		return errors.New("not confirmed; nothing was signed")
+	}
+	return nil
 }
 
 // loadKey reads the key of an admin or a publisher, and gives it the name that it has in a policy.

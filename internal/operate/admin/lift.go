@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -14,7 +15,13 @@ import (
 // Lift signs an approval that lifts withdrawals, with each key in the files keys, and submits it
 // if it has enough signatures. The first admin names a release, a file or its digest, and gives a
 // reason. The others name the file with the approval, and no reason.
+//
+// It frees only what the first admin named. Before it signs, it withdraws with the first key each
+// other file that the lifted withdrawals cover.
 func (c Client) Lift(ctx context.Context, what, reason string, keys []string) (*Approval, error) {
+	if len(keys) == 0 {
+		return nil, failure.Usagef("no key; give an admin's with --key FILE")
+	}
 	conn, err := c.Connect(ctx)
 	if err != nil {
 		return nil, err
@@ -25,24 +32,42 @@ func (c Client) Lift(ctx context.Context, what, reason string, keys []string) (*
 		return nil, err
 	}
 	a, err := readApproval(what, attest.ApprovalLift)
+	var l *lift
 	switch {
 	case err != nil:
 	case a == nil:
-		a, err = c.newLift(ctx, conn, what, reason)
+		l, err = c.newLift(ctx, conn, what, reason)
 	case reason != "":
 		err = failure.Usagef("%s already has a reason, which others signed: %s", what, a.Reason)
 	default:
-		err = c.reviewLift(ctx, conn, what, a)
+		l, err = c.reviewLift(ctx, conn, what, a)
 	}
 	if err != nil {
 		return nil, err
 	}
-	a.Effect = "lifted"
-	return a, a.approve(ctx, conn, newest, keys)
+	c.showEffect(l.effect)
+	if err := c.confirm(ctx, "Sign this lift?"); err != nil {
+		return nil, err
+	}
+	if l.isLimited {
+		if err := keepWithdrawn(ctx, conn, l.effect, l.withdrawals, keys[0], newest); err != nil {
+			return nil, err
+		}
+	}
+	l.approval.Effect = "lifted"
+	return l.approval, l.approval.approve(ctx, conn, newest, keys)
 }
 
-// newLift returns the approval that lifts all withdrawals of a target.
-func (c Client) newLift(ctx context.Context, conn *bus.Conn, what, reason string) (*Approval, error) {
+// lift is an approval with what it does.
+type lift struct {
+	approval    *Approval
+	withdrawals []*attest.Envelope
+	effect      liftEffect
+	isLimited   bool // the withdrawals also cover files that nobody named
+}
+
+// newLift returns the lift of all withdrawals of a target.
+func (c Client) newLift(ctx context.Context, conn *bus.Conn, what, reason string) (*lift, error) {
 	t, err := query.ParseRelease(what)
 	if err == nil {
 		t, err = t.Identify(ctx, conn, query.ToChange, c.Hint)
@@ -50,39 +75,103 @@ func (c Client) newLift(ctx context.Context, conn *bus.Conn, what, reason string
 	if err != nil {
 		return nil, err
 	}
-	found, err := withdrawable(ctx, conn, t)
+	scope, named, err := scopeOfTarget(ctx, conn, t)
 	if err != nil {
 		return nil, err
 	}
-	if len(found.Withdrawals) == 0 {
+	l := &lift{}
+	if l.withdrawals, err = withdrawalsOf(ctx, conn, t, named); err != nil {
+		return nil, err
+	}
+	if len(l.withdrawals) == 0 {
 		return nil, failure.Advise(fmt.Errorf("%s: no withdrawal covers it", t.Given), "there is nothing to lift: it may be signed in a new release")
 	}
 	a := attest.Approval{Kind: attest.ApprovalLift, Reason: reason, At: attest.At(time.Now())}
-	for _, e := range found.Withdrawals {
+	for _, e := range l.withdrawals {
 		if err := c.showLifted(e); err != nil {
 			return nil, err
 		}
 		a.Digests = append(a.Digests, e.Digest())
 	}
-	return newApproval(a)
+	covered, err := coveredByAll(ctx, conn, l.withdrawals)
+	if err != nil {
+		return nil, err
+	}
+	l.effect = effectOf(l.withdrawals, covered, named)
+	l.isLimited = slices.ContainsFunc(l.effect.staying(), func(f reachedFile) bool { return !named.has(f.sha256) })
+	if l.isLimited && reason != "" { // newApproval refuses an empty reason
+		a.Reason = fmt.Sprintf(scopeFormat, reason, scope)
+	}
+	l.approval, err = newApproval(a)
+	return l, err
 }
 
-// reviewLift shows what the approval in a file lifts.
-func (c Client) reviewLift(ctx context.Context, conn *bus.Conn, file string, a *Approval) error {
+// scopeOfTarget returns the digest under which releases know a target, and the files that it names.
+func scopeOfTarget(ctx context.Context, conn *bus.Conn, t query.Target) (attest.Digest, reach, error) {
+	named, err := namedFiles(ctx, conn, t.Digest)
+	if err != nil || t.Derived.IsZero() || len(named.sharers()) > 0 {
+		return t.Digest, named, err
+	}
+	// The file has an attached signature, so it also stands for the file that was built.
+	built, err := namedFiles(ctx, conn, t.Derived)
+	return t.Derived, append(built, named...), err
+}
+
+// withdrawalsOf returns the withdrawals that cover a target, as many as an approval can lift.
+func withdrawalsOf(ctx context.Context, conn *bus.Conn, t query.Target, named reach) ([]*attest.Envelope, error) {
+	found, err := withdrawable(ctx, conn, t)
+	if err != nil {
+		return nil, err
+	}
+	all := found.Withdrawals
+	if !named.has(t.Digest) { // it is a release
+		return all, nil
+	}
+	// The derived values of a file can have withdrawals of their own.
+	for _, f := range named {
+		for _, e := range f.Withdrawals {
+			if !hasStatement(all, e) {
+				all = append(all, e)
+			}
+		}
+	}
+	return all[:min(len(all), attest.MaxApproved)], nil
+}
+
+// reviewLift shows which withdrawals the approval in a file lifts, and finds out what that does.
+func (c Client) reviewLift(ctx context.Context, conn *bus.Conn, file string, a *Approval) (*lift, error) {
+	l := &lift{approval: a}
 	for _, d := range a.Digests {
 		found, err := withdrawable(ctx, conn, query.Target{Digest: d})
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if len(found.Withdrawals) != 1 || found.Withdrawals[0].Digest() != d {
-			return fmt.Errorf("withdrawal %v, which %s names, is not in force: it was lifted, or does not exist", d, file)
+			return nil, fmt.Errorf("withdrawal %v, which %s names, is not in force: it was lifted, or does not exist", d, file)
 		}
 		if err := c.showLifted(found.Withdrawals[0]); err != nil {
-			return err
+			return nil, err
 		}
+		l.withdrawals = append(l.withdrawals, found.Withdrawals[0])
 	}
 	c.Hint("the reason that others signed: %s", a.Reason)
-	return nil
+	scope, err := scopeOf(a.Reason)
+	if err != nil {
+		return nil, err
+	}
+	l.isLimited = !scope.IsZero()
+	covered, err := coveredByAll(ctx, conn, l.withdrawals)
+	if err != nil {
+		return nil, err
+	}
+	named := covered
+	if l.isLimited {
+		if named, err = namedFiles(ctx, conn, scope); err != nil {
+			return nil, err
+		}
+	}
+	l.effect = effectOf(l.withdrawals, covered, named)
+	return l, nil
 }
 
 // showLifted shows a withdrawal. The admin signs its digest, so the coordinator cannot show one

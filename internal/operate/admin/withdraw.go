@@ -137,6 +137,7 @@ type withdrawalDraft struct {
 	items   []bus.Item
 	holders []bus.Holder
 	exempt  bool
+	others  []sharer // the other releases that the withdrawal of a release stops
 }
 
 func (d *withdrawalDraft) withdraw(ctx context.Context, onlyFile bool) (err error) {
@@ -171,7 +172,7 @@ func (d *withdrawalDraft) withdraw(ctx context.Context, onlyFile bool) (err erro
 			return err
 		}
 	}
-	return d.file(ctx)
+	return d.file(ctx, found)
 }
 
 // holder withdraws a release that has the target as a file.
@@ -210,6 +211,9 @@ func (d *withdrawalDraft) result() *Withdrawn {
 		if r.Stopped == nil { // an older coordinator lists no items
 			r.Stopped = []string{"release " + r.Release.Short()}
 		}
+		for _, other := range d.others {
+			r.Stopped = append(r.Stopped, other.String())
+		}
 		return r
 	}
 	for _, h := range d.holders {
@@ -225,16 +229,22 @@ func (d *withdrawalDraft) result() *Withdrawn {
 }
 
 func (d *withdrawalDraft) release(ctx context.Context, id attest.Digest) error {
+	if err := d.reviewRelease(ctx, id); err != nil {
+		return err
+	}
 	d.statement.Release = id
 	_, err := d.submit(ctx)
 	return failure.Advise(err, "the release was not changed")
 }
 
 // file withdraws the bytes of the target, and no release.
-func (d *withdrawalDraft) file(ctx context.Context) error {
+func (d *withdrawalDraft) file(ctx context.Context, found *bus.Withdrawable) error {
 	if t := d.target; !t.Derived.IsZero() {
 		return failure.Advise(failure.Usagef("%s has an attached signature, so withdrawing these bytes would not stop the file that was built", t.Given),
 			"nothing was withdrawn; name its release, or the SHA-256 that reprosign verify prints for it; for exactly these bytes, name %v with --only-file", t.Digest)
+	}
+	if err := d.reviewFile(ctx, reachedFile{Withdrawable: found, sha256: d.target.Digest}); err != nil {
+		return err
 	}
 	d.statement.Release = attest.Digest{}
 	d.statement.File = d.target.Digest

@@ -1,0 +1,231 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/client/query"
+)
+
+// An approval can lift only whole withdrawals, and the withdrawal of a release covers all its files.
+// To free some of them, an admin first withdraws each of the others by itself. The end of the
+// approval's reason tells the later admins what was named, so that their programs do the same.
+const scopeFormat = "%s (frees only %v)"
+
+var scopePattern = regexp.MustCompile(` \(frees only ([0-9a-f]{64})\)\z`)
+
+// scopeOf returns the file or release to which a reason limits a lift. It is zero without a limit.
+func scopeOf(reason string) (attest.Digest, error) {
+	m := scopePattern.FindStringSubmatch(reason)
+	if m == nil {
+		return attest.Digest{}, nil
+	}
+	return userfile.ParseDigest(m[1])
+}
+
+// namedFiles returns the files that a digest stands for: those of a release, or a file with the
+// values that were derived from it.
+func namedFiles(ctx context.Context, conn *bus.Conn, named attest.Digest) (files reach, err error) {
+	attempts, err := attemptsAt(ctx, conn, named)
+	if errors.Is(err, query.ErrUnknown) {
+		return fileWithDerived(ctx, conn, named)
+	}
+	if err != nil {
+		return nil, err
+	}
+	err = files.addAttempts(ctx, conn, attempts)
+	return files, err
+}
+
+// fileWithDerived returns a file and its derived values. The digest can be that of any of them.
+func fileWithDerived(ctx context.Context, conn *bus.Conn, sha256 attest.Digest) (files reach, err error) {
+	found, err := withdrawable(ctx, conn, query.Target{Digest: sha256})
+	if err != nil {
+		return nil, err
+	}
+	// Only the first release counts: a later one can have the same derived value for other bytes.
+	if len(found.Holders) > 0 {
+		first, err := statusOf(ctx, conn, found.Holders[0].Release)
+		if err != nil {
+			return nil, err
+		}
+		for _, a := range withDerived(first.Artifacts, sha256) {
+			if err := files.add(ctx, conn, a.Name, a.SHA256); err != nil {
+				return nil, err
+			}
+		}
+	}
+	err = files.add(ctx, conn, "", sha256)
+	return files, err
+}
+
+// withDerived returns the artifacts that belong to the same file as the artifact with a digest.
+func withDerived(artifacts []bus.ArtifactStatus, sha256 attest.Digest) []bus.ArtifactStatus {
+	at := slices.IndexFunc(artifacts, func(a bus.ArtifactStatus) bool { return a.SHA256 == sha256 })
+	if at < 0 {
+		return nil
+	}
+	file, _ := attest.SplitDerived(artifacts[at].Name)
+	return slices.DeleteFunc(slices.Clone(artifacts), func(a bus.ArtifactStatus) bool {
+		name, _ := attest.SplitDerived(a.Name)
+		return name != file
+	})
+}
+
+// liftEffect is what becomes of the files that the lifted withdrawals cover.
+type liftEffect struct {
+	freed   reach
+	covered reach // by a withdrawal that is not lifted
+	unnamed reach // that the lift would free, so they need a withdrawal of their own
+}
+
+// effectOf sorts the files that withdrawals cover by what their lift does to them.
+func effectOf(withdrawals []*attest.Envelope, covered, named reach) liftEffect {
+	var effect liftEffect
+	for _, f := range covered {
+		remaining := slices.DeleteFunc(slices.Clone(f.Withdrawals), func(e *attest.Envelope) bool { return hasStatement(withdrawals, e) })
+		switch {
+		// Another release's withdrawal is not enough here: it may be a publisher's, or be lifted next.
+		case !named.has(f.sha256) && fileWithdrawalAmong(remaining) == nil:
+			effect.unnamed = append(effect.unnamed, f)
+		case len(remaining) > 0:
+			effect.covered = append(effect.covered, f)
+		default:
+			effect.freed = append(effect.freed, f)
+		}
+	}
+	return effect
+}
+
+// coveredByAll returns the files that withdrawals in force cover.
+func coveredByAll(ctx context.Context, conn *bus.Conn, withdrawals []*attest.Envelope) (all reach, err error) {
+	for _, e := range withdrawals {
+		w, err := attest.ParseWithdrawal(e.Payload)
+		if err != nil {
+			return nil, err
+		}
+		files, err := coveredBy(ctx, conn, w)
+		if err != nil {
+			return nil, err
+		}
+		for _, f := range files {
+			if !all.lists(f.name, f.sha256) {
+				all = append(all, f)
+			}
+		}
+	}
+	return all, nil
+}
+
+// coveredBy returns the files that a withdrawal in force covers.
+func coveredBy(ctx context.Context, conn *bus.Conn, w attest.Withdrawal) (files reach, err error) {
+	if !w.File.IsZero() {
+		files, err = fileWithDerived(ctx, conn, w.File)
+		return slices.DeleteFunc(files, func(f reachedFile) bool { return f.sha256 != w.File }), err
+	}
+	attempts, err := attemptsAt(ctx, conn, w.Release)
+	if err != nil {
+		return nil, err
+	}
+	if err := files.addAttempts(ctx, conn, attempts); err != nil {
+		return nil, err
+	}
+	if len(files) == 0 {
+		return nil, failure.Advise(fmt.Errorf("the coordinator does not show the files of the withdrawn release %v", w.Release),
+			"nothing was signed; retry when reprosign status shows them")
+	}
+	return files, nil
+}
+
+func hasStatement(all []*attest.Envelope, e *attest.Envelope) bool {
+	return slices.ContainsFunc(all, func(other *attest.Envelope) bool { return other.Digest() == e.Digest() })
+}
+
+// fileWithdrawalAmong returns a withdrawal that names a file and no release, or nil.
+func fileWithdrawalAmong(withdrawals []*attest.Envelope) *attest.Envelope {
+	for _, e := range withdrawals {
+		if w, err := attest.ParseWithdrawal(e.Payload); err == nil && !w.File.IsZero() {
+			return e
+		}
+	}
+	return nil
+}
+
+// staying returns the files that are withdrawn after the lift.
+func (e liftEffect) staying() reach { return slices.Concat(e.covered, e.unnamed) }
+
+func (c Client) showEffect(e liftEffect) {
+	c.showFiles("this frees", e.freed)
+	c.showSharers("this affects", e.freed.sharers(), e.freed)
+	c.showFiles("stays withdrawn", e.staying())
+	if len(e.unnamed) > 0 {
+		c.Hint("your key first withdraws each file that would be freed without being named; to free all files of a release, lift the release")
+	}
+}
+
+// keepWithdrawn gives each file that was not named a withdrawal of its own. It returns nil only if
+// the coordinator has stored them all, so the log has them before the lift.
+func keepWithdrawn(ctx context.Context, conn *bus.Conn, e liftEffect, lifted []*attest.Envelope, keyFile string, newest *policy.Version) error {
+	key, err := loadKey(keyFile, newest, attest.RoleAdmin)
+	if err != nil {
+		return err
+	}
+	for _, f := range e.unnamed {
+		w := attest.Withdrawal{Role: attest.RoleAdmin, By: key.Name(), File: f.sha256, Reason: reasonFor(f, lifted), At: attest.At(time.Now())}
+		sealed, err := w.Seal(key)
+		if err != nil {
+			return err
+		}
+		if err := deliverKept(ctx, conn, sealed); err != nil {
+			return err
+		}
+		// Earlier coordinators accept this withdrawal and drop it, because the release's covers the file.
+		now, err := withdrawable(ctx, conn, query.Target{Digest: f.sha256})
+		if err != nil {
+			return err
+		}
+		if fileWithdrawalAmong(now.Withdrawals) == nil {
+			return failure.Advise(fmt.Errorf("the coordinator is too old to keep %s withdrawn by itself", f.title()),
+				"nothing is lifted; upgrade the signers and the coordinators, or lift the whole release")
+		}
+	}
+	// The answer to a withdrawal that is stored already says whether the signer obeys it.
+	for _, f := range e.covered {
+		if stored := fileWithdrawalAmong(f.Withdrawals); stored != nil && !hasStatement(lifted, stored) {
+			return deliverKept(ctx, conn, stored)
+		}
+	}
+	return nil
+}
+
+// deliverKept delivers the withdrawal of a file, and fails if the signer may ignore it.
+func deliverKept(ctx context.Context, conn *bus.Conn, withdrawal *attest.Envelope) error {
+	reply, err := conn.Withdraw(ctx, bus.WithdrawRequest{Withdrawal: withdrawal})
+	if err != nil {
+		return failure.Advise(err, "nothing is lifted; run the command again")
+	}
+	if reply.Warning != "" {
+		return failure.Advise(fmt.Errorf("keeping the other files withdrawn: %s", reply.Warning),
+			"nothing is lifted; start or upgrade the signer, and run the command again")
+	}
+	return nil
+}
+
+// reasonFor returns the reason of the lifted withdrawal that covers a file, which still holds for it.
+func reasonFor(f reachedFile, lifted []*attest.Envelope) string {
+	for _, e := range f.Withdrawals {
+		if w, err := attest.ParseWithdrawal(e.Payload); err == nil && hasStatement(lifted, e) {
+			return w.Reason
+		}
+	}
+	return "withdrawn with its release"
+}

@@ -1,0 +1,166 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
+)
+
+// reachedFile is a file or a derived value that a withdrawal or a lift affects, with the releases
+// that have it and the withdrawals that cover it now.
+type reachedFile struct {
+	*bus.Withdrawable
+
+	name   string // as it was decided; empty if a withdrawal names only the bytes
+	sha256 attest.Digest
+}
+
+// title is the name that people know. A derived value has the name of its file.
+func (f reachedFile) title() string {
+	if f.name == "" {
+		return "file " + f.sha256.Short()
+	}
+	name, _ := attest.SplitDerived(f.name)
+	return words.Plain(outputname.Short(name))
+}
+
+// String names the file with its digest, which tells it from other files of that name.
+func (f reachedFile) String() string {
+	switch {
+	case f.name == "":
+		return fmt.Sprintf("the file with SHA-256 %v", f.sha256)
+	case attest.IsDerived(f.name):
+		return fmt.Sprintf("a value derived from %s, SHA-256 %v", f.title(), f.sha256)
+	}
+	return fmt.Sprintf("%s, SHA-256 %v", f.title(), f.sha256)
+}
+
+// reach is a list of files in which no bytes occur twice under one name.
+type reach []reachedFile
+
+func (r *reach) has(sha256 attest.Digest) bool { return r.lists("", sha256) }
+
+// lists reports whether the list has these bytes under this name, or under any if the name is empty.
+func (r *reach) lists(name string, sha256 attest.Digest) bool {
+	return slices.ContainsFunc(*r, func(f reachedFile) bool { return f.sha256 == sha256 && (name == "" || f.name == name) })
+}
+
+// add asks the coordinator about a file and adds it, unless the list has it.
+func (r *reach) add(ctx context.Context, conn *bus.Conn, name string, sha256 attest.Digest) error {
+	if r.lists(name, sha256) {
+		return nil
+	}
+	found, err := withdrawable(ctx, conn, query.Target{Digest: sha256})
+	if err != nil {
+		return err
+	}
+	*r = append(*r, reachedFile{found, name, sha256})
+	return nil
+}
+
+// addAttempts adds the files that were decided in any of the releases.
+func (r *reach) addAttempts(ctx context.Context, conn *bus.Conn, attempts []attest.Digest) error {
+	for _, release := range attempts {
+		s, err := statusOf(ctx, conn, release)
+		if err != nil {
+			return err
+		}
+		for _, a := range s.Artifacts {
+			if err := r.add(ctx, conn, a.Name, a.SHA256); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func statusOf(ctx context.Context, conn *bus.Conn, release attest.Digest) (*bus.ReleaseStatus, error) {
+	return query.Submitted(release, attest.Digest{}).Find(ctx, conn)
+}
+
+// attemptsAt returns a release and all other attempts at its request. A withdrawal of the release
+// covers the files of them all. The error wraps [query.ErrUnknown] if there is no such release.
+func attemptsAt(ctx context.Context, conn *bus.Conn, release attest.Digest) ([]attest.Digest, error) {
+	s, err := statusOf(ctx, conn, release)
+	if err != nil {
+		return nil, err
+	}
+	attempts := []attest.Digest{release}
+	q := bus.ListRequest{Suite: s.Suite, Source: s.Source}
+	for {
+		page, err := conn.ListReleases(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		for _, other := range page {
+			if other.Request == s.Request && other.Release != release {
+				attempts = append(attempts, other.Release)
+			}
+			q.Opened = other.Opened
+			q.Release = other.Release
+		}
+		if len(page) < bus.MaxList {
+			return attempts, nil
+		}
+	}
+}
+
+// sharer is a release that has some of the files of a reach.
+type sharer struct {
+	bus.Holder
+
+	files []string
+}
+
+// String names the release and those files.
+func (s sharer) String() string {
+	return fmt.Sprintf("%s, release %s, which has %s", titleOf(s.Holder), s.Release.Short(), strings.Join(s.files, ", "))
+}
+
+// sharers returns the decided releases that have one of the files.
+func (r *reach) sharers() []sharer {
+	var all []sharer
+	for _, f := range *r {
+		for _, h := range f.Holders {
+			at := slices.IndexFunc(all, func(s sharer) bool { return s.Release == h.Release })
+			if at < 0 {
+				at = len(all)
+				all = append(all, sharer{Holder: h})
+			}
+			if !slices.Contains(all[at].files, f.title()) {
+				all[at].files = append(all[at].files, f.title())
+			}
+		}
+	}
+	return all
+}
+
+// showFiles prints one line for each file. A derived value gets a line only if its file has none.
+func (c Client) showFiles(label string, files reach) {
+	for _, f := range files {
+		name, _ := attest.SplitDerived(f.name)
+		if attest.IsDerived(f.name) && slices.ContainsFunc(files, func(other reachedFile) bool { return other.name == name }) {
+			continue
+		}
+		c.Hint("%s: %v", label, f)
+	}
+}
+
+// showSharers prints the releases that have one of the files, and warns where the list is not complete.
+func (c Client) showSharers(label string, sharers []sharer, files reach) {
+	for _, s := range sharers {
+		c.Hint("%s: %v", label, s)
+	}
+	for _, f := range files {
+		if len(f.Holders) >= bus.MaxHolders {
+			c.Warn("%s is in %d releases or more; only the first %[2]d are listed, and this affects the later ones too", f.title(), bus.MaxHolders)
+		}
+	}
+}

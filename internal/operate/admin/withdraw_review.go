@@ -1,0 +1,66 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/client/query"
+)
+
+// reviewTime bounds the search for what a withdrawal affects: whoever withdraws is in a hurry.
+const reviewTime = 20 * time.Second
+
+// reviewRelease shows the files and the other releases that the withdrawal of a release stops, and
+// asks before it stops other releases. A failed search is only a warning, because nothing may keep
+// an admin from stopping a release.
+func (d *withdrawalDraft) reviewRelease(ctx context.Context, release attest.Digest) error {
+	if d.statement.OnlyRelease {
+		return nil
+	}
+	files, attempts, err := d.findCovered(ctx, release)
+	if errors.Is(err, query.ErrUnknown) {
+		return nil // the coordinator refuses the withdrawal, and the digest may be a file's
+	}
+	if err != nil {
+		d.Warn("this may stop more files and releases than are listed: %v", err)
+	}
+	d.others = slices.DeleteFunc(files.sharers(), func(s sharer) bool {
+		isSpared := d.statement.Role == attest.RolePublisher && s.Publisher != d.statement.By
+		return isSpared || slices.Contains(attempts, s.Release)
+	})
+	d.showFiles("this withdraws", files)
+	d.showSharers("this also stops", d.others, files)
+	if len(d.others) == 0 {
+		return nil
+	}
+	d.Hint("a later release with one of these files is stopped too; to spare the shared files, use --only-release, and have an admin withdraw each bad file with --only-file")
+	return d.confirm(ctx, "Stop the other releases too?")
+}
+
+// findCovered returns the files that the withdrawal of a release covers, and the attempts at its request.
+// After an error it returns what it has found.
+func (d *withdrawalDraft) findCovered(ctx context.Context, release attest.Digest) (files reach, attempts []attest.Digest, err error) {
+	ctx, cancel := context.WithTimeout(ctx, reviewTime)
+	defer cancel()
+	attempts, err = attemptsAt(ctx, d.conn, release)
+	if err != nil {
+		return nil, nil, err
+	}
+	err = files.addAttempts(ctx, d.conn, attempts)
+	return files, attempts, err
+}
+
+// reviewFile shows the releases that the withdrawal of a file stops, and asks if there are several.
+func (d *withdrawalDraft) reviewFile(ctx context.Context, file reachedFile) error {
+	files := reach{file}
+	sharers := files.sharers()
+	d.showFiles("this withdraws", files)
+	d.showSharers("this stops", sharers, files)
+	if len(sharers) <= 1 {
+		return nil
+	}
+	return d.confirm(ctx, "Stop all these releases?")
+}
