@@ -3,6 +3,7 @@ package monitor
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
@@ -91,7 +92,7 @@ func (a *auditor) examine(index int64, fact *translog.Fact) []Alarm {
 		return []Alarm{alarm(kind, cause, format, args...).at(index, release)}
 	}
 	if fact.Problem == "" {
-		return append(a.examineIndex(index, fact), a.announce(fact, about)...)
+		return slices.Concat(a.examineIndex(index, fact), a.examineSpellings(index, fact.Decision), a.announce(fact, about))
 	}
 	switch {
 	case a.overtaken(fact):

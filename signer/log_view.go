@@ -94,6 +94,10 @@ func (s *Signer) viewLog(v ledger.View, opening *attest.Envelope, artifacts atte
 			m.names = refusal(bus.KindDenied, "%w", err)
 			break
 		}
+		if err := v.CheckSpelling(id, a.Name, a.SHA256); err != nil {
+			m.names = refusal(bus.KindDenied, "%w", err)
+			break
+		}
 	}
 	switch err := stop.Release(v.Follower, id, attest.AgreedOf(artifacts), s.revoked); {
 	case err != nil:

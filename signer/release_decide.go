@@ -130,7 +130,7 @@ func (s *Signer) decide(c bus.DecideCase, log *logView) (*attest.Envelope, error
 	if err := cmp.Or(log.names, s.validForFiles(suite, at)); err != nil {
 		return nil, err
 	}
-	if err := s.pending.claim(suite.Name, k.Request.Source, c.Artifacts, at); err != nil {
+	if err := s.pending.claim(suite.Name, k.Request.Source, k.Request.Version, c.Artifacts, at); err != nil {
 		return nil, err
 	}
 	decision, err := attest.Decision{

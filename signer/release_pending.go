@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/pure/spelling"
 )
 
 const (
@@ -26,14 +27,17 @@ type pending struct {
 	last  attest.Time // of the last claim
 	sweep int         // number of names at which old ones are looked for
 	views int         // of the log, by which names may still be claimed
+
+	qualified map[spelling.Key][]string // the qualified names among names
 }
 
 type suiteName struct{ suite, name string }
 
 type claimed struct {
-	sha256 attest.Digest
-	source string
-	until  attest.Time
+	sha256  attest.Digest
+	source  string
+	version string // of the source
+	until   attest.Time
 }
 
 // decidedNames is the log.
@@ -52,6 +56,7 @@ func (p *pending) begin(log decidedNames) (end func()) {
 			_, logged := log.DecidedFile(n.suite, n.name)
 			return c.until <= p.last || logged && p.views == 0
 		})
+		p.sweepSpellings()
 		p.sweep = 2*len(p.names) + sweepEvery
 	}
 	p.views++
@@ -63,7 +68,7 @@ func (p *pending) begin(log decidedNames) (end func()) {
 }
 
 // claim takes the names of a release's artifacts, all or none.
-func (p *pending) claim(suite, source string, artifacts attest.Artifacts, at attest.Time) error {
+func (p *pending) claim(suite, source, version string, artifacts attest.Artifacts, at attest.Time) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, a := range artifacts {
@@ -72,10 +77,14 @@ func (p *pending) claim(suite, source string, artifacts attest.Artifacts, at att
 			return refusal(bus.KindNotReady, "the file name %s was decided a moment ago with other content or for another source; "+
 				"once that is in the log, or in %v at the latest, this can be judged", a.Name, pendingTime)
 		}
+		if err := p.checkSpelling(suite, spelling.File{Source: source, Version: version, Name: a.Name, SHA256: a.SHA256}, at); err != nil {
+			return err
+		}
 	}
 	p.last = at
 	for _, a := range artifacts {
-		p.names[suiteName{suite, a.Name}] = claimed{a.SHA256, source, at.Add(pendingTime)}
+		p.names[suiteName{suite, a.Name}] = claimed{a.SHA256, source, version, at.Add(pendingTime)}
+		p.noteSpelling(suite, source, a.Name)
 	}
 	return nil
 }

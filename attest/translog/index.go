@@ -46,6 +46,7 @@ type index struct {
 	exemptions []exemption                 // in the order of the log
 
 	approvals approvals
+	spellings spellings
 
 	revocations []RevocationFact // in the order of the log
 }
@@ -98,6 +99,7 @@ func newIndex() index {
 		indexes: map[indexName]*history{}, listed: map[attest.Digest]*indexed{}, exempt: map[attest.Digest]Exemption{},
 		shared: map[attest.Digest]attest.Digest512{}, attempts: map[attest.Digest]uint32{}, fileWithdrawals: map[attest.Digest][]withdrawal{},
 		approvals: newApprovals(),
+		spellings: newSpellings(),
 	}
 }
 
@@ -286,6 +288,7 @@ func (x *index) decided(at int64, fact *Fact) error {
 	for _, a := range d.Artifacts {
 		x.files = append(x.files, a.SHA256)
 		x.sha512s = append(x.sha512s, keyOfBytes(a.SHA512))
+		x.decidedSpelling(i, a.Name)
 		// A decision that was seen too late gives way to that of the next attempt.
 		if o, taken := x.names[suite][a.Name]; !taken || !x.counts(&x.releases[o.release]) {
 			x.names[suite][a.Name] = owner{uint32(len(x.files) - 1), r.source, i}

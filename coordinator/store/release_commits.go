@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/format/pep440"
+	"github.com/reprosign/reprosign/internal/pure/pep440"
 )
 
 // gitColumns returns the values of git_source and git_commit, which are empty for a request

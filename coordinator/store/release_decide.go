@@ -32,7 +32,7 @@ func (w *Writer) ClaimUndecided(ctx context.Context, limit int, lease time.Durat
 		}
 		attest.SortDigests(ids)
 		if out, err = loadUndecided(ctx, tx, ids); err == nil {
-			out, err = endWithdrawn(ctx, tx, out)
+			out, err = endBlocked(ctx, tx, out)
 		}
 		return len(out) > 0, err
 	})

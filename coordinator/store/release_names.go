@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -154,6 +155,18 @@ func (r *reservation) problems(ctx context.Context, tx pgx.Tx, owners map[fileNa
 		if known, ok := problems[w.release]; !ok || p.bound && !known.bound {
 			problems[w.release] = p
 		}
+	}
+	blocked, err := r.blocked(ctx, tx)
+	maps.Copy(problems, blocked)
+	return problems, err
+}
+
+// blocked returns the problems that a release can get even while it holds its names: a file is
+// withdrawn, or decided under another spelling of its name.
+func (r *reservation) blocked(ctx context.Context, tx pgx.Tx) (map[attest.Digest]problem, error) {
+	problems, err := r.misspelt(ctx, tx)
+	if err != nil {
+		return nil, err
 	}
 	withdrawn, err := r.coveredFiles(ctx, tx)
 	for _, c := range withdrawn {

@@ -52,26 +52,22 @@ func (r *reservation) coveredFiles(ctx context.Context, tx pgx.Tx) ([]covered, e
 	return collect(rows, err, scanCovered)
 }
 
-// endWithdrawn ends releases that closed before a file of theirs was withdrawn, and
-// returns the others: a signer would refuse them until their deadline.
-func endWithdrawn(ctx context.Context, tx pgx.Tx, closed []coordinator.Undecided) ([]coordinator.Undecided, error) {
+// endBlocked ends releases that closed before a file of theirs was withdrawn, or decided under another
+// spelling. It returns the others: a signer would refuse them until their deadline.
+func endBlocked(ctx context.Context, tx pgx.Tx, closed []coordinator.Undecided) ([]coordinator.Undecided, error) {
 	r := &reservation{}
 	for _, u := range closed {
 		r.add(u.Release, u.Suite, "", attest.Recipe{}, u.Artifacts)
 	}
-	found, err := r.coveredFiles(ctx, tx)
-	if err != nil || len(found) == 0 {
+	problems, err := r.blocked(ctx, tx)
+	if err != nil || len(problems) == 0 {
 		return closed, err
-	}
-	why := make(map[attest.Digest]covered, len(found))
-	for _, c := range found {
-		why[c.release] = c
 	}
 	var left []coordinator.Undecided
 	var ended transitions
 	for _, u := range closed {
-		if c, withdrawn := why[u.Release]; withdrawn {
-			ended = append(ended, move{release: u.Release, Transition: c.problem().transition(0)})
+		if p, blocked := problems[u.Release]; blocked {
+			ended = append(ended, move{release: u.Release, Transition: p.transition(0)})
 		} else {
 			left = append(left, u)
 		}

@@ -106,6 +106,15 @@ func Short(name string) string {
 	return short
 }
 
+// Architecture returns the architecture in a qualified name, by Debian's name for it. For any other
+// name it returns "".
+func Architecture(name string) string {
+	if !IsQualified(name) {
+		return ""
+	}
+	return packaging.Architecture(strings.Split(name, separator)[2])
+}
+
 // IsQualified reports whether a name has the form of a qualified one, which no build may give a file.
 func IsQualified(name string) bool { return Short(name) != name }
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprosign/reprosign/internal/format/pep440"
+	"github.com/reprosign/reprosign/internal/pure/pep440"
 )
 
 // versionStarts find the version in an element of a tag. The first one that matches counts, so

@@ -12,8 +12,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprosign/reprosign/internal/format/pep440"
 	"github.com/reprosign/reprosign/internal/pure/decompress"
+	"github.com/reprosign/reprosign/internal/pure/pep440"
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 

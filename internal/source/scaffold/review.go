@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/reprosign/reprosign/internal/format/pep440"
+	"github.com/reprosign/reprosign/internal/pure/pep440"
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 

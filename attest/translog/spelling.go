@@ -1,0 +1,100 @@
+package translog
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/pure/spelling"
+)
+
+// spellings holds what the index needs beside its names to find the spellings of a name.
+type spellings struct {
+	qualified map[spelling.Key][]string
+	// repeated has all releases of each name that was decided more than once. They can be of
+	// several versions, if the file did not change.
+	repeated map[suiteName][]uint32
+}
+
+type suiteName struct{ suite, name string }
+
+func newSpellings() spellings {
+	return spellings{qualified: map[spelling.Key][]string{}, repeated: map[suiteName][]uint32{}}
+}
+
+// CheckSpelling returns [ErrNameContent] if a file of a release has other content in the log under
+// another spelling of its name (docs/spec/git-backend.md, "Names"). It returns nil for a release
+// that is not in the log.
+//
+// Ask it beside [Follower.CheckName] before deciding and signing. A decision in the log stays valid
+// whatever it says, because earlier signers did not compare spellings. For the same reason it
+// accepts a name that is signed already in the release's version.
+func (f *Follower) CheckSpelling(release attest.Digest, name string, sha256 attest.Digest) error {
+	x := &f.index
+	i, known := x.byID[release]
+	if !known {
+		return nil
+	}
+	r := &x.releases[i]
+	suite := x.words[r.suite]
+	file := x.fileOf(r, name, sha256)
+	qualified := x.spellings.qualified[spelling.KeyOf(suite, file.Source, name)]
+	for _, otherName := range append(slices.Clone(qualified), outputname.Short(name)) {
+		o, taken := x.names[suite][otherName]
+		if !taken {
+			continue
+		}
+		for _, holder := range x.holdersOf(suite, otherName) {
+			if file.Contradicts(x.fileOf(holder, otherName, x.files[o.file])) && !x.prevails(suite, file, holder) {
+				return fmt.Errorf("%v %w, under the name %s (log entry %d); publish it under another name or version", file, ErrNameContent, otherName, holder.decided)
+			}
+		}
+	}
+	return nil
+}
+
+// prevails reports whether a file may be signed although a rival release has decided other content
+// for it: the file is signed already, or it was decided first and the rival is not signed.
+func (x *index) prevails(suite string, file spelling.File, rival *entryRelease) bool {
+	return slices.ContainsFunc(x.holdersOf(suite, file.Name), func(r *entryRelease) bool {
+		if !file.IsOfSameVersion(x.fileOf(r, file.Name, file.SHA256)) {
+			return false
+		}
+		return r.signed || r.decided < rival.decided && !rival.signed
+	})
+}
+
+func (x *index) fileOf(r *entryRelease, name string, sha256 attest.Digest) spelling.File {
+	return spelling.File{Source: x.words[r.source], Version: x.words[r.sourceVersion], Name: name, SHA256: sha256}
+}
+
+// holdersOf returns the releases that have decided a name.
+func (x *index) holdersOf(suite, name string) (holders []*entryRelease) {
+	for _, i := range x.spellings.repeated[suiteName{suite, name}] {
+		holders = append(holders, &x.releases[i])
+	}
+	if o, taken := x.names[suite][name]; taken && holders == nil {
+		holders = append(holders, &x.releases[o.release])
+	}
+	return holders
+}
+
+// decidedSpelling notes that a release has decided a name. Call it before the name gets its owner.
+func (x *index) decidedSpelling(release uint32, name string) {
+	r := &x.releases[release]
+	suite := x.words[r.suite]
+	if o, taken := x.names[suite][name]; taken {
+		key := suiteName{suite, name}
+		holders := x.spellings.repeated[key]
+		if holders == nil {
+			holders = []uint32{o.release}
+		}
+		x.spellings.repeated[key] = append(holders, release)
+		return
+	}
+	if outputname.IsQualified(name) {
+		key := spelling.KeyOf(suite, x.words[r.source], name)
+		x.spellings.qualified[key] = append(x.spellings.qualified[key], name)
+	}
+}

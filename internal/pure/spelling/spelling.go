@@ -1,0 +1,56 @@
+// Package spelling finds the names in a suite that users take for one file
+// (docs/spec/git-backend.md, "Names").
+//
+// Users see only the short name of a file. So tool.bin and hello@1.0@amd64@tool.bin are one file to
+// them if both come from hello 1.0, and the two names must not stand for different contents.
+package spelling
+
+import (
+	"fmt"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/pure/pep440"
+)
+
+// File is a file of a release.
+type File struct {
+	Source, Version string // of the request
+	Name            string // as it is decided, so perhaps qualified
+	SHA256          attest.Digest
+}
+
+// Contradicts reports whether two files of a suite have different contents under two spellings of
+// one name. A name that is not qualified counts for every architecture, as it does in the suite.
+func (f File) Contradicts(other File) bool {
+	if f.Name == other.Name || f.SHA256 == other.SHA256 {
+		return false
+	}
+	if outputname.Short(f.Name) != outputname.Short(other.Name) {
+		return false
+	}
+	mine, theirs := outputname.Architecture(f.Name), outputname.Architecture(other.Name)
+	if mine != "" && theirs != "" && mine != theirs {
+		return false
+	}
+	return f.IsOfSameVersion(other)
+}
+
+// IsOfSameVersion reports whether two files are of one version of one source, however these are spelt.
+func (f File) IsOfSameVersion(other File) bool {
+	return policy.NormalName(f.Source) == policy.NormalName(other.Source) && pep440.Equal(f.Version, other.Version)
+}
+
+// String names the file for people.
+func (f File) String() string {
+	return fmt.Sprintf("the file %s of %s %s", outputname.Short(f.Name), f.Source, f.Version)
+}
+
+// Key is the same for all spellings of a name. Other files can have it too.
+type Key struct{ suite, source, short string }
+
+// KeyOf returns the key of a name that a source has in a suite.
+func KeyOf(suite, source, name string) Key {
+	return Key{suite, policy.NormalName(source), outputname.Short(name)}
+}

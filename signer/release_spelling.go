@@ -1,0 +1,49 @@
+package signer
+
+import (
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/pure/spelling"
+)
+
+// checkSpelling refuses a file that has other content in a pending decision, under another spelling
+// of its name. The caller holds the lock.
+func (p *pending) checkSpelling(suite string, file spelling.File, at attest.Time) error {
+	qualified := p.qualified[spelling.KeyOf(suite, file.Source, file.Name)]
+	for _, name := range append(slices.Clone(qualified), outputname.Short(file.Name)) {
+		c, taken := p.names[suiteName{suite, name}]
+		if !taken || c.until <= at {
+			continue
+		}
+		if file.Contradicts(spelling.File{Source: c.source, Version: c.version, Name: name, SHA256: c.sha256}) {
+			return refusal(bus.KindNotReady, "%v was decided a moment ago with other content, under the name %s; "+
+				"once that is in the log, or in %v at the latest, this can be judged", file, name, pendingTime)
+		}
+	}
+	return nil
+}
+
+// noteSpelling lets checkSpelling find a pending name, if it is qualified. The caller holds the lock.
+func (p *pending) noteSpelling(suite, source, name string) {
+	if !outputname.IsQualified(name) {
+		return
+	}
+	if p.qualified == nil {
+		p.qualified = map[spelling.Key][]string{}
+	}
+	key := spelling.KeyOf(suite, source, name)
+	if !slices.Contains(p.qualified[key], name) {
+		p.qualified[key] = append(p.qualified[key], name)
+	}
+}
+
+// sweepSpellings forgets the spellings of names that are no longer pending. The caller holds the lock.
+func (p *pending) sweepSpellings() {
+	clear(p.qualified)
+	for n, c := range p.names {
+		p.noteSpelling(n.suite, c.source, n.name)
+	}
+}
