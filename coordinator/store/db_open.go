@@ -202,5 +202,7 @@ func (s *settings) session() string {
 	for i, name := range set {
 		calls[i] = fmt.Sprintf("set_config('%s', '%s', false)", name[0], name[1])
 	}
+	// This is for migrations, and for statements outside of a transaction.
+	calls = append(calls, "set_config('synchronous_commit', "+safeCommit+", false)")
 	return "SELECT " + strings.Join(calls, ", ")
 }

@@ -10,15 +10,20 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// awaitStandby makes the commit of its transaction wait for the synchronous standbys, if there
-// are any. They then have all that this server has shown before.
+// safeCommit is the value of synchronous_commit with which neither a crash nor a failover loses a
+// commit, whatever the server's default is. Only remote_apply is stronger than on, so it stays.
+// Setting NULL returns the default, also after [Writer.mark] has set another value.
+const safeCommit = `CASE set_config('synchronous_commit', NULL, true) WHEN 'remote_apply' THEN 'remote_apply' ELSE 'on' END`
+
+// awaitStandby makes the commit of its transaction wait for the disk, and for the synchronous
+// standbys if there are any. They then have all that this server has shown before.
 //
 // A row can be visible and not replicated: PostgreSQL shows it when the wait of its commit is
 // cancelled, and after a restart. Only a transaction that has written waits, so this one writes an
-// empty message to the write-ahead log, which locks nothing. NULL undoes what [Writer.mark] sets.
+// empty message to the write-ahead log, which locks nothing.
 const awaitStandby = `
-	SELECT set_config('synchronous_commit', NULL, true), pg_logical_emit_message(true, 'reprosign', ''::text)
-	 WHERE current_setting('synchronous_standby_names') <> ''`
+	SELECT set_config('synchronous_commit', ` + safeCommit + `, true),
+	       CASE WHEN current_setting('synchronous_standby_names') <> '' THEN pg_logical_emit_message(true, 'reprosign', ''::text) END`
 
 var errNotReplicated = fmt.Errorf("%w: the synchronous standby has not confirmed the commit; check pg_stat_replication", coordinator.ErrUnavailable)
 

@@ -56,8 +56,9 @@ func probeServer(ctx context.Context, config *pgx.ConnConfig) health.Server {
 		s.Certificate = health.FirstToEnd(secured.ConnectionState())
 	}
 	var hasStandby bool // without one, a timeout below would be blamed on it
-	s.Err = conn.QueryRow(ctx, `SELECT current_setting('transaction_read_only') = 'off', current_setting('synchronous_standby_names') <> ''`).
-		Scan(&s.Primary, &hasStandby)
+	s.Err = conn.QueryRow(ctx, `
+		SELECT current_setting('transaction_read_only') = 'off', current_setting('synchronous_standby_names') <> '',
+		       current_setting('fsync') = 'off'`).Scan(&s.Primary, &hasStandby, &s.NoFsync)
 	if !s.Primary || !hasStandby {
 		return s
 	}

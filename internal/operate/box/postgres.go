@@ -227,7 +227,8 @@ func (p *Postgres) run(ctx context.Context) error {
 	if p.durable {
 		args = append(args, tuning...)
 	} else {
-		args = append(args, "-c", "fsync=off", "-c", "synchronous_commit=off", "-c", "full_page_writes=off")
+		// fsync stays on, because coordinators report a server without it. In memory it costs nothing.
+		args = append(args, "-c", "synchronous_commit=off", "-c", "full_page_writes=off")
 	}
 	cmd := p.as.command(p.dir, p.programs.postgres, args...)
 	cmd.ExtraFiles = []*os.File{p.lock} // see lockName

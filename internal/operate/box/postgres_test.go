@@ -71,7 +71,7 @@ func query(t *testing.T, pg *box.Postgres, db, sql string) string {
 func TestThrowAwayClusterLeavesNothingBehind(t *testing.T) {
 	t.Parallel()
 	pg := start(t, box.PostgresOptions{})
-	if got := query(t, pg, "postgres", "SHOW fsync; SHOW synchronous_commit; SHOW listen_addresses"); got != "off\noff\n" {
+	if got := query(t, pg, "postgres", "SHOW fsync; SHOW synchronous_commit; SHOW listen_addresses"); got != "on\noff\n" {
 		t.Errorf("settings: got %q", got)
 	}
 	dir := query(t, pg, "postgres", "SHOW unix_socket_directories")

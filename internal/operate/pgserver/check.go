@@ -84,13 +84,17 @@ func (a Admin) HasTables(ctx context.Context) (found bool, err error) {
 	return found, err
 }
 
-// LosesCommits reports whether the address names standbys, and the server waits for none.
-func (a Admin) LosesCommits(ctx context.Context) (loses bool, err error) {
-	if len(a.Address.servers()) == 1 {
-		return false, nil
-	}
+// Risks are the settings with which a server can lose commits. Coordinators cannot override them,
+// as they do with synchronous_commit.
+type Risks struct {
+	NoFsync   bool // a crash of the machine can lose commits
+	NoStandby bool // a failover can, because no standby is synchronous
+}
+
+// Risks asks the server that accepts writes.
+func (a Admin) Risks(ctx context.Context) (r Risks, err error) {
 	err = a.at(a.firstDatabase).session(ctx, func(ctx context.Context, conn *pgx.Conn) error {
-		return conn.QueryRow(ctx, `SELECT current_setting('synchronous_standby_names') = '' OR current_setting('synchronous_commit') IN ('off', 'local')`).Scan(&loses)
+		return conn.QueryRow(ctx, `SELECT current_setting('fsync') = 'off', current_setting('synchronous_standby_names') = ''`).Scan(&r.NoFsync, &r.NoStandby)
 	})
-	return loses, err
+	return r, err
 }

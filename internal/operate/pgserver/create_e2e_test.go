@@ -82,7 +82,9 @@ func (m managed) testCreate(t *testing.T) {
 	testkit.Check(t, m.admin.Check(ctx, ours))
 	testkit.Check(t, m.admin.Create(ctx, ours))
 	testkit.Check(t, m.admin.Address.CheckLogins(ctx, nil, ours))
-	if !testkit.Must(m.admin.LosesCommits(ctx)) {
-		t.Error("two hosts without a synchronous standby are not noticed")
+	if got := testkit.Must(m.admin.Risks(ctx)); got != (Risks{NoStandby: true}) {
+		t.Errorf("without a synchronous standby: got %+v", got)
 	}
+	m.query(t, "postgres", "ALTER SYSTEM SET fsync = off; SELECT pg_reload_conf()")
+	testkit.Eventually(t, "fsync = off to be noticed", func() bool { return testkit.Must(m.admin.Risks(ctx)).NoFsync })
 }

@@ -66,9 +66,12 @@ func (i Installer) planServers(ctx context.Context, in *Installation, o InitOpti
 	if in.access, err = in.planDatabase(ctx, o.admin); err != nil {
 		return err
 	}
-	loses, err := o.admin.LosesCommits(ctx)
-	if loses {
-		i.Warn("PostgreSQL waits for no standby, so a failover can lose entries and end the log; set synchronous_standby_names, and synchronous_commit = on")
+	risks, err := o.admin.Risks(ctx)
+	if risks.NoFsync {
+		i.Warn("PostgreSQL runs with fsync = off, so a crash of its machine can lose entries and end the log; set fsync = on")
+	}
+	if risks.NoStandby { // One name may stand for a whole cluster.
+		i.Warn("PostgreSQL waits for no standby, so a failover can lose entries and end the log; if it has standbys, set synchronous_standby_names")
 	}
 	return err
 }

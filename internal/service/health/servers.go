@@ -25,6 +25,7 @@ type Server struct {
 	Empty       bool // it runs, but does not have our database
 	Primary     bool // it accepts writes
 	Unconfirmed bool // its commits wait for a synchronous standby
+	NoFsync     bool // it does not write its commits through to the disk
 }
 
 // Works reports whether the server could be used.
@@ -147,6 +148,12 @@ func OfServers(role Role, servers []Server, now time.Time) []Finding {
 			f.Text = what + " is unavailable"
 			f.Detail = fmt.Sprintf("%s: %v", s.Host, s.Err)
 			f.Advice = "check its machine, its service and the network"
+		}
+		if s.Works() && s.NoFsync {
+			f.Level = Warning
+			f.Text = what + " runs with fsync = off"
+			f.Detail = s.Host
+			f.Advice = "set fsync = on, reload PostgreSQL and run sync there; otherwise a crash of its machine can lose entries and end the log"
 		}
 		findings = append(findings, f)
 		if s.Certificate != nil {
