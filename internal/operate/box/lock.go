@@ -78,7 +78,21 @@ func lockFile(file *os.File) error {
 	return nil
 }
 
-// awaitLock takes the lock, waiting for a dying predecessor.
+// lockUpgrade locks the cluster directory itself. The owner holds this lock while pg_upgrade runs.
+// No child inherits it, so unlike the lock file it is free as soon as the owner is dead.
+func lockUpgrade(dir string, how int) (*os.File, error) {
+	file, err := os.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	if err := syscall.Flock(int(file.Fd()), how); err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return file, nil
+}
+
+// awaitLock takes the lock, waiting for a dying predecessor. It stops the servers that a
+// predecessor has left in the middle of an upgrade.
 func awaitLock(ctx context.Context, dir string) (*os.File, error) {
 	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
@@ -86,6 +100,9 @@ func awaitLock(ctx context.Context, dir string) (*os.File, error) {
 		file, err := lockDir(dir)
 		if !errors.Is(err, errLocked) {
 			return file, err
+		}
+		if err := stopAbandonedUpgrade(dir); err != nil {
+			return nil, err
 		}
 		if retry.Sleep(ctx, pollInterval) != nil {
 			return nil, fmt.Errorf("locking %s: %w; stop that process or choose another directory", dir, err)

@@ -64,6 +64,11 @@ func (p *Postgres) upgrade(ctx context.Context, newer programs) error {
 
 // copyInto fills the unfinished cluster of a newer version with the data.
 func (p *Postgres) copyInto(ctx context.Context, newer programs) error {
+	upgrading, err := lockUpgrade(p.dir, unix.LOCK_EX)
+	if err != nil {
+		return fmt.Errorf("locking %s for the upgrade: %w", p.dir, err)
+	}
+	defer upgrading.Close()
 	cmd := p.as.command(p.unfinished(), filepath.Join(newer.dir, "pg_upgrade"),
 		"--old-bindir", p.programs.dir, "--new-bindir", newer.dir, "--old-datadir", p.data(), "--new-datadir", p.unfinished(),
 		"--username", superuser, "--socketdir", p.dir)
