@@ -91,6 +91,7 @@ type Device struct {
 	typed     string            // the operator's passphrase, if it is in no file
 	typedNext string            // the one that it is to get then
 	accepted  map[string]string // by user: the passphrase with which an administrator has logged in
+	exposure  exposure          // zero unless Prepare was called
 }
 
 // Open prepares access to the device of a signer. It sends nothing, and reads no secret.

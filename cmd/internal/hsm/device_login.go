@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -71,6 +72,7 @@ func (d *Device) logIn(ctx context.Context, user string, kind Kind) (*nethsm.Adm
 	if err != nil {
 		return nil, err
 	}
+	list = slices.Concat(list, d.exposure.Former[kind])
 	var c *nethsm.Admin
 	accepted, err := tryEach(ctx, list, key.ErrUnauthorized, func(passphrase string) (err error) {
 		if c, err = d.client(user, passphrase); err == nil {

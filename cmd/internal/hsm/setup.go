@@ -41,7 +41,14 @@ func (d *Device) Setup(ctx context.Context, o SetupOptions) error {
 }
 
 // Prepare is [Device.Setup] for a caller that adds the keys itself, and then calls [Device.Finish].
+// If another address or TLS key has answered an earlier call, the device gets new passphrases.
 func (d *Device) Prepare(ctx context.Context) error {
+	if err := d.Lock(ctx); err != nil {
+		return err
+	}
+	if err := d.renewIfExposed(ctx); err != nil {
+		return err
+	}
 	left, err := d.apply(ctx, SetupOptions{UsersOnly: true})
 	if err != nil {
 		return err

@@ -86,7 +86,8 @@ func (s *survey) run(ctx context.Context) error {
 // comparisons are the steps that follow [survey.identity], in their order.
 func (s *survey) comparisons() []func(context.Context) error {
 	return []func(context.Context) error{
-		s.sealing, s.removals, s.namespaceAndOperator, s.clock, s.boot, s.backupUser, s.generation, s.tagsAndKeys, s.retirements,
+		s.sealing, s.removals, s.unfinishedNamespace, s.namespaceAndOperator, s.formerPassphrases,
+		s.clock, s.boot, s.backupUser, s.generation, s.tagsAndKeys, s.retirements,
 	}
 }
 

@@ -164,7 +164,7 @@ func (s *survey) operatorLogin(ctx context.Context) error {
 		return s.checkRole(ctx, s.Wanted.Operator, nethsm.Operator)
 	case !errors.Is(err, key.ErrUnauthorized):
 		return err
-	case s.Restored || s.access.NewSignerPassphrase:
+	case s.Restored || s.access.NewSignerPassphrase || s.exposure.Renewed:
 		s.change(refused, "give "+s.Wanted.Operator+" the signer's passphrase", func(ctx context.Context) error { return s.setOperator(ctx, current) })
 	default:
 		// The file may be outdated, and a running signer have the right one: replacing that would stop it.

@@ -140,7 +140,7 @@ func (d *Device) replacePassphrase(ctx context.Context, kind Kind, set func(ctx 
 	if err != nil {
 		return err
 	}
-	list, next := v.all(kind), v.Generations[0][kind]
+	list, next := append(v.all(kind), d.exposure.Former[kind]...), v.Generations[0][kind]
 	if kind == Backup {
 		list = slices.Insert(list, 1, "") // the device may have none
 	}
