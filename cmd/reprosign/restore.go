@@ -36,6 +36,9 @@ files. Without that flag, and on a machine without a coordinator, the files come
 Name the newest trust file with --trust: otherwise policy changes since the backup are lost. With --evidence the command
 lists what was signed since, and the signer refuses another content for these names.
 
+--trust also verifies the signature of the backup; for a rebuilder or a publisher, add --signed-by. If an unverified backup
+can run commands, as drop-ins of systemd can, the command shows them, and requires --accept-unverified.
+
 --in-place takes no FILE. It starts a next log in a stopped installation: after an old copy of its files or database was put back
 ("log forked"), after a failed move, or when the admins have signed the draft. On a signer's own machine, it confirms
 the next log of the policy in --trust.
@@ -67,8 +70,10 @@ the next log of the policy in --trust.
 	flags := cmd.Flags()
 	flags.StringArrayVarP(&o.Identities, "identity", "i", nil, "file of mode 0600 with the age identity, or /dev/stdin; may be given several times")
 	flags.StringArrayVar(&o.Keys, "key", nil, "file with the key of an admin, for the next policy; may be given several times")
-	flags.StringArrayVar(&o.Trust, "trust", nil, "trust file or policy that may be newer than the backup; may be given several times")
+	flags.StringArrayVar(&o.Trust, "trust", nil, "trust file or policy that verifies the backup, and may be newer; may be given several times")
 	flags.StringArrayVar(&o.Evidence, "evidence", nil, "published repository, directory with evidence, or evidence file; may be given several times")
+	flags.StringVar(&o.SignedBy, "signed-by", "", "name of the machine's party in the policy; refuse a backup that it has not signed")
+	flags.StringVar(&o.AcceptUnverified, "accept-unverified", "", "digest that the command has printed, to confirm a backup that it cannot verify")
 	flags.StringVar(&o.Database, "database", "", "file with the connection string of a PostgreSQL superuser, as for init; with --in-place, of the server that has the recovered copy")
 	flags.StringVar(&o.Dir, "dir", "", "directory for everything (default /etc/reprosign and systemd services for root, otherwise ./reprosign)")
 	flags.BoolVar(&o.DryRun, "dry-run", false, "check the backup and this machine, and change nothing")
@@ -76,6 +81,9 @@ the next log of the policy in --trust.
 	flags.BoolVar(&prepare, "prepare", false, "print the ticket for reprosign backup --move-to")
 	for _, other := range []string{"in-place", "identity", "key", "trust", "evidence", "dry-run"} {
 		cmd.MarkFlagsMutuallyExclusive("prepare", other)
+	}
+	for _, check := range []string{"signed-by", "accept-unverified"} {
+		cmd.MarkFlagsMutuallyExclusive(check, "prepare", "in-place")
 	}
 	console.OutputFlag(cmd, &output, "text", "json")
 	return cmd

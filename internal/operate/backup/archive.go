@@ -3,8 +3,10 @@ package backup
 import (
 	"archive/tar"
 	"bytes"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"hash"
 	"io"
 	"io/fs"
 	"path/filepath"
@@ -59,6 +61,10 @@ type manifest struct {
 	MoveTo   string             `json:"moveTo,omitzero"` // the ticket, as an age recipient
 	// Units were enabled. Without any, the backup has no drop-ins either.
 	Units []string `json:"units,omitempty"`
+
+	// These are found out when the archive is read.
+	digest   attest.Digest      // of the whole archive
+	signedBy attest.VerifierKey // zero if it has no signature
 }
 
 // archiveWriter writes the files of a backup.
@@ -144,6 +150,7 @@ func splitName(name string) (area, path string, err error) {
 // a file. It yields no links, and no more bytes than the archive has.
 type archiveReader struct {
 	source io.Reader
+	hash   hash.Hash // of what tar has read, which never reads ahead
 	tar    *tar.Reader
 	header *tar.Header // of the current file
 	pieces int
@@ -152,7 +159,8 @@ type archiveReader struct {
 // readArchive passes the dump, if there is one, and each other file to a function, which need not
 // read it. The archive is complete only if the error is nil.
 func readArchive(source io.Reader, database func(dump io.Reader) error, file func(entry) error) (manifest, error) {
-	r := &archiveReader{source: source, tar: tar.NewReader(source)}
+	r := &archiveReader{source: source, hash: sha256.New()}
+	r.tar = tar.NewReader(io.TeeReader(source, r.hash))
 	if err := r.next(); err != nil {
 		return manifest{}, err
 	}
@@ -229,8 +237,8 @@ func (r *archiveReader) manifest() (m manifest, err error) {
 	if _, err := r.tar.Next(); !errors.Is(err, io.EOF) {
 		return m, fmt.Errorf("%w: it does not end after %s", errDamaged, manifestName)
 	}
-	// age verifies the end of the file only when that is read.
-	if _, err := io.Copy(io.Discard, r.source); err != nil {
+	m.digest = attest.Digest(r.hash.Sum(nil))
+	if m.signedBy, err = readSignature(r.source, m.digest); err != nil {
 		return m, fmt.Errorf("%w: %w", errDamaged, err)
 	}
 	return m, nil

@@ -3,6 +3,7 @@ package backup
 import (
 	"archive/tar"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +18,7 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/durable"
@@ -163,7 +165,8 @@ func (b *writer) encrypt(ctx context.Context, file io.Writer, recipients []age.R
 	if err != nil {
 		return err
 	}
-	archive := archiveWriter{tar: tar.NewWriter(encrypted), now: b.manifest.Time}
+	digest := sha256.New()
+	archive := archiveWriter{tar: tar.NewWriter(io.MultiWriter(encrypted, digest)), now: b.manifest.Time}
 	if info, err := os.Lstat(filepath.Join(b.in.Data.Signer, promisesName)); err == nil {
 		b.promised = info.Size()
 	} else if !errors.Is(err, fs.ErrNotExist) {
@@ -184,6 +187,9 @@ func (b *writer) encrypt(ctx context.Context, file io.Writer, recipients []age.R
 		}
 	}
 	if err := archive.finish(b.manifest); err != nil {
+		return err
+	}
+	if err := b.sign(encrypted, attest.Digest(digest.Sum(nil))); err != nil {
 		return err
 	}
 	return encrypted.Close()

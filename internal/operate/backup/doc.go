@@ -37,7 +37,10 @@
 //	systemd/…     drop-ins of our units
 //	backup.json   what the backup is
 //
-// They are read in this order. Keys and statements are stored before the database
+// After the end of the archive comes the signature of its SHA-256, as JSON. The machine's most trusted
+// party makes it, with the key that the policy names. age does not say who has encrypted a file.
+//
+// The files are read in this order. Keys and statements are stored before the database
 // refers to them, and keys before the settings do. So the later parts have everything that the
 // earlier ones need, although the installation keeps running. The backup of the HSM is chosen
 // first, because its passphrases are sealed before the device gets them.

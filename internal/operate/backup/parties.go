@@ -43,13 +43,15 @@ func renameOfSigner(in setup.Existing, from, to string) error {
 	return osfile.IgnoreMissing(os.Rename(filepath.Join(in.Data.Signer, from), filepath.Join(in.Data.Signer, to)))
 }
 
+const onlyForSigners = "--evidence, and --trust with --in-place, are for the machine of a coordinator or a signer"
+
 // checkWithoutCoordinator refuses options that would have no effect on such a machine.
 func (o RestoreOptions) checkWithoutCoordinator(in setup.Existing) error {
 	if o.Database != "" || len(o.Keys) > 0 {
 		return failure.Usagef("--database and --key are for a coordinator's machine")
 	}
-	if len(o.Trust)+len(o.Evidence) > 0 && !in.RunsSigner() {
-		return failure.Usagef("--trust and --evidence are for the machine of a coordinator or a signer")
+	if len(o.Evidence) > 0 && !in.RunsSigner() {
+		return failure.Usagef(onlyForSigners)
 	}
 	for _, file := range o.Trust {
 		if _, err := config.LoadPolicy(file); err != nil {
@@ -64,6 +66,9 @@ func (o RestoreOptions) repairParty(ctx context.Context, r *Restored) (err error
 	in := r.Existing
 	if err := o.checkWithoutCoordinator(in); err != nil {
 		return err
+	}
+	if len(o.Trust) > 0 && !in.RunsSigner() {
+		return failure.Usagef(onlyForSigners)
 	}
 	blocked := checkBlocked(in) != nil
 	if !blocked && len(o.Trust) == 0 {
@@ -93,7 +98,7 @@ func (o RestoreOptions) repairParty(ctx context.Context, r *Restored) (err error
 // tellSigner confirms the next log in the trust files, if there is one, and returns its origin. The
 // signer's copy of the log stays, so that a second call lets no coordinator hide entries.
 func (o RestoreOptions) tellSigner(in setup.Existing) (origin string, _ error) {
-	if len(o.Trust)+len(o.Evidence) == 0 {
+	if len(o.Trust)+len(o.Evidence) == 0 || !in.RunsSigner() {
 		return "", nil
 	}
 	chain, err := config.LoadPolicy(in.Pinned)

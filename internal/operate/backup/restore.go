@@ -22,7 +22,7 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// maxSettings is the largest size of all settings files of a machine, in bytes, with their names.
+// maxSettings is the largest size of all settings files and drop-ins of a machine, in bytes, with their names.
 const maxSettings = 16 << 20
 
 // RestoreOptions say what [Restore] and [RestoreInPlace] do.
@@ -35,6 +35,11 @@ type RestoreOptions struct {
 	// Database is a file with the connection string of a PostgreSQL server's admin. [Restore] loads
 	// the backup's database there, and [RestoreInPlace] finds a recovered copy there.
 	Database string
+	// SignedBy is the name of a party in the policy. If it is set, [Restore] takes only a backup
+	// that this party has signed.
+	SignedBy string
+	// AcceptUnverified is the digest that [Restore] has asked for, to confirm a backup that it cannot verify.
+	AcceptUnverified string
 	// DryRun checks the backup and the options, and changes nothing.
 	DryRun bool
 	// Hint gets the step that begins, and Warn what could not be found out. Both are required.
@@ -98,7 +103,9 @@ type restore struct {
 
 	file       *os.File
 	identities []age.Identity
+	chunks     []attest.Digest // see [steadyReader]
 	manifest   manifest
+	kept       keptFiles
 	policies   *policy.Chain
 	logKey     attest.VerifierKey // when the backup was made
 	progress   progress
@@ -149,6 +156,9 @@ func (r *restore) check(ctx context.Context) error {
 		return err
 	}
 	if err := r.checkPlace(ctx, slices.Collect(maps.Keys(texts))); err != nil {
+		return err
+	}
+	if err := r.checkAuthor(); err != nil {
 		return err
 	}
 	return r.checkDatabase(ctx)
@@ -223,20 +233,13 @@ func (r *restore) readIdentities(place setup.Place) (string, error) {
 
 // verify reads the backup without storing it, and returns its settings files by their names.
 func (r *restore) verify(ctx context.Context) (texts map[string][]byte, err error) {
-	texts = map[string][]byte{}
-	room := maxSettings
 	r.Hint("checking the backup")
 	device := hsmbackup.Copies{}
 	r.manifest, err = r.read(ctx, skipDump, func(e entry) (err error) {
-		switch {
-		case e.area == settingsArea && setup.IsSettings(e.path):
-			texts[e.path], err = io.ReadAll(io.LimitReader(e.content, int64(room)))
-			if room -= len(e.path) + len(texts[e.path]); room < 0 {
-				err = fmt.Errorf("its settings have more than %d bytes", maxSettings)
-			}
-		case e.area == unitsArea: // it can run commands as root
-			r.Hint("it has the systemd file %s", e.path)
-		case e.area == deviceArea:
+		switch e.area {
+		case settingsArea, unitsArea:
+			err = r.kept.add(e)
+		case deviceArea:
 			err = device.Add(e.path, e.content)
 		}
 		if err != nil {
@@ -250,7 +253,7 @@ func (r *restore) verify(ctx context.Context) (texts map[string][]byte, err erro
 	if err := device.Check(); err != nil { // the rest is of use as long as the HSM works
 		r.Warn("the HSM cannot be restored from this backup: %v; run reprosign hsm backup while the HSM works, or use an earlier backup", err)
 	}
-	return texts, nil
+	return r.kept.settings(), nil
 }
 
 func (r *restore) read(ctx context.Context, database func(io.Reader) error, file func(entry) error) (manifest, error) {
@@ -260,7 +263,7 @@ func (r *restore) read(ctx context.Context, database func(io.Reader) error, file
 	}
 	stop := context.AfterFunc(ctx, func() { _ = r.file.Close() }) // ends the reading
 	defer stop()
-	m, err := readArchive(archive, database, file)
+	m, err := readArchive(&steadyReader{source: archive, digests: &r.chunks}, database, file)
 	return m, cmp.Or(ctx.Err(), err)
 }
 

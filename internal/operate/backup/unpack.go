@@ -98,12 +98,8 @@ func skipDump(io.Reader) error { return nil }
 
 // readAgain reads the backup that was checked.
 func (r *restore) readAgain(ctx context.Context, database func(io.Reader) error, file func(entry) error) error {
-	m, err := r.read(ctx, database, file)
-	if err != nil {
+	if _, err := r.read(ctx, database, file); err != nil {
 		return fmt.Errorf("restoring: %w", err)
-	}
-	if !m.Time.Equal(r.manifest.Time) {
-		return errors.New("the backup has changed since it was checked")
 	}
 	return nil
 }

@@ -133,8 +133,16 @@ grep -q credential:log /etc/reprosign/coordinator.toml
 test -f /etc/reprosign/rebuilder-1.toml
 $(sed -n 's/^ExecStart=//p' "$DEPLOY/reprosign-backup.service")
 
+# Without its signature, the backup needs a confirmation of its drop-ins.
+cp /etc/reprosign/policy.json trust.json
+age -d -i identity.txt /var/lib/reprosign-backup/*.age >signed.tar
+head -c $(($(stat -c %s signed.tar) / 512 * 512)) signed.tar | age -R first/backup-recipients.txt >stripped.age
+if reprosign restore stripped.age --identity identity.txt --trust trust.json --dir last --dry-run 2>said; then exit 1; fi
+grep -q 'can run commands as root' said
+reprosign restore stripped.age --identity identity.txt --trust trust.json --dir last --dry-run $(grep -o -e '--accept-unverified .*' said)
+
 rm -r first
-reprosign restore /var/lib/reprosign-backup/*.age --identity identity.txt --dir last
+reprosign restore /var/lib/reprosign-backup/*.age --identity identity.txt --dir last --trust trust.json --signed-by coordinator
 test -z "$(grep -r 'credential:\|/etc/reprosign\|/var/lib/reprosign-' last/*.toml)"
 start last
 reprosign log verify http://127.0.0.1:8080 --trust last/policy.json

@@ -135,10 +135,11 @@ reprosign backup move.age --move-to "$(reprosign restore --prepare --database ad
 if systemctl start reprosign-witness; then exit 1; fi
 systemctl stop 'reprosign-*.service'
 reprosign restore move.age --database admin.dsn
+cp /etc/reprosign/policy.json trusted.json
 systemctl start reprosign-backup
 cp /var/lib/reprosign-backup/*.age nightly.age`)
 	old.PowerOff(t)
-	harness.Expect(t, restored.Run(t, `reprosign restore nightly.age -i identity.txt
+	harness.Expect(t, restored.Run(t, `reprosign restore nightly.age -i identity.txt --trust trusted.json
 for unit in witness.service dashboard.service backup.timer; do systemctl is-active reprosign-$unit; done
 systemctl start reprosign-backup
 reprosign submit /var/lib/reprosign-sample/*.dsc --suite stable --wait --timeout 2m`), "the log goes on", "the witness has a new key")

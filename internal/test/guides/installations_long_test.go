@@ -83,7 +83,8 @@ systemctl is-active `+forTwo+`
 reprosign doctor || test $? = 7
 reprosign leave two.example.org --yes
 test -z "$(find /etc/reprosign /var/lib/reprosign-rebuilder* -type f)"
-reprosign restore gamma.age --identity backup.key
+reprosign restore gamma.age --identity backup.key 2>said ||
+	reprosign restore gamma.age --identity backup.key $(grep -o -e '--accept-unverified .*' said)
 sha256sum --check all.sums
 systemctl is-active reprosign-rebuilder@1 `+forTwo)
 	awaitSuccess(t, gamma, "reprosign doctor || test $? = 7")

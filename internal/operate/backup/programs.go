@@ -1,0 +1,93 @@
+package backup
+
+import (
+	"fmt"
+	"io"
+	"path"
+	"strconv"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/operate/setup"
+)
+
+// keptFile is a file of a backup that may have a program run, perhaps as root.
+type keptFile struct {
+	area, path string
+	executable bool
+	text       []byte // of drop-ins and settings only
+}
+
+// keptFiles are those files, as far as they fit into [maxSettings].
+type keptFiles struct {
+	list []keptFile
+	size int // in bytes, with the names
+}
+
+// add keeps a file of the settings or of systemd, if it is of that kind.
+func (k *keptFiles) add(e entry) (err error) {
+	f := keptFile{area: e.area, path: e.path, executable: e.mode&0o111 != 0}
+	isText := e.area == unitsArea || setup.IsSettings(path.Base(e.path)) // A further rebuilder has a directory of its own.
+	if !isText && !f.executable {
+		return nil
+	}
+	if isText {
+		if f.text, err = io.ReadAll(io.LimitReader(e.content, int64(maxSettings-k.size))); err != nil {
+			return err
+		}
+	}
+	k.size += len(f.path) + len(f.text)
+	if k.size > maxSettings {
+		return fmt.Errorf("its settings have more than %d bytes", maxSettings)
+	}
+	k.list = append(k.list, f)
+	return nil
+}
+
+// settings returns the machine's own settings files, by their names.
+func (k *keptFiles) settings() map[string][]byte {
+	texts := map[string][]byte{}
+	for _, f := range k.list {
+		if f.area == settingsArea && setup.IsSettings(f.path) {
+			texts[f.path] = f.text
+		}
+	}
+	return texts
+}
+
+// showPrograms shows all that the restore would install and that can run commands. It reports whether there is any.
+func (r *restore) showPrograms() (shown bool) {
+	if r.keepsFiles {
+		return false
+	}
+	show := func(f keptFile, what string, lines []string) {
+		shown = true
+		r.Warn("%s %s", visible(f.area+"/"+f.path), what)
+		for _, line := range lines {
+			r.Warn("    %s", visible(line))
+		}
+	}
+	from := setup.Place{Dir: r.manifest.Dir}
+	for _, f := range r.kept.list {
+		if f.area == unitsArea {
+			if r.result.System() || r.DryRun { // A restore into a directory leaves them out.
+				show(f, "can run commands as root:", strings.Split(strings.TrimSuffix(string(f.text), "\n"), "\n"))
+			}
+			continue
+		}
+		if f.executable && !strings.Contains("/"+f.path, "/private/") { // See [entry.extract].
+			show(f, "is executable", nil)
+		}
+		if lines := from.Programs(f.path, f.text); len(lines) > 0 {
+			show(f, "names programs or libraries to run:", lines)
+		}
+	}
+	return shown
+}
+
+// visible quotes a line that could hide a part of itself on a terminal. systemd also ends a line at a carriage return.
+func visible(line string) string {
+	if strings.ContainsFunc(line, func(r rune) bool { return !strconv.IsPrint(r) }) {
+		return strconv.Quote(line)
+	}
+	return line
+}

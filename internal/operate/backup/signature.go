@@ -1,0 +1,121 @@
+package backup
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/go-json-experiment/json"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/config"
+)
+
+const (
+	// signedType is the DSSE payload type under which a party signs the SHA-256 of an archive. No
+	// statement, policy or checkpoint has it, so the signature serves no other purpose.
+	signedType = "application/vnd.reprosign.backup.v1+sha256"
+
+	// maxSignature is the largest size of what follows the archive, in bytes.
+	maxSignature = 4 << 10
+	// chunkSize is how many bytes of a backup are compared at once when it is read again.
+	chunkSize = 1 << 20
+)
+
+// signature follows the end of the tar archive, where tar and earlier versions ignore it.
+type signature struct {
+	Key attest.VerifierKey `json:"key"` // its name proves nothing; the policy has the party's name
+	Sig []byte             `json:"sig"`
+}
+
+func signedMessage(archive attest.Digest) []byte {
+	return (&attest.Envelope{PayloadType: signedType, Payload: archive[:]}).PAE()
+}
+
+// sign writes the signature of an archive. A backup without one is better than none, so a key that
+// cannot be read is only a warning.
+func (b *writer) sign(w io.Writer, archive attest.Digest) error {
+	party, file := b.in.Party()
+	if file == "" || config.AgentKey(file) != nil { // Nobody is there to unlock an agent for the timer.
+		return nil
+	}
+	key, err := config.LoadKey(file, string(party))
+	if err != nil {
+		b.Warn("the backup is not signed, so a restore cannot verify it: %v", err)
+		return nil
+	}
+	sig, err := key.Sign(signedMessage(archive))
+	if err != nil {
+		return err
+	}
+	return json.MarshalWrite(w, signature{key.VerifierKey, sig})
+}
+
+// readSignature reads what follows an archive, and returns the key that has signed it. The key is
+// zero if nothing follows. It says nothing yet about who has written the backup.
+func readSignature(rest io.Reader, archive attest.Digest) (attest.VerifierKey, error) {
+	// age verifies the end of the file only when that is read.
+	data, err := io.ReadAll(io.LimitReader(rest, maxSignature+1))
+	if err != nil {
+		return attest.VerifierKey{}, err
+	}
+	if len(data) > maxSignature {
+		return attest.VerifierKey{}, fmt.Errorf("more than %d bytes follow the archive", maxSignature)
+	}
+	if len(bytes.Trim(data, "\x00")) == 0 { // tar pads an archive that a person has packed again.
+		return attest.VerifierKey{}, nil
+	}
+	var s signature
+	if err := json.Unmarshal(data, &s); err != nil {
+		return attest.VerifierKey{}, fmt.Errorf("reading its signature: %w", err)
+	}
+	if err := s.Key.Verify(signedMessage(archive), s.Sig); err != nil {
+		return attest.VerifierKey{}, fmt.Errorf("it was changed after it was signed: %w", err)
+	}
+	return s.Key, nil
+}
+
+// errChanged says that somebody has written to the file during the restore.
+var errChanged = errors.New("the backup has changed since it was checked")
+
+// steadyReader makes each reading of a backup yield the bytes of the first. A restore writes files
+// while it reads, so a digest at the end would come too late.
+type steadyReader struct {
+	source  io.Reader
+	digests *[]attest.Digest // of the chunks; the first reading fills it
+	chunks  int              // read so far
+	unread  bytes.Buffer
+	ended   bool
+	err     error
+}
+
+// Read implements [io.Reader].
+func (s *steadyReader) Read(data []byte) (int, error) {
+	if s.err == nil && s.unread.Len() == 0 && !s.ended {
+		s.err = s.readChunk()
+	}
+	if s.err != nil {
+		return 0, s.err
+	}
+	return s.unread.Read(data)
+}
+
+// readChunk also reads the last chunk, which is short or empty, so the length cannot change either.
+func (s *steadyReader) readChunk() error {
+	n, err := s.unread.ReadFrom(io.LimitReader(s.source, chunkSize))
+	if err != nil {
+		return err
+	}
+	s.ended = n < chunkSize
+	digest := attest.Digest(sha256.Sum256(s.unread.Bytes()))
+	if s.chunks == len(*s.digests) {
+		*s.digests = append(*s.digests, digest)
+	}
+	if (*s.digests)[s.chunks] != digest {
+		return errChanged
+	}
+	s.chunks++
+	return nil
+}

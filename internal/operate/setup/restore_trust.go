@@ -1,0 +1,131 @@
+package setup
+
+import (
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/pelletier/go-toml/v2"
+)
+
+// Party is the most trusted role of a machine that has a key in the policy.
+type Party string
+
+// The parties, the most trusted first. The key of a witness signs only checkpoints, and monitors
+// and hosts of the bus have no key for statements.
+const (
+	CoordinatorParty Party = coordinatorName
+	SignerParty      Party = signerName
+	RebuilderParty   Party = rebuilderName
+	PublisherParty   Party = publisherName
+	NoParty          Party = ""
+)
+
+// Party returns the machine's party, and the file with its key. The file is empty if the settings name none.
+func (e Existing) Party() (party Party, keyFile string) {
+	for _, p := range []struct {
+		party                  Party
+		settings, name, stored string
+	}{
+		{CoordinatorParty, coordinatorName, "opening_key", "opening.pem"},
+		{SignerParty, signerName, "key", statementFile},
+		{RebuilderParty, rebuilderName, "key", "attestation.pem"},
+		{RebuilderParty, rebuilderName + "-1", "key", "attestation.pem"},
+		{PublisherParty, strings.TrimSuffix(commandSettings, settingsEnding), "key", "publisher.pem"},
+	} {
+		if !e.has(p.settings) {
+			continue
+		}
+		keyFile = e.get(p.settings, p.name)
+		if strings.HasPrefix(keyFile, "credential:") { // Only the unit gets it, from this file.
+			keyFile = e.Private(string(p.party), p.stored)
+		}
+		return p.party, keyFile
+	}
+	return NoParty, ""
+}
+
+// Programs returns the parts of a settings file that run or load a program of the writer's choice.
+// They are empty for what init and join write, except for a PKCS #11 module. Name is the path of
+// the file below the place that it was written for.
+func (p Place) Programs(name string, text []byte) []string {
+	var settings map[string]any
+	var processes processesDocument
+	err := toml.Unmarshal(text, &settings)
+	if err == nil && name == ProcessesFile {
+		err = toml.Unmarshal(text, &processes)
+	}
+	if err != nil {
+		return strings.Split(string(text), "\n") // A more lenient reader may find anything in it.
+	}
+	found := programSettings("", settings)
+	for _, process := range processes.Processes {
+		if !p.isUsual(process) {
+			found = append(found, fmt.Sprintf("%s %q", process.Program, process.Args))
+		}
+	}
+	return found
+}
+
+// programSettings searches a value of a settings file, and all values in it.
+func programSettings(name string, value any) (found []string) {
+	switch value := value.(type) {
+	case map[string]any:
+		for _, key := range slices.Sorted(maps.Keys(value)) {
+			// The programs ignore the case of names.
+			found = append(found, programSettings(strings.TrimPrefix(name+"."+strings.ToLower(key), "."), value[key])...)
+		}
+	case []any:
+		for _, item := range value {
+			found = append(found, programSettings(name, item)...)
+		}
+	case string:
+		if namesProgram(name, value) {
+			found = append(found, fmt.Sprintf("%s = %q", name, value))
+		}
+	}
+	return found
+}
+
+func namesProgram(setting, value string) bool {
+	switch setting {
+	case "golang.go":
+		return value != "" && path.Base(value) != "go"
+	case "diffoscope.program":
+		return value != "" && value != "auto" && path.Base(value) != "diffoscope"
+	case "pkcs11.uri":
+		return value != ""
+	case "hsm": // of the answers
+		return Answers{HSM: value}.Kind() == PKCS11
+	default:
+		return false
+	}
+}
+
+// isUsual reports whether init or join could have written a process. Other arguments could override
+// the settings, or name settings that nobody has looked at.
+func (p Place) isUsual(process Process) bool {
+	args := process.Args
+	if process.Program == softHSMProgram {
+		return len(args) > 2 && slices.Equal(args, p.softHSMArgsAt(args[2]))
+	}
+	services := []string{"reprosign-coordinator", "reprosign-dashboard", "reprosign-rebuilder", "reprosign-signer"}
+	if len(args) == 0 {
+		return slices.Contains(services, process.Program)
+	}
+	file := process.settings()
+	name := path.Base(file)
+	if file != p.Public(name) {
+		return false
+	}
+	if process.Program == natsProgram {
+		return slices.Equal(args, []string{"--config", p.Public(natsSettings)})
+	}
+	command := append([]string{process.Program}, args...)
+	services = append(services, "reprosign "+busName, "reprosign "+witnessName, "reprosign log "+monitorName)
+	return IsSettings(name) && slices.ContainsFunc(services, func(service string) bool {
+		return slices.Equal(command, append(strings.Fields(service), "--config", file))
+	})
+}
