@@ -80,10 +80,10 @@ func (e *examiner) examine(ctx context.Context) []health.Finding {
 	}
 	if now := time.Now(); err == nil && findings[0].Level == health.OK {
 		findings = slices.Concat(findings, health.OfPolicy(&newest.Policy, now), keyhealth.OfCertificates(&newest.Policy, held, now),
-			e.secureBoot(ctx, &newest.Policy, keyUses(configured), works), health.OfOwnKey("signer", e.key, newest.SignerKey),
-			e.examineRevocations(ctx, keyUses(configured).OpenPGP))
+			e.secureBoot(ctx, &newest.Policy, keyUses(configured), works), health.OfOwnKey("signer", e.key, newest.SignerKey))
 	}
-	return health.Merge(findings, unusable, device, outdated)
+	unlogged := e.examineRevocations(ctx, keyUses(configured).OpenPGP)
+	return health.Merge(findings, unusable, unlogged, device, outdated)
 }
 
 // examineLog reads the log now. An idle ledger would notice an old database only when its

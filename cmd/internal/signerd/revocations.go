@@ -128,7 +128,8 @@ func unloggedRevocations(keys []signingkey.Key, state signingkey.State, logged [
 	return unlogged
 }
 
-// examineRevocations reports each revocation that the other signers cannot know yet.
+// examineRevocations reports each revocation that the other signers cannot know yet. It goes by the
+// signer's copy of the log, so it answers also while no coordinator is reachable.
 func (e *examiner) examineRevocations(ctx context.Context, keys []signingkey.Key) []health.Finding {
 	logged, err := e.logCopy.Revocations(ctx)
 	if err != nil {

@@ -11,18 +11,16 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// awaitOutput runs a script until it prints a text, and returns what it has printed then.
-func awaitOutput(t *testing.T, m *harness.Machine, script, text string) (printed string) {
+// awaitOutput runs a script until it prints a text.
+func awaitOutput(t *testing.T, m *harness.Machine, script, text string) {
 	t.Helper()
 	testkit.Await(t, text, func() error {
 		out, _ := m.Command(script).CombinedOutput() // Only the text counts.
-		printed = string(out)
-		if !strings.Contains(printed, text) {
-			return fmt.Errorf("%s\n%s", printed, m.Guide.Said())
+		if !strings.Contains(string(out), text) {
+			return fmt.Errorf("%s\n%s", out, m.Guide.Said())
 		}
 		return nil
 	})
-	return printed
 }
 
 func TestE2EARevocationOnOneSignerStopsTheOtherAfterAFailoverAndARestore(t *testing.T) {
@@ -51,6 +49,7 @@ reprosign backup before.age -R backup.pub`)
 	harness.Expect(t, printed, "Other signers keep signing with the key until the log has it", "While no coordinator is reachable")
 	first.Run(t, "cp revoked.asc /srv/reprosign/certificates/stable.asc")
 	harness.Expect(t, first.Run(t, list), "other signers may still sign with the key")
+	awaitOutput(t, first, "reprosign doctor "+dir, "is not in the log yet")
 	coordinator.Start(t, run)
 	awaitOutput(t, first, list, "The revocation is in the log")
 
