@@ -26,6 +26,7 @@ type voteQuestion struct {
 	Built     bool             `json:"built"`
 	Set       attest.Digest    `json:"set"`
 	Isolation attest.Isolation `json:"isolation"`
+	Finished  int64            `json:"finished"`
 }
 
 type caseQuestion struct {
@@ -152,6 +153,7 @@ func randomCase(t *testing.T, r *rand.Rand, release *evidencetest.Release) (poli
 	s.Threshold = 1 + r.IntN(len(operators))
 	s.MaxDissent = min(r.IntN(s.Threshold), len(operators)-s.Threshold)
 	s.Settle = policy.Seconds(r.IntN(200))
+	s.SettleFromQuorum = r.IntN(2) == 0
 	if r.IntN(2) == 0 {
 		s.MinIsolation = attest.IsolationUID
 	}
@@ -189,10 +191,14 @@ func randomCase(t *testing.T, r *rand.Rand, release *evidencetest.Release) (poli
 		if r.IntN(4) == 0 {
 			v.Outcome, v.Set = attest.Outcomes()[1+r.IntN(4)], attest.Digest{}
 		}
+		v.Finished = opened - 50 + attest.Time(r.IntN(200))
+		if r.IntN(10) == 0 {
+			v.Finished = c.Opening.Deadline + 1000
+		}
 		c.Votes = append(c.Votes, v)
-		q.Votes = append(q.Votes, voteQuestion{v.Statement, v.Release, v.Rebuilder, v.Outcome == attest.Built, v.Set, v.Isolation})
+		q.Votes = append(q.Votes, voteQuestion{v.Statement, v.Release, v.Rebuilder, v.Outcome == attest.Built, v.Set, v.Isolation, int64(v.Finished)})
 	}
-	at := opened + attest.Time(r.IntN(250))
+	at := opened + attest.Time(r.IntN(350))
 	if r.IntN(20) == 0 {
 		at = c.Opening.Deadline + attest.Time(r.IntN(1200))
 	}

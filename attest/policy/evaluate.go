@@ -54,7 +54,9 @@ import (
 //     a fault of its machine that name a time before the deadline for the next try.
 //  11. If A ≥ n and D > max_dissent, it is Held, until the deadline.
 //  12. If A ≥ n, and O + D ≤ max_dissent or the settle time has passed since
-//     the opening, it is Agreed.
+//     the opening, it is Agreed. With settle_from_quorum, a settle time other than 0
+//     must also have passed since the n-th of the agreeing operators finished its
+//     build, unless the deadline has come.
 //  13. It is Waiting until the deadline, and then Expired, to be tried again, as
 //     is what was Held.
 //
@@ -132,7 +134,7 @@ func (c *Case) validate() (*Suite, error) {
 func (t *tally) judge(v *Verdict) {
 	n, most := t.suite.Threshold, t.suite.MaxDissent
 	o := &t.c.Opening
-	settled, late := t.settled(), o.Deadline+1
+	late := o.Deadline + 1
 	switch {
 	case t.c.withdrawn():
 		v.Outcome, t.why = Withdrawn, whyWithdrawn
@@ -165,7 +167,7 @@ func (t *tally) judge(v *Verdict) {
 		return
 	case t.agree >= n && t.dissent > most:
 		v.Outcome, t.why = Held, whyDissent
-	case t.agree >= n && (t.outstanding+t.dissent <= most || t.at >= settled):
+	case t.agree >= n && (t.outstanding+t.dissent <= most || t.at >= t.settled()):
 		v.Outcome, v.Set = Agreed, t.candidate
 		v.Reproduced = t.c.Policy.SLSAProperties && t.agree >= slsaReproducers
 		late = o.Deadline.Add(Grace) + 1
@@ -173,7 +175,7 @@ func (t *tally) judge(v *Verdict) {
 		v.Outcome = Waiting
 		if t.agree >= n {
 			t.why = whySettle
-			late = min(late, settled)
+			late = min(late, t.settled())
 		}
 	}
 	if v.Outcome != Agreed && t.at > o.Deadline {

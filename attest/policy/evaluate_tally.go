@@ -46,6 +46,8 @@ type operator struct {
 	last  *Vote // the last report of that ending
 	late  late
 	class class
+
+	finished attest.Time // of the earliest of its votes under a key still valid
 }
 
 // class says in which list of a verdict an operator is.
@@ -80,6 +82,7 @@ type accepted struct {
 	seat      int
 	vote      bool
 	set       attest.Digest // of a vote
+	finished  attest.Time
 }
 
 func newTally(c *Case, suite *Suite, at, since attest.Time) *tally {
@@ -175,7 +178,7 @@ func (t *tally) take(v *Vote) {
 		t.ignore(v.Statement, reasonLapsed)
 		return
 	}
-	t.accepted = append(t.accepted, accepted{v.Statement, i, v.Outcome == attest.Built, v.Set})
+	t.accepted = append(t.accepted, accepted{v.Statement, i, v.Outcome == attest.Built, v.Set, v.Finished})
 	if v.Outcome != attest.Built {
 		ended := endingOf(v.Outcome)
 		if s.last == nil || ended < s.ended || ended == s.ended && v.after(s.last) {
@@ -190,11 +193,14 @@ func (t *tally) take(v *Vote) {
 	o.set = v.Set
 	o.voted = true
 	s.voted = true
-	o.valid = o.valid || !s.lapsed
+	if s.lapsed {
+		return
+	}
+	if !o.valid || v.Finished < o.finished {
+		o.finished = v.Finished
+	}
+	o.valid = true
 }
-
-// settled is when n that agree wait no longer for those who have not answered.
-func (t *tally) settled() attest.Time { return t.c.Opening.Opened.Add(t.suite.Settle.Duration()) }
 
 // nominate finds the candidate.
 func (t *tally) nominate() {

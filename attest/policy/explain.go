@@ -189,7 +189,7 @@ func (t *tally) end(v *Verdict) string {
 		return ""
 	case v.Outcome != Waiting:
 		return "no answer from " + list(waiting)
-	case t.why == whySettle && t.settled() < until:
+	case t.why == whySettle && t.settled() <= t.c.Opening.Deadline && t.settled() < t.c.Policy.Expires:
 		until, then = t.settled(), "then it is signed without it"
 		if len(waiting) > 1 {
 			then = "then it is signed without them"

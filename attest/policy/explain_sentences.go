@@ -69,8 +69,12 @@ func (p *Policy) SuiteSentences(s *Suite) []string {
 	var all []string
 	say := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
 	say("Suite %s signs %s when %d of %s agree.", s.Name, strings.Join(s.Kinds, ", "), s.Threshold, plural(p.Operators(s), "operator", "operators"))
-	say("  At most %d may disagree. When enough agree, the others have %v to answer. A release expires after %v, and is tried again %s.",
-		s.MaxDissent, s.Settle, s.Deadline, times(s.Retries))
+	start := "the opening"
+	if s.SettleFromQuorum {
+		start = "then"
+	}
+	say("  At most %d may disagree. When enough agree, the others have %v from %s to answer. A release expires after %v, and is tried again %s.",
+		s.MaxDissent, s.Settle, start, s.Deadline, times(s.Retries))
 	say("  Builds with %s, isolated at least as %s, count. Recipes: %s.", strings.Join(s.Backends, ", "), s.MinIsolation, recipes(s))
 	if s.Archives != nil {
 		say("  Build environments are made from the archives %s.", strings.Join(s.Archives, ", "))

@@ -33,6 +33,10 @@ var later = []func(*Policy) bool{
 	func(p *Policy) bool {
 		return slices.ContainsFunc(p.Suites, func(s Suite) bool { return s.SignedTagsOnly }) || p.incomplete() || p.Monitors != nil || p.CheckpointInterval != 0
 	},
+	// 5: a settle time that counts from the quorum.
+	func(p *Policy) bool {
+		return slices.ContainsFunc(p.Suites, func(s Suite) bool { return s.SettleFromQuorum })
+	},
 }
 
 // KnownFormat returns the newest format of policies that this program reads.

@@ -128,9 +128,10 @@ type Suite struct {
 	RPMHeaders       bool             `json:"rpmHeaders,omitzero"` // the certificates for artifacts also make the signature that goes into an rpm package
 	SecureBoot       []string         `json:"secureBoot,omitzero"` // X.509 certificates that sign EFI programs; see [attest.CheckX509Fingerprint]
 	Settle           Seconds          `json:"settle"`
-	SignedTagsOnly   bool             `json:"signedTagsOnly,omitzero"` // a source without a tag rule is not released, with any back-end
-	Tags             []TagRule        `json:"tags,omitzero"`           // whose signature the Git tags of a source need; see [Suite.TagRule]
-	Threshold        int              `json:"threshold"`               // n: operators that must agree
+	SettleFromQuorum bool             `json:"settleFromQuorum,omitzero"` // Settle counts from the vote that completes the quorum, not from the opening
+	SignedTagsOnly   bool             `json:"signedTagsOnly,omitzero"`   // a source without a tag rule is not released, with any back-end
+	Tags             []TagRule        `json:"tags,omitzero"`             // whose signature the Git tags of a source need; see [Suite.TagRule]
+	Threshold        int              `json:"threshold"`                 // n: operators that must agree
 }
 
 // Certificate names an OpenPGP certificate by the fingerprint of its signing key.

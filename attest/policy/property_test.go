@@ -33,6 +33,7 @@ func drawCase(t *rapid.T) policy.Case {
 	s.Threshold = rapid.IntRange(1, len(distinct)).Draw(t, "threshold")
 	s.MaxDissent = rapid.IntRange(0, min(s.Threshold-1, len(distinct)-s.Threshold)).Draw(t, "max dissent")
 	s.Settle = rapid.SampledFrom([]policy.Seconds{0, settle, deadline}).Draw(t, "settle")
+	s.SettleFromQuorum = rapid.Bool().Draw(t, "settle from quorum")
 	if err := p.Check(); err != nil {
 		t.Fatalf("drawn policy: %v", err)
 	}
@@ -57,7 +58,7 @@ func drawVote(t *rapid.T) policy.Vote {
 	if rapid.IntRange(0, 4).Draw(t, "reports") == 0 {
 		return report(who, rapid.SampledFrom(attest.Outcomes()[1:]).Draw(t, "outcome"))
 	}
-	return built(who, rapid.SampledFrom([]string{"x", "x", "x", "x", "x", "x", "y", "z"}).Draw(t, "set"))
+	return builtAt(who, rapid.SampledFrom([]string{"x", "x", "x", "x", "x", "x", "y", "z"}).Draw(t, "set"), drawTime(t)-opened)
 }
 
 func drawEquivocation(t *rapid.T) policy.Objection {

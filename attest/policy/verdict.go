@@ -2,6 +2,7 @@ package policy
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
@@ -65,6 +66,10 @@ func (t *tally) list() []attest.Digest {
 				return -1
 			}
 			return 1
+		}
+		// A verifier must get the earliest vote of each rebuilder, to find the same time of the quorum.
+		if t.suite.SettleFromQuorum && a.vote && a.finished != b.finished {
+			return cmp.Compare(a.finished, b.finished)
 		}
 		return bytes.Compare(a.statement[:], b.statement[:])
 	})

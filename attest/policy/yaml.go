@@ -74,6 +74,7 @@ type suiteDocument struct {
 	Rebuilders       []string           `json:"rebuilders"`
 	MaxDissent       int                `json:"max_dissent"`
 	Settle           *duration          `json:"settle"` // what has no safe default is required
+	SettleFromQuorum bool               `json:"settle_from_quorum,omitzero"`
 	Deadline         duration           `json:"deadline"`
 	Retries          int                `json:"retries"`
 	MaxCheckpointAge *duration          `json:"max_checkpoint_age,omitzero"`
@@ -100,8 +101,8 @@ func (d *suiteDocument) suite() (Suite, error) {
 	suite := Suite{
 		Archives: d.Archives, Backends: d.Backends, Certificates: d.Certificates, Deadline: Seconds(d.Deadline),
 		Images: d.Images, KeepPackages: Seconds(d.KeepPackages), Kinds: d.Kinds, RPMHeaders: d.RPMHeaders, SecureBoot: d.SecureBoot,
-		SignedTagsOnly: d.SignedTagsOnly,
-		MaxDissent:     d.MaxDissent, MinIsolation: d.MinIsolation, Mode: d.Mode, Name: d.Name, Rebuilders: d.Rebuilders,
+		SignedTagsOnly: d.SignedTagsOnly, SettleFromQuorum: d.SettleFromQuorum,
+		MaxDissent: d.MaxDissent, MinIsolation: d.MinIsolation, Mode: d.Mode, Name: d.Name, Rebuilders: d.Rebuilders,
 		Recipes: d.Recipes, Retries: d.Retries, Settle: Seconds(*d.Settle), Threshold: d.Threshold,
 	}
 	for _, x := range d.Indexes {
@@ -293,7 +294,7 @@ func (p Policy) YAML() ([]byte, error) {
 			Settle: &settle, Deadline: duration(s.Deadline), Retries: s.Retries, MinIsolation: s.MinIsolation,
 			Backends: s.Backends, Recipes: s.Recipes, Kinds: s.Kinds, Certificates: s.Certificates,
 			Archives: s.Archives, KeepPackages: duration(s.KeepPackages), Images: s.Images, RPMHeaders: s.RPMHeaders, SecureBoot: s.SecureBoot,
-			SignedTagsOnly: s.SignedTagsOnly,
+			SignedTagsOnly: s.SignedTagsOnly, SettleFromQuorum: s.SettleFromQuorum,
 		}
 		if age != 0 {
 			suite.MaxCheckpointAge = &age

@@ -94,6 +94,9 @@ If there are no settings, those of the directory in which reprosign init or repr
 When operators or witnesses are added or removed, more than half of them must agree from then on. A policy stays marked as
 insecure only as long as its rules require it. A new publisher may request every source and index of all suites.
 
+--settle-from-quorum on gives the slower operators the whole settle time to dissent, however long the build takes.
+It requires policy format 5, so upgrade all parties and verifiers first. New installations and new suites have it on.
+
 --stolen declares that a key of this or an earlier policy does not count from an entry of the log on. A rebuilder, admin,
 approver or witness who still has that key is removed, unless --replace-key or --replace-approver gives a new one.
 
@@ -193,7 +196,8 @@ func (e *editFlags) define(cmd *cobra.Command) {
 	f.IntVar(&o.WitnessQuorum, "witness-quorum", 0, "witnesses that must cosign the log (default more than half, when witnesses change)")
 	f.StringArrayVar(&o.Witnesses, "witness", nil, "KEY,OPERATOR,URL of a public witness to add"+several)
 	f.Func("checkpoint-interval", "least `duration` between two checkpoints that witnesses are asked to cosign, up to 5m; 0s for none", seconds(&o.CheckpointInterval))
-	f.Func("settle", "`duration` from the opening of a release in which it waits for more votes than it needs, in every suite", seconds(&o.Settle))
+	f.Func("settle", "`duration` for which a release waits for more votes than it needs, in every suite", seconds(&o.Settle))
+	f.Func("settle-from-quorum", "`on|off`: count that duration from the vote that completes the quorum, not from the opening, in every suite", onOrOff(&o.SettleFromQuorum))
 	f.StringVar(&o.LogOperator, "log-operator", "", "who runs the log; that operator's witnesses are not independent (default as it is, or example for log.example.org)")
 	f.StringArrayVar(&e.theft.Keys, "stolen", nil, "key that was stolen: NAME, ROLE:NAME or its verifier key"+several)
 	f.StringVar(&e.since, "since", "", "number of the first entry of the log at which the stolen keys do not count")

@@ -55,6 +55,9 @@ func TestNewPolicyWithAllKeysIsValid(t *testing.T) {
 		if why := policyedit.WhyInsecure(p); insecure && !strings.HasPrefix(why, `suite "testing": minimum isolation`) {
 			t.Errorf("the policy is insecure because of %q, want the isolation", why)
 		}
+		if !suite.SettleFromQuorum {
+			t.Error("the template counts the settle time from the opening")
+		}
 		if p.Witnessed() == insecure || p.Witnesses.IsZero() != insecure {
 			t.Errorf("witnesses from the template: %+v", p.Witnesses)
 		}

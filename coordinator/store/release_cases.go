@@ -33,8 +33,7 @@ func inOrder(votes []sealedVote) []*attest.Envelope {
 
 // loadCases reads locked releases with everything a verdict needs, in the order
 // of ids. The caller has locked them in an earlier statement of tx. Statements
-// were verified when they came, so that the columns of votes are read, and of
-// reports, which say more, the payload. Case.Policy stays nil: the coordinator has
+// were verified when they came, so only their payloads are read. Case.Policy stays nil: the coordinator has
 // the policies parsed and verified, and fills it in. Artifact lists are there if the
 // verdict depends on them: if the claim is about some of the files.
 func loadCases(ctx context.Context, tx pgx.Tx, ids []attest.Digest) ([]coordinator.Case, error) {
@@ -56,20 +55,17 @@ func loadCases(ctx context.Context, tx pgx.Tx, ids []attest.Digest) ([]coordinat
 		return rows.Err()
 	})
 	b.Queue(`
-		SELECT release, digest, rebuilder, outcome, set_digest, isolation, disposition, CASE WHEN outcome <> 'built' THEN payload END
-		  FROM statements WHERE release = ANY($1)`, column(ids)).Query(func(rows pgx.Rows) error {
+		SELECT digest, disposition, payload FROM statements WHERE release = ANY($1)`, column(ids)).Query(func(rows pgx.Rows) error {
 		for rows.Next() {
 			var v policy.Vote
 			var disposition coordinator.Disposition
 			var payload []byte
-			if err := rows.Scan(digest{&v.Release}, digest{&v.Statement}, &v.Rebuilder, &v.Outcome, digest{&v.Set}, &v.Isolation, &disposition, &payload); err != nil {
+			if err := rows.Scan(digest{&v.Statement}, &disposition, &payload); err != nil {
 				return err
 			}
-			if v.Outcome != attest.Built {
-				var err error
-				if v.Rebuild, err = attest.ParseRebuild(payload); err != nil {
-					return fmt.Errorf("statement %s: %w", v.Statement, err)
-				}
+			var err error
+			if v.Rebuild, err = attest.ParseRebuild(payload); err != nil {
+				return fmt.Errorf("statement %s: %w", v.Statement, err)
 			}
 			k := byID[v.Release]
 			if disposition == coordinator.Late {

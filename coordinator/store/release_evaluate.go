@@ -46,6 +46,9 @@ func (w *Writer) EvaluateDue(ctx context.Context, limit int, judge func(coordina
 		if err != nil {
 			return err
 		}
+		if err := dateByArrival(ctx, tx, ids, cases); err != nil {
+			return err
+		}
 		var moves transitions
 		closing := &reservation{}
 		for _, k := range cases {

@@ -41,6 +41,15 @@ def backdated(rules: Policy, own: Policy, suite: str) -> Policy:
     return then
 
 
+def settled(suite: Object, opening: Object, finished: list[int]) -> int:
+    """Returns when the settle time of rule 12 ends. finished has the time of each agreeing operator's earliest vote."""
+    after_opening: int = opening["opened"] + suite["settle"]
+    if "settleFromQuorum" not in suite or suite["settle"] == 0:
+        return after_opening
+    after_quorum: int = min(sorted(finished)[suite["threshold"] - 1] + suite["settle"], opening["deadline"])
+    return max(after_opening, after_quorum)
+
+
 def evaluate(
     policy: Policy, request: Object, opening: Object, release: str, claimed: set[str] | None, votes: list[Object], at: int, since: int,
 ) -> tuple[str | None, int, int, list[str], bool]:
@@ -94,11 +103,15 @@ def evaluate(
     need(opening["opened"] <= at < policy.expires and at <= opening["deadline"] + GRACE,
          f"at {stamp(at)} the release is not opened yet or has expired")
     need(d <= most, f"the votes do not agree: {d} dissent, {most} allowed")
-    need(out + d <= most or at >= opening["opened"] + suite["settle"], "the votes do not agree yet: others may answer")
+    agreeing = {operator for operator, o in standing.items() if o["valid"] and o["sets"] == {candidate}}
+    valid = [v for v in accepted if v["built"] and v["rebuilder"] not in lapsed]
+    finished = [min(v["finished"] for v in valid if seats[v["rebuilder"]]["operator"] == operator) for operator in agreeing]
+    need(out + d <= most or at >= settled(suite, opening, finished), "the votes do not agree yet: others may answer")
 
     listed = []
+    by_time = "settleFromQuorum" in suite
     count: dict[str, int] = {}
-    for v in sorted(accepted, key=lambda v: (not v["built"], v["statement"])):
+    for v in sorted(accepted, key=lambda v: (not v["built"], v["finished"] if by_time and v["built"] else 0, v["statement"])):
         count[v["rebuilder"]] = count.get(v["rebuilder"], 0)
         if count[v["rebuilder"]] < 8 and not (v["rebuilder"] in lapsed and v["set"] == candidate):
             count[v["rebuilder"]] += 1

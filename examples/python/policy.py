@@ -17,7 +17,7 @@ GRACE = 600  # seconds
 # Patterns of files: * and ?, sets such as [a-z] and [^a-z], and a backslash before a character that stands for itself.
 PATTERN = r"([^\\\[]|\\.|\[(\^|(?!\^))(([^\\\]-]|\\.)(-([^\\\]-]|\\.))?)+\])*"
 PATH = r"(?=.{1,128}$)[0-9A-Za-z][!-.0-\[\]-~]*(/[0-9A-Za-z][!-.0-\[\]-~]*)*"
-FORMAT = 4  # the latest that is read here
+FORMAT = 5  # the latest that is read here
 RECORDED = {"buildinfo", "builtIn", "snapshotKeys"}  # members of an archive that repeat recorded builds
 
 
@@ -118,6 +118,8 @@ class Policy:
 
     def lowest_format(self, v: Object) -> int:
         suites = self.suites.values()
+        if any("settleFromQuorum" in s for s in suites):
+            return 5
         if "monitors" in v or any("signedTagsOnly" in s for s in suites) or not self.signers or not self.rebuilders or self.interval:
             return 4
         if any({"architecture", "publishedAs", "relations"} & set(x) for s in suites for x in s.get("indexes", [])):
@@ -161,7 +163,8 @@ class Policy:
     def suite(self, s: JSON, fingerprints: dict[str, Object]) -> None:
         shape(s, "suite", [
             "backends", "certificates", "deadline", "kinds", "maxDissent", "minIsolation", "mode", "name", "rebuilders", "retries", "settle", "threshold",
-        ], ["approvals", "archives", "images", "indexes", "keepPackages", "maxCheckpointAge", "recipes", "rpmHeaders", "secureBoot", "signedTagsOnly", "tags"])
+        ], ["approvals", "archives", "images", "indexes", "keepPackages", "maxCheckpointAge", "recipes", "rpmHeaders", "secureBoot",
+            "settleFromQuorum", "signedTagsOnly", "tags"])
         need(name(s["name"]) not in self.suites, "two suites of one name")
         need(s["mode"] == "enforce", "suite: mode")
         words(s["backends"], "backends", name)
@@ -200,6 +203,7 @@ class Policy:
         number(s.get("keepPackages", 1), "keepPackages", 1, 366 * 86400)
         number(s["deadline"], "deadline", 1, 90 * 86400)
         number(s["settle"], "settle", 0, s["deadline"])
+        need(s.get("settleFromQuorum", True) is True, "suite: settleFromQuorum")
         number(s["retries"], "retries", 0, 99)
         number(s.get("maxCheckpointAge", 1), "maxCheckpointAge", 1, 7 * 86400)
         need(3 * self.interval <= min(s["deadline"], s.get("maxCheckpointAge", 3600)), "checkpointInterval is too long for a suite")

@@ -114,7 +114,7 @@ def read_rebuild(envelope: Envelope) -> Object:
     same(subjects, subject("artifact-set" if outcome == "built" else "source", about), "vote")
     return {
         "statement": envelope.digest, "release": release, "rebuilder": rebuilder, "built": outcome == "built",
-        "outcome": outcome, "set": about, "isolation": internal["isolation"],
+        "outcome": outcome, "set": about, "isolation": internal["isolation"], "finished": moment(times["finishedOn"]),
     }
 
 

@@ -51,6 +51,13 @@ func changed(tb testing.TB, r *Release, key attest.SigningKey) *attest.Envelope 
 	return r.Vote(tb, key, other)
 }
 
+// twoVotes leaves the other rebuilders silent. The builds end 40 seconds before the decision.
+func twoVotes(tb testing.TB, r *Release) []*attest.Envelope {
+	tb.Helper()
+	k := r.World.Rebuilders
+	return []*attest.Envelope{r.Vote(tb, k[0], r.Artifacts), r.Vote(tb, k[1], r.Artifacts)}
+}
+
 // Sounds returns evidence of all kinds.
 func Sounds() []Sound {
 	return slices.Concat(soundSuccessions(), soundGit(), soundDerived(), []Sound{
@@ -87,6 +94,9 @@ func Sounds() []Sound {
 			k := r.World.Rebuilders
 			return []*attest.Envelope{r.Vote(tb, k[2], r.Artifacts), r.Vote(tb, k[3], r.Artifacts), r.Vote(tb, k[4], r.Artifacts)}
 		}}, Unwitnessed: true},
+		{Name: "the settle time has passed since the quorum", World: Options{Change: func(p *policy.Policy) {
+			p.Suites[0].Settle, p.Suites[0].SettleFromQuorum = 40, true
+		}, Votes: twoVotes}, Unwitnessed: true},
 		{Name: "witnessed", World: Options{Witnesses: 3}},
 		{Name: "a witness with a key of type ML-DSA-44", World: Options{Witnesses: 3, MLDSA44: true}},
 		{Name: "SLSA's properties asked for", World: Options{Change: func(p *policy.Policy) { p.SLSAProperties = true }}, Unwitnessed: true},

@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
 )
 
 // spoiledStatements are about requests, claims, votes and artifacts.
@@ -49,6 +50,13 @@ func spoiledStatements() []Spoil {
 			vote.Finished++
 			b.Votes = []*attest.Envelope{seal(tb, r.World.Rebuilders[0], vote), r.Votes[1], r.Votes[2]}
 			sortVotes(b)
+		}},
+		{Name: "decided before the settle time has passed since the quorum", Step: "agreement", Why: "do not agree (waiting)", World: Options{Change: func(p *policy.Policy) {
+			p.Suites[0].Settle, p.Suites[0].SettleFromQuorum = 40, true
+		}, Votes: twoVotes}, Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
+			d := r.Decided()
+			d.Decided--
+			redecide(tb, r, b, r.World.Signer, d)
 		}},
 		{Name: "a voter who differs", Step: "agreement", Why: "do not agree (held)", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
 			other := slices.Clone(r.Artifacts)

@@ -30,6 +30,8 @@ type Operators struct {
 	Witnesses []string
 	// CheckpointInterval replaces that of the policy, and Settle that of every suite, unless they are nil.
 	CheckpointInterval, Settle *policy.Seconds
+	// SettleFromQuorum replaces the member of every suite, unless it is nil.
+	SettleFromQuorum *bool
 
 	// Show gets each request that is read, so that a person can confirm its checksum.
 	Show func(r policydiff.JoinRequest, checksum string)
@@ -63,7 +65,7 @@ func (o Operators) steps() []step {
 // IsZero reports whether nothing is to be changed.
 func (o Operators) IsZero() bool {
 	return !slices.ContainsFunc(o.steps(), func(s step) bool { return len(s.args) > 0 }) && o.Threshold == 0 && o.WitnessQuorum == 0 && o.LogOperator == "" &&
-		o.CheckpointInterval == nil && o.Settle == nil
+		o.CheckpointInterval == nil && o.Settle == nil && o.SettleFromQuorum == nil
 }
 
 // Apply is a [Change]. It also adjusts the thresholds, and removes the mark insecure if the
@@ -99,6 +101,9 @@ func (o Operators) Apply(p *policy.Policy) error {
 		}
 		if o.Settle != nil {
 			s.Settle = *o.Settle
+		}
+		if o.SettleFromQuorum != nil {
+			s.SettleFromQuorum = *o.SettleFromQuorum
 		}
 		s.MaxDissent = max(0, min(s.MaxDissent, m-s.Threshold, s.Threshold-1))
 	}

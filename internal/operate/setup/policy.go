@@ -56,7 +56,7 @@ func (in Installation) rules(now attest.Time) (policy.Policy, error) {
 	}
 	suite := policy.Suite{
 		Name: in.Suite, Mode: policy.ModeEnforce, Threshold: 1,
-		Settle: settle, Deadline: deadline, Retries: retries, MinIsolation: attest.IsolationUID,
+		Settle: settle, SettleFromQuorum: true, Deadline: deadline, Retries: retries, MinIsolation: attest.IsolationUID,
 		// A choice, not a list of all back-ends. Other operators may have tools that this machine lacks.
 		Backends: []string{"debian", "golang"}, Kinds: []string{packaging.Deb, packaging.Executable},
 	}

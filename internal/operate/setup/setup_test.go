@@ -105,6 +105,9 @@ func TestWithOneOperatorThePolicyIsInsecureAndNamesTheArchives(t *testing.T) {
 	testkit.Check(t, err)
 	invitation, p, err := parseInvitation(data)
 	testkit.Check(t, err)
+	if !p.Suites[0].SettleFromQuorum {
+		t.Error("the first suite counts its settle time from the opening")
+	}
 	if !p.Insecure || p.Suites[0].Threshold != 1 || !slices.Equal(p.Suites[0].Archives, []string{"trixie"}) {
 		t.Errorf("policy is %+v", p.Policy)
 	}
