@@ -95,7 +95,7 @@ When operators or witnesses are added or removed, more than half of them must ag
 insecure only as long as its rules require it. A new publisher may request every source and index of all suites.
 
 --settle-from-quorum on gives the slower operators the whole settle time to dissent, however long the build takes.
-It requires policy format 5, so upgrade all parties and verifiers first. New installations and new suites have it on.
+It requires policy format 5, so upgrade all parties and verifiers first. New installations have it on.
 
 --stolen declares that a key of this or an earlier policy does not count from an entry of the log on. A rebuilder, admin,
 approver or witness who still has that key is removed, unless --replace-key or --replace-approver gives a new one.

@@ -23,8 +23,7 @@ func (a *app) suiteAddCommand() *cobra.Command {
 		Use:   "add NAME",
 		Short: "Add a suite, with a signing key of its own",
 		Long: `Add a suite. It gets the rules of another suite, and a key of its own that signs its files. reprosign index add then
-gives it a repository index. Its settle time counts from the vote that completes the quorum. That requires policy format 5,
-so upgrade all parties and verifiers first.
+gives it a repository index.
 
 With --git the suite releases from Git tags, and signs all kinds of files. --tag-key names the keys that must have signed
 the tags. The suite then releases no source that lacks a tag key, unless you give --signed-tags-only off. Without --tag-key,

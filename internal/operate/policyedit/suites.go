@@ -40,7 +40,7 @@ func (s Signing) entry(p *policy.Policy, use policy.Use, index string) (policy.C
 }
 
 // AddSuite adds a suite that has the rules of another one, but not its certificates, indexes
-// and approvals. Its settle time counts from the quorum. The publishers that are named may request its releases.
+// and approvals. The publishers that are named may request its releases.
 func AddSuite(p *policy.Policy, name string, like policy.Suite, publishers []string, key Signing) error {
 	c, err := key.entry(p, policy.UseArtifacts, "")
 	if err != nil {
@@ -51,7 +51,6 @@ func AddSuite(p *policy.Policy, name string, like policy.Suite, publishers []str
 	like.Indexes = nil
 	like.Approvals = nil
 	like.SecureBoot = nil
-	like.SettleFromQuorum = true
 	like.Tags = slices.Clone(like.Tags) // so that a key for the new suite does not reach the other
 	for i := range like.Tags {
 		like.Tags[i].Keys = slices.Clone(like.Tags[i].Keys)
