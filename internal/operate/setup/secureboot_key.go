@@ -52,12 +52,33 @@ func (k *SecureBootKey) given() (signingkey.X509, error) {
 
 // subject returns the name in a new certificate, or "" if the owner is not known.
 func (k SecureBootKey) subject(signerFile string) string {
-	answers, _ := readAnswers(Place{Dir: filepath.Dir(signerFile)}) // they are there only after init
-	if k.Subject != "" || answers.UserID == "" {
+	owner := ownerOf(signerFile)
+	if k.Subject != "" || owner == "" {
 		return k.Subject
 	}
-	owner, _, _ := strings.Cut(answers.UserID, " <")
 	return fmt.Sprintf("%s Secure Boot (%s)", owner, strings.TrimSuffix(k.ID, secureBootSuffix))
+}
+
+// ownerOf returns the name of the installation's owner, or "" if a signer's files do not have it.
+func ownerOf(signerFile string) string {
+	answers, _ := readAnswers(Place{Dir: filepath.Dir(signerFile)}) // they are there only after init
+	if answers.UserID != "" {
+		owner, _, _ := strings.Cut(answers.UserID, " <")
+		return owner
+	}
+	// A signer that has joined finds the owner in its certificates.
+	s, err := ReadSigner(signerFile)
+	if err != nil {
+		return ""
+	}
+	for _, held := range s.Certificates {
+		if c, err := readCertificate(held.File); err == nil {
+			owner, _, _ := strings.Cut(c.UserIDs()[0], " <")
+			owner, _, _ = strings.Cut(owner, " (") // the comment says what this key signs
+			return owner
+		}
+	}
+	return ""
 }
 
 // AddSecureBootKey gives the signer with the settings in a file a certificate for Secure Boot, and
