@@ -126,6 +126,13 @@ func (w *world) write(t testing.TB, dir string) {
 		testkit.Check(t, config.WriteKey(filepath.Join(dir, file), evidencetest.Ed25519(word)))
 	}
 	files.put("nats.seed", w.seeds["publisher"], nil)
+	// A second signer joins.
+	_, nkey, err := bus.GenerateNKey()
+	testkit.Check(t, err)
+	spare := policydiff.JoinRequest{Role: policydiff.RoleSigner, NATS: nkey}.To(&w.Policy)
+	spare.Key = testkit.Must(config.PublicKey(attest.ECDSAP256, "spare", testkit.Must(config.GenerateKey(attest.ECDSAP256))))
+	data, err = spare.Encode()
+	files.put("signer-request.txt", data, err)
 	// An operator joins, and later has new keys.
 	for name, word := range map[string]string{"request.txt": "first", "new-keys.txt": "second"} {
 		_, nats, err := bus.GenerateNKey()

@@ -162,6 +162,9 @@ func (a *app) askCoordinator(ctx context.Context, f proposalFlags, p *policyedit
 // result for programs.
 func (a *app) reportProposed(f proposalFlags, p policyedit.Proposal, r policyedit.Result) editDocument {
 	file := shellPath(r.File)
+	if r.Present == "" {
+		a.warnDismissedSigners(p.Current.Policy, r.Policy)
+	}
 	switch {
 	case r.Present != "":
 		a.Printf("Nothing to do: policy %d has %s.", r.Serial, r.Present)
@@ -198,6 +201,14 @@ func (a *app) reportProposed(f proposalFlags, p policyedit.Proposal, r policyedi
 		a.hintConsequences(f, p.Current.Policy, r)
 	}
 	return editDocument{schemaPolicyEdit, r.Serial, r.File, r.State}
+}
+
+// warnDismissedSigners says that a policy cannot take the HSM from a signer's machine.
+func (a *app) warnDismissedSigners(before, after policy.Policy) {
+	for _, name := range policyedit.DismissedSigners(before, after) {
+		a.Warnf("the machine of signer %s keeps its passphrase or PIN for the HSM, and can still sign with it, whatever the policy says", name)
+		a.Hintf("change that secret; for a NetHSM, run reprosign hsm setup --new-signer-passphrase on a signer that stays")
+	}
 }
 
 // hintConsequences says what else is to be done under a policy that has come into force.

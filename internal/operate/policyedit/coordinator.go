@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
@@ -14,6 +15,18 @@ import (
 
 // PartiesDiffer reports whether two policies admit different parties to the bus.
 func PartiesDiffer(a, b policy.Policy) bool { return !slices.Equal(parties(a), parties(b)) }
+
+// DismissedSigners returns the names of the signers that a policy removes, or whose keys it declares stolen.
+func DismissedSigners(before, after policy.Policy) (names []string) {
+	for _, s := range before.Signers {
+		_, stolen := after.StolenAt(s.Key, math.MaxInt64)
+		stays := slices.ContainsFunc(after.Signers, func(other policy.Party) bool { return other.Key.Name() == s.Key.Name() })
+		if stolen || !stays {
+			names = append(names, s.Key.Name())
+		}
+	}
+	return names
+}
 
 func parties(p policy.Policy) (all [][2]string) {
 	for _, c := range p.Coordinators {
