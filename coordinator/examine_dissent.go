@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -41,15 +42,15 @@ func (e *Examiner) examineDissent(ctx context.Context) ([]health.Finding, error)
 	if err != nil || count == 0 {
 		return nil, err
 	}
-	text := "late dissent on " + words.Count(count, "decided release")
+	parts := []string{"late dissent on " + words.Count(count, "decided release")}
 	for _, d := range newest {
-		text += fmt.Sprintf("; %s built other files for %s %s (release %s)", words.And(d.Rebuilders), d.Source, d.Version, d.Release.Short())
+		parts = append(parts, fmt.Sprintf("%s built other files for %s %s (release %s)", words.And(d.Rebuilders), d.Source, d.Version, d.Release.Short()))
 	}
 	if more := count - len(newest); more > 0 {
-		text += fmt.Sprintf("; and %d more", more)
+		parts = append(parts, fmt.Sprintf("and %d more", more))
 	}
 	return []health.Finding{{
-		Level: health.Warning, Topic: health.Releases, Name: "late-dissent", Text: text,
+		Level: health.Warning, Topic: health.Releases, Name: "late-dissent", Text: strings.Join(parts, "; "),
 		Advice: "`reprosign explain RELEASE` shows what differs; if the decided files may be wrong, withdraw the release",
 	}}, nil
 }

@@ -19,7 +19,7 @@ import (
 // logRevocation publishes the revocation of the suite's certificate, as another signer has it.
 func (b *bench) logRevocation(t *testing.T) {
 	t.Helper()
-	b.LogRevocation(t, b.Certificate, evidencetest.Revoke(t, b.Certificate, b.device.private))
+	b.AppendRevocation(t, b.Certificate, evidencetest.Revoke(t, b.Certificate, b.device.private))
 	b.publish(t)
 }
 
@@ -59,7 +59,7 @@ func TestALoggedRevocationOfAPrimaryKeyStopsItsOtherSubkeys(t *testing.T) {
 	signsAfter := func(revocation *packet.Signature) bool {
 		var signature bytes.Buffer
 		testkit.Check(t, revocation.Serialize(&signature))
-		b.LogRevocation(t, other, signature.Bytes())
+		b.AppendRevocation(t, other, signature.Bytes())
 		b.publish(t)
 		b.sign(t) // The signer reads the log, and the suite's own key still signs.
 		return b.signer.Encoded(held.Fingerprint()) != nil

@@ -26,7 +26,7 @@ func TestARevocationCountsOnlyIfItVerifiesAgainstItsCertificate(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := evidencetest.New(t, evidencetest.Options{})
-			w.LogRevocation(t, ann, test.signature)
+			w.AppendRevocation(t, ann, test.signature)
 			f, facts := follow(t, w)
 			if problem := facts[len(facts)-1].Problem; (problem == "") != test.counts {
 				t.Errorf("the entry's problem is %q", problem)

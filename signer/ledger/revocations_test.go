@@ -22,7 +22,7 @@ func asForm6(file []byte) []byte {
 func TestARevocationThatAnEarlierVersionSkippedIsKnownAfterTheUpgrade(t *testing.T) {
 	t.Parallel()
 	w, s := story(t)
-	w.LogRevocation(t, w.Certificate, evidencetest.Revoke(t, w.Certificate, evidencetest.Ed25519("openpgp "+evidencetest.Suite)))
+	w.AppendRevocation(t, w.Certificate, evidencetest.Revoke(t, w.Certificate, evidencetest.Ed25519("openpgp "+evidencetest.Suite)))
 	s.publish(t, w.Log)
 	dir := t.TempDir()
 	l := mustOpen(t, dir, w.Envelope, s)

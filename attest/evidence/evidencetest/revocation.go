@@ -20,8 +20,8 @@ func Revoke(tb testing.TB, c *openpgp.Certificate, primary crypto.Signer) []byte
 	return signatures[0]
 }
 
-// LogRevocation has the coordinator log a signature as the revocation of a certificate, without checking it.
-func (w *World) LogRevocation(tb testing.TB, c *openpgp.Certificate, signature []byte) {
+// AppendRevocation has the coordinator log a signature as the revocation of a certificate, without checking it.
+func (w *World) AppendRevocation(tb testing.TB, c *openpgp.Certificate, signature []byte) {
 	tb.Helper()
 	r := attest.Revocation{Coordinator: w.Coordinator.Name(), Certificate: c.Binary(), Signature: signature}
 	w.Log.Append(tb, seal(tb, w.Coordinator, r), w.Coordinator.VerifierKey)

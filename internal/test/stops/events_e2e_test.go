@@ -44,7 +44,7 @@ func events() []event {
 	}
 	return append(all,
 		atSigner("certificate revoked", func(s *scene, c *signer.Certificate) {
-			s.LogRevocation(s.t, c.Certificate, evidencetest.Revoke(s.t, c.Certificate, c.Key.(device).private))
+			s.AppendRevocation(s.t, c.Certificate, evidencetest.Revoke(s.t, c.Certificate, c.Key.(device).private))
 		}),
 		atSigner("revocation not yet logged", func(_ *scene, c *signer.Certificate) { c.Revoked = true }),
 		atSigner("certificate expired", func(s *scene, c *signer.Certificate) {
