@@ -62,6 +62,11 @@ func (e *Examiner) examineWaits(ctx context.Context, p *policy.Policy) ([]health
 		return nil, err
 	}
 	findings := append(ofStolenReleases(counts), waitingReleases(counts, signing))
+	paused, err := examinePaused(ctx, e.config.Store)
+	if err != nil {
+		return nil, err
+	}
+	findings = append(findings, paused...)
 	// An index may wait for the checkpoint of the one before it, and then for its own.
 	waits, err := e.config.Store.Waits(ctx, health.LongWait+2*p.CheckpointInterval.Duration())
 	for _, w := range waits {

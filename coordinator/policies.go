@@ -106,6 +106,9 @@ func (c *Coordinator) storePinned(ctx context.Context) error {
 	for _, v := range unstored(c.trust, stored) {
 		switch {
 		case c.mayLog(v):
+			if err := c.pauseIfRestored(ctx, v); err != nil {
+				return err
+			}
 			if err := c.storePolicy(ctx, v); err != nil {
 				return err
 			}

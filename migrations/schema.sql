@@ -1041,6 +1041,7 @@ CREATE TABLE reprosign.request_progress (
     withdrawn boolean DEFAULT false NOT NULL,
     reason text DEFAULT ''::text NOT NULL,
     next_at timestamp with time zone,
+    paused boolean DEFAULT false NOT NULL,
     CONSTRAINT request_progress_attempts_check CHECK (((attempts >= 0) AND (attempts <= 100))),
     CONSTRAINT wanted_is_open CHECK ((open OR (NOT wanted))),
     CONSTRAINT withdrawn_is_over CHECK ((NOT (withdrawn AND open)))
@@ -1911,6 +1912,13 @@ CREATE VIEW public_face.parts AS
      JOIN reprosign.requests q ON (((q.digest)::bytea = (o.request)::bytea)));
 GRANT SELECT ON TABLE public_face.parts TO reprosign_dashboard;
 
+CREATE VIEW public_face.paused_releases WITH (security_barrier='true') AS
+ SELECT o.id AS release
+   FROM (reprosign.request_progress p
+     JOIN reprosign.openings o ON ((((o.request)::bytea = (p.request)::bytea) AND (o.attempt = p.attempts))))
+  WHERE (p.paused AND p.wanted);
+GRANT SELECT ON TABLE public_face.paused_releases TO reprosign_dashboard;
+
 CREATE VIEW public_face.policies WITH (security_barrier='true') AS
  SELECT policies.serial,
     policies.digest,
@@ -2668,6 +2676,15 @@ ALTER TABLE ONLY reprosign.index_request_files
 CREATE INDEX index_request_files_by_file ON reprosign.index_request_files USING btree (sha256, size);
 GRANT SELECT,INSERT,DELETE ON TABLE reprosign.index_request_files TO reprosign_coordinator;
 
+CREATE TABLE reprosign.lifted_lost_items (
+    id reprosign.sha256_digest NOT NULL,
+    leaf bigint NOT NULL
+);
+ALTER TABLE ONLY reprosign.lifted_lost_items
+    ADD CONSTRAINT lifted_lost_items_pkey PRIMARY KEY (id);
+CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.lifted_lost_items FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+GRANT SELECT,INSERT ON TABLE reprosign.lifted_lost_items TO reprosign_coordinator;
+
 CREATE TABLE reprosign.log_disproof (
     id integer NOT NULL,
     shown_by text NOT NULL,
@@ -2722,6 +2739,18 @@ ALTER TABLE ONLY reprosign.logged_revocations
     ADD CONSTRAINT logged_revocations_pkey PRIMARY KEY (certificate, revocation);
 CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.logged_revocations FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
 GRANT SELECT,INSERT ON TABLE reprosign.logged_revocations TO reprosign_coordinator;
+
+CREATE TABLE reprosign.lost_items (
+    id reprosign.sha256_digest NOT NULL,
+    item bytea NOT NULL,
+    files bytea[] NOT NULL,
+    leaf bigint NOT NULL
+);
+ALTER TABLE ONLY reprosign.lost_items
+    ADD CONSTRAINT lost_items_pkey PRIMARY KEY (id);
+CREATE INDEX lost_items_by_leaf ON reprosign.lost_items USING btree (leaf);
+CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.lost_items FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+GRANT SELECT,INSERT ON TABLE reprosign.lost_items TO reprosign_coordinator;
 
 CREATE TABLE reprosign.names (
     suite text NOT NULL,
@@ -3103,6 +3132,12 @@ ALTER TABLE ONLY reprosign.invitations
 ALTER TABLE ONLY reprosign.late_dissent
     ADD CONSTRAINT late_dissent_release_fkey FOREIGN KEY (release) REFERENCES reprosign.releases(id);
 
+ALTER TABLE ONLY reprosign.lifted_lost_items
+    ADD CONSTRAINT lifted_lost_items_id_fkey FOREIGN KEY (id) REFERENCES reprosign.lost_items(id);
+
+ALTER TABLE ONLY reprosign.lifted_lost_items
+    ADD CONSTRAINT lifted_lost_items_leaf_fkey FOREIGN KEY (leaf) REFERENCES reprosign.log_leaves(id);
+
 ALTER TABLE ONLY reprosign.lifted_withdrawals
     ADD CONSTRAINT lifted_withdrawals_leaf_fkey FOREIGN KEY (leaf) REFERENCES reprosign.log_leaves(id);
 
@@ -3135,6 +3170,9 @@ ALTER TABLE ONLY reprosign.logged_revocations
 
 ALTER TABLE ONLY reprosign.logged_revocations
     ADD CONSTRAINT logged_revocations_revocation_fkey FOREIGN KEY (revocation) REFERENCES reprosign.revocations(digest);
+
+ALTER TABLE ONLY reprosign.lost_items
+    ADD CONSTRAINT lost_items_leaf_fkey FOREIGN KEY (leaf) REFERENCES reprosign.log_leaves(id);
 
 ALTER TABLE ONLY reprosign.names
     ADD CONSTRAINT names_release_fkey FOREIGN KEY (release) REFERENCES reprosign.openings(id);

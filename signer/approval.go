@@ -8,6 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/status/stop"
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
@@ -114,6 +115,9 @@ func (s *Signer) openApprovedCase(v ledger.View, envelope *attest.Envelope, stat
 	if w, withdrawn := v.WithdrawnApproval(c.approval); withdrawn {
 		return nil, refusal(bus.KindDenied, "%s was withdrawn by %s %s at log entry %d; approve other content, or have the admins lift the withdrawal",
 			c.approval.Subject(), w.Role, w.By, w.Index)
+	}
+	if err := stop.LostWithdrawal(v.Follower, c.approval.Subject(), c.approval.SHA256, ""); err != nil {
+		return nil, refusal(bus.KindDenied, "%w", err)
 	}
 	if err := statusOf(v).checkInForce(c.suite, c.at); err != nil {
 		return nil, err

@@ -15,7 +15,8 @@ func Differ(a, b *Follower) string {
 	if d := cmp.Diff(a.Policies(), b.Policies(), same); d != "" {
 		return d
 	}
-	return cmp.Diff(a.index, b.index, cmp.AllowUnexported(approvals{}, exemption{}, index{}, turn{}, entryRelease{}, owner{}, withdrawal{}, history{}, removal{}, indexed{}), same)
+	return cmp.Diff(a.index, b.index, cmp.AllowUnexported(losses{}, lostKey{}, lostWithdrawal{}, spellings{}),
+		cmp.AllowUnexported(approvals{}, exemption{}, index{}, turn{}, entryRelease{}, owner{}, withdrawal{}, history{}, removal{}, indexed{}), same)
 }
 
 // OpenLeaf and MakeLeaf read and write leaves without looking at signatures.

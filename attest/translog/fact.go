@@ -60,6 +60,7 @@ type Fact struct {
 	Index      *IndexFact      `json:"index,omitzero"`
 	Approved   *ApprovedFact   `json:"approved,omitzero"`
 	Revocation *RevocationFact `json:"revocation,omitzero"`
+	Loss       *attest.Lost    `json:"loss,omitzero"`
 }
 
 // ApprovedFact is a statement about an approved file or Git tag.
@@ -123,7 +124,10 @@ type RecordFact struct {
 	Role        attest.Role   `json:"role,omitzero"`
 	OnlyRelease bool          `json:"onlyRelease,omitzero"`
 	File        attest.Digest `json:"file,omitzero"`
-	// Lifts are the withdrawals that an approval lifts.
+	// Withdrawal is the signed withdrawal, with which a signer can have it logged again after a
+	// restore. It is absent in facts that older programs stored.
+	Withdrawal *attest.Envelope `json:"withdrawal,omitzero"`
+	// Lifts are the withdrawals, and the IDs of lost items, that an approval lifts.
 	Lifts []attest.Digest `json:"lifts,omitzero"`
 	// Exempts are the SHA-256 of files that an approval exempts from the rules of repository
 	// indexes. The exemption was signed at At and ends at Until.

@@ -47,6 +47,7 @@ type index struct {
 
 	approvals approvals
 	spellings spellings
+	losses    losses
 
 	revocations []RevocationFact // in the order of the log
 }
@@ -100,6 +101,7 @@ func newIndex() index {
 		shared: map[attest.Digest]attest.Digest512{}, attempts: map[attest.Digest]uint32{}, fileWithdrawals: map[attest.Digest][]withdrawal{},
 		approvals: newApprovals(),
 		spellings: newSpellings(),
+		losses:    newLosses(),
 	}
 }
 
@@ -124,6 +126,8 @@ func (x *index) learn(p *policies, at int64, fact *Fact) error {
 		return x.decided(at, fact)
 	case KindSignatures:
 		return x.signed(at, fact.Signatures)
+	case KindLoss:
+		return x.losses.learn(at, fact.Loss)
 	case KindIndexDecision:
 		return x.decidedIndex(at, fact)
 	case KindIndexSigned:
@@ -189,7 +193,7 @@ func (x *index) recorded(p *policies, at int64, kind Kind, record *RecordFact) e
 	case KindComplaint:
 		x.complainants[r.id] = append(x.complainants[r.id], record.By)
 	case KindOpening, KindDecision, KindSignatures, KindIndexDecision, KindIndexSigned, KindApprovedDecision, KindApprovedSigned,
-		KindPolicy, KindApproval, KindRevocation, KindForeign:
+		KindPolicy, KindApproval, KindRevocation, KindLoss, KindForeign:
 	}
 	return nil
 }

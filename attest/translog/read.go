@@ -71,6 +71,7 @@ func (f *Follower) read(e *Entry, fact *Fact) error {
 		attest.SignaturesMadeType: r.signatures,
 		attest.RecordType:         r.record,
 		attest.RevocationType:     r.revocation,
+		attest.LossType:           r.loss,
 		attest.IndexDecisionType:  r.indexDecision,
 		attest.IndexSignedType:    r.indexSigned,
 

@@ -92,6 +92,7 @@ func (r *reader) withdrawal(bodies []*attest.Envelope) error {
 	if err != nil {
 		return problemf("%w", err)
 	}
+	r.fact.Record.Withdrawal = bodies[0]
 	if !w.File.IsZero() {
 		return r.fileWithdrawal(bodies[0])
 	}
@@ -149,7 +150,7 @@ func (r *reader) approval(body *attest.Envelope) error {
 		return nil
 	}
 	for _, d := range a.Digests {
-		if r.f.index.find(d) == nil {
+		if r.f.index.find(d) == nil && !r.f.index.losses.logged[d] {
 			return problemf("approval to lift withdrawal %s, which is not in the log before it", d.Short())
 		}
 	}

@@ -51,7 +51,7 @@ func (f *Follower) CheckSpelling(release attest.Digest, name string, sha256 atte
 			}
 		}
 	}
-	return nil
+	return f.checkLostSpelling(suite, file)
 }
 
 // prevails reports whether a file may be signed although a rival release has decided other content

@@ -86,7 +86,7 @@ func withOnce(known []withdrawal, w withdrawal) []withdrawal {
 
 // isWithdrawn reports whether a release was withdrawn, or an earlier attempt at its request.
 func (x *index) isWithdrawn(r *entryRelease) bool {
-	return slices.ContainsFunc(x.withdrawals[r.request], func(w withdrawal) bool {
+	return x.losses.stopsRequest(r.request) || slices.ContainsFunc(x.withdrawals[r.request], func(w withdrawal) bool {
 		return w.attempt <= r.attempt || w.serial < x.versions[r.version].Serial
 	})
 }
@@ -110,10 +110,13 @@ func (x *index) find(statement attest.Digest) *withdrawal {
 func (x *index) lift(statements []attest.Digest) error {
 	for _, d := range statements {
 		w := x.find(d)
-		if w == nil {
+		if w == nil && !x.losses.logged[d] {
 			return errFact
 		}
-		w.lifted = true
+		if w != nil {
+			w.lifted = true
+		}
+		x.losses.lifted[d] = true
 	}
 	return nil
 }

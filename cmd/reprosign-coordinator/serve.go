@@ -121,6 +121,9 @@ func work(ctx context.Context, p *program.Program, s settings.Coordinator, trust
 	if err := domain.Prepare(ctx); err != nil {
 		return err
 	}
+	if err := logLost(ctx, domain, s.Policy); err != nil {
+		return err
+	}
 	examiner := coordinator.NewExaminer(coordinator.ExaminerConfig{
 		Trust: trust, Key: openingKey.VerifierKey, Instance: health.ThisInstance(s.Listen),
 		Sequencer: seq, Bus: conn, Reader: r, Store: w, Directories: dataDirectories(s), Log: p.Log,

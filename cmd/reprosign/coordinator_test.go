@@ -409,3 +409,8 @@ func namesFile(file attest.Digest) func(*attest.Envelope) bool {
 		return err == nil && w.File == file
 	}
 }
+
+// LostAbout answers for an installation that was never restored.
+func (*coordinator) LostAbout(context.Context, attest.Digest) (attest.Lost, *bus.Error) {
+	return attest.Lost{}, nil
+}

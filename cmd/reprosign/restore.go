@@ -18,7 +18,7 @@ import (
 
 func (a *app) restoreCommand() *cobra.Command {
 	o := backup.RestoreOptions{Hint: a.Hintf, Warn: a.Warnf}
-	var inPlace, prepare bool
+	var inPlace, prepare, resume bool
 	var output string
 	cmd := &cobra.Command{
 		Use:   "restore FILE",
@@ -34,7 +34,11 @@ A separate database is restored only with --database, into an empty server; a co
 files. Without that flag, and on a machine without a coordinator, the files come back and the log goes on. A witness gets a new key.
 
 Name the newest trust file with --trust: otherwise policy changes since the backup are lost. With --evidence the command
-lists what was signed since, and the signer refuses another content for these names.
+lists what was signed since. The next log begins with the names and withdrawals in that evidence, and signers add those
+that they have seen.
+
+--resume takes no FILE. Releases that were unfinished in the backup may have been withdrawn since, so they wait until you
+run it on a coordinator. Start all signers and repeat lost withdrawals first. With --dry-run it lists the releases.
 
 --trust also verifies the signature of the backup; for a rebuilder or a publisher, add --signed-by. If an unverified backup
 can run commands, as drop-ins of systemd can, the command shows them, and requires --accept-unverified.
@@ -48,12 +52,13 @@ the next log of the policy in --trust.
   reprosign restore reprosign.age --identity identity.txt --dry-run
   reprosign restore reprosign.age --identity identity.txt --database admin.dsn
   reprosign restore --in-place --dir ./reprosign --key alice.pem
+  reprosign restore --resume --dry-run
   reprosign restore --prepare --dir ./reprosign`,
 		Args: cobra.MaximumNArgs(1),
 		// It reads no settings: the variable that names them may point into the lost installation.
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if (len(args) == 1) == (inPlace || prepare) {
-				return failure.Usagef("give either the file of a backup, or --in-place, or --prepare")
+			if (len(args) == 1) == (inPlace || prepare || resume) {
+				return failure.Usagef("give either the file of a backup, or --in-place, or --prepare, or --resume")
 			}
 			a.argsParsed = true
 			if err := console.CheckOutput(cmd); err != nil {
@@ -62,6 +67,9 @@ the next log of the policy in --trust.
 			return a.withResult(output, func() (any, error) {
 				if prepare {
 					return a.prepareMove(cmd.Context(), o)
+				}
+				if resume {
+					return a.resume(cmd.Context(), o)
 				}
 				return a.restore(cmd.Context(), args, o)
 			})
@@ -85,6 +93,10 @@ the next log of the policy in --trust.
 	for _, check := range []string{"signed-by", "accept-unverified"} {
 		cmd.MarkFlagsMutuallyExclusive(check, "prepare", "in-place")
 	}
+	flags.BoolVar(&resume, "resume", false, "open the releases again that a restore has paused")
+	for _, other := range []string{"in-place", "prepare", "identity", "key", "trust", "evidence", "database", "signed-by", "accept-unverified"} {
+		cmd.MarkFlagsMutuallyExclusive("resume", other)
+	}
 	console.OutputFlag(cmd, &output, "text", "json")
 	return cmd
 }
@@ -97,6 +109,25 @@ func (a *app) prepareMove(ctx context.Context, o backup.RestoreOptions) (any, er
 	a.Printf("%s", ticket)
 	a.Hintf("on the old machine, stop the installation and run: reprosign backup move.age --move-to %s", ticket)
 	return map[string]string{"schema": "reprosign/move-ticket/v1", "ticket": ticket}, nil
+}
+
+func (a *app) resume(ctx context.Context, o backup.RestoreOptions) (any, error) {
+	o.Dir = cmp.Or(o.Dir, a.settingsInstallation())
+	releases, err := backup.Resume(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	state := "resumed"
+	if o.DryRun {
+		state = "paused"
+	}
+	for _, r := range releases {
+		a.Printf("%s: %s %s in suite %s", state, r.Source, r.Version, r.Suite)
+	}
+	if len(releases) == 0 {
+		a.Printf("No release is paused.")
+	}
+	return map[string]any{"schema": "reprosign/resume/v1", "releases": append([]backup.Resumed{}, releases...)}, nil
 }
 
 // restore restores the file in args, or in place if there is none.
@@ -205,15 +236,16 @@ func (a *app) explainLoss(r backup.Restored) {
 	for _, file := range lost.Evidence {
 		a.Warnf("the decision in %s is lost: submit its release, publish its index, or approve its file or tag again", file)
 	}
-	a.Printf("A file or tag name that was signed after entry %d stays taken only if --evidence has shown it.", r.Entries)
+	a.Printf("Names and withdrawals after entry %d stay in force only if --evidence or a signer's state has them.", r.Entries)
 	for _, id := range lost.Unsigned {
-		a.Warnf("release %s is decided and now gets no signature: the coordinator has it built again", id)
+		a.Warnf("release %s is decided and now gets no signature: the coordinator has it built again after restore --resume", id)
 	}
 	a.Printf("Repeat what was done after entry %d, in this order:", r.Entries)
 	a.Printf("  1. changes of the policy after policy %d, above all the removal of stolen keys", r.Before.Serial)
 	a.Printf("  2. withdrawals and exemptions")
 	a.Printf("  3. new, extended and revoked signing keys: give each restored signer the newest files in certificates/")
-	a.Printf("  4. releases: publish each repository once, and submit the packages that it names")
+	a.Printf("  4. unfinished releases, which are paused: when all signers run, reprosign restore --resume%s", dirFlag(r.Place))
+	a.Printf("  5. releases: publish each repository once, and submit the packages that it names")
 }
 
 func (a *app) startRestored(ctx context.Context, in backup.Restored) error {

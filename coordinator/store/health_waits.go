@@ -17,7 +17,7 @@ func (w *Writer) Waits(ctx context.Context, longer time.Duration) ([]health.Wait
 			SELECT 'release', 'its next attempt', GREATEST(q.stored_at, p.next_at,
 			       (SELECT max(r.ended_at) FROM openings o JOIN releases r ON r.id = o.id WHERE o.request = p.request)),
 			       NULL::bytea, q.source || ' ' || q.version, ''
-			  FROM request_progress p JOIN requests q ON q.digest = p.request WHERE p.wanted
+			  FROM request_progress p JOIN requests q ON q.digest = p.request WHERE p.wanted AND NOT p.paused
 			UNION ALL
 			SELECT 'release', 'its votes to be counted', due_at, id, NULL, NULL FROM releases WHERE due_at < now()
 			UNION ALL

@@ -48,7 +48,7 @@ func (r *Reader) Close() {
 }
 
 const selectView = `
-	SELECT id, request, attempt, attempts, newest, suite, source, version, architecture, publisher, state, final, reason,
+	SELECT id, request, attempt, attempts, newest, suite, source, version, architecture, publisher, state, final, ` + reasonWithPause + `,
 	       policy_serial, policy, threshold, operators, blind, claimed, opened_at, deadline, decided_at, logged_at, signed_at, ended_at,
 	       decision, COALESCE(log_index, -1), COALESCE(tree_size, 0), COALESCE(withdrawn, ''), has_evidence, embargo_over, code
 	  FROM releases `

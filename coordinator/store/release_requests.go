@@ -108,7 +108,7 @@ func (w *Writer) Unopened(ctx context.Context, limit int, fresh time.Duration) (
 	rows, err := w.pool.Query(ctx, `
 		SELECT q.digest, q.envelope, p.attempts + 1, c.salt, c.set_digest, c.files
 		  FROM request_progress p JOIN requests q ON q.digest = p.request LEFT JOIN claims c ON c.request = p.request
-		 WHERE p.wanted AND (p.next_at IS NULL OR p.next_at <= clock_timestamp())
+		 WHERE p.wanted AND NOT p.paused AND (p.next_at IS NULL OR p.next_at <= clock_timestamp())
 		   AND (p.attempts > 0 OR q.stored_at <= clock_timestamp() - $2::interval) ORDER BY q.stored_at LIMIT $1`, limit, fresh)
 	var attempts []int
 	submissions, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.Submission, error) {

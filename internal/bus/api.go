@@ -46,6 +46,7 @@ type Coordinator interface {
 	LogAPI
 	OnceAPI
 	ListedAPI
+	LostAPI
 	SearchAPI
 	RevocationAPI
 }

@@ -85,12 +85,14 @@ func askingSigner(ctx context.Context) (Identity, bool) {
 // dispatch calls the method of api that the request is for.
 func (q PolicyRequest) dispatch(ctx context.Context, api API) (r PolicyReply) {
 	switch signer, isSigner := askingSigner(ctx); {
-	case q.Report == nil && q.Health == nil && q.Revocation == nil:
+	case q.Report == nil && q.Health == nil && q.Revocation == nil && q.Lost == nil:
 		r = api.Policies(ctx, q)
 	case !isSigner:
-		r.Error = Errorf(KindDenied, "only a signer may send report, health or revocation on %s", subjectPolicy)
+		r.Error = Errorf(KindDenied, "only a signer may send report, health, revocation or lost on %s", subjectPolicy)
 	case q.Revocation != nil:
 		r.Error = q.Revocation.dispatch(ctx, api)
+	case q.Lost != nil:
+		r.Error = reportLost(ctx, api, signer.Name, *q.Lost)
 	case q.Report != nil:
 		r.Error = q.Report.dispatch(ctx, api, signer)
 	default:

@@ -49,6 +49,8 @@ func (q WithdrawRequest) Dispatch(ctx context.Context, api WithdrawAPI) (r Withd
 		r.Error = Errorf(KindInvalid, "an approval of a file or tag must be alone in its request")
 	case q.Approved != nil:
 		r.Error = q.Approved.dispatch(ctx, api)
+	case !q.Lost.IsZero():
+		r.Lost, r.Error = lostAbout(ctx, api, q.Lost)
 	case q.Approval != nil:
 		r.Error = api.SubmitApproval(ctx, q.Approval)
 	case !q.About.IsZero():

@@ -305,6 +305,7 @@ type PolicyRequest struct {
 	Report     *Report        `json:"report,omitzero"`
 	Health     *HealthRequest `json:"health,omitzero"`
 	Revocation *Revocation    `json:"revocation,omitzero"`
+	Lost       *attest.Lost   `json:"lost,omitzero"` // see [LostAPI]
 }
 
 // PolicyReply holds signed policies, as many as fit.
@@ -336,12 +337,15 @@ type WithdrawRequest struct {
 	Exemption  bool             `json:"exemption,omitzero"` // with About: asks for [Withdrawable].Exemption too
 	// Approved, alone, submits an approval of a file or tag instead, see [ApprovedAPI].
 	Approved *ApprovedSubmission `json:"approved,omitzero"`
+	// Lost asks instead for what a restore has lost about a digest, see [LostAPI].
+	Lost attest.Digest `json:"lost,omitzero"`
 }
 
 // WithdrawReply says whether the withdrawal stands, or is lifted.
 type WithdrawReply struct {
 	Release attest.Digest `json:"release,omitzero"`
 	About   *Withdrawable `json:"about,omitzero"` // only if it was asked for
+	Lost    *attest.Lost  `json:"lost,omitzero"`  // only if it was asked for
 	// Warning says that the signer may ignore the withdrawal of a file, which is stored.
 	Warning string `json:"warning,omitzero"`
 	Error   *Error `json:"error,omitzero"`

@@ -65,12 +65,12 @@ var kinds = []kind{
 	kindOf[bus.StatusReply](append(details, "task", "index", "list", "differences", "health", "requested", "found", "items", "listed", "dashboard", "approved",
 		"health.findings[].role", "health.findings[].party", // never sent: see health.WithoutDetails
 		"release.votes[].now", "list[].votes[].now", uncompared, uncomparedFiles)...),
-	kindOf[bus.PolicyRequest]("report", "health", "revocation"),
+	kindOf[bus.PolicyRequest]("report", "health", "revocation", "lost"),
 	kindOf[bus.PolicyReply]("health"),
 	kindOf[bus.ReceiptsRequest](),
 	kindOf[bus.ReceiptsReply](),
-	kindOf[bus.WithdrawRequest]("approval", "about", "exemption", "approved"),
-	kindOf[bus.WithdrawReply]("about", "about.exemption", "warning"), // a warning only for the withdrawal of a file
+	kindOf[bus.WithdrawRequest]("lost", "approval", "about", "exemption", "approved"),
+	kindOf[bus.WithdrawReply]("lost", "about", "about.exemption", "warning"), // a warning only for the withdrawal of a file
 	kindOf[bus.ComplainRequest](),
 	kindOf[bus.ComplainReply](),
 	kindOf[bus.ExplainRequest]("offer", "allKinds", "missing", "working.state", "working.state.frequent"),

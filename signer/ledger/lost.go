@@ -1,30 +1,35 @@
 package ledger
 
 import (
-	"bufio"
-	"cmp"
-	"errors"
+	"context"
 	"fmt"
-	"io"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
-
-	"github.com/go-json-experiment/json"
+	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/translog"
-	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/format/lostnames"
+)
+
+const (
+	// lostPause is the time between two looks for what only this signer knows.
+	lostPause = time.Second
+	// lostRetry is the pause after a report that has failed, as it does with an older coordinator.
+	lostRetry = 10 * time.Second
 )
 
 // lost is what the ledger has verified in logs that have ended, and the present log lacks. Copies of
 // such logs exist only if the operator has confirmed a next log, so a coordinator alone cannot
-// have anything count as lost.
+// have a decision count as lost.
 type lost struct {
-	openings  map[attest.Digest]*translog.OpeningFact
+	origin    string // of the present log
 	decisions map[attest.Digest]bool
-	names     lostnames.Set
+	// unlogged are the names and withdrawals that other signers cannot read in the log yet.
+	unlogged attest.Lost
 }
 
 // Lost reports whether a decision was in a log that has ended, and is not in this one.
@@ -32,91 +37,112 @@ func (v View) Lost(decision attest.Digest) bool { return v.lost != nil && v.lost
 
 // CheckLostName is [translog.Follower.CheckName] for the log together with its lost decisions.
 func (v View) CheckLostName(suite, source, name string, sha256 attest.Digest) error {
-	return cmp.Or(v.lost, &lost{}).names.CheckName(v.Follower, suite, source, name, sha256)
+	return lostnames.Set{}.CheckName(v.Follower, suite, source, name, sha256)
 }
 
 // CheckLostTag refuses a tag whose name has another text in a lost decision.
 func (v View) CheckLostTag(a attest.SigningApproval) error {
-	return cmp.Or(v.lost, &lost{}).names.CheckTag(v.Follower, a)
+	return lostnames.Set{}.CheckTag(v.Follower, a)
 }
 
 // findLost compares the copies of ended logs with the present one, which must be read to its end.
+// From then on the follower obeys their names and withdrawals, and those that a restore has left here.
 func (l *Ledger) findLost() error {
 	present := l.follower.Confirmed()
-	if l.lost != nil || present.Size == 0 {
+	if present.Size == 0 || l.lost != nil && l.lost.origin == present.Origin {
 		return nil
 	}
-	found := &lost{openings: map[attest.Digest]*translog.OpeningFact{}, decisions: map[attest.Digest]bool{}}
+	all, err := l.leftByRestore()
+	if err != nil {
+		return err
+	}
+	found := &lost{origin: present.Origin, decisions: map[attest.Digest]bool{}}
+	noteIfLost := func(_ int64, f *translog.Fact) bool {
+		if lacksDecision(l.follower, f) {
+			found.decisions[f.Statement] = true
+		}
+		return found.decisions[f.Statement]
+	}
 	copies, _ := fs.Glob(os.DirFS(l.directory), lostnames.EndedLog("*")) // the pattern is valid
 	for _, name := range copies {
 		if name == lostnames.EndedLog(present.Origin) { // what a shorter copy of that log hides is not lost
 			continue
 		}
 		path := filepath.Join(l.directory, name)
-		if err := found.read(path, l.follower); err != nil {
-			return fmt.Errorf("reading the copy of an ended log: %s: %w; take it from a backup, or move it away, which frees the names that only it has", path, err)
+		ended, err := lostnames.InEndedLog(path, noteIfLost)
+		if err != nil {
+			return fmt.Errorf("reading the copy of an ended log: %s: %w; take it from a backup, or move it away, which frees the names and withdrawals that only it has", path, err)
 		}
+		all = append(all, ended)
 	}
+	found.unlogged = l.follower.Lacks(lostnames.Merge(all...))
+	l.follower.Recall(found.unlogged)
 	l.lost = found
 	return nil
 }
 
-func (x *lost) read(path string, present *translog.Follower) error {
-	f, err := os.Open(path)
+// leftByRestore returns what reprosign restore has found in evidence on this machine.
+func (l *Ledger) leftByRestore() ([]attest.Lost, error) {
+	names, err := lostnames.Read(l.directory)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer f.Close()
-	lines := bufio.NewReader(f)
+	others, err := lostnames.ReadLost(l.directory)
+	if err != nil {
+		return nil, err
+	}
+	return []attest.Lost{{Names: names.All()}, others}, nil
+}
+
+// lacksDecision reports whether a fact is a decision that the present log does not have.
+func lacksDecision(present *translog.Follower, f *translog.Fact) bool {
+	switch {
+	case f.Decision != nil:
+		r, _ := present.Release(f.Decision.Release)
+		return r.Decision == nil || r.Decision.Statement != f.Statement
+	case f.Kind == translog.KindIndexDecision:
+		_, kept := present.IndexDecision(f.Statement)
+		return !kept
+	case f.Kind == translog.KindApprovedDecision:
+		_, kept := present.ApprovedDecision(f.Statement)
+		return !kept
+	}
+	return false
+}
+
+// KeepReportingLost gives report the lost names and withdrawals that only this signer knows, until
+// it reads them in the log. It returns when ctx ends.
+func (l *Ledger) KeepReportingLost(ctx context.Context, report func(context.Context, attest.Lost) error) error {
 	for {
-		data, err := durable.ReadLine(lines, maxLine)
-		if errors.Is(err, io.EOF) || errors.Is(err, durable.ErrTorn) {
-			return nil
+		pause := lostPause
+		if err := l.reportLost(ctx, report); err != nil && ctx.Err() == nil {
+			l.log.WarnContext(ctx, "other signers do not know what a restore has lost; retrying, which requires an upgraded coordinator", slog.Any("reason", err))
+			pause = lostRetry
 		}
-		var n line
-		if err == nil {
-			err = json.Unmarshal(data, &n)
-		}
-		if err == nil && n.Fact != nil && n.Fact.Problem == "" {
-			err = x.compare(n.Fact, present)
-		}
-		if err != nil {
-			return err
+		if retry.Sleep(ctx, pause) != nil {
+			return nil //nolint:nilerr // the end of ctx is no failure, as in Run
 		}
 	}
 }
 
-// compare keeps a fact of an ended log, unless the present log has it.
-func (x *lost) compare(f *translog.Fact, present *translog.Follower) error {
-	switch {
-	case f.Opening != nil:
-		if _, kept := present.Release(f.Statement); !kept {
-			x.openings[f.Statement] = f.Opening
-		}
-	case f.Decision != nil:
-		r, _ := present.Release(f.Decision.Release)
-		if r.Decision != nil && r.Decision.Statement == f.Statement {
-			return nil
-		}
-		x.decisions[f.Statement] = true
-		opening := cmp.Or(x.openings[f.Decision.Release], &translog.OpeningFact{Suite: r.Suite, Source: r.Source})
-		for _, a := range f.Decision.Artifacts {
-			x.names.Add(lostnames.Name{Suite: opening.Suite, Source: opening.Source, Name: a.Name, SHA256: a.SHA256})
-		}
-	case f.Kind == translog.KindIndexDecision:
-		if _, kept := present.IndexDecision(f.Statement); !kept {
-			x.decisions[f.Statement] = true
-		}
-	case f.Kind == translog.KindApprovedDecision:
-		if _, kept := present.ApprovedDecision(f.Statement); kept {
-			return nil
-		}
-		d, err := f.ApprovedDecision()
-		if err != nil {
+func (l *Ledger) reportLost(ctx context.Context, report func(context.Context, attest.Lost) error) error {
+	for page := range lostnames.Pages(l.unlogged(ctx)) {
+		if err := report(ctx, page); err != nil {
 			return err
 		}
-		x.decisions[f.Statement] = true
-		x.names.Add(lostnames.OfApproval(d.Approved())...)
 	}
 	return nil
+}
+
+// unlogged returns nothing while the ledger is halted or has not read the log to its end.
+func (l *Ledger) unlogged(ctx context.Context) attest.Lost {
+	if l.lock(ctx) != nil {
+		return attest.Lost{}
+	}
+	defer l.unlock()
+	if l.lost == nil {
+		return attest.Lost{}
+	}
+	l.lost.unlogged = l.follower.Lacks(l.lost.unlogged)
+	return l.lost.unlogged
 }

@@ -106,6 +106,7 @@ func Serve(ctx context.Context, s settings.Signer, from config.Source) error {
 			p.Diagnose(examiner.Findings)
 			group.Go(func() error { return logCopy.Run(ctx) })
 			group.Go(func() error { return conn.WatchAbility(ctx, examiner.ability) })
+			group.Go(func() error { return logCopy.KeepReportingLost(ctx, conn.ReportLost) })
 			group.Go(func() error { return promises.Watch(ctx) })
 			group.Go(func() error { return conn.KeepReporting(ctx, health.ThisInstance(s.Listen), examiner.report) })
 			answering := bus.WithRevocations(bus.WithHealth(waiting, examiner.report), examiner.revocations)

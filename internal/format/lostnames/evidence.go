@@ -30,6 +30,8 @@ func InEvidence(file string, policies []*policy.Version) ([]Name, error) {
 		return nil, err
 	}
 	switch data = bytes.TrimSpace(data); {
+	case evidence.IsIndex(data) && IsServedEvidence(file):
+		return nil, nil // a repository has the same evidence beside the index
 	case evidence.IsIndex(data):
 		return inIndex(data, policies, strings.TrimSuffix(file, indexformat.EvidenceEnding))
 	case evidence.IsApproved(data):
@@ -67,7 +69,7 @@ func inRelease(data []byte, policies []*policy.Version) (names []Name, _ error) 
 		return nil, err
 	}
 	for _, a := range d.Artifacts {
-		names = append(names, Name{Suite: request.Suite, Source: request.Source, Name: a.Name, SHA256: a.SHA256})
+		names = append(names, Name{Suite: request.Suite, Source: request.Source, Version: request.Version, Name: a.Name, SHA256: a.SHA256})
 	}
 	return names, nil
 }

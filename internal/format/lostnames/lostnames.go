@@ -1,8 +1,9 @@
-// Package lostnames keeps the names of files and Git tags whose decisions a restore has lost.
+// Package lostnames finds and keeps what forbade signatures in the part of a log that a restore has
+// lost: the names of files and Git tags, and withdrawals.
 //
-// Users have these files, so their names must not get a second content, although the log no longer
-// shows them as taken. A restore writes them into the signer's state directory, where backups
-// include them.
+// Users have these files, so their names must not get a second content, and what was withdrawn must
+// not be signed. Published evidence and the signers' copies of the ended log still show both. The
+// coordinator adds them to the next log, where every signer reads them.
 package lostnames
 
 import (
@@ -30,18 +31,12 @@ const (
 )
 
 // Name is what the name of a file or a tag stands for.
-type Name struct {
-	Suite  string        `json:"suite"`
-	Source string        `json:"source,omitzero"` // empty if only an index shows the file
-	Name   string        `json:"name"`
-	Tag    bool          `json:"tag,omitzero"`
-	SHA256 attest.Digest `json:"sha256"` // of the file, or of the tag's text
-}
+type Name = attest.LostName
 
 // key is unique as in the log: a file name in its suite, a tag name in its project.
 type key struct{ suite, project, name string }
 
-func (n Name) key() key {
+func keyOf(n Name) key {
 	if n.Tag {
 		return key{n.Suite, policy.NormalName(n.Source), n.Name}
 	}
@@ -113,11 +108,21 @@ func (s *Set) Add(names ...Name) {
 		s.byKey = map[key][]Name{}
 	}
 	for _, n := range names {
-		if k := n.key(); !slices.Contains(s.byKey[k], n) {
+		k := keyOf(n)
+		if !slices.Contains(s.byKey[k], n) {
 			s.byKey[k] = append(s.byKey[k], n)
 			s.all = append(s.all, n)
 		}
 	}
+}
+
+// All returns the names in the order in which they were added.
+func (s Set) All() []Name { return slices.Clone(s.all) }
+
+// known returns what a name stands for by the set and by the log, unless the admins have lifted that.
+func (s Set) known(log *translog.Follower, n Name) []Name {
+	lifted := func(lost Name) bool { return log.Lifted(lost.ID()) }
+	return slices.DeleteFunc(slices.Concat(log.LostNames(n), s.byKey[keyOf(n)]), lifted)
 }
 
 // CheckName is [translog.Follower.CheckName] for a log and the names that it has lost.
@@ -128,13 +133,15 @@ func (s Set) CheckName(log *translog.Follower, suite, source, name string, sha25
 	if _, decided := log.DecidedFile(suite, name); decided {
 		return nil // an index with the rule report may have listed other content
 	}
-	const lost = "(signed before a restore); publish it under another name or version"
-	for _, n := range s.byKey[key{suite: suite, name: name}] {
+	// A release's status hides digests, so the advice says where the ID is.
+	const lost = "(signed before a restore); publish it under another name or version, or, if that is false, " +
+		"have the admins lift the ID in the signer's log: reprosign withdraw lift"
+	for _, n := range s.known(log, Name{Suite: suite, Name: name}) {
 		switch {
 		case n.Source != "" && n.Source != source:
-			return fmt.Errorf("file name %s %w, %s %s", name, translog.ErrNameSource, n.Source, lost)
+			return fmt.Errorf("file name %s %w, %s %s %v", name, translog.ErrNameSource, n.Source, lost, n.ID())
 		case n.SHA256 != sha256:
-			return fmt.Errorf("file name %s %w %s", name, translog.ErrNameContent, lost)
+			return fmt.Errorf("file name %s %w %s %v", name, translog.ErrNameContent, lost, n.ID())
 		}
 	}
 	return nil
@@ -145,7 +152,7 @@ func (s Set) CheckTag(log *translog.Follower, a attest.SigningApproval) error {
 	if a.Kind != attest.ApprovedTag {
 		return nil
 	}
-	for _, n := range s.byKey[ofTag(a).key()] {
+	for _, n := range s.known(log, ofTag(a)) {
 		if _, withdrawn := log.WithdrawnFile(n.SHA256); !withdrawn && n.SHA256 != a.SHA256 {
 			return fmt.Errorf("%w: %s was signed with other content before a restore; choose another name, or have an admin withdraw file %s",
 				translog.ErrTagTaken, a.Subject(), n.SHA256)

@@ -84,6 +84,10 @@ func (c Client) newLift(ctx context.Context, conn *bus.Conn, what, reason string
 		return nil, err
 	}
 	if len(l.withdrawals) == 0 {
+		l.approval, err = c.newLostLift(ctx, conn, t.Digest, reason)
+		if l.approval != nil || err != nil {
+			return l, err
+		}
 		return nil, failure.Advise(fmt.Errorf("%s: no withdrawal covers it", t.Given), "there is nothing to lift: it may be signed in a new release")
 	}
 	a := attest.Approval{Kind: attest.ApprovalLift, Reason: reason, At: attest.At(time.Now())}
@@ -142,6 +146,13 @@ func withdrawalsOf(ctx context.Context, conn *bus.Conn, t query.Target, named re
 func (c Client) reviewLift(ctx context.Context, conn *bus.Conn, file string, a *Approval) (*lift, error) {
 	l := &lift{approval: a}
 	for _, d := range a.Digests {
+		isLost, err := c.showLost(ctx, conn, d)
+		if err != nil {
+			return nil, err
+		}
+		if isLost {
+			continue
+		}
 		found, err := withdrawable(ctx, conn, query.Target{Digest: d})
 		if err != nil {
 			return nil, err

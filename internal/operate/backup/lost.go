@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/format/lostnames"
 	"github.com/reprosign/reprosign/internal/operate/logkey"
 	"github.com/reprosign/reprosign/internal/operate/setup"
@@ -92,21 +94,78 @@ func (o RestoreOptions) findLost(ctx context.Context, in setup.Existing, db data
 	return lost, err
 }
 
-// keepNames has the signer refuse another content for the names in lost evidence.
-func (o RestoreOptions) keepNames(in setup.Existing, files []string, chain *policy.Chain) error {
+// carryOver leaves for the coordinator the lost names and withdrawals that this machine can find.
+// The coordinator begins the next log with them.
+func (o RestoreOptions) carryOver(ctx context.Context, r *Restored, db database, chain *policy.Chain) error {
+	found := o.inEvidence(r.Lost.Evidence, chain)
+	if err := keepForSigner(r.Existing, found); err != nil {
+		return err
+	}
+	// The signer beside the coordinator would report its copy too, but another signer may start first.
+	own, err := lostnames.InEndedLog(filepath.Join(r.Data.Signer, ledgerName), func(index int64, _ *translog.Fact) bool { return index >= r.Entries })
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		o.Warn("the names and withdrawals in the signer's copy of the log are not carried over: %v", err)
+	}
+	lost, err := db.lacks(ctx, lostnames.Merge(found, own))
+	if err != nil {
+		return err
+	}
+	if lost.Len() > 0 {
+		o.Hint("the next log begins with %s and %s that the database lacks", words.Count(len(lost.Names), "name"), words.Count(len(lost.Withdrawals), "withdrawal"))
+	}
+	return lostnames.AddLost(r.Public(""), lost)
+}
+
+// keepForSigner has this machine's signer obey what the evidence shows, whatever a coordinator logs.
+// The signer reports to the log what that lacks.
+func keepForSigner(in setup.Existing, found attest.Lost) error {
 	if !osfile.Exists(in.Data.Signer) { // it runs elsewhere
 		return nil
 	}
-	var all []lostnames.Name
+	if err := lostnames.Add(in.Data.Signer, found.Names); err != nil {
+		return err
+	}
+	return lostnames.AddLost(in.Data.Signer, attest.Lost{Withdrawals: found.Withdrawals})
+}
+
+// inEvidence returns the names in these evidence files, and the withdrawals in all notices.
+func (o RestoreOptions) inEvidence(files []string, chain *policy.Chain) (found attest.Lost) {
 	policies := chain.Since(0)
 	for _, file := range files {
 		names, err := lostnames.InEvidence(file, policies)
 		if err != nil {
 			o.Warn("the names in %s can get a second content: %v", file, err)
 		}
-		all = append(all, names...)
+		found.Names = append(found.Names, names...)
 	}
-	return lostnames.Add(in.Data.Signer, all)
+	for _, file := range o.filesInEvidence() {
+		if !lostnames.IsNotices(file) {
+			continue
+		}
+		withdrawals, err := lostnames.InNotices(file, policies)
+		if err != nil {
+			o.Warn("repeat the withdrawals in %s that are not carried over: %v", file, err)
+		}
+		found.Withdrawals = append(found.Withdrawals, withdrawals...)
+	}
+	return found
+}
+
+// lacks returns the items that the database does not have. An index also lists the packages from
+// before the backup, and notices have all withdrawals.
+func (d database) lacks(ctx context.Context, found attest.Lost) (attest.Lost, error) {
+	rows, err := d.rows(ctx, `SELECT encode(digest, 'hex') FROM reprosign.withdrawals
+		UNION ALL SELECT suite || '/' || name FROM reprosign.names WHERE bound`)
+	if err != nil {
+		return attest.Lost{}, err
+	}
+	stored := map[string]bool{}
+	for _, row := range rows {
+		stored[row] = true
+	}
+	found.Names = slices.DeleteFunc(found.Names, func(n attest.LostName) bool { return !n.Tag && stored[n.Suite+"/"+n.Name] })
+	found.Withdrawals = slices.DeleteFunc(found.Withdrawals, func(w attest.LostWithdrawal) bool { return stored[w.Statement.String()] })
+	return found, nil
 }
 
 func askWitness(ctx context.Context, p *policy.Version, address string) (translog.Checkpoint, error) {
@@ -118,8 +177,13 @@ func askWitness(ctx context.Context, p *policy.Version, address string) (translo
 	return logkey.SeenBy(ctx, p, address)
 }
 
-// evidenceFiles returns the files that were named, and the evidence in the directories.
-func (o RestoreOptions) evidenceFiles() (files []string) {
+// evidenceFiles returns the files of [RestoreOptions.filesInEvidence] that have a decision.
+func (o RestoreOptions) evidenceFiles() []string {
+	return slices.DeleteFunc(o.filesInEvidence(), lostnames.IsNotices)
+}
+
+// filesInEvidence returns the files that were named, and the evidence and notices in the directories.
+func (o RestoreOptions) filesInEvidence() (files []string) {
 	for _, top := range o.Evidence {
 		if info, err := os.Stat(top); err != nil || !info.IsDir() {
 			files = append(files, top)
@@ -128,13 +192,17 @@ func (o RestoreOptions) evidenceFiles() (files []string) {
 		_ = fs.WalkDir(os.DirFS(top), ".", func(path string, e fs.DirEntry, err error) error {
 			if err != nil {
 				o.Warn("%s: %v", top, err)
-			} else if e.Type().IsRegular() && strings.HasSuffix(path, ".evidence.json") {
+			} else if e.Type().IsRegular() && isEvidence(filepath.Join(top, path)) {
 				files = append(files, filepath.Join(top, path))
 			}
 			return nil
 		})
 	}
 	return files
+}
+
+func isEvidence(file string) bool {
+	return strings.HasSuffix(file, ".evidence.json") || lostnames.IsServedEvidence(file) || lostnames.IsNotices(file)
 }
 
 // readDecision returns the decision in the evidence of a release, an index or an approval. Nothing is verified.

@@ -89,7 +89,7 @@ func (o RestoreOptions) nextLog(ctx context.Context, r *Restored, server string)
 	if err := errors.Join(giveUpMove(in.Place), makeWorkDir(in.Place)); err != nil {
 		return err
 	}
-	if err := o.keepNames(in, r.Lost.Evidence, chain); err != nil {
+	if err := o.carryOver(ctx, r, db, chain); err != nil {
 		return err
 	}
 	if hasMoved(in) { // its witness may have run at the other place

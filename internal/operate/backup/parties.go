@@ -116,7 +116,7 @@ func (o RestoreOptions) tellSigner(in setup.Existing) (origin string, _ error) {
 		return origin, nil
 	}
 	// Only the database shows which of them are lost. The others are taken anyway.
-	if err := o.keepNames(in, o.evidenceFiles(), chain); err != nil {
+	if err := keepForSigner(in, o.inEvidence(o.evidenceFiles(), chain)); err != nil {
 		return "", err
 	}
 	if origin == "" || origin == in.ConfirmedLog() {

@@ -31,7 +31,7 @@ type RestoreOptions struct {
 	Identities []string // files with age identities
 	Keys       []string // files with admins' keys, besides those of the installation
 	Trust      []string // files with policies that may be newer than the backup
-	Evidence   []string // evidence files, and directories with some; the names in them stay taken
+	Evidence   []string // evidence files, and directories with some; their names and withdrawals stay in force
 	// Database is a file with the connection string of a PostgreSQL server's admin. [Restore] loads
 	// the backup's database there, and [RestoreInPlace] finds a recovered copy there.
 	Database string

@@ -37,6 +37,19 @@ func Withdrawn(log *translog.Follower, id attest.Digest, files []attest.Agreed) 
 		if w, covered := log.Covered(a.SHA512, r.Publisher); covered {
 			return fmt.Errorf("the file %s was withdrawn by %s %s with release %s at log entry %d; %s", outputname.Short(a.Name), w.Role, w.By, w.Release.Short(), w.Index, advice)
 		}
+		if err := LostWithdrawal(log, "the file "+outputname.Short(a.Name), a.SHA256, r.Publisher); err != nil {
+			return err
+		}
 	}
 	return nil
+}
+
+// LostWithdrawal returns an error if a file was withdrawn in a part of the log that a restore has
+// lost. publisher is empty if no publisher asks for the signature.
+func LostWithdrawal(log *translog.Follower, what string, sha256 attest.Digest, publisher string) error {
+	w, withdrawn := log.LostWithdrawal(sha256, publisher)
+	if !withdrawn {
+		return nil
+	}
+	return fmt.Errorf("%s was withdrawn by %s %s before a restore; sign other content, or have the admins run reprosign withdraw lift with the file", what, w.Role, w.By)
 }

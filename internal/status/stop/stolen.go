@@ -93,6 +93,9 @@ func Approval(log *translog.Follower, s translog.ApprovedState) error {
 	if w, withdrawn := log.WithdrawnApproval(s.Approval); withdrawn {
 		return fmt.Errorf("%s was withdrawn by %s %s at log entry %d", s.Approval.Subject(), w.Role, w.By, w.Index)
 	}
+	if err := LostWithdrawal(log, s.Approval.Subject(), s.Approval.SHA256, ""); err != nil {
+		return err
+	}
 	d := Approved(log, s)
 	eligible, err := d.Policy.Eligible(s.Approval.Suite, s.Approval.Kind)
 	if err != nil {

@@ -1,0 +1,193 @@
+package attest
+
+import (
+	"fmt"
+	"slices"
+)
+
+// LossType is the predicate type of a [Loss].
+const LossType = specBase + "loss/v1"
+
+// Limits of [Lost].
+const (
+	// MaxLostItems is the largest number of names and withdrawals together.
+	MaxLostItems = 1024
+	// MaxLostFiles is the largest number of files of one [LostWithdrawal].
+	MaxLostFiles = 2048
+	// maxLostText bounds a source, a version or a name, in bytes.
+	maxLostText = 1024
+)
+
+// Lost is what forbade signatures in a log that has ended, and that a restore has lost. It permits
+// nothing, so it needs no proof. If an item is false, the admins lift it by its ID, with an
+// [ApprovalLift].
+type Lost struct {
+	Names       []LostName       `json:"names,omitempty"`
+	Withdrawals []LostWithdrawal `json:"withdrawals,omitempty"`
+}
+
+// LostName is what the name of a file or a Git tag stands for.
+type LostName struct {
+	Suite   string `json:"suite"`
+	Source  string `json:"source,omitzero"`  // empty if only an index shows the file
+	Version string `json:"version,omitzero"` // of the source; empty if it is not known
+	Name    string `json:"name"`
+	Tag     bool   `json:"tag,omitzero"`
+	SHA256  Digest `json:"sha256"` // of the file, or of the tag's text
+}
+
+// LostWithdrawal is what a [Withdrawal] has stopped.
+type LostWithdrawal struct {
+	Statement Digest `json:"statement"` // digest of the withdrawal
+	Role      Role   `json:"role"`
+	By        string `json:"by"`
+	// Request is that of the withdrawn release. It is zero if the withdrawal names a file.
+	Request Digest `json:"request,omitzero"`
+	// OnlyRelease says that the withdrawal covers no files, or that it was lifted.
+	OnlyRelease bool     `json:"onlyRelease,omitzero"`
+	Files       []Digest `json:"files,omitempty"` // SHA-256 of the files that it covers
+	// Signed is the withdrawal itself, or nil if nobody has kept it. It is no part of the ID.
+	Signed *Envelope `json:"signed,omitzero"`
+}
+
+// ID returns the digest by which the admins lift the name.
+func (n LostName) ID() Digest { return digestOfJSON(n) }
+
+// ID returns the digest by which the admins lift the withdrawal.
+func (w LostWithdrawal) ID() Digest {
+	w.Signed = nil
+	return digestOfJSON(w)
+}
+
+func digestOfJSON(v any) Digest {
+	data, _ := MarshalCanonical(v) // it fails only on text that Check refuses
+	return SHA256(data)
+}
+
+// IDs returns the IDs of the names, and then those of the withdrawals.
+func (l Lost) IDs() (ids []Digest) {
+	for _, n := range l.Names {
+		ids = append(ids, n.ID())
+	}
+	for _, w := range l.Withdrawals {
+		ids = append(ids, w.ID())
+	}
+	return ids
+}
+
+// Len returns the number of names and withdrawals.
+func (l Lost) Len() int { return len(l.Names) + len(l.Withdrawals) }
+
+// Check returns nil if there are 1 to [MaxLostItems] well-formed items, else an error that wraps
+// [ErrMalformed].
+func (l Lost) Check() error {
+	if l.Len() == 0 || l.Len() > MaxLostItems {
+		return malformed("%d lost names and withdrawals, 1 to %d allowed", l.Len(), MaxLostItems)
+	}
+	for _, n := range l.Names {
+		if err := n.Check(); err != nil {
+			return err
+		}
+	}
+	for _, w := range l.Withdrawals {
+		if err := w.Check(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Check returns nil if the name is well-formed, else an error that wraps [ErrMalformed].
+func (n LostName) Check() error {
+	if err := CheckName(n.Suite); err != nil {
+		return fmt.Errorf("suite of a lost name: %w", err)
+	}
+	if n.Name == "" || n.SHA256.IsZero() {
+		return malformed("lost name without a name or a digest")
+	}
+	for _, text := range []string{n.Source, n.Version, n.Name} {
+		if len(text) > maxLostText || !printable(text) {
+			return malformed("lost name: %q is not printable, or has more than %d bytes", clip(text), maxLostText)
+		}
+	}
+	return nil
+}
+
+// Check returns nil if the withdrawal is well-formed, else an error that wraps [ErrMalformed].
+func (w LostWithdrawal) Check() error {
+	if err := CheckName(w.By); err != nil {
+		return fmt.Errorf("author of a lost withdrawal: %w", err)
+	}
+	switch {
+	case w.Role != RoleAdmin && w.Role != RolePublisher:
+		return malformed("lost withdrawal in role %q", clip(string(w.Role)))
+	case w.Statement.IsZero():
+		return malformed("lost withdrawal without a digest")
+	case w.Request.IsZero() && len(w.Files) == 0:
+		return malformed("lost withdrawal of neither a request nor a file")
+	case w.OnlyRelease && len(w.Files) > 0:
+		return malformed("lost withdrawal of only a release, with files")
+	case len(w.Files) > MaxLostFiles || slices.Contains(w.Files, Digest{}):
+		return malformed("lost withdrawal with an empty digest, or with more than %d files", MaxLostFiles)
+	case w.Signed != nil && w.Signed.Digest() != w.Statement:
+		return malformed("lost withdrawal with the envelope of another statement")
+	}
+	return nil
+}
+
+// Loss is the statement by which a coordinator adds to the log what a restore has lost.
+type Loss struct {
+	Coordinator string `json:"coordinator"`
+	Lost        Lost   `json:"lost"`
+}
+
+// lossStatement is the in-toto statement around a [Loss].
+type lossStatement struct {
+	Type          string        `json:"_type"`
+	Predicate     Loss          `json:"predicate"`
+	PredicateType string        `json:"predicateType"`
+	Subject       []lossSubject `json:"subject"`
+}
+
+type lossSubject struct {
+	Digest map[string]Digest `json:"digest"`
+	Name   string            `json:"name"`
+}
+
+// Encode returns the statement in canonical JSON: the payload of its envelope. It fails if
+// [Lost.Check] does, and above [MaxPayload].
+func (l Loss) Encode() ([]byte, error) {
+	if err := CheckName(l.Coordinator); err != nil {
+		return nil, fmt.Errorf("loss: coordinator: %w", err)
+	}
+	if err := l.Lost.Check(); err != nil {
+		return nil, fmt.Errorf("loss: %w", err)
+	}
+	subject := lossSubject{Digest: map[string]Digest{"sha256": digestOfList(l.Lost.IDs())}, Name: "lost"}
+	payload, err := MarshalCanonical(lossStatement{inTotoStatement, l, LossType, []lossSubject{subject}})
+	if err == nil && len(payload) > MaxPayload {
+		return nil, malformed("loss of %d bytes, at most %d allowed", len(payload), MaxPayload)
+	}
+	return payload, err
+}
+
+// Seal signs the statement with an opening key.
+func (l Loss) Seal(key SigningKey) (*Envelope, error) {
+	return seal("loss", l.Coordinator, key, l.Encode)
+}
+
+// ParseLoss reads a payload and verifies no signature.
+func ParseLoss(payload []byte) (Loss, error) {
+	var s lossStatement
+	if err := UnmarshalStrict(payload, MaxPayload, &s); err != nil {
+		return Loss{}, fmt.Errorf("parsing loss: %w", err)
+	}
+	again, err := s.Predicate.Encode()
+	if err != nil {
+		return Loss{}, fmt.Errorf("parsing %w", err)
+	}
+	if !slices.Equal(again, payload) {
+		return Loss{}, fmt.Errorf("parsing loss: %w", malformed("its type or subject does not fit its predicate"))
+	}
+	return s.Predicate, nil
+}

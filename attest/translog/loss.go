@@ -1,0 +1,223 @@
+package translog
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/pure/spelling"
+)
+
+// KindLoss is the kind of entries that say what a restore has lost, see [attest.Loss].
+const KindLoss Kind = "loss"
+
+// losses are the lost names and withdrawals. A coordinator alone can claim them, so the follower
+// keeps them apart from all that makes an entry valid or frees a name.
+type losses struct {
+	logged map[attest.Digest]bool // the IDs that are in the log
+	lifted map[attest.Digest]bool // IDs of items, and digests of withdrawals
+
+	names      map[lostKey][]attest.LostName
+	bySpelling map[spelling.Key][]attest.LostName
+	byFile     map[attest.Digest][]*lostWithdrawal
+	byRequest  map[attest.Digest][]*lostWithdrawal
+}
+
+// lostKey is unique as in the log: a file name in its suite, a tag name in its project.
+type lostKey struct{ suite, project, name string }
+
+type lostWithdrawal struct {
+	attest.LostWithdrawal
+
+	id    attest.Digest
+	index int64
+}
+
+func newLosses() losses {
+	return losses{
+		logged: map[attest.Digest]bool{}, lifted: map[attest.Digest]bool{}, names: map[lostKey][]attest.LostName{},
+		bySpelling: map[spelling.Key][]attest.LostName{},
+		byFile:     map[attest.Digest][]*lostWithdrawal{}, byRequest: map[attest.Digest][]*lostWithdrawal{},
+	}
+}
+
+func lostKeyOf(n attest.LostName) lostKey {
+	if n.Tag {
+		return lostKey{n.Suite, policy.NormalName(n.Source), n.Name}
+	}
+	return lostKey{suite: n.Suite, name: n.Name}
+}
+
+// loss reads what a restore has lost. Only a coordinator of the policy in force may say so, so that
+// the admins can silence one by removing it.
+func (r *reader) loss() error {
+	l, err := attest.ParseLoss(r.entry.Envelope.Payload)
+	if err != nil {
+		return problemf("%w", err)
+	}
+	if err := r.by(KindLoss, l.Coordinator, (*policy.Policy).CoordinatorKey, &r.f.InForce().Policy); err != nil {
+		return err
+	}
+	r.fact.Loss = &l.Lost
+	return nil
+}
+
+func (x *losses) learn(at int64, lost *attest.Lost) error {
+	if lost == nil {
+		return errFact
+	}
+	x.add(at, *lost)
+	for _, id := range lost.IDs() {
+		x.logged[id] = true
+	}
+	return nil
+}
+
+// add keeps the first copy of each item.
+func (x *losses) add(at int64, lost attest.Lost) {
+	for _, n := range lost.Names {
+		key := lostKeyOf(n)
+		if slices.Contains(x.names[key], n) {
+			continue
+		}
+		x.names[key] = append(x.names[key], n)
+		if n.Version != "" && !n.Tag {
+			spelt := spelling.KeyOf(n.Suite, n.Source, n.Name)
+			x.bySpelling[spelt] = append(x.bySpelling[spelt], n)
+		}
+	}
+	for _, w := range lost.Withdrawals {
+		item := &lostWithdrawal{w, w.ID(), at}
+		if x.logged[item.id] {
+			continue
+		}
+		for _, file := range w.Files {
+			x.byFile[file] = append(x.byFile[file], item)
+		}
+		if !w.Request.IsZero() {
+			x.byRequest[w.Request] = append(x.byRequest[w.Request], item)
+		}
+	}
+}
+
+// Recall has the follower obey what its owner knows to be lost, as if the last entry said so. It
+// changes no fact.
+func (f *Follower) Recall(lost attest.Lost) { f.index.losses.add(f.Size()-1, lost) }
+
+// Lacks returns the items that would add something to the log.
+func (f *Follower) Lacks(lost attest.Lost) (lacking attest.Lost) {
+	x := &f.index
+	for _, n := range lost.Names {
+		if !f.hasName(n) && !x.losses.logged[n.ID()] {
+			lacking.Names = append(lacking.Names, n)
+		}
+	}
+	for _, w := range lost.Withdrawals {
+		if !x.losses.logged[w.ID()] && !x.hasWithdrawal(w) {
+			lacking.Withdrawals = append(lacking.Withdrawals, w)
+		}
+	}
+	return lacking
+}
+
+// hasName reports whether the log's own decisions keep a name from getting another content.
+func (f *Follower) hasName(n attest.LostName) bool {
+	if !n.Tag {
+		_, decided := f.DecidedFile(n.Suite, n.Name)
+		return decided
+	}
+	signed := func(s *ApprovedState) bool { return s.Signed && s.Approval.SHA256 == n.SHA256 }
+	return slices.ContainsFunc(f.index.approvals.byTag[tagName{n.Suite, policy.NormalName(n.Source), n.Name}], signed)
+}
+
+// hasWithdrawal reports whether the log has the withdrawal itself, and the decisions about all
+// files that it covers.
+func (x *index) hasWithdrawal(w attest.LostWithdrawal) bool {
+	same := func(logged withdrawal) bool { return logged.statement == w.Statement }
+	if w.Request.IsZero() {
+		return len(w.Files) == 1 && slices.ContainsFunc(x.fileWithdrawals[w.Files[0]], same)
+	}
+	if !slices.ContainsFunc(x.withdrawals[w.Request], same) {
+		return false
+	}
+	decided := x.decidedAt(w.Request)
+	return !slices.ContainsFunc(w.Files, func(file attest.Digest) bool { return !slices.Contains(decided, file) })
+}
+
+// LostNames returns what the name of n stood for before a restore, unless the admins have lifted
+// that. Only suite and name of n count, and for a tag its source.
+func (f *Follower) LostNames(n attest.LostName) []attest.LostName {
+	lifted := func(lost attest.LostName) bool { return f.Lifted(lost.ID()) }
+	return slices.DeleteFunc(slices.Clone(f.index.losses.names[lostKeyOf(n)]), lifted)
+}
+
+// checkLostSpelling is [Follower.CheckSpelling] for the lost names.
+func (f *Follower) checkLostSpelling(suite string, file spelling.File) error {
+	for _, n := range f.index.losses.bySpelling[spelling.KeyOf(suite, file.Source, file.Name)] {
+		lost := spelling.File{Source: n.Source, Version: n.Version, Name: n.Name, SHA256: n.SHA256}
+		if n.Name != file.Name && file.Contradicts(lost) && !f.Lifted(n.ID()) {
+			return fmt.Errorf("%v %w, under the name %s (signed before a restore); publish it under another name or version, "+
+				"or, if that is false, have the admins lift the ID in the signer's log: reprosign withdraw lift %v", file, ErrNameContent, n.Name, n.ID())
+		}
+	}
+	return nil
+}
+
+// Lifted reports whether the admins have lifted a withdrawal, or a lost item with this ID.
+func (f *Follower) Lifted(id attest.Digest) bool { return f.index.losses.lifted[id] }
+
+// LostWithdrawal returns a lost withdrawal because of which a file, given by its SHA-256, may not
+// be signed if this publisher requests it. It returns false if there is none. Ask it before signing,
+// besides [Follower.WithdrawnFile] and [Follower.Covered].
+func (f *Follower) LostWithdrawal(sha256 attest.Digest, publisher string) (attest.LostWithdrawal, bool) {
+	x := &f.index
+	candidates := slices.Clone(x.losses.byFile[sha256])
+	for request, withdrawals := range x.losses.byRequest {
+		if slices.Contains(x.decidedIfOpened(request), sha256) {
+			candidates = append(candidates, withdrawals...)
+		}
+	}
+	for _, w := range candidates {
+		if x.losses.coversFiles(w) && (w.Role == attest.RoleAdmin || w.By == publisher) {
+			return w.LostWithdrawal, true
+		}
+	}
+	return attest.LostWithdrawal{}, false
+}
+
+// eachLostFile calls note for each file that a lost withdrawal covers, whoever has signed it.
+func (x *index) eachLostFile(note func(attest.Digest, Withdrawal)) {
+	noteAll := func(file attest.Digest, withdrawals []*lostWithdrawal) {
+		for _, w := range withdrawals {
+			if x.losses.coversFiles(w) {
+				note(file, Withdrawal{Index: w.index, Role: w.Role, By: w.By})
+			}
+		}
+	}
+	for file, withdrawals := range x.losses.byFile {
+		noteAll(file, withdrawals)
+	}
+	// The next log may have decided the request before it learned of the withdrawal.
+	for request, withdrawals := range x.losses.byRequest {
+		for _, file := range x.decidedIfOpened(request) {
+			noteAll(file, withdrawals)
+		}
+	}
+}
+
+func (x *index) decidedIfOpened(request attest.Digest) []attest.Digest {
+	if _, opened := x.attempts[request]; !opened {
+		return nil
+	}
+	return x.decidedAt(request)
+}
+
+func (x *losses) coversFiles(w *lostWithdrawal) bool {
+	return !w.OnlyRelease && !x.lifted[w.id] && !x.lifted[w.Statement]
+}
+
+// stopsRequest reports whether a lost withdrawal ends all attempts at a request.
+func (x *losses) stopsRequest(request attest.Digest) bool {
+	return slices.ContainsFunc(x.byRequest[request], func(w *lostWithdrawal) bool { return !x.lifted[w.id] })
+}

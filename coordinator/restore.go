@@ -1,0 +1,206 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/lostnames"
+	"github.com/reprosign/reprosign/internal/service/health"
+)
+
+// restoreStore is what a [Store] implements to go on after a restore. Package store documents the methods.
+type restoreStore interface {
+	Pause(ctx context.Context, serial uint64) error
+	Paused(ctx context.Context) (int, error)
+	LoggedLost(ctx context.Context, ids []attest.Digest) ([]attest.Digest, error)
+	AddLost(ctx context.Context, lost attest.Lost, policy uint64, entry Entry) error
+	LostAbout(ctx context.Context, about attest.Digest) (attest.Lost, error)
+	LiftLost(ctx context.Context, a attest.Approval, policy uint64, entry Entry) error
+}
+
+func (c *Coordinator) restoreStore() (restoreStore, error) {
+	store, ok := c.store.(restoreStore)
+	if !ok {
+		return nil, bus.Errorf(bus.KindInvalid, "the store of this coordinator does not support restores")
+	}
+	return store, nil
+}
+
+// pauseIfRestored pauses the unfinished releases before the policy of a restore is stored. The
+// backup does not show which of them were withdrawn later, and that policy would open them again.
+func (c *Coordinator) pauseIfRestored(ctx context.Context, v *policy.Version) error {
+	// reprosign restore puts the policy's serial in front of the origin.
+	if !strings.HasPrefix(v.Log.Origin, fmt.Sprintf("%d.", v.Serial)) || v.Previous.IsZero() {
+		return nil
+	}
+	store, err := c.restoreStore()
+	if err != nil {
+		return err
+	}
+	return store.Pause(ctx, v.Serial)
+}
+
+// examinePaused reports the releases that wait for an admin since a restore.
+func examinePaused(ctx context.Context, store any) ([]health.Finding, error) {
+	pausing, ok := store.(restoreStore)
+	if !ok {
+		return nil, nil
+	}
+	n, err := pausing.Paused(ctx)
+	if err != nil || n == 0 {
+		return nil, err
+	}
+	return []health.Finding{{
+		Level: health.Warning, Topic: health.Releases, Name: "paused",
+		Text:   "a restore has paused " + words.Count(n, "unfinished release") + ", because withdrawals may be lost",
+		Advice: "start all signers and repeat the lost withdrawals; then an admin runs `reprosign restore --resume` on the coordinator",
+	}}, nil
+}
+
+// LogLost logs the names and withdrawals that a restore has found, unless the log has them. Call it
+// between [Coordinator.Prepare] and [Coordinator.Run], so that the next log begins with them.
+func (c *Coordinator) LogLost(ctx context.Context, lost attest.Lost) error {
+	for page := range lostnames.Pages(lost) {
+		if err := c.retrying(ctx, "what a restore has lost", func(ctx context.Context) error { return c.logLost(ctx, page) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ReportLost implements [bus.LostAPI].
+func (c api) ReportLost(ctx context.Context, signer string, lost attest.Lost) *bus.Error {
+	if _, err := c.trust.Newest().SignerKey(signer); err != nil {
+		return answer(err)
+	}
+	return answer(c.logLost(ctx, lost))
+}
+
+// LostAbout implements [bus.LostAPI].
+func (c api) LostAbout(ctx context.Context, about attest.Digest) (attest.Lost, *bus.Error) {
+	store, err := c.restoreStore()
+	if err != nil {
+		return attest.Lost{}, answer(err)
+	}
+	lost, err := store.LostAbout(ctx, about)
+	return lost, answer(err)
+}
+
+func (c *Coordinator) logLost(ctx context.Context, page attest.Lost) error {
+	store, err := c.restoreStore()
+	if err != nil {
+		return err
+	}
+	logged, err := store.LoggedLost(ctx, page.IDs())
+	if err != nil {
+		return err
+	}
+	lost := attest.Lost{
+		Names:       slices.DeleteFunc(slices.Clone(page.Names), func(n attest.LostName) bool { return slices.Contains(logged, n.ID()) }),
+		Withdrawals: slices.DeleteFunc(slices.Clone(page.Withdrawals), func(w attest.LostWithdrawal) bool { return slices.Contains(logged, w.ID()) }),
+	}
+	if lost.Len() == 0 {
+		return nil
+	}
+	if err := c.refresh(ctx); err != nil {
+		return err
+	}
+	for _, w := range lost.Withdrawals {
+		if err := c.withdrawAgain(ctx, w.Signed); err != nil {
+			return err
+		}
+	}
+	return c.storeLoss(ctx, store, lost)
+}
+
+func (c *Coordinator) storeLoss(ctx context.Context, store restoreStore, lost attest.Lost) error {
+	newest := c.trust.Newest()
+	key, err := newest.CoordinatorKey(c.key.Name())
+	if err != nil || key.Fingerprint() != c.key.Fingerprint() {
+		return bus.Errorf(bus.KindDenied, "opening key %s of this coordinator is not in policy %d", c.key.Name(), newest.Serial)
+	}
+	sealed, err := attest.Loss{Coordinator: c.key.Name(), Lost: lost}.Seal(c.key)
+	if err != nil {
+		return err
+	}
+	// If readers of the log refused the statement, its items would count as logged and forbid nothing.
+	if _, err := attest.ParseLoss(sealed.Payload); err != nil {
+		return err
+	}
+	logged, err := entry(sealed, c.key.VerifierKey)
+	if err != nil {
+		return err
+	}
+	err = store.AddLost(ctx, lost, newest.Serial, logged)
+	if errors.Is(err, ErrSuperseded) {
+		return bus.Errorf(bus.KindUnavailable, "a policy after policy %d came into force meanwhile", newest.Serial)
+	}
+	if err != nil {
+		return err
+	}
+	c.log.WarnContext(ctx, "logged what a restore has lost", slog.Int("names", len(lost.Names)), slog.Int("withdrawals", len(lost.Withdrawals)))
+	return nil
+}
+
+// withdrawAgain logs a signed withdrawal once more, so that status, repositories and older signers
+// know it too. It passes over one that readers of the log would refuse, as that of a release which is
+// lost itself. The statement of loss keeps such a withdrawal in force.
+func (c *Coordinator) withdrawAgain(ctx context.Context, e *attest.Envelope) error {
+	w, err := lostnames.OpenWithdrawal(e, c.trust.Since(0))
+	if err != nil {
+		return nil //nolint:nilerr // nobody has kept the envelope, or the policy of its author is lost
+	}
+	if w.File.IsZero() {
+		err = c.withdrawReleaseAgain(ctx, w, e)
+	} else {
+		err = c.withdrawFileAgain(ctx, w, e)
+	}
+	if errors.Is(err, ErrNotFound) || errors.Is(err, ErrExists) || errors.Is(err, ErrTooLate) || bus.KindOf(err) == bus.KindDenied {
+		return nil
+	}
+	return err
+}
+
+func (c *Coordinator) withdrawReleaseAgain(ctx context.Context, w attest.Withdrawal, e *attest.Envelope) error {
+	release, err := c.store.Release(ctx, w.Release)
+	if err != nil {
+		return err
+	}
+	opening, err := attest.ParseOpening(release.Opening.Payload)
+	if err != nil {
+		return err
+	}
+	authorities := []*policy.Version{c.trust.Newest()}
+	if own, known := c.trust.ByDigest(opening.Policy); known {
+		authorities = append(authorities, own)
+	}
+	if _, err := lostnames.OpenWithdrawal(e, authorities); err != nil {
+		return bus.Errorf(bus.KindDenied, "%v", err)
+	}
+	return c.withdrawRelease(ctx, w, e)
+}
+
+func (c *Coordinator) withdrawFileAgain(ctx context.Context, w attest.Withdrawal, e *attest.Envelope) error {
+	logged, err := c.record(attest.RecordWithdrawal, e)
+	if err != nil {
+		return err
+	}
+	return c.store.WithdrawFile(ctx, w, e, logged)
+}
+
+// liftAny stores the lifting of withdrawals, or else of lost items.
+func (c *Coordinator) liftAny(ctx context.Context, digest attest.Digest, a attest.Approval, policy uint64, entry Entry) error {
+	err := c.store.Lift(ctx, digest, a, policy, entry)
+	if store, ok := c.store.(restoreStore); ok && errors.Is(err, ErrNotFound) {
+		return store.LiftLost(ctx, a, policy, entry)
+	}
+	return err
+}

@@ -1,0 +1,155 @@
+package lostnames
+
+import (
+	"bufio"
+	"errors"
+	"io"
+	"os"
+	"slices"
+
+	"github.com/go-json-experiment/json"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/base/durable"
+)
+
+// maxLine bounds a line of a signer's copy of the log, in bytes.
+const maxLine = 64 << 20
+
+// InEndedLog reads a signer's copy of a log. It returns the withdrawals, the names in the entries
+// for which isLost returns true, and what the log had carried over from an earlier restore. It
+// leaves out what the admins have lifted.
+func InEndedLog(path string, isLost func(index int64, fact *translog.Fact) bool) (attest.Lost, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return attest.Lost{}, err
+	}
+	defer f.Close()
+	log := endedLog{
+		openings: map[attest.Digest]*translog.OpeningFact{}, files: map[attest.Digest][]attest.Digest{}, lifted: map[attest.Digest]bool{},
+	}
+	lines := bufio.NewReader(f)
+	for index := int64(0); ; index++ {
+		fact, err := nextFact(lines)
+		if errors.Is(err, io.EOF) || errors.Is(err, durable.ErrTorn) {
+			return log.result(), nil
+		}
+		if err != nil {
+			return attest.Lost{}, err
+		}
+		if fact.Problem != "" {
+			continue
+		}
+		if err := log.learn(fact, isLost(index, fact)); err != nil {
+			return attest.Lost{}, err
+		}
+	}
+}
+
+// nextFact passes over the lines that have no fact: the head, and checkpoints.
+func nextFact(lines *bufio.Reader) (*translog.Fact, error) {
+	for {
+		data, err := durable.ReadLine(lines, maxLine)
+		if err != nil {
+			return nil, err
+		}
+		var line struct {
+			Fact *translog.Fact `json:"fact"`
+		}
+		if err := json.Unmarshal(data, &line); err != nil {
+			return nil, err
+		}
+		if line.Fact != nil {
+			return line.Fact, nil
+		}
+	}
+}
+
+// endedLog is what the facts so far say.
+type endedLog struct {
+	openings    map[attest.Digest]*translog.OpeningFact // by release
+	files       map[attest.Digest][]attest.Digest       // that were decided, by request
+	lifted      map[attest.Digest]bool
+	withdrawals []*translog.RecordFact
+	found       attest.Lost
+}
+
+func (l *endedLog) learn(f *translog.Fact, isLost bool) error {
+	switch {
+	case f.Opening != nil:
+		l.openings[f.Statement] = f.Opening
+	case f.Decision != nil:
+		return l.learnDecision(f.Decision, isLost)
+	case f.Kind == translog.KindApprovedDecision && isLost:
+		d, err := f.ApprovedDecision()
+		if err != nil {
+			return err
+		}
+		l.found.Names = append(l.found.Names, OfApproval(d.Approved())...)
+	case f.Loss != nil:
+		l.found.Names = append(l.found.Names, f.Loss.Names...)
+		l.found.Withdrawals = append(l.found.Withdrawals, f.Loss.Withdrawals...)
+	case f.Record == nil || len(f.Record.Bodies) == 0:
+	case f.Kind == translog.KindWithdrawal:
+		l.withdrawals = append(l.withdrawals, f.Record)
+	default:
+		for _, d := range f.Record.Lifts {
+			l.lifted[d] = true
+		}
+	}
+	return nil
+}
+
+func (l *endedLog) learnDecision(d *translog.DecisionFact, isLost bool) error {
+	o := l.openings[d.Release]
+	if o == nil {
+		return errors.New("it has a decision without the opening of its release")
+	}
+	for _, a := range d.Artifacts {
+		l.files[o.Request] = append(l.files[o.Request], a.SHA256)
+		if isLost {
+			l.found.Names = append(l.found.Names, Name{Suite: o.Suite, Source: o.Source, Version: o.Version, Name: a.Name, SHA256: a.SHA256})
+		}
+	}
+	return nil
+}
+
+func (l *endedLog) result() attest.Lost {
+	all := l.found.Withdrawals
+	for _, record := range l.withdrawals {
+		all = append(all, split(l.itemOf(record))...)
+	}
+	result := attest.Lost{Names: slices.DeleteFunc(l.found.Names, func(n Name) bool { return l.lifted[n.ID()] })}
+	for _, w := range all {
+		if l.lifted[w.ID()] {
+			continue
+		}
+		if l.lifted[w.Statement] { // a lift frees the files, and the release stays withdrawn
+			w.OnlyRelease = true
+			w.Files = nil
+			w.Signed = nil
+		}
+		if !w.Request.IsZero() || len(w.Files) > 0 {
+			result.Withdrawals = append(result.Withdrawals, w)
+		}
+	}
+	return Merge(result)
+}
+
+func (l *endedLog) itemOf(record *translog.RecordFact) attest.LostWithdrawal {
+	w := attest.LostWithdrawal{Statement: record.Bodies[0], Role: record.Role, By: record.By, OnlyRelease: record.OnlyRelease, Signed: record.Withdrawal}
+	if w.Role == "" { // facts of older programs name no role
+		w.Role = attest.RoleAdmin
+	}
+	if !record.File.IsZero() {
+		w.Files = []attest.Digest{record.File}
+	}
+	if o := l.openings[record.Release]; o != nil {
+		w.Request = o.Request
+		if !w.OnlyRelease {
+			w.Files = l.files[o.Request]
+		}
+	}
+	return w
+}

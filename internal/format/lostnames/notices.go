@@ -1,0 +1,112 @@
+package lostnames
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/format/repoevidence"
+)
+
+// servedEvidence matches the end of a [repoevidence.EvidencePath].
+var servedEvidence = regexp.MustCompile(`(^|/)[0-9a-f]{2}/[0-9a-f]{64}\.json$`)
+
+// IsServedEvidence reports whether a path is that of evidence which a repository serves to its clients.
+func IsServedEvidence(file string) bool { return servedEvidence.MatchString(filepath.ToSlash(file)) }
+
+// IsNotices reports whether a path is that of a repository's withdrawals and exemptions.
+func IsNotices(file string) bool {
+	return filepath.Base(file) == filepath.Base(repoevidence.NoticesPath(""))
+}
+
+// InNotices returns the withdrawals in a repository's notices that an admin or a publisher of one of
+// the policies has signed. The error says which others it has left out.
+func InNotices(file string, policies []*policy.Version) ([]attest.LostWithdrawal, error) {
+	data, err := userfile.ReadFile(file, repoevidence.MaxNotices)
+	if err != nil {
+		return nil, err
+	}
+	notices, err := repoevidence.ParseNotices(bytes.TrimSpace(data))
+	if err != nil {
+		return nil, err
+	}
+	var all []attest.LostWithdrawal
+	var refused []error
+	for _, notice := range notices.Withdrawals {
+		w, err := inNotice(notice, policies)
+		if err != nil {
+			refused = append(refused, fmt.Errorf("withdrawal %s: %w", notice.Statement.Digest().Short(), err))
+			continue
+		}
+		all = append(all, split(w)...)
+	}
+	return all, errors.Join(refused...)
+}
+
+func inNotice(notice repoevidence.Withdrawal, policies []*policy.Version) (attest.LostWithdrawal, error) {
+	w, err := OpenWithdrawal(notice.Statement, policies)
+	if err != nil {
+		return attest.LostWithdrawal{}, fmt.Errorf("%w; if its author has got a new key since the backup, add --trust", err)
+	}
+	lost := attest.LostWithdrawal{Statement: notice.Statement.Digest(), Role: w.Role, By: w.By, OnlyRelease: w.OnlyRelease, Signed: notice.Statement}
+	if !w.File.IsZero() {
+		lost.Files = []attest.Digest{w.File}
+		return lost, nil
+	}
+	if notice.Opening == nil || notice.Opening.Digest() != w.Release {
+		return attest.LostWithdrawal{}, errors.New("the opening of its release is missing")
+	}
+	opening, err := attest.ParseOpening(notice.Opening.Payload)
+	if err != nil {
+		return attest.LostWithdrawal{}, err
+	}
+	lost.Request = opening.Request
+	if w.OnlyRelease {
+		return lost, nil
+	}
+	for _, e := range notice.Decisions {
+		d, err := ownDecision(&evidence.Sigstore{Envelope: e}, policies, attest.ParseDecision)
+		if err != nil {
+			return attest.LostWithdrawal{}, err
+		}
+		if d.Request != opening.Request {
+			return attest.LostWithdrawal{}, errors.New("one of its decisions is about another request")
+		}
+		for _, a := range d.Artifacts {
+			lost.Files = append(lost.Files, a.SHA256)
+		}
+	}
+	return lost, nil
+}
+
+// OpenWithdrawal returns a withdrawal if one of the policies has the key of its author.
+func OpenWithdrawal(e *attest.Envelope, policies []*policy.Version) (w attest.Withdrawal, err error) {
+	err = errors.New("no policy is known")
+	for _, v := range slices.Backward(policies) {
+		if w, err = attest.OpenWithdrawal(e, v.AuthorKey); err == nil {
+			break
+		}
+	}
+	return w, err
+}
+
+// split sorts the files of a withdrawal, so that it has the same ID wherever it was found. It returns
+// several items if one cannot hold all files.
+func split(w attest.LostWithdrawal) (items []attest.LostWithdrawal) {
+	if len(w.Files) == 0 {
+		return []attest.LostWithdrawal{w}
+	}
+	sorted := slices.SortedFunc(slices.Values(w.Files), func(a, b attest.Digest) int { return bytes.Compare(a[:], b[:]) })
+	for files := range slices.Chunk(slices.Compact(sorted), attest.MaxLostFiles) {
+		w.Files = files
+		items = append(items, w)
+	}
+	return items
+}

@@ -1,0 +1,68 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/operate/setup"
+)
+
+// Resumed is a request whose release a restore had paused.
+type Resumed struct {
+	Suite   string `json:"suite"`
+	Source  string `json:"source"`
+	Version string `json:"version"`
+}
+
+// Resume lets the coordinator open the releases again that were unfinished in a restored backup, and
+// returns them. With DryRun it only returns them.
+func Resume(ctx context.Context, o RestoreOptions) (_ []Resumed, err error) {
+	place, err := locate(o.Dir)
+	if err != nil {
+		return nil, err
+	}
+	in, err := setup.ReadExisting(place)
+	if err != nil {
+		return nil, err
+	}
+	if !in.RunsCoordinator() {
+		return nil, failure.Usagef("%s has no coordinator; run the command on a coordinator's machine", in.Public(""))
+	}
+	pinned, err := config.LoadPolicy(in.Pinned)
+	if err != nil {
+		return nil, err
+	}
+	db, err := openDatabase(ctx, in)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, db.close()) }()
+	stored, err := db.number(ctx, `SELECT COALESCE(max(serial), 0) FROM reprosign.policies`)
+	if err != nil {
+		return nil, err
+	}
+	if uint64(stored) < pinned.Newest().Serial { // the coordinator pauses the releases at its first start
+		return nil, failure.Advise(fmt.Errorf("the coordinator has not begun log %s yet", pinned.Newest().Log.Origin), "start the installation first")
+	}
+	return db.resume(ctx, o.DryRun)
+}
+
+// resume requires the schema of this version, which a coordinator that has run has checked.
+func (d database) resume(ctx context.Context, dryRun bool) (all []Resumed, _ error) {
+	paused := `UPDATE reprosign.request_progress SET paused = false WHERE paused RETURNING request, withdrawn`
+	if dryRun {
+		paused = `SELECT request, withdrawn FROM reprosign.request_progress WHERE paused`
+	}
+	// Suites, sources and versions contain no spaces, so each request gives three words.
+	words, err := d.rows(ctx, `WITH p AS (`+paused+`)
+		SELECT concat_ws(' ', q.suite, q.source, q.version) FROM p JOIN reprosign.requests q ON q.digest = p.request
+		 WHERE NOT p.withdrawn ORDER BY q.stored_at`)
+	const perRequest = 3
+	for ; len(words) >= perRequest; words = words[perRequest:] {
+		all = append(all, Resumed{Suite: words[0], Source: words[1], Version: words[2]})
+	}
+	return all, err
+}
