@@ -17,7 +17,7 @@ import (
 // be signed, or names the logged decision on which the same bytes were signed.
 func (s *Signer) DecideApproved(ctx context.Context, approval *attest.Envelope, state attest.State) bus.SignReply {
 	var reply bus.SignReply
-	err := s.judge(ctx, nil, func(v ledger.View) (err error) {
+	err := s.checkAgainstLog(ctx, nil, func(v ledger.View) (err error) {
 		reply.Approved, err = s.decideApproved(v, approval, state)
 		return err
 	})
@@ -65,7 +65,7 @@ func (s *Signer) decideApproved(v ledger.View, envelope *attest.Envelope, state 
 	if _, _, err := s.promisedApprovedDecision(v, fingerprint, c.approval); err != nil {
 		return nil, err
 	}
-	if err := mayState(s.key, c.version); err != nil {
+	if err := checkStatementKey(s.key, c.version); err != nil {
 		return nil, err
 	}
 	decision, err := attest.ApprovedDecision{

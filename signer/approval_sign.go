@@ -72,7 +72,7 @@ func (s *Signer) approvedWarrant(ctx context.Context, sealed *attest.Envelope, s
 		_, found := v.ApprovedDecision(statement)
 		return found
 	}
-	err = s.judge(ctx, isPublished, func(v ledger.View) error {
+	err = s.checkAgainstLog(ctx, isPublished, func(v ledger.View) error {
 		c, err := s.openApprovedCase(v, decision.Approval, state)
 		if err != nil {
 			return err
@@ -113,7 +113,7 @@ func (s *Signer) warrantForApprovedDecision(v ledger.View, c *approvedCase, d tr
 	// statement key of any earlier policy can write such a report.
 	own, _ := s.promises.Given(d.Decision.Certificate, c.approval.SHA512)
 	if own.Statement == d.Statement {
-		w.signed = d.Signed || s.made.has(w.order().subject())
+		w.signed = d.Signed || s.cache.has(w.order().subject())
 	}
 	var err error
 	if w.signed {
@@ -171,7 +171,7 @@ func (s *Signer) certificateForExistingSignature(c *approvedCase, fingerprint st
 	}
 	certificate, usable := s.certificate(fingerprint)
 	if !usable {
-		return Certificate{}, s.unheld(fingerprint)
+		return Certificate{}, s.refuseCertificate(fingerprint)
 	}
 	return certificate, nil
 }

@@ -13,7 +13,7 @@ import (
 // an error if the device's key is not the one in the certificate, or if the signer holds the
 // certificate already. Only the policy decides what a certificate signs.
 func (s *Signer) Hold(c Certificate) error {
-	if err := s.admit(c); err != nil {
+	if err := s.checkKeyOfCertificate(c); err != nil {
 		return err
 	}
 	if _, twice := s.certificates.LoadOrStore(c.Certificate.Fingerprint(), c); twice {
@@ -25,28 +25,29 @@ func (s *Signer) Hold(c Certificate) error {
 // Replace is [Signer.Hold] for a certificate of which the signer may hold an earlier version. The
 // caller must have checked that signatures which verify with that one also verify with this one.
 func (s *Signer) Replace(c Certificate) error {
-	if err := s.admit(c); err != nil {
+	if err := s.checkKeyOfCertificate(c); err != nil {
 		return err
 	}
 	s.certificates.Store(c.Certificate.Fingerprint(), c)
 	return nil
 }
 
-func (s *Signer) admit(c Certificate) error {
+// checkKeyOfCertificate refuses a certificate whose key is not the key in the device, or also signs for Secure Boot.
+func (s *Signer) checkKeyOfCertificate(c Certificate) error {
 	if c.Revoked {
 		return nil
 	}
 	if !key.SamePublic(c.Key.Public(), c.Certificate.SigningKey()) {
 		return fmt.Errorf("certificate %s: the key in the device is not the key of this certificate", c.Certificate.Fingerprint())
 	}
-	return s.dedicate(c.Key.Public(), c.fingerprint())
+	return s.dedicateKey(c.Key.Public(), c.fingerprint())
 }
 
 // certificate returns an OpenPGP certificate that is held and not revoked.
 func (s *Signer) certificate(fingerprint string) (Certificate, bool) {
 	found, _ := s.certificates.Load(fingerprint)
 	c, held := found.(Certificate)
-	if !held || s.revoked(fingerprint) {
+	if !held || s.isRevoked(fingerprint) {
 		return Certificate{}, false
 	}
 	return c, true
@@ -61,8 +62,8 @@ func (s *Signer) obeyRevocations(v ledger.View) {
 	}
 }
 
-// revoked reports whether the log or the signer's operator has revoked a certificate, or its primary key.
-func (s *Signer) revoked(fingerprint string) bool {
+// isRevoked reports whether the log or the signer's operator has revoked a certificate, or its primary key.
+func (s *Signer) isRevoked(fingerprint string) bool {
 	if _, revoked := s.revokedInLog.Load(fingerprint); revoked {
 		return true
 	}
@@ -78,9 +79,9 @@ func (s *Signer) revoked(fingerprint string) bool {
 	return revoked
 }
 
-// unheld says why [Signer.certificate] does not return a certificate.
-func (s *Signer) unheld(fingerprint string) error {
-	if s.revoked(fingerprint) {
+// refuseCertificate returns the refusal for a certificate that [Signer.certificate] does not return.
+func (s *Signer) refuseCertificate(fingerprint string) error {
+	if s.isRevoked(fingerprint) {
 		return refusal(bus.KindUnavailable, "certificate %s is revoked; the admins must add the next one to the policy (docs/operate/stolen-key.md), and remove this one: reprosign policy edit --remove-certificate %[1]s --key KEY", fingerprint)
 	}
 	return refusal(bus.KindUnavailable, "certificate %s is not held by this signer; its operator must add it to the signer's settings, or join again if another signer has it", fingerprint)

@@ -14,7 +14,7 @@ func (s *Signer) HoldSecureBoot(c *authenticode.Certificate, k key.SHA256Key) er
 	if !key.SamePublic(k.Public(), c.PublicKey()) {
 		return fmt.Errorf("certificate %s: the key in the device is not the key of this certificate", c.Fingerprint())
 	}
-	if err := s.dedicate(c.PublicKey(), c.Fingerprint()); err != nil {
+	if err := s.dedicateKey(c.PublicKey(), c.Fingerprint()); err != nil {
 		return err
 	}
 	s.certificates.Store(c.Fingerprint(), secureBoot{c, k})

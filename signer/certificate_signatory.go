@@ -23,7 +23,7 @@ func (s *Signer) signatory(fingerprint string) (signatory, error) {
 	if b, held := found.(secureBoot); held {
 		return b, nil
 	}
-	return nil, s.unheld(fingerprint)
+	return nil, s.refuseCertificate(fingerprint)
 }
 
 // Encoded returns a certificate as it comes with its signatures, or nil unless it is held and not revoked.
@@ -35,14 +35,16 @@ func (s *Signer) Encoded(fingerprint string) []byte {
 	return held.encoded()
 }
 
-// dedicate notes which kind of certificate has a key, and refuses the other kind.
-func (s *Signer) dedicate(public crypto.PublicKey, fingerprint string) error {
+// dedicateKey refuses a key that an OpenPGP certificate and an X.509 certificate would share, so that a
+// signature for one purpose cannot serve the other.
+func (s *Signer) dedicateKey(public crypto.PublicKey, fingerprint string) error {
 	k, isRSA := public.(*rsa.PublicKey)
 	if !isRSA {
 		return nil
 	}
 	found, _ := s.rsaKeys.LoadOrStore(string(k.N.Bytes()), fingerprint)
-	if other, _ := found.(string); attest.IsX509(other) != attest.IsX509(fingerprint) {
+	other, _ := found.(string)
+	if attest.IsX509(other) != attest.IsX509(fingerprint) {
 		return fmt.Errorf("certificates %s and %s have the same key, but a key for Secure Boot signs nothing else; create another key", other, fingerprint)
 	}
 	return nil

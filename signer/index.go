@@ -46,7 +46,7 @@ func (s *Signer) answerIndex(ctx context.Context, work func(context.Context) (bu
 	limited, cancel := context.WithTimeout(ctx, indexTime)
 	defer cancel()
 	var reply bus.SignReply
-	err := s.guard(ctx, func() (err error) {
+	err := s.recoverPanic(ctx, func() (err error) {
 		reply, err = work(limited)
 		return err
 	})
@@ -92,13 +92,13 @@ type indexCase struct {
 }
 
 // openIndexCase verifies a request by the newest log. Unless check is nil, it then calls check with
-// the same view of the log. ready is as for [Signer.recall].
+// the same view of the log. ready is as for [Signer.readLog].
 func (s *Signer) openIndexCase(ctx context.Context, sealed *attest.Envelope, ready func(ledger.View) bool, check func(*indexCase, ledger.View) error) (*indexCase, error) {
 	if sealed == nil {
 		return nil, refusal(bus.KindInvalid, "request missing")
 	}
 	c := &indexCase{digest: sealed.Digest(), at: attest.At(s.now()), signedIndexes: &s.signedIndexes}
-	err := s.judge(ctx, ready, func(v ledger.View) error {
+	err := s.checkAgainstLog(ctx, ready, func(v ledger.View) error {
 		if err := c.verifyRequest(sealed, v); err != nil {
 			return err
 		}

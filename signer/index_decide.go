@@ -108,7 +108,7 @@ func (c *indexCase) checkNotSignedBefore(v ledger.View, earlier earlierIndexes, 
 
 // checkCanSign refuses an index that this signer could decide but not sign.
 func (s *Signer) checkCanSign(c *indexCase, format *indexformat.Format) error {
-	if err := mayState(s.key, c.version); err != nil {
+	if err := checkStatementKey(s.key, c.version); err != nil {
 		return err
 	}
 	_, err := s.usableCertificates(c.suite.IndexCertificates(c.rules.Name), format.SeveralSigners, c.at)

@@ -67,7 +67,7 @@ func TestAFailedSecondDownloadOfAPieceCanBeRetried(t *testing.T) {
 	served, list := openLongList(t)
 	served.err = bus.Errorf(bus.KindUnavailable, "gone")
 	_, err := io.ReadAll(list)
-	if kind := answer(refuseIndex(err)).Kind; kind != bus.KindUnavailable {
+	if kind := busError(refuseIndex(err)).Kind; kind != bus.KindUnavailable {
 		t.Errorf("the refusal is of kind %q, want %q", kind, bus.KindUnavailable)
 	}
 }

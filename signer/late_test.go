@@ -1,11 +1,9 @@
 package signer_test
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
-	"github.com/reprosign/reprosign/internal/bus"
 )
 
 func TestNothingIsSignedOnADecisionThatWasLoggedAfterItsPolicyEnded(t *testing.T) {
@@ -15,8 +13,8 @@ func TestNothingIsSignedOnADecisionThatWasLoggedAfterItsPolicyEnded(t *testing.T
 	b.Log.Add(t, entries[r.OpeningIndex])
 	b.next(t, nil)
 	r.DecisionProof = b.Log.Prove(t, b.Log.Add(t, entries[r.DecisionProof.Index]))
-	e := b.signer.Sign(t.Context(), b.signRequest(t)).Error
-	if e == nil || e.Kind != bus.KindDenied || !strings.Contains(e.Message, "after its policy 1 had ended") || b.device.asked.Load() > 0 {
-		t.Errorf("got %v, want a refusal", e)
+	wantDenied(t, b.signer.Sign(t.Context(), b.signRequest(t)), "after its policy 1 had ended")
+	if n := b.device.asked.Load(); n != 0 {
+		t.Errorf("the HSM was asked %d times, want 0", n)
 	}
 }

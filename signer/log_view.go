@@ -1,7 +1,6 @@
 package signer
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -14,13 +13,13 @@ import (
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// logTimeout is how long a request waits for entries that it rests on and
-// that are not published yet: a checkpoint is on its way a moment later.
+// logTimeout is how long a request waits for log entries that it needs. The coordinator can send a
+// request a moment before the checkpoint that covers them is published.
 const logTimeout = 500 * time.Millisecond
 
-// recallTime bounds the whole look at the log. Who asked gives up not much later,
-// and must not have the device sign for nothing.
-const recallTime = 10 * time.Second
+// readLogTime limits one reading of the log. The coordinator gives up soon after that, and the device
+// should not make a signature that nobody waits for.
+const readLogTime = 10 * time.Second
 
 // Ledger is what the signer needs of its memory of the log.
 type Ledger interface {
@@ -30,34 +29,38 @@ type Ledger interface {
 	Own(leaf []byte)
 }
 
-// logView is what the log says, at one moment, of what one release needs.
+// logView is a copy of what the log says about one release, at one moment.
 type logView struct {
 	translog.Release
 	status
 
-	logged  bool  // the opening is in the log
-	stopped error // why the admins, or a later attempt, forbid any decision and signature
-	names   error // why an artifact may not have its name
+	opened  bool  // the opening is in the log
+	stopErr error // why the admins, or a later attempt, forbid any decision and signature
+	nameErr error // why one of the artifacts may not have its name
 }
 
-// status is what the log says, at one moment, about all that could be signed.
+// status is the part of the log that matters for every kind of signature, at one moment.
 type status struct {
-	newest  *policy.Version
-	seen    attest.Time // when the witnesses saw the newest checkpoint; zero without witnesses
-	problem string      // why nobody knows which policy is in force
+	newest *policy.Version
+	// seen is when the witnesses saw the newest checkpoint. It is zero without witnesses.
+	seen attest.Time
+	// contradiction is empty unless the admins have signed policies that contradict each other.
+	contradiction string
 }
 
 func statusOf(v ledger.View) status {
-	return status{newest: v.Chain().Newest(), seen: v.Seen, problem: v.Contradiction()}
+	return status{newest: v.Chain().Newest(), seen: v.Seen, contradiction: v.Contradiction()}
 }
 
 // errNoLog says that the ledger gave no answer.
 var errNoLog = refusal(bus.KindUnavailable, "signer does not know the log")
 
-// recall asks the ledger. Whatever keeps it from answering keeps the signer
-// from deciding and signing.
-func (s *Signer) recall(ctx context.Context, ready func(ledger.View) bool, use func(ledger.View)) error {
-	ctx, cancel := context.WithTimeout(ctx, recallTime)
+// readLog brings the ledger up to the newest published checkpoint, and calls use while the ledger is
+// locked. If ready is not nil, readLog first waits up to [logTimeout] for it to become true.
+//
+// If the ledger cannot answer, the signer neither decides nor signs.
+func (s *Signer) readLog(ctx context.Context, ready func(ledger.View) bool, use func(ledger.View)) error {
+	ctx, cancel := context.WithTimeout(ctx, readLogTime)
 	defer cancel()
 	err := s.ledger.Ask(ctx, logTimeout, ready, func(v ledger.View) error {
 		s.obeyRevocations(v)
@@ -70,56 +73,68 @@ func (s *Signer) recall(ctx context.Context, ready func(ledger.View) bool, use f
 	return nil
 }
 
-// judge is [Signer.recall] for a use of the log that may end in a refusal.
-func (s *Signer) judge(ctx context.Context, ready func(ledger.View) bool, use func(ledger.View) error) error {
+// checkAgainstLog is [Signer.readLog] for a function that can refuse. It returns that refusal.
+func (s *Signer) checkAgainstLog(ctx context.Context, ready func(ledger.View) bool, use func(ledger.View) error) error {
 	var refused error
-	if err := s.recall(ctx, ready, func(v ledger.View) { refused = use(v) }); err != nil {
+	if err := s.readLog(ctx, ready, func(v ledger.View) { refused = use(v) }); err != nil {
 		return err
 	}
 	return refused
 }
 
-// viewLog picks out of a view what is about a release and its artifacts.
+// viewLog copies from the log what concerns a release and its artifacts.
 func (s *Signer) viewLog(v ledger.View, opening *attest.Envelope, artifacts attest.Artifacts) *logView {
-	m := &logView{status: statusOf(v)}
+	log := &logView{status: statusOf(v)}
 	if opening == nil {
-		return m
+		return log
 	}
 	id := opening.Digest()
-	if m.Release, m.logged = v.Release(id); !m.logged {
-		return m
+	log.Release, log.opened = v.Release(id)
+	if !log.opened {
+		return log
 	}
 	for _, a := range artifacts {
-		if err := cmp.Or(s.lost.CheckName(v.Follower, m.Suite, m.Source, a.Name, a.SHA256), v.CheckLostName(m.Suite, m.Source, a.Name, a.SHA256)); err != nil {
-			m.names = refusal(bus.KindDenied, "%w", err)
-			break
-		}
-		if err := v.CheckSpelling(id, a.Name, a.SHA256); err != nil {
-			m.names = refusal(bus.KindDenied, "%w", err)
+		if err := s.checkName(v, id, log.Release, a); err != nil {
+			log.nameErr = refusal(bus.KindDenied, "%w", err)
 			break
 		}
 	}
-	switch err := stop.Release(v.Follower, id, attest.AgreedOf(artifacts), s.revoked); {
-	case err != nil:
-		m.stopped = refusal(bus.KindDenied, "%w", err)
-	case m.Reopened:
-		m.stopped = refusal(bus.KindDenied, "release %s had expired: a later attempt at its request is in the log", id.Short())
+	if err := stop.Release(v.Follower, id, attest.AgreedOf(artifacts), s.isRevoked); err != nil {
+		log.stopErr = refusal(bus.KindDenied, "%w", err)
+	} else if log.Reopened {
+		log.stopErr = refusal(bus.KindDenied, "release %s had expired: a later attempt at its request is in the log", id.Short())
 	}
-	return m
+	return log
 }
 
-// checkInForce reports why nothing may be decided or signed now, whatever it is.
+// checkName refuses an artifact whose name stands for other content or belongs to another source, in
+// this log or in what a restore has lost.
+func (s *Signer) checkName(v ledger.View, id attest.Digest, r translog.Release, a attest.Artifact) error {
+	if err := s.lost.CheckName(v.Follower, r.Suite, r.Source, a.Name, a.SHA256); err != nil {
+		return err
+	}
+	if err := v.CheckLostName(r.Suite, r.Source, a.Name, a.SHA256); err != nil {
+		return err
+	}
+	return v.CheckSpelling(id, a.Name, a.SHA256)
+}
+
+// checkInForce refuses every decision and signature unless one policy is in force, and the witnesses
+// show that the signer's view of the log is recent.
 func (m status) checkInForce(suite *policy.Suite, at attest.Time) error {
-	if m.problem != "" {
-		return refusal(bus.KindDenied, "%w (%s); they must sign one that follows", errContradictingPolicies, m.problem)
+	if m.contradiction != "" {
+		return refusal(bus.KindDenied, "%w (%s); they must sign one that follows", errContradictingPolicies, m.contradiction)
 	}
 	if err := m.newest.InForce(at); err != nil {
 		return refusal(bus.KindDenied, "%w", err)
 	}
+	// The policy has no witnesses, and every verdict under it says so.
 	if m.seen.IsZero() {
-		return nil // unwitnessed, as every verdict under this policy says
+		return nil
 	}
-	if limit := suite.CheckpointAge(); m.seen.Add(limit) < at {
+	// A coordinator could hide a withdrawal by showing the signer an old checkpoint.
+	limit := suite.CheckpointAge()
+	if m.seen.Add(limit) < at {
 		return refusal(bus.KindNotReady, "the log's newest checkpoint was seen by its witnesses at %v, more than %v ago: "+
 			"later entries may be missing; check that coordinators and witnesses are running", m.seen, limit)
 	}
@@ -129,7 +144,7 @@ func (m status) checkInForce(suite *policy.Suite, at attest.Time) error {
 	return nil
 }
 
-// objections are those that the log raises against the release.
+// objections returns what the log holds against the release: equivocations and a withdrawal.
 func (v *logView) objections() []policy.Objection {
 	var out []policy.Objection
 	for _, rebuilder := range v.Equivocators {

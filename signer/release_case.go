@@ -19,7 +19,7 @@ func (v *logView) openCase(request, opening *attest.Envelope, claim *attest.Clai
 		return nil, nil, refusal(bus.KindInvalid, "request or opening missing")
 	}
 	k := &policy.Case{Policy: v.Policy, RequestDigest: request.Digest(), Release: opening.Digest(), Claim: claim, Objections: v.objections()}
-	if !v.logged {
+	if !v.opened {
 		return nil, nil, refusal(bus.KindNotReady, "opening of release %s is not in the published log", k.Release.Short())
 	}
 	var err error
@@ -34,8 +34,8 @@ func (v *logView) openCase(request, opening *attest.Envelope, claim *attest.Clai
 	if k.Opening.Request != k.RequestDigest {
 		return nil, nil, fmt.Errorf("opening is of request %s, not of %s", k.Opening.Request.Short(), k.RequestDigest.Short())
 	}
-	if v.stopped != nil {
-		return nil, nil, v.stopped
+	if v.stopErr != nil {
+		return nil, nil, v.stopErr
 	}
 	if k.Opening.Opened > at.Add(MaxClockSkew) {
 		return nil, nil, refusal(bus.KindNotReady, "opening is from %v, which is later than the signer's clock (%v)", k.Opening.Opened, at)

@@ -1,11 +1,9 @@
 package signer
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"runtime"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -17,24 +15,25 @@ import (
 )
 
 // Decide evaluates each case and seals a decision for those in which the
-// operators agree. One refused case does not touch the others.
+// operators agree. The refusal of one case does not affect the others.
 func (s *Signer) Decide(ctx context.Context, req bus.DecideRequest) bus.DecideReply {
 	reply := bus.DecideReply{Results: make([]bus.DecideResult, len(req.Cases))}
 	fail := func(err error) bus.DecideReply {
 		for i := range reply.Results {
-			reply.Results[i].Error = answer(err)
+			reply.Results[i].Error = busError(err)
 		}
 		return reply
 	}
 	if len(req.Cases) > MaxCases {
 		return fail(refusal(bus.KindInvalid, "%d cases, at most %d allowed", len(req.Cases), MaxCases))
 	}
-	// One look at the log for all cases.
+	// The signer reads the log once for all cases.
 	log := make([]*logView, len(req.Cases))
-	end := func() {}
-	defer func() { end() }()
-	err := s.recall(ctx, func(v ledger.View) bool { return allOpened(v, req.Cases) }, func(v ledger.View) {
-		end = s.pending.begin(v)
+	endClaims := func() {}
+	defer func() { endClaims() }()
+	isPublished := func(v ledger.View) bool { return allOpened(v, req.Cases) }
+	err := s.readLog(ctx, isPublished, func(v ledger.View) {
+		endClaims = s.pending.begin(v)
 		for i, c := range req.Cases {
 			log[i] = s.viewLog(v, c.Opening, c.Artifacts)
 		}
@@ -42,12 +41,16 @@ func (s *Signer) Decide(ctx context.Context, req bus.DecideRequest) bus.DecideRe
 	if err != nil {
 		return fail(err)
 	}
-	// Few goroutines for all cases: the stack of a new one has to grow first.
+	// A few workers share the cases. A goroutine for each case would spend much of its time growing its stack.
 	var group sync.WaitGroup
 	var next atomic.Int64
 	for range min(runtime.GOMAXPROCS(0), len(req.Cases)) {
 		group.Go(func() {
-			for i := next.Add(1) - 1; i < int64(len(req.Cases)); i = next.Add(1) - 1 {
+			for {
+				i := int(next.Add(1)) - 1
+				if i >= len(req.Cases) {
+					return
+				}
 				reply.Results[i] = s.answerCase(ctx, req.Cases[i], log[i])
 			}
 		})
@@ -56,17 +59,18 @@ func (s *Signer) Decide(ctx context.Context, req bus.DecideRequest) bus.DecideRe
 	return reply
 }
 
+// answerCase decides one case, and logs and counts the result.
 func (s *Signer) answerCase(ctx context.Context, c bus.DecideCase, log *logView) bus.DecideResult {
 	if ctx.Err() != nil {
-		return bus.DecideResult{Error: answer(refusal(bus.KindUnavailable, "signer is stopping"))}
+		return bus.DecideResult{Error: busError(refusal(bus.KindUnavailable, "signer is stopping"))}
 	}
 	var decision *attest.Envelope
-	err := s.guard(ctx, func() (err error) {
+	err := s.recoverPanic(ctx, func() (err error) {
 		decision, err = s.decide(c, log)
 		return err
 	})
 	if err != nil {
-		e := answer(err)
+		e := busError(err)
 		s.metrics.refused.WithLabelValues("decide", string(e.Kind)).Inc()
 		s.logger.WarnContext(ctx, "decision refused", slog.Any("release", caseID(c)), slog.Any("reason", err))
 		return bus.DecideResult{Error: e}
@@ -83,24 +87,28 @@ func caseID(c bus.DecideCase) string {
 	return c.Opening.Digest().String()
 }
 
-// allOpened reports whether the log holds the openings of all cases.
+// allOpened reports whether the log holds the openings of all cases. A case without an opening is
+// refused later, and nothing waits for it.
 func allOpened(v ledger.View, cases []bus.DecideCase) bool {
-	return !slices.ContainsFunc(cases, func(c bus.DecideCase) bool {
+	for _, c := range cases {
 		if c.Opening == nil {
+			continue
+		}
+		if _, opened := v.Release(c.Opening.Digest()); !opened {
 			return false
 		}
-		_, opened := v.Release(c.Opening.Digest())
-		return !opened
-	})
+	}
+	return true
 }
 
+// decide verifies the votes of a case and evaluates the policy. If enough operators agree, it seals the decision.
 func (s *Signer) decide(c bus.DecideCase, log *logView) (*attest.Envelope, error) {
 	at := attest.At(s.now())
 	k, suite, err := log.openCase(c.Request, c.Opening, c.Claim, at)
 	if err != nil {
 		return nil, err
 	}
-	if err := log.mayDecide(s.key); err != nil {
+	if err := log.checkMayDecide(s.key); err != nil {
 		return nil, err
 	}
 	if err := openVotes(k, c.Votes); err != nil {
@@ -127,9 +135,13 @@ func (s *Signer) decide(c bus.DecideCase, log *logView) (*attest.Envelope, error
 	if err := suite.CheckRelease(k.Request.Source, c.Artifacts); err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(log.names, s.validForFiles(suite, at)); err != nil {
+	if log.nameErr != nil {
+		return nil, log.nameErr
+	}
+	if err := s.checkValidForFiles(suite, at); err != nil {
 		return nil, err
 	}
+	// This is the last check, because it reserves the names.
 	if err := s.pending.claim(suite.Name, k.Request.Source, k.Request.Version, c.Artifacts, at); err != nil {
 		return nil, err
 	}
@@ -148,8 +160,8 @@ func (s *Signer) decide(c bus.DecideCase, log *logView) (*attest.Envelope, error
 	return decision, nil
 }
 
-// kindOf is the kind of a refusal because of a verdict: more votes help only a
-// release that waits.
+// kindOf returns the kind of refusal for a verdict. The coordinator should ask again only if the release
+// still waits for votes.
 func kindOf(v policy.Verdict) bus.Kind {
 	if v.Outcome == policy.Waiting {
 		return bus.KindNotReady
@@ -157,25 +169,26 @@ func kindOf(v policy.Verdict) bus.Kind {
 	return bus.KindDenied
 }
 
-// mayDecide refuses decisions under any other policy than the newest: who may
-// vote or request is what the admins say now. And a release is decided once.
-func (v *logView) mayDecide(own attest.SigningKey) error {
+// checkMayDecide refuses a second decision about a release. It also refuses a decision under an older
+// policy, because the admins may since have removed a rebuilder or the publisher.
+func (v *logView) checkMayDecide(own attest.SigningKey) error {
 	newest := v.newest
 	if newest.Digest != v.Policy.Digest {
 		return refusal(bus.KindDenied, "policy %d is superseded by policy %d; open the release again", v.Policy.Serial, newest.Serial)
 	}
-	if err := mayState(own, newest); err != nil {
+	if err := checkStatementKey(own, newest); err != nil {
 		return err
 	}
-	if d := v.Decision; d != nil {
-		return refusal(bus.KindDenied, "release %s is decided already, at log entry %d", d.Release.Short(), d.Index)
+	if v.Decision != nil {
+		return refusal(bus.KindDenied, "release %s is decided already, at log entry %d", v.Decision.Release.Short(), v.Decision.Index)
 	}
 	return nil
 }
 
-// mayState refuses a statement key that a policy does not list.
-func mayState(own attest.SigningKey, v *policy.Version) error {
-	if key, err := v.SignerKey(own.Name()); err != nil || key.Fingerprint() != own.Fingerprint() {
+// checkStatementKey refuses a statement key that a policy does not list.
+func checkStatementKey(own attest.SigningKey, v *policy.Version) error {
+	listed, err := v.SignerKey(own.Name())
+	if err != nil || listed.Fingerprint() != own.Fingerprint() {
 		return refusal(bus.KindUnavailable, "statement key %q of this signer is not in policy %d", own.Name(), v.Serial)
 	}
 	return nil

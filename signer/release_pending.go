@@ -11,22 +11,21 @@ import (
 )
 
 const (
-	// pendingTime is how long the signer remembers the names in a decision that
-	// has not come back in the log: longer than a decision is on its way, and not
-	// so long that one which got lost is in the way of another release.
+	// pendingTime is how long the signer reserves the names in a decision that has not reached the log.
+	// A decision arrives much sooner. If it got lost, its names must not block other releases for ever.
 	pendingTime = 10 * time.Minute
-	// sweepEvery is how many names there may be before old ones are looked for.
+	// sweepEvery is the least number of new names between two sweeps for old names.
 	sweepEvery = 1 << 12
 )
 
-// pending are file names in decisions that are on their way into the log. Once
-// they are there the log keeps two contents from one name; before, this does.
+// pending reserves the file names in decisions that are on their way into the log. The log refuses a
+// second content under a name, but only once it has the first decision. Until then, pending refuses it.
 type pending struct {
 	mu    sync.Mutex
 	names map[suiteName]claimed
-	last  attest.Time // of the last claim
-	sweep int         // number of names at which old ones are looked for
-	views int         // of the log, by which names may still be claimed
+	last  attest.Time // the time of the last claim
+	sweep int         // the next sweep begins at this number of names
+	views int         // how many requests are between begin and end
 
 	qualified map[spelling.Key][]string // the qualified names among names
 }
@@ -40,21 +39,24 @@ type claimed struct {
 	until   attest.Time
 }
 
-// decidedNames is the log.
+// decidedNames is what pending needs of the log.
 type decidedNames interface {
 	DecidedFile(suite, name string) (sha256 attest.Digest, ok bool)
 }
 
-// begin is called with the view of the log by which names will be claimed, and end after the last
-// claim. It forgets names that have expired. It also forgets those that the log has, unless an
-// earlier view, which may lack them, is still in use.
+// begin announces a request that will claim names by a view of the log. The request must call end after
+// its last claim.
+//
+// From time to time, begin forgets the names that have expired. It also forgets the names that the log
+// has, but only if no other request is running, whose older view may lack them.
 func (p *pending) begin(log decidedNames) (end func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.names) >= p.sweep {
 		maps.DeleteFunc(p.names, func(n suiteName, c claimed) bool {
 			_, logged := log.DecidedFile(n.suite, n.name)
-			return c.until <= p.last || logged && p.views == 0
+			expired := c.until <= p.last
+			return expired || (logged && p.views == 0)
 		})
 		p.sweepSpellings()
 		p.sweep = 2*len(p.names) + sweepEvery
@@ -67,13 +69,14 @@ func (p *pending) begin(log decidedNames) (end func()) {
 	}
 }
 
-// claim takes the names of a release's artifacts, all or none.
+// claim reserves the names of a release's artifacts, all or none.
 func (p *pending) claim(suite, source, version string, artifacts attest.Artifacts, at attest.Time) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, a := range artifacts {
 		c, taken := p.names[suiteName{suite, a.Name}]
-		if taken && c.until > at && (c.sha256 != a.SHA256 || c.source != source) {
+		differs := c.sha256 != a.SHA256 || c.source != source
+		if taken && c.until > at && differs {
 			return refusal(bus.KindNotReady, "the file name %s was decided a moment ago with other content or for another source; "+
 				"once that is in the log, or in %v at the latest, this can be judged", a.Name, pendingTime)
 		}

@@ -39,11 +39,11 @@ func (s *Signer) Sign(ctx context.Context, req bus.SignRequest) bus.SignReply {
 	}
 	links, err := s.signLinks(ctx, w)
 	if err != nil {
-		return bus.SignReply{Error: answer(refusal(bus.KindInternal, "%w", err))}
+		return bus.SignReply{Error: busError(refusal(bus.KindInternal, "%w", err))}
 	}
 	made, err := s.sealSignaturesMade(w, signatures)
 	if err != nil {
-		return bus.SignReply{Error: answer(refusal(bus.KindInternal, "%w", err))}
+		return bus.SignReply{Error: busError(refusal(bus.KindInternal, "%w", err))}
 	}
 	s.logger.InfoContext(ctx, "signed", slog.Any("release", w.decision.Release), certificate, slog.Any("signatures", len(signatures)))
 	return bus.SignReply{Signatures: signatures, Links: links, Made: made, Certificate: w.certificate.encoded()}
@@ -78,7 +78,7 @@ func (s *Signer) releaseWarrant(ctx context.Context, req bus.SignRequest) (*rele
 	var signaturesLogged bool
 	named := map[attest.Digest512]namedDecision{}
 	isPublished := func(v ledger.View) bool { return v.Size() > req.Proof.Index }
-	err := s.recall(ctx, isPublished, func(v ledger.View) {
+	err := s.readLog(ctx, isPublished, func(v ledger.View) {
 		log = s.viewLog(v, req.Opening, req.Artifacts)
 		signaturesLogged = v.HasSignatures(req.Opening.Digest(), req.Certificate)
 		for _, a := range req.Artifacts {
@@ -135,10 +135,10 @@ func (w *releaseWarrant) checkReleaseNotStopped(now *logView, k *policy.Case) er
 	if err := w.Quorum(now.newest, *k, w.decision); err != nil {
 		return refusal(bus.KindDenied, "%w; %s", err, againAdvice)
 	}
-	if now.stopped != nil {
-		return now.stopped
+	if now.stopErr != nil {
+		return now.stopErr
 	}
-	return now.names
+	return now.nameErr
 }
 
 // verifySignRequest verifies everything that a request for signatures says, under the release's own policy.

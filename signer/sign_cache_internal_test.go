@@ -50,8 +50,8 @@ func TestWhoIsTiredOfWaitingMayAskAgain(t *testing.T) {
 	<-begun
 	hasty, leave := context.WithCancel(t.Context())
 	leave()
-	if _, err := m.signature(hasty, "subject", nil); answer(err).Kind != bus.KindUnavailable || !errors.Is(err, context.Canceled) {
-		t.Errorf("%v, want unavailable", answer(err))
+	if _, err := m.signature(hasty, "subject", nil); busError(err).Kind != bus.KindUnavailable || !errors.Is(err, context.Canceled) {
+		t.Errorf("%v, want unavailable", busError(err))
 	}
 }
 

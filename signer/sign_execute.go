@@ -36,7 +36,7 @@ func (s *Signer) execute(ctx context.Context, w *warrant) ([][]byte, error) {
 	//
 	// Making the warrant can take many seconds, and an admin may have withdrawn the release or declared a
 	// key stolen in that time. If the signer cannot read the log, it signs nothing.
-	err := s.judge(ctx, nil, func(v ledger.View) error {
+	err := s.checkAgainstLog(ctx, nil, func(v ledger.View) error {
 		s.replaceLostPromises(v, w.orders)
 		return s.checkWarrant(v, w)
 	})
@@ -67,7 +67,7 @@ func (s *Signer) execute(ctx context.Context, w *warrant) ([][]byte, error) {
 	//
 	// A device can hang, or wait for a person's touch, for minutes. A stop that an admin published in that
 	// time must still hold, so the signatures leave this process only if the check passes.
-	err = s.judge(ctx, nil, func(v ledger.View) error { return s.checkWarrant(v, w) })
+	err = s.checkAgainstLog(ctx, nil, func(v ledger.View) error { return s.checkWarrant(v, w) })
 	if errors.Is(err, errNoLog) {
 		// Nothing is known to forbid the signatures. They stay in the cache for the coordinator's retry.
 		return nil, err
@@ -105,8 +105,8 @@ func (s *Signer) signAll(ctx context.Context, orders []order) ([][]byte, error) 
 	for i, o := range orders {
 		group.Go(func() error {
 			sign := func() ([]byte, error) { return s.signAndCount(ctx, o) }
-			err := s.guard(ctx, func() (err error) {
-				signatures[i], err = s.made.signature(ctx, o.subject(), sign)
+			err := s.recoverPanic(ctx, func() (err error) {
+				signatures[i], err = s.cache.signature(ctx, o.subject(), sign)
 				return err
 			})
 			if err != nil {
@@ -142,7 +142,7 @@ func (s *Signer) signAndCount(ctx context.Context, o order) ([]byte, error) {
 // them and the log will never report them, so the metric explains the difference to monitors.
 func (s *Signer) discardSignatures(orders []order) {
 	for _, o := range orders {
-		if s.made.forget(o.subject()) {
+		if s.cache.forget(o.subject()) {
 			s.metrics.repeated.Inc()
 		}
 	}

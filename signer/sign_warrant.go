@@ -72,7 +72,7 @@ func (s *Signer) checkWarrant(v ledger.View, w *warrant) error {
 		if w.signed {
 			until = o.created
 		}
-		if err := s.valid(o.certificate, o.created, until); err != nil {
+		if err := s.checkValid(o.certificate, o.created, until); err != nil {
 			return err
 		}
 	}

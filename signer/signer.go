@@ -8,6 +8,9 @@
 //
 // Repository indexes, and files and Git tags that enough people approved, go the same way.
 //
+// docs/design/trusted-base.md lists the files in reading order. The steps of every signature are in
+// sign_execute.go.
+//
 // Open a ledger and a book of promises, then call [New].
 //
 // Two signers that have read the same log give the same answers. A new signer learns
@@ -56,7 +59,7 @@ type Config struct {
 	Trust *policy.Chain
 	// Ledger is what the signer knows of the log.
 	Ledger Ledger
-	// Promises are what the signer said that its signatures name.
+	// Promises records which decision each of the signer's signatures names.
 	Promises *promise.Book
 	// State is the directory in which a restore leaves the names that the log has lost. They stay
 	// taken. It can be empty.
@@ -81,17 +84,17 @@ type Signer struct {
 	lost        lostnames.Set
 	pending     pending
 	pendingTags pendingTags
-	made        *signatureCache
+	cache       *signatureCache
 	files       Files
 	listings    listingCache
-	// signedIndexes has the decision that was signed last, by suite and index. The next index
-	// can be requested before the published log says so.
+	// signedIndexes maps an [indexName] to the decision that this process has signed last. A publisher can
+	// request the next index before the published log reports that signature.
 	signedIndexes sync.Map
 	key           attest.SigningKey
 	linkKey       attest.SigningKey
 	certificates  sync.Map // Certificate or secureBoot, by fingerprint
 	revokedInLog  sync.Map // fingerprints of certificates and primary keys; a next log removes none
-	rsaKeys       sync.Map // the first fingerprint that each modulus was held for
+	rsaKeys       sync.Map // by RSA modulus, the first certificate that had this key
 	now           func() time.Time
 	logger        *slog.Logger
 	metrics       *metrics
@@ -106,19 +109,20 @@ func New(c Config) (*Signer, error) {
 		return nil, fmt.Errorf("statement key is %v, must be %v", c.Key.Algorithm(), attest.ECDSAP256)
 	}
 	newest := c.Trust.Newest()
-	if own, err := newest.SignerKey(c.Key.Name()); err != nil || own.Fingerprint() != c.Key.Fingerprint() {
+	if err := checkStatementKey(c.Key, newest); err != nil {
 		c.Log.Warn("statement key is not in the newest policy known so far; nothing is decided until a later policy adds it",
 			slog.String("signer", c.Key.Name()), slog.Uint64("policy", newest.Serial))
 	}
 	s := &Signer{
-		ledger: c.Ledger, promises: c.Promises, pending: pending{names: map[suiteName]claimed{}}, made: newSignatureCache(), files: c.Files, key: c.Key,
+		ledger: c.Ledger, promises: c.Promises, pending: pending{names: map[suiteName]claimed{}}, cache: newSignatureCache(), files: c.Files, key: c.Key,
 		pendingTags: pendingTags{names: map[tagName]pendingTag{}}, linkKey: c.LinkKey, now: c.Now, logger: c.Log, metrics: newMetrics(),
 	}
 	if c.State != "" {
-		var err error
-		if s.lost, err = lostnames.Read(c.State); err != nil {
+		lost, err := lostnames.Read(c.State)
+		if err != nil {
 			return nil, err
 		}
+		s.lost = lost
 	}
 	for _, cert := range c.Certificates {
 		if err := s.Hold(cert); err != nil {
@@ -131,11 +135,13 @@ func New(c Config) (*Signer, error) {
 // Signatures returns how many signatures the device has made for this signer.
 func (s *Signer) Signatures() uint64 { return s.signatures.Load() }
 
-// refuse reports why a step gave no result, and returns the reply for it.
+// refuse logs and counts the refusal of a request, and returns the reply.
 func (s *Signer) refuse(ctx context.Context, step, message string, err error, about ...slog.Attr) bus.SignReply {
-	e, level := answer(err), slog.LevelWarn
+	e := busError(err)
+	level := slog.LevelWarn
 	if errors.As(err, new(deviceError)) {
-		message, level = "signing failed", slog.LevelError
+		message = "signing failed"
+		level = slog.LevelError
 	} else {
 		s.metrics.refused.WithLabelValues(step, string(e.Kind)).Inc()
 	}
@@ -143,7 +149,7 @@ func (s *Signer) refuse(ctx context.Context, step, message string, err error, ab
 	return bus.SignReply{Error: e}
 }
 
-// refusal is an error with the kind that the coordinator acts on.
+// refusal returns an error with a kind, which tells the coordinator whether to retry.
 func refusal(kind bus.Kind, format string, args ...any) error {
 	return &kindError{kind: kind, err: fmt.Errorf(format, args...)}
 }
@@ -156,12 +162,13 @@ type kindError struct {
 func (e *kindError) Error() string { return e.err.Error() }
 func (e *kindError) Unwrap() error { return e.err }
 
-// answer turns an error into what travels. Errors without a kind come from
-// checks of what was sent: the message is at fault. The answer becomes public, so
-// of a device's error it has only the kind.
-func answer(err error) *bus.Error {
+// busError turns an error into the answer to the coordinator. An error without a kind comes from a check
+// of the request, so the request is denied. The answer becomes public, so it names only the class of a
+// device's error, and none of the device's own words.
+func busError(err error) *bus.Error {
 	var k *kindError
-	kind, fault := bus.KindDenied, key.Fault(err)
+	kind := bus.KindDenied
+	fault := key.Fault(err)
 	switch {
 	case errors.As(err, &k):
 		kind = k.kind
@@ -178,9 +185,10 @@ var (
 	errExpired               = errors.New("expired")
 )
 
+// codeOf returns the code by which the coordinator and publishers recognize some refusals.
 func codeOf(err error) bus.Code {
 	switch {
-	case errors.Is(err, indexformat.ErrLaterDate): // first, since its cause may be an earlier policy's end
+	case errors.Is(err, indexformat.ErrLaterDate): // first, because it can wrap policy.ErrNotInForce
 		return bus.CodeLaterDate
 	case errors.Is(err, policy.ErrNotInForce), errors.Is(err, errContradictingPolicies):
 		return bus.CodeNoPolicy

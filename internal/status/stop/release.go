@@ -1,7 +1,6 @@
 package stop
 
 import (
-	"cmp"
 	"fmt"
 
 	"github.com/reprosign/reprosign/attest"
@@ -9,9 +8,13 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// Release is [Withdrawn] and [Tag], and also refuses file names that a tag rule has reserved since.
+// Release returns an error if the admins have stopped a release since it was opened. It applies [Withdrawn]
+// and [Tag], and refuses file names that a newer tag rule has reserved.
 func Release(log *translog.Follower, id attest.Digest, files []attest.Agreed, revoked func(certificate string) bool) error {
-	if err := cmp.Or(Withdrawn(log, id, files), Tag(log, id, revoked)); err != nil {
+	if err := Withdrawn(log, id, files); err != nil {
+		return err
+	}
+	if err := Tag(log, id, revoked); err != nil {
 		return err
 	}
 	r, _ := log.Release(id)

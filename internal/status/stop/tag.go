@@ -1,7 +1,6 @@
 package stop
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -17,10 +16,10 @@ func checkReserved(newest *policy.Version, r translog.Release, file string) erro
 		return nil
 	}
 	suite, err := newest.Suite(r.Suite)
-	if err == nil {
-		err = suite.CheckFileName(r.Source, file)
-	}
 	if err != nil {
+		return fmt.Errorf("policy %d: %w", newest.Serial, err)
+	}
+	if err := suite.CheckFileName(r.Source, file); err != nil {
 		return fmt.Errorf("policy %d: %w", newest.Serial, err)
 	}
 	return nil
@@ -40,17 +39,17 @@ func Tag(log *translog.Follower, id attest.Digest, revoked func(certificate stri
 		return err
 	}
 	now, err := newest.Suite(r.Suite)
-	if err == nil {
-		err = checkSameRule(r.Source, then, now)
-	}
 	if err != nil {
+		return fmt.Errorf("policy %d: %w", newest.Serial, err)
+	}
+	if err := checkSameRule(r.Source, then, now); err != nil {
 		return fmt.Errorf("policy %d: %w", newest.Serial, err)
 	}
 	return checkApprovedTag(log, r, then.TagKeys(r.Source), revoked)
 }
 
-// checkSameRule refuses a source whose tag the agents may have accepted for a reason that has ended. Their
-// votes do not say which key signed it, so all keys must still count.
+// checkSameRule refuses a source if the rebuilders checked its tag under a rule that the admins have since
+// tightened. The votes do not say which key signed the tag, so every earlier key must still be trusted.
 func checkSameRule(source string, then, now *policy.Suite) error {
 	before := then.TagKeys(source)
 	after := now.TagKeys(source)
@@ -61,16 +60,16 @@ func checkSameRule(source string, then, now *policy.Suite) error {
 		return nil
 	}
 	for _, key := range before {
-		if !kept(key, after) {
+		if !isStillTrusted(key, after) {
 			return fmt.Errorf("tag key %s of source %s was removed or revoked, so the rebuilders must check the tag again", key.Fingerprint(), source)
 		}
 	}
 	return nil
 }
 
-// kept reports whether keys accept all that an earlier one did. For agents, one version of a
-// certificate with a revocation outweighs all others.
-func kept(earlier policy.TagKey, keys []policy.TagKey) bool {
+// isStillTrusted reports whether keys accept every signature that an earlier key accepted. Each version of
+// the same certificate must do so, because rebuilders obey a revocation in any one version.
+func isStillTrusted(earlier policy.TagKey, keys []policy.TagKey) bool {
 	fingerprint := earlier.Fingerprint()
 	found := false
 	for _, key := range keys {
@@ -78,7 +77,8 @@ func kept(earlier policy.TagKey, keys []policy.TagKey) bool {
 		case key.Equal(earlier):
 			found = true
 		case key.Fingerprint() != fingerprint:
-		case renews(key, earlier):
+			// This is somebody else's key.
+		case isRenewal(key, earlier):
 			found = true
 		default:
 			return false
@@ -87,30 +87,41 @@ func kept(earlier policy.TagKey, keys []policy.TagKey) bool {
 	return found
 }
 
-func renews(key, earlier policy.TagKey) bool {
+// isRenewal reports whether a certificate accepts every signature that its earlier version accepted.
+func isRenewal(key, earlier policy.TagKey) bool {
 	now, err := openpgp.ParsePersonalKey(key.OpenPGP)
-	then, errThen := openpgp.ParsePersonalKey(earlier.OpenPGP)
-	return cmp.Or(err, errThen) == nil && now.Includes(then)
+	if err != nil {
+		return false
+	}
+	then, err := openpgp.ParsePersonalKey(earlier.OpenPGP)
+	if err != nil {
+		return false
+	}
+	return now.Includes(then)
 }
 
-// checkApprovedTag refuses a release of a tag that was approved, unless one of these approvals stands. A tag
-// is known by name and commit, because a publisher can submit it as any source. Approvals in other
-// suites count only if their certificate is one of the tag keys.
+// checkApprovedTag refuses a release of a tag that was approved, unless one of its approvals is signed
+// and not stopped. The log finds a tag by name and commit, because a publisher can submit it as any source.
+// Approvals in other suites count only if their certificate is one of the tag keys.
 func checkApprovedTag(log *translog.Follower, r translog.Release, keys []policy.TagKey, revoked func(string) bool) error {
 	var stopped error
 	for _, s := range log.DecisionsOnCommit(r.Tag, r.Commit) {
 		certificate := s.Decision.Certificate
-		if s.Approval.Suite != r.Suite && !slices.ContainsFunc(keys, func(k policy.TagKey) bool { return signsWith(k, certificate) }) {
+		isTagKey := func(k policy.TagKey) bool { return signsWith(k, certificate) }
+		if s.Approval.Suite != r.Suite && !slices.ContainsFunc(keys, isTagKey) {
 			continue
 		}
-		err := Approval(log, s)
-		if err == nil && revoked != nil && revoked(certificate) {
-			err = fmt.Errorf("%s was signed by certificate %s, which is revoked", s.Approval.Subject(), certificate)
+		if err := Approval(log, s); err != nil {
+			stopped = err
+			continue
 		}
-		if err == nil && s.Signed {
+		if revoked != nil && revoked(certificate) {
+			stopped = fmt.Errorf("%s was signed by certificate %s, which is revoked", s.Approval.Subject(), certificate)
+			continue
+		}
+		if s.Signed {
 			return nil
 		}
-		stopped = cmp.Or(err, stopped)
 	}
 	if stopped != nil {
 		return fmt.Errorf("%w; have a new tag approved, and release that", stopped)

@@ -8,10 +8,10 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// guard turns a panic into an error. The bus does that only for the goroutine that handles a request, so
+// recoverPanic turns a panic into an error. The bus does that only for the goroutine that handles a request, so
 // every further goroutine needs this function. Otherwise one bad message would end the signer, and the
 // coordinator's retry would end it again after each start.
-func (s *Signer) guard(ctx context.Context, do func() error) (err error) {
+func (s *Signer) recoverPanic(ctx context.Context, do func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			s.logger.ErrorContext(ctx, "work on a request panicked", slog.Any("panic", p), slog.String("stack", string(debug.Stack())))
