@@ -1,0 +1,69 @@
+//go:build e2e
+
+// Package sequences_test plays random sequences of events with a real coordinator and two real
+// signers, and compares what they sign with a model.
+package sequences_test
+
+import (
+	"flag"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+)
+
+// length is the number of steps after which a plan ends its open releases.
+const length = 100
+
+// The steps of this seed include requests that are forbidden by a lost withdrawal, a lost name, a
+// revocation, a narrow lift, another spelling of a name, and a stolen key.
+const defaultSeed = 482
+
+var seed = flag.Int("sequences.seed", defaultSeed, "the seed of the short test's steps")
+
+func TestMain(m *testing.M) { boxtest.Main(m) }
+
+func TestE2ESignersSignWhatTheModelAllowsAndNothingElse(t *testing.T) {
+	t.Parallel()
+	play(t, *seed)
+}
+
+// A change of the planner changes the steps of every seed.
+func TestE2ETheDefaultSeedHasEveryKindOfStep(t *testing.T) {
+	t.Parallel()
+	steps := plans(length).Example(defaultSeed)
+	for k := range weights {
+		if !slices.ContainsFunc(steps, func(s step) bool { return s.kind == k }) {
+			t.Errorf("no step is %q; choose another default seed", k)
+		}
+	}
+}
+
+// play takes the steps of a seed in a new installation.
+func play(t *testing.T, seed int) {
+	t.Helper()
+	t.Logf("repeat these steps with -sequences.seed %d", seed)
+	m := newModel()
+	in := install(t)
+	for i, s := range plans(length).Example(seed) {
+		want, why := m.judge(s)
+		t.Log(describe(i+1, s, want, why))
+		in.take(s, m, want)
+		in.signatures.check(t)
+		m.apply(s)
+	}
+	in.stopAll()
+	in.signatures.check(t)
+}
+
+func describe(number int, s step, want verdict, why string) string {
+	line := fmt.Sprintf("%3d. %v", number, s)
+	if want != "" {
+		line += ": " + string(want)
+	}
+	if why != "" {
+		line += ", because " + why
+	}
+	return line
+}
