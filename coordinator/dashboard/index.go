@@ -50,7 +50,11 @@ func (b *Board) repositories(r *http.Request) (any, error) {
 	if _, err := b.policies.parse(newest); err != nil { // its error says that this program is outdated
 		return nil, err
 	}
-	page.Users, err = enrol.For(evidence.Trust{Policy: newest})
+	first, err := b.policies.parse(policies[len(policies)-1])
+	if err != nil {
+		return nil, err
+	}
+	page.Users, err = enrol.For(evidence.Trust{Policy: newest}, first)
 	return page, err
 }
 

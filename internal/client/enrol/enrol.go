@@ -36,8 +36,9 @@ type Repository struct {
 	Notes []string // sentences
 }
 
-// For returns the instructions for the pinned policy of a trust file.
-func For(trust evidence.Trust) (Instructions, error) {
+// For returns the instructions for the pinned policy of a trust file. first is the earliest policy that is
+// known. The names on users' machines come from its log, so they stay the same after a restore.
+func For(trust evidence.Trust, first *policy.Policy) (Instructions, error) {
 	newest, _, err := trust.Pinned()
 	if err != nil {
 		return Instructions{}, err
@@ -49,7 +50,7 @@ func For(trust evidence.Trust) (Instructions, error) {
 	all := Instructions{Checksum: fmt.Sprintf("the trust file has policy %d with the checksum %v", newest.Serial, checksum)}
 	for _, suite := range newest.Suites {
 		for _, x := range suite.Indexes {
-			all.Repositories = append(all.Repositories, index{x, suite, &newest.Policy}.repository())
+			all.Repositories = append(all.Repositories, index{x, suite, &newest.Policy, first.Log.Origin}.repository())
 		}
 	}
 	return all, nil
@@ -61,6 +62,7 @@ type index struct {
 
 	suite  policy.Suite
 	policy *policy.Policy
+	origin string // of the installation's first log
 }
 
 func (x index) repository() Repository {
@@ -142,7 +144,7 @@ func (x index) fingerprints() (all []string) {
 // localName returns the name of the repository on a user's machine. It passes [attest.CheckName], and
 // has the log's name because a machine may use the repositories of several installations.
 func (x index) localName() string {
-	full := x.policy.Log.Origin + "." + x.suite.Name + "." + x.Name
+	full := x.origin + "." + x.suite.Name + "." + x.Name
 	name := strings.ReplaceAll(full, ".", "-")
 	// A digest keeps names apart that are cut, or that would be equal: suite a-b with index c, and suite a with index b-c.
 	if len(name) <= attest.MaxName && !strings.Contains(x.Name, "-") {

@@ -5,14 +5,18 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // firstIndex returns the first index of a policy with these suites.
 func firstIndex(suites ...policy.Suite) index {
-	p := &policy.Policy{Log: policy.Log{Origin: "log.example.org"}, Suites: suites}
-	return index{suites[0].Indexes[0], suites[0], p}
+	return index{suites[0].Indexes[0], suites[0], &policy.Policy{Suites: suites}, "log.example.org"}
 }
 
 func suiteWith(name, indexName string, format policy.IndexFormat) policy.Suite {
@@ -56,6 +60,21 @@ func TestEachIndexGetsAValidNameOfItsOwn(t *testing.T) {
 			t.Errorf("two indexes are named %s", name)
 		}
 		taken[name] = true
+	}
+}
+
+func TestTheLinesStayTheSameInTheNextLog(t *testing.T) {
+	t.Parallel()
+	w := evidencetest.New(t, evidencetest.Options{Index: policy.IndexApt})
+	next := w.Policy
+	next.Serial = 2
+	next.Previous = w.Version.Digest
+	next.Log.Origin = "next." + next.Log.Origin
+	next.Log.Key = evidencetest.Ed25519Key(t, "log", next.Log.Origin).VerifierKey
+	before := testkit.Must(For(evidence.Trust{Policy: w.Envelope}, &w.Policy))
+	after := testkit.Must(For(evidence.Trust{Policy: w.Seal(t, next)}, &w.Policy))
+	if diff := cmp.Diff(before.Repositories, after.Repositories); diff != "" {
+		t.Errorf("the lines differ (-before +after):\n%s", diff)
 	}
 }
 

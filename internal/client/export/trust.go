@@ -80,7 +80,7 @@ func Trust(ctx context.Context, trust evidence.Trust, o Options) (*Exported, err
 	if k.foreign {
 		before.Packages = edition{}
 	}
-	users, err := enrol.For(k.trust)
+	users, err := enrol.For(k.trust, &k.policies[0].Policy)
 	if err != nil {
 		return nil, err
 	}
