@@ -141,7 +141,7 @@ func (d *Release) Advice() string {
 	case d.State == "held":
 		return "operators disagree more than the policy allows; reprosign explain shows what differs, and an admin can withdraw the release"
 	case d.State == "withdrawn":
-		return "a withdrawn release cannot be retried; submit another version"
+		return "a withdrawn release cannot be retried; submit another version, or use submit --again once the admins have lifted the withdrawal"
 	case d.Final:
 		return strings.ReplaceAll(reason.Ended{Release: d.Release, Reason: d.Reason, Code: d.Code, Git: d.Git != nil, Differences: d.Differences}.NextStep(), "`", "")
 	case d.State == "expired":

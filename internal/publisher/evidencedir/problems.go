@@ -49,7 +49,7 @@ func (u *update) warnOfRefusals(entries Entries) {
 		}
 		byAdvice := map[string]refusals{}
 		for file, why := range u.refusedIn(l, exemptions) {
-			advice := adviceOn(why, exemptions[file])
+			advice := adviceOn(u.dir.suite, why, exemptions[file])
 			if byAdvice[advice] == nil {
 				byAdvice[advice] = refusals{}
 			}
@@ -77,16 +77,16 @@ func (u *update) refusedIn(l *listing, exemptions map[attest.Digest]error) refus
 }
 
 // adviceOn returns the next step for packages that are refused for a reason.
-func adviceOn(why, ofExemption error) string {
+func adviceOn(suite string, why, ofExemption error) string {
 	switch {
 	case ofExemption != nil:
 		return "Have the admins run reprosign index exempt again or remove the packages"
 	case errors.Is(why, errWaiting):
 		return "Wait for the packages with reprosign wait FILE"
 	case errors.Is(why, errBelowThreshold):
-		return "Have the packages rebuilt with reprosign submit SOURCE --again --wait, or exempt or remove them"
+		return "Have the packages rebuilt with reprosign submit SOURCE --again --wait --suite " + suite + ", or exempt or remove them"
 	default:
-		return "Submit their sources with reprosign submit SOURCE --again --wait or remove the packages"
+		return "Submit their sources with reprosign submit SOURCE --again --wait --suite " + suite + " or remove the packages"
 	}
 }
 
