@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
@@ -32,11 +33,22 @@ func (l *Ledger) nextLog(ctx context.Context, note []byte) (*policy.Version, err
 	chains, unknown := l.ahead(ctx)
 	for _, chain := range chains {
 		next := chain.Newest()
-		if _, err := translog.OpenCheckpoint(note, next.Log.Key); err == nil && next.Serial > l.follower.InForce().Serial {
+		if _, err := translog.OpenCheckpoint(note, next.Log.Key); err == nil && next.Serial > l.lastPolicyOf(ended.Origin).Serial {
 			return next, nil
 		}
 	}
 	return nil, unknown
+}
+
+// lastPolicyOf returns the last policy in force that names a log, or else the policy in force now.
+// The two differ if the ledger has read a next log's policy before it could compare the checkpoint.
+func (l *Ledger) lastPolicyOf(origin string) *policy.Version {
+	for _, v := range slices.Backward(l.follower.Policies()) {
+		if v.Log.Origin == origin {
+			return v
+		}
+	}
+	return l.follower.InForce()
 }
 
 // changeLog begins again with a next log that lacks verified entries, if the operator has

@@ -184,3 +184,31 @@ func TestANextLogThatLacksEntriesIsFollowedOnlyWithConsent(t *testing.T) {
 		}
 	}
 }
+
+// A signer that was off reads on where it has stopped. If the policy of the next log stands there or
+// later, the signer reads it before it finds out that the earlier entries differ.
+func TestASignerThatWasOffFollowsANextLogWhosePolicyIsBeyondItsCopy(t *testing.T) {
+	t.Parallel()
+	const origin = "next.example.org"
+	w, s := story(t)
+	dir, first, restored := t.TempDir(), w.Envelope, *w
+	wantLook(t, dir, first, s, "")
+
+	restored.Log = &evidencetest.Log{Key: evidencetest.Ed25519Key(t, "next log", origin)}
+	for _, e := range w.Log.Entries[:len(w.Log.Entries)-1] {
+		restored.Log.Add(t, e)
+	}
+	restored.Open(t, evidencetest.Suite, "in-place-of-the-lost-entry", 1)
+	next := newShelf()
+	next.submit(t, &restored, successor(t, &restored, func(p *policy.Policy) {
+		p.Serial = 20270301120000
+		p.Log.Origin = origin
+		p.Log.Key = restored.Log.Key.VerifierKey
+	}))
+
+	if _, err := look(t, dir, first, next, ""); !errors.Is(err, ledger.ErrNextLog) {
+		t.Fatalf("without consent: got %v, want %v", err, ledger.ErrNextLog)
+	}
+	wantLook(t, dir, first, next, origin)
+	wantLook(t, dir, first, next, "")
+}
