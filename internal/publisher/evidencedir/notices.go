@@ -15,6 +15,9 @@ func (u *update) writeNotices(ctx context.Context) error {
 		return err
 	}
 	path := u.dir.local(repoevidence.NoticesPath(u.dir.suite))
+	if err := u.keepLostWithdrawals(ctx, path); err != nil {
+		return err
+	}
 	data, omitted, err := encodeNewest(u.notices)
 	if err != nil {
 		return err

@@ -98,6 +98,9 @@ rm -r $D
 reprosign restore nightly.age -i identity.txt --dir $D --evidence apt
 rm -f $D/state/signer/lost*`)
 	m.Start(t, "reprosign run "+restoreDir)
+	// A second restore, and new clients, can get the withdrawal only from the repository.
+	harness.Expect(t, run(`reprosign publish apt || true
+cat apt/reprosign/stable/notices.json`), `"withdrawals"`)
 	harness.Expect(t, run(`refused request 1.2 other --wait --timeout 2m`), "signed before a restore")
 	harness.Expect(t, run(`refused request 1.1 "" --wait --timeout 2m`), "was withdrawn according to the log")
 	harness.Expect(t, run(`refused request 1.1 "" --again --wait --timeout 2m`), "was withdrawn by admin example before a restore")
