@@ -119,7 +119,7 @@ func (r withoutStandings) StandingCounts(ctx context.Context, since time.Time) (
 	for _, d := range days {
 		c := coordinator.StandingCount{Suite: d.Suite, Day: d.Day, Signed: d.State == coordinator.Signed, N: d.N}
 		switch d.State {
-		case coordinator.Signed, coordinator.Logged:
+		case coordinator.Signed, coordinator.Logged, coordinator.Stolen:
 			c.Result = coordinator.ResultEqual
 		case coordinator.Conflict:
 			c.Result = coordinator.ResultDiffers
