@@ -46,14 +46,8 @@ func (p *Pacman) Configure(t *testing.T, text string) {
 // keyringHome is the directory of pacman's keyring.
 const keyringHome = "/etc/pacman.d/gnupg"
 
-// Trust makes the certificate in a file the one that pacman accepts.
-func (p *Pacman) Trust(t *testing.T, file, fingerprint string) {
-	t.Helper()
-	p.TrustAll(t, map[string]string{fingerprint: file})
-}
-
-// TrustAll is [Pacman.Trust] for several files, which are given by their fingerprints.
-func (p *Pacman) TrustAll(t *testing.T, files map[string]string) {
+// Trust makes some certificates the only ones that pacman accepts. Their files are given by fingerprint.
+func (p *Pacman) Trust(t *testing.T, files map[string]string) {
 	t.Helper()
 	options := []byte("disable-dirmngr\nno-autostart\n")
 	var certificates []byte

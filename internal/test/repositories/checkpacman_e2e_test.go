@@ -51,7 +51,7 @@ func pacmanOf(system, options string) packageManager {
 			certificates[from.key.Fingerprint()] = from.key.file
 		}
 		p.Configure(t, options+sections.String())
-		p.TrustAll(t, certificates)
+		p.Trust(t, certificates)
 		return userMachine{
 			shell: func(script string) *exec.Cmd {
 				args := p.Enter("sh", "-ec", script)
