@@ -24,7 +24,7 @@ type caller struct {
 func findCaller() caller {
 	id := strconv.Itoa(os.Getppid())
 	// Some shells replace themselves with the last command of a hook, and others stay.
-	if command := commandOf(id); len(command) == 3 && command[1] == "-c" {
+	if isShell(commandOf(id)) {
 		id = parentOf(id)
 	}
 	command := commandOf(id)
@@ -37,6 +37,11 @@ func findCaller() caller {
 	}
 	dir, _ := os.Readlink(filepath.Join("/proc", id, "cwd")) // without it, this process's directory must do
 	return caller{program: filepath.Base(command[0]), args: command[1:], dir: dir}
+}
+
+// isShell goes by the program, because the arguments differ: newer C libraries put -- before the script.
+func isShell(command []string) bool {
+	return len(command) > 1 && filepath.Base(command[0]) == "sh" && command[1] == "-c"
 }
 
 func commandOf(process string) []string {
