@@ -31,7 +31,8 @@ func (s *survey) verifyIndexes(ctx context.Context) (refusals []error) {
 		return []error{context.Cause(ctx)}
 	}
 	for _, x := range s.checked {
-		switch reason := reasons[x]; {
+		reason := reasons[x]
+		switch {
 		case reason == nil:
 		case onlyWarn(x.candidates):
 			x.candidates[0].machine.Warning(x.describeFailure(reason))
