@@ -63,6 +63,7 @@ type Examiner struct {
 	servers *servers
 
 	// Only the checks of others use these.
+	heard    bool               // a signer has answered since the examiner was made
 	answered time.Time          // when a signer did last, or the examiner was made
 	signer   []health.Finding   // its last answer
 	stored   time.Time          // when the bus had its streams last, or the examiner was made

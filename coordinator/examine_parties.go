@@ -70,7 +70,7 @@ func (e *Examiner) examineSigners(ctx context.Context, reports health.Reports, n
 		findings, _ := e.askSigner(ctx)
 		return slices.Concat(findings, reports.OfReplicas(health.RoleSigner, names))
 	}
-	e.answered = time.Now()
+	e.noteAnswer()
 	return reports.OfReplicas(health.RoleSigner, names)
 }
 
@@ -79,6 +79,17 @@ func (e *Examiner) withoutSigner() health.Level {
 		return health.Stopped
 	}
 	return health.Problem
+}
+
+// awaitsFirstAnswer reports whether a signer may still be on its way. A signer can connect only
+// after the coordinator has started the bus, so the first questions normally get no answer.
+func (e *Examiner) awaitsFirstAnswer() bool {
+	return !e.heard && time.Since(e.answered) < health.SilentAfter
+}
+
+func (e *Examiner) noteAnswer() {
+	e.heard = true
+	e.answered = time.Now()
 }
 
 // askSigner returns the findings of any one signer.
@@ -94,13 +105,18 @@ func (e *Examiner) askSigner(ctx context.Context) (findings []health.Finding, an
 		if !e.config.Bus.Connected() {
 			return findings, false // the question has not reached it
 		}
+		if e.awaitsFirstAnswer() {
+			return append(findings, health.Finding{
+				Level: health.Note, Topic: health.Signer, Text: "the coordinator has just started, and waits for a signer to connect",
+			}), false
+		}
 		return append(findings, health.Finding{
 			Level: e.withoutSigner(), Topic: health.Signer, Text: "no signer answers", Detail: err.Error(),
 			Advice: "start the signer; if it runs, `reprosign doctor` on its machine says what it waits for",
 		}), false
 	}
 	e.compare(ctx, "the signer", h.Checkpoint)
-	e.answered = time.Now()
+	e.noteAnswer()
 	// The coordinator has a new policy first, and judges it itself.
 	e.signer = slices.DeleteFunc(h.Findings, health.Finding.FromPolicy)
 	return e.signer, true
