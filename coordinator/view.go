@@ -107,7 +107,7 @@ type Reader interface {
 	View(ctx context.Context, release attest.Digest) (*View, error)
 	// NewestOf returns the newest release of a request.
 	NewestOf(ctx context.Context, request attest.Digest) (attest.Digest, error)
-	// ByArtifact returns the release, decided and logged, that first holds an
+	// ByArtifact returns the release, decided and logged, that decides the standing of an
 	// artifact with this SHA-256; ErrNotFound also if it is undecided.
 	ByArtifact(ctx context.Context, sha256 attest.Digest) (attest.Digest, error)
 	// Evidence returns a signed release's bundle.

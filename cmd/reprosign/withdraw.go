@@ -22,6 +22,7 @@ func (a *app) withdrawCommand() *cobra.Command {
 		Short: "Stop a release or a file, so that it is never signed",
 		Long: `Stop a release and all further attempts at its request. One admin can do this alone, and so can the publisher
 who requested the release. The reason is public. You can also name a file of a decided release, or its digest.
+Of several releases with the file, it means the one that reprosign status shows.
 
 Other releases with the same files are not signed either: no release at all if an admin withdraws, and no
 release of the same publisher if the publisher does. With --only-release the files can be signed in other releases.

@@ -146,16 +146,17 @@ func (r *Reader) NewestOfSource(ctx context.Context, source string) (attest.Dige
 	return r.one(ctx, "looking for the newest release of a source", `SELECT id FROM openings_in_turn WHERE source = $1 ORDER BY turn DESC LIMIT 1`, source)
 }
 
-// ByArtifact returns the release whose decision, first in the log, holds an
-// artifact with this SHA-256; one that is withdrawn or expired only if all are. A release
-// that needed a stolen key gives way to the release that has confirmed the artifact.
+// ByArtifact returns the release that decides the standing of an artifact with this SHA-256: the
+// newest signed one of the suite and source that had the artifact first. It returns a withdrawn or
+// expired release only if all are. A release that needed a stolen key gives way to the release
+// that has confirmed the artifact.
 func (r *Reader) ByArtifact(ctx context.Context, sha256 attest.Digest) (attest.Digest, error) {
 	const doing = "looking for an artifact"
 	release, err := r.one(ctx, doing, `SELECT release FROM artifacts a WHERE sha256 = $1 ORDER BY `+bestFirst+` LIMIT 1`, sha256[:])
 	if err != nil {
 		return release, err
 	}
-	release, err = r.confirming(ctx, release, sha256)
+	release, err = r.decidingRelease(ctx, release, sha256)
 	return release, wrap(doing, err)
 }
 

@@ -61,10 +61,10 @@ func (r *Reader) matches(ctx context.Context, sql string, args ...any) ([]search
 		return nil, wrap(doing, err)
 	}
 	for i, m := range found {
-		if m.By != bus.MatchedFile {
+		if m.By != bus.MatchedFile || m.Release.IsZero() {
 			continue
 		}
-		if found[i].Release, err = r.confirming(ctx, m.Release, m.Digest); err != nil {
+		if found[i].Release, err = r.decidingRelease(ctx, m.Release, m.Digest); err != nil {
 			return nil, wrap(doing, err)
 		}
 	}

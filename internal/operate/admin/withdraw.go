@@ -177,15 +177,52 @@ func (d *withdrawalDraft) withdraw(ctx context.Context, onlyFile bool) (err erro
 
 // holder withdraws a release that has the target as a file.
 func (d *withdrawalDraft) holder(ctx context.Context) error {
-	h, err := holderOf(d.holders, d.target, d.statement)
+	candidates, err := withdrawableHolders(d.holders, d.target, d.statement)
 	if err != nil {
 		return err
 	}
+	h := d.chooseHolder(ctx, candidates)
 	d.Hint("%s is in release %v: %s", d.target.Given, h.Release, titleOf(h))
 	if d.items, err = query.Items(ctx, d.conn, h.Release.String()); err != nil {
 		return err
 	}
-	return d.release(ctx, h.Release)
+	if err := d.release(ctx, h.Release); err != nil {
+		return err
+	}
+	d.warnOfSparedHolders()
+	return nil
+}
+
+// chooseHolder returns the release that reprosign status shows for the file, or else the newest.
+// The withdrawal of any of them covers the file, so a failed question must not delay it.
+func (d *withdrawalDraft) chooseHolder(ctx context.Context, candidates []bus.Holder) bus.Holder {
+	newest := candidates[len(candidates)-1]
+	if len(candidates) == 1 {
+		return newest
+	}
+	reply, err := d.conn.Status(ctx, bus.StatusRequest{Artifact: d.target.Digest})
+	if err != nil || reply.Release == nil {
+		return newest
+	}
+	for _, h := range candidates {
+		if h.Release == reply.Release.Release {
+			return h
+		}
+	}
+	return newest
+}
+
+// warnOfSparedHolders names the releases with the file that a publisher's withdrawal does not reach.
+func (d *withdrawalDraft) warnOfSparedHolders() {
+	if d.statement.Role != attest.RolePublisher || d.statement.OnlyRelease {
+		return
+	}
+	for _, h := range d.holders {
+		if h.Publisher != d.statement.By {
+			d.Warn("this does not stop %s in release %s, %s, which publisher %s requested; an admin can withdraw it everywhere",
+				d.target.Given, h.Release.Short(), titleOf(h), words.Plain(h.Publisher))
+		}
+	}
 }
 
 func titleOf(h bus.Holder) string {
@@ -291,20 +328,20 @@ func (d *withdrawalDraft) mayWithdrawFile(withdrawals []*attest.Envelope) error 
 	return nil
 }
 
-// holderOf chooses the release to withdraw for a file: the first that was decided with it, and
-// for a publisher the first of its own.
-func holderOf(holders []bus.Holder, t query.Target, w attest.Withdrawal) (bus.Holder, error) {
+// withdrawableHolders returns the releases with a file that the author may withdraw, oldest first.
+// If there is none, it returns an error.
+func withdrawableHolders(holders []bus.Holder, t query.Target, w attest.Withdrawal) ([]bus.Holder, error) {
 	own := slices.DeleteFunc(slices.Clone(holders), func(h bus.Holder) bool { return w.Role == attest.RolePublisher && h.Publisher != w.By })
 	switch {
 	case len(own) == 0:
-		return bus.Holder{}, failure.Advise(fmt.Errorf("%s: no release that %s requested contains it", t.Given, w.By), "an admin can withdraw it everywhere")
+		return nil, failure.Advise(fmt.Errorf("%s: no release that %s requested contains it", t.Given, w.By), "an admin can withdraw it everywhere")
 	case len(own) > 1 && w.OnlyRelease:
 		ids := make([]string, len(own))
 		for i, h := range own {
 			ids[i] = h.Release.String()
 		}
-		return bus.Holder{}, failure.Advise(failure.Usagef("%s is in %d releases, and --only-release withdraws one", t.Given, len(own)),
+		return nil, failure.Advise(failure.Usagef("%s is in %d releases, and --only-release withdraws one", t.Given, len(own)),
 			"name one of them: %s", strings.Join(ids, ", "))
 	}
-	return own[0], nil
+	return own, nil
 }

@@ -1,0 +1,29 @@
+package store
+
+import (
+	"context"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// decidingRelease returns the release that decides the standing of a file today. first is the
+// release that [bestFirst] has found.
+//
+// A publisher submits a source again to replace its votes or its signatures, so the newest release
+// counts. It must be of the same suite and source: another suite has other keys, and another source
+// must not take over the file's page by building the same bytes.
+func (r *Reader) decidingRelease(ctx context.Context, first, file attest.Digest) (attest.Digest, error) {
+	newest, err := r.one(ctx, "looking for the newest release with a file", `
+		SELECT release FROM artifacts a
+		 WHERE sha256 = $2
+		   AND (SELECT (l.suite, l.source) FROM listing l WHERE l.id = a.release) = (SELECT (l.suite, l.source) FROM listing l WHERE l.id = $1)
+		 ORDER BY `+isWithdrawn+`,
+		          (SELECT l.state = 'expired' FROM listing l WHERE l.id = a.release),
+		          (SELECT l.state = 'logged' FROM listing l WHERE l.id = a.release),
+		          log_index DESC
+		 LIMIT 1`, first[:], file[:])
+	if err != nil {
+		return first, err
+	}
+	return r.confirming(ctx, newest, file)
+}
