@@ -16,7 +16,8 @@ func ofStolenReleases(counts map[string]map[State]int) []health.Finding {
 	}
 	return []health.Finding{{
 		Level: health.Warning, Topic: health.Releases, Name: string(Stolen),
-		Text:   words.Count(stolen, "release") + " needed a key that is declared stolen, and no other keys have confirmed the files",
-		Advice: "`reprosign list --state stolen` shows them; have each confirmed with `reprosign submit --again`, or withdraw it",
+		Text: words.Count(stolen, "release") + " needed a key that is declared stolen, and no other keys have confirmed the files",
+		Advice: "`reprosign list --state stolen` shows them; to have each confirmed, repeat its `reprosign submit` command with --again, " +
+			"or else withdraw it (docs/operate/stolen-key.md)",
 	}}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/ledger"
 )
@@ -82,7 +83,7 @@ func (s *Signer) isRevoked(fingerprint string) bool {
 // refuseCertificate returns the refusal for a certificate that [Signer.certificate] does not return.
 func (s *Signer) refuseCertificate(fingerprint string) error {
 	if s.isRevoked(fingerprint) {
-		return refusal(bus.KindUnavailable, "certificate %s is revoked; the admins must add the next one to the policy (docs/operate/stolen-key.md), and remove this one: reprosign policy edit --remove-certificate %[1]s --key KEY", fingerprint)
+		return refusal(bus.KindUnavailable, "certificate %s is revoked; the admins must add the next one: %s", fingerprint, signingkey.AfterRevocation(fingerprint))
 	}
 	return refusal(bus.KindUnavailable, "certificate %s is not held by this signer; its operator must add it to the signer's settings, or join again if another signer has it", fingerprint)
 }

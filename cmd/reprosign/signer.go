@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/cmd/internal/hsm"
 	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
@@ -132,7 +133,8 @@ again after an interruption: it continues.`,
 			}
 			a.Printf("%s", c.Fingerprint())
 			a.Hintf("the certificate is in %s; give this file to %s with --certificate", c.File, next)
-			a.Hintf("if it is to replace a key: reprosign-signer key rotate OLD.asc %s", shellPath(c.File))
+			a.Hintf("if it is to replace a key that is still valid: reprosign-signer key rotate OLD.asc %s", shellPath(c.File))
+			a.Hintf("if it is to replace a revoked key: %s (%s)", signingkey.ReplaceCommand(shellPath(c.File), "OLD.asc"), signingkey.ReplacementPage)
 			return nil
 		}),
 	}

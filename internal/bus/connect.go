@@ -262,7 +262,8 @@ func (c *Conn) notAdded() error {
 	if c.id.Role == RoleBus {
 		return wrapf(ErrNotAdded, KindDenied, "the server has not loaded accounts.conf of this host; include it in the configuration of NATS, and restart NATS")
 	}
-	return wrapf(ErrNotAdded, KindDenied, "%s is not added yet, or was removed; it gets in when the admins add its request with reprosign policy edit --add", c.id)
+	return wrapf(ErrNotAdded, KindDenied, "%s is not added yet, or was removed; a new party gets in when the admins add its request with reprosign policy edit --add; "+
+		"if they have replaced its keys or declared them stolen, it needs new keys (docs/operate/stolen-key.md)", c.id)
 }
 
 // isUnreachable tells a server that is not there yet from one that will never do.

@@ -65,8 +65,8 @@ func (c Certificate) CheckNotRevoked() error {
 	if !revoked {
 		return nil
 	}
-	return fmt.Errorf("certificate %s is revoked (%v, %s) and signs nothing more; create a new key with reprosign signer add-key",
-		c.File, r.Reason, date(r.Created))
+	return fmt.Errorf("certificate %s is revoked (%v, %s) and signs nothing more; if the policy still names it, %s",
+		c.File, r.Reason, date(r.Created), AfterRevocation(c.Fingerprint()))
 }
 
 func (c Certificate) checkValid(now time.Time) error {
@@ -145,4 +145,19 @@ func Fingerprint(file string) (string, error) {
 		return "", err
 	}
 	return c.Fingerprint(), nil
+}
+
+// ReplacementPage is the part of the manual that says how to replace a revoked key.
+const ReplacementPage = "docs/operate/stolen-key.md#an-openpgp-signing-key"
+
+// ReplaceCommand returns the command that puts the certificate in a file in the place of a revoked one.
+func ReplaceCommand(file, revoked string) string {
+	return fmt.Sprintf("reprosign policy edit --add-certificate %s --beside %s --remove-certificate %[2]s --key KEY", file, revoked)
+}
+
+// AfterRevocation returns the next steps for a revoked certificate that the policy names. Every
+// program gives these same steps. The signer's refusal must hold them within [attest.MaxReason].
+func AfterRevocation(fingerprint string) string {
+	return "run `reprosign signer add-key ID --user-id TEXT`, then `" + ReplaceCommand("ID.asc", fingerprint) +
+		"`, then submit earlier releases with --again, and publish (" + ReplacementPage + ")"
 }

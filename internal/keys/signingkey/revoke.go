@@ -58,12 +58,21 @@ func (y Ceremony) Revoke(ctx context.Context, r RevokeOptions) error {
 	y.notef("Nothing has changed yet. Keep the file private until you revoke the key: a revocation cannot be undone.")
 	y.advisePublishing(c)
 	y.adviseSpreading(c)
-	why := "Once the log has the revocation, new releases wait for the key while the policy names it. Add the next key (docs/operate/stolen-key.md), and remove this one"
-	if y.Policy().ApprovedUses(c.Fingerprint()) > 0 {
-		why = "When the policy has the next key for approvals (docs/operate/signing-key.md), remove this one"
-	}
-	y.notef("%s:\n  reprosign policy edit --remove-certificate %s --key KEY", why, c.Fingerprint())
+	y.adviseReplacing(c)
 	return nil
+}
+
+// adviseReplacing gives the steps of [AfterRevocation], one on each line.
+func (y Ceremony) adviseReplacing(c Certificate) {
+	addKey := "reprosign signer add-key ID --user-id TEXT"
+	again := "submit earlier releases with --again, and publish each repository"
+	if y.Policy().ApprovedUses(c.Fingerprint()) > 0 {
+		addKey += " --approved"
+		again = "approve the files again"
+	}
+	y.notef("Once the log has the revocation, whatever needs the key waits while the policy names it. Replace it (%s):\n  %s\n  %s\n"+
+		"If the policy has the next key already, give only --remove-certificate. To get signatures by the next key, %s.",
+		ReplacementPage, addKey, ReplaceCommand("ID.asc", c.Fingerprint()), again)
 }
 
 // untilLogged is the advice for the time in which the log lacks a revocation.

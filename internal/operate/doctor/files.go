@@ -61,7 +61,7 @@ func (in installation) examineFiles(known []health.Finding, now time.Time) []hea
 	if pinned != "" {
 		dated = perhapsOutdated(pinned, dated)
 	}
-	return slices.Concat(findings, problems, dated, in.weaknesses(newest, pinned == ""))
+	return slices.Concat(findings, problems, dated, in.examineRebuilderKeys(newest), in.weaknesses(newest, pinned == ""))
 }
 
 func (in installation) examineDisks() []health.Finding {

@@ -47,7 +47,8 @@ func askAs(ctx context.Context, p part) []health.Finding {
 
 var notAdded = health.Finding{
 	Level: health.Problem, Topic: health.OwnKey, Name: "bus", Text: "this party is not added yet, or was removed: the bus does not know its key",
-	Advice: "send the request that `reprosign join` wrote to the admins, who add it with `reprosign policy edit --add FILE`",
+	Advice: "send the request that `reprosign join` wrote to the admins, who add it with `reprosign policy edit --add FILE`; " +
+		"if they have replaced its keys or declared them stolen, it needs new keys (docs/operate/stolen-key.md)",
 }
 
 // askCoordinator returns the findings of a coordinator on another machine.

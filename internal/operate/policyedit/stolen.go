@@ -96,7 +96,7 @@ func (t Theft) Change(o Operators, known []*policy.Version) Change {
 		}
 		if removal.RemoveRebuilders != nil && len(p.Rebuilders) == 0 {
 			return failure.Advise(failure.Usagef("--stolen: the policy would have no rebuilder left"),
-				"create new keys with reprosign join in a new directory, and add --replace-key with its request.txt")
+				"create new keys with reprosign join in a new directory, and add --replace-key with its request.txt (docs/operate/stolen-key.md#the-only-rebuilder)")
 		}
 		return nil
 	}

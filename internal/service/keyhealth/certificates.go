@@ -122,7 +122,7 @@ func (h Held) at(fingerprint, users string, now time.Time) health.Finding {
 	switch {
 	case h.Revoked:
 		f.Text = what + " is revoked"
-		f.Advice = "add another key (docs/operate/signing-key.md), then have an admin run " + remove
+		f.Advice = signingkey.AfterRevocation(fingerprint)
 		return f
 	case !expires:
 		f.Level = health.OK

@@ -36,9 +36,6 @@ echo '# hello' >README.md
 git add .
 git commit -q -m 'Greet the world'`
 
-// withoutArchives lets submit do without a build environment, which this machine cannot download.
-const withoutArchives = `reprosign() { if [ "$1" = submit ]; then set -- "$@" --no-environment; fi; command reprosign "$@"; }`
-
 func TestLongFilesAndTagsAreSignedByApprovalAsTheGuideSays(t *testing.T) {
 	t.Parallel()
 	g := harness.NewGuide(t, "one")

@@ -50,6 +50,7 @@ const tagAndRelease = `release() (
 func TestLongAStolenKeyOfEachRoleIsStoppedAsThePageSays(t *testing.T) {
 	t.Parallel()
 	g := harness.NewGuide(t, "one", "gamma")
+	g.Others = []string{"solo"} // an installation with one rebuilder, which has a test of its own
 	one := g.Machines["one"]
 	one.Run(t, "reprosign init --snapshots none --name log.example.org --user-id Example --hsm software --repository apt --dir ./reprosign")
 	g.Follow(t, "start/add-operators.md", func(*harness.Machine, string) {})

@@ -1,0 +1,91 @@
+//go:build e2e
+
+package guides_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/test/harness"
+)
+
+// withoutArchives lets submit do without a build environment, which this machine cannot download.
+const withoutArchives = `reprosign() { if [ "$1" = submit ]; then set -- "$@" --no-environment; fi; command reprosign "$@"; }`
+
+const submitTheSample = "reprosign submit reprosign/sample/reprosign-sample_1.0.dsc --suite stable "
+
+// startOneMachine starts the installation that the page about stolen keys takes for granted.
+func startOneMachine(t *testing.T) examined {
+	t.Helper()
+	p := examined{harness.NewGuide(t, "solo").Machines["solo"]}
+	p.Mounts = withoutArchives
+	p.Run(t, `reprosign init --snapshots none --name log.example.org --user-id Example --hsm software --repository apt --dir ./reprosign
+cp reprosign/private/admin/example.pem alice.pem`)
+	p.Env = []string{"REPROSIGN_CONFIG=/home/reprosign/config.toml", "SINCE=0"}
+	p.Start(t, "reprosign run ./reprosign")
+	p.Ready(t)
+	return p
+}
+
+func (p examined) newestRelease(t *testing.T) string {
+	t.Helper()
+	return strings.TrimSpace(p.Run(t, "reprosign list -o ids | sed -n 1p"))
+}
+
+func TestE2ETheOnlyRebuilderIsReplacedAfterATheftAsDoctorAndThePageSay(t *testing.T) {
+	t.Parallel()
+	const section = "operate/stolen-key.md#the-only-rebuilder"
+	p := startOneMachine(t)
+	p.Run(t, submitTheSample+"--wait --out dist")
+	p.says(t, "reprosign policy edit --stolen rebuilder:example --since 0 --key alice.pem", "no rebuilder left", section)
+
+	p.Guide.Follow(t, section, func(_ *harness.Machine, text string) {
+		switch {
+		case strings.Contains(text, "--again"):
+			p.says(t, "reprosign doctor", "needed a key that is declared stolen", "repeat its `reprosign submit` command with --again")
+		case strings.Contains(text, "--replace-key"):
+			p.Run(t, "cp -r reprosign/private/rebuilder stolen-keys")
+		}
+	})
+	p.says(t, "reprosign doctor", "status 0", "!stolen")
+
+	// The file leads to the release that has confirmed it, and withdrawing it stops both releases.
+	confirming := p.newestRelease(t)
+	harness.Expect(t, p.Run(t, "reprosign status dist/*.deb"), "(stable): signed", "release   "+confirming)
+	printed := p.Run(t, "reprosign withdraw dist/*.deb --reason malware --as admin --key alice.pem")
+	harness.Expect(t, printed, "is in release "+confirming, "this also stops")
+	harness.Expect(t, p.Run(t, "reprosign status dist/*.deb || true"), "(stable): withdrawn", "release   "+confirming)
+	p.says(t, "reprosign list", "withdrawn", "!signed", "!stolen")
+
+	// An operator who has not replaced the keys is told to do so.
+	p.Interrupt(t)
+	p.Run(t, "cp stolen-keys/* reprosign/private/rebuilder/")
+	p.Start(t, "reprosign run ./reprosign")
+	p.says(t, "reprosign doctor", "the key of rebuilder example on this machine is declared stolen", section)
+}
+
+func TestE2EAllCommandsGiveTheSameStepsAfterARevocationAndTheyWork(t *testing.T) {
+	t.Parallel()
+	p := startOneMachine(t)
+	printed := p.Run(t, `reprosign-signer key revoke reprosign/certificates/stable.asc --reason compromised --out revoked.asc
+cp revoked.asc reprosign/certificates/stable.asc`)
+	_, rest, _ := strings.Cut(printed, "--beside ")
+	old, _, _ := strings.Cut(rest, " ")
+	replace := "--beside " + old + " --remove-certificate " + old + " --key KEY"
+	const addKey, page = "reprosign signer add-key", "stolen-key.md#an-openpgp-signing-key"
+	harness.Expect(t, printed, addKey, replace, page)
+	p.says(t, "reprosign doctor", addKey, replace, page)
+	p.Run(t, submitTheSample)
+	p.says(t, "reprosign status reprosign-sample", addKey, replace, page)
+
+	printed = p.Run(t, "reprosign signer add-key stable-2 --user-id Example")
+	harness.Expect(t, printed, "policy edit --add-certificate reprosign/certificates/stable-2.asc --beside", page)
+	p.says(t, "reprosign-signer key rotate revoked.asc reprosign/certificates/stable-2.asc", replace)
+	p.Run(t, "reprosign policy edit --add-certificate reprosign/certificates/stable-2.asc "+strings.Replace(replace, "KEY", "alice.pem", 1))
+	p.says(t, "reprosign status reprosign-sample", "(stable): signed", "attempt 2")
+	p.says(t, "reprosign doctor", "status 0")
+
+	// Of three releases with the file, one has expired and two are signed.
+	p.Run(t, submitTheSample+"--again --wait --out dist")
+	harness.Expect(t, p.Run(t, "reprosign status dist/*.deb"), "(stable): signed", "release   "+p.newestRelease(t))
+}
