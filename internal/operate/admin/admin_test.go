@@ -47,7 +47,12 @@ func TestAPublisherWithdrawsOnlyItsOwnReleaseOfAFile(t *testing.T) {
 		"third publisher":   {attest.Withdrawal{Role: attest.RolePublisher, By: "third"}, attest.Digest{}},
 	} {
 		holders := []bus.Holder{{Release: first, Publisher: "press"}, {Release: second, Publisher: "other"}}
-		if got, err := holderOf(holders, query.Target{}, c.withdrawal); got.Release != c.want || (err != nil) != c.want.IsZero() {
+		candidates, err := withdrawableHolders(holders, query.Target{}, c.withdrawal)
+		var got bus.Holder
+		if err == nil {
+			got = newestOfFirstSource(candidates)
+		}
+		if got.Release != c.want || (err != nil) != c.want.IsZero() {
 			t.Errorf("%s: got %v, %v; want %v", name, got.Release, err, c.want)
 		}
 	}

@@ -196,7 +196,7 @@ func (d *withdrawalDraft) holder(ctx context.Context) error {
 // chooseHolder returns the release that reprosign status shows for the file, or else the newest.
 // The withdrawal of any of them covers the file, so a failed question must not delay it.
 func (d *withdrawalDraft) chooseHolder(ctx context.Context, candidates []bus.Holder) bus.Holder {
-	newest := candidates[len(candidates)-1]
+	newest := newestOfFirstSource(candidates)
 	if len(candidates) == 1 {
 		return newest
 	}
@@ -207,6 +207,17 @@ func (d *withdrawalDraft) chooseHolder(ctx context.Context, candidates []bus.Hol
 	for _, h := range candidates {
 		if h.Release == reply.Release.Release {
 			return h
+		}
+	}
+	return newest
+}
+
+// newestOfFirstSource returns the last holder with the suite, source and publisher of the first.
+func newestOfFirstSource(holders []bus.Holder) bus.Holder {
+	newest := holders[0]
+	for _, h := range holders {
+		if h.Suite == newest.Suite && h.Source == newest.Source && h.Publisher == newest.Publisher {
+			newest = h
 		}
 	}
 	return newest
