@@ -228,17 +228,19 @@ func (a *app) explainLoss(r backup.Restored) {
 	switch {
 	case lost.Size > r.Entries:
 		a.Warnf("at least %d entries of the log are lost: %s has a checkpoint of %d entries", lost.Size-r.Entries, lost.SeenBy, lost.Size)
+	case lost.CarriedOver > 0 || len(lost.Evidence) > 0:
+		a.Warnf("the database lacks names, withdrawals or decisions that others have; how many entries are lost is not known")
 	case lost.Size > 0:
 		a.Printf("No loss is known: the largest checkpoint, from %s, has %d entries.", lost.SeenBy, lost.Size)
 	default:
 		a.Printf("How many later entries are lost is not known; no witness or evidence has shown a checkpoint.")
 	}
 	for _, file := range lost.Evidence {
-		a.Warnf("the decision in %s is lost: submit its release, publish its index, or approve its file or tag again", file)
+		a.Warnf("%s: the decision in %s is lost: submit its release, publish its index, or approve its file or tag again", lost.Titles[file], file)
 	}
 	a.Printf("Names and withdrawals after entry %d stay in force only if --evidence or a signer's state has them.", r.Entries)
 	for _, id := range lost.Unsigned {
-		a.Warnf("release %s is decided and now gets no signature: the coordinator has it built again after restore --resume", id)
+		a.Warnf("%s: release %s is decided and now gets no signature: the coordinator has it built again after restore --resume", lost.Titles[id], id)
 	}
 	a.Printf("Repeat what was done after entry %d, in this order:", r.Entries)
 	a.Printf("  1. changes of the policy after policy %d, above all the removal of stolen keys", r.Before.Serial)

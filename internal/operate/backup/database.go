@@ -165,9 +165,11 @@ func (d database) policies(ctx context.Context) ([]*attest.Envelope, error) {
 	return policies, nil
 }
 
-// unsigned returns the ids of the releases that are decided and not signed.
+// unsigned returns the releases that are decided and not signed, each as its id, a space and its title.
 func (d database) unsigned(ctx context.Context) ([]string, error) {
-	return d.rows(ctx, `SELECT encode(id, 'hex') FROM reprosign.releases WHERE state IN ('agreed', 'logged') ORDER BY decided_at`)
+	return d.rows(ctx, `SELECT concat_ws(' ', encode(r.id, 'hex'), q.source, q.version, q.architecture)
+		FROM reprosign.releases r JOIN reprosign.openings o ON o.id = r.id JOIN reprosign.requests q ON q.digest = o.request
+		WHERE r.state IN ('agreed', 'logged') ORDER BY r.decided_at`)
 }
 
 // logged returns which of these bodies the log has, by their hexadecimal digests.

@@ -39,6 +39,10 @@ type Lost struct {
 	Evidence []string `json:"evidence,omitempty"`
 	// Unsigned are the ids of releases that were decided in the ended log, and now get no signature.
 	Unsigned []string `json:"unsigned,omitempty"`
+	// Titles say what each of Evidence and Unsigned is about, such as "hello 1.7".
+	Titles map[string]string `json:"-"`
+	// CarriedOver counts the names and withdrawals with which the next log begins.
+	CarriedOver int `json:"-"`
 }
 
 func (l *Lost) saw(c translog.Checkpoint, by string) {
@@ -67,15 +71,17 @@ func (o RestoreOptions) findLost(ctx context.Context, in setup.Existing, db data
 			lost.saw(c, "witness "+name)
 		}
 	}
+	lost.Titles = map[string]string{}
 	var files []string
 	var decisions []attest.Digest
 	for _, file := range o.evidenceFiles() {
-		decision, err := readDecision(file)
+		decision, title, err := readDecision(file)
 		if err != nil {
 			o.Warn("%s: %v", file, err)
 			continue
 		}
 		files = append(files, file)
+		lost.Titles[file] = words.Plain(title)
 		decisions = append(decisions, translog.BodyDigest(decision.Envelope))
 		if c, err := checkpointOf(decision, newest); err == nil { // older evidence may be of another log
 			lost.saw(c, file)
@@ -90,7 +96,12 @@ func (o RestoreOptions) findLost(ctx context.Context, in setup.Existing, db data
 			lost.Evidence = append(lost.Evidence, file)
 		}
 	}
-	lost.Unsigned, err = db.unsigned(ctx)
+	unsigned, err := db.unsigned(ctx)
+	for _, row := range unsigned {
+		id, title, _ := strings.Cut(row, " ")
+		lost.Unsigned = append(lost.Unsigned, id)
+		lost.Titles[id] = words.Plain(title)
+	}
 	return lost, err
 }
 
@@ -110,6 +121,7 @@ func (o RestoreOptions) carryOver(ctx context.Context, r *Restored, db database,
 	if err != nil {
 		return err
 	}
+	r.Lost.CarriedOver = lost.Len()
 	if lost.Len() > 0 {
 		o.Hint("the next log begins with %s and %s that the database lacks", words.Count(len(lost.Names), "name"), words.Count(len(lost.Withdrawals), "withdrawal"))
 	}
@@ -205,24 +217,29 @@ func isEvidence(file string) bool {
 	return strings.HasSuffix(file, ".evidence.json") || lostnames.IsServedEvidence(file) || lostnames.IsNotices(file)
 }
 
-// readDecision returns the decision in the evidence of a release, an index or an approval. Nothing is verified.
-func readDecision(file string) (*evidence.Sigstore, error) {
+// readDecision returns the decision in the evidence of a release, an index or an approval, and says
+// what it is about. Nothing is verified.
+func readDecision(file string) (decision *evidence.Sigstore, title string, err error) {
 	data, err := userfile.ReadFile(file, evidence.MaxBundle)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	data = bytes.TrimSpace(data)
 	if index, err := evidence.ParseIndex(data); err == nil {
-		return index.Decision, nil
+		return index.Decision, "an index", nil
 	}
 	if approved, err := evidence.ParseApproved(data); err == nil {
-		return approved.Decision, nil
+		return approved.Decision, "an approved file or tag", nil
 	}
 	bundle, err := evidence.Parse(data)
 	if err != nil {
-		return nil, fmt.Errorf("not evidence: %w", err)
+		return nil, "", fmt.Errorf("not evidence: %w", err)
 	}
-	return bundle.Decision, nil
+	request, err := attest.ParseRequest(bundle.Request.Payload)
+	if err != nil {
+		return nil, "", fmt.Errorf("not evidence: %w", err)
+	}
+	return bundle.Decision, request.Source + " " + request.Version + " " + request.Architecture, nil
 }
 
 func checkpointOf(decision *evidence.Sigstore, p *policy.Version) (translog.Checkpoint, error) {

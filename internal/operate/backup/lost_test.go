@@ -16,7 +16,7 @@ func TestARestoreFindsTheDecisionInTheEvidenceOfAnApprovedFile(t *testing.T) {
 	if err := os.WriteFile(file, testkit.Must(x.Bundle(t).Encode()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if decision, err := readDecision(file); err != nil || decision.Envelope.Digest() != x.SealedDecision.Digest() {
+	if decision, _, err := readDecision(file); err != nil || decision.Envelope.Digest() != x.SealedDecision.Digest() {
 		t.Errorf("the decision is not found: %v", err)
 	}
 }
