@@ -22,8 +22,7 @@ type restoreStore interface {
 	Paused(ctx context.Context) (int, error)
 	LoggedLost(ctx context.Context, ids []attest.Digest) ([]attest.Digest, error)
 	AddLost(ctx context.Context, lost attest.Lost, policy uint64, entry Entry) error
-	LostAbout(ctx context.Context, about attest.Digest) (attest.Lost, error)
-	LiftLost(ctx context.Context, a attest.Approval, policy uint64, entry Entry) error
+	LostAbout(ctx context.Context, about, after attest.Digest) (attest.Lost, error)
 }
 
 func (c *Coordinator) restoreStore() (restoreStore, error) {
@@ -85,12 +84,12 @@ func (c api) ReportLost(ctx context.Context, signer string, lost attest.Lost) *b
 }
 
 // LostAbout implements [bus.LostAPI].
-func (c api) LostAbout(ctx context.Context, about attest.Digest) (attest.Lost, *bus.Error) {
+func (c api) LostAbout(ctx context.Context, about, after attest.Digest) (attest.Lost, *bus.Error) {
 	store, err := c.restoreStore()
 	if err != nil {
 		return attest.Lost{}, answer(err)
 	}
-	lost, err := store.LostAbout(ctx, about)
+	lost, err := store.LostAbout(ctx, about, after)
 	return lost, answer(err)
 }
 
@@ -194,13 +193,4 @@ func (c *Coordinator) withdrawFileAgain(ctx context.Context, w attest.Withdrawal
 		return err
 	}
 	return c.store.WithdrawFile(ctx, w, e, logged)
-}
-
-// liftAny stores the lifting of withdrawals, or else of lost items.
-func (c *Coordinator) liftAny(ctx context.Context, digest attest.Digest, a attest.Approval, policy uint64, entry Entry) error {
-	err := c.store.Lift(ctx, digest, a, policy, entry)
-	if store, ok := c.store.(restoreStore); ok && errors.Is(err, ErrNotFound) {
-		return store.LiftLost(ctx, a, policy, entry)
-	}
-	return err
 }

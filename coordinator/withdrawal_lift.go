@@ -68,7 +68,7 @@ func (c *Coordinator) lift(ctx context.Context, e *attest.Envelope) error {
 	if err != nil {
 		return err
 	}
-	store := c.liftAny
+	store := c.store.Lift
 	if a.Kind == attest.ApprovalListing {
 		store = c.exempt
 	}

@@ -656,6 +656,19 @@ ALTER TABLE ONLY reprosign.approved_signatures
 CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.approved_signatures FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
 GRANT SELECT,INSERT ON TABLE reprosign.approved_signatures TO reprosign_coordinator;
 
+CREATE TABLE reprosign.lifted_lost_items (
+    id reprosign.sha256_digest NOT NULL,
+    approval reprosign.sha256_digest NOT NULL,
+    reason text NOT NULL,
+    leaf bigint NOT NULL,
+    stored_at timestamp with time zone DEFAULT now() NOT NULL
+);
+ALTER TABLE ONLY reprosign.lifted_lost_items
+    ADD CONSTRAINT lifted_lost_items_pkey PRIMARY KEY (id);
+CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.lifted_lost_items FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+CREATE TRIGGER list_changes AFTER INSERT ON reprosign.lifted_lost_items REFERENCING NEW TABLE AS added FOR EACH STATEMENT EXECUTE FUNCTION reprosign.package_list_changes();
+GRANT SELECT,INSERT ON TABLE reprosign.lifted_lost_items TO reprosign_coordinator;
+
 CREATE TABLE reprosign.lifted_withdrawals (
     withdrawal reprosign.sha256_digest NOT NULL,
     approval reprosign.sha256_digest NOT NULL,
@@ -669,6 +682,24 @@ CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.lift
 CREATE TRIGGER list_changes AFTER INSERT ON reprosign.lifted_withdrawals REFERENCING NEW TABLE AS added FOR EACH STATEMENT EXECUTE FUNCTION reprosign.package_list_changes();
 CREATE TRIGGER tell_standings AFTER INSERT ON reprosign.lifted_withdrawals FOR EACH ROW EXECUTE FUNCTION reprosign.standings_are_due();
 GRANT SELECT,INSERT ON TABLE reprosign.lifted_withdrawals TO reprosign_coordinator;
+
+CREATE TABLE reprosign.lost_items (
+    id reprosign.sha256_digest NOT NULL,
+    item bytea NOT NULL,
+    files bytea[] NOT NULL,
+    statement reprosign.sha256_digest,
+    request reprosign.sha256_digest,
+    reason text,
+    leaf bigint NOT NULL,
+    stored_at timestamp with time zone DEFAULT now() NOT NULL
+);
+ALTER TABLE ONLY reprosign.lost_items
+    ADD CONSTRAINT lost_items_pkey PRIMARY KEY (id);
+CREATE INDEX lost_items_by_leaf ON reprosign.lost_items USING btree (leaf);
+CREATE INDEX lost_items_by_request ON reprosign.lost_items USING btree (request);
+CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.lost_items FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+CREATE TRIGGER list_changes AFTER INSERT ON reprosign.lost_items REFERENCING NEW TABLE AS added FOR EACH STATEMENT EXECUTE FUNCTION reprosign.package_list_changes();
+GRANT SELECT,INSERT ON TABLE reprosign.lost_items TO reprosign_coordinator;
 
 CREATE TABLE reprosign.openings (
     id reprosign.sha256_digest NOT NULL,
@@ -767,17 +798,20 @@ CREATE VIEW reprosign.covered_files AS
     f.withdrawal,
     f.role,
     f.author,
-    w.reason,
-    w.stored_at,
+    COALESCE(w.reason, i.reason) AS reason,
+    COALESCE(w.stored_at, i.stored_at) AS stored_at,
     COALESCE(q.source, ''::text) AS source,
     COALESCE(q.version, ''::text) AS version
-   FROM (((reprosign.withdrawn_files f
-     JOIN reprosign.withdrawals w ON (((w.digest)::bytea = (f.withdrawal)::bytea)))
+   FROM ((((reprosign.withdrawn_files f
+     LEFT JOIN reprosign.withdrawals w ON (((w.digest)::bytea = (f.withdrawal)::bytea)))
+     LEFT JOIN reprosign.lost_items i ON (((i.id)::bytea = (f.withdrawal)::bytea)))
      LEFT JOIN reprosign.openings o ON (((o.id)::bytea = (w.release)::bytea)))
-     LEFT JOIN reprosign.requests q ON (((q.digest)::bytea = (o.request)::bytea)))
-  WHERE (NOT (EXISTS ( SELECT
+     LEFT JOIN reprosign.requests q ON (((q.digest)::bytea = (COALESCE(o.request, i.request))::bytea)))
+  WHERE ((NOT (EXISTS ( SELECT
            FROM reprosign.lifted_withdrawals l
-          WHERE ((l.withdrawal)::bytea = (f.withdrawal)::bytea))));
+          WHERE ((l.withdrawal)::bytea = (COALESCE(i.statement, f.withdrawal))::bytea)))) AND (NOT (EXISTS ( SELECT
+           FROM reprosign.lifted_lost_items l
+          WHERE ((l.id)::bytea = (f.withdrawal)::bytea)))));
 GRANT SELECT ON TABLE reprosign.covered_files TO reprosign_coordinator;
 
 CREATE TABLE reprosign.log_checkpoints (
@@ -1398,11 +1432,14 @@ CREATE VIEW public_face.file_withdrawals WITH (security_barrier='true') AS
     c.author,
     c.reason,
     i.index AS log_index
-   FROM ((reprosign.covered_files c
-     JOIN reprosign.withdrawals w ON (((w.digest)::bytea = (c.withdrawal)::bytea)))
-     JOIN reprosign.log_entries i ON ((i.leaf = w.leaf)))
-  WHERE ((w.release IS NULL) AND (i.index < ( SELECT max(log_checkpoints.size) AS max
-           FROM reprosign.log_checkpoints)));
+   FROM (((reprosign.covered_files c
+     LEFT JOIN reprosign.withdrawals w ON (((w.digest)::bytea = (c.withdrawal)::bytea)))
+     LEFT JOIN reprosign.lost_items lost ON (((lost.id)::bytea = (c.withdrawal)::bytea)))
+     JOIN reprosign.log_entries i ON ((i.leaf = COALESCE(w.leaf, lost.leaf))))
+  WHERE ((w.release IS NULL) AND (c.role = 'admin'::text) AND (i.index < ( SELECT max(log_checkpoints.size) AS max
+           FROM reprosign.log_checkpoints)) AND ((lost.request IS NULL) OR (NOT (EXISTS ( SELECT
+           FROM reprosign.artifacts a
+          WHERE ((a.sha256)::bytea = (c.sha256)::bytea))))));
 GRANT SELECT ON TABLE public_face.file_withdrawals TO reprosign_dashboard;
 
 CREATE TABLE reprosign.findings (
@@ -1683,7 +1720,15 @@ CREATE VIEW public_face.lifted_withdrawals WITH (security_barrier='true') AS
    FROM (((reprosign.lifted_withdrawals l
      JOIN reprosign.withdrawals w ON (((w.digest)::bytea = (l.withdrawal)::bytea)))
      JOIN reprosign.openings named ON (((named.id)::bytea = (w.release)::bytea)))
-     JOIN reprosign.openings o ON (((o.request)::bytea = (named.request)::bytea)));
+     JOIN reprosign.openings o ON (((o.request)::bytea = (named.request)::bytea)))
+UNION ALL
+ SELECT o.id AS release,
+    l.approval,
+    l.reason,
+    l.stored_at
+   FROM ((reprosign.lifted_lost_items l
+     JOIN reprosign.lost_items i ON (((i.id)::bytea = (l.id)::bytea)))
+     JOIN reprosign.openings o ON (((o.request)::bytea = (i.request)::bytea)));
 GRANT SELECT ON TABLE public_face.lifted_withdrawals TO reprosign_dashboard;
 
 CREATE TABLE reprosign.links (
@@ -2676,15 +2721,6 @@ ALTER TABLE ONLY reprosign.index_request_files
 CREATE INDEX index_request_files_by_file ON reprosign.index_request_files USING btree (sha256, size);
 GRANT SELECT,INSERT,DELETE ON TABLE reprosign.index_request_files TO reprosign_coordinator;
 
-CREATE TABLE reprosign.lifted_lost_items (
-    id reprosign.sha256_digest NOT NULL,
-    leaf bigint NOT NULL
-);
-ALTER TABLE ONLY reprosign.lifted_lost_items
-    ADD CONSTRAINT lifted_lost_items_pkey PRIMARY KEY (id);
-CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.lifted_lost_items FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
-GRANT SELECT,INSERT ON TABLE reprosign.lifted_lost_items TO reprosign_coordinator;
-
 CREATE TABLE reprosign.log_disproof (
     id integer NOT NULL,
     shown_by text NOT NULL,
@@ -2739,18 +2775,6 @@ ALTER TABLE ONLY reprosign.logged_revocations
     ADD CONSTRAINT logged_revocations_pkey PRIMARY KEY (certificate, revocation);
 CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.logged_revocations FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
 GRANT SELECT,INSERT ON TABLE reprosign.logged_revocations TO reprosign_coordinator;
-
-CREATE TABLE reprosign.lost_items (
-    id reprosign.sha256_digest NOT NULL,
-    item bytea NOT NULL,
-    files bytea[] NOT NULL,
-    leaf bigint NOT NULL
-);
-ALTER TABLE ONLY reprosign.lost_items
-    ADD CONSTRAINT lost_items_pkey PRIMARY KEY (id);
-CREATE INDEX lost_items_by_leaf ON reprosign.lost_items USING btree (leaf);
-CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.lost_items FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
-GRANT SELECT,INSERT ON TABLE reprosign.lost_items TO reprosign_coordinator;
 
 CREATE TABLE reprosign.names (
     suite text NOT NULL,
@@ -3230,6 +3254,3 @@ ALTER TABLE ONLY reprosign.withdrawals
 
 ALTER TABLE ONLY reprosign.withdrawals
     ADD CONSTRAINT withdrawals_release_fkey FOREIGN KEY (release) REFERENCES reprosign.openings(id);
-
-ALTER TABLE ONLY reprosign.withdrawn_files
-    ADD CONSTRAINT withdrawn_files_withdrawal_fkey FOREIGN KEY (withdrawal) REFERENCES reprosign.withdrawals(digest);

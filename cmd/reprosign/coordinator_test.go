@@ -411,6 +411,6 @@ func namesFile(file attest.Digest) func(*attest.Envelope) bool {
 }
 
 // LostAbout answers for an installation that was never restored.
-func (*coordinator) LostAbout(context.Context, attest.Digest) (attest.Lost, *bus.Error) {
+func (*coordinator) LostAbout(context.Context, attest.Digest, attest.Digest) (attest.Lost, *bus.Error) {
 	return attest.Lost{}, nil
 }

@@ -55,12 +55,18 @@ func (w *Writer) ChangedFiles(ctx context.Context, suites []string, since int64)
 		SELECT a.sha256
 		  FROM (SELECT release FROM added JOIN decisions USING (leaf)
 		        UNION ALL
-		        SELECT release FROM added JOIN withdrawals USING (leaf) JOIN releases r ON r.id = release WHERE r.logged_at IS NOT NULL) changed
+		        SELECT release FROM added JOIN withdrawals USING (leaf) JOIN releases r ON r.id = release WHERE r.logged_at IS NOT NULL
+		        UNION ALL
+		        SELECT o.id FROM added JOIN lost_items i USING (leaf) JOIN openings o ON o.request = i.request
+		          JOIN releases r ON r.id = o.id WHERE r.logged_at IS NOT NULL) changed
 		 CROSS JOIN LATERAL (SELECT sha256 FROM artifacts WHERE release = changed.release AND suite = ANY($1) OFFSET 0) a
 		UNION ALL
 		SELECT sha256 FROM withdrawn_files
 		 WHERE withdrawal IN (SELECT digest FROM added JOIN withdrawals USING (leaf)
-		                      UNION ALL SELECT withdrawal FROM added JOIN lifted_withdrawals USING (leaf))
+		                      UNION ALL SELECT withdrawal FROM added JOIN lifted_withdrawals USING (leaf)
+		                      UNION ALL SELECT id FROM added JOIN lost_items USING (leaf)
+		                      UNION ALL SELECT id FROM added JOIN lifted_lost_items USING (leaf)
+		                      UNION ALL SELECT i.id FROM added JOIN lifted_withdrawals l USING (leaf) JOIN lost_items i ON i.statement = l.withdrawal)
 		LIMIT $4`, suites, since, size, bus.MaxListed+1)
 	files, err := collect(rows, err, scanDigest)
 	if len(files) > bus.MaxListed {

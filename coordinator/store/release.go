@@ -75,6 +75,9 @@ func (w *Writer) Open(ctx context.Context, r coordinator.NewRelease) error {
 		exec(b, `INSERT INTO releases (id, reason, due_at) VALUES ($1::bytea, $2, $3)`, r.ID[:], r.Reason, r.Due.Time())
 		exec(b, `UPDATE request_progress SET attempts = $2, wanted = false, paused = false WHERE request = $1`, o.Request[:], o.Attempt)
 		exec(b, `UPDATE request_files SET until = $2 WHERE request = $1`, o.Request[:], r.FilesUntil.Time())
+		if err := stopIfWithdrawnBefore(ctx, tx, b, o.Request); err != nil {
+			return err
+		}
 		if err := send(ctx, tx, b); err != nil {
 			return err
 		}

@@ -14,7 +14,7 @@ import (
 const reasonWithPause = `reason || CASE WHEN EXISTS (SELECT FROM paused_releases p WHERE p.release = releases.id)
 	THEN '; after the restore it waits until an admin runs reprosign restore --resume on the coordinator' ELSE '' END`
 
-// lostAtOnce bounds the result of [Writer.LostAbout]. So many of the largest items fit into a message.
+// lostAtOnce bounds one page of [Writer.LostAbout]. So many of the largest items fit into a message.
 const lostAtOnce = 4
 
 // Pause keeps all unfinished requests from getting another attempt, and refuses the waiting requests
@@ -63,6 +63,10 @@ func (w *Writer) LoggedLost(ctx context.Context, ids []attest.Digest) ([]attest.
 // [coordinator.ErrSuperseded] if a policy after this serial is stored, which may lack the author.
 func (w *Writer) AddLost(ctx context.Context, lost attest.Lost, policy uint64, entry coordinator.Entry) error {
 	return w.tx(ctx, "storing what a restore has lost", func(tx pgx.Tx) error {
+		// Whoever opens a release holds the policy, and so either sees these items or is seen here.
+		if err := lockPolicies(ctx, tx); err != nil {
+			return err
+		}
 		held, err := holdPolicy(ctx, tx)
 		if err != nil {
 			return err
@@ -70,45 +74,54 @@ func (w *Writer) AddLost(ctx context.Context, lost attest.Lost, policy uint64, e
 		if held.serial != policy {
 			return coordinator.ErrSuperseded
 		}
+		stopped, err := lockStoppedBy(ctx, tx, lost.Withdrawals)
+		if err != nil {
+			return err
+		}
 		leaf, err := appendEntry(ctx, tx, entry, attest.Digest{})
 		if err != nil {
 			return err
 		}
 		b := &pgx.Batch{}
 		for _, n := range lost.Names {
-			if err := insertLost(b, attest.Lost{Names: []attest.LostName{n}}, []attest.Digest{n.SHA256}, leaf); err != nil {
+			if err := insertLostName(b, n, leaf); err != nil {
 				return err
 			}
 		}
 		for _, withdrawal := range lost.Withdrawals {
-			if err := insertLost(b, attest.Lost{Withdrawals: []attest.LostWithdrawal{withdrawal}}, withdrawal.Files, leaf); err != nil {
+			if err := insertLostWithdrawal(b, withdrawal, leaf); err != nil {
 				return err
 			}
 		}
+		noteChanges(b, stopped)
 		if err := send(ctx, tx, b); err != nil {
 			return err
 		}
-		return notify(ctx, tx, coordinator.TopicOutbox)
+		return notify(ctx, tx, coordinator.TopicOutbox, coordinator.TopicSign, coordinator.TopicEvents)
 	})
 }
 
-func insertLost(b *pgx.Batch, one attest.Lost, files []attest.Digest, leaf int64) error {
-	item, err := json.Marshal(one)
+func insertLostName(b *pgx.Batch, n attest.LostName, leaf int64) error {
+	item, err := json.Marshal(attest.Lost{Names: []attest.LostName{n}})
 	if err != nil {
 		return err
 	}
-	id := one.IDs()[0]
-	exec(b, `INSERT INTO lost_items (id, item, files, leaf) VALUES ($1::bytea, $2, COALESCE($3::bytea[], '{}'), $4) ON CONFLICT DO NOTHING`,
-		id[:], item, column(files), leaf)
+	id := n.ID()
+	exec(b, `INSERT INTO lost_items (id, item, files, leaf) VALUES ($1::bytea, $2, ARRAY[$3::bytea], $4) ON CONFLICT DO NOTHING`,
+		id[:], item, n.SHA256[:], leaf)
 	return nil
 }
 
-// LostAbout returns the first lost items that are not lifted, and have this ID or are about this file.
-func (w *Writer) LostAbout(ctx context.Context, about attest.Digest) (attest.Lost, error) {
+// LostAbout returns one page of the lost items that are not lifted, in the order of their IDs and
+// after the given ID. about is an item's ID, a withdrawal's digest or request, or a file's SHA-256.
+func (w *Writer) LostAbout(ctx context.Context, about, after attest.Digest) (attest.Lost, error) {
 	rows, err := w.pool.Query(ctx, `
 		SELECT item FROM lost_items i
-		 WHERE (id = $1::bytea OR $1::bytea = ANY(files)) AND NOT EXISTS (SELECT FROM lifted_lost_items l WHERE l.id = i.id)
-		 ORDER BY id <> $1::bytea, leaf, id LIMIT $2`, about[:], lostAtOnce)
+		 WHERE id > $2::bytea AND NOT EXISTS (SELECT FROM lifted_lost_items l WHERE l.id = i.id)
+		   AND ($1::bytea IN (id, statement, request)
+		        OR id IN (SELECT withdrawal FROM covered_files WHERE sha256 = $1::bytea)
+		        OR $1::bytea = ANY(files) AND NOT EXISTS (SELECT FROM lifted_withdrawals l WHERE l.withdrawal = i.statement))
+		 ORDER BY id LIMIT $3`, about[:], after[:], lostAtOnce)
 	items, err := collect(rows, err, pgx.RowTo[[]byte])
 	if err != nil {
 		return attest.Lost{}, wrap("looking for what a restore has lost", err)
@@ -123,35 +136,4 @@ func (w *Writer) LostAbout(ctx context.Context, about attest.Digest) (attest.Los
 		all.Withdrawals = append(all.Withdrawals, one.Withdrawals...)
 	}
 	return all, nil
-}
-
-// LiftLost is [Writer.Lift] for an approval that names the IDs of lost items.
-func (w *Writer) LiftLost(ctx context.Context, a attest.Approval, policy uint64, entry coordinator.Entry) error {
-	return w.tx(ctx, "lifting what a restore has lost", func(tx pgx.Tx) error {
-		if err := underNewest(ctx, tx, policy); err != nil {
-			return err
-		}
-		var known, lifted int
-		if err := tx.QueryRow(ctx, `
-			SELECT count(*), count(l.id) FROM lost_items i LEFT JOIN lifted_lost_items l ON l.id = i.id WHERE i.id = ANY($1)`,
-			column(a.Digests)).Scan(&known, &lifted); err != nil {
-			return err
-		}
-		switch {
-		case known < len(a.Digests):
-			return coordinator.ErrNotFound
-		case lifted == known:
-			return coordinator.ErrExists
-		}
-		leaf, err := appendEntry(ctx, tx, entry, attest.Digest{})
-		if err != nil {
-			return err
-		}
-		if _, err := tx.Exec(ctx, `
-			INSERT INTO lifted_lost_items (id, leaf) SELECT id, $2 FROM unnest($1::bytea[]) AS u (id) ON CONFLICT DO NOTHING`,
-			column(a.Digests), leaf); err != nil {
-			return err
-		}
-		return notify(ctx, tx, coordinator.TopicOutbox)
-	})
 }

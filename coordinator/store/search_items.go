@@ -89,7 +89,8 @@ var itemQueries = map[bus.ItemKind]itemQuery{
 	// Also after its end, since an index may keep a file that it listed before.
 	bus.ItemExemption: allowedFiles(`'exempt file'`, `index_exemptions`),
 	bus.ItemLift: allowedFiles(`'file whose withdrawal was lifted'`,
-		`(SELECT DISTINCT l.approval, w.sha256, l.leaf, l.stored_at FROM lifted_withdrawals l JOIN withdrawn_files w USING (withdrawal))`),
+		`(SELECT DISTINCT l.approval, w.sha256, l.leaf, l.stored_at FROM lifted_withdrawals l JOIN withdrawn_files w USING (withdrawal)
+		  UNION SELECT l.approval, w.sha256, l.leaf, l.stored_at FROM lifted_lost_items l JOIN withdrawn_files w ON w.withdrawal = l.id)`),
 }
 
 // allowedFiles selects the files that approvals of the admins name.

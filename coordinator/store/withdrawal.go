@@ -54,14 +54,7 @@ func (w *Writer) Withdraw(ctx context.Context, d attest.Digest, withdrawal attes
 			 WHERE o.id = r.id AND named.id = $1 AND o.request = $2 AND r.state <> 'withdrawn'
 			   AND (o.id = $1 OR (o.attempt > named.attempt AND r.state NOT IN ('conflict', 'expired')))`,
 			release[:], request[:], attest.CleanReason("withdrawn: "+withdrawal.Reason))
-		exec(b, `
-			UPDATE signing_jobs j SET state = 'cancelled', claimable_at = NULL, finished_at = now()
-			  FROM releases r JOIN openings o ON o.id = r.id
-			 WHERE j.release = r.id AND o.request = $1 AND r.state = 'withdrawn' AND j.state = 'open'`, request[:])
-		exec(b, `
-			UPDATE names SET held = false
-			 WHERE held AND NOT bound AND release IN (SELECT r.id FROM releases r JOIN openings o ON o.id = r.id
-			                                          WHERE o.request = $1 AND r.state = 'withdrawn')`, request[:])
+		dropWorkOfWithdrawn(b, request)
 		noteChanges(b, []attest.Digest{release}) // perhaps only files are covered that were not
 		if err := send(ctx, tx, b); err != nil {
 			return err
@@ -71,16 +64,30 @@ func (w *Writer) Withdraw(ctx context.Context, d attest.Digest, withdrawal attes
 	})
 }
 
+// dropWorkOfWithdrawn cancels the signing jobs of a request's withdrawn releases, and frees the names that they only hold.
+func dropWorkOfWithdrawn(b *pgx.Batch, request attest.Digest) {
+	exec(b, `
+		UPDATE signing_jobs j SET state = 'cancelled', claimable_at = NULL, finished_at = now()
+		  FROM releases r JOIN openings o ON o.id = r.id
+		 WHERE j.release = r.id AND o.request = $1 AND r.state = 'withdrawn' AND j.state = 'open'`, request[:])
+	exec(b, `
+		UPDATE names SET held = false
+		 WHERE held AND NOT bound AND release IN (SELECT r.id FROM releases r JOIN openings o ON o.id = r.id
+		                                          WHERE o.request = $1 AND r.state = 'withdrawn')`, request[:])
+}
+
 // adds reports whether a withdrawal stops anything that is not stopped. One that is
-// stored adds nothing, also if it was lifted: anybody can deliver it again.
+// stored adds nothing, also if it was lifted: anybody can deliver it again. Lost withdrawals do not
+// count, because repositories and older signers need a signed statement.
 func adds(ctx context.Context, tx pgx.Tx, d attest.Digest, w attest.Withdrawal, request attest.Digest) (more bool, err error) {
 	err = tx.QueryRow(ctx, `
 		SELECT NOT EXISTS (SELECT FROM withdrawals WHERE digest = $1)
 		       AND ((SELECT state FROM releases WHERE id = $2) <> 'withdrawn'
+		            OR NOT EXISTS (SELECT FROM withdrawals w JOIN openings o ON o.id = w.release WHERE o.request = $4)
 		            OR NOT $3 AND EXISTS (
 		               SELECT FROM openings o JOIN artifacts a ON a.release = o.id
 		                WHERE o.request = $4 AND NOT EXISTS (
-		                      SELECT FROM covered_files c
+		                      SELECT FROM covered_files c JOIN withdrawals w ON w.digest = c.withdrawal
 		                       WHERE c.sha256 = a.sha256 AND (c.role = 'admin' OR c.role = $5 AND c.author = $6))))`,
 		d[:], w.Release[:], w.OnlyRelease, request[:], string(w.Role), w.By).Scan(&more)
 	return more, err

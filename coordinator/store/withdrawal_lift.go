@@ -12,7 +12,7 @@ import (
 
 var _ coordinator.WithdrawalStore = (*Writer)(nil)
 
-// Lift stores that the admins lifted withdrawals, with the log entry of their
+// Lift stores that the admins lifted withdrawals or lost items, with the log entry of their
 // approval. What was decided before the withdrawal, and not signed for it, is signed then.
 func (w *Writer) Lift(ctx context.Context, d attest.Digest, a attest.Approval, policy uint64, entry coordinator.Entry) error {
 	return w.tx(ctx, "lifting withdrawals by approval "+d.Short(), func(tx pgx.Tx) error {
@@ -21,9 +21,10 @@ func (w *Writer) Lift(ctx context.Context, d attest.Digest, a attest.Approval, p
 		}
 		var known, lifted int
 		if err := tx.QueryRow(ctx, `
-			SELECT count(*), count(l.withdrawal)
-			  FROM withdrawals w LEFT JOIN lifted_withdrawals l ON l.withdrawal = w.digest
-			 WHERE w.digest = ANY($1)`, column(a.Digests)).Scan(&known, &lifted); err != nil {
+			SELECT count(*), count(lifted)
+			  FROM (SELECT l.leaf FROM withdrawals w LEFT JOIN lifted_withdrawals l ON l.withdrawal = w.digest WHERE w.digest = ANY($1)
+			        UNION ALL
+			        SELECT l.leaf FROM lost_items i LEFT JOIN lifted_lost_items l ON l.id = i.id WHERE i.id = ANY($1)) AS named (lifted)`, column(a.Digests)).Scan(&known, &lifted); err != nil {
 			return err
 		}
 		switch {
@@ -33,38 +34,35 @@ func (w *Writer) Lift(ctx context.Context, d attest.Digest, a attest.Approval, p
 			return coordinator.ErrExists
 		}
 		// A signing job that is being taken back is to be seen as such below.
-		if _, err := tx.Exec(ctx, `
-			SELECT FROM releases
-			 WHERE id IN (SELECT a.release FROM withdrawn_files f JOIN artifacts a ON a.sha256 = f.sha256 WHERE f.withdrawal = ANY($1))
-			 ORDER BY id FOR NO KEY UPDATE`, column(a.Digests)); err != nil {
+		rows, err := tx.Query(ctx, `
+			SELECT id FROM releases
+			 WHERE id IN (SELECT a.release FROM withdrawn_files f JOIN artifacts a ON a.sha256 = f.sha256
+			               WHERE f.withdrawal = ANY($1) OR f.withdrawal IN (SELECT id FROM lost_items WHERE statement = ANY($1)))
+			 ORDER BY id FOR NO KEY UPDATE`, column(a.Digests))
+		holders, err := collect(rows, err, scanDigest)
+		if err != nil {
 			return err
 		}
 		leaf, err := appendEntry(ctx, tx, entry, attest.Digest{})
 		if err != nil {
 			return err
 		}
-		if _, err := tx.Exec(ctx, `
+		b := &pgx.Batch{}
+		exec(b, `
 			INSERT INTO lifted_withdrawals (withdrawal, approval, reason, leaf)
-			SELECT u.withdrawal, $2::bytea, $3, $4 FROM unnest($1::bytea[]) AS u (withdrawal)
-			ON CONFLICT DO NOTHING`, column(a.Digests), d[:], a.Reason, leaf); err != nil {
-			return err
-		}
-		if _, err := tx.Exec(ctx, `
+			SELECT digest, $2::bytea, $3, $4 FROM withdrawals WHERE digest = ANY($1)
+			ON CONFLICT DO NOTHING`, column(a.Digests), d[:], a.Reason, leaf)
+		exec(b, `
+			INSERT INTO lifted_lost_items (id, approval, reason, leaf)
+			SELECT id, $2::bytea, $3, $4 FROM lost_items WHERE id = ANY($1)
+			ON CONFLICT DO NOTHING`, column(a.Digests), d[:], a.Reason, leaf)
+		exec(b, `
 			UPDATE signing_jobs j SET state = 'open', claimable_at = now(), finished_at = NULL
 			  FROM releases r
-			 WHERE r.id = j.release AND r.state = 'logged' AND j.state = 'cancelled'
-			   AND j.release IN (SELECT a.release FROM withdrawn_files f JOIN artifacts a ON a.sha256 = f.sha256 WHERE f.withdrawal = ANY($1))`,
-			column(a.Digests)); err != nil {
-			return err
-		}
-		rows, err := tx.Query(ctx, `
-			SELECT DISTINCT a.release FROM withdrawn_files f JOIN artifacts a ON a.sha256 = f.sha256 WHERE f.withdrawal = ANY($1)`, column(a.Digests))
-		shown, err := collect(rows, err, scanDigest)
-		if err != nil {
-			return err
-		}
-		b := &pgx.Batch{}
-		noteChanges(b, shown)
+			 WHERE r.id = j.release AND r.state = 'logged' AND j.state = 'cancelled' AND j.release = ANY($1)`, column(holders))
+		// The trigger on lifted_withdrawals does not find the files of lost withdrawals.
+		exec(b, `INSERT INTO unranked SELECT unnest($1::bytea[])`, column(holders))
+		noteChanges(b, holders)
 		if err := send(ctx, tx, b); err != nil {
 			return err
 		}

@@ -1,7 +1,11 @@
 package bus
 
 import (
+	"bytes"
 	"context"
+	"errors"
+	"fmt"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 )
@@ -11,8 +15,12 @@ import (
 type LostAPI interface {
 	// ReportLost gets well-formed items from a signer.
 	ReportLost(ctx context.Context, signer string, lost attest.Lost) *Error
-	LostAbout(ctx context.Context, about attest.Digest) (attest.Lost, *Error)
+	// LostAbout returns the first items whose IDs are greater than after, as many as fit into a message.
+	LostAbout(ctx context.Context, about, after attest.Digest) (attest.Lost, *Error)
 }
+
+// maxLostAbout bounds the items that [Conn.LostAbout] collects.
+const maxLostAbout = 1 << 16
 
 const noLostAPI = "this coordinator does not log what a restore has lost"
 
@@ -27,12 +35,12 @@ func reportLost(ctx context.Context, api API, signer string, lost attest.Lost) *
 	return logging.ReportLost(ctx, signer, lost)
 }
 
-func lostAbout(ctx context.Context, api WithdrawAPI, about attest.Digest) (*attest.Lost, *Error) {
+func lostAbout(ctx context.Context, api WithdrawAPI, about, after attest.Digest) (*attest.Lost, *Error) {
 	logging, ok := api.(LostAPI)
 	if !ok {
 		return nil, Errorf(KindInvalid, noLostAPI)
 	}
-	lost, err := logging.LostAbout(ctx, about)
+	lost, err := logging.LostAbout(ctx, about, after)
 	return &lost, err
 }
 
@@ -42,12 +50,30 @@ func (c *Conn) ReportLost(ctx context.Context, lost attest.Lost) error {
 	return replyError(err, r.Error)
 }
 
-// LostAbout returns logged items that are not lifted, and have this ID or are about the file with
-// this SHA-256. It returns as many as fit into a message.
+// LostAbout returns all logged items that are not lifted and are about a digest. The digest is an item's
+// ID, the digest or the request of a lost withdrawal, or the SHA-256 of a file.
 func (c *Conn) LostAbout(ctx context.Context, about attest.Digest) (attest.Lost, error) {
-	r, err := c.Withdraw(ctx, WithdrawRequest{Lost: about})
-	if err != nil || r.Lost == nil {
-		return attest.Lost{}, err
+	compare := func(a, b attest.Digest) int { return bytes.Compare(a[:], b[:]) }
+	var all attest.Lost
+	q := WithdrawRequest{Lost: about}
+	for all.Len() <= maxLostAbout {
+		r, err := c.Withdraw(ctx, q)
+		if err != nil {
+			return attest.Lost{}, err
+		}
+		if r.Lost == nil || r.Lost.Len() == 0 {
+			return all, nil
+		}
+		if err := r.Lost.Check(); err != nil {
+			return attest.Lost{}, err
+		}
+		last := slices.MaxFunc(r.Lost.IDs(), compare)
+		if compare(last, q.LostAfter) <= 0 {
+			return attest.Lost{}, errors.New("the coordinator repeats a page of lost items")
+		}
+		q.LostAfter = last
+		all.Names = append(all.Names, r.Lost.Names...)
+		all.Withdrawals = append(all.Withdrawals, r.Lost.Withdrawals...)
 	}
-	return *r.Lost, nil
+	return attest.Lost{}, fmt.Errorf("the coordinator has more than %d lost items about %v", maxLostAbout, about)
 }

@@ -50,7 +50,7 @@ func (q WithdrawRequest) Dispatch(ctx context.Context, api WithdrawAPI) (r Withd
 	case q.Approved != nil:
 		r.Error = q.Approved.dispatch(ctx, api)
 	case !q.Lost.IsZero():
-		r.Lost, r.Error = lostAbout(ctx, api, q.Lost)
+		r.Lost, r.Error = lostAbout(ctx, api, q.Lost, q.LostAfter)
 	case q.Approval != nil:
 		r.Error = api.SubmitApproval(ctx, q.Approval)
 	case !q.About.IsZero():

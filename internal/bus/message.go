@@ -339,6 +339,8 @@ type WithdrawRequest struct {
 	Approved *ApprovedSubmission `json:"approved,omitzero"`
 	// Lost asks instead for what a restore has lost about a digest, see [LostAPI].
 	Lost attest.Digest `json:"lost,omitzero"`
+	// LostAfter is the greatest ID in the previous answer about Lost.
+	LostAfter attest.Digest `json:"lostAfter,omitzero"`
 }
 
 // WithdrawReply says whether the withdrawal stands, or is lifted.

@@ -69,7 +69,7 @@ var kinds = []kind{
 	kindOf[bus.PolicyReply]("health"),
 	kindOf[bus.ReceiptsRequest](),
 	kindOf[bus.ReceiptsReply](),
-	kindOf[bus.WithdrawRequest]("lost", "approval", "about", "exemption", "approved"),
+	kindOf[bus.WithdrawRequest]("lost", "lostAfter", "approval", "about", "exemption", "approved"),
 	kindOf[bus.WithdrawReply]("lost", "about", "about.exemption", "warning"), // a warning only for the withdrawal of a file
 	kindOf[bus.ComplainRequest](),
 	kindOf[bus.ComplainReply](),

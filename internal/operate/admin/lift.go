@@ -62,6 +62,7 @@ func (c Client) Lift(ctx context.Context, what, reason string, keys []string) (*
 type lift struct {
 	approval    *Approval
 	withdrawals []*attest.Envelope
+	lost        []attest.LostWithdrawal // that it names by their IDs
 	effect      liftEffect
 	isLimited   bool // the withdrawals also cover files that nobody named
 }
@@ -75,6 +76,9 @@ func (c Client) newLift(ctx context.Context, conn *bus.Conn, what, reason string
 	if err != nil {
 		return nil, err
 	}
+	if l, err := c.liftOfLostItem(ctx, conn, t.Digest, reason); l != nil || err != nil {
+		return l, err
+	}
 	scope, named, err := scopeOfTarget(ctx, conn, t)
 	if err != nil {
 		return nil, err
@@ -83,12 +87,11 @@ func (c Client) newLift(ctx context.Context, conn *bus.Conn, what, reason string
 	if l.withdrawals, err = withdrawalsOf(ctx, conn, t, named); err != nil {
 		return nil, err
 	}
-	if len(l.withdrawals) == 0 {
-		l.approval, err = c.newLostLift(ctx, conn, t.Digest, reason)
-		if l.approval != nil || err != nil {
-			return l, err
-		}
-		return nil, failure.Advise(fmt.Errorf("%s: no withdrawal covers it", t.Given), "there is nothing to lift: it may be signed in a new release")
+	if err := l.addLostWithdrawalsOf(ctx, conn, named); err != nil {
+		return nil, err
+	}
+	if len(l.withdrawals) == 0 && len(l.lost) == 0 {
+		return nil, errNothingToLift(ctx, conn, t)
 	}
 	a := attest.Approval{Kind: attest.ApprovalLift, Reason: reason, At: attest.At(time.Now())}
 	for _, e := range l.withdrawals {
@@ -97,11 +100,17 @@ func (c Client) newLift(ctx context.Context, conn *bus.Conn, what, reason string
 		}
 		a.Digests = append(a.Digests, e.Digest())
 	}
-	covered, err := coveredByAll(ctx, conn, l.withdrawals)
+	for _, w := range l.lost {
+		c.showLost(w)
+		a.Digests = append(a.Digests, w.ID())
+	}
+	covered, err := l.coveredFiles(ctx, conn)
 	if err != nil {
 		return nil, err
 	}
-	l.effect = effectOf(l.withdrawals, covered, named)
+	if err := l.findEffect(ctx, conn, covered, named); err != nil {
+		return nil, err
+	}
 	l.isLimited = slices.ContainsFunc(l.effect.staying(), func(f reachedFile) bool { return !named.has(f.sha256) })
 	if l.isLimited && reason != "" { // newApproval refuses an empty reason
 		a.Reason = fmt.Sprintf(scopeFormat, reason, scope)
@@ -146,7 +155,7 @@ func withdrawalsOf(ctx context.Context, conn *bus.Conn, t query.Target, named re
 func (c Client) reviewLift(ctx context.Context, conn *bus.Conn, file string, a *Approval) (*lift, error) {
 	l := &lift{approval: a}
 	for _, d := range a.Digests {
-		isLost, err := c.showLost(ctx, conn, d)
+		isLost, err := c.addLostItem(ctx, conn, l, d)
 		if err != nil {
 			return nil, err
 		}
@@ -171,7 +180,7 @@ func (c Client) reviewLift(ctx context.Context, conn *bus.Conn, file string, a *
 		return nil, err
 	}
 	l.isLimited = !scope.IsZero()
-	covered, err := coveredByAll(ctx, conn, l.withdrawals)
+	covered, err := l.coveredFiles(ctx, conn)
 	if err != nil {
 		return nil, err
 	}
@@ -181,8 +190,7 @@ func (c Client) reviewLift(ctx context.Context, conn *bus.Conn, file string, a *
 			return nil, err
 		}
 	}
-	l.effect = effectOf(l.withdrawals, covered, named)
-	return l, nil
+	return l, l.findEffect(ctx, conn, covered, named)
 }
 
 // showLifted shows a withdrawal. The admin signs its digest, so the coordinator cannot show one

@@ -9,58 +9,206 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/client/query"
 )
 
-// newLostLift returns the approval that lifts the lost name or withdrawal with an ID. For the
-// SHA-256 of a file it fails with the IDs of the items about that file, because one item may cover
-// further files. It returns nil if a restore has lost nothing about the digest.
-func (c Client) newLostLift(ctx context.Context, conn *bus.Conn, digest attest.Digest, reason string) (*Approval, error) {
-	shown, err := c.showLost(ctx, conn, digest)
+// liftOfLostItem returns the lift of the lost name or withdrawal with an ID, or nil if there is no such
+// item. The ID names the whole item, so the lift frees all its files.
+func (c Client) liftOfLostItem(ctx context.Context, conn *bus.Conn, id attest.Digest, reason string) (*lift, error) {
+	l := &lift{}
+	isLost, err := c.addLostItem(ctx, conn, l, id)
+	if err != nil || !isLost {
+		return nil, err
+	}
+	covered, err := l.coveredFiles(ctx, conn)
 	if err != nil {
 		return nil, err
 	}
-	if shown {
-		return newApproval(attest.Approval{Kind: attest.ApprovalLift, Digests: []attest.Digest{digest}, Reason: reason, At: attest.At(time.Now())})
-	}
-	lost, err := lostAbout(ctx, conn, digest)
-	if err != nil || lost.Len() == 0 {
+	if err := l.findEffect(ctx, conn, covered, covered); err != nil {
 		return nil, err
 	}
-	err = fmt.Errorf("the log has carried over from before a restore what it knows about the file %v", digest)
-	for _, n := range lost.Names {
-		err = failure.Advise(err, "to free its name %s: reprosign withdraw lift %v", n.Name, n.ID())
-	}
-	for _, w := range lost.Withdrawals {
-		err = failure.Advise(err, "to lift the withdrawal by %s %s, with all its files: reprosign withdraw lift %v", w.Role, w.By, w.ID())
-	}
-	return nil, err
+	l.approval, err = newApproval(attest.Approval{Kind: attest.ApprovalLift, Digests: []attest.Digest{id}, Reason: reason, At: attest.At(time.Now())})
+	return l, err
 }
 
-// showLost shows the lost item with an ID, and reports whether there is one. The admin's program
-// computes the ID, so the coordinator cannot show one item and have another lifted.
-func (c Client) showLost(ctx context.Context, conn *bus.Conn, id attest.Digest) (bool, error) {
+// addLostItem shows the lost item with an ID and adds it to a lift. It reports whether there is such an item.
+// The admin's program computes the ID, so the coordinator cannot show one item and have another lifted.
+func (c Client) addLostItem(ctx context.Context, conn *bus.Conn, l *lift, id attest.Digest) (bool, error) {
 	lost, err := lostAbout(ctx, conn, id)
 	if err != nil {
 		return false, err
 	}
-	if i := slices.IndexFunc(lost.Names, func(n attest.LostName) bool { return n.ID() == id }); i >= 0 {
-		n := lost.Names[i]
-		c.Hint("this lets the name %s in suite %s get another content than SHA-256 %v, which it had before a restore", n.Name, n.Suite, n.SHA256)
-		return true, nil
+	for _, n := range lost.Names {
+		if n.ID() == id {
+			c.Hint("this lets the name %s in suite %s get another content than SHA-256 %v, which it had before a restore", n.Name, n.Suite, n.SHA256)
+			return true, nil
+		}
 	}
-	i := slices.IndexFunc(lost.Withdrawals, func(w attest.LostWithdrawal) bool { return w.ID() == id })
-	if i < 0 {
-		return false, nil
+	for _, w := range lost.Withdrawals {
+		if w.ID() == id {
+			c.showLost(w)
+			l.lost = append(l.lost, w)
+			return true, nil
+		}
 	}
-	w := lost.Withdrawals[i]
-	c.Hint("this lifts what %s %s withdrew before a restore", w.Role, w.By)
-	if !w.Request.IsZero() {
-		c.Hint("it frees the releases of request %v, with their files", w.Request)
+	return false, nil
+}
+
+func (c Client) showLost(w attest.LostWithdrawal) {
+	if w.Request.IsZero() {
+		c.Hint("this lifts the withdrawal of a file by %s %s before a restore", w.Role, w.By)
+	} else {
+		c.Hint("this lifts what %s %s withdrew before a restore with the release of request %v", w.Role, w.By, w.Request)
+		// The restore may have lost the release too, and then only the ID can name all its files.
+		c.Hint("the ID %v names all files of that withdrawal", w.ID())
+	}
+}
+
+// addLostWithdrawalsOf adds the lost withdrawals that cover the named files, as many as the approval can lift.
+func (l *lift) addLostWithdrawalsOf(ctx context.Context, conn *bus.Conn, named reach) error {
+	for _, f := range named {
+		lost, err := lostAbout(ctx, conn, f.sha256)
+		if err != nil {
+			return err
+		}
+		for _, w := range lost.Withdrawals {
+			hasRoom := len(l.withdrawals)+len(l.lost) < attest.MaxApproved
+			if hasRoom && !l.lifts(w) {
+				l.lost = append(l.lost, w)
+			}
+		}
+	}
+	return nil
+}
+
+// lifts reports whether the lift frees the files of a lost withdrawal, by its ID or by its statement.
+func (l *lift) lifts(w attest.LostWithdrawal) bool {
+	id := w.ID()
+	return slices.ContainsFunc(l.lost, func(other attest.LostWithdrawal) bool { return other.ID() == id }) ||
+		slices.ContainsFunc(l.withdrawals, func(e *attest.Envelope) bool { return e.Digest() == w.Statement })
+}
+
+// coveredFiles returns the files of all withdrawals that the lift names.
+func (l *lift) coveredFiles(ctx context.Context, conn *bus.Conn) (reach, error) {
+	covered, err := coveredByAll(ctx, conn, l.withdrawals)
+	if err != nil {
+		return nil, err
+	}
+	// A withdrawal that was logged again after a restore can also cover files whose decision is lost.
+	items := slices.Clone(l.lost)
+	for _, e := range l.withdrawals {
+		lost, err := lostAbout(ctx, conn, e.Digest())
+		if err != nil {
+			return nil, err
+		}
+		items = append(items, lost.Withdrawals...)
+	}
+	for _, w := range items {
+		if err := covered.addLost(ctx, conn, w); err != nil {
+			return nil, err
+		}
+	}
+	return covered, nil
+}
+
+// findEffect sorts the covered files by what the lift does to them. Another lost withdrawal may
+// still cover a file that no signed withdrawal covers any longer.
+func (l *lift) findEffect(ctx context.Context, conn *bus.Conn, covered, named reach) error {
+	l.effect = effectOf(l.withdrawals, covered, named)
+	var freed reach
+	for _, f := range l.effect.freed {
+		lost, err := lostAbout(ctx, conn, f.sha256)
+		if err != nil {
+			return err
+		}
+		if slices.ContainsFunc(lost.Withdrawals, func(w attest.LostWithdrawal) bool { return !l.lifts(w) }) {
+			l.effect.covered = append(l.effect.covered, f)
+		} else {
+			freed = append(freed, f)
+		}
+	}
+	l.effect.freed = freed
+	return nil
+}
+
+// addLost adds the files that a lost withdrawal covers: those decided for its request, and those that it lists.
+func (r *reach) addLost(ctx context.Context, conn *bus.Conn, w attest.LostWithdrawal) error {
+	if w.OnlyRelease {
+		return nil
+	}
+	attempts, err := attemptsAtRequest(ctx, conn, w.Request)
+	if err != nil {
+		return err
+	}
+	if err := r.addAttempts(ctx, conn, attempts); err != nil {
+		return err
 	}
 	for _, file := range w.Files {
-		c.Hint("it frees the file with SHA-256 %v", file)
+		if r.has(file) {
+			continue
+		}
+		lost, err := lostAbout(ctx, conn, file)
+		if err != nil {
+			return err
+		}
+		var name string
+		if len(lost.Names) > 0 {
+			name = lost.Names[0].Name
+		}
+		if err := r.add(ctx, conn, name, file); err != nil {
+			return err
+		}
 	}
-	return true, nil
+	return nil
+}
+
+// addLostFilesOf adds the files that a release had when it was withdrawn before a restore.
+func (r *reach) addLostFilesOf(ctx context.Context, conn *bus.Conn, release attest.Digest) error {
+	s, err := statusOf(ctx, conn, release)
+	if err != nil {
+		return err
+	}
+	lost, err := lostAbout(ctx, conn, s.Request)
+	if err != nil {
+		return err
+	}
+	for _, w := range lost.Withdrawals {
+		if err := r.addLost(ctx, conn, w); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// attemptsAtRequest returns no releases if the request is zero, or if a restore has lost it.
+func attemptsAtRequest(ctx context.Context, conn *bus.Conn, request attest.Digest) ([]attest.Digest, error) {
+	if request.IsZero() {
+		return nil, nil
+	}
+	reply, err := conn.Status(ctx, bus.StatusRequest{Request: request})
+	if bus.KindOf(err) == bus.KindNotFound {
+		return nil, nil
+	}
+	if err != nil || reply.Release == nil {
+		return nil, err
+	}
+	return attemptsAt(ctx, conn, reply.Release.Release)
+}
+
+// errNothingToLift says that no withdrawal covers a target. If the file has lost names, it says how to free them.
+func errNothingToLift(ctx context.Context, conn *bus.Conn, t query.Target) error {
+	lost, err := lostAbout(ctx, conn, t.Digest)
+	if err != nil {
+		return err
+	}
+	err = fmt.Errorf("%s: no withdrawal covers it", t.Given)
+	if len(lost.Names) == 0 {
+		return failure.Advise(err, "there is nothing to lift: it may be signed in a new release")
+	}
+	for _, n := range lost.Names {
+		err = failure.Advise(err, "to free its name %s: reprosign withdraw lift %v", n.Name, n.ID())
+	}
+	return err
 }
 
 // lostAbout returns nothing if the coordinator is too old to have logged a lost item.
@@ -72,8 +220,5 @@ func lostAbout(ctx context.Context, conn *bus.Conn, digest attest.Digest) (attes
 	if bus.KindOf(err) == bus.KindInvalid {
 		return attest.Lost{}, nil
 	}
-	if err != nil || lost.Len() == 0 {
-		return attest.Lost{}, err
-	}
-	return lost, lost.Check()
+	return lost, err
 }

@@ -42,7 +42,10 @@ func namedFiles(ctx context.Context, conn *bus.Conn, named attest.Digest) (files
 	if err != nil {
 		return nil, err
 	}
-	err = files.addAttempts(ctx, conn, attempts)
+	if err := files.addAttempts(ctx, conn, attempts); err != nil {
+		return nil, err
+	}
+	err = files.addLostFilesOf(ctx, conn, named)
 	return files, err
 }
 

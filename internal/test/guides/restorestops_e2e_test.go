@@ -93,17 +93,21 @@ release 1.2
 reprosign withdraw packages/*_1.1_all.deb --reason backdoor --as admin --by example --key $KEY
 publish 1.2`)
 	m.Interrupt(t)
-	m.Run(t, "D="+restoreDir+`
+	restored := m.Run(t, "D="+restoreDir+`
 rm -r $D
-reprosign restore nightly.age -i identity.txt --dir $D --evidence apt
+reprosign restore nightly.age -i identity.txt --dir $D --evidence apt 2>&1
 rm -f $D/state/signer/lost*`)
+	harness.Expect(t, restored, "reprosign-sample 1.2 amd64: the decision in")
 	m.Start(t, "reprosign run "+restoreDir)
 	// A second restore, and new clients, can get the withdrawal only from the repository.
 	harness.Expect(t, run(`reprosign publish apt || true
 cat apt/reprosign/stable/notices.json`), `"withdrawals"`)
 	harness.Expect(t, run(`refused request 1.2 other --wait --timeout 2m`), "signed before a restore")
-	harness.Expect(t, run(`refused request 1.1 "" --wait --timeout 2m`), "was withdrawn according to the log")
-	harness.Expect(t, run(`refused request 1.1 "" --again --wait --timeout 2m`), "was withdrawn by admin example before a restore")
+	harness.Expect(t, run(`refused request 1.1 "" --wait --timeout 2m`), "withdrawn: backdoor (before a restore)", "once the admins have lifted")
+	run(`(request 1.1 "" || true) | head -n 1 >withdrawn`)
+	harness.Expect(t, run(`refused request 1.1 "" --again --wait --timeout 2m`), "was withdrawn by admin example", "before a restore")
+	harness.Expect(t, run(`reprosign withdraw lift "$(cat withdrawn)" --reason false --key $KEY 2>&1
+request 1.1 "" --again --wait --timeout 2m`), "this frees:")
 	harness.Expect(t, run(`refused reprosign withdraw lift packages/*_1.2_all.deb --reason false --key $KEY >advice
 id=$(sed -n 's/.*to free its name.*withdraw lift //p' advice)
 for one in $id; do reprosign withdraw lift $one --reason false --key $KEY; done

@@ -5,7 +5,6 @@ package sequences_test
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -257,30 +256,12 @@ func (in *installation) withdraw(target attest.Digest, q admin.Withdrawal) {
 	testkit.Check(in.t, err)
 }
 
-// lift frees one file. What a restore has lost is lifted by its ID, and with all its files. So the
-// admins first withdraw those of the other files that must stay withdrawn.
+// lift frees one file.
 func (in *installation) lift(f file, m *model) {
-	ctx := in.t.Context()
-	_, liftErr := in.admins().Lift(ctx, f.sha256().String(), in.unique("lift"), in.adminKeys)
-	lost := in.lostWithdrawals(f)
-	if len(lost) == 0 && m.files[f] == withdrawn {
-		testkit.Check(in.t, liftErr)
-	}
-	for ; len(lost) > 0; lost = in.lostWithdrawals(f) {
-		for other, standing := range m.files {
-			if other != f && standing == withdrawn && slices.Contains(lost[0].Files, other.sha256()) {
-				in.withdraw(other.sha256(), admin.Withdrawal{OnlyFile: true})
-			}
-		}
-		_, err := in.admins().Lift(ctx, lost[0].ID().String(), in.unique("lift"), in.adminKeys)
+	_, err := in.admins().Lift(in.t.Context(), f.sha256().String(), in.unique("lift"), in.adminKeys)
+	if m.files[f] == withdrawn {
 		testkit.Check(in.t, err)
 	}
-}
-
-func (in *installation) lostWithdrawals(f file) []attest.LostWithdrawal {
-	lost, err := in.PublisherConn.LostAbout(in.t.Context(), f.sha256())
-	testkit.Check(in.t, err)
-	return lost.Withdrawals
 }
 
 func (in *installation) editPolicy(change func(*policy.Policy)) {

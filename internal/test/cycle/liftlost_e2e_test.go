@@ -1,0 +1,95 @@
+//go:build e2e
+
+package cycle_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// logLost has a coordinator log lost items, as it does after a restore.
+func (s *sharedLicense) logLost(t *testing.T, lost attest.Lost) {
+	t.Helper()
+	c, _, _ := s.NewCoordinator(t)
+	testkit.Check(t, c.LogLost(t.Context(), lost))
+}
+
+// loseWithdrawalOfBad logs the withdrawal of the bad release as lost. The file also has more lost
+// names than fit into one answer of the coordinator.
+func (s *sharedLicense) loseWithdrawalOfBad(t *testing.T) attest.LostWithdrawal {
+	t.Helper()
+	bad, err := s.Reader.View(t.Context(), s.bad)
+	testkit.Check(t, err)
+	w := attest.LostWithdrawal{
+		Statement: attest.SHA256([]byte("lost")), Role: attest.RoleAdmin, By: "alice", Request: bad.Request, Files: []attest.Digest{s.license, s.backdoor},
+	}
+	lost := attest.Lost{Withdrawals: []attest.LostWithdrawal{w}}
+	for i := range 9 {
+		lost.Names = append(lost.Names, attest.LostName{Suite: bad.Suite, Name: fmt.Sprint("LICENSE-", i), SHA256: s.license})
+	}
+	s.logLost(t, lost)
+
+	about, err := s.PublisherConn.LostAbout(t.Context(), s.license)
+	testkit.Check(t, err)
+	if about.Len() != lost.Len() {
+		t.Errorf("the coordinator tells of %d lost items, want %d", about.Len(), lost.Len())
+	}
+	return w
+}
+
+func (s *sharedLicense) wantState(t *testing.T, release attest.Digest, want coordinator.State) {
+	t.Helper()
+	reply, err := s.PublisherConn.Status(t.Context(), bus.StatusRequest{Release: release})
+	testkit.Check(t, err)
+	if got := reply.Release.State; got != string(want) {
+		t.Errorf("version %s is %s, want %s", reply.Release.Version, got, want)
+	}
+}
+
+func TestE2ELiftingAFileOfALostWithdrawalLeavesTheBadFileWithdrawn(t *testing.T) {
+	t.Parallel()
+	s := newSharedLicense(t, harness.Options{})
+	s.loseWithdrawalOfBad(t)
+	s.wantState(t, s.bad, coordinator.Withdrawn)
+	s.wantState(t, s.good, coordinator.Withdrawn)
+	effect := []string{
+		"this frees: LICENSE, SHA-256 " + s.license.String(),
+		"stays withdrawn: hello_2.0_amd64.deb, SHA-256 " + s.backdoor.String(),
+		"this affects: hello 1.0 amd64 (stable), release " + s.good.Short() + ", which has LICENSE",
+	}
+
+	approval, err := s.admins.Lift(t.Context(), s.license.String(), "only a license", s.admins.keys[:1])
+	testkit.Check(t, err)
+	s.wantShown(t, effect...)
+	s.complete(t, approval.Envelope)
+	s.wantShown(t, effect...)
+
+	s.wantState(t, s.good, coordinator.Signed)
+	s.wantState(t, s.bad, coordinator.Withdrawn)
+	s.release(t, "3.0", coordinator.Signed)
+	s.wantIndexWithBadPackage(t, 1, bus.IndexRefused)
+}
+
+func TestE2ELiftingTheReleaseOrTheIDOfALostWithdrawalFreesAllItsFiles(t *testing.T) {
+	t.Parallel()
+	for _, named := range []string{"release", "ID"} {
+		t.Run(named, func(t *testing.T) {
+			t.Parallel()
+			s := newSharedLicense(t, harness.Options{})
+			lost := s.loseWithdrawalOfBad(t)
+			target := map[string]attest.Digest{"release": s.bad, "ID": lost.ID()}[named]
+
+			approval, err := s.admins.Lift(t.Context(), target.String(), "a false alarm", s.admins.keys[:1])
+			testkit.Check(t, err)
+			s.wantShown(t, "this frees: LICENSE, SHA-256 "+s.license.String(), "this frees: hello_2.0_amd64.deb, SHA-256 "+s.backdoor.String())
+			s.complete(t, approval.Envelope)
+			s.wantIndexWithBadPackage(t, 1, bus.IndexSigned)
+		})
+	}
+}
