@@ -35,12 +35,16 @@ type certificatePublisher struct {
 // run returns when ctx ends.
 func (p certificatePublisher) run(ctx context.Context, log *slog.Logger) error {
 	for {
-		if err := errors.Join(p.revocations(ctx), p.certificates(ctx), p.logRevocations(ctx)); err != nil && ctx.Err() == nil {
-			log.WarnContext(ctx, "storing certificates and their revocations failed", slog.Any("reason", err))
-		}
+		p.report(ctx, log, errors.Join(p.revocations(ctx), p.certificates(ctx), p.logRevocations(ctx)))
 		if err := retry.Sleep(ctx, certificatesPause); err != nil {
 			return err
 		}
+	}
+}
+
+func (certificatePublisher) report(ctx context.Context, log *slog.Logger, err error) {
+	if err != nil && ctx.Err() == nil {
+		log.WarnContext(ctx, "storing certificates and their revocations failed", slog.Any("reason", err))
 	}
 }
 

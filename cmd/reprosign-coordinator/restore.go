@@ -2,10 +2,13 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"path/filepath"
 
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/lostnames"
+	"github.com/reprosign/reprosign/internal/keys/revoked"
 )
 
 // logLost logs what reprosign restore has left beside the pinned policy.
@@ -14,5 +17,22 @@ func logLost(ctx context.Context, domain *coordinator.Coordinator, pinned string
 	if err != nil {
 		return err
 	}
+	if err := logCarriedRevocations(ctx, domain.API(), filepath.Dir(pinned)); err != nil {
+		return err
+	}
 	return domain.LogLost(ctx, lost)
+}
+
+// logCarriedRevocations fails if it cannot log a revocation, so that the coordinator asks for no signature.
+func logCarriedRevocations(ctx context.Context, api bus.RevocationAPI, directory string) error {
+	carried, err := revoked.ReadCarried(directory)
+	if err != nil {
+		return err
+	}
+	for _, r := range carried {
+		if refusal := api.LogRevocation(ctx, bus.Revocation{Certificate: r.Certificate.Binary(), Signature: r.Signature}); refusal != nil {
+			return fmt.Errorf("logging the revocation of certificate %s in %s: %w", r.Certificate.Fingerprint(), r.Source, refusal)
+		}
+	}
+	return nil
 }

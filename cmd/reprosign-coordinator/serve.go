@@ -124,6 +124,9 @@ func work(ctx context.Context, p *program.Program, s settings.Coordinator, trust
 	if err := logLost(ctx, domain, s.Policy); err != nil {
 		return err
 	}
+	certificates := certificatePublisher{trust, conn, r, w, domain.API()}
+	// The backup of an earlier version has revocations that are stored and not logged.
+	certificates.report(ctx, p.Log, certificates.logRevocations(ctx))
 	examiner := coordinator.NewExaminer(coordinator.ExaminerConfig{
 		Trust: trust, Key: openingKey.VerifierKey, Instance: health.ThisInstance(s.Listen),
 		Sequencer: seq, Bus: conn, Reader: r, Store: w, Directories: dataDirectories(s), Log: p.Log,
@@ -146,7 +149,7 @@ func work(ctx context.Context, p *program.Program, s settings.Coordinator, trust
 	group.Go(func() error { return domain.Run(ctx) })
 	group.Go(func() error { return keepStreams(ctx, s, trust, w, conn) })
 	group.Go(func() error { return examiner.Run(ctx) })
-	group.Go(func() error { return certificatePublisher{trust, conn, r, w, domain.API()}.run(ctx, p.Log) })
+	group.Go(func() error { return certificates.run(ctx, p.Log) })
 	group.Go(func() error { return anchoring(ctx) })
 	group.Go(func() error { return notifying(ctx) })
 	group.Go(func() error { return conn.ServeAPI(ctx, examiner.Answering(domain.API())) })

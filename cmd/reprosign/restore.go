@@ -35,10 +35,12 @@ files. Without that flag, and on a machine without a coordinator, the files come
 
 Name the newest trust file with --trust: otherwise policy changes since the backup are lost. With --evidence the command
 lists what was signed since. The next log begins with the names and withdrawals in that evidence, and signers add those
-that they have seen.
+that they have seen. It also begins with the revocations on this machine, in the certificates in --evidence, and in the export
+that has the trust file.
 
 --resume takes no FILE. Releases that were unfinished in the backup may have been withdrawn since, so they wait until you
-run it on a coordinator. Start all signers and repeat lost withdrawals first. With --dry-run it lists the releases.
+run it on a coordinator. Start all signers and repeat lost withdrawals and revocations first.
+With --dry-run it lists the releases.
 
 --trust also verifies the signature of the backup; for a rebuilder or a publisher, add --signed-by. If an unverified backup
 can run commands, as drop-ins of systemd can, the command shows them, and requires --accept-unverified.
@@ -79,7 +81,7 @@ the next log of the policy in --trust.
 	flags.StringArrayVarP(&o.Identities, "identity", "i", nil, "file of mode 0600 with the age identity, or /dev/stdin; may be given several times")
 	flags.StringArrayVar(&o.Keys, "key", nil, "file with the key of an admin, for the next policy; may be given several times")
 	flags.StringArrayVar(&o.Trust, "trust", nil, "trust file or policy that verifies the backup, and may be newer; may be given several times")
-	flags.StringArrayVar(&o.Evidence, "evidence", nil, "published repository, directory with evidence, or evidence file; may be given several times")
+	flags.StringArrayVar(&o.Evidence, "evidence", nil, "published repository, trust export, directory with evidence, evidence file, or revoked certificate; may be given several times")
 	flags.StringVar(&o.SignedBy, "signed-by", "", "name of the machine's party in the policy; refuse a backup that it has not signed")
 	flags.StringVar(&o.AcceptUnverified, "accept-unverified", "", "digest that the command has printed, to confirm a backup that it cannot verify")
 	flags.StringVar(&o.Database, "database", "", "file with the connection string of a PostgreSQL superuser, as for init; with --in-place, of the server that has the recovered copy")
@@ -158,10 +160,12 @@ type restoreDocument struct {
 	NextLog    string      `json:"next_log,omitzero"` // verifier key
 	PolicyFile string      `json:"policy_file,omitzero"`
 	Lost       backup.Lost `json:"lost"`
+
+	Revocations []backup.Revocation `json:"revocations,omitempty"`
 }
 
 func restoreDocumentOf(r backup.Restored) restoreDocument {
-	d := restoreDocument{"reprosign/restore/v1", r.Made.Truncate(time.Second), "", r.Entries, r.Moved, "", r.Next.File, r.Lost}
+	d := restoreDocument{"reprosign/restore/v1", r.Made.Truncate(time.Second), "", r.Entries, r.Moved, "", r.Next.File, r.Lost, r.Revocations}
 	if r.Before != nil {
 		d.Log = r.Before.Log.Origin
 	}
@@ -189,9 +193,11 @@ func (a *app) explainRestore(r backup.Restored, dryRun bool) error {
 		return nil
 	case r.Follows != "":
 		a.PrintStep("ok", "the signer follows the next log "+r.Follows)
+		a.listRevocations(r)
 		return nil
 	case r.Next.File == "":
 		a.PrintStep("ok", what+"; this machine is restored, and the log goes on")
+		a.listRevocations(r)
 		a.Hintf("never start another copy of it")
 		return nil
 	}
@@ -242,12 +248,24 @@ func (a *app) explainLoss(r backup.Restored) {
 	for _, id := range lost.Unsigned {
 		a.Warnf("%s: release %s is decided and now gets no signature: the coordinator has it built again after restore --resume", lost.Titles[id], id)
 	}
+	a.listRevocations(r)
+	if len(r.Revocations) == 0 {
+		a.Printf("No revocation was found on this machine, in --evidence, or beside the trust file.")
+	}
+	a.Printf("A revocation that is not listed here and that no signer has kept is lost, and its key signs again.")
+	a.Printf("Repeat such a revocation before you start a signer, and before restore --resume.")
 	a.Printf("Repeat what was done after entry %d, in this order:", r.Entries)
 	a.Printf("  1. changes of the policy after policy %d, above all the removal of stolen keys", r.Before.Serial)
 	a.Printf("  2. withdrawals and exemptions")
 	a.Printf("  3. new, extended and revoked signing keys: give each restored signer the newest files in certificates/")
 	a.Printf("  4. unfinished releases, which are paused: when all signers run, reprosign restore --resume%s", dirFlag(r.Place))
 	a.Printf("  5. releases: publish each repository once, and submit the packages that it names")
+}
+
+func (a *app) listRevocations(r backup.Restored) {
+	for _, v := range r.Revocations {
+		a.Printf("Carried over: the revocation of certificate %s (%s, %s), from %s", v.Certificate, v.Reason, v.Revoked.Format(time.DateOnly), v.Source)
+	}
 }
 
 func (a *app) startRestored(ctx context.Context, in backup.Restored) error {

@@ -10,23 +10,42 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/keys/revoked"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/service/revocations"
 	"github.com/reprosign/reprosign/internal/test/signertest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
+	"github.com/reprosign/reprosign/signer/ledger"
 )
 
+// logCopy is a ledger that has read some revocations.
+type logCopy struct {
+	logged []translog.RevocationFact
+	halted error
+}
+
+func (l logCopy) Revocations(context.Context) ([]translog.RevocationFact, error) {
+	return l.logged, nil
+}
+
+func (l logCopy) Ready(context.Context) error { return l.halted }
+
 // carryOnce starts a carrier beside a log with some revocations, and returns what it sends.
-func (in *installation) carryOnce(t *testing.T, logged ...translog.RevocationFact) (sent []bus.Revocation) {
+func (in *installation) carryOnce(t *testing.T, logged ...translog.RevocationFact) []bus.Revocation {
 	t.Helper()
-	c := revocationCarrier{
-		file: watchSettings(config.Source{File: in.Settings}), state: signingkey.State(in.Path("state")),
-		read: func(context.Context) ([]translog.RevocationFact, error) { return logged, nil },
-		send: func(_ context.Context, r bus.Revocation) error {
+	return in.carryBeside(t, logCopy{logged: logged})
+}
+
+func (in *installation) carryBeside(t *testing.T, l logCopy) (sent []bus.Revocation) {
+	t.Helper()
+	c := revocations.Carrier{
+		Keys: currentKeys(watchSettings(config.Source{File: in.Settings}), nil), State: signingkey.State(in.Path("state")), Ledger: l,
+		Send: func(_ context.Context, r bus.Revocation) error {
 			sent = append(sent, r)
 			return nil
 		},
 	}
-	testkit.Check(t, c.carry(t.Context()))
+	testkit.Check(t, c.Carry(t.Context()))
 	return sent
 }
 
@@ -58,5 +77,27 @@ func TestARevocationFromTheLogIsKeptForALogThatHasLostIt(t *testing.T) {
 	testkit.Check(t, os.Remove(in.Stable)) // The operator has retired the key, but a restored policy may name it.
 	if sent := in.carryOnce(t); len(sent) != 1 {
 		t.Errorf("%d revocations were sent to the next log, want 1", len(sent))
+	}
+}
+
+func TestASignerThatHasHaltedAtARestoreSendsTheRevocationsOfTheEndedLog(t *testing.T) {
+	in := install(t)
+	c := testkit.Must(signingkey.Read(in.Stable))
+	fact := translog.RevocationFact{Certificate: c.Fingerprint(), Key: c.Fingerprint(), Signature: evidencetest.Revoke(t, c.Certificate(), in.Key(t, "stable"))}
+	if sent := in.carryBeside(t, logCopy{logged: []translog.RevocationFact{fact}, halted: ledger.ErrNextLog}); len(sent) != 1 {
+		t.Errorf("%d revocations were sent, want 1", len(sent))
+	}
+}
+
+func TestASignerObeysAndSendsARevocationThatARestoreHasLeftForIt(t *testing.T) {
+	in := install(t)
+	c := testkit.Must(signingkey.Read(in.Stable)).Certificate()
+	testkit.Check(t, os.MkdirAll(in.Path("state"), 0o700))
+	testkit.Check(t, revoked.Carry(in.Path("state"), []revoked.Revocation{{Certificate: c, Signature: evidencetest.Revoke(t, c, in.Key(t, "stable"))}}))
+	if sent := in.carryOnce(t); len(sent) != 1 {
+		t.Errorf("%d revocations were sent, want 1", len(sent))
+	}
+	if !in.start(t).look(t, in).Revoked {
+		t.Error("the signer holds the certificate as not revoked")
 	}
 }

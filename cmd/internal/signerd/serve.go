@@ -18,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/revocations"
 	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/signer"
 	"github.com/reprosign/reprosign/signer/ledger"
@@ -97,11 +98,10 @@ func Serve(ctx context.Context, s settings.Signer, from config.Source) error {
 		waiting := &waitingSigner{Signer: service}
 		certificates := loader{from: from, state: state, device: device, replace: service.Replace, holdSecureBoot: service.HoldSecureBoot, counts: counts, waiting: waiting, log: p.Log}
 		examiner := newExaminer(s, file, statementKey.VerifierKey, device, logCopy, service)
-		carrier := revocationCarrier{file: file, keys: keyUses(s).OpenPGP, state: state, read: logCopy.Revocations, send: conn.LogRevocation, log: p.Log}
-		// The files get the ledger's revocations before the ledger can change to a log that lacks them.
-		carrier.report(ctx, carrier.keep(carrier.logged(ctx)))
+		carrier := revocations.Carrier{Keys: currentKeys(file, keyUses(s).OpenPGP), State: state, Ledger: logCopy, Send: conn.LogRevocation, Log: p.Log}
+		carrier.Prepare(ctx)
 		group, ctx := errgroup.WithContext(ctx)
-		group.Go(func() error { return carrier.run(ctx) })
+		group.Go(func() error { return carrier.Run(ctx) })
 		answer := sync.OnceFunc(func() {
 			p.Diagnose(examiner.Findings)
 			group.Go(func() error { return logCopy.Run(ctx) })

@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/keys/revoked"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/monitor"
 )
@@ -36,8 +37,8 @@ func (all certificates) of(fingerprints []string) []*openpgp.Published {
 }
 
 func isRevoked(c *openpgp.Published) bool {
-	_, revoked := c.Revocation()
-	return revoked
+	_, found := c.Revocation()
+	return found
 }
 
 // inUse returns the certificates of the newest policy, as far as they were found.
@@ -169,6 +170,35 @@ func (k *keys) readExported(dir string) error {
 		}
 	}
 	return nil
+}
+
+// readOverwritten notes the certificates in the keyrings that the export replaces, so that their
+// revocations stay. An admin may have copied a revoked certificate over one of these files.
+func (k *keys) readOverwritten(dir string) {
+	var names []string
+	for _, r := range k.history.keyrings() {
+		names = append(names, r.dir()+r.name(), r.dir()+"retired/"+r.name())
+	}
+	for _, c := range k.certificates.of(k.history.fingerprints()) {
+		names = append(names, primaryDir+primaryOf(c), approvedDir+primaryDir+primaryOf(c))
+	}
+	for _, name := range names {
+		for _, ending := range []string{".asc", ".pgp"} {
+			// A file that is missing or damaged shows no client a revocation.
+			data, _ := userfile.ReadFile(filepath.Join(dir, name+ending), openpgp.MaxKeyring)
+			certificates, _ := openpgp.SplitKeyring(data)
+			k.found = append(k.found, certificates...)
+		}
+	}
+}
+
+// readCarried notes the revocations that a restore has found, which the installation's certificates may lack.
+func (k *keys) readCarried(installation string) error {
+	carried, err := revoked.ReadCarried(installation)
+	for _, r := range carried {
+		k.found = append(k.found, r.Signature)
+	}
+	return err
 }
 
 // readFound reads files that the user did not name, so none is an error.

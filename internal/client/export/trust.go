@@ -144,10 +144,14 @@ func collect(ctx context.Context, trust evidence.Trust, o Options) (*keys, error
 	if err := k.readExported(o.Dir); err != nil {
 		return nil, err
 	}
+	k.readOverwritten(o.Dir)
 	if err := k.readGiven(o.Certificates, bundle); err != nil {
 		return nil, err
 	}
 	k.readFound(o.Warn, filesIn(filepath.Join(o.Installation, "certificates"), "", ".asc"))
+	if err := k.readCarried(o.Installation); err != nil {
+		return nil, err
+	}
 	if o.Dashboard != nil {
 		if err := k.download(ctx, o); err != nil {
 			return nil, err

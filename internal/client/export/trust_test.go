@@ -22,6 +22,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/client/export"
 	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/keys/revoked"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -268,6 +269,37 @@ func TestARevocationReachesTheClientsAndStays(t *testing.T) {
 	}
 	if !strings.Contains(a.warnings, "is revoked, but policy 3 uses it") {
 		t.Errorf("warnings: %s", a.warnings)
+	}
+}
+
+// revocationOfIndexKey returns the revocation of the key that [rotated] leaves in use, and the revoked certificate.
+func revocationOfIndexKey(t *testing.T, c *openpgp.Certificate) ([]byte, *openpgp.Published) {
+	t.Helper()
+	signature := evidencetest.Revoke(t, c, evidencetest.Ed25519("openpgp Next"))
+	return signature, testkit.Must(openpgp.ParsePublished(c.Binary())).WithRevocations(openpgp.Revocations{signature})
+}
+
+func TestAnExportKeepsTheRevocationInAKeyringThatItOverwrites(t *testing.T) {
+	t.Parallel()
+	a, _, next := rotated(t, policy.IndexApt)
+	_, want := revocationOfIndexKey(t, next)
+	testkit.Check(t, os.WriteFile(filepath.Join(a.dir, "stable.main.asc"), want.Armor(), 0o600))
+	a.export(next.Armor())
+	if a.files()["stable.main.pgp"] != string(want.Binary()) {
+		t.Error("the revocation is lost")
+	}
+}
+
+func TestAnExportHasTheRevocationsThatARestoreHasCarriedOver(t *testing.T) {
+	t.Parallel()
+	a, _, next := rotated(t, policy.IndexApt)
+	signature, want := revocationOfIndexKey(t, next)
+	installation := t.TempDir()
+	testkit.Check(t, revoked.Carry(installation, []revoked.Revocation{{Certificate: next, Signature: signature}}))
+	_, err := a.try(export.Options{Coordinator: a.coordinator, Installation: installation}, next.Armor())
+	testkit.Check(t, err)
+	if a.files()["stable.main.pgp"] != string(want.Binary()) {
+		t.Error("the revocation is lost")
 	}
 }
 

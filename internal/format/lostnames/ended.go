@@ -47,6 +47,29 @@ func InEndedLog(path string, isLost func(index int64, fact *translog.Fact) bool)
 	}
 }
 
+// RevocationsInLog returns the OpenPGP signatures of the revocations in a signer's copy of a log.
+// With an error, it returns those before the damage.
+func RevocationsInLog(path string) (signatures [][]byte, _ error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	lines := bufio.NewReader(f)
+	for {
+		fact, err := nextFact(lines)
+		if errors.Is(err, io.EOF) || errors.Is(err, durable.ErrTorn) {
+			return signatures, nil
+		}
+		if err != nil {
+			return signatures, err
+		}
+		if fact.Revocation != nil {
+			signatures = append(signatures, fact.Revocation.Signature)
+		}
+	}
+}
+
 // nextFact passes over the lines that have no fact: the head, and checkpoints.
 func nextFact(lines *bufio.Reader) (*translog.Fact, error) {
 	for {

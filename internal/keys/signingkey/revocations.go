@@ -11,15 +11,19 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
+// CarriedFile is the keyring with the revoked certificates that a restore has found. A signer has it in
+// its state directory, and a coordinator beside its pinned policy.
+const CarriedFile = "lost-revocations.pgp"
+
 // Revocations returns all that a signer knows: those in the files of its keys, in the joined
-// certificates beside them, and in each version that it has used. Several files may have the same
-// primary key, and a revocation in one holds for all.
+// certificates beside them, in each version that it has used, and in [CarriedFile]. Several files may
+// have the same primary key, and a revocation in one holds for all.
 //
 // A file that cannot be read is skipped, so that it does not hold back the others' revocations.
 func Revocations(keys []Key, state State) openpgp.Revocations {
 	var files []string
 	if state != "" {
-		files = filesIn(state.path(usedDir), ".asc")
+		files = append(filesIn(state.path(usedDir), ".asc"), state.path(CarriedFile))
 	}
 	for _, k := range keys {
 		files = append(files, k.File)

@@ -22,6 +22,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/format/lostnames"
+	"github.com/reprosign/reprosign/internal/keys/revoked"
 	"github.com/reprosign/reprosign/internal/operate/logkey"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
@@ -105,9 +106,12 @@ func (o RestoreOptions) findLost(ctx context.Context, in setup.Existing, db data
 	return lost, err
 }
 
-// carryOver leaves for the coordinator the lost names and withdrawals that this machine can find.
-// The coordinator begins the next log with them.
-func (o RestoreOptions) carryOver(ctx context.Context, r *Restored, db database, chain *policy.Chain) error {
+// carryOver leaves for the coordinator the lost names, withdrawals and revocations that this machine
+// can find. The coordinator begins the next log with them.
+func (o RestoreOptions) carryOver(ctx context.Context, r *Restored, db database, chain *policy.Chain) (err error) {
+	if r.Revocations, err = o.carryRevocations(r.Existing, fingerprintsIn(chain)); err != nil {
+		return err
+	}
 	found := o.inEvidence(r.Lost.Evidence, chain)
 	if err := keepForSigner(r.Existing, found); err != nil {
 		return err
@@ -150,7 +154,7 @@ func (o RestoreOptions) inEvidence(files []string, chain *policy.Chain) (found a
 		}
 		found.Names = append(found.Names, names...)
 	}
-	for _, file := range o.filesInEvidence() {
+	for _, file := range o.filesInEvidence(isEvidence) {
 		if !lostnames.IsNotices(file) {
 			continue
 		}
@@ -191,11 +195,14 @@ func askWitness(ctx context.Context, p *policy.Version, address string) (translo
 
 // evidenceFiles returns the files of [RestoreOptions.filesInEvidence] that have a decision.
 func (o RestoreOptions) evidenceFiles() []string {
-	return slices.DeleteFunc(o.filesInEvidence(), lostnames.IsNotices)
+	hasNone := func(file string) bool {
+		return lostnames.IsNotices(file) || revoked.IsKeyFile(file) && !isEvidence(file)
+	}
+	return slices.DeleteFunc(o.filesInEvidence(isEvidence), hasNone)
 }
 
-// filesInEvidence returns the files that were named, and the evidence and notices in the directories.
-func (o RestoreOptions) filesInEvidence() (files []string) {
+// filesInEvidence returns the files that were named, and the wanted files in the directories.
+func (o RestoreOptions) filesInEvidence(isWanted func(file string) bool) (files []string) {
 	for _, top := range o.Evidence {
 		if info, err := os.Stat(top); err != nil || !info.IsDir() {
 			files = append(files, top)
@@ -204,7 +211,7 @@ func (o RestoreOptions) filesInEvidence() (files []string) {
 		_ = fs.WalkDir(os.DirFS(top), ".", func(path string, e fs.DirEntry, err error) error {
 			if err != nil {
 				o.Warn("%s: %v", top, err)
-			} else if e.Type().IsRegular() && isEvidence(filepath.Join(top, path)) {
+			} else if e.Type().IsRegular() && isWanted(filepath.Join(top, path)) {
 				files = append(files, filepath.Join(top, path))
 			}
 			return nil

@@ -62,7 +62,7 @@ func (o RestoreOptions) checkWithoutCoordinator(in setup.Existing) error {
 }
 
 // repairParty is [RestoreInPlace] on a machine without a coordinator.
-func (o RestoreOptions) repairParty(ctx context.Context, r *Restored) (err error) {
+func (o RestoreOptions) repairParty(ctx context.Context, r *Restored) error {
 	in := r.Existing
 	if err := o.checkWithoutCoordinator(in); err != nil {
 		return err
@@ -78,7 +78,7 @@ func (o RestoreOptions) repairParty(ctx context.Context, r *Restored) (err error
 	if err := checkStopped(ctx, in, database{}); err != nil {
 		return err
 	}
-	if r.Follows, err = o.tellSigner(in); err != nil {
+	if err := o.tellSigner(r); err != nil {
 		return err
 	}
 	if !blocked && r.Follows == "" {
@@ -95,37 +95,48 @@ func (o RestoreOptions) repairParty(ctx context.Context, r *Restored) (err error
 	return release(in)
 }
 
-// tellSigner confirms the next log in the trust files, if there is one, and returns its origin. The
-// signer's copy of the log stays, so that a second call lets no coordinator hide entries.
-func (o RestoreOptions) tellSigner(in setup.Existing) (origin string, _ error) {
-	if len(o.Trust)+len(o.Evidence) == 0 || !in.RunsSigner() {
-		return "", nil
+// tellSigner leaves for the machine's signer what was lost, and confirms the next log in the trust
+// files, if there is one. The signer's copy of the log stays, so that a second call lets no
+// coordinator hide entries.
+func (o RestoreOptions) tellSigner(r *Restored) (err error) {
+	in := r.Existing
+	if !in.RunsSigner() {
+		return nil
+	}
+	if len(o.Trust)+len(o.Evidence) == 0 { // The pinned policy may not have been in the backup.
+		if !o.DryRun {
+			r.Revocations, err = o.carryRevocations(in, nil)
+		}
+		return err
 	}
 	chain, err := config.LoadPolicy(in.Pinned)
 	if err != nil {
-		return "", err
+		return err
 	}
 	pinned := chain.Newest()
 	if err := addTrust(chain, o.Trust); err != nil {
-		return "", err
+		return err
 	}
 	if newest := chain.Newest(); newest.Log.Origin != pinned.Log.Origin {
-		origin = newest.Log.Origin
+		r.Follows = newest.Log.Origin
 	}
 	if o.DryRun {
-		return origin, nil
+		return nil
+	}
+	if r.Revocations, err = o.carryRevocations(in, fingerprintsIn(chain)); err != nil {
+		return err
 	}
 	// Only the database shows which of them are lost. The others are taken anyway.
 	if err := keepForSigner(in, o.inEvidence(o.evidenceFiles(), chain)); err != nil {
-		return "", err
+		return err
 	}
-	if origin == "" || origin == in.ConfirmedLog() {
-		return origin, nil
+	if r.Follows == "" || r.Follows == in.ConfirmedLog() {
+		return nil
 	}
 	if err := renameOfSigner(in, forkedName, forkedName+endedSuffix); err != nil {
-		return "", err
+		return err
 	}
-	return origin, in.ConfirmLog(origin)
+	return in.ConfirmLog(r.Follows)
 }
 
 // renewWitness gives the machine's witness a new key, if there is one.

@@ -31,7 +31,7 @@ type RestoreOptions struct {
 	Identities []string // files with age identities
 	Keys       []string // files with admins' keys, besides those of the installation
 	Trust      []string // files with policies that may be newer than the backup
-	Evidence   []string // evidence files, and directories with some; their names and withdrawals stay in force
+	Evidence   []string // evidence files, and directories with some; their names, withdrawals and revocations stay in force
 	// Database is a file with the connection string of a PostgreSQL server's admin. [Restore] loads
 	// the backup's database there, and [RestoreInPlace] finds a recovered copy there.
 	Database string
@@ -61,6 +61,8 @@ type Restored struct {
 
 	Next NextLog // zero if the log goes on
 	Lost Lost
+	// Revocations are all that were found, whether or not the backup has them.
+	Revocations []Revocation
 	// Follows is the origin of the next log that this machine's signer was told of.
 	Follows string
 }
@@ -302,7 +304,7 @@ func (r *restore) finish(ctx context.Context) error {
 	}
 	switch {
 	case !in.RunsCoordinator():
-		if r.result.Follows, err = r.tellSigner(in); err != nil {
+		if err := r.tellSigner(&r.result); err != nil {
 			return err
 		}
 		return release(in)

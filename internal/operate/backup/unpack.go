@@ -60,6 +60,9 @@ func (r *restore) unpackFiles(ctx context.Context, in setup.Existing) error {
 	if in.PrivateDatabase() && !r.progress.Loads {
 		load = func(dump io.Reader) error { return loadPrivate(ctx, in.Data.Database(), dump) }
 	}
+	if err := r.rescueRevocations(in); err != nil {
+		return err
+	}
 	r.Hint("restoring the backup")
 	err := r.readAgain(ctx, load, func(e entry) error {
 		if dir, wanted := dirs[e.area]; wanted {

@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/keys/hsmbackup"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
 )
 
 // Locate returns the place that [InitOptions].Dir names. A directory must be missing, be empty, or
@@ -154,6 +155,19 @@ func (e Existing) RunsCoordinator() bool { return e.has(coordinatorName) }
 
 // RunsSigner reports whether it has a signer.
 func (e Existing) RunsSigner() bool { return e.has(signerName) }
+
+// SigningKeys returns the files of the OpenPGP certificates in the signer's settings, without the keys' ids.
+func (e Existing) SigningKeys() (keys []signingkey.Key) {
+	if !e.RunsSigner() {
+		return nil
+	}
+	for _, s := range e.files[signerName+settingsEnding].values {
+		if s.name == "certificates.file" {
+			keys = append(keys, signingkey.Key{File: s.value})
+		}
+	}
+	return keys
+}
 
 // RunsWitness reports whether it has a witness.
 func (e Existing) RunsWitness() bool { return e.has(witnessName) }

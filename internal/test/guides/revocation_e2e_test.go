@@ -68,4 +68,14 @@ reprosign backup before.age -R backup.pub`)
 	second.Run(t, "reprosign restore --in-place --trust restored.json --dir /srv/reprosign")
 	second.Start(t, run)
 	awaitOutput(t, coordinator, "curl -fsS http://192.0.2.1:8080/log", "was revoked")
+
+	// Both signers are away, and only the published certificates know the revocation.
+	coordinator.Run(t, reprosign+"trust export --dir published --dashboard http://192.0.2.1:8080")
+	second.Interrupt(t)
+	coordinator.Interrupt(t)
+	printed = coordinator.Run(t, "rm -r /srv/reprosign\nreprosign restore before.age -i backup.key --dir /srv/reprosign --evidence published")
+	harness.Expect(t, printed, "Carried over: the revocation of certificate", "before restore --resume")
+	coordinator.Start(t, run)
+	awaitOutput(t, coordinator, "curl -fsS http://192.0.2.1:8080/log", "was revoked")
+	harness.Expect(t, coordinator.Run(t, reprosign+"trust export --dir fresh\ncat fresh/keys/*.txt"), "revoked at")
 }

@@ -23,10 +23,14 @@ import (
 	"github.com/reprosign/reprosign/coordinator/sequencer"
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/lostnames"
+	"github.com/reprosign/reprosign/internal/keys/revoked"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/operate/setup"
+	"github.com/reprosign/reprosign/internal/service/revocations"
 	"github.com/reprosign/reprosign/internal/test/bustest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -69,6 +73,8 @@ func (c certificate) held() signer.Certificate {
 	return signer.Certificate{Certificate: c.Certificate, Key: c.device}
 }
 
+func (c certificate) fileName() string { return c.Fingerprint() + ".asc" }
+
 type signerMachine struct {
 	key  attest.SigningKey
 	nats string // its public key on the bus
@@ -78,6 +84,7 @@ type signerMachine struct {
 	conn    *bus.Conn
 	ledger  *signerledger.Ledger
 	service *signer.Signer
+	carrier *revocations.Carrier
 	stop    func()
 }
 
@@ -218,6 +225,11 @@ func (in *installation) startCoordinator() {
 	c, err := coordinator.New(coordinator.Config{Store: writer, Reader: reader, Bus: conn, Prover: seq, Trust: trust, Key: in.Coordinator, Log: log})
 	testkit.Check(t, err)
 	testkit.Check(t, c.Prepare(ctx))
+	for _, r := range testkit.Must(revoked.ReadCarried(in.dir)) {
+		if refusal := c.API().LogRevocation(ctx, bus.Revocation{Certificate: r.Certificate.Binary(), Signature: r.Signature}); refusal != nil {
+			t.Fatal(refusal)
+		}
+	}
 	testkit.Check(t, c.LogLost(ctx, testkit.Must(lostnames.ReadLost(in.dir))))
 	stops := []func(){
 		testkit.Background(t, seq.Run), testkit.Background(t, c.Run),
@@ -255,15 +267,17 @@ func (in *installation) startSigner(m *signerMachine) {
 	service, err := signer.New(signer.Config{Trust: trust, Ledger: logCopy, Promises: book, State: m.state(), Files: conn, Key: m.key, Now: time.Now, Log: log})
 	testkit.Check(t, err)
 	logCopy.Observe(service)
+	m.service = service
 	for _, c := range in.certificates {
-		testkit.Check(t, service.Hold(c.held()))
+		in.hold(m, c)
 	}
+	m.carrier = &revocations.Carrier{Keys: m.keys, State: signingkey.State(m.state()), Ledger: logCopy, Send: conn.LogRevocation, Log: log}
+	m.carrier.Prepare(t.Context())
 	watched := watchedSigner{Signer: service, name: m.key.Name(), answers: &in.signatures}
 	stopServing := testkit.Background(t, func(ctx context.Context) error { return conn.ServeSigner(ctx, watched) })
 	stopReading := testkit.Background(t, logCopy.Run)
 	m.conn = conn
 	m.ledger = logCopy
-	m.service = service
 	m.stop = func() {
 		stopServing()
 		stopReading()
@@ -273,6 +287,21 @@ func (in *installation) startSigner(m *signerMachine) {
 		*m = signerMachine{key: m.key, nats: m.nats, dir: m.dir}
 	}
 	in.awaitRead(m)
+}
+
+// hold gives a signer a certificate. A file that the signer has already stays, because it may be revoked.
+func (in *installation) hold(m *signerMachine, c certificate) {
+	if !osfile.Exists(filepath.Join(m.dir, c.fileName())) {
+		in.write(m.dir, c.fileName(), c.Armor())
+	}
+	testkit.Check(in.t, m.service.Hold(c.held()))
+}
+
+func (m *signerMachine) keys() (keys []signingkey.Key) {
+	for _, file := range testkit.Must(filepath.Glob(filepath.Join(m.dir, "*.asc"))) {
+		keys = append(keys, signingkey.Key{File: file})
+	}
+	return keys
 }
 
 // awaitRead waits until a signer has read the published log to its end.

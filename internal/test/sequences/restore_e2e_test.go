@@ -48,8 +48,8 @@ func (in *installation) restoreOptions(dir string) backup.RestoreOptions {
 }
 
 // restore follows "After an old copy was put back" and "Tell the other machines" in docs/operate/backup.md.
-// If the signers have survived, nobody gives evidence, so that the names too depend on the signers.
-func (in *installation) restore(signersSurvive bool, m *model) {
+// If the signers have survived, nobody gives evidence, so that names and revocations too depend on the signers.
+func (in *installation) restore(signersSurvive bool) {
 	in.stopAll()
 	in.onServer("DROP DATABASE %[1]s WITH (FORCE)", "ALTER DATABASE %[1]s_backup RENAME TO %[1]s")
 	o := in.restoreOptions(in.dir)
@@ -74,12 +74,6 @@ func (in *installation) restore(signersSurvive bool, m *model) {
 			in.startSigner(machine)
 		}
 	}
-	// A signer's program sends its revocations again by itself. After a loss of its state, the operator copies them.
-	for use, isRevoked := range m.revoked {
-		if isRevoked {
-			in.sendRevocation(use, in.signers[1])
-		}
-	}
 	harness.Settle(in.t, in.DSN)
 }
 
@@ -93,6 +87,7 @@ func (in *installation) tellSigner(m *signerMachine, pinned string) {
 	marker := lostnames.Name{Suite: evidencetest.Suite, Source: evidencetest.Source, Name: in.unique("marker"), SHA256: attest.SHA256(nil)}
 	testkit.Check(in.t, lostnames.Add(m.state(), []lostnames.Name{marker}))
 	in.startSigner(m)
+	testkit.Check(in.t, m.carrier.Carry(in.t.Context()))
 
 	var hasReported atomic.Bool
 	report := func(ctx context.Context, lost attest.Lost) error {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 )
 
@@ -29,6 +30,23 @@ func TestE2ESignersSignWhatTheModelAllowsAndNothingElse(t *testing.T) {
 	play(t, *seed)
 }
 
+func TestE2EARevocationSurvivesARestore(t *testing.T) {
+	t.Parallel()
+	for _, k := range []kind{restore, restoreWithoutSigners} {
+		t.Run(string(k), func(t *testing.T) {
+			t.Parallel()
+			playSteps(t, []step{
+				{kind: backUp},
+				{kind: stopSigner, signer: 2},
+				{kind: revoke, use: policy.UseApproved, signer: 1},
+				{kind: k},
+				{kind: stopSigner, signer: 1},
+				{kind: approve, files: images[:1], approvers: 2},
+			})
+		})
+	}
+}
+
 // A change of the planner changes the steps of every seed.
 func TestE2ETheDefaultSeedHasEveryKindOfStep(t *testing.T) {
 	t.Parallel()
@@ -44,9 +62,14 @@ func TestE2ETheDefaultSeedHasEveryKindOfStep(t *testing.T) {
 func play(t *testing.T, seed int) {
 	t.Helper()
 	t.Logf("repeat these steps with -sequences.seed %d", seed)
+	playSteps(t, plans(length).Example(seed))
+}
+
+func playSteps(t *testing.T, steps []step) {
+	t.Helper()
 	m := newModel()
 	in := install(t)
-	for i, s := range plans(length).Example(seed) {
+	for i, s := range steps {
 		want, why := m.judge(s)
 		t.Log(describe(i+1, s, want, why))
 		in.take(s, m, want)

@@ -5,11 +5,13 @@ package sequences_test
 import (
 	"context"
 	"fmt"
+	"os"
 	"strings"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
@@ -47,7 +49,7 @@ func (in *installation) take(s step, m *model, want verdict) {
 	case backUp:
 		in.backUp()
 	case restore, restoreWithoutSigners:
-		in.restore(s.kind == restore, m)
+		in.restore(s.kind == restore)
 	case resume:
 		in.resume()
 	case stopSigner:
@@ -285,24 +287,23 @@ func (in *installation) declareStolen(operator int) {
 	})
 }
 
-// revoke does what reprosign-signer does when its operator has revoked a key on its machine.
+// revoke gives one signer the revoked certificate, and publishes that certificate beside the evidence.
 func (in *installation) revoke(use policy.Use, m *signerMachine) {
-	held := in.certificates[use].held()
+	c := in.certificates[use]
+	signature := evidencetest.Revoke(in.t, c.Certificate, c.device.Private)
+	armored := testkit.Must(openpgp.ParsePublished(c.Binary())).WithRevocations(openpgp.Revocations{signature}).Armor()
+	in.write(m.dir, c.fileName(), armored)
+	testkit.Check(in.t, os.Chmod(in.write(in.evidence, c.fileName(), armored), 0o644))
+	held := c.held()
 	held.Revoked = true
 	testkit.Check(in.t, m.service.Replace(held))
-	in.sendRevocation(use, m)
-}
-
-func (in *installation) sendRevocation(use policy.Use, m *signerMachine) {
-	c := in.certificates[use]
-	revocation := bus.Revocation{Certificate: c.Binary(), Signature: evidencetest.Revoke(in.t, c.Certificate, c.device.Private)}
-	testkit.Check(in.t, m.conn.LogRevocation(in.t.Context(), revocation))
+	testkit.Check(in.t, m.carrier.Carry(in.t.Context()))
 }
 
 func (in *installation) rotate(use policy.Use) {
 	in.certificates[use] = in.newCertificate()
 	for _, m := range in.runningSigners() {
-		testkit.Check(in.t, m.service.Hold(in.certificates[use].held()))
+		in.hold(m, in.certificates[use])
 	}
 	in.editPolicy(in.listCertificates)
 }

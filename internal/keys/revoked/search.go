@@ -1,0 +1,164 @@
+// Package revoked finds the revocations of an installation's OpenPGP keys in files, and keeps them
+// for the log that a restore begins.
+//
+// Only the holder of a primary key can make a revocation, so no file has to be trusted. But admins
+// also prepare revocations that they may never use, and a revocation cannot be undone. So a
+// revocation certificate alone counts for nothing here: it must be part of its certificate.
+package revoked
+
+import (
+	"bytes"
+	"maps"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+)
+
+// beginBlock begins an armored certificate.
+const beginBlock = "-----BEGIN PGP PUBLIC KEY BLOCK-----"
+
+// Revocation is a verified revocation.
+type Revocation struct {
+	openpgp.Revocation
+
+	Certificate *openpgp.Certificate
+	Key         string // the fingerprint of the revoked key, which may be the certificate's primary key
+	Signature   []byte
+	Source      string // where the signature was found
+}
+
+// Search collects certificates and revocations. Its zero value has none.
+type Search struct {
+	certificates map[string][][]byte // each copy, by the fingerprint of each key in it
+	signatures   []signature
+}
+
+type signature struct {
+	packet []byte
+	source string
+}
+
+// IsKeyFile reports whether a path is named as reprosign trust export or gpg name files with certificates.
+func IsKeyFile(path string) bool {
+	extension := filepath.Ext(path)
+	switch filepath.Base(filepath.Dir(path)) {
+	case "hu": // of a Web Key Directory
+		return true
+	case "keys":
+		if extension == ".txt" {
+			return true
+		}
+	}
+	return slices.Contains([]string{".asc", ".pgp", ".gpg", ".keyring"}, extension)
+}
+
+// ReadFile adds the certificates in a file, with their revocations. A file of another kind, such as
+// a signature, is no error.
+func (s *Search) ReadFile(path string) error {
+	data, err := userfile.ReadFile(path, openpgp.MaxKeyring)
+	if err != nil {
+		return err
+	}
+	if start := bytes.Index(data, []byte(beginBlock)); start >= 0 && data[0]&0x80 == 0 {
+		data = data[start:] // An export describes each key before its certificate.
+	} else if len(data) == 0 || data[0]&0x80 == 0 { // Every binary packet begins with this bit.
+		return nil
+	}
+	return s.AddKeyring(data, path)
+}
+
+// AddKeyring adds certificates, binary or armored, with their revocations.
+func (s *Search) AddKeyring(keyring []byte, source string) error {
+	certificates, err := openpgp.SplitKeyring(keyring)
+	if err != nil {
+		return err
+	}
+	for _, certificate := range certificates {
+		s.AddCertificate(certificate, source)
+	}
+	return nil
+}
+
+// AddCertificate adds one certificate with its revocations. It ignores anything else.
+func (s *Search) AddCertificate(certificate []byte, source string) {
+	keys := openpgp.ListKeys(certificate)
+	if len(keys) == 0 {
+		return
+	}
+	if s.certificates == nil {
+		s.certificates = map[string][][]byte{}
+	}
+	for _, key := range keys {
+		s.certificates[key.Fingerprint] = append(s.certificates[key.Fingerprint], certificate)
+	}
+	var signatures openpgp.Revocations
+	signatures.Collect(certificate)
+	s.AddSignatures(signatures, source)
+}
+
+// AddSignatures adds revocations without their certificates. The caller must know that they are in force.
+func (s *Search) AddSignatures(signatures openpgp.Revocations, source string) {
+	for _, packet := range signatures {
+		s.signatures = append(s.signatures, signature{packet, source})
+	}
+}
+
+// Keys returns the fingerprints of all keys that were added, sorted.
+func (s *Search) Keys() []string { return slices.Sorted(maps.Keys(s.certificates)) }
+
+// Revocations returns the revocations of the certificates that sign with these keys.
+func (s *Search) Revocations(fingerprints []string) (all []Revocation) {
+	for _, fingerprint := range slices.Compact(slices.Sorted(slices.Values(fingerprints))) {
+		if c := s.certificate(fingerprint); c != nil {
+			all = append(all, s.revocationsOf(c)...)
+		}
+	}
+	return all
+}
+
+// certificate returns the first intact copy of the certificate that signs with a key, without its
+// revocations, or nil.
+func (s *Search) certificate(fingerprint string) *openpgp.Published {
+	for _, raw := range s.certificates[fingerprint] {
+		whole, err := openpgp.ParsePublishedKey(raw, fingerprint)
+		if err != nil {
+			continue
+		}
+		if plain, err := openpgp.ParsePublished(whole.Certificate().Binary()); err == nil {
+			return plain
+		}
+	}
+	return nil
+}
+
+// revocationsOf returns each revocation once. Anybody can make further signatures from one that is
+// published, by changing its unsigned part, and those must not fill the log.
+func (s *Search) revocationsOf(c *openpgp.Published) (all []Revocation) {
+	for _, found := range s.signatures {
+		says, isRevoked := c.WithRevocations(openpgp.Revocations{found.packet}).Revocation()
+		if !isRevoked {
+			continue
+		}
+		key, err := c.Certificate().RevokedKey(found.packet)
+		if err != nil {
+			continue
+		}
+		r := Revocation{Revocation: says, Certificate: c.Certificate(), Key: key, Signature: found.packet, Source: found.source}
+		if r.fitsLogEntry() && !slices.ContainsFunc(all, r.saysTheSame) {
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+func (r Revocation) saysTheSame(other Revocation) bool {
+	return r.Key == other.Key && r.Reason == other.Reason && r.Created.Equal(other.Created)
+}
+
+// fitsLogEntry is false for a padded copy, which a coordinator would refuse at each start.
+func (r Revocation) fitsLogEntry() bool {
+	return attest.Revocation{Coordinator: "any", Certificate: r.Certificate.Binary(), Signature: r.Signature}.Check() == nil
+}

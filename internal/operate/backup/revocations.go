@@ -1,0 +1,154 @@
+package backup
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/format/lostnames"
+	"github.com/reprosign/reprosign/internal/keys/revoked"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/operate/setup"
+)
+
+// Revocation is a revocation that a restore has carried over.
+type Revocation struct {
+	Certificate string    `json:"certificate"` // the fingerprint by which a policy names it
+	Reason      string    `json:"reason"`
+	Revoked     time.Time `json:"revoked"`
+	Source      string    `json:"source"` // the file or directory that had the revocation
+}
+
+// certificatesDir has an installation's certificates, beside its policy.
+const certificatesDir = "certificates"
+
+// besideTrust are the directories beside a trust file in which an export or an installation has all its certificates.
+var besideTrust = []string{"primary-keys", "approved/primary-keys", certificatesDir}
+
+// rescueRevocations keeps the revocations in the files that unpacking the backup may overwrite.
+func (o RestoreOptions) rescueRevocations(in setup.Existing) error {
+	var s revoked.Search
+	if err := o.searchMachine(&s, in); err != nil { // An interrupted call may have unpacked only a part of a file.
+		o.Warn("%v", err)
+	}
+	return revoked.Carry(workFile(in.Place, ""), s.Revocations(s.Keys()))
+}
+
+// carryRevocations leaves every revocation that this machine can find for its coordinator, which
+// logs them before it asks for a signature, and for its signer, which obeys them whatever is logged.
+// It looks for those of the machine's own certificates, and of the certificates with the named fingerprints.
+func (o RestoreOptions) carryRevocations(in setup.Existing, named []string) ([]Revocation, error) {
+	var s revoked.Search
+	if err := o.searchMachine(&s, in); err != nil {
+		return nil, err
+	}
+	// Other directories also have the keys of strangers, such as a distribution's keyring.
+	own := slices.Concat(s.Keys(), named)
+	o.searchPublished(&s)
+	found := s.Revocations(own)
+	if in.RunsCoordinator() {
+		if err := revoked.Carry(in.Public(""), found); err != nil {
+			return nil, err
+		}
+	}
+	if osfile.Exists(in.Data.Signer) {
+		if err := revoked.Carry(in.Data.Signer, found); err != nil {
+			return nil, err
+		}
+	}
+	var carried []Revocation
+	for _, r := range found {
+		carried = append(carried, Revocation{Certificate: r.Certificate.Fingerprint(), Reason: r.Reason.String(), Revoked: r.Created, Source: r.Source})
+	}
+	return carried, nil
+}
+
+// searchMachine adds the installation's certificates, all that its signer knows, and what earlier
+// calls have carried over.
+func (o RestoreOptions) searchMachine(s *revoked.Search, in setup.Existing) error {
+	o.searchFiles(s, armoredIn(in.Public(certificatesDir)))
+	keys := in.SigningKeys()
+	state := signingkey.State(in.Data.Signer)
+	for _, c := range signingkey.Certificates(keys, state) {
+		s.AddCertificate(c.Binary(), c.File)
+	}
+	s.AddSignatures(signingkey.Revocations(keys, state), in.Data.Signer)
+	logCopy := filepath.Join(in.Data.Signer, ledgerName)
+	logged, err := lostnames.RevocationsInLog(logCopy)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		o.Warn("some revocations in the signer's copy of the log may not be carried over: %v", err)
+	}
+	s.AddSignatures(logged, logCopy)
+	return errors.Join(s.AddCarried(in.Public("")), s.AddCarried(in.Data.Signer), s.AddCarried(workFile(in.Place, "")))
+}
+
+// searchPublished adds the certificates in --evidence, and those beside the files of --trust. A
+// trust file itself has only fingerprints.
+func (o RestoreOptions) searchPublished(s *revoked.Search) {
+	for _, file := range o.filesInEvidence(revoked.IsKeyFile) {
+		switch {
+		case isEvidence(file): // It was named, and has no revocation.
+		case isPrivate(file) && !slices.Contains(o.Evidence, file):
+			o.warnOfPrepared(file)
+		default:
+			o.searchFiles(s, []string{file})
+		}
+	}
+	for _, trust := range o.Trust {
+		for _, dir := range besideTrust {
+			o.searchFiles(s, armoredIn(filepath.Join(filepath.Dir(trust), dir)))
+		}
+	}
+}
+
+func (o RestoreOptions) searchFiles(s *revoked.Search, files []string) {
+	for _, file := range files {
+		if err := s.ReadFile(file); err != nil {
+			o.Warn("a revocation in %s would not be carried over: %v", file, err)
+		}
+	}
+}
+
+// isPrivate reports whether only its owner can read a file. With that mode, key revoke writes a
+// revoked certificate that the admins may never put into force.
+func isPrivate(file string) bool {
+	const readableByOthers = 0o044
+	info, err := os.Stat(file)
+	return err == nil && info.Mode()&readableByOthers == 0
+}
+
+// warnOfPrepared warns if a private file has a revocation.
+func (o RestoreOptions) warnOfPrepared(file string) {
+	var s revoked.Search
+	o.searchFiles(&s, []string{file})
+	if len(s.Revocations(s.Keys())) > 0 {
+		o.Warn("%s is private, so its revocation may only be prepared, and is ignored; if the key is revoked, name this file with --evidence", file)
+	}
+}
+
+func armoredIn(dir string) (files []string) {
+	entries, _ := os.ReadDir(dir) // It need not exist.
+	for _, e := range entries {
+		if filepath.Ext(e.Name()) == ".asc" {
+			files = append(files, filepath.Join(dir, e.Name()))
+		}
+	}
+	return files
+}
+
+// fingerprintsIn returns the OpenPGP certificates of all policies, because a later policy may name a retired key again.
+func fingerprintsIn(chain *policy.Chain) (all []string) {
+	for _, v := range chain.Since(0) {
+		for i := range v.Suites {
+			for _, c := range v.Suites[i].Certificates {
+				all = append(all, c.Fingerprint)
+			}
+		}
+	}
+	return all
+}

@@ -1,0 +1,146 @@
+// Package revocations carries the revocations of OpenPGP keys between a signer's files and the log.
+package revocations
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/base/retry"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
+)
+
+const (
+	// pause is the time between two comparisons of the signer's files with the log.
+	pause = time.Second
+	// ledgerTimeout bounds the wait for a ledger that is catching up with the log.
+	ledgerTimeout = time.Second
+)
+
+// Ledger is a signer's copy of the log.
+type Ledger interface {
+	// Revocations returns those that the ledger has read, also while it has halted.
+	Revocations(ctx context.Context) ([]translog.RevocationFact, error)
+	// Ready reports why the ledger has halted, if it has.
+	Ready(ctx context.Context) error
+}
+
+// Carrier carries revocations between a signer's files and the log, in both directions.
+// The log tells the other signers of a revocation. The files keep it if a restore loses its entry,
+// and the carrier then has it logged again.
+//
+// The carrier needs no device, and the signer obeys the log's revocations without the carrier.
+type Carrier struct {
+	Keys   func() []signingkey.Key // returns the keys that the signer's settings have now
+	State  signingkey.State
+	Ledger Ledger
+	Send   func(context.Context, bus.Revocation) error
+	Log    *slog.Logger
+
+	lastLogged string // the last error
+}
+
+// Prepare gives the files the ledger's revocations. Call it before the ledger runs, because the
+// ledger may then change to a log that lacks them.
+func (c *Carrier) Prepare(ctx context.Context) {
+	c.report(ctx, c.keep(c.Keys(), c.logged(ctx)))
+}
+
+// Run calls [Carrier.Carry] until ctx ends.
+func (c *Carrier) Run(ctx context.Context) error {
+	for {
+		c.report(ctx, c.Carry(ctx))
+		if err := retry.Sleep(ctx, pause); err != nil {
+			return err
+		}
+	}
+}
+
+// Carry compares the files with the log once, and gives each what it lacks.
+func (c *Carrier) Carry(ctx context.Context) error {
+	keys := c.Keys()
+	logged := c.logged(ctx)
+	errs := []error{c.keep(keys, logged)}
+	if c.Ledger.Ready(ctx) != nil {
+		// A halted ledger may show a log that a restore has ended, while other signers follow the next log.
+		logged = nil
+	}
+	for _, r := range FindUnlogged(keys, c.State, logged) {
+		if err := c.Send(ctx, r.Revocation); err != nil {
+			errs = append(errs, fmt.Errorf("sending the revocation of certificate %s to a coordinator: %w; %s", r.Fingerprint, err, UnloggedAdvice))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// logged returns the revocations in the log, or none while the ledger is busy. The carrier then
+// sends all that the files have, and coordinators ignore those that they know.
+func (c *Carrier) logged(ctx context.Context) []translog.RevocationFact {
+	ctx, cancel := context.WithTimeout(ctx, ledgerTimeout)
+	defer cancel()
+	logged, _ := c.Ledger.Revocations(ctx)
+	return logged
+}
+
+// keep stores those of the log's revocations that are about the signer's certificates.
+func (c *Carrier) keep(keys []signingkey.Key, logged []translog.RevocationFact) error {
+	var signatures openpgp.Revocations
+	for _, r := range logged {
+		signatures = append(signatures, r.Signature)
+	}
+	return signingkey.KeepRevocations(keys, c.State, signatures)
+}
+
+// report logs an error once.
+func (c *Carrier) report(ctx context.Context, err error) {
+	if err == nil {
+		c.lastLogged = ""
+		return
+	}
+	if err.Error() != c.lastLogged && ctx.Err() == nil {
+		c.Log.WarnContext(ctx, "exchanging revocations with the log failed, retrying", slog.Any("reason", err))
+		c.lastLogged = err.Error()
+	}
+}
+
+// Unlogged is a revocation that the signer's files have and the log lacks.
+type Unlogged struct {
+	bus.Revocation
+
+	Fingerprint string // of the certificate
+}
+
+// UnloggedAdvice tells an operator what to do about an [Unlogged] revocation.
+const UnloggedAdvice = "the signer sends it until a coordinator of this version has logged it; " +
+	"meanwhile, replace the certificate's file on each other signer with the revoked certificate, or stop those signers"
+
+// FindUnlogged returns the revocations that a signer's files have, and that are not among those logged.
+func FindUnlogged(keys []signingkey.Key, state signingkey.State, logged []translog.RevocationFact) []Unlogged {
+	signatures := signingkey.Revocations(keys, state)
+	if len(signatures) == 0 {
+		return nil
+	}
+	var unlogged []Unlogged
+	for _, c := range signingkey.Certificates(keys, state) {
+		for _, signature := range signatures {
+			isSame := func(r translog.RevocationFact) bool {
+				return r.Certificate == c.Fingerprint() && bytes.Equal(r.Signature, signature)
+			}
+			if slices.ContainsFunc(logged, isSame) {
+				continue
+			}
+			if _, err := c.Certificate().RevokedKey(signature); err != nil {
+				continue // The signature is about another key.
+			}
+			unlogged = append(unlogged, Unlogged{bus.Revocation{Certificate: c.Certificate().Binary(), Signature: signature}, c.Fingerprint()})
+		}
+	}
+	return unlogged
+}
