@@ -12,9 +12,9 @@ import (
 
 // RevocationStore is what a [Store] also implements to log the revocations of OpenPGP keys.
 type RevocationStore interface {
-	// LogRevocation stores a verified revocation of the certificate with a fingerprint, and its
+	// LogRevocation stores a verified revocation with its certificate and its
 	// log entry. It returns ErrExists if the log has that signature for that certificate already.
-	LogRevocation(ctx context.Context, certificate string, signature []byte, entry Entry) error
+	LogRevocation(ctx context.Context, certificate *openpgp.Certificate, signature []byte, entry Entry) error
 }
 
 // LogRevocation implements [bus.RevocationAPI].
@@ -44,7 +44,7 @@ func (c *Coordinator) logRevocation(ctx context.Context, r bus.Revocation) error
 	if err != nil {
 		return err
 	}
-	err = store.LogRevocation(ctx, certificate.Fingerprint(), r.Signature, logged)
+	err = store.LogRevocation(ctx, certificate, r.Signature, logged)
 	if errors.Is(err, ErrExists) {
 		return nil
 	}

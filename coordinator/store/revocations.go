@@ -6,6 +6,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/coordinator"
 )
 
@@ -27,10 +28,11 @@ func (r *Reader) Revocations(ctx context.Context) ([][]byte, error) {
 	return all, wrap("reading revocations", err)
 }
 
-// LogRevocation stores a verified revocation of the certificate with a fingerprint, and its log
-// entry. It returns [coordinator.ErrExists] if the log has that signature for that certificate already.
-func (w *Writer) LogRevocation(ctx context.Context, certificate string, signature []byte, entry coordinator.Entry) error {
-	return w.tx(ctx, "logging the revocation of certificate "+certificate, func(tx pgx.Tx) error {
+// LogRevocation stores a verified revocation with its certificate and its log entry.
+// It returns [coordinator.ErrExists] if the log has that signature for that certificate already.
+func (w *Writer) LogRevocation(ctx context.Context, certificate *openpgp.Certificate, signature []byte, entry coordinator.Entry) error {
+	fingerprint := certificate.Fingerprint()
+	return w.tx(ctx, "logging the revocation of certificate "+fingerprint, func(tx pgx.Tx) error {
 		// Several signers and coordinators may bring the same revocation at the same time.
 		if _, err := tx.Exec(ctx, `SELECT pg_advisory_xact_lock(hashtextextended('revocations', 0))`); err != nil {
 			return err
@@ -38,11 +40,18 @@ func (w *Writer) LogRevocation(ctx context.Context, certificate string, signatur
 		var logged bool
 		if err := tx.QueryRow(ctx, `
 			SELECT EXISTS (SELECT FROM logged_revocations WHERE certificate = $1 AND revocation = sha256($2))`,
-			certificate, signature).Scan(&logged); err != nil {
+			fingerprint, signature).Scan(&logged); err != nil {
 			return err
 		}
 		if logged {
 			return coordinator.ErrExists
+		}
+		// The dashboard serves a revocation only with its certificate, which a restored database may
+		// lack, and which no signer offers once it is revoked.
+		if _, err := tx.Exec(ctx, `
+			INSERT INTO certificates (fingerprint, certificate) VALUES ($1, $2) ON CONFLICT DO NOTHING`,
+			fingerprint, certificate.Binary()); err != nil {
+			return err
 		}
 		leaf, err := appendEntry(ctx, tx, entry, attest.Digest{})
 		if err != nil {
@@ -53,7 +62,7 @@ func (w *Writer) LogRevocation(ctx context.Context, certificate string, signatur
 		}
 		if _, err := tx.Exec(ctx, `
 			INSERT INTO logged_revocations (certificate, revocation, leaf) VALUES ($1, sha256($2), $3)`,
-			certificate, signature, leaf); err != nil {
+			fingerprint, signature, leaf); err != nil {
 			return err
 		}
 		return notify(ctx, tx, coordinator.TopicOutbox)

@@ -192,10 +192,11 @@ func (k *keys) readOverwritten(dir string) {
 	}
 }
 
-// readCarried notes the revocations that a restore has found, which the installation's certificates may lack.
+// readCarried takes the revoked certificates that a restore has found.
 func (k *keys) readCarried(installation string) error {
 	carried, err := revoked.ReadCarried(installation)
 	for _, r := range carried {
+		_ = k.take(r.Certificate.Binary(), k.fromFile) // A certificate that no policy names is not exported.
 		k.found = append(k.found, r.Signature)
 	}
 	return err
