@@ -131,17 +131,17 @@ func (f *Follower) CheckTag(a attest.SigningApproval, now attest.Time) error {
 	return waiting
 }
 
-// approvedDecision reads a decision about an approved file or tag.
-func (r *reader) approvedDecision() error {
+// readApprovedDecision reads a decision about an approved file or tag.
+func (r *reader) readApprovedDecision() error {
 	d, err := attest.ParseApprovedDecision(r.entry.Envelope.Payload)
 	if err != nil {
 		return problemf("%w", err)
 	}
-	version, err := r.under("decision by approval", d.Policy, d.PolicySerial)
+	version, err := r.namedPolicy("decision by approval", d.Policy, d.PolicySerial)
 	if err != nil {
 		return err
 	}
-	if err := r.by(KindApprovedDecision, d.Signer, (*policy.Policy).SignerKey, &version.Policy); err != nil {
+	if err := r.authenticate(KindApprovedDecision, d.Signer, (*policy.Policy).SignerKey, &version.Policy); err != nil {
 		return err
 	}
 	r.fact.Approved = &ApprovedFact{r.entry.Envelope.Payload}
@@ -152,7 +152,7 @@ func (r *reader) approvedDecision() error {
 	if _, err := policy.FollowsApproval(version, d); err != nil {
 		return problemf("policy %d does not allow the decision about %s: %w", version.Serial, a.Subject(), err)
 	}
-	if r.fact.Late = r.f.policies.ended(version, d.Decided); r.fact.Late != "" {
+	if r.fact.Late = r.f.policies.whyLate(version, d.Decided); r.fact.Late != "" {
 		return nil
 	}
 	if err := r.f.CheckTag(a, d.Decided); err != nil {
@@ -161,14 +161,14 @@ func (r *reader) approvedDecision() error {
 	return nil
 }
 
-// approvedSigned reads that the signature of a decision by approval was made. A device that
+// readApprovedSigned reads that the signature of a decision by approval was made. A device that
 // signed in secret could hide behind any statement that this refuses.
-func (r *reader) approvedSigned() error {
+func (r *reader) readApprovedSigned() error {
 	s, err := attest.ParseApprovedSigned(r.entry.Envelope.Payload)
 	if err != nil {
 		return problemf("%w", err)
 	}
-	if err := r.by(KindApprovedSigned, s.Signer, (*policy.Policy).SignerKey, r.anyPolicy()...); err != nil {
+	if err := r.authenticate(KindApprovedSigned, s.Signer, (*policy.Policy).SignerKey, r.policiesSoFar()...); err != nil {
 		return err
 	}
 	r.fact.Approved = &ApprovedFact{r.entry.Envelope.Payload}

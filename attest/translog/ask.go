@@ -97,9 +97,9 @@ func (f *Follower) CheckName(suite, source, name string, sha256 attest.Digest) e
 	return fmt.Errorf("file name %s %w (log entry %d); publish it under another name or version", name, why, x.releases[o.release].decided)
 }
 
-// counts reports whether the decision about a release still does. It came too late if its
+// decisionCounts reports whether the decision about a release still does. It came too late if its
 // policy had ended, or if the release was opened again, unless the log says that it was signed.
-func (x *index) counts(r *entryRelease) bool { return !r.late && !x.isReopened(r) || r.signed }
+func (x *index) decisionCounts(r *entryRelease) bool { return !r.late && !x.isReopened(r) || r.signed }
 
 func (x *index) isReopened(r *entryRelease) bool {
 	return x.reopened[r.request].after(turn{x.versions[r.version].Serial, int(r.attempt)})
@@ -120,9 +120,9 @@ func (f *Follower) FirstDecision(sha512 attest.Digest512, certificate string) (D
 // cannot have signed on an earlier decision.
 func (f *Follower) FirstDecisionSince(sha512 attest.Digest512, certificate string, from attest.Time) (Decided, bool) {
 	x := &f.index
-	for _, i := range x.deciding(sha512) {
+	for _, i := range x.releasesWithBytes(sha512) {
 		r := &x.releases[i]
-		if !x.counts(r) || r.at < from {
+		if !x.decisionCounts(r) || r.at < from {
 			continue
 		}
 		suite, err := x.versions[r.version].Suite(x.words[r.suite])
@@ -143,12 +143,12 @@ func (f *Follower) Deciding(suite, name string) (releases []Release, signed bool
 	}
 	deciding := []uint32{o.release}
 	if sha512, shared := x.shared[x.files[o.file]]; shared {
-		deciding = x.deciding(sha512)
+		deciding = x.releasesWithBytes(sha512)
 	}
 	for _, i := range deciding {
 		r := &x.releases[i]
 		signed = signed || r.signed
-		if x.counts(r) && x.words[r.suite] == suite {
+		if x.decisionCounts(r) && x.words[r.suite] == suite {
 			release, _ := f.Release(r.id)
 			releases = append(releases, release)
 		}
@@ -162,5 +162,5 @@ func (f *Follower) DecidedIn(release attest.Digest) []attest.Digest {
 	if !known {
 		return nil
 	}
-	return slices.Clone(f.index.decidedIn(&f.index.releases[i]))
+	return slices.Clone(f.index.filesOfRelease(&f.index.releases[i]))
 }

@@ -48,8 +48,8 @@ func (e *exemption) lacksAdmins(newest *policy.Version) bool {
 	return e.record.Admins != nil && left < e.policy.Admins.Threshold
 }
 
-// exempted learns of an approval, which may exempt files.
-func (x *index) exempted(e exemption) {
+// learnExemption learns of an approval, which may exempt files.
+func (x *index) learnExemption(e exemption) {
 	if len(e.record.Exempts) > 0 {
 		x.exemptions = append(x.exemptions, e)
 		x.applyExemption(e.record)

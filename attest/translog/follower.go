@@ -21,8 +21,8 @@ import (
 // is pinned.
 // Several goroutines may ask a follower at the same time, but not while it reads.
 type Follower struct {
-	policies policies
-	known    func(leaf attest.Digest) bool
+	policies  policies
+	isTrusted func(leaf attest.Digest) bool
 
 	edge      Range
 	confirmed Checkpoint
@@ -43,7 +43,7 @@ func NewFollower(chain *policy.Chain) *Follower {
 
 // Trust makes reading faster for a party that signed entries itself: the follower does not
 // verify the signatures of leaves for whose hash known returns true.
-func (f *Follower) Trust(known func(leaf attest.Digest) bool) { f.known = known }
+func (f *Follower) Trust(known func(leaf attest.Digest) bool) { f.isTrusted = known }
 
 // Size returns the number of entries that were read.
 func (f *Follower) Size() int64 { return f.edge.Size() }

@@ -121,17 +121,17 @@ func (x *index) learn(p *policies, at int64, fact *Fact) error {
 	}
 	switch fact.Kind {
 	case KindOpening:
-		return x.opened(p, at, fact)
+		return x.learnOpening(p, at, fact)
 	case KindDecision:
-		return x.decided(at, fact)
+		return x.learnDecision(at, fact)
 	case KindSignatures:
-		return x.signed(at, fact.Signatures)
+		return x.learnSignatures(at, fact.Signatures)
 	case KindLoss:
 		return x.losses.learn(at, fact.Loss)
 	case KindIndexDecision:
-		return x.decidedIndex(at, fact)
+		return x.learnIndexDecision(at, fact)
 	case KindIndexSigned:
-		return x.signedIndex(fact)
+		return x.learnIndexSigned(fact)
 	case KindApprovedDecision:
 		return x.approvals.learnDecision(at, fact)
 	case KindApprovedSigned:
@@ -145,10 +145,10 @@ func (x *index) learn(p *policies, at int64, fact *Fact) error {
 	if fact.Record == nil || len(fact.Record.Bodies) == 0 {
 		return errFact
 	}
-	return x.recorded(p, at, fact.Kind, fact.Record)
+	return x.learnRecord(p, at, fact.Kind, fact.Record)
 }
 
-func (x *index) signed(at int64, s *SignaturesFact) error {
+func (x *index) learnSignatures(at int64, s *SignaturesFact) error {
 	if s == nil {
 		return errFact
 	}
@@ -157,17 +157,17 @@ func (x *index) signed(at int64, s *SignaturesFact) error {
 		return errFact
 	}
 	x.releases[i].signed = true
-	x.signatures[signedKey{i, x.word(s.Certificate)}] = at
+	x.signatures[signedKey{i, x.intern(s.Certificate)}] = at
 	return nil
 }
 
-func (x *index) recorded(p *policies, at int64, kind Kind, record *RecordFact) error {
+func (x *index) learnRecord(p *policies, at int64, kind Kind, record *RecordFact) error {
 	if kind == KindApproval {
-		x.exempted(exemption{record, at, p.inForce()})
-		return x.lift(record.Lifts)
+		x.learnExemption(exemption{record, at, p.inForce()})
+		return x.learnLifts(record.Lifts)
 	}
 	if kind == KindWithdrawal && !record.File.IsZero() {
-		x.withdrawFile(at, record)
+		x.learnFileWithdrawal(at, record)
 		return nil
 	}
 	if kind == KindPolicy {
@@ -187,7 +187,7 @@ func (x *index) recorded(p *policies, at int64, kind Kind, record *RecordFact) e
 	}
 	switch r := &x.releases[i]; kind {
 	case KindWithdrawal:
-		x.withdraw(at, r, record)
+		x.learnWithdrawal(at, r, record)
 	case KindEquivocation:
 		x.equivocators[r.id] = append(x.equivocators[r.id], record.By)
 	case KindComplaint:
@@ -198,7 +198,7 @@ func (x *index) recorded(p *policies, at int64, kind Kind, record *RecordFact) e
 	return nil
 }
 
-func (x *index) opened(p *policies, at int64, fact *Fact) error {
+func (x *index) learnOpening(p *policies, at int64, fact *Fact) error {
 	o := fact.Opening
 	if o == nil || len(x.releases) > maxReleases {
 		return errFact
@@ -226,16 +226,16 @@ func (x *index) opened(p *policies, at int64, fact *Fact) error {
 	x.byID[fact.Statement], x.attempts[o.Request] = i, i
 	x.releases = append(x.releases, entryRelease{
 		id: fact.Statement, request: o.Request, opened: at, decided: -1, version: uint32(v), before: before,
-		publisher: x.word(o.Publisher), suite: x.word(o.Suite), source: x.word(o.Source), sourceVersion: x.word(o.Version), attempt: int32(o.Attempt),
-		tag: x.word(o.Tag), commit: x.word(o.Commit),
+		publisher: x.intern(o.Publisher), suite: x.intern(o.Suite), source: x.intern(o.Source), sourceVersion: x.intern(o.Version), attempt: int32(o.Attempt),
+		tag: x.intern(o.Tag), commit: x.intern(o.Commit),
 	})
 	return nil
 }
 
-// explained reports why a statement of signatures explains nothing: its release
+// checkNewSignatures reports why a statement of signatures explains nothing: its release
 // has one by the certificate already, or it names more than were decided about. A
 // device that signed in secret could hide behind either.
-func (x *index) explained(m attest.SignaturesMade) error {
+func (x *index) checkNewSignatures(m attest.SignaturesMade) error {
 	i := x.byID[m.Release]
 	if word, known := x.wordOf[m.Certificate]; known {
 		if at, twice := x.signatures[signedKey{i, word}]; twice {
@@ -259,7 +259,7 @@ func (f *Follower) HasSignatures(release attest.Digest, certificate string) bool
 // maxReleases is what the index can number.
 const maxReleases = 1<<32 - 2
 
-func (x *index) word(s string) uint32 {
+func (x *index) intern(s string) uint32 {
 	i, known := x.wordOf[s]
 	if !known {
 		i = uint32(len(x.words))
@@ -268,7 +268,7 @@ func (x *index) word(s string) uint32 {
 	return i
 }
 
-func (x *index) decided(at int64, fact *Fact) error {
+func (x *index) learnDecision(at int64, fact *Fact) error {
 	d := fact.Decision
 	if d == nil {
 		return errFact
@@ -281,8 +281,8 @@ func (x *index) decided(at int64, fact *Fact) error {
 	r.decision = fact.Statement
 	r.decided = at
 	r.at = d.Decided
-	r.signer = x.word(d.Signer)
-	r.ground = x.word(string(d.Ground))
+	r.signer = x.intern(d.Signer)
+	r.ground = x.intern(string(d.Ground))
 	r.artifacts, r.files = uint16(len(d.Artifacts)), uint32(len(x.files))
 	r.late = fact.Late != ""
 	suite := x.words[r.suite]
@@ -292,12 +292,12 @@ func (x *index) decided(at int64, fact *Fact) error {
 	for _, a := range d.Artifacts {
 		x.files = append(x.files, a.SHA256)
 		x.sha512s = append(x.sha512s, keyOfBytes(a.SHA512))
-		x.decidedSpelling(i, a.Name)
+		x.learnSpelling(i, a.Name)
 		// A decision that was seen too late gives way to that of the next attempt.
-		if o, taken := x.names[suite][a.Name]; !taken || !x.counts(&x.releases[o.release]) {
+		if o, taken := x.names[suite][a.Name]; !taken || !x.decisionCounts(&x.releases[o.release]) {
 			x.names[suite][a.Name] = owner{uint32(len(x.files) - 1), r.source, i}
 		}
-		x.decidedPackage(r, a)
+		x.learnPackage(r, a)
 		key := keyOfBytes(a.SHA512)
 		if _, before := x.first[key]; before {
 			x.more[key], x.shared[a.SHA256] = append(x.more[key], i), a.SHA512

@@ -49,14 +49,14 @@ func lostKeyOf(n attest.LostName) lostKey {
 	return lostKey{suite: n.Suite, name: n.Name}
 }
 
-// loss reads what a restore has lost. Only a coordinator of the policy in force may say so, so that
+// readLoss reads what a restore has lost. Only a coordinator of the policy in force may say so, so that
 // the admins can silence one by removing it.
-func (r *reader) loss() error {
+func (r *reader) readLoss() error {
 	l, err := attest.ParseLoss(r.entry.Envelope.Payload)
 	if err != nil {
 		return problemf("%w", err)
 	}
-	if err := r.by(KindLoss, l.Coordinator, (*policy.Policy).CoordinatorKey, &r.f.InForce().Policy); err != nil {
+	if err := r.authenticate(KindLoss, l.Coordinator, (*policy.Policy).CoordinatorKey, &r.f.InForce().Policy); err != nil {
 		return err
 	}
 	r.fact.Loss = &l.Lost
@@ -141,7 +141,7 @@ func (x *index) hasWithdrawal(w attest.LostWithdrawal) bool {
 	if !slices.ContainsFunc(x.withdrawals[w.Request], same) {
 		return false
 	}
-	decided := x.decidedAt(w.Request)
+	decided := x.filesOfRequest(w.Request)
 	return !slices.ContainsFunc(w.Files, func(file attest.Digest) bool { return !slices.Contains(decided, file) })
 }
 
@@ -210,7 +210,7 @@ func (x *index) decidedIfOpened(request attest.Digest) []attest.Digest {
 	if _, opened := x.attempts[request]; !opened {
 		return nil
 	}
-	return x.decidedAt(request)
+	return x.filesOfRequest(request)
 }
 
 func (x *losses) coversFiles(w *lostWithdrawal) bool {

@@ -61,28 +61,28 @@ func (p *policies) find(digest attest.Digest) (version, next *policy.Version) {
 	return nil, nil
 }
 
-// follows reports why the policy in the entry at an index does not come into force.
-func (p *policies) follows(at int64, e *attest.Envelope) error {
+// checkSuccessor reports why the policy in the entry at an index does not come into force.
+func (p *policies) checkSuccessor(at int64, e *attest.Envelope) error {
 	if first, twice := p.entries[e.Digest()]; twice {
 		return fmt.Errorf("policy %s is in the log already, at entry %d", e.Digest().Short(), first)
 	}
 	err := policy.ChainOf(p.soFar()...).Check(e)
-	if v, trusted := p.known.ByDigest(e.Digest()); trusted && (at == 0 || p.imposed(v)) {
+	if v, trusted := p.known.ByDigest(e.Digest()); trusted && (at == 0 || p.isImposed(v)) {
 		_, err = policy.Pin(e)
 	}
 	return err
 }
 
-// imposed reports whether a trusted policy is the next one although the admins in force did not
+// isImposed reports whether a trusted policy is the next one although the admins in force did not
 // sign it. After their keys were lost, pinning it is the only way to continue.
-func (p *policies) imposed(v *policy.Version) bool {
+func (p *policies) isImposed(v *policy.Version) bool {
 	inForce := p.inForce()
 	return v.Previous == inForce.Digest && errors.Is(policy.ChainOf(inForce).Check(v.Envelope), policy.ErrNotSigned)
 }
 
-// begins reports why nothing can be read of a log whose first policy does not follow from the
+// explainFirstPolicy reports why nothing can be read of a log whose first policy does not follow from the
 // known ones. It returns nil if e is no signed policy at all.
-func (p *policies) begins(e *attest.Envelope) error {
+func (p *policies) explainFirstPolicy(e *attest.Envelope) error {
 	chain, err := policy.Pin(e)
 	if err != nil {
 		return nil //nolint:nilerr // the entry is invalid, like any other
@@ -96,8 +96,8 @@ func (p *policies) begins(e *attest.Envelope) error {
 		policy.ErrOtherChain, first.Serial, first.Digest.Short(), oldest.Serial, oldest.Digest.Short())
 }
 
-// fits reports that a policy which comes into force contradicts the pinned one.
-func (p *policies) fits(e *attest.Envelope) error {
+// checkAgreesWithPin reports that a policy which comes into force contradicts the pinned one.
+func (p *policies) checkAgreesWithPin(e *attest.Envelope) error {
 	trial := policy.ChainOf(p.known.Since(0)...)
 	newest := trial.Newest()
 	v, err := trial.Adopt(e)
@@ -128,8 +128,8 @@ func (p *policies) learn(at int64, e *attest.Envelope) (changed bool, err error)
 	return changed, nil
 }
 
-// ended says why a decision that is logged now under a policy is too late, "" if it is not.
-func (p *policies) ended(version *policy.Version, decided attest.Time) string {
+// whyLate says why a decision that is logged now under a policy is too late, "" if it is not.
+func (p *policies) whyLate(version *policy.Version, decided attest.Time) string {
 	if _, next := p.find(version.Digest); next != nil {
 		return fmt.Sprintf("policy %d had ended with policy %d at log entry %d", version.Serial, next.Serial, p.entries[next.Digest])
 	}

@@ -66,17 +66,17 @@ func (f *Follower) read(e *Entry, fact *Fact) error {
 	}
 	r := reader{f: f, entry: e, fact: fact, spki: spki}
 	parse := map[string]func() error{
-		attest.OpeningType:        r.opening,
-		attest.DecisionType:       r.decision,
-		attest.SignaturesMadeType: r.signatures,
-		attest.RecordType:         r.record,
-		attest.RevocationType:     r.revocation,
-		attest.LossType:           r.loss,
-		attest.IndexDecisionType:  r.indexDecision,
-		attest.IndexSignedType:    r.indexSigned,
+		attest.OpeningType:        r.readOpening,
+		attest.DecisionType:       r.readDecision,
+		attest.SignaturesMadeType: r.readSignatures,
+		attest.RecordType:         r.readRecord,
+		attest.RevocationType:     r.readRevocation,
+		attest.LossType:           r.readLoss,
+		attest.IndexDecisionType:  r.readIndexDecision,
+		attest.IndexSignedType:    r.readIndexSigned,
 
-		attest.ApprovedDecisionType: r.approvedDecision,
-		attest.ApprovedSignedType:   r.approvedSigned,
+		attest.ApprovedDecisionType: r.readApprovedDecision,
+		attest.ApprovedSignedType:   r.readApprovedSigned,
 	}[attest.PredicateType(e.Envelope.Payload)]
 	if parse == nil || e.Envelope.PayloadType != attest.StatementType {
 		return problemf("statement of a type that does not belong in the log")
@@ -92,9 +92,9 @@ type reader struct {
 	spki  []byte // the key in the leaf
 }
 
-// by checks that the statement is signed with the key of the leaf, and that
+// authenticate checks that the statement is signed with the key of the leaf, and that
 // one of the policies gives that key to its author.
-func (r *reader) by(kind Kind, author string, key func(*policy.Policy, string) (attest.VerifierKey, error), policies ...*policy.Policy) error {
+func (r *reader) authenticate(kind Kind, author string, key func(*policy.Policy, string) (attest.VerifierKey, error), policies ...*policy.Policy) error {
 	i := slices.IndexFunc(policies, func(p *policy.Policy) bool {
 		k, err := key(p, author)
 		return err == nil && bytes.Equal(k.SPKI(), r.spki)
@@ -106,7 +106,7 @@ func (r *reader) by(kind Kind, author string, key func(*policy.Policy, string) (
 	if err != nil {
 		return problemf("%s: %w", kind, err)
 	}
-	if r.f.known == nil || !r.f.known(r.fact.Leaf) {
+	if r.f.isTrusted == nil || !r.f.isTrusted(r.fact.Leaf) {
 		if err := r.entry.Envelope.Verify(k); err != nil {
 			return problemf("%s of %q: %w", kind, author, err)
 		}
@@ -115,8 +115,8 @@ func (r *reader) by(kind Kind, author string, key func(*policy.Policy, string) (
 	return nil
 }
 
-// under returns the policy that a statement names.
-func (r *reader) under(what string, digest attest.Digest, serial uint64) (*policy.Version, error) {
+// namedPolicy returns the policy that a statement names.
+func (r *reader) namedPolicy(what string, digest attest.Digest, serial uint64) (*policy.Version, error) {
 	p := &r.f.policies
 	version, _ := p.find(digest)
 	if oldest := p.known.Oldest(); version == nil && len(p.logged) == 0 && serial < oldest.Serial && !oldest.Previous.IsZero() {
@@ -128,16 +128,16 @@ func (r *reader) under(what string, digest attest.Digest, serial uint64) (*polic
 	return version, nil
 }
 
-func (r *reader) opening() error {
+func (r *reader) readOpening() error {
 	o, err := attest.ParseOpening(r.entry.Envelope.Payload)
 	if err != nil {
 		return problemf("%w", err)
 	}
-	version, err := r.under("opening", o.Policy, o.PolicySerial)
+	version, err := r.namedPolicy("opening", o.Policy, o.PolicySerial)
 	if err != nil {
 		return err
 	}
-	if err := r.by(KindOpening, o.Coordinator, (*policy.Policy).CoordinatorKey, &version.Policy); err != nil {
+	if err := r.authenticate(KindOpening, o.Coordinator, (*policy.Policy).CoordinatorKey, &version.Policy); err != nil {
 		return err
 	}
 	// The digest in the opening fixes what the request says. Who signed it is for
@@ -165,7 +165,7 @@ func (r *reader) opening() error {
 	return nil
 }
 
-func (r *reader) decision() error {
+func (r *reader) readDecision() error {
 	d, err := attest.ParseDecision(r.entry.Envelope.Payload)
 	if err != nil {
 		return problemf("%w", err)
@@ -174,7 +174,7 @@ func (r *reader) decision() error {
 	if !known {
 		return problemf("decision about release %s, whose opening is not in the log before it", d.Release.Short())
 	}
-	if err := r.by(KindDecision, d.Signer, (*policy.Policy).SignerKey, &release.Policy.Policy); err != nil {
+	if err := r.authenticate(KindDecision, d.Signer, (*policy.Policy).SignerKey, &release.Policy.Policy); err != nil {
 		return err
 	}
 	fact := &DecisionFact{Release: d.Release, Signer: d.Signer, Decided: d.Decided, Ground: d.Ground, Set: d.Set}
@@ -193,40 +193,40 @@ func (r *reader) decision() error {
 			return problemf("%w", err)
 		}
 	}
-	return r.timely(d, release)
+	return r.judgeLateness(d, release)
 }
 
-// timely judges a decision by the end of its policy. Released coordinators could store one
+// judgeLateness judges a decision by the end of its policy. Released coordinators could store one
 // that the signer made just before it learned of the next policy. No other late decision was
 // ever signed, so no other needs to be kept.
-func (r *reader) timely(d attest.Decision, release Release) error {
+func (r *reader) judgeLateness(d attest.Decision, release Release) error {
 	p := &r.f.policies
-	late := p.ended(release.Policy, d.Decided)
+	late := p.whyLate(release.Policy, d.Decided)
 	if late == "" {
 		return nil
 	}
 	_, next := p.find(release.Policy.Digest)
-	if next == nil || p.entries[next.Digest] < release.Index || !r.signerInForce(d.Signer) {
+	if next == nil || p.entries[next.Digest] < release.Index || !r.isSignerInForce(d.Signer) {
 		return problemf("decision about release %s: %s", d.Release.Short(), late)
 	}
 	r.fact.Late = late
 	return nil
 }
 
-// signerInForce reports whether the policy in force gives the leaf's key to a signer.
-func (r *reader) signerInForce(name string) bool {
+// isSignerInForce reports whether the policy in force gives the leaf's key to a signer.
+func (r *reader) isSignerInForce(name string) bool {
 	k, err := r.f.InForce().SignerKey(name)
 	return err == nil && bytes.Equal(k.SPKI(), r.spki)
 }
 
-func (r *reader) signatures() error {
+func (r *reader) readSignatures() error {
 	m, err := attest.ParseSignaturesMade(r.entry.Envelope.Payload)
 	if err != nil {
 		return problemf("%w", err)
 	}
 	// The key that decided may have been followed by another one, and the device
 	// signs for the newer.
-	if err := r.by(KindSignatures, m.Signer, (*policy.Policy).SignerKey, r.anyPolicy()...); err != nil {
+	if err := r.authenticate(KindSignatures, m.Signer, (*policy.Policy).SignerKey, r.policiesSoFar()...); err != nil {
 		return err
 	}
 	r.fact.Signatures = &SignaturesFact{Release: m.Release, Decision: m.Decision, Certificate: m.Certificate, Count: len(m.Signatures)}
@@ -234,14 +234,14 @@ func (r *reader) signatures() error {
 	if !known || release.Decision == nil || release.Decision.Statement != m.Decision || release.Decision.Index != m.LogIndex {
 		return problemf("signatures on a decision about release %s that is not at log entry %d", m.Release.Short(), m.LogIndex)
 	}
-	if err := r.f.index.explained(m); err != nil {
+	if err := r.f.index.checkNewSignatures(m); err != nil {
 		return problemf("%w", err)
 	}
 	return nil
 }
 
-// anyPolicy returns all policies so far, the newest first.
-func (r *reader) anyPolicy() []*policy.Policy {
+// policiesSoFar returns all policies so far, the newest first.
+func (r *reader) policiesSoFar() []*policy.Policy {
 	var all []*policy.Policy
 	for _, v := range r.f.policies.soFar() {
 		all = append(all, &v.Policy)

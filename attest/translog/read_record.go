@@ -10,9 +10,9 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// record reads a record. Which signatures its envelopes carry is fixed by it,
+// readRecord reads a record. Which signatures its envelopes carry is fixed by it,
 // so every reader comes to the same verdict on them.
-func (r *reader) record() error {
+func (r *reader) readRecord() error {
 	record, err := attest.ParseRecord(r.entry.Envelope.Payload)
 	if err != nil {
 		return problemf("%w", err)
@@ -23,15 +23,15 @@ func (r *reader) record() error {
 			bodies[i] = r.entry.Bodies[at]
 		}
 	}
-	policies := r.anyPolicy()
+	policies := r.policiesSoFar()
 	var follows error // of a policy
 	if record.Kind == attest.RecordPolicy && bodies[0] != nil {
-		follows = r.f.policies.follows(r.entry.Index, bodies[0])
+		follows = r.f.policies.checkSuccessor(r.entry.Index, bodies[0])
 		if errors.Is(follows, policy.ErrUnreadable) {
 			return follows // whoever can read it knows another log from here on
 		}
 		if follows != nil && r.entry.Index == 0 {
-			if err := r.f.policies.begins(bodies[0]); err != nil {
+			if err := r.f.policies.explainFirstPolicy(bodies[0]); err != nil {
 				return err
 			}
 		}
@@ -40,7 +40,7 @@ func (r *reader) record() error {
 			policies = append(policies, &p)
 		}
 	}
-	if err := r.by(Kind(record.Kind), record.Coordinator, (*policy.Policy).CoordinatorKey, policies...); err != nil {
+	if err := r.authenticate(Kind(record.Kind), record.Coordinator, (*policy.Policy).CoordinatorKey, policies...); err != nil {
 		// Whoever keeps back the policy that brings the key must not have us pass
 		// over it: others who get it would not.
 		if record.Kind == attest.RecordPolicy && bodies[0] == nil {
@@ -56,20 +56,20 @@ func (r *reader) record() error {
 	r.fact.Record = &RecordFact{Bodies: record.Bodies}
 	switch record.Kind {
 	case attest.RecordPolicy:
-		return r.policy(bodies, follows)
+		return r.readPolicy(bodies, follows)
 	case attest.RecordWithdrawal:
-		return r.withdrawal(bodies)
+		return r.readWithdrawal(bodies)
 	case attest.RecordEquivocation:
-		return r.equivocation(bodies)
+		return r.readEquivocation(bodies)
 	case attest.RecordComplaint:
-		return r.complaint(bodies[0])
+		return r.readComplaint(bodies[0])
 	case attest.RecordApproval:
-		return r.approval(bodies[0])
+		return r.readApproval(bodies[0])
 	}
 	return problemf("record of a kind that this follower does not know: %s", record.Kind)
 }
 
-func (r *reader) policy(bodies []*attest.Envelope, follows error) error {
+func (r *reader) readPolicy(bodies []*attest.Envelope, follows error) error {
 	if len(bodies) != 1 {
 		return problemf("record of %d policies", len(bodies))
 	}
@@ -78,13 +78,13 @@ func (r *reader) policy(bodies []*attest.Envelope, follows error) error {
 		return problemf("%w", follows)
 	}
 	r.fact.Record.Policy = bodies[0]
-	return r.f.policies.fits(bodies[0])
+	return r.f.policies.checkAgreesWithPin(bodies[0])
 }
 
-// withdrawal reads a withdrawal. Its author must be in the policy in force, or in
+// readWithdrawal reads a withdrawal. Its author must be in the policy in force, or in
 // the release's: the one in force when the coordinator took it may have been
 // followed by another one before the withdrawal reached the log.
-func (r *reader) withdrawal(bodies []*attest.Envelope) error {
+func (r *reader) readWithdrawal(bodies []*attest.Envelope) error {
 	if len(bodies) != 1 {
 		return problemf("record of %d withdrawals", len(bodies))
 	}
@@ -94,7 +94,7 @@ func (r *reader) withdrawal(bodies []*attest.Envelope) error {
 	}
 	r.fact.Record.Withdrawal = bodies[0]
 	if !w.File.IsZero() {
-		return r.fileWithdrawal(bodies[0])
+		return r.readFileWithdrawal(bodies[0])
 	}
 	release, known := r.f.Release(w.Release)
 	if !known {
@@ -115,11 +115,11 @@ func (r *reader) withdrawal(bodies []*attest.Envelope) error {
 	return nil
 }
 
-// fileWithdrawal reads the withdrawal of a file. Its author must be an admin in any policy
+// readFileWithdrawal reads the withdrawal of a file. Its author must be an admin in any policy
 // so far: released coordinators could log it after the policy that removed the author.
-func (r *reader) fileWithdrawal(body *attest.Envelope) error {
+func (r *reader) readFileWithdrawal(body *attest.Envelope) error {
 	var first error
-	for _, p := range r.anyPolicy() {
+	for _, p := range r.policiesSoFar() {
 		w, err := attest.OpenWithdrawal(body, p.AuthorKey)
 		if err == nil {
 			r.fact.Record.File = w.File
@@ -132,9 +132,9 @@ func (r *reader) fileWithdrawal(body *attest.Envelope) error {
 	return problemf("%w", first)
 }
 
-// approval reads what the admins approve. Only those of the policy in force can: one
+// readApproval reads what the admins approve. Only those of the policy in force can: one
 // that a policy overtook on its way into the log is signed again.
-func (r *reader) approval(body *attest.Envelope) error {
+func (r *reader) readApproval(body *attest.Envelope) error {
 	admins := r.f.InForce().Admins
 	a, err := attest.OpenApproval(body, admins.Keys, admins.Threshold)
 	if err != nil {
@@ -150,7 +150,7 @@ func (r *reader) approval(body *attest.Envelope) error {
 		return nil
 	}
 	for _, d := range a.Digests {
-		if r.f.index.find(d) == nil && !r.f.index.losses.logged[d] {
+		if r.f.index.findWithdrawal(d) == nil && !r.f.index.losses.logged[d] {
 			return problemf("approval to lift withdrawal %s, which is not in the log before it", d.Short())
 		}
 	}
@@ -158,9 +158,9 @@ func (r *reader) approval(body *attest.Envelope) error {
 	return nil
 }
 
-// complaint reads a complaint, by the same policies. Receipt and statement
+// readComplaint reads a complaint, by the same policies. Receipt and statement
 // beside it are its proof, which is not a follower's to judge.
-func (r *reader) complaint(body *attest.Envelope) error {
+func (r *reader) readComplaint(body *attest.Envelope) error {
 	c, err := attest.ParseComplaint(body.Payload)
 	if err != nil {
 		return problemf("%w", err)
@@ -180,7 +180,7 @@ func (r *reader) complaint(body *attest.Envelope) error {
 	return nil
 }
 
-func (r *reader) equivocation(bodies []*attest.Envelope) error {
+func (r *reader) readEquivocation(bodies []*attest.Envelope) error {
 	claimed, err := attest.ParseRebuild(bodies[0].Payload)
 	if err != nil {
 		return problemf("%w", err)

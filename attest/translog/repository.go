@@ -52,18 +52,18 @@ func (f *Follower) IndexDecision(statement attest.Digest) (s IndexState, ok bool
 	return IndexState{d.at, statement, d.decision, len(d.signers) > 0, d.repeats, d.late}, true
 }
 
-// indexDecision reads a decision about a repository index. Of two that follow on
+// readIndexDecision reads a decision about a repository index. Of two that follow on
 // the same one, the first in the log counts.
-func (r *reader) indexDecision() error {
+func (r *reader) readIndexDecision() error {
 	d, err := attest.ParseIndexDecision(r.entry.Envelope.Payload)
 	if err != nil {
 		return problemf("%w", err)
 	}
-	version, err := r.under("decision about an index", d.Policy, d.PolicySerial)
+	version, err := r.namedPolicy("decision about an index", d.Policy, d.PolicySerial)
 	if err != nil {
 		return err
 	}
-	if err := r.by(KindIndexDecision, d.Signer, (*policy.Policy).SignerKey, &version.Policy); err != nil {
+	if err := r.authenticate(KindIndexDecision, d.Signer, (*policy.Policy).SignerKey, &version.Policy); err != nil {
 		return err
 	}
 	r.fact.Index = &IndexFact{r.entry.Envelope.Payload}
@@ -88,17 +88,17 @@ func (r *reader) indexDecision() error {
 	case there && (d.Decided < newest.Decision.Decided || !d.Date.IsZero() && d.Date <= newest.Decision.Date):
 		return problemf("index %s of %s is older than the one before it, or as old", d.Index, d.Suite)
 	}
-	r.fact.Late = r.f.policies.ended(version, d.Decided)
+	r.fact.Late = r.f.policies.whyLate(version, d.Decided)
 	return nil
 }
 
-// indexSigned reads which signatures were made on a decision about an index.
-func (r *reader) indexSigned() error {
+// readIndexSigned reads which signatures were made on a decision about an index.
+func (r *reader) readIndexSigned() error {
 	s, err := attest.ParseIndexSigned(r.entry.Envelope.Payload)
 	if err != nil {
 		return problemf("%w", err)
 	}
-	if err := r.by(KindIndexSigned, s.Signer, (*policy.Policy).SignerKey, r.anyPolicy()...); err != nil {
+	if err := r.authenticate(KindIndexSigned, s.Signer, (*policy.Policy).SignerKey, r.policiesSoFar()...); err != nil {
 		return err
 	}
 	r.fact.Index = &IndexFact{r.entry.Envelope.Payload}
@@ -106,17 +106,17 @@ func (r *reader) indexSigned() error {
 	switch {
 	case !known || d.at != s.LogIndex:
 		return problemf("signatures on a decision about an index that is not at log entry %d", s.LogIndex)
-	case d.late && !r.signerInForce(s.Signer):
+	case d.late && !r.isSignerInForce(s.Signer):
 		return problemf("signatures on the late decision at log entry %d, by a key that is not in force", d.at)
-	case len(d.signers) > 0 && !r.signsBeside(d, s.Certificate):
+	case len(d.signers) > 0 && !r.isNextCertificate(d, s.Certificate):
 		return problemf("signatures on index %s of %s, decided at entry %d, are in the log already", d.decision.Index, d.decision.Suite, d.at)
 	}
 	return nil
 }
 
-// signsBeside reports whether a certificate is the second one to sign on a decision, and its policy
+// isNextCertificate reports whether a certificate is the second one to sign on a decision, and its policy
 // names both. A device that signed in secret could hide behind any other statement.
-func (r *reader) signsBeside(d *indexed, certificate string) bool {
+func (r *reader) isNextCertificate(d *indexed, certificate string) bool {
 	version, known := r.f.Chain().ByDigest(d.decision.Policy)
 	if !known {
 		return false
@@ -147,7 +147,7 @@ func (f *Fact) IndexSigned() (attest.IndexSigned, error) {
 	return attest.ParseIndexSigned(f.Index.Payload)
 }
 
-func (x *index) decidedIndex(at int64, fact *Fact) error {
+func (x *index) learnIndexDecision(at int64, fact *Fact) error {
 	d, err := fact.IndexDecision()
 	if err != nil {
 		return err
@@ -172,7 +172,7 @@ func (x *index) decidedIndex(at int64, fact *Fact) error {
 	return nil
 }
 
-func (x *index) signedIndex(fact *Fact) error {
+func (x *index) learnIndexSigned(fact *Fact) error {
 	s, err := fact.IndexSigned()
 	if err != nil {
 		return err

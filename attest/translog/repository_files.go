@@ -14,7 +14,7 @@ import (
 func (f *Follower) DecidedFile(suite, name string) (sha256 attest.Digest, ok bool) {
 	x := &f.index
 	o, known := x.names[suite][name]
-	if !known || !x.counts(&x.releases[o.release]) {
+	if !known || !x.decisionCounts(&x.releases[o.release]) {
 		return sha256, false
 	}
 	return x.files[o.file], true
@@ -77,8 +77,8 @@ func (f *Follower) DecidedVersion(file attest.Key) string {
 // that are in the place of a version.
 var usualVersion = regexp.MustCompile(`\A[0-9]([^-]*|.*-[0-9][^-]*)\z`)
 
-// decidedPackage notes the version of an artifact, if it is a package that an index can list.
-func (x *index) decidedPackage(r *entryRelease, a NamedBytes) {
+// learnPackage notes the version of an artifact, if it is a package that an index can list.
+func (x *index) learnPackage(r *entryRelease, a NamedBytes) {
 	name, ok := packaging.ParseFileName(a.Name)
 	if x.words[r.tag] != "" && (!ok || !usualVersion.MatchString(name.Version)) {
 		name.Version = tagpackage.FromTag(name.Kind, x.words[r.sourceVersion])
@@ -90,5 +90,5 @@ func (x *index) decidedPackage(r *entryRelease, a NamedBytes) {
 	if epoch, _, _ := packaging.SplitVersion(x.words[r.sourceVersion]); epoch != "" && name.Kind == packaging.Deb {
 		name.Version = epoch + ":" + name.Version
 	}
-	x.packages[attest.KeyOf(a.SHA256)] = x.word(name.Version)
+	x.packages[attest.KeyOf(a.SHA256)] = x.intern(name.Version)
 }

@@ -19,7 +19,7 @@ func TestTheLogKnowsTheVersionOfATagsPackageUnderAnyName(t *testing.T) {
 		f := &Follower{index: index{wordOf: map[string]uint32{}, packages: map[attest.Key]uint32{}}}
 		x := &f.index
 		file := NamedBytes{Name: name, SHA256: attest.SHA256([]byte(name))}
-		x.decidedPackage(&entryRelease{tag: x.word("v1.2.0-rc1"), sourceVersion: x.word("1.2.0-rc1")}, file)
+		x.learnPackage(&entryRelease{tag: x.intern("v1.2.0-rc1"), sourceVersion: x.intern("1.2.0-rc1")}, file)
 		if got := f.DecidedVersion(attest.KeyOf(file.SHA256)); got != want {
 			t.Errorf("%s: got %q, want %q", name, got, want)
 		}

@@ -19,14 +19,14 @@ type RevocationFact struct {
 	Signature []byte `json:"signature"`
 }
 
-// revocation reads a revocation. No policy has to name its certificate, because a policy that adds
+// readRevocation reads a revocation. No policy has to name its certificate, because a policy that adds
 // the certificate later must not make a revoked key sign.
-func (r *reader) revocation() error {
+func (r *reader) readRevocation() error {
 	statement, err := attest.ParseRevocation(r.entry.Envelope.Payload)
 	if err != nil {
 		return problemf("%w", err)
 	}
-	if err := r.by(KindRevocation, statement.Coordinator, (*policy.Policy).CoordinatorKey, r.anyPolicy()...); err != nil {
+	if err := r.authenticate(KindRevocation, statement.Coordinator, (*policy.Policy).CoordinatorKey, r.policiesSoFar()...); err != nil {
 		return err
 	}
 	certificate, err := openpgp.ParseCertificate(statement.Certificate)

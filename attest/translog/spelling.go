@@ -80,8 +80,8 @@ func (x *index) holdersOf(suite, name string) (holders []*entryRelease) {
 	return holders
 }
 
-// decidedSpelling notes that a release has decided a name. Call it before the name gets its owner.
-func (x *index) decidedSpelling(release uint32, name string) {
+// learnSpelling notes that a release has decided a name. Call it before the name gets its owner.
+func (x *index) learnSpelling(release uint32, name string) {
 	r := &x.releases[release]
 	suite := x.words[r.suite]
 	if o, taken := x.names[suite][name]; taken {

@@ -38,9 +38,9 @@ func (f *Follower) Covered(sha512 attest.Digest512, publisher string) (Withdrawa
 	if len(x.withdrawals) == 0 {
 		return Withdrawal{}, false
 	}
-	for _, i := range x.deciding(sha512) {
+	for _, i := range x.releasesWithBytes(sha512) {
 		for _, w := range x.withdrawals[x.releases[i].request] {
-			if w.covers(publisher) {
+			if w.forbidsFilesOf(publisher) {
 				return w.Withdrawal, true
 			}
 		}
@@ -48,17 +48,17 @@ func (f *Follower) Covered(sha512 attest.Digest512, publisher string) (Withdrawa
 	return Withdrawal{}, false
 }
 
-// covers reports whether the withdrawal forbids files at a publisher's request. Facts
+// forbidsFilesOf reports whether the withdrawal forbids files at a publisher's request. Facts
 // of older programs name no role. They are taken for an admin's.
-func (w withdrawal) covers(publisher string) bool {
-	return w.stands() && (w.Role != attest.RolePublisher || w.By == publisher)
+func (w withdrawal) forbidsFilesOf(publisher string) bool {
+	return w.forbidsFiles() && (w.Role != attest.RolePublisher || w.By == publisher)
 }
 
-// stands reports whether the withdrawal forbids files at anybody's request.
-func (w withdrawal) stands() bool { return !w.onlyRelease && !w.lifted }
+// forbidsFiles reports whether the withdrawal forbids files at anybody's request.
+func (w withdrawal) forbidsFiles() bool { return !w.onlyRelease && !w.lifted }
 
-// deciding returns the releases in which some bytes were decided, in the log's order.
-func (x *index) deciding(sha512 attest.Digest512) []uint32 {
+// releasesWithBytes returns the releases in which some bytes were decided, in the log's order.
+func (x *index) releasesWithBytes(sha512 attest.Digest512) []uint32 {
 	key := keyOfBytes(sha512)
 	first, known := x.first[key]
 	if !known {
@@ -67,17 +67,17 @@ func (x *index) deciding(sha512 attest.Digest512) []uint32 {
 	return append([]uint32{first}, x.more[key]...)
 }
 
-// withdraw learns of the withdrawal of a release.
-func (x *index) withdraw(at int64, r *entryRelease, record *RecordFact) {
-	x.withdrawals[r.request] = withOnce(x.withdrawals[r.request], withdrawal{
+// learnWithdrawal learns of the withdrawal of a release.
+func (x *index) learnWithdrawal(at int64, r *entryRelease, record *RecordFact) {
+	x.withdrawals[r.request] = appendIfNew(x.withdrawals[r.request], withdrawal{
 		Withdrawal: Withdrawal{Index: at, Release: r.id, Role: record.Role, By: record.By},
 		statement:  record.Bodies[0], attempt: r.attempt, serial: x.versions[r.version].Serial, onlyRelease: record.OnlyRelease,
 	})
 }
 
-// withOnce adds a withdrawal to those that are known. One that is logged again changes
+// appendIfNew adds a withdrawal to those that are known. One that is logged again changes
 // nothing: it may have been lifted, and anybody can deliver it.
-func withOnce(known []withdrawal, w withdrawal) []withdrawal {
+func appendIfNew(known []withdrawal, w withdrawal) []withdrawal {
 	if slices.ContainsFunc(known, func(k withdrawal) bool { return k.statement == w.statement }) {
 		return known
 	}
@@ -91,9 +91,9 @@ func (x *index) isWithdrawn(r *entryRelease) bool {
 	})
 }
 
-// find returns a withdrawal by its statement, nil if the log has none. There are
+// findWithdrawal returns a withdrawal by its statement, nil if the log has none. There are
 // few, and only who lifts one asks.
-func (x *index) find(statement attest.Digest) *withdrawal {
+func (x *index) findWithdrawal(statement attest.Digest) *withdrawal {
 	for _, all := range []map[attest.Digest][]withdrawal{x.withdrawals, x.fileWithdrawals} {
 		for _, of := range all {
 			for i := range of {
@@ -106,10 +106,10 @@ func (x *index) find(statement attest.Digest) *withdrawal {
 	return nil
 }
 
-// lift learns that the admins lifted withdrawals.
-func (x *index) lift(statements []attest.Digest) error {
+// learnLifts learns that the admins lifted withdrawals.
+func (x *index) learnLifts(statements []attest.Digest) error {
 	for _, d := range statements {
-		w := x.find(d)
+		w := x.findWithdrawal(d)
 		if w == nil && !x.losses.logged[d] {
 			return errFact
 		}

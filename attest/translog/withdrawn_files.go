@@ -34,9 +34,9 @@ func (f *Follower) WithdrawnFiles(publisher string) map[attest.Digest]Withdrawal
 		}
 	}
 	for request, withdrawals := range x.withdrawals {
-		for _, file := range x.decidedAt(request) {
+		for _, file := range x.filesOfRequest(request) {
 			for _, w := range withdrawals {
-				if w.covers(publisher) || w.stands() && !x.heldElsewhere(file) {
+				if w.forbidsFilesOf(publisher) || w.forbidsFiles() && !x.isHeldElsewhere(file) {
 					note(file, w.Withdrawal)
 				}
 			}
@@ -51,37 +51,37 @@ func (f *Follower) WithdrawnFiles(publisher string) map[attest.Digest]Withdrawal
 	return files
 }
 
-// decidedAt returns the files that were decided in all attempts at a request that is in the log.
-func (x *index) decidedAt(request attest.Digest) (files []attest.Digest) {
+// filesOfRequest returns the files that were decided in all attempts at a request that is in the log.
+func (x *index) filesOfRequest(request attest.Digest) (files []attest.Digest) {
 	for i := x.attempts[request]; ; i = x.releases[i].before {
-		files = append(files, x.decidedIn(&x.releases[i])...)
+		files = append(files, x.filesOfRelease(&x.releases[i])...)
 		if x.releases[i].before == i {
 			return files
 		}
 	}
 }
 
-// decidedIn returns the files that were decided in a release.
-func (x *index) decidedIn(r *entryRelease) []attest.Digest {
+// filesOfRelease returns the files that were decided in a release.
+func (x *index) filesOfRelease(r *entryRelease) []attest.Digest {
 	if r.decided < 0 {
 		return nil
 	}
 	return x.files[r.files:][:r.artifacts]
 }
 
-// heldElsewhere reports whether a withdrawn file was also decided in a release whose files no
+// isHeldElsewhere reports whether a withdrawn file was also decided in a release whose files no
 // withdrawal covers.
-func (x *index) heldElsewhere(file attest.Digest) bool {
+func (x *index) isHeldElsewhere(file attest.Digest) bool {
 	sha512, shared := x.shared[file]
-	return shared && slices.ContainsFunc(x.deciding(sha512), func(i uint32) bool {
+	return shared && slices.ContainsFunc(x.releasesWithBytes(sha512), func(i uint32) bool {
 		r := &x.releases[i]
-		return slices.Contains(x.decidedIn(r), file) && !slices.ContainsFunc(x.withdrawals[r.request], withdrawal.stands)
+		return slices.Contains(x.filesOfRelease(r), file) && !slices.ContainsFunc(x.withdrawals[r.request], withdrawal.forbidsFiles)
 	})
 }
 
-// withdrawFile learns of a withdrawal that names a file.
-func (x *index) withdrawFile(at int64, record *RecordFact) {
-	x.fileWithdrawals[record.File] = withOnce(x.fileWithdrawals[record.File], withdrawal{
+// learnFileWithdrawal learns of a withdrawal that names a file.
+func (x *index) learnFileWithdrawal(at int64, record *RecordFact) {
+	x.fileWithdrawals[record.File] = appendIfNew(x.fileWithdrawals[record.File], withdrawal{
 		Withdrawal: Withdrawal{Index: at, Role: record.Role, By: record.By}, statement: record.Bodies[0],
 	})
 }

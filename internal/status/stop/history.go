@@ -25,8 +25,8 @@ func (h History) Stopped(suite, name string) (err error) {
 	}
 	releases, signed := h.Deciding(suite, name)
 	for _, r := range releases {
-		if err = checkSurelyStolen(h.InForce(), r); err == nil && !signed {
-			err = cmp.Or(checkMaybeStolen(h.InForce(), r), checkReserved(h.InForce(), r, name), Tag(h.Follower, r.Decision.Release, nil))
+		if err = checkNotSurelyStolen(h.InForce(), r); err == nil && !signed {
+			err = cmp.Or(checkNotMaybeStolen(h.InForce(), r), checkNotReserved(h.InForce(), r, name), Tag(h.Follower, r.Decision.Release, nil))
 		}
 		if err == nil {
 			return nil
@@ -35,8 +35,8 @@ func (h History) Stopped(suite, name string) (err error) {
 	return err
 }
 
-// checkMaybeStolen returns an error if any key was declared stolen after a release's decision, for the time of it.
-func checkMaybeStolen(newest *policy.Version, r translog.Release) error {
+// checkNotMaybeStolen returns an error if any key was declared stolen after a release's decision, for the time of it.
+func checkNotMaybeStolen(newest *policy.Version, r translog.Release) error {
 	for _, s := range newest.Stolen {
 		if _, known := r.Policy.StolenAt(s.Key, math.MaxInt64); !known && s.Since <= r.Decision.Index {
 			return fmt.Errorf("its decision at log entry %d is not signed, and may rest on the stolen key of %s", r.Decision.Index, s.Key.Name())
@@ -45,8 +45,8 @@ func checkMaybeStolen(newest *policy.Version, r translog.Release) error {
 	return nil
 }
 
-// checkSurelyStolen returns an error if a release could not have been decided without a stolen key, whoever took part.
-func checkSurelyStolen(newest *policy.Version, r translog.Release) error {
+// checkNotSurelyStolen returns an error if a release could not have been decided without a stolen key, whoever took part.
+func checkNotSurelyStolen(newest *policy.Version, r translog.Release) error {
 	suite, err := r.Policy.Suite(r.Suite)
 	if err != nil || newest.Stolen == nil || newest.Digest == r.Policy.Digest {
 		return err
@@ -62,7 +62,7 @@ func checkSurelyStolen(newest *policy.Version, r translog.Release) error {
 	d := Decision{Policy: r.Policy, Entry: r.Decision.Index}
 	var cause error
 	counts := func(role string, key attest.VerifierKey) bool {
-		err := d.stolen(newest, role, key)
+		err := d.checkKeyNotStolen(newest, role, key)
 		cause = cmp.Or(err, cause)
 		return err == nil
 	}

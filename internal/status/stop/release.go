@@ -19,7 +19,7 @@ func Release(log *translog.Follower, id attest.Digest, files []attest.Agreed, re
 	}
 	r, _ := log.Release(id)
 	for _, a := range files {
-		if err := checkReserved(log.InForce(), r, a.Name); err != nil {
+		if err := checkNotReserved(log.InForce(), r, a.Name); err != nil {
 			return err
 		}
 	}

@@ -31,23 +31,23 @@ func (d Decision) Stolen(newest *policy.Version) error {
 	if newest.Stolen == nil {
 		return nil
 	}
-	errs := []error{d.stolen(newest, "log", d.Policy.Log.Key)}
+	errs := []error{d.checkKeyNotStolen(newest, "log", d.Policy.Log.Key)}
 	if key, err := d.Policy.SignerKey(d.Signer); err == nil {
-		errs = append(errs, d.stolen(newest, "signer", key))
+		errs = append(errs, d.checkKeyNotStolen(newest, "signer", key))
 	}
 	if key, err := d.Policy.PublisherKey(d.Publisher); err == nil {
-		errs = append(errs, d.stolen(newest, "publisher", key))
+		errs = append(errs, d.checkKeyNotStolen(newest, "publisher", key))
 	}
 	if key, err := d.Policy.CoordinatorKey(d.Coordinator); err == nil {
-		errs = append(errs, d.stolen(newest, "coordinator", key))
+		errs = append(errs, d.checkKeyNotStolen(newest, "coordinator", key))
 	}
 	for _, w := range d.Policy.Witnesses.Keys {
-		errs = append(errs, d.stolen(newest, "witness", w.Key))
+		errs = append(errs, d.checkKeyNotStolen(newest, "witness", w.Key))
 	}
 	return cmp.Or(errs...)
 }
 
-func (d Decision) stolen(newest *policy.Version, role string, key attest.VerifierKey) error {
+func (d Decision) checkKeyNotStolen(newest *policy.Version, role string, key attest.VerifierKey) error {
 	s, stolen := newest.StolenAt(key, d.Entry)
 	if !stolen {
 		return nil
@@ -64,7 +64,7 @@ func (d Decision) Quorum(newest *policy.Version, c policy.Case, decided attest.D
 	without.Votes = slices.DeleteFunc(slices.Clone(c.Votes), func(vote policy.Vote) bool {
 		key, err := d.Policy.RebuilderKey(vote.Rebuilder)
 		if err == nil {
-			err = d.stolen(newest, "rebuilder", key)
+			err = d.checkKeyNotStolen(newest, "rebuilder", key)
 		}
 		cause = cmp.Or(cause, err)
 		return err != nil
@@ -104,7 +104,7 @@ func Approval(log *translog.Follower, s translog.ApprovedState) error {
 	var cause error
 	left := len(s.Decision.Approvers)
 	for _, key := range eligible.Keys {
-		if err := d.stolen(log.InForce(), "approver", key); err != nil && slices.Contains(s.Decision.Approvers, key.Name()) {
+		if err := d.checkKeyNotStolen(log.InForce(), "approver", key); err != nil && slices.Contains(s.Decision.Approvers, key.Name()) {
 			cause = err
 			left--
 		}

@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// checkReserved refuses a file name that a tag rule has reserved for other keys since a release was opened.
-func checkReserved(newest *policy.Version, r translog.Release, file string) error {
+// checkNotReserved refuses a file name that a tag rule has reserved for other keys since a release was opened.
+func checkNotReserved(newest *policy.Version, r translog.Release, file string) error {
 	if newest.Digest == r.Policy.Digest || attest.IsDerived(file) {
 		return nil
 	}
