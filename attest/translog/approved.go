@@ -28,7 +28,7 @@ type approvals struct {
 	decisions  map[attest.Digest]*ApprovedState   // by their statement
 	byApproval map[attest.Digest][]*ApprovedState // in the log's order
 	byTag      map[tagName][]*ApprovedState       // without the late ones, which are never signed
-	byCommit   map[taggedCommit][]*ApprovedState  // the same ones
+	byCommit   map[taggedCommit][]*ApprovedState  // the same decisions as in byTag
 	signed     map[signedBytes]*ApprovedState
 }
 
@@ -46,8 +46,11 @@ type signedBytes struct {
 
 func newApprovals() approvals {
 	return approvals{
-		decisions: map[attest.Digest]*ApprovedState{}, byApproval: map[attest.Digest][]*ApprovedState{},
-		byTag: map[tagName][]*ApprovedState{}, byCommit: map[taggedCommit][]*ApprovedState{}, signed: map[signedBytes]*ApprovedState{},
+		decisions:  map[attest.Digest]*ApprovedState{},
+		byApproval: map[attest.Digest][]*ApprovedState{},
+		byTag:      map[tagName][]*ApprovedState{},
+		byCommit:   map[taggedCommit][]*ApprovedState{},
+		signed:     map[signedBytes]*ApprovedState{},
 	}
 }
 
@@ -107,7 +110,8 @@ func (f *Follower) WithdrawnApproval(a attest.SigningApproval) (Withdrawal, bool
 	if w, withdrawn := f.WithdrawnFile(a.SHA256); withdrawn {
 		return w, true
 	}
-	return f.Covered(a.SHA512, "") // no publisher asks, so no publisher's withdrawal applies
+	// No publisher requests an approved file, so no publisher's withdrawal applies.
+	return f.Covered(a.SHA512, "")
 }
 
 // CheckTag returns an error that wraps [ErrTagTaken] if a decision holds the name of an approved
@@ -116,14 +120,17 @@ func (f *Follower) WithdrawnApproval(a attest.SigningApproval) (Withdrawal, bool
 func (f *Follower) CheckTag(a attest.SigningApproval, now attest.Time) error {
 	var waiting error
 	for _, s := range f.DecisionsOnTag(a) {
-		if _, withdrawn := f.WithdrawnApproval(s.Approval); withdrawn || s.Approval.SHA256 == a.SHA256 {
+		if _, withdrawn := f.WithdrawnApproval(s.Approval); withdrawn {
 			continue
 		}
-		switch {
-		case s.Signed:
+		if s.Approval.SHA256 == a.SHA256 {
+			continue
+		}
+		if s.Signed {
 			return fmt.Errorf("%w: %s was signed with other content (log entry %d); choose another name, or have an admin withdraw file %s",
 				ErrTagTaken, a.Subject(), s.Index, s.Approval.SHA256)
-		case now < s.Approval.Until:
+		}
+		if now < s.Approval.Until {
 			waiting = fmt.Errorf("%w: %s is approved with other content until %v (log entry %d); choose another name, or have an admin withdraw file %s",
 				ErrTagTaken, a.Subject(), s.Approval.Until, s.Index, s.Approval.SHA256)
 		}
@@ -152,7 +159,9 @@ func (r *reader) readApprovedDecision() error {
 	if _, err := policy.FollowsApproval(version, d); err != nil {
 		return problemf("policy %d does not allow the decision about %s: %w", version.Serial, a.Subject(), err)
 	}
-	if r.fact.Late = r.f.policies.whyLate(version, d.Decided); r.fact.Late != "" {
+	r.fact.Late = r.f.policies.whyLate(version, d.Decided)
+	if r.fact.Late != "" {
+		// A late decision takes no tag name, so it cannot conflict with another decision.
 		return nil
 	}
 	if err := r.f.CheckTag(a, d.Decided); err != nil {
@@ -161,8 +170,8 @@ func (r *reader) readApprovedDecision() error {
 	return nil
 }
 
-// readApprovedSigned reads that the signature of a decision by approval was made. A device that
-// signed in secret could hide behind any statement that this refuses.
+// readApprovedSigned reads a signer's statement that it has signed an approved file or tag. Each
+// statement that it refuses could otherwise hide a signature that the device made in secret.
 func (r *reader) readApprovedSigned() error {
 	s, err := attest.ParseApprovedSigned(r.entry.Envelope.Payload)
 	if err != nil {
@@ -173,12 +182,13 @@ func (r *reader) readApprovedSigned() error {
 	}
 	r.fact.Approved = &ApprovedFact{r.entry.Envelope.Payload}
 	d, known := r.f.ApprovedDecision(s.Decision)
-	switch {
-	case !known || d.Index != s.LogIndex:
+	if !known || d.Index != s.LogIndex {
 		return problemf("signature on a decision by approval that is not at log entry %d", s.LogIndex)
-	case d.Late:
+	}
+	if d.Late {
 		return problemf("signature on the late decision at log entry %d", d.Index)
-	case s.Certificate != d.Decision.Certificate:
+	}
+	if s.Certificate != d.Decision.Certificate {
 		return problemf("signature by certificate %s, but the decision at log entry %d names %s", s.Certificate, d.Index, d.Decision.Certificate)
 	}
 	if first, twice := r.f.SignedByApproval(d.Approval.SHA512, s.Certificate); twice {
@@ -237,7 +247,8 @@ func (x *approvals) learnSigned(fact *Fact) error {
 	if s == nil {
 		return errFact
 	}
-	s.Signed, s.Signature = true, signed.Signature
+	s.Signed = true
+	s.Signature = signed.Signature
 	x.signed[signedBytes{s.Approval.SHA512, signed.Certificate}] = s
 	return nil
 }

@@ -85,22 +85,29 @@ func (f *Follower) CheckName(suite, source, name string, sha256 attest.Digest) e
 	if !taken {
 		return nil
 	}
-	why := error(nil)
-	switch {
-	case x.words[o.source] != source:
-		why = fmt.Errorf("%w, %s", ErrNameSource, x.words[o.source])
-	case x.files[o.file] != sha256:
-		why = ErrNameContent
-	default:
-		return nil
+	refuse := func(why error) error {
+		return fmt.Errorf("file name %s %w (log entry %d); publish it under another name or version", name, why, x.releases[o.release].decided)
 	}
-	return fmt.Errorf("file name %s %w (log entry %d); publish it under another name or version", name, why, x.releases[o.release].decided)
+	if x.words[o.source] != source {
+		return refuse(fmt.Errorf("%w, %s", ErrNameSource, x.words[o.source]))
+	}
+	if x.files[o.file] != sha256 {
+		return refuse(ErrNameContent)
+	}
+	return nil
 }
 
-// decisionCounts reports whether the decision about a release still does. It came too late if its
-// policy had ended, or if the release was opened again, unless the log says that it was signed.
-func (x *index) decisionCounts(r *entryRelease) bool { return !r.late && !x.isReopened(r) || r.signed }
+// decisionCounts reports whether the decision about a release still counts. A signed decision always
+// counts. An unsigned decision came too late if its policy had ended, or if the coordinator has opened
+// its request again.
+func (x *index) decisionCounts(r *entryRelease) bool {
+	if r.signed {
+		return true
+	}
+	return !r.late && !x.isReopened(r)
+}
 
+// isReopened reports whether the log has a later attempt at a release's request.
 func (x *index) isReopened(r *entryRelease) bool {
 	return x.reopened[r.request].after(turn{x.versions[r.version].Serial, int(r.attempt)})
 }
@@ -117,7 +124,7 @@ func (f *Follower) FirstDecision(sha512 attest.Digest512, certificate string) (D
 }
 
 // FirstDecisionSince is [Follower.FirstDecision] for a certificate that is valid from a time on. It
-// cannot have signed on an earlier decision.
+// skips earlier decisions, because the certificate cannot have signed on them.
 func (f *Follower) FirstDecisionSince(sha512 attest.Digest512, certificate string, from attest.Time) (Decided, bool) {
 	x := &f.index
 	for _, i := range x.releasesWithBytes(sha512) {

@@ -44,14 +44,25 @@ func CheckOrigin(s string) error {
 		return malformed("log origin of %d bytes, 1 to %d allowed", len(s), MaxOrigin)
 	}
 	for label := range strings.SplitSeq(s, ".") {
-		if label == "" || len(label) > 63 || label[0] == '-' || label[len(label)-1] == '-' ||
-			strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-") != "" {
+		if !isHostLabel(label) {
 			return malformed("log origin %.80q is not a bare host name in lower case", s)
 		}
 	}
 	return nil
 }
 
+// isHostLabel reports whether a text can stand between the dots of a host name in lower case.
+func isHostLabel(label string) bool {
+	if label == "" || len(label) > 63 {
+		return false
+	}
+	if label[0] == '-' || label[len(label)-1] == '-' {
+		return false
+	}
+	return strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-") == ""
+}
+
+// check refuses a checkpoint that no log can have.
 func (c Checkpoint) check() error {
 	if err := CheckOrigin(c.Origin); err != nil {
 		return err
@@ -65,7 +76,7 @@ func (c Checkpoint) check() error {
 	return nil
 }
 
-// text is what the log signs: three lines and no extension lines.
+// text returns what the log signs: three lines, and no extension lines.
 func (c Checkpoint) text() string {
 	return fmt.Sprintf("%s\n%d\n%s\n", c.Origin, c.Size, c.Root)
 }
@@ -127,6 +138,7 @@ func openNote(signed []byte, log string, keys ...attest.VerifierKey) (string, er
 	return opened.Text, nil
 }
 
+// openSigned is [openNote], but also returns the verified signatures.
 func openSigned(signed []byte, log string, keys []attest.VerifierKey) (*note.Note, error) {
 	if len(signed) > MaxCheckpoint {
 		return nil, malformed("%d bytes, at most %d allowed", len(signed), MaxCheckpoint)
@@ -149,6 +161,7 @@ func openSigned(signed []byte, log string, keys []attest.VerifierKey) (*note.Not
 	return opened, nil
 }
 
+// parseText reads the text of a checkpoint, and accepts only what [Checkpoint.text] writes.
 func parseText(text string) (Checkpoint, error) {
 	lines := strings.Split(text, "\n")
 	if len(lines) != 4 || lines[3] != "" {
@@ -166,7 +179,7 @@ func parseText(text string) (Checkpoint, error) {
 	if err := c.check(); err != nil {
 		return Checkpoint{}, err
 	}
-	// ParseInt and ParseHash take more than one spelling.
+	// ParseInt and ParseHash accept several spellings of a value, but a checkpoint must have only one.
 	if c.text() != text {
 		return Checkpoint{}, malformed("size or root of the checkpoint is not in canonical form")
 	}
@@ -180,7 +193,7 @@ func checkLogKey(key attest.VerifierKey) error {
 	return CheckOrigin(key.Name())
 }
 
-// noteVerifier and noteSigner are attest's keys in the terms of package note.
+// noteVerifier and noteSigner adapt the keys of package attest to the interfaces of package note.
 type noteVerifier struct{ attest.VerifierKey }
 
 func (v noteVerifier) KeyHash() uint32 { return v.ID() }

@@ -58,11 +58,13 @@ func findCosignature(signed, answer []byte, key attest.VerifierKey) ([]byte, Cos
 	if err != nil {
 		return nil, Cosignature{}, err
 	}
-	// An empty line in the answer would make lines above it text.
+	// In a note, the last empty line ends the signed text. With an empty line in its answer, a witness
+	// could therefore add to the text that is verified.
 	if len(answer) == 0 || answer[0] == '\n' || bytes.Contains(answer, []byte("\n\n")) {
 		return nil, Cosignature{}, malformed("answer is not a list of signature lines")
 	}
-	found, err := openCosignatures(bytes.Join([][]byte{text, answer}, []byte("\n")), Witnesses{Keys: []attest.VerifierKey{key}})
+	cosigned := bytes.Join([][]byte{text, answer}, []byte("\n"))
+	found, err := openCosignatures(cosigned, Witnesses{Keys: []attest.VerifierKey{key}})
 	if err != nil {
 		return nil, Cosignature{}, err
 	}
@@ -79,7 +81,8 @@ type verified struct {
 	bytes []byte
 }
 
-// openCosignatures verifies the lines of known witnesses, in their order.
+// openCosignatures verifies the cosignatures by the given witnesses, and returns them in the order of
+// their lines. It ignores the lines of all other keys.
 func openCosignatures(signed []byte, w Witnesses) ([]verified, error) {
 	if len(signed) > MaxCheckpoint {
 		return nil, malformed("%d bytes, at most %d allowed", len(signed), MaxCheckpoint)
@@ -117,8 +120,8 @@ func cosignatureLine(key attest.VerifierKey, cosignature []byte) []byte {
 	return fmt.Appendf(nil, "— %s %s\n", key.Name(), base64.StdEncoding.EncodeToString(line))
 }
 
-// cosignatureVerifier is a witness's key in the terms of package note, which passes it only
-// the first line by that key.
+// cosignatureVerifier adapts a witness's key to package note. That package passes on only the first line
+// by each key, so no witness is counted twice.
 type cosignatureVerifier struct {
 	attest.VerifierKey
 

@@ -35,7 +35,7 @@ func (e *Entry) Walk(w *canonical.Walk) {
 	w.Text(`}`)
 }
 
-// body returns the envelope of a digest of its payload, or nil.
+// body returns the envelope whose payload has a digest, or nil if the entry has no such envelope.
 func (e *Entry) body(digest attest.Digest) *attest.Envelope {
 	for _, b := range e.Bodies {
 		if b != nil && b.Digest() == digest {

@@ -34,21 +34,26 @@ func (f *Follower) Exempt(sha256 attest.Digest, at attest.Time) (exempt, ended b
 type exemption struct {
 	record *RecordFact
 	entry  int64
-	policy *policy.Version // in force then
+	policy *policy.Version // the policy in force at that entry
 }
 
-// lacksAdmins reports whether an exemption needed a key that a later policy declares stolen.
+// lacksAdmins reports whether too few admins have signed an exemption, not counting the keys that the
+// newest policy declares stolen. Facts of older programs name no admins, so their exemptions stay.
 func (e *exemption) lacksAdmins(newest *policy.Version) bool {
+	if e.record.Admins == nil {
+		return false
+	}
 	left := len(e.record.Admins)
 	for _, key := range e.policy.Admins.Keys {
-		if _, stolen := newest.StolenAt(key, e.entry); stolen && slices.Contains(e.record.Admins, key.Name()) {
+		_, stolen := newest.StolenAt(key, e.entry)
+		if stolen && slices.Contains(e.record.Admins, key.Name()) {
 			left--
 		}
 	}
-	return e.record.Admins != nil && left < e.policy.Admins.Threshold
+	return left < e.policy.Admins.Threshold
 }
 
-// learnExemption learns of an approval, which may exempt files.
+// learnExemption notes an approval if it exempts files.
 func (x *index) learnExemption(e exemption) {
 	if len(e.record.Exempts) > 0 {
 		x.exemptions = append(x.exemptions, e)
@@ -64,8 +69,9 @@ func (x *index) reviewExemptions(newest *policy.Version) {
 			return false
 		}
 		for _, file := range e.record.Exempts {
-			if approval := e.record.Bodies[0]; x.exempt[file].Approval == approval {
-				// At stays, so that no older approval counts again.
+			approval := e.record.Bodies[0]
+			if x.exempt[file].Approval == approval {
+				// The exemption loses its end but keeps its time, so that no older approval counts again.
 				x.exempt[file] = Exemption{attest.Period{At: e.record.At}, approval}
 			}
 		}
@@ -73,12 +79,14 @@ func (x *index) reviewExemptions(newest *policy.Version) {
 	})
 }
 
+// applyExemption gives each file of an approval its period, unless a newer approval names the file.
 func (x *index) applyExemption(record *RecordFact) {
 	period := attest.Period{At: record.At, Until: record.Until}
 	for _, file := range record.Exempts {
 		e, known := x.exempt[file]
 		counts := !known || period.Supersedes(e.Period)
-		if period.At.IsZero() { // a fact of an older program, for which the latest end counted
+		// Older programs stored no time of signing, and let the approval with the latest end count.
+		if period.At.IsZero() {
 			counts = period.Until > e.Until
 		}
 		if counts {

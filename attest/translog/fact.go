@@ -47,9 +47,10 @@ type Fact struct {
 	// Problem says which rule the entry breaks, "" if none. Such an entry has no effect. An
 	// honest coordinator and an honest signer never log one.
 	Problem string `json:"problem,omitzero"`
-	// Late says of a decision about a release or an index that its policy had ended, and how.
-	// Sign nothing on it. Released coordinators could log one by accident, so it keeps its file
-	// names and its place among the decisions about an index (docs/spec/log.md, "Late decisions").
+	// Late says how the policy of a decision had ended before the decision was logged, "" if it had
+	// not. Sign nothing on a late decision. Coordinators of released versions could log one by
+	// accident, so it keeps its file names and its place among the decisions about an index
+	// (docs/spec/log.md, "Late decisions").
 	// A decision by approval can be late too, and then keeps no name.
 	Late string `json:"late,omitzero"`
 
@@ -135,7 +136,7 @@ type RecordFact struct {
 	At      attest.Time      `json:"at,omitzero"`
 	Until   attest.Time      `json:"until,omitzero"`
 	Policy  *attest.Envelope `json:"policy,omitzero"`
-	// Admins are the names of those who signed an exemption. They are absent in
+	// Admins names the admins who signed an exemption. It is absent in
 	// facts that older programs stored.
 	Admins []string `json:"admins,omitzero"`
 	// Contradicts says that the admins signed two different policies with this serial number.

@@ -22,10 +22,10 @@ import (
 // Several goroutines may ask a follower at the same time, but not while it reads.
 type Follower struct {
 	policies  policies
-	isTrusted func(leaf attest.Digest) bool
+	isTrusted func(leaf attest.Digest) bool // see [Follower.Trust]; may be nil
 
-	edge      Range
-	confirmed Checkpoint
+	edge      Range      // the tree of all entries that were read
+	confirmed Checkpoint // see [Follower.Confirmed]
 
 	index index
 }
@@ -34,8 +34,13 @@ type Follower struct {
 // caller trusts, and older ones if they are known. The follower adds the policies that it
 // finds in the log. Afterwards add only older ones, with [policy.Chain.Trace].
 func NewFollower(chain *policy.Chain) *Follower {
-	f := &Follower{policies: policies{known: chain, entries: map[attest.Digest]int64{}}, confirmed: Checkpoint{Root: emptyRoot}, index: newIndex()}
-	if chain != nil && len(chain.Since(0)) > 0 { // a follower without policies stands for an empty log
+	f := &Follower{
+		policies:  policies{known: chain, entries: map[attest.Digest]int64{}},
+		confirmed: Checkpoint{Root: emptyRoot},
+		index:     newIndex(),
+	}
+	// A caller may pass no policy at all. The follower then stands for an empty log.
+	if chain != nil && len(chain.Since(0)) > 0 {
 		f.policies.pinned = chain.Newest()
 	}
 	return f

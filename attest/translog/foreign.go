@@ -55,6 +55,7 @@ func ReadForeign(signed []byte) (Checkpoint, error) {
 	return parseForeign(string(text))
 }
 
+// parseForeign reads origin, size and root from the text of a checkpoint, and skips its extension lines.
 func parseForeign(text string) (Checkpoint, error) {
 	lines := strings.SplitN(text, "\n", 4)
 	if len(lines) != 4 || strings.HasPrefix(lines[3], "\n") || strings.Contains(lines[3], "\n\n") {

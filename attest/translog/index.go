@@ -9,36 +9,39 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// index holds what facts say. Its large maps hold no pointers, so that the garbage collector does
-// not walk the memory of millions of entries. names is the exception: with digests as its keys,
-// hashing would be half the work of judging a repository index.
+// index is the state that the facts add up to, from which a follower answers questions. It is not a
+// repository index. It refers to releases, files and frequent strings by their place in a slice.
+//
+// Its large maps hold no pointers, so that the garbage collector does not walk the memory of millions
+// of entries. The map names is the exception: with digests as its keys, hashing would be half the work
+// of judging a repository index.
 type index struct {
-	versions []*policy.Version // that releases were opened under
-	words    []string          // suites, sources, publishers: few, and often named
-	wordOf   map[string]uint32
-	releases []entryRelease
-	files    []attest.Digest // SHA-256 of what was decided, release after release
-	sha512s  []bytesKey      // of the same files
-	byID     map[attest.Digest]uint32
+	versions []*policy.Version           // the policies under which releases were opened
+	words    []string                    // strings that many releases share, see [index.intern]
+	wordOf   map[string]uint32           // the place of each string in words
+	releases []entryRelease              // in the order of their openings
+	files    []attest.Digest             // the SHA-256 of each decided file, decision after decision
+	sha512s  []bytesKey                  // the SHA-512 of the same files
+	byID     map[attest.Digest]uint32    // the place of each release in releases
 	names    map[string]map[string]owner // by suite and file name
 	packages map[attest.Key]uint32       // the word for the version of each decided package file
-	// first is the release of the first decision about some bytes, more are those
-	// of the decisions that follow it.
+	// first has the release that first decided some bytes. more has the releases that decided the same
+	// bytes later.
 	first map[bytesKey]uint32
 	more  map[bytesKey][]uint32
 	// shared has the SHA-512 of the files that are in more, by their SHA-256.
 	shared map[attest.Digest]attest.Digest512
-	// attempts is the release that was opened last for each request.
+	// attempts has the release that was opened last for each request.
 	attempts map[attest.Digest]uint32
 
-	signatures      map[signedKey]int64            // the entry that says which were made
+	signatures      map[signedKey]int64            // the log entry that reports the signatures
 	withdrawals     map[attest.Digest][]withdrawal // by request
 	fileWithdrawals map[attest.Digest][]withdrawal // by the SHA-256 that they name
 	reopened        map[attest.Digest]turn         // by request: the last attempt, if not the first
-	equivocators    map[attest.Digest][]string
-	complainants    map[attest.Digest][]string
-	refused         map[attest.Digest]string
-	contradicted    string // why nobody knows which policy is in force
+	equivocators    map[attest.Digest][]string     // by release
+	complainants    map[attest.Digest][]string     // by release
+	refused         map[attest.Digest]string       // by release: why a decision had no effect
+	contradicted    string                         // see [Follower.Contradiction]
 
 	indexes    map[indexName]*history      // repository indexes
 	listed     map[attest.Digest]*indexed  // their decisions, by statement
@@ -52,19 +55,20 @@ type index struct {
 	revocations []RevocationFact // in the order of the log
 }
 
-// entryRelease is a release as the index holds it.
+// entryRelease is a release as the index holds it. Its fields from publisher to signer are places in
+// index.words.
 type entryRelease struct {
 	id, request, decision    attest.Digest
 	opened, decided          int64 // indexes of entries; decided is negative without a decision
 	at                       attest.Time
-	version                  uint32
+	version                  uint32 // the place of its policy in index.versions
 	publisher, suite, source uint32
 	sourceVersion, ground    uint32
 	tag, commit, signer      uint32
-	files                    uint32 // place of the first one in index.files
+	files                    uint32 // the place of its first file in index.files
 	before                   uint32 // the release that was opened before for the same request; itself if there is none
 	attempt                  int32
-	artifacts                uint16 // decided
+	artifacts                uint16 // the number of decided files
 	signed, late             bool
 }
 
@@ -76,16 +80,19 @@ type turn struct {
 }
 
 func (t turn) after(u turn) bool {
-	return t.serial > u.serial || t.serial == u.serial && t.attempt > u.attempt
+	if t.serial != u.serial {
+		return t.serial > u.serial
+	}
+	return t.attempt > u.attempt
 }
 
 // signedKey is a release, by its number, and a certificate.
 type signedKey struct{ release, certificate uint32 }
 
-// bytesKey is the first half of a SHA-512: enough to tell contents apart.
+// bytesKey is the first half of a SHA-512, which is enough to tell contents apart.
 type bytesKey [32]byte
 
-// owner is whom a file name belongs to.
+// owner is the file, the source and the release to which a file name belongs.
 type owner struct {
 	file    uint32 // its place in index.files
 	source  uint32
@@ -94,14 +101,27 @@ type owner struct {
 
 func newIndex() index {
 	return index{
-		wordOf: map[string]uint32{}, byID: map[attest.Digest]uint32{}, names: map[string]map[string]owner{}, packages: map[attest.Key]uint32{},
-		first: map[bytesKey]uint32{}, more: map[bytesKey][]uint32{}, signatures: map[signedKey]int64{},
-		withdrawals: map[attest.Digest][]withdrawal{}, reopened: map[attest.Digest]turn{}, equivocators: map[attest.Digest][]string{}, complainants: map[attest.Digest][]string{}, refused: map[attest.Digest]string{},
-		indexes: map[indexName]*history{}, listed: map[attest.Digest]*indexed{}, exempt: map[attest.Digest]Exemption{},
-		shared: map[attest.Digest]attest.Digest512{}, attempts: map[attest.Digest]uint32{}, fileWithdrawals: map[attest.Digest][]withdrawal{},
-		approvals: newApprovals(),
-		spellings: newSpellings(),
-		losses:    newLosses(),
+		wordOf:          map[string]uint32{},
+		byID:            map[attest.Digest]uint32{},
+		names:           map[string]map[string]owner{},
+		packages:        map[attest.Key]uint32{},
+		first:           map[bytesKey]uint32{},
+		more:            map[bytesKey][]uint32{},
+		signatures:      map[signedKey]int64{},
+		withdrawals:     map[attest.Digest][]withdrawal{},
+		reopened:        map[attest.Digest]turn{},
+		equivocators:    map[attest.Digest][]string{},
+		complainants:    map[attest.Digest][]string{},
+		refused:         map[attest.Digest]string{},
+		indexes:         map[indexName]*history{},
+		listed:          map[attest.Digest]*indexed{},
+		exempt:          map[attest.Digest]Exemption{},
+		shared:          map[attest.Digest]attest.Digest512{},
+		attempts:        map[attest.Digest]uint32{},
+		fileWithdrawals: map[attest.Digest][]withdrawal{},
+		approvals:       newApprovals(),
+		spellings:       newSpellings(),
+		losses:          newLosses(),
 	}
 }
 
@@ -109,7 +129,10 @@ func keyOfBytes(d attest.Digest512) bytesKey { return bytesKey(d[:len(bytesKey{}
 
 var errFact = errors.New("fact does not follow from those before it")
 
+// learn adds the fact of log entry number at to the index. The reader has already judged the entry. The
+// checks here and in the other learn methods only catch stored facts that are damaged or out of order.
 func (x *index) learn(p *policies, at int64, fact *Fact) error {
+	// An entry that breaks a rule has no effect. The index only keeps what its callers must be told.
 	if fact.Problem != "" {
 		if d := fact.Decision; d != nil {
 			x.refused[d.Release] = fmt.Sprintf("decision at log entry %d: %s", at, fact.Problem)
@@ -139,8 +162,9 @@ func (x *index) learn(p *policies, at int64, fact *Fact) error {
 	case KindRevocation:
 		return x.learnRevocation(fact.Revocation)
 	case KindForeign:
-		return errFact // it is foreign for a reason
+		return errFact // The reader gives every foreign entry a problem.
 	case KindPolicy, KindWithdrawal, KindEquivocation, KindComplaint, KindApproval:
+		// These kinds are records.
 	}
 	if fact.Record == nil || len(fact.Record.Bodies) == 0 {
 		return errFact
@@ -176,7 +200,8 @@ func (x *index) learnRecord(p *policies, at int64, kind Kind, record *RecordFact
 		}
 		changed, err := p.learn(at, record.Policy)
 		if changed {
-			x.contradicted = "" // the admins have explained themselves
+			// With a newer policy the admins have settled which of two contradicting policies counts.
+			x.contradicted = ""
 			x.reviewExemptions(p.inForce())
 		}
 		return err
@@ -185,7 +210,8 @@ func (x *index) learnRecord(p *policies, at int64, kind Kind, record *RecordFact
 	if !known {
 		return errFact
 	}
-	switch r := &x.releases[i]; kind {
+	r := &x.releases[i]
+	switch kind {
 	case KindWithdrawal:
 		x.learnWithdrawal(at, r, record)
 	case KindEquivocation:
@@ -220,21 +246,34 @@ func (x *index) learnOpening(p *policies, at int64, fact *Fact) error {
 	if !again {
 		before = i
 	}
-	if t := (turn{version.Serial, o.Attempt}); (again || o.Attempt > 1) && t.after(x.reopened[o.Request]) {
-		x.reopened[o.Request] = t
+	isRetry := again || o.Attempt > 1
+	attempt := turn{version.Serial, o.Attempt}
+	if isRetry && attempt.after(x.reopened[o.Request]) {
+		x.reopened[o.Request] = attempt
 	}
-	x.byID[fact.Statement], x.attempts[o.Request] = i, i
+	x.byID[fact.Statement] = i
+	x.attempts[o.Request] = i
 	x.releases = append(x.releases, entryRelease{
-		id: fact.Statement, request: o.Request, opened: at, decided: -1, version: uint32(v), before: before,
-		publisher: x.intern(o.Publisher), suite: x.intern(o.Suite), source: x.intern(o.Source), sourceVersion: x.intern(o.Version), attempt: int32(o.Attempt),
-		tag: x.intern(o.Tag), commit: x.intern(o.Commit),
+		id:            fact.Statement,
+		request:       o.Request,
+		opened:        at,
+		decided:       -1,
+		version:       uint32(v),
+		before:        before,
+		publisher:     x.intern(o.Publisher),
+		suite:         x.intern(o.Suite),
+		source:        x.intern(o.Source),
+		sourceVersion: x.intern(o.Version),
+		attempt:       int32(o.Attempt),
+		tag:           x.intern(o.Tag),
+		commit:        x.intern(o.Commit),
 	})
 	return nil
 }
 
-// checkNewSignatures reports why a statement of signatures explains nothing: its release
-// has one by the certificate already, or it names more than were decided about. A
-// device that signed in secret could hide behind either.
+// checkNewSignatures refuses a second statement of signatures for one release and certificate, and a
+// statement with more signatures than the release has files. Monitors compare the device's count of
+// signatures with the log, so either statement could hide signatures that were made in secret.
 func (x *index) checkNewSignatures(m attest.SignaturesMade) error {
 	i := x.byID[m.Release]
 	if word, known := x.wordOf[m.Certificate]; known {
@@ -256,14 +295,16 @@ func (f *Follower) HasSignatures(release attest.Digest, certificate string) bool
 	return opened && known && signed
 }
 
-// maxReleases is what the index can number.
+// maxReleases keeps the place of every release within a uint32.
 const maxReleases = 1<<32 - 2
 
+// intern returns the place of a string in x.words, and adds the string if it is new.
 func (x *index) intern(s string) uint32 {
 	i, known := x.wordOf[s]
 	if !known {
 		i = uint32(len(x.words))
-		x.words, x.wordOf[s] = append(x.words, s), i
+		x.words = append(x.words, s)
+		x.wordOf[s] = i
 	}
 	return i
 }
@@ -283,7 +324,8 @@ func (x *index) learnDecision(at int64, fact *Fact) error {
 	r.at = d.Decided
 	r.signer = x.intern(d.Signer)
 	r.ground = x.intern(string(d.Ground))
-	r.artifacts, r.files = uint16(len(d.Artifacts)), uint32(len(x.files))
+	r.artifacts = uint16(len(d.Artifacts))
+	r.files = uint32(len(x.files))
 	r.late = fact.Late != ""
 	suite := x.words[r.suite]
 	if x.names[suite] == nil {
@@ -293,14 +335,17 @@ func (x *index) learnDecision(at int64, fact *Fact) error {
 		x.files = append(x.files, a.SHA256)
 		x.sha512s = append(x.sha512s, keyOfBytes(a.SHA512))
 		x.learnSpelling(i, a.Name)
-		// A decision that was seen too late gives way to that of the next attempt.
-		if o, taken := x.names[suite][a.Name]; !taken || !x.decisionCounts(&x.releases[o.release]) {
+		// A name stays with the first release that decided it, unless that decision came too late to
+		// count. The name then passes to this release.
+		o, taken := x.names[suite][a.Name]
+		if !taken || !x.decisionCounts(&x.releases[o.release]) {
 			x.names[suite][a.Name] = owner{uint32(len(x.files) - 1), r.source, i}
 		}
 		x.learnPackage(r, a)
 		key := keyOfBytes(a.SHA512)
 		if _, before := x.first[key]; before {
-			x.more[key], x.shared[a.SHA256] = append(x.more[key], i), a.SHA512
+			x.more[key] = append(x.more[key], i)
+			x.shared[a.SHA256] = a.SHA512
 		} else {
 			x.first[key] = i
 		}
@@ -308,6 +353,7 @@ func (x *index) learnDecision(at int64, fact *Fact) error {
 	return nil
 }
 
+// decisionOf returns the decision about a release, or nil if the log has none.
 func (x *index) decisionOf(r *entryRelease) *Decided {
 	if r.decided < 0 {
 		return nil

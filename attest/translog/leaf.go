@@ -50,19 +50,19 @@ func makeLeaf(body attest.Digest, signature, spki []byte) []byte {
 	return append(b, leafEnd...)
 }
 
-// openLeaf returns what a leaf holds; every byte string that [makeLeaf] cannot
-// write is an error.
+// openLeaf returns the three parts of a leaf. It refuses all bytes that [makeLeaf] would not write.
 func openLeaf(leaf []byte) (body attest.Digest, signature, spki []byte, err error) {
-	rest, begins := bytes.CutPrefix(leaf, []byte(leafDigest))
-	digest, rest, ok := bytes.Cut(rest, []byte(leafSignature))
-	content, rest, also := bytes.Cut(rest, []byte(leafKey))
-	if !begins || !ok || !also {
+	rest, hasDigest := bytes.CutPrefix(leaf, []byte(leafDigest))
+	digest, rest, hasSignature := bytes.Cut(rest, []byte(leafSignature))
+	content, rest, hasKey := bytes.Cut(rest, []byte(leafKey))
+	if !hasDigest || !hasSignature || !hasKey {
 		return body, nil, nil, malformed("leaf is not an entry of an ECDSA P-256 signature")
 	}
 	parts := [3][]byte{digest, content, bytes.TrimSuffix(rest, []byte(leafEnd))}
 	var decoded [3][]byte
 	for i, p := range parts {
-		if decoded[i], err = base64.StdEncoding.Strict().DecodeString(string(p)); err != nil {
+		decoded[i], err = base64.StdEncoding.Strict().DecodeString(string(p))
+		if err != nil {
 			return body, nil, nil, malformed("leaf has invalid base64")
 		}
 	}

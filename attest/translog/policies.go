@@ -12,14 +12,15 @@ import (
 // ErrPinNotLogged says that the log has not reached the pinned policy.
 var ErrPinNotLogged = errors.New("the pinned policy is not in the log")
 
-// policies are what a follower knows of policies. Entries are judged by the logged ones alone.
-// The pinned policy only says whether these are the right chain.
+// policies holds what a follower knows of policies. The follower judges entries only by the policies in
+// the log, so that all followers agree. It uses the pinned policy to see whether the log has the right
+// chain.
 type policies struct {
-	known  *policy.Chain // the caller's, with the logged ones added
+	known  *policy.Chain // the caller's chain, to which the follower adds the logged policies
 	pinned *policy.Version
 
-	logged  []*policy.Version       // that came into force, in this order
-	entries map[attest.Digest]int64 // where each was logged
+	logged  []*policy.Version       // the policies that came into force, oldest first
+	entries map[attest.Digest]int64 // the log entry of each policy, by its digest
 }
 
 // InForce returns the policy in force after the entries that were read: the last one that they
@@ -32,12 +33,16 @@ func (f *Follower) Policies() []*policy.Version { return slices.Clone(f.policies
 // Pending returns an error that wraps [ErrPinNotLogged] while the policy in force is older than
 // the pinned one. Sign nothing then: the log is held back, or that policy was not submitted.
 func (f *Follower) Pending() error {
-	if pinned, inForce := f.policies.pinned, f.InForce(); inForce.Serial < pinned.Serial {
+	pinned := f.policies.pinned
+	inForce := f.InForce()
+	if inForce.Serial < pinned.Serial {
 		return fmt.Errorf("%w: policy %d (%s) is pinned, policy %d is in force", ErrPinNotLogged, pinned.Serial, pinned.Digest.Short(), inForce.Serial)
 	}
 	return nil
 }
 
+// soFar returns the policies that have been in force, oldest first. Until the log brings a policy, the
+// oldest known policy is in force.
 func (p *policies) soFar() []*policy.Version {
 	if len(p.logged) == 0 {
 		return []*policy.Version{p.known.Oldest()}
@@ -50,7 +55,7 @@ func (p *policies) inForce() *policy.Version {
 	return all[len(all)-1]
 }
 
-// find returns a policy that was in force, and the one that ended it, if any.
+// find returns the policy with a digest if it has been in force, and its successor if it has one.
 func (p *policies) find(digest attest.Digest) (version, next *policy.Version) {
 	for _, v := range slices.Backward(p.soFar()) {
 		if v.Digest == digest {
@@ -61,33 +66,38 @@ func (p *policies) find(digest attest.Digest) (version, next *policy.Version) {
 	return nil, nil
 }
 
-// checkSuccessor reports why the policy in the entry at an index does not come into force.
+// checkSuccessor refuses the policy in log entry number at, unless it may come into force there.
+// Normally the admins in force must have signed it. A policy that the caller trusts needs only its own
+// admins if it is the first entry of the log, or if it is imposed.
 func (p *policies) checkSuccessor(at int64, e *attest.Envelope) error {
 	if first, twice := p.entries[e.Digest()]; twice {
 		return fmt.Errorf("policy %s is in the log already, at entry %d", e.Digest().Short(), first)
 	}
 	err := policy.ChainOf(p.soFar()...).Check(e)
-	if v, trusted := p.known.ByDigest(e.Digest()); trusted && (at == 0 || p.isImposed(v)) {
+	v, trusted := p.known.ByDigest(e.Digest())
+	if trusted && (at == 0 || p.isImposed(v)) {
 		_, err = policy.Pin(e)
 	}
 	return err
 }
 
-// isImposed reports whether a trusted policy is the next one although the admins in force did not
-// sign it. After their keys were lost, pinning it is the only way to continue.
+// isImposed reports whether a trusted policy names the policy in force as its predecessor, although the
+// admins in force did not sign it. If these admins have lost their keys, pinning such a policy is the
+// only way to continue.
 func (p *policies) isImposed(v *policy.Version) bool {
 	inForce := p.inForce()
 	return v.Previous == inForce.Digest && errors.Is(policy.ChainOf(inForce).Check(v.Envelope), policy.ErrNotSigned)
 }
 
-// explainFirstPolicy reports why nothing can be read of a log whose first policy does not follow from the
-// known ones. It returns nil if e is no signed policy at all.
+// explainFirstPolicy returns the error that stops the follower when the log's first policy does not
+// follow from the known policies. It returns nil if e is not a signed policy at all.
 func (p *policies) explainFirstPolicy(e *attest.Envelope) error {
 	chain, err := policy.Pin(e)
 	if err != nil {
-		return nil //nolint:nilerr // the entry is invalid, like any other
+		return nil //nolint:nilerr // The caller ignores this entry like any other invalid entry.
 	}
-	first, oldest := chain.Newest(), p.known.Oldest()
+	first := chain.Newest()
+	oldest := p.known.Oldest()
 	if first.Serial < oldest.Serial && !oldest.Previous.IsZero() {
 		return fmt.Errorf("%w: policy %d, but the oldest known policy is %d, and the log does not serve %s, the one before it",
 			ErrOldPolicy, first.Serial, oldest.Serial, oldest.Previous.Short())
@@ -96,22 +106,30 @@ func (p *policies) explainFirstPolicy(e *attest.Envelope) error {
 		policy.ErrOtherChain, first.Serial, first.Digest.Short(), oldest.Serial, oldest.Digest.Short())
 }
 
-// checkAgreesWithPin reports that a policy which comes into force contradicts the pinned one.
+// checkAgreesWithPin refuses a policy that is about to come into force if it contradicts the chain that
+// the caller trusts. It works on a copy, so that the chain stays unchanged.
 func (p *policies) checkAgreesWithPin(e *attest.Envelope) error {
 	trial := policy.ChainOf(p.known.Since(0)...)
 	newest := trial.Newest()
 	v, err := trial.Adopt(e)
-	if err != nil || v.Serial <= newest.Serial {
+	if err != nil {
 		return err
 	}
-	if err := p.known.Check(e); err != nil { // the admins in force may be those whom the pin replaces
+	if v.Serial <= newest.Serial {
+		return nil
+	}
+	// The admins in force may be the very admins whom the pinned policy replaces. So a policy that is
+	// newer than all known policies must also follow from the caller's chain.
+	if err := p.known.Check(e); err != nil {
 		return fmt.Errorf("%w: %w", policy.ErrOtherChain, err)
 	}
 	return nil
 }
 
-// learn brings the policy of an entry into force, and reports whether it is another one.
+// learn brings the policy in log entry number at into force, and reports whether the policy in force has
+// changed.
 func (p *policies) learn(at int64, e *attest.Envelope) (changed bool, err error) {
+	// If the log does not begin with a policy, its first entries were under the oldest known policy.
 	if at > 0 {
 		p.logged = p.soFar()
 	}
@@ -119,16 +137,19 @@ func (p *policies) learn(at int64, e *attest.Envelope) (changed bool, err error)
 	if err != nil {
 		return false, err
 	}
-	if _, twice := p.entries[v.Digest]; !twice { // older programs stored facts of second entries
+	// Older programs also stored a fact when a policy was logged a second time. The first entry counts.
+	if _, twice := p.entries[v.Digest]; !twice {
 		p.entries[v.Digest] = at
 	}
-	if changed = at == 0 || v.Serial > p.inForce().Serial; changed {
+	changed = at == 0 || v.Serial > p.inForce().Serial
+	if changed {
 		p.logged = append(p.logged, v)
 	}
 	return changed, nil
 }
 
-// whyLate says why a decision that is logged now under a policy is too late, "" if it is not.
+// whyLate says how a policy had ended before a decision that the next entry makes under it. It returns
+// "" if the decision is in time.
 func (p *policies) whyLate(version *policy.Version, decided attest.Time) string {
 	if _, next := p.find(version.Digest); next != nil {
 		return fmt.Sprintf("policy %d had ended with policy %d at log entry %d", version.Serial, next.Serial, p.entries[next.Digest])

@@ -32,6 +32,7 @@ type Proof struct {
 	Checkpoint []byte // signed note, byte for byte, with all cosignatures
 }
 
+// check refuses a proof that exceeds a limit. It verifies nothing.
 func (p Proof) check() error {
 	if p.Index < 0 || p.Index >= MaxTreeSize {
 		return malformed("log index %d, 0 to %d allowed", p.Index, int64(MaxTreeSize)-1)
@@ -92,9 +93,9 @@ func parseTLogProof(data []byte) (Proof, error) {
 	if len(data) > MaxTLogProof {
 		return Proof{}, malformed("%d bytes, at most %d allowed", len(data), MaxTLogProof)
 	}
-	head, checkpoint, ok := bytes.Cut(data, []byte("\n\n"))
-	body, known := strings.CutPrefix(string(head)+"\n", proofHeader)
-	if !ok || !known {
+	head, checkpoint, hasCheckpoint := bytes.Cut(data, []byte("\n\n"))
+	body, hasHeader := strings.CutPrefix(string(head)+"\n", proofHeader)
+	if !hasCheckpoint || !hasHeader {
 		return Proof{}, malformed("no text of the form %q", strings.TrimSpace(proofHeader))
 	}
 	lines := strings.Split(strings.TrimSuffix(body, "\n"), "\n")
@@ -104,7 +105,8 @@ func parseTLogProof(data []byte) (Proof, error) {
 	}
 	p := Proof{Checkpoint: checkpoint}
 	var err error
-	if p.Index, err = strconv.ParseInt(index, 10, 64); err != nil {
+	p.Index, err = strconv.ParseInt(index, 10, 64)
+	if err != nil {
 		return Proof{}, malformed("index %.20q", index)
 	}
 	for _, line := range lines[1:] {

@@ -39,6 +39,7 @@ func (r *Range) Append(leaf tlog.Hash) error {
 	}
 	r.edges = append(r.edges, leaf)
 	r.size++
+	// Two complete subtrees of the same size join into one, as a carry does in binary addition.
 	for range bits.TrailingZeros64(uint64(r.size)) {
 		last := len(r.edges) - 1
 		r.edges[last-1] = tlog.NodeHash(r.edges[last-1], r.edges[last])

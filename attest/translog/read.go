@@ -24,11 +24,13 @@ var (
 	ErrForked = errors.New("log is forked")
 )
 
-// problem is why an entry changes nothing.
+// problem is a rule that an entry breaks. The follower notes it in the fact, gives the entry no effect,
+// and reads on. Every other error stops the follower, because the meaning of the entry is unknown.
 type problem struct{ why string }
 
 func (p problem) Error() string { return p.why }
 
+// problemf returns a [problem]. It cleans the text, which can quote the entry.
 func problemf(format string, args ...any) error {
 	return problem{attest.CleanReason(fmt.Errorf(format, args...).Error())}
 }
@@ -55,17 +57,18 @@ func (f *Follower) Read(e Entry) (Fact, error) {
 	return fact, nil
 }
 
+// read matches the leaf of an entry with its statement, and fills in the fact by the rules for the type
+// of that statement.
 func (f *Follower) read(e *Entry, fact *Fact) error {
 	body, signature, spki, err := openLeaf(e.Leaf)
 	if err != nil {
 		return problemf("%w", err)
 	}
-	if e.Envelope == nil || BodyDigest(e.Envelope) != body || len(e.Envelope.Signatures) != 1 ||
-		!bytes.Equal(e.Envelope.Signatures[0].Sig, signature) {
+	if !isEnvelopeOfLeaf(e.Envelope, body, signature) {
 		return fmt.Errorf("%w: statement %s", ErrMissingBody, body.Short())
 	}
 	r := reader{f: f, entry: e, fact: fact, spki: spki}
-	parse := map[string]func() error{
+	readers := map[string]func() error{
 		attest.OpeningType:        r.readOpening,
 		attest.DecisionType:       r.readDecision,
 		attest.SignaturesMadeType: r.readSignatures,
@@ -77,14 +80,25 @@ func (f *Follower) read(e *Entry, fact *Fact) error {
 
 		attest.ApprovedDecisionType: r.readApprovedDecision,
 		attest.ApprovedSignedType:   r.readApprovedSigned,
-	}[attest.PredicateType(e.Envelope.Payload)]
-	if parse == nil || e.Envelope.PayloadType != attest.StatementType {
+	}
+	readStatement := readers[attest.PredicateType(e.Envelope.Payload)]
+	if readStatement == nil || e.Envelope.PayloadType != attest.StatementType {
 		return problemf("statement of a type that does not belong in the log")
 	}
-	return parse()
+	return readStatement()
 }
 
-// reader reads one entry, whose leaf fits its statement.
+// isEnvelopeOfLeaf reports whether an envelope has the digest that a leaf names, and the leaf's
+// signature as its only signature.
+func isEnvelopeOfLeaf(e *attest.Envelope, body attest.Digest, signature []byte) bool {
+	if e == nil || BodyDigest(e) != body {
+		return false
+	}
+	return len(e.Signatures) == 1 && bytes.Equal(e.Signatures[0].Sig, signature)
+}
+
+// reader judges one entry whose leaf matches its statement. Its methods fill in the fact, and never
+// change the follower.
 type reader struct {
 	f     *Follower
 	entry *Entry
@@ -92,34 +106,42 @@ type reader struct {
 	spki  []byte // the key in the leaf
 }
 
-// authenticate checks that the statement is signed with the key of the leaf, and that
-// one of the policies gives that key to its author.
-func (r *reader) authenticate(kind Kind, author string, key func(*policy.Policy, string) (attest.VerifierKey, error), policies ...*policy.Policy) error {
+// authenticate checks that one of the policies gives the leaf's key to the statement's author, and that
+// this key has signed the statement. Only then does the fact get its kind; until then the entry counts
+// as foreign. keyOf looks the author up in the role that may sign this kind of statement.
+func (r *reader) authenticate(kind Kind, author string, keyOf func(*policy.Policy, string) (attest.VerifierKey, error), policies ...*policy.Policy) error {
 	i := slices.IndexFunc(policies, func(p *policy.Policy) bool {
-		k, err := key(p, author)
+		k, err := keyOf(p, author)
 		return err == nil && bytes.Equal(k.SPKI(), r.spki)
 	})
 	if i < 0 {
 		return problemf("%s: the policy gives %q another key than the leaf's, or none", kind, author)
 	}
-	k, err := key(policies[i], author)
+	k, err := keyOf(policies[i], author)
 	if err != nil {
 		return problemf("%s: %w", kind, err)
 	}
-	if r.f.isTrusted == nil || !r.f.isTrusted(r.fact.Leaf) {
+	trusted := r.f.isTrusted != nil && r.f.isTrusted(r.fact.Leaf)
+	if !trusted {
 		if err := r.entry.Envelope.Verify(k); err != nil {
 			return problemf("%s of %q: %w", kind, author, err)
 		}
 	}
-	r.fact.Kind, r.fact.Statement = kind, r.entry.Envelope.Digest()
+	r.fact.Kind = kind
+	r.fact.Statement = r.entry.Envelope.Digest()
 	return nil
 }
 
-// namedPolicy returns the policy that a statement names.
+// namedPolicy returns the policy that a statement names, which must have come into force before the
+// entry. what describes the statement in errors.
 func (r *reader) namedPolicy(what string, digest attest.Digest, serial uint64) (*policy.Version, error) {
 	p := &r.f.policies
 	version, _ := p.find(digest)
-	if oldest := p.known.Oldest(); version == nil && len(p.logged) == 0 && serial < oldest.Serial && !oldest.Previous.IsZero() {
+	// If the caller's chain begins after the named policy, the entry may well be valid. The follower
+	// cannot tell, so it stops instead of ignoring the entry.
+	oldest := p.known.Oldest()
+	predatesChain := serial < oldest.Serial && !oldest.Previous.IsZero()
+	if version == nil && len(p.logged) == 0 && predatesChain {
 		return nil, fmt.Errorf("%w: policy %d, but the oldest known policy is %d", ErrOldPolicy, serial, oldest.Serial)
 	}
 	if version == nil || version.Serial != serial {
@@ -128,6 +150,7 @@ func (r *reader) namedPolicy(what string, digest attest.Digest, serial uint64) (
 	return version, nil
 }
 
+// readOpening reads the statement with which a coordinator opens a release.
 func (r *reader) readOpening() error {
 	o, err := attest.ParseOpening(r.entry.Envelope.Payload)
 	if err != nil {
@@ -140,8 +163,9 @@ func (r *reader) readOpening() error {
 	if err := r.authenticate(KindOpening, o.Coordinator, (*policy.Policy).CoordinatorKey, &version.Policy); err != nil {
 		return err
 	}
-	// The digest in the opening fixes what the request says. Who signed it is for
-	// whoever decides to check: no signature is fixed by a digest of the payload.
+	// The opening's digest fixes the payload of the request, but not its signatures, so two readers
+	// could be served different signatures. The follower therefore leaves the publisher's signature
+	// to the signer, which verifies it before it decides.
 	body := r.entry.body(o.Request)
 	if body == nil {
 		return fmt.Errorf("%w: request %s of an opening", ErrMissingBody, o.Request.Short())
@@ -153,8 +177,8 @@ func (r *reader) readOpening() error {
 	if _, err := version.Suite(request.Suite); err != nil {
 		return problemf("request of an opening: %w", err)
 	}
-	if known, there := r.f.Release(r.fact.Statement); there {
-		return problemf("opening is in the log already, at entry %d", known.Index)
+	if first, twice := r.f.Release(r.fact.Statement); twice {
+		return problemf("opening is in the log already, at entry %d", first.Index)
 	}
 	git, _ := request.Recipe.Git()
 	r.fact.Opening = &OpeningFact{
@@ -165,6 +189,8 @@ func (r *reader) readOpening() error {
 	return nil
 }
 
+// readDecision reads a signer's decision about a release. A release has only one decision, and a
+// decision cannot take a file name that stands for other content or belongs to another source.
 func (r *reader) readDecision() error {
 	d, err := attest.ParseDecision(r.entry.Envelope.Payload)
 	if err != nil {
@@ -182,10 +208,10 @@ func (r *reader) readDecision() error {
 		fact.Artifacts = append(fact.Artifacts, NamedBytes(a))
 	}
 	r.fact.Decision = fact
-	switch {
-	case d.Request != release.Request || d.Policy != release.Policy.Digest || d.PolicySerial != release.Policy.Serial:
+	if d.Request != release.Request || d.Policy != release.Policy.Digest || d.PolicySerial != release.Policy.Serial {
 		return problemf("decision names another request or policy than the opening of release %s", d.Release.Short())
-	case release.Decision != nil:
+	}
+	if release.Decision != nil {
 		return problemf("release %s is decided already, at entry %d", d.Release.Short(), release.Decision.Index)
 	}
 	for _, a := range d.Artifacts {
@@ -196,9 +222,10 @@ func (r *reader) readDecision() error {
 	return r.judgeLateness(d, release)
 }
 
-// judgeLateness judges a decision by the end of its policy. Released coordinators could store one
-// that the signer made just before it learned of the next policy. No other late decision was
-// ever signed, so no other needs to be kept.
+// judgeLateness refuses a decision whose policy had ended, with one exception. Coordinators of released
+// versions could log a decision that the signer made just before it learned of the next policy, and
+// signers then signed on it. The follower keeps such a decision and marks the fact as late. No signer
+// has ever signed on any other late decision.
 func (r *reader) judgeLateness(d attest.Decision, release Release) error {
 	p := &r.f.policies
 	late := p.whyLate(release.Policy, d.Decided)
@@ -206,7 +233,8 @@ func (r *reader) judgeLateness(d attest.Decision, release Release) error {
 		return nil
 	}
 	_, next := p.find(release.Policy.Digest)
-	if next == nil || p.entries[next.Digest] < release.Index || !r.isSignerInForce(d.Signer) {
+	openedBeforeNext := next != nil && release.Index <= p.entries[next.Digest]
+	if !openedBeforeNext || !r.isSignerInForce(d.Signer) {
 		return problemf("decision about release %s: %s", d.Release.Short(), late)
 	}
 	r.fact.Late = late
@@ -219,19 +247,21 @@ func (r *reader) isSignerInForce(name string) bool {
 	return err == nil && bytes.Equal(k.SPKI(), r.spki)
 }
 
+// readSignatures reads a signer's statement that it has signed the files of a decided release.
 func (r *reader) readSignatures() error {
 	m, err := attest.ParseSignaturesMade(r.entry.Envelope.Payload)
 	if err != nil {
 		return problemf("%w", err)
 	}
-	// The key that decided may have been followed by another one, and the device
-	// signs for the newer.
+	// The admins may have replaced the signer's statement key since the decision. The signer then
+	// reports with its new key, so the decision's own policy is not enough here.
 	if err := r.authenticate(KindSignatures, m.Signer, (*policy.Policy).SignerKey, r.policiesSoFar()...); err != nil {
 		return err
 	}
 	r.fact.Signatures = &SignaturesFact{Release: m.Release, Decision: m.Decision, Certificate: m.Certificate, Count: len(m.Signatures)}
 	release, known := r.f.Release(m.Release)
-	if !known || release.Decision == nil || release.Decision.Statement != m.Decision || release.Decision.Index != m.LogIndex {
+	decided := known && release.Decision != nil
+	if !decided || release.Decision.Statement != m.Decision || release.Decision.Index != m.LogIndex {
 		return problemf("signatures on a decision about release %s that is not at log entry %d", m.Release.Short(), m.LogIndex)
 	}
 	if err := r.f.index.checkNewSignatures(m); err != nil {
@@ -240,7 +270,7 @@ func (r *reader) readSignatures() error {
 	return nil
 }
 
-// policiesSoFar returns all policies so far, the newest first.
+// policiesSoFar returns all policies that have been in force, the newest first.
 func (r *reader) policiesSoFar() []*policy.Policy {
 	var all []*policy.Policy
 	for _, v := range r.f.policies.soFar() {

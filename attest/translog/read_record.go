@@ -1,7 +1,6 @@
 package translog
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,39 +9,36 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// readRecord reads a record. Which signatures its envelopes carry is fixed by it,
-// so every reader comes to the same verdict on them.
+// readRecord reads a record, with which a coordinator logs the envelopes of other parties. The record
+// also fixes which signatures these envelopes carry, so all readers come to the same verdict on them.
 func (r *reader) readRecord() error {
 	record, err := attest.ParseRecord(r.entry.Envelope.Payload)
 	if err != nil {
 		return problemf("%w", err)
 	}
-	bodies := make([]*attest.Envelope, len(record.Bodies))
-	for i := range bodies {
-		if at := slices.IndexFunc(r.entry.Bodies, func(b *attest.Envelope) bool { return record.Brings(i, b) }); at >= 0 {
-			bodies[i] = r.entry.Bodies[at]
-		}
-	}
+	bodies := r.bodiesOf(record)
 	policies := r.policiesSoFar()
-	var follows error // of a policy
+	var notSuccessor error // why the policy in the record does not come into force
 	if record.Kind == attest.RecordPolicy && bodies[0] != nil {
-		follows = r.f.policies.checkSuccessor(r.entry.Index, bodies[0])
-		if errors.Is(follows, policy.ErrUnreadable) {
-			return follows // whoever can read it knows another log from here on
+		notSuccessor = r.f.policies.checkSuccessor(r.entry.Index, bodies[0])
+		if errors.Is(notSuccessor, policy.ErrUnreadable) {
+			// A newer program may accept this policy, and would judge all later entries by it. This
+			// follower must stop, or the two would disagree about the log.
+			return notSuccessor
 		}
-		if follows != nil && r.entry.Index == 0 {
+		if notSuccessor != nil && r.entry.Index == 0 {
 			if err := r.f.policies.explainFirstPolicy(bodies[0]); err != nil {
 				return err
 			}
 		}
-		// A new coordinator may be the one that logs the policy it comes with.
-		if p, err := policy.Parse(bodies[0].Payload); err == nil && follows == nil {
+		// A new coordinator may itself log the first policy that names it.
+		if p, err := policy.Parse(bodies[0].Payload); err == nil && notSuccessor == nil {
 			policies = append(policies, &p)
 		}
 	}
 	if err := r.authenticate(Kind(record.Kind), record.Coordinator, (*policy.Policy).CoordinatorKey, policies...); err != nil {
-		// Whoever keeps back the policy that brings the key must not have us pass
-		// over it: others who get it would not.
+		// The missing policy may be the one that names this coordinator. Readers who were served the
+		// policy would accept the entry, so this follower must stop instead of ignoring it.
 		if record.Kind == attest.RecordPolicy && bodies[0] == nil {
 			return fmt.Errorf("%w: policy %s of a record by an unknown coordinator", ErrMissingBody, record.Bodies[0].Short())
 		}
@@ -56,7 +52,7 @@ func (r *reader) readRecord() error {
 	r.fact.Record = &RecordFact{Bodies: record.Bodies}
 	switch record.Kind {
 	case attest.RecordPolicy:
-		return r.readPolicy(bodies, follows)
+		return r.readPolicy(bodies, notSuccessor)
 	case attest.RecordWithdrawal:
 		return r.readWithdrawal(bodies)
 	case attest.RecordEquivocation:
@@ -69,21 +65,35 @@ func (r *reader) readRecord() error {
 	return problemf("record of a kind that this follower does not know: %s", record.Kind)
 }
 
-func (r *reader) readPolicy(bodies []*attest.Envelope, follows error) error {
+// bodiesOf returns the envelopes that a record names, in the record's order. An element is nil if the
+// entry lacks that envelope.
+func (r *reader) bodiesOf(record attest.Record) []*attest.Envelope {
+	bodies := make([]*attest.Envelope, len(record.Bodies))
+	for i := range bodies {
+		at := slices.IndexFunc(r.entry.Bodies, func(b *attest.Envelope) bool { return record.Brings(i, b) })
+		if at >= 0 {
+			bodies[i] = r.entry.Bodies[at]
+		}
+	}
+	return bodies
+}
+
+// readPolicy reads the record of a policy. notSuccessor is the result of [policies.checkSuccessor].
+func (r *reader) readPolicy(bodies []*attest.Envelope, notSuccessor error) error {
 	if len(bodies) != 1 {
 		return problemf("record of %d policies", len(bodies))
 	}
-	if follows != nil {
-		r.fact.Record.Contradicts = errors.Is(follows, policy.ErrTwoPolicies)
-		return problemf("%w", follows)
+	if notSuccessor != nil {
+		r.fact.Record.Contradicts = errors.Is(notSuccessor, policy.ErrTwoPolicies)
+		return problemf("%w", notSuccessor)
 	}
 	r.fact.Record.Policy = bodies[0]
 	return r.f.policies.checkAgreesWithPin(bodies[0])
 }
 
-// readWithdrawal reads a withdrawal. Its author must be in the policy in force, or in
-// the release's: the one in force when the coordinator took it may have been
-// followed by another one before the withdrawal reached the log.
+// readWithdrawal reads a withdrawal. The author of a release's withdrawal must be in the policy in force
+// or in the release's policy. The second is allowed because a new policy can reach the log after the
+// coordinator has accepted the withdrawal, and before it has logged it.
 func (r *reader) readWithdrawal(bodies []*attest.Envelope) error {
 	if len(bodies) != 1 {
 		return problemf("record of %d withdrawals", len(bodies))
@@ -110,13 +120,15 @@ func (r *reader) readWithdrawal(bodies []*attest.Envelope) error {
 	if w.Role == attest.RolePublisher && w.By != release.Publisher {
 		return problemf("withdrawal by publisher %q of a release that another one requested", w.By)
 	}
-	r.fact.Record.Release, r.fact.Record.By = w.Release, w.By
-	r.fact.Record.Role, r.fact.Record.OnlyRelease = w.Role, w.OnlyRelease
+	r.fact.Record.Release = w.Release
+	r.fact.Record.By = w.By
+	r.fact.Record.Role = w.Role
+	r.fact.Record.OnlyRelease = w.OnlyRelease
 	return nil
 }
 
-// readFileWithdrawal reads the withdrawal of a file. Its author must be an admin in any policy
-// so far: released coordinators could log it after the policy that removed the author.
+// readFileWithdrawal reads the withdrawal of a file. Its author may be an admin of any policy so far,
+// because coordinators of released versions could log it after the policy that removed the author.
 func (r *reader) readFileWithdrawal(body *attest.Envelope) error {
 	var first error
 	for _, p := range r.policiesSoFar() {
@@ -127,13 +139,16 @@ func (r *reader) readFileWithdrawal(body *attest.Envelope) error {
 			r.fact.Record.By = w.By
 			return nil
 		}
-		first = cmp.Or(first, err)
+		if first == nil {
+			first = err
+		}
 	}
 	return problemf("%w", first)
 }
 
-// readApproval reads what the admins approve. Only those of the policy in force can: one
-// that a policy overtook on its way into the log is signed again.
+// readApproval reads an approval, with which the admins exempt files or lift withdrawals. Only the
+// admins of the policy in force count. If a new policy replaces them before their approval reaches the
+// log, the new admins must sign it again.
 func (r *reader) readApproval(body *attest.Envelope) error {
 	admins := r.f.InForce().Admins
 	a, err := attest.OpenApproval(body, admins.Keys, admins.Threshold)
@@ -150,7 +165,8 @@ func (r *reader) readApproval(body *attest.Envelope) error {
 		return nil
 	}
 	for _, d := range a.Digests {
-		if r.f.index.findWithdrawal(d) == nil && !r.f.index.losses.logged[d] {
+		logged := r.f.index.findWithdrawal(d) != nil || r.f.index.losses.logged[d]
+		if !logged {
 			return problemf("approval to lift withdrawal %s, which is not in the log before it", d.Short())
 		}
 	}
@@ -158,8 +174,9 @@ func (r *reader) readApproval(body *attest.Envelope) error {
 	return nil
 }
 
-// readComplaint reads a complaint, by the same policies. Receipt and statement
-// beside it are its proof, which is not a follower's to judge.
+// readComplaint reads a rebuilder's complaint. As with a withdrawal, its author must be in the policy in
+// force or in the release's policy. The record also has a receipt and a statement as proof, which the
+// follower does not judge.
 func (r *reader) readComplaint(body *attest.Envelope) error {
 	c, err := attest.ParseComplaint(body.Payload)
 	if err != nil {
@@ -176,10 +193,13 @@ func (r *reader) readComplaint(body *attest.Envelope) error {
 	if err != nil {
 		return problemf("%w", err)
 	}
-	r.fact.Record.Release, r.fact.Record.By = c.Release, c.Rebuilder
+	r.fact.Record.Release = c.Release
+	r.fact.Record.By = c.Rebuilder
 	return nil
 }
 
+// readEquivocation reads the proof that one operator has voted for two different sets of artifacts in
+// one release.
 func (r *reader) readEquivocation(bodies []*attest.Envelope) error {
 	claimed, err := attest.ParseRebuild(bodies[0].Payload)
 	if err != nil {
@@ -192,7 +212,8 @@ func (r *reader) readEquivocation(bodies []*attest.Envelope) error {
 	votes := make([]attest.Rebuild, len(bodies))
 	operators := make([]string, len(bodies))
 	for i, b := range bodies {
-		if votes[i], err = attest.OpenRebuild(b, release.Policy.RebuilderKey); err != nil {
+		votes[i], err = attest.OpenRebuild(b, release.Policy.RebuilderKey)
+		if err != nil {
 			return problemf("equivocation: %w", err)
 		}
 		member, err := release.Policy.Rebuilder(votes[i].Rebuilder)
@@ -202,9 +223,12 @@ func (r *reader) readEquivocation(bodies []*attest.Envelope) error {
 		operators[i] = member.Operator
 	}
 	a, b := votes[0], votes[1]
-	if a.Release != b.Release || a.Outcome != attest.Built || b.Outcome != attest.Built || a.Set == b.Set || operators[0] != operators[1] {
+	bothBuilt := a.Outcome == attest.Built && b.Outcome == attest.Built
+	conflicting := a.Release == b.Release && bothBuilt && a.Set != b.Set
+	if !conflicting || operators[0] != operators[1] {
 		return problemf("equivocation: not two votes of one operator for two sets in one release")
 	}
-	r.fact.Record.Release, r.fact.Record.By = a.Release, a.Rebuilder
+	r.fact.Record.Release = a.Release
+	r.fact.Record.By = a.Rebuilder
 	return nil
 }

@@ -17,8 +17,8 @@ type indexed struct {
 	history  *history
 	number   int      // among the decisions about its index, from 1
 	signers  []string // fingerprints of the certificates that have signed on it
-	repeats  bool
-	late     bool
+	repeats  bool     // see [IndexState].Repeats
+	late     bool     // see [Fact].Late
 }
 
 // IndexState is a decision about a repository index.
@@ -49,11 +49,12 @@ func (f *Follower) IndexDecision(statement attest.Digest) (s IndexState, ok bool
 	if !known {
 		return s, false
 	}
-	return IndexState{d.at, statement, d.decision, len(d.signers) > 0, d.repeats, d.late}, true
+	return IndexState{Index: d.at, Statement: statement, Decision: d.decision, Signed: len(d.signers) > 0, Repeats: d.repeats, Late: d.late}, true
 }
 
-// readIndexDecision reads a decision about a repository index. Of two that follow on
-// the same one, the first in the log counts.
+// readIndexDecision reads a decision about a repository index. Each decision must name the newest
+// decision as its predecessor, so an index never moves back. If two decisions name the same predecessor,
+// only the first in the log counts.
 func (r *reader) readIndexDecision() error {
 	d, err := attest.ParseIndexDecision(r.entry.Envelope.Payload)
 	if err != nil {
@@ -75,24 +76,36 @@ func (r *reader) readIndexDecision() error {
 	if err != nil {
 		return problemf("decision about an index: %w", err)
 	}
-	newest, there := r.f.Newest(d.Suite, d.Index)
-	switch {
-	case rules.Rule != d.Rule:
+	newest, hasNewest := r.f.Newest(d.Suite, d.Index)
+	if rules.Rule != d.Rule {
 		return problemf("index %s of %s is decided by rule %s, its policy says %s", d.Index, d.Suite, d.Rule, rules.Rule)
-	case d.Decided >= version.Expires:
+	}
+	if d.Decided >= version.Expires {
 		return problemf("index %s of %s is decided after policy %d had expired", d.Index, d.Suite, version.Serial)
-	case d.Previous != newest.Statement:
+	}
+	if d.Previous != newest.Statement {
 		return problemf("decision about index %s of %s does not follow the newest one", d.Index, d.Suite)
-	case there && version.Serial < newest.Decision.PolicySerial:
+	}
+	if hasNewest && version.Serial < newest.Decision.PolicySerial {
 		return problemf("index %s of %s is decided under policy %d, the one before it under policy %d", d.Index, d.Suite, version.Serial, newest.Decision.PolicySerial)
-	case there && (d.Decided < newest.Decision.Decided || !d.Date.IsZero() && d.Date <= newest.Decision.Date):
+	}
+	if hasNewest && !comesAfter(d, newest.Decision) {
 		return problemf("index %s of %s is older than the one before it, or as old", d.Index, d.Suite)
 	}
 	r.fact.Late = r.f.policies.whyLate(version, d.Decided)
 	return nil
 }
 
-// readIndexSigned reads which signatures were made on a decision about an index.
+// comesAfter reports whether the times of a decision about an index let it follow the previous decision.
+// Both may be decided at the same time, but an index that has a date must have a later date.
+func comesAfter(d, previous attest.IndexDecision) bool {
+	if d.Decided < previous.Decided {
+		return false
+	}
+	return d.Date.IsZero() || d.Date > previous.Date
+}
+
+// readIndexSigned reads a signer's statement that it has signed a decided index.
 func (r *reader) readIndexSigned() error {
 	s, err := attest.ParseIndexSigned(r.entry.Envelope.Payload)
 	if err != nil {
@@ -103,19 +116,21 @@ func (r *reader) readIndexSigned() error {
 	}
 	r.fact.Index = &IndexFact{r.entry.Envelope.Payload}
 	d, known := r.f.index.listed[s.Decision]
-	switch {
-	case !known || d.at != s.LogIndex:
+	if !known || d.at != s.LogIndex {
 		return problemf("signatures on a decision about an index that is not at log entry %d", s.LogIndex)
-	case d.late && !r.isSignerInForce(s.Signer):
+	}
+	if d.late && !r.isSignerInForce(s.Signer) {
 		return problemf("signatures on the late decision at log entry %d, by a key that is not in force", d.at)
-	case len(d.signers) > 0 && !r.isNextCertificate(d, s.Certificate):
+	}
+	if len(d.signers) > 0 && !r.isNextCertificate(d, s.Certificate) {
 		return problemf("signatures on index %s of %s, decided at entry %d, are in the log already", d.decision.Index, d.decision.Suite, d.at)
 	}
 	return nil
 }
 
-// isNextCertificate reports whether a certificate is the second one to sign on a decision, and its policy
-// names both. A device that signed in secret could hide behind any other statement.
+// isNextCertificate reports whether the certificates that have signed on a decision, followed by this
+// certificate, are exactly those that the decision's policy names for the index. Any other repeated
+// statement could hide a signature that the device made in secret.
 func (r *reader) isNextCertificate(d *indexed, certificate string) bool {
 	version, known := r.f.Chain().ByDigest(d.decision.Policy)
 	if !known {
@@ -167,7 +182,9 @@ func (x *index) learnIndexDecision(at int64, fact *Fact) error {
 	before := x.listed[d.Previous]
 	repeats := before != nil && len(d.Removed)+len(d.Barred) == 0 && d.Counts.Packages == before.decision.Counts.Packages
 	h.add(fact.Statement, d.Removed, d.Barred)
-	d.Removed, d.Barred = nil, nil // they are in the history
+	// The history now holds both lists, so the index does not keep them a second time.
+	d.Removed = nil
+	d.Barred = nil
 	x.listed[fact.Statement] = &indexed{at: at, decision: d, history: h, number: h.decisions, repeats: repeats, late: fact.Late != ""}
 	return nil
 }
@@ -181,7 +198,8 @@ func (x *index) learnIndexSigned(fact *Fact) error {
 	if !known {
 		return errFact
 	}
-	if d.signers = append(d.signers, s.Certificate); len(d.signers) == 1 {
+	d.signers = append(d.signers, s.Certificate)
+	if len(d.signers) == 1 {
 		d.history.signed[d.decision.File] = append(d.history.signed[d.decision.File], s.Decision)
 	}
 	return nil

@@ -73,21 +73,30 @@ func (f *Follower) DecidedVersion(file attest.Key) string {
 	return f.index.words[word]
 }
 
-// usualVersion does not match the parts of hello_v1.2_amd64.deb and hello-1.2-linux-amd64.pkg.tar.zst
-// that are in the place of a version.
+// usualVersion matches a package's version, which begins with a digit. It does not match what the names
+// hello_v1.2_amd64.deb and hello-1.2-linux-amd64.pkg.tar.zst have in the place of a version.
 var usualVersion = regexp.MustCompile(`\A[0-9]([^-]*|.*-[0-9][^-]*)\z`)
 
 // learnPackage notes the version of an artifact, if it is a package that an index can list.
 func (x *index) learnPackage(r *entryRelease, a NamedBytes) {
 	name, ok := packaging.ParseFileName(a.Name)
-	if x.words[r.tag] != "" && (!ok || !usualVersion.MatchString(name.Version)) {
+	fromTag := x.words[r.tag] != ""
+	if fromTag && (!ok || !usualVersion.MatchString(name.Version)) {
 		name.Version = tagpackage.FromTag(name.Kind, x.words[r.sourceVersion])
 		ok = true
 	}
-	if _, known := x.packages[attest.KeyOf(a.SHA256)]; known || !ok || name.Kind != packaging.Deb && name.Kind != packaging.Pacman {
+	if _, known := x.packages[attest.KeyOf(a.SHA256)]; known {
 		return
 	}
-	if epoch, _, _ := packaging.SplitVersion(x.words[r.sourceVersion]); epoch != "" && name.Kind == packaging.Deb {
+	if !ok {
+		return
+	}
+	if name.Kind != packaging.Deb && name.Kind != packaging.Pacman {
+		return
+	}
+	// The file name of a Debian package leaves out the epoch, so the package gets its release's epoch.
+	epoch, _, _ := packaging.SplitVersion(x.words[r.sourceVersion])
+	if epoch != "" && name.Kind == packaging.Deb {
 		name.Version = epoch + ":" + name.Version
 	}
 	x.packages[attest.KeyOf(a.SHA256)] = x.intern(name.Version)

@@ -6,9 +6,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// history is what became of an index so far. Decisions are known by their numbers, so that it
-// can be asked about any earlier moment. Neither a new decision nor a question costs more when
-// the history is longer.
+// history records the decisions about one repository index. It numbers them from 1, so that it can
+// answer for the time of any earlier decision. Neither a new decision nor a question costs more when the
+// history is longer.
 type history struct {
 	newest    attest.Digest // statement of the newest decision
 	decisions int
@@ -27,6 +27,7 @@ func newHistory() *history {
 	return &history{removed: map[attest.Key][]removal{}, barred: map[attest.Key][]int{}, signed: map[attest.IndexFile][]attest.Digest{}}
 }
 
+// add records the next decision, with the files that it removes and bars.
 func (h *history) add(statement attest.Digest, removed []attest.Removed, barred []attest.Key) {
 	h.newest = statement
 	h.decisions++
@@ -43,6 +44,8 @@ func (h *history) barredIn(file attest.Key, first, last int) bool {
 	return slices.ContainsFunc(h.barred[file], func(n int) bool { return first <= n && n <= last })
 }
 
+// removedAfter returns the files of a package that were removed up to a decision, and were not barred
+// between their removal and that decision.
 func (h *history) removedAfter(decision int, pkg attest.Key) (files []attest.Key) {
 	for _, r := range h.removed[pkg] {
 		if r.decision <= decision && !h.barredIn(r.file, r.decision, decision) {
@@ -77,7 +80,8 @@ func (f *Follower) Left(suite, index string) (removed map[attest.Removed]struct{
 	if h == nil {
 		return nil, nil
 	}
-	removed, barred = map[attest.Removed]struct{}{}, map[attest.Key]struct{}{}
+	removed = map[attest.Removed]struct{}{}
+	barred = map[attest.Key]struct{}{}
 	for pkg := range h.removed {
 		for _, file := range h.removedAfter(h.decisions, pkg) {
 			removed[attest.Removed{Package: pkg, File: file}] = struct{}{}
@@ -89,8 +93,8 @@ func (f *Follower) Left(suite, index string) (removed map[attest.Removed]struct{
 	return removed, barred
 }
 
-// SignedIndex reports whether exactly this file was signed before for an index of a suite,
-// after another decision than but.
+// SignedIndex reports whether exactly this file was signed before for an index of a suite. The decision
+// with the digest but does not count.
 func (f *Follower) SignedIndex(suite, index string, file attest.IndexFile, but attest.Digest) bool {
 	h := f.index.indexes[indexName{suite, index}]
 	return h != nil && slices.ContainsFunc(h.signed[file], func(d attest.Digest) bool { return d != but })

@@ -19,8 +19,8 @@ type RevocationFact struct {
 	Signature []byte `json:"signature"`
 }
 
-// readRevocation reads a revocation. No policy has to name its certificate, because a policy that adds
-// the certificate later must not make a revoked key sign.
+// readRevocation reads the revocation of an OpenPGP key. The follower accepts it even if no policy names
+// the certificate. Otherwise a later policy could add the certificate, and the revoked key would sign.
 func (r *reader) readRevocation() error {
 	statement, err := attest.ParseRevocation(r.entry.Envelope.Payload)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 
 // spellings holds what the index needs beside its names to find the spellings of a name.
 type spellings struct {
+	// qualified has the decided names for which [outputname.IsQualified] is true.
 	qualified map[spelling.Key][]string
 	// repeated has all releases of each name that was decided more than once. They can be of
 	// several versions, if the file did not change.
@@ -27,9 +28,9 @@ func newSpellings() spellings {
 // another spelling of its name (docs/spec/git-backend.md, "Names"). It returns nil for a release
 // that is not in the log.
 //
-// Ask it beside [Follower.CheckName] before deciding and signing. A decision in the log stays valid
-// whatever it says, because earlier signers did not compare spellings. For the same reason it
-// accepts a name that is signed already in the release's version.
+// Call it as well as [Follower.CheckName] before deciding and signing. A decision in the log stays
+// valid even if CheckSpelling refuses its files, because earlier signers did not compare spellings. For
+// the same reason CheckSpelling accepts a name that is signed already in the release's version.
 func (f *Follower) CheckSpelling(release attest.Digest, name string, sha256 attest.Digest) error {
 	x := &f.index
 	i, known := x.byID[release]
@@ -46,7 +47,8 @@ func (f *Follower) CheckSpelling(release attest.Digest, name string, sha256 atte
 			continue
 		}
 		for _, holder := range x.holdersOf(suite, otherName) {
-			if file.Contradicts(x.fileOf(holder, otherName, x.files[o.file])) && !x.prevails(suite, file, holder) {
+			other := x.fileOf(holder, otherName, x.files[o.file])
+			if file.Contradicts(other) && !x.prevails(suite, file, holder) {
 				return fmt.Errorf("%v %w, under the name %s (log entry %d); publish it under another name or version", file, ErrNameContent, otherName, holder.decided)
 			}
 		}
@@ -61,7 +63,10 @@ func (x *index) prevails(suite string, file spelling.File, rival *entryRelease) 
 		if !file.IsOfSameVersion(x.fileOf(r, file.Name, file.SHA256)) {
 			return false
 		}
-		return r.signed || r.decided < rival.decided && !rival.signed
+		if r.signed {
+			return true
+		}
+		return r.decided < rival.decided && !rival.signed
 	})
 }
 

@@ -11,8 +11,8 @@ type withdrawal struct {
 	Withdrawal
 
 	statement   attest.Digest
-	attempt     int32  // that the release is
-	serial      uint64 // of its policy
+	attempt     int32  // which attempt at its request the withdrawn release is
+	serial      uint64 // the serial number of that release's policy
 	onlyRelease bool
 	lifted      bool
 }
@@ -48,16 +48,17 @@ func (f *Follower) Covered(sha512 attest.Digest512, publisher string) (Withdrawa
 	return Withdrawal{}, false
 }
 
-// forbidsFilesOf reports whether the withdrawal forbids files at a publisher's request. Facts
-// of older programs name no role. They are taken for an admin's.
+// forbidsFilesOf reports whether the withdrawal forbids its files when this publisher requests them. A
+// publisher's withdrawal binds only that publisher. Facts of older programs name no role, and count as
+// an admin's withdrawal.
 func (w withdrawal) forbidsFilesOf(publisher string) bool {
 	return w.forbidsFiles() && (w.Role != attest.RolePublisher || w.By == publisher)
 }
 
-// forbidsFiles reports whether the withdrawal forbids files at anybody's request.
+// forbidsFiles reports whether the withdrawal forbids its files to at least one publisher.
 func (w withdrawal) forbidsFiles() bool { return !w.onlyRelease && !w.lifted }
 
-// releasesWithBytes returns the releases in which some bytes were decided, in the log's order.
+// releasesWithBytes returns the releases that have decided the bytes with a SHA-512, in the log's order.
 func (x *index) releasesWithBytes(sha512 attest.Digest512) []uint32 {
 	key := keyOfBytes(sha512)
 	first, known := x.first[key]
@@ -67,7 +68,8 @@ func (x *index) releasesWithBytes(sha512 attest.Digest512) []uint32 {
 	return append([]uint32{first}, x.more[key]...)
 }
 
-// learnWithdrawal learns of the withdrawal of a release.
+// learnWithdrawal notes the withdrawal of a release under its request, so that later attempts find it
+// too.
 func (x *index) learnWithdrawal(at int64, r *entryRelease, record *RecordFact) {
 	x.withdrawals[r.request] = appendIfNew(x.withdrawals[r.request], withdrawal{
 		Withdrawal: Withdrawal{Index: at, Release: r.id, Role: record.Role, By: record.By},
@@ -75,8 +77,8 @@ func (x *index) learnWithdrawal(at int64, r *entryRelease, record *RecordFact) {
 	})
 }
 
-// appendIfNew adds a withdrawal to those that are known. One that is logged again changes
-// nothing: it may have been lifted, and anybody can deliver it.
+// appendIfNew adds a withdrawal to a list, unless the list has it. Anybody can deliver a signed
+// withdrawal again, and that must not bring back a withdrawal that the admins have lifted.
 func appendIfNew(known []withdrawal, w withdrawal) []withdrawal {
 	if slices.ContainsFunc(known, func(k withdrawal) bool { return k.statement == w.statement }) {
 		return known
@@ -86,19 +88,22 @@ func appendIfNew(known []withdrawal, w withdrawal) []withdrawal {
 
 // isWithdrawn reports whether a release was withdrawn, or an earlier attempt at its request.
 func (x *index) isWithdrawn(r *entryRelease) bool {
-	return x.losses.stopsRequest(r.request) || slices.ContainsFunc(x.withdrawals[r.request], func(w withdrawal) bool {
+	if x.losses.stopsRequest(r.request) {
+		return true
+	}
+	return slices.ContainsFunc(x.withdrawals[r.request], func(w withdrawal) bool {
 		return w.attempt <= r.attempt || w.serial < x.versions[r.version].Serial
 	})
 }
 
-// findWithdrawal returns a withdrawal by its statement, nil if the log has none. There are
-// few, and only who lifts one asks.
+// findWithdrawal returns a withdrawal by the digest of its statement, or nil if the log has none. It
+// searches all withdrawals, because there are few and only lifting one needs the search.
 func (x *index) findWithdrawal(statement attest.Digest) *withdrawal {
-	for _, all := range []map[attest.Digest][]withdrawal{x.withdrawals, x.fileWithdrawals} {
-		for _, of := range all {
-			for i := range of {
-				if of[i].statement == statement {
-					return &of[i]
+	for _, byDigest := range []map[attest.Digest][]withdrawal{x.withdrawals, x.fileWithdrawals} {
+		for _, withdrawals := range byDigest {
+			for i := range withdrawals {
+				if withdrawals[i].statement == statement {
+					return &withdrawals[i]
 				}
 			}
 		}
@@ -106,7 +111,7 @@ func (x *index) findWithdrawal(statement attest.Digest) *withdrawal {
 	return nil
 }
 
-// learnLifts learns that the admins lifted withdrawals.
+// learnLifts notes that the admins have lifted withdrawals or lost items.
 func (x *index) learnLifts(statements []attest.Digest) error {
 	for _, d := range statements {
 		w := x.findWithdrawal(d)

@@ -29,21 +29,22 @@ func (f *Follower) WithdrawnFiles(publisher string) map[attest.Digest]Withdrawal
 	x := &f.index
 	files := map[attest.Digest]Withdrawal{}
 	note := func(file attest.Digest, w Withdrawal) {
-		if w.Index >= files[file].Index { // the last one, whatever the order of the maps
+		// The last withdrawal in the log wins, so that the answer does not depend on the order of a map.
+		if w.Index >= files[file].Index {
 			files[file] = w
 		}
 	}
 	for request, withdrawals := range x.withdrawals {
 		for _, file := range x.filesOfRequest(request) {
 			for _, w := range withdrawals {
-				if w.forbidsFilesOf(publisher) || w.forbidsFiles() && !x.isHeldElsewhere(file) {
+				if w.forbidsFilesOf(publisher) || (w.forbidsFiles() && !x.isHeldElsewhere(file)) {
 					note(file, w.Withdrawal)
 				}
 			}
 		}
 	}
 	for file := range x.fileWithdrawals {
-		if w, stands := f.WithdrawnFile(file); stands {
+		if w, withdrawn := f.WithdrawnFile(file); withdrawn {
 			note(file, w)
 		}
 	}
@@ -53,11 +54,14 @@ func (f *Follower) WithdrawnFiles(publisher string) map[attest.Digest]Withdrawal
 
 // filesOfRequest returns the files that were decided in all attempts at a request that is in the log.
 func (x *index) filesOfRequest(request attest.Digest) (files []attest.Digest) {
-	for i := x.attempts[request]; ; i = x.releases[i].before {
-		files = append(files, x.filesOfRelease(&x.releases[i])...)
-		if x.releases[i].before == i {
+	i := x.attempts[request]
+	for {
+		r := &x.releases[i]
+		files = append(files, x.filesOfRelease(r)...)
+		if r.before == i { // The first attempt points to itself.
 			return files
 		}
+		i = r.before
 	}
 }
 
@@ -73,13 +77,16 @@ func (x *index) filesOfRelease(r *entryRelease) []attest.Digest {
 // withdrawal covers.
 func (x *index) isHeldElsewhere(file attest.Digest) bool {
 	sha512, shared := x.shared[file]
-	return shared && slices.ContainsFunc(x.releasesWithBytes(sha512), func(i uint32) bool {
+	if !shared {
+		return false
+	}
+	return slices.ContainsFunc(x.releasesWithBytes(sha512), func(i uint32) bool {
 		r := &x.releases[i]
 		return slices.Contains(x.filesOfRelease(r), file) && !slices.ContainsFunc(x.withdrawals[r.request], withdrawal.forbidsFiles)
 	})
 }
 
-// learnFileWithdrawal learns of a withdrawal that names a file.
+// learnFileWithdrawal notes a withdrawal that names a file.
 func (x *index) learnFileWithdrawal(at int64, record *RecordFact) {
 	x.fileWithdrawals[record.File] = appendIfNew(x.fileWithdrawals[record.File], withdrawal{
 		Withdrawal: Withdrawal{Index: at, Role: record.Role, By: record.By}, statement: record.Bodies[0],

@@ -30,7 +30,8 @@ func (w Witnesses) Check() error {
 	if len(w.Keys) > MaxWitnesses {
 		return malformed("%d witnesses, at most %d allowed", len(w.Keys), MaxWitnesses)
 	}
-	names, keys := map[string]bool{}, map[attest.Digest]bool{}
+	names := map[string]bool{}
+	keys := map[attest.Digest]bool{}
 	for _, k := range w.Keys {
 		if !k.Algorithm().Cosigns() {
 			return malformed("key of witness %q is %v, must be %v or %v", k.Name(), k.Algorithm(), attest.Cosignature, attest.CosignatureMLDSA44)
@@ -38,7 +39,8 @@ func (w Witnesses) Check() error {
 		if names[k.Name()] || keys[k.Fingerprint()] {
 			return malformed("witness %q or its key is listed twice", k.Name())
 		}
-		names[k.Name()], keys[k.Fingerprint()] = true, true
+		names[k.Name()] = true
+		keys[k.Fingerprint()] = true
 	}
 	if w.Quorum < 0 || w.Quorum > len(w.Keys) {
 		return malformed("quorum of %d out of %d witnesses", w.Quorum, len(w.Keys))
