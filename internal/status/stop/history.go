@@ -1,7 +1,6 @@
 package stop
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -15,19 +14,18 @@ import (
 // of the index, so a release that is stopped must not cover a package.
 type History struct{ *translog.Follower }
 
-// Stopped returns an error if no decision about a file of a suite covers it any more.
+// Stopped returns an error if every release that decided a file of a suite is stopped.
 //
-// The log does not say who voted. So a file that is not signed loses its cover at any doubt, until the
-// signer has judged its votes again. One that is signed loses it only if there is no doubt.
+// The log does not say who voted for a release. So any doubt stops an unsigned file, until the signer
+// has judged its votes again. A signed file is stopped only if it surely rests on a stolen key.
 func (h History) Stopped(suite, name string) (err error) {
-	if h.InForce().Stolen == nil && h.DecidedAndSigned(suite, name) { // as for nearly every package of a large index
+	// Nearly every package of a large index takes this short way.
+	if h.InForce().Stolen == nil && h.DecidedAndSigned(suite, name) {
 		return nil
 	}
 	releases, signed := h.Deciding(suite, name)
 	for _, r := range releases {
-		if err = checkNotSurelyStolen(h.InForce(), r); err == nil && !signed {
-			err = cmp.Or(checkNotMaybeStolen(h.InForce(), r), checkNotReserved(h.InForce(), r, name), Tag(h.Follower, r.Decision.Release, nil))
-		}
+		err = h.checkRelease(r, name, signed)
 		if err == nil {
 			return nil
 		}
@@ -35,21 +33,46 @@ func (h History) Stopped(suite, name string) (err error) {
 	return err
 }
 
-// checkNotMaybeStolen returns an error if any key was declared stolen after a release's decision, for the time of it.
+// checkRelease refuses a release that no longer covers its file with this name. signed says whether the
+// log has signatures on the file's bytes.
+func (h History) checkRelease(r translog.Release, name string, signed bool) error {
+	newest := h.InForce()
+	if err := checkNotSurelyStolen(newest, r); err != nil {
+		return err
+	}
+	if signed {
+		return nil
+	}
+	if err := checkNotMaybeStolen(newest, r); err != nil {
+		return err
+	}
+	if err := checkNotReserved(newest, r, name); err != nil {
+		return err
+	}
+	return Tag(h.Follower, r.Decision.Release, nil)
+}
+
+// checkNotMaybeStolen refuses a release if any key was already stolen at its decision, and the release's
+// own policy did not yet say so.
 func checkNotMaybeStolen(newest *policy.Version, r translog.Release) error {
 	for _, s := range newest.Stolen {
-		if _, known := r.Policy.StolenAt(s.Key, math.MaxInt64); !known && s.Since <= r.Decision.Index {
+		_, knownThen := r.Policy.StolenAt(s.Key, math.MaxInt64)
+		if !knownThen && s.Since <= r.Decision.Index {
 			return fmt.Errorf("its decision at log entry %d is not signed, and may rest on the stolen key of %s", r.Decision.Index, s.Key.Name())
 		}
 	}
 	return nil
 }
 
-// checkNotSurelyStolen returns an error if a release could not have been decided without a stolen key, whoever took part.
+// checkNotSurelyStolen refuses a release that could not have been decided without a stolen key,
+// whichever rebuilders and coordinator took part.
 func checkNotSurelyStolen(newest *policy.Version, r translog.Release) error {
 	suite, err := r.Policy.Suite(r.Suite)
-	if err != nil || newest.Stolen == nil || newest.Digest == r.Policy.Digest {
+	if err != nil {
 		return err
+	}
+	if newest.Stolen == nil || newest.Digest == r.Policy.Digest {
+		return nil
 	}
 	publisher, err := r.Policy.PublisherKey(r.Publisher)
 	if err != nil {
@@ -60,25 +83,43 @@ func checkNotSurelyStolen(newest *policy.Version, r translog.Release) error {
 		return err
 	}
 	d := Decision{Policy: r.Policy, Entry: r.Decision.Index}
-	var cause error
-	counts := func(role string, key attest.VerifierKey) bool {
+	var cause error // names the last stolen key that isSafe has found
+	isSafe := func(role string, key attest.VerifierKey) bool {
 		err := d.checkKeyNotStolen(newest, role, key)
-		cause = cmp.Or(err, cause)
+		if err != nil {
+			cause = err
+		}
 		return err == nil
 	}
-	opens := func(p policy.Party) bool { return counts("coordinator", p.Key) }
+	refusal := func() error {
+		if cause == nil {
+			return nil // No stolen key is to blame.
+		}
+		return fmt.Errorf("%w, so it needs reprosign submit --again", cause)
+	}
 	operators := map[string]bool{}
 	for _, rebuilder := range r.Policy.Rebuilders {
-		if slices.Contains(suite.Rebuilders, rebuilder.Key.Name()) && counts("rebuilder", rebuilder.Key) {
+		if slices.Contains(suite.Rebuilders, rebuilder.Key.Name()) && isSafe("rebuilder", rebuilder.Key) {
 			operators[rebuilder.Operator] = true
 		}
 	}
-	if len(operators) >= suite.Threshold && counts("publisher", publisher) && counts("log", r.Policy.Log.Key) &&
-		counts("signer", signer) && slices.ContainsFunc(r.Policy.Coordinators, opens) {
-		return nil
+	if len(operators) < suite.Threshold {
+		return refusal()
 	}
-	if cause == nil {
-		return nil
+	if !isSafe("publisher", publisher) {
+		return refusal()
 	}
-	return fmt.Errorf("%w, so it needs reprosign submit --again", cause)
+	if !isSafe("log", r.Policy.Log.Key) {
+		return refusal()
+	}
+	if !isSafe("signer", signer) {
+		return refusal()
+	}
+	// Any coordinator of the policy may have opened the release, so one safe key is enough.
+	for _, coordinator := range r.Policy.Coordinators {
+		if isSafe("coordinator", coordinator.Key) {
+			return nil
+		}
+	}
+	return refusal()
 }

@@ -1,12 +1,12 @@
 // Package stop says whether the admins have stopped something on which a logged decision rests.
 //
-// A decision stays valid when its policy ends, or each renewal would strand the releases that wait
-// for the HSM. What ends it is a withdrawal, a key that is declared stolen, or a tag key that is
-// removed. The signer asks before it signs, and monitors ask when a signature is logged.
+// A decision stays valid when its policy ends. Otherwise each renewal of the policy would strand the
+// releases that wait for the HSM. A decision is stopped when an admin or its publisher withdraws it, or
+// when the admins declare a key stolen or remove a tag key. The signer asks this package before it
+// signs, and monitors ask it when a signature is logged.
 package stop
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -17,10 +17,10 @@ import (
 
 // Decision is a logged decision of any kind.
 type Decision struct {
-	Policy *policy.Version // under which it was made
-	Entry  int64           // in the log
-	// Signer, Publisher and Coordinator are the names of those without whom there would be no
-	// decision. One that had no part is empty.
+	Policy *policy.Version // the policy under which the signer decided
+	Entry  int64           // the number of the decision's log entry
+	// Signer, Publisher and Coordinator name the parties without whom there would be no decision.
+	// A name is empty if no party had that role.
 	Signer, Publisher, Coordinator string
 }
 
@@ -31,22 +31,36 @@ func (d Decision) Stolen(newest *policy.Version) error {
 	if newest.Stolen == nil {
 		return nil
 	}
-	errs := []error{d.checkKeyNotStolen(newest, "log", d.Policy.Log.Key)}
-	if key, err := d.Policy.SignerKey(d.Signer); err == nil {
-		errs = append(errs, d.checkKeyNotStolen(newest, "signer", key))
+	if err := d.checkKeyNotStolen(newest, "log", d.Policy.Log.Key); err != nil {
+		return err
 	}
-	if key, err := d.Policy.PublisherKey(d.Publisher); err == nil {
-		errs = append(errs, d.checkKeyNotStolen(newest, "publisher", key))
+	authors := []struct {
+		role, name string
+		keyOf      func(name string) (attest.VerifierKey, error)
+	}{
+		{"signer", d.Signer, d.Policy.SignerKey},
+		{"publisher", d.Publisher, d.Policy.PublisherKey},
+		{"coordinator", d.Coordinator, d.Policy.CoordinatorKey},
 	}
-	if key, err := d.Policy.CoordinatorKey(d.Coordinator); err == nil {
-		errs = append(errs, d.checkKeyNotStolen(newest, "coordinator", key))
+	for _, author := range authors {
+		key, err := author.keyOf(author.name)
+		if err != nil {
+			continue // No party of the policy had this role in the decision.
+		}
+		if err := d.checkKeyNotStolen(newest, author.role, key); err != nil {
+			return err
+		}
 	}
 	for _, w := range d.Policy.Witnesses.Keys {
-		errs = append(errs, d.checkKeyNotStolen(newest, "witness", w.Key))
+		if err := d.checkKeyNotStolen(newest, "witness", w.Key); err != nil {
+			return err
+		}
 	}
-	return cmp.Or(errs...)
+	return nil
 }
 
+// checkKeyNotStolen refuses a key that, according to the newest policy, was already stolen at the
+// decision's log entry.
 func (d Decision) checkKeyNotStolen(newest *policy.Version, role string, key attest.VerifierKey) error {
 	s, stolen := newest.StolenAt(key, d.Entry)
 	if !stolen {
@@ -66,15 +80,23 @@ func (d Decision) Quorum(newest *policy.Version, c policy.Case, decided attest.D
 		if err == nil {
 			err = d.checkKeyNotStolen(newest, "rebuilder", key)
 		}
-		cause = cmp.Or(cause, err)
+		if cause == nil {
+			cause = err
+		}
 		return err != nil
 	})
 	if cause == nil {
 		return nil
 	}
-	// Removing votes can revive an operator who voted for two sets, so both verdicts must list it.
-	left := policy.Evaluate(without, decided.Decided).Agree
-	agree := len(slices.DeleteFunc(policy.Evaluate(c, decided.Decided).Agree, func(operator string) bool { return !slices.Contains(left, operator) }))
+	// An operator who voted for two sets does not count, but would count again if one of the two votes
+	// were removed. So an operator must agree both with and without the stolen keys.
+	agreeWithout := policy.Evaluate(without, decided.Decided).Agree
+	agree := 0
+	for _, operator := range policy.Evaluate(c, decided.Decided).Agree {
+		if slices.Contains(agreeWithout, operator) {
+			agree++
+		}
+	}
 	if agree < decided.Threshold {
 		return fmt.Errorf("%w; without it, %d of the %d required operators agree", cause, agree, decided.Threshold)
 	}
@@ -83,12 +105,13 @@ func (d Decision) Quorum(newest *policy.Version, c policy.Case, decided attest.D
 
 // Approved returns a decision by approval that is in the log.
 func Approved(log *translog.Follower, s translog.ApprovedState) Decision {
-	under, _ := log.Chain().ByDigest(s.Decision.Policy) // the log has no decision under an unknown policy
+	// The follower accepts no decision under an unknown policy, so the lookup cannot fail.
+	under, _ := log.Chain().ByDigest(s.Decision.Policy)
 	return Decision{Policy: under, Entry: s.Index, Signer: s.Decision.Signer}
 }
 
-// Approval returns an error if what a decision by approval is about is withdrawn, or if too few of
-// its approvers are left without those whose keys are stolen.
+// Approval returns an error if an approved file or tag is withdrawn, or if too few of its approvers are
+// left without those whose keys are stolen.
 func Approval(log *translog.Follower, s translog.ApprovedState) error {
 	if w, withdrawn := log.WithdrawnApproval(s.Approval); withdrawn {
 		return fmt.Errorf("%s was withdrawn by %s %s at log entry %d", s.Approval.Subject(), w.Role, w.By, w.Index)
@@ -104,7 +127,8 @@ func Approval(log *translog.Follower, s translog.ApprovedState) error {
 	var cause error
 	left := len(s.Decision.Approvers)
 	for _, key := range eligible.Keys {
-		if err := d.checkKeyNotStolen(log.InForce(), "approver", key); err != nil && slices.Contains(s.Decision.Approvers, key.Name()) {
+		err := d.checkKeyNotStolen(log.InForce(), "approver", key)
+		if err != nil && slices.Contains(s.Decision.Approvers, key.Name()) {
 			cause = err
 			left--
 		}

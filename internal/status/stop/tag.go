@@ -26,8 +26,10 @@ func checkNotReserved(newest *policy.Version, r translog.Release, file string) e
 }
 
 // Tag returns an error if the tag rules in force do not admit a release in the log, or if its Git tag
-// was signed by an approval that is stopped. revoked tells of certificates by their fingerprints, and
-// may be nil. A signer can know of a revocation that the log still lacks.
+// was signed by an approval that is stopped.
+//
+// revoked reports whether the certificate with a fingerprint is revoked, and may be nil. The caller
+// passes it because a signer can know of a revocation that the log still lacks.
 func Tag(log *translog.Follower, id attest.Digest, revoked func(certificate string) bool) error {
 	r, known := log.Release(id)
 	if !known {
@@ -129,6 +131,7 @@ func checkApprovedTag(log *translog.Follower, r translog.Release, keys []policy.
 	return nil
 }
 
+// signsWith reports whether a tag key accepts signatures by the OpenPGP key with a fingerprint.
 func signsWith(key policy.TagKey, fingerprint string) bool {
 	parsed, err := openpgp.ParsePersonalKey(key.OpenPGP)
 	return err == nil && parsed.SignsWith(fingerprint)
