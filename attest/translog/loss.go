@@ -12,8 +12,9 @@ import (
 // KindLoss is the kind of entries that say what a restore has lost, see [attest.Loss].
 const KindLoss Kind = "loss"
 
-// losses are the lost names and withdrawals. A coordinator alone can claim them, so the follower
-// keeps them apart from all that makes an entry valid or frees a name.
+// losses holds the names and withdrawals that a restore has lost. A coordinator can claim them with its
+// own signature alone. The follower therefore keeps them apart, so that they never make an entry valid
+// or free a name.
 type losses struct {
 	logged map[attest.Digest]bool // the IDs that are in the log
 	lifted map[attest.Digest]bool // IDs of items, and digests of withdrawals
@@ -24,9 +25,12 @@ type losses struct {
 	byRequest  map[attest.Digest][]*lostWithdrawal
 }
 
-// lostKey is unique as in the log: a file name in its suite, a tag name in its project.
+// lostKey identifies a lost name. As in the log, a file name is unique in its suite, and a tag name in
+// its project.
 type lostKey struct{ suite, project, name string }
 
+// lostWithdrawal is a lost withdrawal with its ID, and the log entry at which the follower learned of
+// it.
 type lostWithdrawal struct {
 	attest.LostWithdrawal
 
@@ -36,9 +40,12 @@ type lostWithdrawal struct {
 
 func newLosses() losses {
 	return losses{
-		logged: map[attest.Digest]bool{}, lifted: map[attest.Digest]bool{}, names: map[lostKey][]attest.LostName{},
+		logged:     map[attest.Digest]bool{},
+		lifted:     map[attest.Digest]bool{},
+		names:      map[lostKey][]attest.LostName{},
 		bySpelling: map[spelling.Key][]attest.LostName{},
-		byFile:     map[attest.Digest][]*lostWithdrawal{}, byRequest: map[attest.Digest][]*lostWithdrawal{},
+		byFile:     map[attest.Digest][]*lostWithdrawal{},
+		byRequest:  map[attest.Digest][]*lostWithdrawal{},
 	}
 }
 
@@ -49,8 +56,8 @@ func lostKeyOf(n attest.LostName) lostKey {
 	return lostKey{suite: n.Suite, name: n.Name}
 }
 
-// readLoss reads what a restore has lost. Only a coordinator of the policy in force may say so, so that
-// the admins can silence one by removing it.
+// readLoss reads a coordinator's statement of what a restore has lost. Only a coordinator of the policy
+// in force may make it, so that the admins can silence a coordinator by removing it from the policy.
 func (r *reader) readLoss() error {
 	l, err := attest.ParseLoss(r.entry.Envelope.Payload)
 	if err != nil {
@@ -74,7 +81,8 @@ func (x *losses) learn(at int64, lost *attest.Lost) error {
 	return nil
 }
 
-// add keeps the first copy of each item.
+// add notes lost names and withdrawals. It skips a name that it has, and a withdrawal that an earlier
+// log entry has reported.
 func (x *losses) add(at int64, lost attest.Lost) {
 	for _, n := range lost.Names {
 		key := lostKeyOf(n)
@@ -101,11 +109,11 @@ func (x *losses) add(at int64, lost attest.Lost) {
 	}
 }
 
-// Recall has the follower obey what its owner knows to be lost, as if the last entry said so. It
-// changes no fact.
+// Recall makes the follower obey the losses that the caller knows of, as if the last entry had reported
+// them. It changes no fact.
 func (f *Follower) Recall(lost attest.Lost) { f.index.losses.add(f.Size()-1, lost) }
 
-// Lacks returns the items that would add something to the log.
+// Lacks returns the lost items that the log has neither reported as lost nor recorded again.
 func (f *Follower) Lacks(lost attest.Lost) (lacking attest.Lost) {
 	x := &f.index
 	for _, n := range lost.Names {
@@ -128,7 +136,8 @@ func (f *Follower) hasName(n attest.LostName) bool {
 		return decided
 	}
 	signed := func(s *ApprovedState) bool { return s.Signed && s.Approval.SHA256 == n.SHA256 }
-	return slices.ContainsFunc(f.index.approvals.byTag[tagName{n.Suite, policy.NormalName(n.Source), n.Name}], signed)
+	tag := tagName{n.Suite, policy.NormalName(n.Source), n.Name}
+	return slices.ContainsFunc(f.index.approvals.byTag[tag], signed)
 }
 
 // hasWithdrawal reports whether the log has the withdrawal itself, and the decisions about all
@@ -142,7 +151,12 @@ func (x *index) hasWithdrawal(w attest.LostWithdrawal) bool {
 		return false
 	}
 	decided := x.filesOfRequest(w.Request)
-	return !slices.ContainsFunc(w.Files, func(file attest.Digest) bool { return !slices.Contains(decided, file) })
+	for _, file := range w.Files {
+		if !slices.Contains(decided, file) {
+			return false
+		}
+	}
+	return true
 }
 
 // LostNames returns what the name of n stood for before a restore, unless the admins have lifted
@@ -206,6 +220,7 @@ func (x *index) eachLostFile(note func(attest.Digest, Withdrawal)) {
 	}
 }
 
+// decidedIfOpened is [index.filesOfRequest] for a request that the log may not have.
 func (x *index) decidedIfOpened(request attest.Digest) []attest.Digest {
 	if _, opened := x.attempts[request]; !opened {
 		return nil
@@ -213,6 +228,8 @@ func (x *index) decidedIfOpened(request attest.Digest) []attest.Digest {
 	return x.filesOfRequest(request)
 }
 
+// coversFiles reports whether a lost withdrawal forbids its files. The admins can lift it by its ID or
+// by the digest of the original withdrawal.
 func (x *losses) coversFiles(w *lostWithdrawal) bool {
 	return !w.OnlyRelease && !x.lifted[w.id] && !x.lifted[w.Statement]
 }

@@ -47,8 +47,8 @@ func Withdrawn(log *translog.Follower, id attest.Digest, files []attest.Agreed) 
 	return nil
 }
 
-// LostWithdrawal returns an error if a file was withdrawn in a part of the log that a restore has
-// lost. publisher is empty if no publisher asks for the signature.
+// LostWithdrawal returns an error if a file was withdrawn in a part of the log that a restore has lost.
+// what names the file in the error. publisher is empty if no publisher asks for the signature.
 func LostWithdrawal(log *translog.Follower, what string, sha256 attest.Digest, publisher string) error {
 	w, withdrawn := log.LostWithdrawal(sha256, publisher)
 	if !withdrawn {
