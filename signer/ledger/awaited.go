@@ -1,7 +1,6 @@
 package ledger
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -16,31 +15,30 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 )
 
-// awaitedName is the file of what the log has to show again. It belongs to the
-// copy of the log: whoever removes that begins without either.
+// awaitedName is the file that stores [awaited]. It belongs to the ledger's file: if the
+// operator removes the ledger's file, [Open] removes this file too.
 const awaitedName = "awaited.json"
 
-// awaited is what the log has shown and this copy of it does not hold. The
-// ledger answers nothing before it has seen that again: else a coordinator could
-// have it forgotten by keeping it back.
+// awaited is what the log has shown before, and the ledger's file does not hold. The ledger
+// gives no answers until the log shows it again. Otherwise a coordinator could make the
+// signer forget it by holding it back.
 type awaited struct {
-	// Checkpoint was verified by a copy that is read anew, and the log continues it.
+	// Checkpoint is the newest checkpoint of a file that the ledger has emptied. The log must continue it.
 	Checkpoint []byte `json:"checkpoint,omitzero"`
-	// Policy is one that the admins signed and this program, or the one before it,
-	// could not read.
+	// Policy is a policy that the admins signed, and that this program or an earlier
+	// version could not read.
 	Policy *attest.Envelope `json:"policy,omitzero"`
-	// Serial is that of the policy with which a next log began.
+	// Serial is the serial of the policy with which a next log began.
 	Serial uint64 `json:"serial,omitzero"`
 
-	reached translog.Checkpoint // the one in Checkpoint
+	reached translog.Checkpoint // Checkpoint, parsed
 }
 
-// loadAwaited reads what an earlier run left. begun says whether there is a
-// copy of the log.
+// loadAwaited reads what an earlier run was waiting for. begun says whether the ledger's file existed.
 func (l *Ledger) loadAwaited(begun bool) error {
 	path := filepath.Join(l.directory, awaitedName)
 	if !begun {
-		return l.forget()
+		return l.clearAwaited()
 	}
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -58,8 +56,8 @@ func (l *Ledger) loadAwaited(begun bool) error {
 	return nil
 }
 
-// await makes durable what the log has to show.
-func (l *Ledger) await(a awaited) error {
+// storeAwaited replaces what the ledger waits for, in memory and on disk.
+func (l *Ledger) storeAwaited(a awaited) error {
 	data, err := json.Marshal(a, json.Deterministic(true))
 	if err != nil {
 		return err
@@ -68,23 +66,25 @@ func (l *Ledger) await(a awaited) error {
 	return durable.Replace(filepath.Join(l.directory, awaitedName), data, fileMode)
 }
 
-// forget ends the waiting. If a crash brings the file back, what it asks for is
-// in the copy already.
-func (l *Ledger) forget() error {
+// clearAwaited ends the wait. A crash may bring the removed file back. That does no harm,
+// because the ledger's file already holds what the removed file asks for.
+func (l *Ledger) clearAwaited() error {
 	l.awaited = awaited{}
-	if err := os.Remove(filepath.Join(l.directory, awaitedName)); !errors.Is(err, fs.ErrNotExist) {
-		return err
+	err := os.Remove(filepath.Join(l.directory, awaitedName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
 	}
-	return nil
+	return err
 }
 
-// shown reports what the log, read up to its newest checkpoint, has not shown again.
-func (l *Ledger) shown() error {
+// checkAwaited refuses a log that lacks the pinned policy or anything in [awaited]. Once the log
+// has shown everything in awaited, it ends that wait. The caller has read the log to its end.
+func (l *Ledger) checkAwaited() error {
 	a := l.awaited
 	if a.Checkpoint == nil && a.Policy == nil && a.Serial == 0 {
 		return l.follower.Pending()
 	}
-	if err := l.policyShown(a.Policy); err != nil {
+	if err := l.checkAwaitedPolicy(a.Policy); err != nil {
 		return err
 	}
 	if l.follower.InForce().Serial < a.Serial {
@@ -93,18 +93,21 @@ func (l *Ledger) shown() error {
 	if l.follower.Confirmed().Size < a.reached.Size {
 		return fmt.Errorf("%w: %d entries are read again, %d were verified before", ErrShrunk, l.follower.Confirmed().Size, a.reached.Size)
 	}
-	return cmp.Or(l.breakOn(l.forget()), l.follower.Pending())
+	if err := l.breakOn(l.clearAwaited()); err != nil {
+		return err
+	}
+	return l.follower.Pending()
 }
 
-// policyShown reports that a policy which could not be read still cannot, or that
-// it can and the log keeps it back. A newer pinned one supersedes it, and one that
-// proves not to follow from the others was never in force.
-func (l *Ledger) policyShown(e *attest.Envelope) error {
+// checkAwaitedPolicy examines a policy that was once unreadable. It returns an error if this
+// program cannot read the policy either, or if the log now holds the policy back.
+func (l *Ledger) checkAwaitedPolicy(e *attest.Envelope) error {
 	if e == nil {
 		return nil
 	}
-	if head, err := policy.ReadHead(e.Payload); err == nil && head.Serial < l.pinned.Serial {
-		return nil
+	head, err := policy.ReadHead(e.Payload)
+	if err == nil && head.Serial < l.pinned.Serial {
+		return nil // the operator has pinned a newer policy
 	}
 	p, err := policy.Parse(e.Payload)
 	if err != nil {
@@ -114,8 +117,10 @@ func (l *Ledger) policyShown(e *attest.Envelope) error {
 	if _, known := chain.ByDigest(e.Digest()); known {
 		return nil
 	}
-	if err := chain.Check(e); err == nil || errors.Is(err, policy.ErrStale) {
+	err = chain.Check(e)
+	if err == nil || errors.Is(err, policy.ErrStale) {
 		return fmt.Errorf("%w: it does not show policy %d any more, which its admins signed", ErrShrunk, p.Serial)
 	}
+	// The policy does not follow from the log's policies, so it was never in force.
 	return nil
 }

@@ -9,11 +9,11 @@
 //
 // # The file
 //
-// The directory holds an append-only file with one line per entry, what it means
-// ([translog.Fact]), and one line per checkpoint that the lines before it were verified
-// under. At a start, lines after the last checkpoint are cut off: a crash may have
-// interrupted them. If the file is deleted, the log is read again from the first entry; what
-// is lost is how far the log had come.
+// The directory holds an append-only file. The ledger writes one line for each entry, which
+// says what the entry means ([translog.Fact]), and then one line for the checkpoint that covers
+// those entries. [Open] cuts off the lines after the last checkpoint, because a crash may have
+// interrupted them. If the file is deleted, the ledger reads the log again from the first
+// entry, and no longer knows how long the log has been.
 //
 // A new version of this program may store more about an entry. It then reads the log again,
 // and gives no answer until the log is at least as long as it was before. A second file

@@ -46,11 +46,16 @@ func ReadFacts(directory string, take func(translog.Fact) error) error {
 // End returns how many entries the ledger in a directory has, and the leaf hash of the last one.
 // Both are zero if there is no ledger. Like [ReadFacts], it is only for reports.
 func End(directory string) (entries int64, leaf attest.Digest, err error) {
-	if begun, err := Begun(directory); !begun {
+	begun, err := Begun(directory)
+	if err != nil {
 		return 0, leaf, err
 	}
+	if !begun {
+		return 0, leaf, nil
+	}
 	err = ReadFacts(directory, func(f translog.Fact) error {
-		entries, leaf = entries+1, f.Leaf
+		entries++
+		leaf = f.Leaf
 		return nil
 	})
 	return entries, leaf, err

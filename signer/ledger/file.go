@@ -21,15 +21,15 @@ const (
 	// maxLine bounds a line of the file, in bytes. The longest is the head of an
 	// earlier form, with all policies before the pinned one.
 	maxLine = 64 << 20
-	// fileForm is the form of the file. It changes with what facts hold or with
-	// what entries mean: a file of an earlier form is read anew from the log.
+	// fileForm is the version of the file's format. Raise it when facts gain members, or entries
+	// change their meaning. The ledger then discards older files and reads the log again.
 	fileForm = 7
 	// oldestKeptForm differs from fileForm only in that it knows fewer kinds of entries. Such a file
 	// is read anew only if it has a foreign entry: after a restore, it may be the only copy of the log.
 	oldestKeptForm = 6
 )
 
-// line is one line of the file: exactly one of its members is there.
+// line is one line of the file. Exactly one of its members is set.
 type line struct {
 	Head  *head          `json:"head,omitzero"`
 	Fact  *translog.Fact `json:"fact,omitzero"`
@@ -42,7 +42,7 @@ type head struct {
 	Pinned attest.Digest `json:"pinned"` // the policy when the file was begun
 }
 
-// proof ends a stretch of facts: the checkpoint that they were verified under,
+// proof ends a run of facts. It holds the checkpoint under which the ledger verified them,
 // and the digest of the whole file before this line.
 type proof struct {
 	Checkpoint []byte        `json:"checkpoint"`
@@ -65,8 +65,8 @@ func openFile(path string) (*file, error) {
 	return &file{f: f, w: bufio.NewWriterSize(f, 1<<20), sum: sha256.New()}, nil
 }
 
-// load hands over the lines up to the last proof and cuts off what follows it.
-// It returns how many bytes that was.
+// load calls take for each line up to the last proof, and cuts off the rest of the file.
+// It returns how many bytes it cut off.
 func (c *file) load(take func(line) error) (cut int64, err error) {
 	proven, _, err := c.lastProof()
 	if err != nil {
@@ -120,7 +120,8 @@ func (c *file) lastProof() (proven int64, proof []byte, err error) {
 		}
 		at += int64(len(data))
 		if bytes.HasPrefix(data, []byte(`{"proof":`)) {
-			proven, proof = at, append(proof[:0], data...)
+			proven = at
+			proof = append(proof[:0], data...)
 		}
 	}
 }
@@ -140,10 +141,11 @@ func (c *file) write(l line) error {
 	return err
 }
 
-// prove ends the facts written so far with the checkpoint that they were
-// verified under, and returns when all is on disk.
+// prove appends the checkpoint under which the ledger verified the facts before it, and
+// returns when the whole file is on disk.
 func (c *file) prove(checkpoint []byte) error {
-	if err := c.write(line{Proof: &proof{Checkpoint: checkpoint, File: attest.Digest(c.sum.Sum(nil))}}); err != nil {
+	p := proof{Checkpoint: checkpoint, File: attest.Digest(c.sum.Sum(nil))}
+	if err := c.write(line{Proof: &p}); err != nil {
 		return err
 	}
 	if err := c.w.Flush(); err != nil {
@@ -152,7 +154,7 @@ func (c *file) prove(checkpoint []byte) error {
 	return c.f.Sync()
 }
 
-// empty makes the file as if it had just been made.
+// empty removes all lines, including those that are still buffered.
 func (c *file) empty() error {
 	c.w.Reset(c.f)
 	c.sum.Reset()

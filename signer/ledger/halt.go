@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 )
 
-// Errors that say why the ledger stands still. The signer decides and signs
+// Errors that say why the ledger has halted. The signer decides and signs
 // nothing meanwhile.
 var (
 	// ErrForked says that the log's key signed two histories, or signed one and
@@ -43,8 +43,9 @@ const (
 	forkedName = "forked.txt"
 )
 
-// advised adds what to do to the errors that are about the pinned policy.
-func advised(err error) error {
+// withAdvice adds the operator's next step to an error about the pinned policy. It returns
+// other errors, and nil, unchanged.
+func withAdvice(err error) error {
 	switch {
 	case errors.Is(err, policy.ErrOtherChain):
 		return fmt.Errorf("the pinned policy does not fit the log: %w; pin a policy of this installation that is in its log, and keep the signer's state", err)
@@ -56,8 +57,9 @@ func advised(err error) error {
 	return err
 }
 
-// forked halts the ledger for good: what shows the fork is kept beside the file.
-func (l *Ledger) forked(cause error, note []byte) error {
+// recordFork writes the two checkpoints that prove a fork to a file. While that file exists,
+// [Open] returns a halted ledger.
+func (l *Ledger) recordFork(cause error, note []byte) error {
 	verified := l.note
 	if l.awaited.reached.Size > l.follower.Confirmed().Size {
 		verified = l.awaited.Checkpoint
@@ -81,14 +83,14 @@ Served since, with other entries behind it:
 	return fmt.Errorf("%w; see %s", cause, path)
 }
 
-// checkForked reports a fork that an earlier run has met.
+// checkForked returns [ErrForked] if an earlier run has recorded a fork.
 func checkForked(directory string) error {
 	path := filepath.Join(directory, forkedName)
 	_, err := os.Lstat(path)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil
-	case err != nil:
+	}
+	if err != nil {
 		return err
 	}
 	return fmt.Errorf("%w: read %s, find out why, and remove it", ErrForked, path)

@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	// followWait is how long one question for new entries waits.
+	// followWait is how long one request to the reader waits for new entries.
 	followWait = 20 * time.Second
-	// firstPause and longPause bound the pauses after a failed question.
+	// firstPause and longPause bound the pauses after a failed request.
 	firstPause = 100 * time.Millisecond
 	longPause  = 10 * time.Second
 	// maxOwn bounds the remembered leaves of the owner's own statements.
@@ -32,13 +32,13 @@ const (
 
 // Config is what a ledger needs.
 type Config struct {
-	// Directory is where the ledger keeps its file; it is made if it is not there.
+	// Directory is where the ledger keeps its file. [Open] creates it if it is missing.
 	Directory string
 	// Trust is the chain whose newest policy is the pinned one. The ledger extends
 	// it from the log; nobody else may. It can be another policy of the chain at each start.
 	Trust *policy.Chain
-	// NextLog is the origin of a next log that is followed although it lacks entries which
-	// were verified before, see [ErrNextLog]. It can be empty.
+	// NextLog is the origin of a next log that the ledger may follow, although that log lacks
+	// entries which the ledger has verified. See [ErrNextLog]. It can be empty.
 	NextLog string
 	Reader  Reader
 	Log     *slog.Logger // nil discards
@@ -46,14 +46,14 @@ type Config struct {
 
 // Ledger is a verified copy of what the log says. It is safe for concurrent use.
 type Ledger struct {
-	directory string
-	consent   string // [Config].NextLog
-	reader    Reader
-	log       *slog.Logger
-	metrics   *metrics
-	observer  Observer // may be nil
+	directory      string
+	allowedNextLog string // [Config].NextLog
+	reader         Reader
+	log            *slog.Logger
+	metrics        *metrics
+	observer       Observer // may be nil
 
-	// turn is held by whoever reads or changes what is below it.
+	// turn is the lock for the fields below it. It is a channel so that a caller can stop waiting.
 	turn     chan struct{}
 	broken   error // the log is forked, or the file cannot be written any more
 	pinned   *policy.Version
@@ -66,21 +66,21 @@ type Ledger struct {
 	lost     *lost       // nil until the log is read to its end
 
 	haltedMu sync.Mutex
-	halted   error // why nothing goes on
+	halted   error // why the ledger gives no answers; nil if it does
 
 	ownMu sync.Mutex
 	own   map[attest.Digest]struct{}
 }
 
-// Open reads the ledger's file. After a fork that an earlier run met, it knows
-// nothing and says why.
+// Open reads the ledger's file. If an earlier run has found a fork, Open reads nothing and
+// returns a halted ledger, which reports the fork to every caller.
 func Open(c Config) (*Ledger, error) {
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	l := &Ledger{
-		directory: c.Directory, consent: c.NextLog, reader: c.Reader, log: c.Log, metrics: newMetrics(), turn: make(chan struct{}, 1),
+		directory: c.Directory, allowedNextLog: c.NextLog, reader: c.Reader, log: c.Log, metrics: newMetrics(), turn: make(chan struct{}, 1),
 		pinned: c.Trust.Newest(), own: map[attest.Digest]struct{}{},
 	}
-	l.begin(c.Trust)
+	l.resetFollower(c.Trust)
 	if err := os.MkdirAll(c.Directory, directoryMode); err != nil {
 		return nil, fmt.Errorf("opening the signer's ledger: %w", err)
 	}
@@ -89,14 +89,18 @@ func Open(c Config) (*Ledger, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening the signer's ledger: %w", err)
 	}
-	if l.file, err = openFile(path); err != nil {
+	l.file, err = openFile(path)
+	if err != nil {
 		return nil, fmt.Errorf("opening the signer's ledger: %w", err)
 	}
-	if l.broken = checkForked(c.Directory); l.broken != nil {
-		l.halt(l.broken)
-	} else if err := l.restore(begun); err != nil {
+	l.broken = checkForked(c.Directory)
+	if l.broken != nil {
+		l.setHalted(l.broken)
+		return l, nil
+	}
+	if err := l.loadState(begun); err != nil {
 		if errors.Is(err, policy.ErrOtherChain) {
-			err = advised(err)
+			err = withAdvice(err)
 		} else {
 			err = fmt.Errorf("%w; remove the ledger, and the signer reads the log again from its first entry", err)
 		}
@@ -114,8 +118,8 @@ func Begun(directory string) (bool, error) {
 	return err == nil, err
 }
 
-// begin makes the ledger know nothing but a chain of policies.
-func (l *Ledger) begin(chain *policy.Chain) {
+// resetFollower drops all entries from memory, and keeps only a chain of policies.
+func (l *Ledger) resetFollower(chain *policy.Chain) {
 	l.follower = translog.NewFollower(chain)
 	l.follower.Trust(l.isOwn)
 	l.lost = nil
@@ -130,21 +134,23 @@ type Observer interface {
 // Observe sets the observer. Call it before the ledger is used.
 func (l *Ledger) Observe(o Observer) { l.observer = o }
 
-// Close releases the file. What is known is on disk already.
+// Close releases the file. Everything that the ledger has verified is on disk already.
 func (l *Ledger) Close() error { return l.file.close() }
 
-// restore reads what earlier runs left. begun says whether there was any.
-func (l *Ledger) restore(begun bool) error {
+// loadState reads the files that earlier runs have left. begun says whether the ledger's file existed.
+func (l *Ledger) loadState(begun bool) error {
 	if err := l.loadAwaited(begun); err != nil {
 		return err
 	}
-	if err := l.renew(); err != nil {
+	if err := l.discardOldForm(); err != nil {
 		return err
 	}
-	return l.load()
+	return l.loadFile()
 }
 
-func (l *Ledger) load() error {
+// loadFile puts the lines of the ledger's file into memory. If the file may have misread an
+// entry, loadFile empties it, so that the ledger reads the log again.
+func (l *Ledger) loadFile() error {
 	began := time.Now()
 	var rejected, foreign bool
 	cut, err := l.file.load(func(n line) error {
@@ -160,15 +166,16 @@ func (l *Ledger) load() error {
 			foreign = foreign || n.Fact.Kind == translog.KindForeign
 			return l.follower.Learn(*n.Fact)
 		case n.Proof != nil:
-			return l.proven(n.Proof.Checkpoint)
+			return l.loadCheckpoint(n.Proof.Checkpoint)
 		}
 		return errors.New("empty record")
 	})
 	if err != nil {
 		return err
 	}
-	// What an earlier version has skipped as foreign may be a revocation.
+	// An entry that an earlier version has skipped as foreign may be a revocation.
 	mayLackEntry := foreign && l.head.Form < fileForm
+	// An entry that was rejected under another pinned policy may be the policy that is pinned now.
 	mayLackPin := rejected && l.head.Pinned != l.pinned.Digest && l.follower.Pending() != nil
 	if mayLackEntry || mayLackPin {
 		if err := l.awaitAgain(l.note); err != nil {
@@ -183,8 +190,9 @@ func (l *Ledger) load() error {
 	return nil
 }
 
-// proven takes a checkpoint that was verified before it was written.
-func (l *Ledger) proven(note []byte) error {
+// loadCheckpoint takes a checkpoint from the file. It does not check the log's signature,
+// because the ledger did so before it wrote the checkpoint.
+func (l *Ledger) loadCheckpoint(note []byte) error {
 	c, err := translog.ReadForeign(note)
 	if err != nil {
 		return err
@@ -193,7 +201,7 @@ func (l *Ledger) proven(note []byte) error {
 		return err
 	}
 	l.note = note
-	l.seen, _ = l.witnessed(note, l.follower.InForce())
+	l.seen, _ = l.witnessedAt(note, l.follower.InForce())
 	return nil
 }
 
@@ -211,8 +219,8 @@ func (l *Ledger) Run(ctx context.Context) error {
 		case errors.Is(err, ErrForked), errors.Is(err, ErrNextLog), errors.Is(err, ErrUnreadablePolicy):
 			l.log.ErrorContext(ctx, "halted until an operator has investigated", slog.Any("reason", err))
 			<-ctx.Done()
-		case l.isBroken() != nil:
-			return l.isBroken()
+		case l.brokenError() != nil:
+			return l.brokenError()
 		default:
 			l.metrics.interruptions.Inc()
 			pause := pauses.Next()
@@ -223,14 +231,15 @@ func (l *Ledger) Run(ctx context.Context) error {
 	return nil
 }
 
-// follow waits for entries and takes them in.
+// follow waits for new entries and takes them in.
 func (l *Ledger) follow(ctx context.Context) error {
 	if err := l.lock(ctx); err != nil {
 		return err
 	}
 	from := l.follower.Size()
 	l.unlock()
-	served, err := l.ask(ctx, from, followWait) // nobody is kept waiting meanwhile
+	// The ledger is unlocked during this wait, so that callers of Ask get their answers.
+	served, err := l.fetch(ctx, from, followWait)
 	if err != nil {
 		return err
 	}
@@ -238,7 +247,7 @@ func (l *Ledger) follow(ctx context.Context) error {
 		return err
 	}
 	defer l.unlock()
-	return l.advance(ctx, served)
+	return l.catchUp(ctx, served)
 }
 
 // View is what the ledger knows at a moment.
@@ -252,33 +261,36 @@ type View struct {
 	lost *lost
 }
 
-// Ask calls use with everything that was published before Ask was called. If
-// ready is given and says no, it waits for what is published next, until ready
-// says yes or patience has run out. use must be quick and must not keep the
-// view: nothing is taken in meanwhile. Errors say why the ledger cannot tell;
-// [ErrForked] and its like are among them.
+// Ask calls use with everything that was published before Ask was called. If ready is not nil
+// and returns false, Ask waits for further entries, until ready returns true or patience has
+// run out. The ledger is locked while use runs, so use must be quick and must not keep the view.
+// An error is that of use, or says why the ledger cannot answer, such as [ErrForked].
 func (l *Ledger) Ask(ctx context.Context, patience time.Duration, ready func(View) bool, use func(View) error) error {
 	deadline := time.Now().Add(patience)
+	readyOrLate := func(v View) bool {
+		return ready == nil || ready(v) || !time.Now().Before(deadline)
+	}
 	var served *served
 	for {
-		from, done, err := l.askOnce(ctx, served, func(v View) bool {
-			return ready == nil || ready(v) || !time.Now().Before(deadline)
-		}, use)
+		from, done, err := l.askOnce(ctx, served, readyOrLate, use)
 		if done || err != nil {
 			return err
 		}
-		if served, err = l.ask(ctx, from, time.Until(deadline)); err != nil {
+		served, err = l.fetch(ctx, from, time.Until(deadline))
+		if err != nil {
 			return err
 		}
 	}
 }
 
+// askOnce catches up with the log, and calls use if the view is ready. Otherwise it returns the
+// index of the next entry to wait for.
 func (l *Ledger) askOnce(ctx context.Context, served *served, ready func(View) bool, use func(View) error) (from int64, done bool, err error) {
 	if err := l.lock(ctx); err != nil {
 		return 0, false, err
 	}
 	defer l.unlock()
-	if err := l.advance(ctx, served); err != nil {
+	if err := l.catchUp(ctx, served); err != nil {
 		return 0, false, err
 	}
 	v := View{l.follower, l.seen, l.lost}
@@ -288,7 +300,8 @@ func (l *Ledger) askOnce(ctx context.Context, served *served, ready func(View) b
 	return 0, true, use(v)
 }
 
-// lock waits for its turn with the log.
+// lock waits until the caller may use the ledger. If it returns an error, the caller does not
+// hold the lock: ctx has ended, or the ledger is broken.
 func (l *Ledger) lock(ctx context.Context) error {
 	select {
 	case l.turn <- struct{}{}:
@@ -304,33 +317,35 @@ func (l *Ledger) lock(ctx context.Context) error {
 
 func (l *Ledger) unlock() { <-l.turn }
 
-func (l *Ledger) isBroken() error {
+func (l *Ledger) brokenError() error {
 	l.turn <- struct{}{}
 	defer l.unlock()
 	return l.broken
 }
 
-// Ready reports why the ledger stands still, if it does.
+// Ready returns the reason why the ledger has halted, or nil.
 func (l *Ledger) Ready(context.Context) error {
 	l.haltedMu.Lock()
 	defer l.haltedMu.Unlock()
 	return l.halted
 }
 
-func (l *Ledger) halt(err error) {
+// setHalted records why the ledger gives no answers. A nil error ends the halt.
+func (l *Ledger) setHalted(err error) {
 	l.haltedMu.Lock()
 	defer l.haltedMu.Unlock()
 	l.halted = err
 	l.metrics.halt(err)
 }
 
-// Own notes that a statement with this leaf is the owner's, so that its
-// signature need not be verified when it comes back in the log.
+// Own notes that the signer itself has made the statement with this leaf. The ledger then
+// need not verify the statement's signature when it reads the statement in the log.
 func (l *Ledger) Own(leaf []byte) {
 	l.ownMu.Lock()
 	defer l.ownMu.Unlock()
 	if len(l.own) >= maxOwn {
-		clear(l.own) // those that never reached the log; the others are verified as any
+		// Most of these never reached the log. If one still does, the ledger verifies its signature.
+		clear(l.own)
 	}
 	l.own[attest.Digest(translog.LeafHash(leaf))] = struct{}{}
 }

@@ -49,8 +49,11 @@ func (v View) CheckLostTag(a attest.SigningApproval) error {
 // From then on the follower obeys their names and withdrawals, and those that a restore has left here.
 func (l *Ledger) findLost() error {
 	present := l.follower.Confirmed()
-	if present.Size == 0 || l.lost != nil && l.lost.origin == present.Origin {
+	if present.Size == 0 {
 		return nil
+	}
+	if l.lost != nil && l.lost.origin == present.Origin {
+		return nil // the ledger has compared this log already
 	}
 	all, err := l.leftByRestore()
 	if err != nil {
@@ -65,7 +68,8 @@ func (l *Ledger) findLost() error {
 	}
 	copies, _ := fs.Glob(os.DirFS(l.directory), lostnames.EndedLog("*")) // the pattern is valid
 	for _, name := range copies {
-		if name == lostnames.EndedLog(present.Origin) { // what a shorter copy of that log hides is not lost
+		if name == lostnames.EndedLog(present.Origin) {
+			// A coordinator that serves a shorter copy of an ended log must not make its entries count as lost.
 			continue
 		}
 		path := filepath.Join(l.directory, name)

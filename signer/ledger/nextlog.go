@@ -14,30 +14,34 @@ import (
 	"github.com/reprosign/reprosign/internal/format/lostnames"
 )
 
-// verified returns the largest checkpoint that was ever verified, zero if there is none.
-func (l *Ledger) verified() translog.Checkpoint {
-	if known := l.follower.Confirmed(); known.Size >= l.awaited.reached.Size {
+// largestVerified returns the largest checkpoint that the ledger has ever verified, or zero.
+func (l *Ledger) largestVerified() translog.Checkpoint {
+	known := l.follower.Confirmed()
+	if known.Size >= l.awaited.reached.Size {
 		return known
 	}
 	return l.awaited.reached
 }
 
-// nextLog returns the newest policy that the admins signed, if it names another log than the
-// one that was verified, and that log signed a checkpoint. Otherwise it returns nil.
-// Errors say why it cannot tell yet.
-func (l *Ledger) nextLog(ctx context.Context, note []byte) (*policy.Version, error) {
-	ended := l.verified()
+// nextLogPolicy returns the newest policy that the admins signed, if that policy replaces the
+// verified log by the log that signed the checkpoint in note. Otherwise it returns nil.
+// An error says why the ledger cannot tell yet.
+func (l *Ledger) nextLogPolicy(ctx context.Context, note []byte) (*policy.Version, error) {
+	ended := l.largestVerified()
 	if ended.Size == 0 || note == nil || translog.Origin(note) == ended.Origin {
 		return nil, nil
 	}
-	chains, unknown := l.ahead(ctx)
+	chains, incomplete := l.chainsAhead(ctx)
 	for _, chain := range chains {
 		next := chain.Newest()
-		if _, err := translog.OpenCheckpoint(note, next.Log.Key); err == nil && next.Serial > l.lastPolicyOf(ended.Origin).Serial {
+		if _, err := translog.OpenCheckpoint(note, next.Log.Key); err != nil {
+			continue
+		}
+		if next.Serial > l.lastPolicyOf(ended.Origin).Serial {
 			return next, nil
 		}
 	}
-	return nil, unknown
+	return nil, incomplete
 }
 
 // lastPolicyOf returns the last policy in force that names a log, or else the policy in force now.
@@ -55,8 +59,8 @@ func (l *Ledger) lastPolicyOf(origin string) *policy.Version {
 // named it. The admins' signatures are not enough: a policy does not say which entries may be
 // lost, so a coordinator could drop withdrawals whenever the log changes.
 func (l *Ledger) changeLog(ctx context.Context, next *policy.Version) error {
-	ended := l.verified()
-	if next.Log.Origin != l.consent {
+	ended := l.largestVerified()
+	if next.Log.Origin != l.allowedNextLog {
 		l.broken = fmt.Errorf("%w: policy %d replaces log %s by %s, which does not continue the %d entries verified here; "+
 			"ask the admins whether they restored a backup, and to repeat lost withdrawals; "+
 			"then stop the signer and run `reprosign restore --in-place --trust policy.json` with their policy, which sets next_log = %q",
@@ -67,8 +71,8 @@ func (l *Ledger) changeLog(ctx context.Context, next *policy.Version) error {
 	if err := l.breakOn(l.keepCopy(kept)); err != nil {
 		return err
 	}
-	// From now on no log counts that lacks this policy, the ended one included.
-	if err := l.breakOn(l.await(awaited{Policy: l.awaited.Policy, Serial: next.Serial})); err != nil {
+	// From now on the ledger refuses every log that lacks this policy, including the ended log.
+	if err := l.breakOn(l.storeAwaited(awaited{Policy: l.awaited.Policy, Serial: next.Serial})); err != nil {
 		return err
 	}
 	l.log.WarnContext(ctx, "continuing in the next log, which lacks entries of the ended one",

@@ -8,13 +8,19 @@ import (
 // RecallPolicies adds the policies of the ledger in a directory, if there is one, to a chain that
 // ends with the pinned policy. Like [ReadFacts], it is only for reports.
 func RecallPolicies(directory string, trust *policy.Chain) error {
-	if begun, err := Begun(directory); !begun {
+	begun, err := Begun(directory)
+	if err != nil {
 		return err
 	}
-	return advised(ReadFacts(directory, func(f translog.Fact) (err error) {
-		if f.Record != nil && f.Record.Policy != nil {
-			_, err = trust.Adopt(f.Record.Policy)
+	if !begun {
+		return nil
+	}
+	err = ReadFacts(directory, func(f translog.Fact) error {
+		if f.Record == nil || f.Record.Policy == nil {
+			return nil
 		}
+		_, err := trust.Adopt(f.Record.Policy)
 		return err
-	}))
+	})
+	return withAdvice(err)
 }

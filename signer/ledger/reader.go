@@ -9,14 +9,14 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// Reader serves a log. It is not believed: whatever it returns is verified.
+// Reader serves a log. The ledger does not trust it, and verifies whatever it returns.
 type Reader interface {
-	// Read returns the newest published checkpoint, nil if there is none, and
-	// entries below it from an index on, as many as it likes. If there are none
-	// yet it waits for them, at most as long as it is told to.
+	// Read returns the newest published checkpoint, or nil if there is none. It also returns
+	// any number of the entries that the checkpoint covers, beginning at the index from. If
+	// there is no such entry yet, Read waits for one, at most for the given time.
 	Read(ctx context.Context, from int64, wait time.Duration) (checkpoint []byte, entries []translog.Entry, err error)
-	// Policies returns the signed policies of the log, in any order: those before
-	// the pinned one are needed to read the entries under them.
+	// Policies returns the signed policies of the log, in any order. The ledger needs the
+	// policies before the pinned policy to verify old entries.
 	Policies(ctx context.Context) ([]*attest.Envelope, error)
 }
 
@@ -35,7 +35,7 @@ type overBus struct{ Bus }
 func (o overBus) Read(ctx context.Context, from int64, wait time.Duration) ([]byte, []translog.Entry, error) {
 	seconds := min(int((wait+time.Second-1)/time.Second), bus.MaxLogWait)
 	r, err := o.ReadLog(ctx, bus.LogRequest{From: from, WaitSeconds: seconds})
-	if len(r.Checkpoint) == 0 { // on the bus, none is an empty string
+	if len(r.Checkpoint) == 0 { // the bus sends a missing checkpoint as an empty string
 		r.Checkpoint = nil
 	}
 	return r.Checkpoint, r.Entries, err

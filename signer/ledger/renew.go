@@ -13,13 +13,16 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 )
 
-// renew empties a file of an earlier form, whose facts may say less than an
-// entry does, or something else: the log is read anew. What the log had come to
-// stays binding, and is on disk before the file is emptied.
-func (l *Ledger) renew() error {
+// discardOldForm empties a file of an earlier form, whose facts may be incomplete or wrong for
+// this program. It first stores the file's newest checkpoint, so that a coordinator cannot
+// serve a shorter or different log when the ledger reads the log again.
+func (l *Ledger) discardOldForm() error {
 	form, err := l.file.form()
-	if err != nil || form == 0 || form >= oldestKeptForm {
+	if err != nil {
 		return err
+	}
+	if form == 0 || form >= oldestKeptForm {
+		return nil
 	}
 	_, last, err := l.file.lastProof()
 	if err != nil {
@@ -34,7 +37,7 @@ func (l *Ledger) renew() error {
 	return l.file.empty()
 }
 
-// awaitProof has the log come at least to the checkpoint in a line.
+// awaitProof calls [Ledger.awaitAgain] for the checkpoint in a line of the file.
 func (l *Ledger) awaitProof(data []byte) error {
 	var n line
 	if err := json.Unmarshal(data, &n); err != nil {
@@ -43,15 +46,19 @@ func (l *Ledger) awaitProof(data []byte) error {
 	return l.awaitAgain(n.Proof.Checkpoint)
 }
 
-// awaitAgain has the log come at least to a checkpoint.
+// awaitAgain makes the ledger give no answers until the log has reached a checkpoint again.
 func (l *Ledger) awaitAgain(note []byte) error {
 	reached, err := translog.ReadForeign(note)
-	if err != nil || reached.Size <= l.awaited.reached.Size { // an earlier renewal was not at its end
+	if err != nil {
 		return err
 	}
+	if reached.Size <= l.awaited.reached.Size {
+		return nil // an earlier run began to read the log again, and awaits at least as much
+	}
 	next := l.awaited
-	next.Checkpoint, next.reached = note, reached
-	return l.await(next)
+	next.Checkpoint = note
+	next.reached = reached
+	return l.storeAwaited(next)
 }
 
 // form returns the form that the first line names, zero if it names none.

@@ -13,8 +13,8 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// prepare writes the head of a new file, and gets the policies before the pinned one while
-// the log has not reached it: they show that the log's first entries belong to its chain.
+// prepare writes the head of a new file. While the log has not reached the pinned policy, it also
+// fetches the earlier policies, which show that the log's first entries belong to the pinned chain.
 func (l *Ledger) prepare(ctx context.Context) error {
 	if l.head.Form == 0 {
 		l.head = head{Form: fileForm, Pinned: l.pinned.Digest}
@@ -22,23 +22,27 @@ func (l *Ledger) prepare(ctx context.Context) error {
 			return err
 		}
 	}
-	if l.pinned.Previous.IsZero() || l.follower.Size() > 0 && l.follower.Pending() == nil {
-		return nil
+	if l.pinned.Previous.IsZero() {
+		return nil // the pinned policy is the first
+	}
+	if l.follower.Size() > 0 && l.follower.Pending() == nil {
+		return nil // the log has reached the pinned policy
 	}
 	all, err := l.reader.Policies(ctx)
 	if err != nil {
 		return fmt.Errorf("asking for the policies before the pinned one: %w", err)
 	}
-	if err = l.follower.Chain().Trace(policy.Among(all)); err != nil {
-		err = advised(err)
-		l.halt(err)
+	if err := l.follower.Chain().Trace(policy.Among(all)); err != nil {
+		err = withAdvice(err)
+		l.setHalted(err)
+		return err
 	}
-	return err
+	return nil
 }
 
-// restart begins with the first entry again. The policies stay known.
+// restart empties the ledger, so that it reads the log again from the first entry. It keeps the policies.
 func (l *Ledger) restart() error {
-	l.begin(l.follower.Chain())
+	l.resetFollower(l.follower.Chain())
 	l.head = head{}
 	l.note = nil
 	l.seen = 0
@@ -52,111 +56,126 @@ type served struct {
 	entries []translog.Entry
 }
 
-func (l *Ledger) ask(ctx context.Context, from int64, wait time.Duration) (*served, error) {
+// fetch asks the reader for the newest checkpoint and for entries from an index on. It verifies nothing.
+func (l *Ledger) fetch(ctx context.Context, from int64, wait time.Duration) (*served, error) {
 	note, entries, err := l.reader.Read(ctx, from, max(wait, 0))
 	return &served{from, note, entries}, err
 }
 
-// advance takes in all that is published. It begins with what was served
-// already, if that still fits.
-func (l *Ledger) advance(ctx context.Context, s *served) error {
+// catchUp takes in everything that is published. It begins with s, an earlier answer of the
+// reader, unless s is nil or another caller has moved the ledger on since.
+func (l *Ledger) catchUp(ctx context.Context, s *served) error {
 	if err := l.prepare(ctx); err != nil {
 		return err
 	}
 	for {
-		if from := l.follower.Size(); s == nil || s.from != from {
+		from := l.follower.Size()
+		if s == nil || s.from != from {
 			var err error
-			if s, err = l.ask(ctx, from, 0); err != nil {
+			s, err = l.fetch(ctx, from, 0)
+			if err != nil {
 				return err
 			}
 		}
-		done, err := l.take(ctx, s)
+		done, err := l.takeServed(ctx, s)
 		if done || err != nil {
 			return err
 		}
 		if len(s.entries) == 0 {
 			err := fmt.Errorf("%w: entry %d is not served, though a checkpoint covers it", ErrMissingBody, l.follower.Size())
-			l.halt(err)
+			l.setHalted(err)
 			return err
 		}
 		s = nil
 	}
 }
 
-// take verifies what was served and reports whether all of it is known now that
-// its checkpoint covers.
-func (l *Ledger) take(ctx context.Context, s *served) (done bool, err error) {
-	if done, err = l.verify(ctx, s); done && err == nil {
+// takeServed verifies one answer of the reader, and halts the ledger if the answer shows a fault.
+// done says that the ledger now has every entry that the answer's checkpoint covers.
+func (l *Ledger) takeServed(ctx context.Context, s *served) (done bool, err error) {
+	done, err = l.verifyServed(ctx, s)
+	if done && err == nil {
 		err = l.findLost()
 	}
+	// A log that looks forked or shorter may be a next log, which the admins began after a restore.
 	if errors.Is(err, ErrForked) || errors.Is(err, ErrShrunk) {
-		if next, unknown := l.nextLog(ctx, s.note); unknown != nil {
-			err = unknown
+		next, lookupErr := l.nextLogPolicy(ctx, s.note)
+		if lookupErr != nil {
+			err = lookupErr
 		} else if next != nil {
-			if err = l.changeLog(ctx, next); err == nil {
-				return true, l.advance(ctx, nil)
+			err = l.changeLog(ctx, next)
+			if err == nil {
+				return true, l.catchUp(ctx, nil)
 			}
 		}
 	}
 	if errors.Is(err, ErrForked) {
-		err = l.forked(err, s.note)
+		err = l.recordFork(err, s.note)
 		l.broken = err
 		l.log.ErrorContext(ctx, "log forked, nothing is decided or signed any more", slog.Any("reason", err))
 	}
-	if u, ok := errors.AsType[*policy.UnreadableError](err); ok && l.awaited.Policy == nil {
+	// The ledger stores a policy that it cannot read, so that a coordinator cannot hide it later.
+	unreadable, isUnreadable := errors.AsType[*policy.UnreadableError](err)
+	if isUnreadable && l.awaited.Policy == nil {
 		next := l.awaited
-		next.Policy = u.Envelope
-		if err := l.breakOn(l.await(next)); err != nil {
+		next.Policy = unreadable.Envelope
+		if err := l.breakOn(l.storeAwaited(next)); err != nil {
 			return false, err
 		}
 	}
-	err = advised(err)
-	l.halt(err)
+	err = withAdvice(err)
+	l.setHalted(err)
 	return done, err
 }
 
-func (l *Ledger) verify(ctx context.Context, s *served) (done bool, err error) {
+// verifyServed refuses a checkpoint that is smaller than an earlier checkpoint, or contradicts it.
+// It then appends the served entries, and confirms the checkpoint once the ledger has all its entries.
+func (l *Ledger) verifyServed(ctx context.Context, s *served) (done bool, err error) {
 	known := l.follower.Confirmed()
-	reached := l.verified().Size
+	reached := l.largestVerified().Size
 	if s.note == nil {
 		if reached > 0 {
 			return false, fmt.Errorf("%w: no checkpoint is published, one of size %d was", ErrShrunk, reached)
 		}
-		return true, l.shown()
+		return true, l.checkAwaited()
 	}
 	c, err := l.openNewest(ctx, s.note)
-	switch {
-	case err != nil:
+	if err != nil {
 		return false, err
-	case c.Size < max(l.follower.Size(), reached):
-		// Entries may have been served beyond the largest checkpoint that was confirmed.
+	}
+	// The reader may have served entries beyond the largest checkpoint that the ledger has confirmed.
+	servedBefore := max(l.follower.Size(), reached)
+	if c.Size < servedBefore {
 		return false, fmt.Errorf("%w: the newest checkpoint has size %d, entries up to %d were served before; was the database restored?",
-			ErrShrunk, c.Size, max(l.follower.Size(), reached))
-	case c.Size == known.Size && c.Root != known.Root:
+			ErrShrunk, c.Size, servedBefore)
+	}
+	if c.Size == known.Size && c.Root != known.Root {
 		return false, fmt.Errorf("%w: two checkpoints of size %d with different roots", ErrForked, c.Size)
 	}
 	before := l.follower.Chain().Newest()
-	if err := l.read(ctx, c.Size, s.entries); err != nil {
+	if err := l.appendEntries(ctx, c.Size, s.entries); err != nil {
 		return false, err
 	}
 	if l.follower.Size() != c.Size {
 		return false, nil
 	}
 	if known.Size > 0 && c.Origin != known.Origin && c.Root != l.follower.Root() {
-		// The entry of its policy may stand where another one was read.
+		// The next log may have its policy at an index where the ledger has read another entry.
 		return false, fmt.Errorf("%w: log %s does not continue log %s", ErrForked, c.Origin, known.Origin)
 	}
-	if err := l.confirm(c, s.note, before); err != nil {
+	if err := l.confirmCheckpoint(c, s.note, before); err != nil {
 		return true, err
 	}
-	return true, l.shown()
+	return true, l.checkAwaited()
 }
 
-// read takes in entries below a size.
-func (l *Ledger) read(ctx context.Context, size int64, entries []translog.Entry) error {
-	first, reached := l.follower.Size(), l.awaited.reached
+// appendEntries gives the follower the entries whose index is below size, and writes their facts to the file.
+func (l *Ledger) appendEntries(ctx context.Context, size int64, entries []translog.Entry) error {
+	first := l.follower.Size()
+	reached := l.awaited.reached
 	if first < reached.Size {
-		size = reached.Size // first only so far, to compare the tree with the one that was verified before
+		// The ledger is reading the log again. It stops at the size that it had verified, to compare the roots.
+		size = reached.Size
 	}
 	for i, e := range entries {
 		if e.Index >= size {
@@ -164,6 +183,7 @@ func (l *Ledger) read(ctx context.Context, size int64, entries []translog.Entry)
 			break
 		}
 	}
+	// Append also returns the facts before an error, and the file must have them too.
 	facts, err := l.follower.Append(entries)
 	for i := range facts {
 		f := &facts[i]
@@ -187,18 +207,21 @@ func (l *Ledger) read(ctx context.Context, size int64, entries []translog.Entry)
 	return err
 }
 
-// confirm compares what was read with a checkpoint and stores both.
-func (l *Ledger) confirm(c translog.Checkpoint, note []byte, before *policy.Version) error {
-	seen, err := l.accepted(note, l.follower.InForce())
+// confirmCheckpoint checks a checkpoint's signatures, compares its root with the entries that the
+// ledger has read, and puts both on disk. before is the newest policy before those entries.
+func (l *Ledger) confirmCheckpoint(c translog.Checkpoint, note []byte, before *policy.Version) error {
+	seen, err := l.checkCheckpoint(note, l.follower.InForce())
 	if err != nil {
-		// Who published a checkpoint over a new policy may not have known it yet.
-		var again error
-		if seen, again = l.accepted(note, before); again != nil {
+		// The coordinator may have signed this checkpoint before it loaded the
+		// new policy. Retry with the previous policy's log key and witnesses.
+		var retryErr error
+		seen, retryErr = l.checkCheckpoint(note, before)
+		if retryErr != nil {
 			return err
 		}
 	}
 	if c.Size == l.follower.Confirmed().Size && seen <= l.seen && l.note != nil {
-		return nil // what is known already, or older cosignatures of it
+		return nil // the ledger has this checkpoint already, with cosignatures that are at least as new
 	}
 	if err := l.follower.Advance(c); err != nil {
 		return err
@@ -206,14 +229,15 @@ func (l *Ledger) confirm(c translog.Checkpoint, note []byte, before *policy.Vers
 	if err := l.breakOn(l.file.prove(note)); err != nil {
 		return err
 	}
-	l.note, l.seen = note, seen
+	l.note = note
+	l.seen = seen
 	l.metrics.size.Set(float64(c.Size))
 	l.metrics.seen.Set(float64(seen))
 	return nil
 }
 
-// breakOn notes that the file could not be written: what is in memory is not on
-// disk, and only a new start brings the two together.
+// breakOn marks the ledger as broken if a write has failed. Memory and disk may then differ,
+// and only a restart of the signer makes them equal again.
 func (l *Ledger) breakOn(err error) error {
 	if err == nil {
 		return nil
@@ -222,19 +246,19 @@ func (l *Ledger) breakOn(err error) error {
 	return l.broken
 }
 
-// accepted returns when the witnesses of a policy saw a checkpoint that the
-// policy's log key signed. A key counts from the entry of the policy that brings
-// it until that of one with another, for it may have been changed because it got out.
-func (l *Ledger) accepted(note []byte, v *policy.Version) (attest.Time, error) {
+// checkCheckpoint refuses a checkpoint unless a policy's log key and witnesses have signed it, and
+// returns when the witnesses saw it. A log key counts only until the log has a policy with another
+// key, because the admins may have replaced a key that was stolen.
+func (l *Ledger) checkCheckpoint(note []byte, v *policy.Version) (attest.Time, error) {
 	if _, err := translog.OpenCheckpoint(note, v.Log.Key); err != nil {
 		return 0, fmt.Errorf("%w of policy %d, the newest in the log: %w", ErrBadCheckpoint, v.Serial, err)
 	}
-	return l.witnessed(note, v)
+	return l.witnessedAt(note, v)
 }
 
-// witnessed returns when the witnesses of a policy saw a checkpoint, zero if it
-// has none.
-func (l *Ledger) witnessed(note []byte, v *policy.Version) (attest.Time, error) {
+// witnessedAt returns when the witnesses of a policy saw a checkpoint, or zero if the policy
+// has no witnesses.
+func (l *Ledger) witnessedAt(note []byte, v *policy.Version) (attest.Time, error) {
 	if v.Witnesses.IsZero() {
 		return 0, nil
 	}
@@ -245,8 +269,8 @@ func (l *Ledger) witnessed(note []byte, v *policy.Version) (attest.Time, error) 
 	return at, nil
 }
 
-// openUnder verifies a checkpoint under the log key of any policy of a chain.
-// Whether the key is the one that counts is known once the tree is read.
+// openUnder verifies a checkpoint under the log key of any policy of a chain. The ledger knows
+// which key counts only after it has read the entries, so [Ledger.confirmCheckpoint] checks again.
 func openUnder(chain *policy.Chain, note []byte) (translog.Checkpoint, error) {
 	versions := chain.Since(0)
 	var first error
@@ -269,27 +293,29 @@ func (l *Ledger) openNewest(ctx context.Context, note []byte) (translog.Checkpoi
 	if err == nil {
 		return c, nil
 	}
-	chains, cause := l.ahead(ctx)
+	chains, cause := l.chainsAhead(ctx)
 	for _, chain := range chains {
 		if c, err := openUnder(chain, note); err == nil {
 			return c, nil
 		}
 	}
 	if errors.Is(cause, ErrUnreadablePolicy) {
-		return c, cause // it may be the one that brings the key
+		return c, cause // the unreadable policy may name the checkpoint's key
 	}
 	return c, err
 }
 
-// ahead returns the reader's policies that follow from the one in force, and those that follow
-// from the pinned one, if that is later. The error says why there may be more.
-func (l *Ledger) ahead(ctx context.Context) (chains []*policy.Chain, err error) {
+// chainsAhead fetches the reader's policies. It returns the chain that follows from the policy in
+// force, and the chain that follows from the pinned policy if that is later. The chains are valid
+// even with an error, which says why they may be incomplete.
+func (l *Ledger) chainsAhead(ctx context.Context) (chains []*policy.Chain, err error) {
 	all, err := l.reader.Policies(ctx)
 	for _, from := range slices.Compact([]*policy.Version{l.follower.InForce(), l.follower.Chain().Newest()}) {
 		chain := policy.ChainOf(from)
 		for _, e := range all {
-			if added := chain.Add(e); errors.Is(added, ErrUnreadablePolicy) {
-				err = added
+			addErr := chain.Add(e)
+			if errors.Is(addErr, ErrUnreadablePolicy) {
+				err = addErr
 			}
 		}
 		chains = append(chains, chain)

@@ -8,7 +8,7 @@ import (
 
 // Verified returns the newest checkpoint that the ledger has verified, nil if there is none, and
 // the newest policy that it knows. It answers also while the ledger has halted, and fails only
-// if ctx ends before it is its turn.
+// if ctx ends while another caller holds the ledger's lock.
 func (l *Ledger) Verified(ctx context.Context) (checkpoint []byte, newest *policy.Version, err error) {
 	select {
 	case l.turn <- struct{}{}:
