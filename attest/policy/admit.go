@@ -46,18 +46,20 @@ const (
 // Admit reports why no release may be opened for a request, which is
 // well-formed and verified. The error says what to change.
 func (p *Policy) Admit(r attest.Request) error {
-	if err := p.requireSigner(); err != nil {
+	if err := p.checkHasSigner(); err != nil {
 		return err
 	}
-	suite, err := p.admit(&r)
+	suite, err := p.checkRequest(&r)
 	if err != nil {
 		return err
 	}
-	return suite.enough(operators(p.Invited(suite, r.Architecture)), r.Architecture)
+	invited := p.Invited(suite, r.Architecture)
+	return suite.checkEnoughOperators(countOperators(invited), r.Architecture)
 }
 
-// admit is Admit but for the number of operators.
-func (p *Policy) admit(r *attest.Request) (*Suite, error) {
+// checkRequest is [Policy.Admit] without the checks that the policy has a signer and enough operators.
+// It returns the request's suite.
+func (p *Policy) checkRequest(r *attest.Request) (*Suite, error) {
 	publisher, err := p.Publisher(r.Publisher)
 	if err != nil {
 		return nil, err
@@ -76,10 +78,10 @@ func (p *Policy) admit(r *attest.Request) (*Suite, error) {
 	if !slices.Contains(suite.Backends, backend) {
 		return nil, fmt.Errorf("suite %q does not build with back-end %q; the policy lists its back-ends", suite.Name, clip(backend))
 	}
-	if err := suite.admitGit(r); err != nil {
+	if err := suite.checkGitRequest(r); err != nil {
 		return nil, err
 	}
-	if err := p.admitDerivations(suite, r.Recipe); err != nil {
+	if err := p.checkDerivations(suite, r.Recipe); err != nil {
 		return nil, err
 	}
 	if backend == commandBackend && suite.Recipes != nil {
@@ -91,7 +93,8 @@ func (p *Policy) admit(r *attest.Request) (*Suite, error) {
 	return suite, nil
 }
 
-func (s *Suite) enough(operators int, architecture string) error {
+// checkEnoughOperators refuses an architecture for which too few operators rebuild to reach the threshold.
+func (s *Suite) checkEnoughOperators(operators int, architecture string) error {
 	if operators < s.Threshold {
 		return fmt.Errorf("%s suite %q for architecture %q, %d needed to agree; rebuilders list their architectures in the policy",
 			plural(operators, "operator rebuilds", "operators rebuild"), s.Name, clip(architecture), s.Threshold)

@@ -23,7 +23,7 @@ func ChainOf(versions ...*Version) *Chain { return &Chain{versions: slices.Clone
 // predecessor, or be signed by its admins. If it does not fit, the error wraps [ErrOtherChain].
 // It returns the policy, also if it was known.
 func (c *Chain) Adopt(e *attest.Envelope) (*Version, error) {
-	v, err := read(e)
+	v, err := readVersion(e)
 	if err != nil {
 		return nil, fmt.Errorf("reading policy: %w", err)
 	}
@@ -31,15 +31,19 @@ func (c *Chain) Adopt(e *attest.Envelope) (*Version, error) {
 	defer c.mu.Unlock()
 	at, taken := slices.BinarySearchFunc(c.versions, v.Serial, func(old *Version, serial uint64) int { return cmp.Compare(old.Serial, serial) })
 	if taken {
-		if old := c.versions[at]; old.Digest != v.Digest {
+		old := c.versions[at]
+		if old.Digest != v.Digest {
 			return nil, fmt.Errorf("%w: policy %d is %s in one and %s in the other", ErrOtherChain, v.Serial, old.Digest.Short(), v.Digest.Short())
 		}
-		return c.versions[at], nil
+		return old, nil
 	}
 	versions := slices.Insert(slices.Clone(c.versions), at, v)
+	isNewest := at == len(c.versions)
+	// The loop compares v with the policy before it and with the policy after it, where they exist.
 	for i := max(at, 1); i < min(at+2, len(versions)); i++ {
 		before, next := versions[i-1], versions[i]
-		if next.Serial == before.Serial+1 && next.Previous != before.Digest || at == len(c.versions) && !next.Succeeds(before) {
+		namesAnother := next.Serial == before.Serial+1 && next.Previous != before.Digest
+		if namesAnother || isNewest && !next.Succeeds(before) {
 			return nil, fmt.Errorf("%w: policy %d (%s) does not follow from policy %d (%s)",
 				ErrOtherChain, next.Serial, next.Digest.Short(), before.Serial, before.Digest.Short())
 		}
@@ -51,7 +55,7 @@ func (c *Chain) Adopt(e *attest.Envelope) (*Version, error) {
 // Succeeds reports whether v names an earlier policy as its predecessor, or is signed by its
 // admins. That shows that two policies which are both trusted belong to one installation.
 func (v *Version) Succeeds(earlier *Version) bool {
-	return v.Serial > earlier.Serial && (v.Previous == earlier.Digest || earlier.Admins.signed(v.Envelope) == nil)
+	return v.Serial > earlier.Serial && (v.Previous == earlier.Digest || earlier.Admins.checkSigned(v.Envelope) == nil)
 }
 
 // Trace adds the missing predecessors of the chain's policies, as far as find returns them.
@@ -73,7 +77,8 @@ func (c *Chain) Trace(find func(attest.Digest) (*attest.Envelope, error)) error 
 			if err := ChainOf(v).Precede(e); err != nil {
 				return err
 			}
-			if v, err = c.Adopt(e); err != nil {
+			v, err = c.Adopt(e)
+			if err != nil {
 				return err
 			}
 		}

@@ -60,17 +60,20 @@ func (p *Policy) Approve(e *attest.Envelope, at attest.Time) (Approved, error) {
 		return Approved{Approval: a}, err
 	}
 	found := countApprovers(a, e, eligible)
-	switch {
-	case at >= a.Until:
+	if at >= a.Until {
 		return found, fmt.Errorf("%w: it was valid until %v, and the time is %v; the approvers must make a new one", ErrApprovalEnded, a.Until, at)
-	case len(found.Keys) < max(found.Threshold, 1):
+	}
+	if len(found.Keys) < max(found.Threshold, 1) {
 		return found, p.tooFew(e, found, eligible.Keys)
-	case at.Add(Grace) < a.At:
+	}
+	if at.Add(Grace) < a.At {
 		return found, fmt.Errorf("%w: its date is %v, and the time is %v; check the clock of the first approver", ErrApprovalEarly, a.At, at)
 	}
 	return found, p.InForce(at)
 }
 
+// countApprovers looks for one valid signature of each eligible key. It ignores the signatures'
+// key ids, which whoever delivers the envelope can change.
 func countApprovers(a attest.SigningApproval, e *attest.Envelope, eligible Admins) Approved {
 	found := Approved{
 		Approval: a, Threshold: eligible.Threshold, Eligible: len(eligible.Keys),
@@ -79,10 +82,13 @@ func countApprovers(a attest.SigningApproval, e *attest.Envelope, eligible Admin
 	message := e.PAE()
 	byName := func(x, y attest.VerifierKey) int { return strings.Compare(x.Name(), y.Name()) }
 	for _, k := range slices.SortedFunc(slices.Values(eligible.Keys), byName) {
-		if i := slices.IndexFunc(e.Signatures, func(s attest.Signature) bool { return k.Verify(message, s.Sig) == nil }); i >= 0 {
-			found.Approvers, found.Keys = append(found.Approvers, k.Name()), append(found.Keys, k)
-			found.Envelope.Signatures = append(found.Envelope.Signatures, attest.Signature{KeyID: k.String(), Sig: e.Signatures[i].Sig})
+		i := slices.IndexFunc(e.Signatures, func(s attest.Signature) bool { return k.Verify(message, s.Sig) == nil })
+		if i < 0 {
+			continue
 		}
+		found.Approvers = append(found.Approvers, k.Name())
+		found.Keys = append(found.Keys, k)
+		found.Envelope.Signatures = append(found.Envelope.Signatures, attest.Signature{KeyID: k.String(), Sig: e.Signatures[i].Sig})
 	}
 	return found
 }
@@ -97,12 +103,13 @@ func FollowsApproval(v *Version, d attest.ApprovedDecision) (Approved, error) {
 			d.PolicySerial, d.Policy.Short(), v.Serial, v.Digest.Short())
 	}
 	found, err := v.Approve(d.Approval, d.Decided)
-	switch {
-	case err != nil:
+	if err != nil {
 		return found, err
-	case !slices.Equal(found.Approvers, d.Approvers):
+	}
+	if !slices.Equal(found.Approvers, d.Approvers) {
 		return found, fmt.Errorf("the decision names the approvers %s, but those that count are %s", strings.Join(d.Approvers, ", "), keyNames(found.Keys))
-	case found.Threshold != d.Threshold || found.Eligible != d.Eligible:
+	}
+	if found.Threshold != d.Threshold || found.Eligible != d.Eligible {
 		return found, fmt.Errorf("decided as %d of %d approvers, the policy says %d of %d", d.Threshold, d.Eligible, found.Threshold, found.Eligible)
 	}
 	suite, err := v.Suite(found.Approval.Suite)
@@ -119,10 +126,12 @@ func (p *Policy) tooFew(e *attest.Envelope, found Approved, eligible []attest.Ve
 		count += " (" + keyNames(found.Keys) + ")"
 	}
 	parts := []string{count}
-	message, counted := e.PAE(), map[string]bool{}
+	message := e.PAE()
+	counted := map[string]bool{}
 	for _, s := range e.Signatures {
 		var why string
-		switch i := slices.IndexFunc(found.Keys, func(k attest.VerifierKey) bool { return k.Verify(message, s.Sig) == nil }); {
+		i := slices.IndexFunc(found.Keys, func(k attest.VerifierKey) bool { return k.Verify(message, s.Sig) == nil })
+		switch {
 		case i < 0:
 			why = p.notCounted(found.Approval, message, s)
 		case counted[found.Approvers[i]]:

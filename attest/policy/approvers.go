@@ -57,7 +57,8 @@ func (p *Policy) usesApprovals() bool {
 	return p.Approvers != nil || slices.ContainsFunc(p.Suites, func(s Suite) bool { return s.Approvals != nil || s.ApprovedCertificates() != nil })
 }
 
-// checkApprovers checks what [Policy.checkKeys] does not: rules name admins and approvers alike.
+// checkApprovers refuses an approver with an admin's name, because a rule could not tell the two
+// apart. [Policy.checkKeys] compares names only within one role.
 func (p Policy) checkApprovers() error {
 	if p.Approvers == nil {
 		return nil
@@ -76,16 +77,19 @@ func (p Policy) checkApprovers() error {
 // checkApprovals checks a suite's rules for approvals with their certificates.
 func (p Policy) checkApprovals(s *Suite) error {
 	signing := s.ApprovedCertificates()
-	switch {
-	case len(signing) > MaxApprovedCertificates:
+	if len(signing) > MaxApprovedCertificates {
 		return malformed("%d certificates have use %s, must be one, or two while its key is replaced", len(signing), UseApproved)
-	case len(signing) > 1 && signing[0].Fingerprint == signing[1].Fingerprint:
+	}
+	if len(signing) > 1 && signing[0].Fingerprint == signing[1].Fingerprint {
 		return malformed("certificate %s is listed twice for use %s", signing[0].Fingerprint, UseApproved)
-	case s.Approvals == nil:
+	}
+	if s.Approvals == nil {
 		return nil
-	case len(s.Approvals) == 0:
+	}
+	if len(s.Approvals) == 0 {
 		return malformed("approvals has no rule; leave it out")
-	case len(signing) == 0:
+	}
+	if len(signing) == 0 {
 		return malformed("approvals require a certificate with use: %s, which signs nothing else", UseApproved)
 	}
 	for i := range s.Approvals {
@@ -120,12 +124,13 @@ func (p Policy) checkApprovalRule(rule *ApprovalRule) error {
 		}
 	}
 	k, n := eligible.Threshold, len(eligible.Keys)
-	switch {
-	case k > n && rule.Threshold == 0:
+	if k > n && rule.Threshold == 0 {
 		return malformed("the admins' threshold of %d applies, but the rule names %s; give it a threshold", k, plural(n, "approver", "approvers"))
-	case k < 1 || k > n:
+	}
+	if k < 1 || k > n {
 		return malformed("threshold %d of %s", k, plural(n, "approver", "approvers"))
-	case k < secureThreshold && !p.Insecure:
+	}
+	if k < secureThreshold && !p.Insecure {
 		return malformed("threshold %d, at least %d needed unless the policy is insecure", k, secureThreshold)
 	}
 	return nil
@@ -136,7 +141,8 @@ func hasName(keys []attest.VerifierKey, name string) bool {
 }
 
 func (p *Policy) approvalSentence(rule *ApprovalRule) string {
-	eligible, who := p.eligible(rule), "approver"
+	eligible := p.eligible(rule)
+	who := "approver"
 	if rule.Approvers == nil {
 		who = "admin"
 	}

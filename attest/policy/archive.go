@@ -104,15 +104,16 @@ func (p Policy) checkArchives() error {
 }
 
 func (a Archive) check() error {
-	switch may := indexFormats[a.Format]; {
-	case !may.archive:
+	may := indexFormats[a.Format]
+	if !may.archive {
 		formats := slices.DeleteFunc(IndexFormats(), func(f IndexFormat) bool { return !indexFormats[f].archive })
 		return malformed("format %q, expected one of %v", clip(string(a.Format)), formats)
-	case may.components:
+	}
+	if may.components {
 		if err := checkList("component", a.Components, checkPath); err != nil {
 			return err
 		}
-	case a.Components != nil:
+	} else if a.Components != nil {
 		return malformed("an archive for %s has no components", a.Format)
 	}
 	if err := checkPath(a.Release); err != nil {
@@ -132,14 +133,16 @@ func (a Archive) check() error {
 
 // checkServices checks the members about snapshots and .buildinfo files.
 func (a Archive) checkServices() error {
-	switch {
-	case a.recordsBuilds() && a.Format != IndexApt:
+	if a.recordsBuilds() && a.Format != IndexApt {
 		return malformed("buildinfo, built_in and snapshot_keys are only for %s", IndexApt)
-	case a.Snapshots == "" && (a.BuiltIn != nil || a.SnapshotKeys != nil):
+	}
+	if a.Snapshots == "" && (a.BuiltIn != nil || a.SnapshotKeys != nil) {
 		return malformed("built_in and snapshot_keys require snapshots")
-	case len(a.BuiltIn) > maxBuiltIn:
+	}
+	if len(a.BuiltIn) > maxBuiltIn {
 		return malformed("built_in has %d releases, at most %d allowed", len(a.BuiltIn), maxBuiltIn)
-	case slices.Contains(a.BuiltIn, a.Release):
+	}
+	if slices.Contains(a.BuiltIn, a.Release) {
 		return malformed("built_in names the archive's own release")
 	}
 	if a.BuiltIn != nil {
@@ -221,7 +224,7 @@ func (s *Suite) PackagesKept() time.Duration {
 func (p *Policy) SuiteArchives(s *Suite) []Archive {
 	var out []Archive
 	for _, name := range s.Archives {
-		if a, err := p.Archive(name); err == nil { // checked
+		if a, err := p.Archive(name); err == nil { // a valid policy has every archive that a suite names
 			out = append(out, *a)
 		}
 	}

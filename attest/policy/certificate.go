@@ -11,23 +11,27 @@ func (s *Suite) MaySign(fingerprint string) error {
 	if slices.Contains(s.SecureBoot, fingerprint) {
 		return nil
 	}
-	return s.maySign(fingerprint, UseArtifacts)
+	return s.checkCertificateUse(fingerprint, UseArtifacts)
 }
 
 // MaySignApproved reports why the certificate with this fingerprint may not sign what is
 // approved for the suite.
-func (s *Suite) MaySignApproved(fingerprint string) error { return s.maySign(fingerprint, UseApproved) }
+func (s *Suite) MaySignApproved(fingerprint string) error {
+	return s.checkCertificateUse(fingerprint, UseApproved)
+}
 
-func (s *Suite) maySign(fingerprint string, use Use) error {
+// checkCertificateUse refuses a certificate unless the suite lists it for a use.
+func (s *Suite) checkCertificateUse(fingerprint string, use Use) error {
 	err := fmt.Errorf("certificate %s: %w of suite %s", clip(fingerprint), ErrUnknown, s.Name)
-	for _, c := range s.Certificates { // a shared one has several entries
-		switch {
-		case c.Fingerprint != fingerprint:
-		case c.Use == use:
-			return nil
-		default:
-			err = fmt.Errorf("certificate %s is for %s in suite %s, not for %s", fingerprint, c.Use.object(), s.Name, use.object())
+	// A shared certificate has several entries, so an entry with another use does not end the search.
+	for _, c := range s.Certificates {
+		if c.Fingerprint != fingerprint {
+			continue
 		}
+		if c.Use == use {
+			return nil
+		}
+		err = fmt.Errorf("certificate %s is for %s in suite %s, not for %s", fingerprint, c.Use.object(), s.Name, use.object())
 	}
 	return err
 }

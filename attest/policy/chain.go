@@ -37,17 +37,17 @@ type Version struct {
 type Chain struct {
 	mu       sync.RWMutex
 	versions []*Version
-	signedBy map[signing]bool // what To has verified
+	signedBy map[signing]bool // caches the signatures that [Chain.To] has verified
 }
 
 // Pin starts a chain with a policy that the caller trusts, such as one in a trust file
 // from the admins. Its own admins' threshold must have signed it.
 func Pin(e *attest.Envelope) (*Chain, error) {
-	v, err := read(e)
+	v, err := readVersion(e)
 	if err != nil {
 		return nil, fmt.Errorf("pinning policy: %w", err)
 	}
-	if err := v.Admins.signed(e); err != nil {
+	if err := v.Admins.checkSigned(e); err != nil {
 		return nil, fmt.Errorf("pinning policy %d: %w", v.Serial, err)
 	}
 	c := &Chain{versions: []*Version{v}}
@@ -59,32 +59,32 @@ func Pin(e *attest.Envelope) (*Chain, error) {
 // be skipped, but the very next one must name the newest policy's digest. A
 // known policy is not added twice, and that is no error.
 //
-// Another policy under a known serial, signed by those who could, is
-// [ErrTwoPolicies]; an unknown one with a lower serial is [ErrStale]. One that
-// cannot be read is [ErrUnreadable] if the newest policy's admins signed it, and
-// changes nothing if not.
+// The error wraps [ErrTwoPolicies] if the right admins signed another policy under a known
+// serial, and [ErrStale] for an unknown policy with a lower serial. If this program cannot
+// read the policy, the error wraps [ErrUnreadable] only if the newest policy's admins signed it.
 func (c *Chain) Add(e *attest.Envelope) error {
-	v, err := read(e)
+	v, err := readVersion(e)
 	if err != nil {
-		return fmt.Errorf("adding policy: %w", c.unread(e, err))
+		return fmt.Errorf("adding policy: %w", c.explainUnreadable(e, err))
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if slices.ContainsFunc(c.versions, func(old *Version) bool { return old.Digest == v.Digest }) {
 		return nil
 	}
-	if err := c.follows(v); err != nil {
+	if err := c.checkFollows(v); err != nil {
 		return fmt.Errorf("adding policy %d: %w", v.Serial, err)
 	}
 	c.versions = append(c.versions, v)
 	return nil
 }
 
-// follows checks v against the policy it would follow: the newest one with a
-// lower serial. Signatures come first, so that nobody else can raise the alarm
-// of two policies.
-func (c *Chain) follows(v *Version) error {
-	pinned, newest := c.versions[0], c.versions[len(c.versions)-1]
+// checkFollows refuses v unless it can be appended to the chain. It compares v with the newest
+// policy that has a lower serial. It checks the signatures before it looks for a policy with the
+// same serial, so that only admins can cause [ErrTwoPolicies].
+func (c *Chain) checkFollows(v *Version) error {
+	pinned := c.versions[0]
+	newest := c.versions[len(c.versions)-1]
 	if v.Serial < pinned.Serial {
 		return fmt.Errorf("%w: policy %d is pinned", ErrStale, pinned.Serial)
 	}
@@ -94,10 +94,10 @@ func (c *Chain) follows(v *Version) error {
 			before = old
 		}
 	}
-	if err := before.Admins.signed(v.Envelope); err != nil {
+	if err := before.Admins.checkSigned(v.Envelope); err != nil {
 		return fmt.Errorf("admins of policy %d: %w", before.Serial, err)
 	}
-	if err := v.Admins.signed(v.Envelope); err != nil {
+	if err := v.Admins.checkSigned(v.Envelope); err != nil {
 		return fmt.Errorf("its own admins: %w", err)
 	}
 	for _, old := range c.versions {
@@ -116,9 +116,10 @@ func (c *Chain) follows(v *Version) error {
 	return nil
 }
 
-// unread says what it means that cause keeps e from being read: nothing, unless
-// the newest policy's admins signed it, with a serial that is not behind.
-func (c *Chain) unread(e *attest.Envelope, cause error) error {
+// explainUnreadable returns the error for an envelope that could not be read because of cause. It is
+// an [*UnreadableError], which halts the caller, only if the newest policy's admins signed the
+// envelope and its serial is not lower than the newest. So nobody else can halt the caller.
+func (c *Chain) explainUnreadable(e *attest.Envelope, cause error) error {
 	if e == nil || e.PayloadType != attest.PolicyType || e.Check() != nil {
 		return cause
 	}
@@ -130,10 +131,10 @@ func (c *Chain) unread(e *attest.Envelope, cause error) error {
 	if h.Serial < newest.Serial {
 		return fmt.Errorf("policy %d: %w: policy %d is in force", h.Serial, ErrStale, newest.Serial)
 	}
-	if err := newest.Admins.signed(e); err != nil {
+	if err := newest.Admins.checkSigned(e); err != nil {
 		return fmt.Errorf("policy %d, which cannot be read (%w): admins of policy %d: %w", h.Serial, attest.ErrMalformed, newest.Serial, err)
 	}
-	return &UnreadableError{h, e, lacking(e.Payload, h, cause)}
+	return &UnreadableError{h, e, whyUnreadable(e.Payload, h, cause)}
 }
 
 // Clone returns a chain with the same policies, which grows on its own.
@@ -175,11 +176,12 @@ func (c *Chain) Since(serial uint64) []*Version {
 	return out
 }
 
-func read(e *attest.Envelope) (*Version, error) {
+// readVersion parses the policy in an envelope. It verifies no signature.
+func readVersion(e *attest.Envelope) (*Version, error) {
 	if e == nil || e.PayloadType != attest.PolicyType {
 		return nil, malformed("the envelope does not contain a policy")
 	}
-	// It may have stood inside a bundle, with any number of signatures.
+	// An envelope from a bundle has not been checked against the limits, such as the number of signatures.
 	if err := e.Check(); err != nil {
 		return nil, err
 	}
@@ -190,10 +192,11 @@ func read(e *attest.Envelope) (*Version, error) {
 	return &Version{Policy: p, Digest: e.Digest(), Envelope: e}, nil
 }
 
-// signed reports whether enough of the admins signed e. An admin who signed
+// checkSigned refuses an envelope that too few of the admins have signed. An admin who signed
 // twice counts once.
-func (a Admins) signed(e *attest.Envelope) error {
-	if n := len(e.SignedBy(a.Keys)); n < a.Threshold {
+func (a Admins) checkSigned(e *attest.Envelope) error {
+	n := len(e.SignedBy(a.Keys))
+	if n < a.Threshold {
 		return fmt.Errorf("%w: %d of the %d needed", ErrNotSigned, n, a.Threshold)
 	}
 	return nil

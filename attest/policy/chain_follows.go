@@ -11,14 +11,16 @@ import (
 // Concerns reports why a decision is not about the case: it names another release,
 // request or policy, or says otherwise than the request whether the votes were blind.
 func (c *Case) Concerns(d attest.Decision) error {
-	switch {
-	case d.Release != c.Release:
+	if d.Release != c.Release {
 		return errors.New("it is about another release")
-	case d.Request != c.RequestDigest:
+	}
+	if d.Request != c.RequestDigest {
 		return errors.New("it is about another request")
-	case d.Policy != c.Policy.Digest || d.PolicySerial != c.Policy.Serial:
+	}
+	if d.Policy != c.Policy.Digest || d.PolicySerial != c.Policy.Serial {
 		return fmt.Errorf("it was made under policy %d, the release was opened under policy %d", d.PolicySerial, c.Policy.Serial)
-	case d.Blind == c.Request.ClaimPublic:
+	}
+	if d.Blind == c.Request.ClaimPublic {
 		return errors.New("it contradicts the request about whether the votes were blind")
 	}
 	return nil
@@ -37,16 +39,19 @@ func Follows(c Case, d attest.Decision) (Verdict, error) {
 		return Verdict{}, err
 	}
 	v := Evaluate(c, d.Decided)
-	switch {
-	case v.Outcome != Agreed:
+	if v.Outcome != Agreed {
 		return v, fmt.Errorf("the votes do not agree (%s): %s", v.Outcome, v.Explanation)
-	case v.Set != d.Set:
+	}
+	if v.Set != d.Set {
 		return v, errors.New("the operators agree on another artifact set than the decision's")
-	case v.Threshold != d.Threshold || v.Operators != d.Operators:
+	}
+	if v.Threshold != d.Threshold || v.Operators != d.Operators {
 		return v, fmt.Errorf("decided as %d of %d operators, the policy says %d of %d", d.Threshold, d.Operators, v.Threshold, v.Operators)
-	case v.Reproduced != d.Reproduced:
+	}
+	if v.Reproduced != d.Reproduced {
 		return v, fmt.Errorf("the decision names SLSA_BUILD_REPRODUCED: %t, by policy and votes it must be %t", d.Reproduced, v.Reproduced)
-	case !slices.Equal(v.Accepted, d.Votes):
+	}
+	if !slices.Equal(v.Accepted, d.Votes) {
 		return v, errors.New("the decision lists other votes and reports than those that the policy accepts")
 	}
 	return v, nil

@@ -23,7 +23,8 @@ func (p Policy) checkHead() error {
 	if p.Serial < 1 || p.Serial > maxSerial {
 		return malformed("serial %d, 1 to %d allowed", p.Serial, uint64(maxSerial))
 	}
-	if first := p.Serial == 1; first != p.Previous.IsZero() {
+	isFirst := p.Serial == 1
+	if isFirst != p.Previous.IsZero() {
 		return malformed("serial %d: policy 1 has none before it, every later one names the digest of the one before", p.Serial)
 	}
 	if p.Issued <= 0 || p.Expires <= p.Issued {
@@ -49,8 +50,8 @@ func (p Policy) checkAdmins() error {
 	return nil
 }
 
-// checkLog wants an origin without scheme, port or path: it is a name in
-// signatures, and where the log is served from may change.
+// checkLog refuses an origin with a scheme, port or path. Signatures contain the origin as a
+// name, and must stay valid when the log moves to another address.
 func (p Policy) checkLog() error {
 	if p.Log.Origin == "" || len(p.Log.Origin) > attest.MaxText {
 		return malformed("log: origin of %d bytes, 1 to %d allowed", len(p.Log.Origin), attest.MaxText)
@@ -125,7 +126,7 @@ func (r *Rebuilder) check() error {
 	return checkList("architecture", r.Architectures, checkWord)
 }
 
-// checkList wants at least one entry, each valid and none twice.
+// checkList refuses a list that is empty or too long, or has an invalid or repeated entry.
 func checkList(what string, list []string, check func(string) error) error {
 	if err := checkCount("list of "+what, len(list), 1, MaxEntries); err != nil {
 		return err
@@ -158,7 +159,8 @@ func checkPattern(s string) error {
 	if err := checkWord(s); err != nil {
 		return err
 	}
-	if at := strings.Index(s, "*"); at >= 0 && at != len(s)-1 {
+	at := strings.Index(s, "*")
+	if at >= 0 && at != len(s)-1 {
 		return malformed("%q has an asterisk that is not its end", clip(s))
 	}
 	return nil
@@ -182,8 +184,8 @@ func matches(pattern, source string) bool {
 	return pattern == source
 }
 
-// operators counts the distinct operators among rebuilders.
-func operators(rebuilders []*Rebuilder) int {
+// countOperators counts the distinct operators among rebuilders.
+func countOperators(rebuilders []*Rebuilder) int {
 	var names []string
 	for _, r := range rebuilders {
 		if !slices.Contains(names, r.Operator) {

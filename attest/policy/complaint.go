@@ -154,7 +154,7 @@ func (c *Case) ignores(v Vote, d attest.Decision) string {
 	t := newTally(c, suite, d.Decided, c.Opening.Opened)
 	t.take(&v)
 	t.candidate = d.Set
-	t.list()
+	t.listAccepted()
 	return t.ignored[v.Statement]
 }
 

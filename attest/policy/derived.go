@@ -29,7 +29,8 @@ func (p *Policy) ComparesRelations(suite string) bool {
 	for i := range p.Suites {
 		s := &p.Suites[i]
 		for j := range s.Indexes {
-			if x := &s.Indexes[j]; x.Relations && (s.Name == suite || slices.Contains(x.Also, suite)) {
+			x := &s.Indexes[j]
+			if x.Relations && (s.Name == suite || slices.Contains(x.Also, suite)) {
 				return true
 			}
 		}
@@ -59,7 +60,8 @@ var switches = map[attest.Derivation]string{
 	attest.DeriveRPMHeader:    "rpm_headers: true",
 }
 
-func (p *Policy) admitDerivations(s *Suite, r attest.Recipe) error {
+// checkDerivations refuses a recipe that asks for a derived value for which the suite has no use.
+func (p *Policy) checkDerivations(s *Suite, r attest.Recipe) error {
 	asked, err := r.Derivations()
 	if err != nil {
 		return err
@@ -74,7 +76,10 @@ func (p *Policy) admitDerivations(s *Suite, r attest.Recipe) error {
 
 // checkDerived refuses a value that would be signed in a way that the suite does not allow.
 func (s *Suite) checkDerived(a attest.Artifact) error {
-	if d := a.Derivation(); d == attest.DeriveAuthenticode && s.SecureBoot == nil || d == attest.DeriveRPMHeader && !s.RPMHeaders {
+	d := a.Derivation()
+	lacksSecureBoot := d == attest.DeriveAuthenticode && s.SecureBoot == nil
+	lacksRPMHeaders := d == attest.DeriveRPMHeader && !s.RPMHeaders
+	if lacksSecureBoot || lacksRPMHeaders {
 		return fmt.Errorf("suite %q: the derived value %q requires %s", s.Name, a.Name, switches[d])
 	}
 	return nil

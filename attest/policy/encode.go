@@ -8,15 +8,16 @@ import (
 
 // Parse reads what admins signed: the canonical JSON of a valid policy.
 func Parse(payload []byte) (Policy, error) {
-	// First of all, since a policy of a later format may break any rule of this one.
-	if h, err := ReadHead(payload); err == nil && h.Format > KnownFormat() {
-		return Policy{}, fmt.Errorf("parsing policy: %w", malformed("policy %d %s", h.Serial, lacking(payload, h, nil)))
+	// The format is checked first, because a policy of a later format may break any other rule.
+	h, err := ReadHead(payload)
+	if err == nil && h.Format > KnownFormat() {
+		return Policy{}, fmt.Errorf("parsing policy: %w", malformed("policy %d %s", h.Serial, whyUnreadable(payload, h, nil)))
 	}
 	var s signed
 	if err := attest.UnmarshalStrict(payload, MaxPolicy, &s); err != nil {
 		return Policy{}, fmt.Errorf("parsing policy: %w", err)
 	}
-	if want := s.Policy.signed().Format; s.Format != want {
+	if s.Format != s.Policy.signed().Format {
 		return Policy{}, fmt.Errorf("parsing policy: %w", malformed("format %d, its members are of format %d; format 1 is not written", s.Format, s.Policy.Format()))
 	}
 	if err := s.Check(); err != nil {
@@ -41,7 +42,7 @@ func (p Policy) Encode() ([]byte, error) {
 }
 
 // Seal signs the policy as its first admin. The others add their signatures
-// with [attest.Envelope.AddSignature]. Any key can seal; [Chain.Add] knows whose count.
+// with [attest.Envelope.AddSignature]. Any key can seal. [Chain.Add] decides whose signatures count.
 func (p Policy) Seal(key attest.SigningKey) (*attest.Envelope, error) {
 	payload, err := p.Encode()
 	if err != nil {
@@ -58,7 +59,7 @@ func malformed(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", attest.ErrMalformed, fmt.Errorf(format, args...))
 }
 
-// clip keeps hostile words from filling a log line.
+// clip shortens a text from untrusted input, so that the text cannot fill a log line.
 func clip(s string) string {
 	const most = 80
 	if len(s) > most {

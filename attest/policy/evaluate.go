@@ -73,17 +73,17 @@ import (
 // The time is the caller's. [Confirm] judges a decision by the time of the log's witnesses.
 func Evaluate(c Case, at attest.Time) Verdict { return evaluate(c, at, c.Opening.Opened) }
 
-// evaluate is Evaluate, but that a key must have been valid since a time, not
-// later than the opening's.
+// evaluate is [Evaluate] with a stricter rule for keys: a rebuilder's key must have been valid
+// from since on. since is the time of the opening, or earlier.
 func evaluate(c Case, at, since attest.Time) Verdict {
-	suite, err := c.validate()
-	if err != nil && !c.withdrawn() {
+	suite, err := c.checkAdmitted()
+	if err != nil && c.withdrawn() { // rule 4 comes before rule 5
+		return Verdict{Outcome: Withdrawn, Explanation: headWithdrawn, Progress: headWithdrawn}
+	}
+	if err != nil {
 		reason := "the policy does not admit this release: " + err.Error()
 		code := ReasonCode{Kind: ReasonNotAdmitted}
 		return Verdict{Outcome: Conflict, Explanation: reason, Progress: reason, ExplanationCode: code, ProgressCode: code}
-	}
-	if err != nil {
-		return Verdict{Outcome: Withdrawn, Explanation: headWithdrawn, Progress: headWithdrawn}
 	}
 	t := newTally(&c, suite, at, since)
 	t.count()
@@ -94,13 +94,13 @@ func evaluate(c Case, at, since attest.Time) Verdict {
 	return v
 }
 
-// withdrawn is rule 4.
+// withdrawn reports whether somebody has withdrawn the release (rule 4).
 func (c *Case) withdrawn() bool {
 	return slices.ContainsFunc(c.Objections, func(o Objection) bool { return o.Kind == ObjectionWithdrawal })
 }
 
-// validate is rule 5.
-func (c *Case) validate() (*Suite, error) {
+// checkAdmitted refuses a case that the policy does not admit (rule 5), and returns the case's suite.
+func (c *Case) checkAdmitted() (*Suite, error) {
 	p, o := c.Policy, &c.Opening
 	if p == nil || o.Policy != p.Digest || o.PolicySerial != p.Serial {
 		return nil, fmt.Errorf("the opening names another policy, %d", o.PolicySerial)
@@ -114,7 +114,7 @@ func (c *Case) validate() (*Suite, error) {
 	if c.Claim != nil && !c.Claim.Matches(c.Request.Claim) {
 		return nil, errors.New("the claim is not the one in the request")
 	}
-	suite, err := p.admit(&c.Request)
+	suite, err := p.checkRequest(&c.Request)
 	if err != nil {
 		return nil, err
 	}
@@ -130,59 +130,65 @@ func (c *Case) validate() (*Suite, error) {
 	return suite, nil
 }
 
-// judge is rules 4 and 6 to 13.
+// judge sets the verdict's outcome by rule 4 and rules 6 to 13 of [Evaluate].
 func (t *tally) judge(v *Verdict) {
-	n, most := t.suite.Threshold, t.suite.MaxDissent
-	o := &t.c.Opening
-	late := o.Deadline + 1
+	threshold := t.suite.Threshold
+	maxDissent := t.suite.MaxDissent
+	opening := &t.c.Opening
+	mayAgree := t.agree + t.outstanding
+	next := opening.Deadline + 1 // when time alone changes the outcome
 	switch {
-	case t.c.withdrawn():
-		v.Outcome, t.why = Withdrawn, whyWithdrawn
+	case t.c.withdrawn(): // rule 4
+		v.Outcome = Withdrawn
+		t.why = whyWithdrawn
 		return
-	case t.agree < n && t.other >= n:
-		v.Outcome, t.why = Conflict, whyClaim
+	case t.agree < threshold && t.other >= threshold: // rule 6
+		v.Outcome = Conflict
+		t.why = whyClaim
 		return
-	case t.agree+t.outstanding < n && t.agree+t.outstanding+t.hopeful < n:
-		v.Outcome, t.why = Conflict, whyOutOfReach
-		return
-	case t.at < o.Opened:
-		v.Outcome = Waiting
-		v.Next = o.Opened
-		t.why = whyClock
-		return
-	case t.at >= t.c.Policy.Expires:
-		v.Outcome = Expired
-		v.Retry = true
-		t.why = whyPolicy
-		return
-	case t.at > o.Deadline.Add(Grace):
-		v.Outcome = Expired
-		v.Retry = true
-		t.why = whyDeadline
-		return
-	case t.agree+t.outstanding+t.returning < n:
-		v.Outcome = Expired
-		v.Retry = true
+	case mayAgree < threshold && mayAgree+t.hopeful < threshold: // rule 7
+		v.Outcome = Conflict
 		t.why = whyOutOfReach
 		return
-	case t.agree >= n && t.dissent > most:
-		v.Outcome, t.why = Held, whyDissent
-	case t.agree >= n && (t.outstanding+t.dissent <= most || t.at >= t.settled()):
-		v.Outcome, v.Set = Agreed, t.candidate
-		v.Reproduced = t.c.Policy.SLSAProperties && t.agree >= slsaReproducers
-		late = o.Deadline.Add(Grace) + 1
-	default:
+	case t.at < opening.Opened: // rule 8
 		v.Outcome = Waiting
-		if t.agree >= n {
+		v.Next = opening.Opened
+		t.why = whyClock
+		return
+	case t.at >= t.c.Policy.Expires: // rule 9
+		t.expire(v, whyPolicy)
+		return
+	case t.at > opening.Deadline.Add(Grace): // rule 9
+		t.expire(v, whyDeadline)
+		return
+	case mayAgree+t.returning < threshold: // rule 10
+		t.expire(v, whyOutOfReach)
+		return
+	case t.agree >= threshold && t.dissent > maxDissent: // rule 11
+		v.Outcome = Held
+		t.why = whyDissent
+	case t.agree >= threshold && (t.outstanding+t.dissent <= maxDissent || t.at >= t.settled()): // rule 12
+		v.Outcome = Agreed
+		v.Set = t.candidate
+		v.Reproduced = t.c.Policy.SLSAProperties && t.agree >= slsaReproducers
+		next = opening.Deadline.Add(Grace) + 1
+	default: // rule 13
+		v.Outcome = Waiting
+		if t.agree >= threshold {
 			t.why = whySettle
-			late = min(late, t.settled())
+			next = min(next, t.settled())
 		}
 	}
-	if v.Outcome != Agreed && t.at > o.Deadline {
-		v.Outcome = Expired
-		v.Retry = true
-		t.why = whyDeadline
+	if v.Outcome != Agreed && t.at > opening.Deadline { // rule 13
+		t.expire(v, whyDeadline)
 		return
 	}
-	v.Next = min(late, t.c.Policy.Expires, t.lapse)
+	v.Next = min(next, t.c.Policy.Expires, t.lapse)
+}
+
+// expire ends this attempt, and lets the coordinator open another.
+func (t *tally) expire(v *Verdict, reason why) {
+	v.Outcome = Expired
+	v.Retry = true
+	t.why = reason
 }

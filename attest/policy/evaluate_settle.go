@@ -27,7 +27,8 @@ func (t *tally) settled() attest.Time {
 func (t *tally) quorumTime() attest.Time {
 	var finished []attest.Time
 	for i := range t.operators {
-		if o := &t.operators[i]; o.class == classAgree {
+		o := &t.operators[i]
+		if o.class == classAgree {
 			finished = append(finished, o.finished)
 		}
 	}

@@ -12,12 +12,12 @@ type tally struct {
 	c     *Case
 	suite *Suite
 	at    attest.Time
-	since attest.Time // when keys must have been valid already
+	since attest.Time // a key counts only if it was already valid at this time
 	why   why
 
 	invited   []*Rebuilder
 	operators []operator
-	seats     []seat // beside invited
+	seats     []seat // seats[i] belongs to invited[i]
 	accepted  []accepted
 	ignored   map[attest.Digest]string
 
@@ -25,29 +25,29 @@ type tally struct {
 	agree     int           // A: operators that stand for the candidate, or for each set that leads
 	other     int           // the most operators that stand for one set that contradicts the claim
 	dissent   int           // D
-	// outstanding and hopeful operators have not voted: the first may still
-	// do so in this attempt, the second in another. Of these, returning ones have
-	// said that they try again in this one.
-	outstanding, hopeful, returning int
-	lapse                           attest.Time // when the next key lapses
+
+	outstanding int         // O: operators that have not answered, and may still vote in this attempt
+	hopeful     int         // operators without a vote that another attempt may bring back
+	returning   int         // hopeful operators that have said that they try again in this attempt
+	lapse       attest.Time // when the next key lapses
 }
 
-// operator is one operator's standing.
+// operator is what the rebuilders of one operator have said together.
 type operator struct {
-	name  string
-	set   attest.Digest // of its votes
-	voted bool
-	valid bool // one of the votes is under a key still valid
-	twice bool // votes for two sets
-	able  bool // has a key still valid
-	open  bool // has a rebuilder with such a key that has not answered
-	tries bool // has a rebuilder with such a key that tries again
-	ended ending
-	last  *Vote // the last report of that ending
-	late  late
-	class class
+	name         string
+	set          attest.Digest // the set that it voted for
+	voted        bool
+	hasValidVote bool // one of its votes is under a key that is still valid
+	equivocated  bool // it voted for two sets
+	hasValidKey  bool // one of its rebuilders has a key that is still valid
+	unanswered   bool // a rebuilder with such a key has not answered
+	triesAgain   bool // a rebuilder with such a key tries again
+	ended        ending
+	last         *Vote // the last report with that ending
+	late         late
+	class        class
 
-	finished attest.Time // of the earliest of its votes under a key still valid
+	finished attest.Time // the earliest end of a build among its votes under valid keys
 }
 
 // class says in which list of a verdict an operator is.
@@ -64,16 +64,16 @@ const (
 	classes // how many there are
 )
 
-// seat is one invited rebuilder's standing.
+// seat is what one invited rebuilder has said.
 type seat struct {
-	operator int
-	lapsed   bool
+	operator int  // an index into tally.operators
+	lapsed   bool // its key is not valid for this release
 	voted    bool
 	ended    ending
-	last     *Vote // its last report of that ending
-	final    bool  // a report of its was the last word
+	last     *Vote // its last report with that ending
+	final    bool  // one of its reports says that it does not try again before the deadline
 	late     late
-	listed   int
+	listed   int // how many of its statements the verdict lists
 }
 
 // accepted is a statement accepted by rule 1.
@@ -85,6 +85,7 @@ type accepted struct {
 	finished  attest.Time
 }
 
+// newTally gives each invited rebuilder a seat, and groups the seats by operator.
 func newTally(c *Case, suite *Suite, at, since attest.Time) *tally {
 	t := &tally{
 		c: c, suite: suite, at: at, since: since, lapse: math.MaxInt64,
@@ -94,18 +95,19 @@ func newTally(c *Case, suite *Suite, at, since attest.Time) *tally {
 	t.seats = make([]seat, len(t.invited))
 	t.accepted = make([]accepted, 0, len(c.Votes))
 	for i, r := range t.invited {
-		at := slices.IndexFunc(t.operators, func(o operator) bool { return o.name == r.Operator })
-		if at < 0 {
-			at = len(t.operators)
+		index := slices.IndexFunc(t.operators, func(o operator) bool { return o.name == r.Operator })
+		if index < 0 {
+			index = len(t.operators)
 			t.operators = append(t.operators, operator{name: r.Operator})
 		}
 		s := &t.seats[i]
-		s.operator, s.lapsed = at, t.at >= r.ValidUntil
+		s.operator = index
+		s.lapsed = t.at >= r.ValidUntil
 		if r.ValidFrom > since {
-			s.lapsed = true // for this release it never was valid
+			s.lapsed = true // the key became valid too late for this release
 		}
 		if !s.lapsed {
-			t.operators[at].able = true
+			t.operators[index].hasValidKey = true
 			t.lapse = min(t.lapse, r.ValidUntil)
 		}
 	}
@@ -121,21 +123,13 @@ func (t *tally) count() {
 		if o.Kind != ObjectionEquivocation {
 			continue
 		}
-		if i := t.find(o.Rebuilder); i >= 0 {
-			t.operators[t.seats[i].operator].twice = true
+		if i := t.seatOf(o.Rebuilder); i >= 0 {
+			t.operators[t.seats[i].operator].equivocated = true
 		}
 	}
 	for i := range t.seats {
 		s := &t.seats[i]
-		o := &t.operators[s.operator]
-		if s.ended > o.ended || s.last != nil && s.ended == o.ended && s.last.after(o.last) {
-			o.ended, o.last = s.ended, s.last
-		}
-		if s.lapsed || s.voted {
-			continue
-		}
-		o.open = o.open || s.ended == endedNot
-		o.tries = o.tries || s.ended != endedNot && !s.final
+		t.operators[s.operator].addSeat(s)
 	}
 	t.nominate()
 	for i := range t.operators {
@@ -144,80 +138,120 @@ func (t *tally) count() {
 	t.hearLate()
 }
 
-func (t *tally) find(rebuilder string) int {
+// addSeat adds the reports of one rebuilder to its operator. The most hopeful ending counts.
+func (o *operator) addSeat(s *seat) {
+	moreHopeful := s.ended > o.ended
+	sameButLater := s.last != nil && s.ended == o.ended && s.last.after(o.last)
+	if moreHopeful || sameButLater {
+		o.ended = s.ended
+		o.last = s.last
+	}
+	if s.lapsed || s.voted {
+		return
+	}
+	if s.ended == endedNot {
+		o.unanswered = true
+	} else if !s.final {
+		o.triesAgain = true
+	}
+}
+
+// seatOf returns the index of a rebuilder's seat, or -1 if the rebuilder is not invited.
+func (t *tally) seatOf(rebuilder string) int {
 	return slices.IndexFunc(t.invited, func(r *Rebuilder) bool { return r.Key.Name() == rebuilder })
 }
 
-// refusal is rule 1: why a statement counts for nothing, or nothing.
-func (t *tally) refusal(v *Vote, seat int) string {
-	switch {
-	case v.Release != t.c.Release:
+// reasonToIgnore returns why a statement counts for nothing (rule 1), or "" if it is accepted.
+func (t *tally) reasonToIgnore(v *Vote, seat int) string {
+	if v.Release != t.c.Release {
 		return "names another release"
-	case seat < 0:
+	}
+	if seat < 0 {
 		return "its rebuilder is not invited"
-	case t.invited[seat].ValidFrom > t.since || t.invited[seat].ValidUntil <= t.c.Opening.Opened:
+	}
+	rebuilder := t.invited[seat]
+	if rebuilder.ValidFrom > t.since || rebuilder.ValidUntil <= t.c.Opening.Opened {
 		return "its key was not valid when the release was opened"
-	case v.Outcome != attest.Built:
-		return ""
-	case !v.Isolation.AtLeast(t.suite.MinIsolation):
+	}
+	if v.Outcome != attest.Built {
+		return "" // the rules about isolation apply only to votes
+	}
+	if !v.Isolation.AtLeast(t.suite.MinIsolation) {
 		return "built with less isolation than the suite requires"
-	case v.Isolation == attest.IsolationNone && !t.c.Policy.Insecure:
+	}
+	if v.Isolation == attest.IsolationNone && !t.c.Policy.Insecure {
 		return "built without isolation"
 	}
 	return ""
 }
 
+// take counts one vote or report, or notes why it is ignored.
 func (t *tally) take(v *Vote) {
-	i := t.find(v.Rebuilder)
-	if reason := t.refusal(v, i); reason != "" {
+	i := t.seatOf(v.Rebuilder)
+	if reason := t.reasonToIgnore(v, i); reason != "" {
 		t.ignore(v.Statement, reason)
 		return
 	}
 	s := &t.seats[i]
-	if s.lapsed && v.Outcome != attest.Built {
+	isVote := v.Outcome == attest.Built
+	// A vote under a lapsed key is kept, because its dissent still counts (rule 2).
+	if s.lapsed && !isVote {
 		t.ignore(v.Statement, reasonLapsed)
 		return
 	}
-	t.accepted = append(t.accepted, accepted{v.Statement, i, v.Outcome == attest.Built, v.Set, v.Finished})
-	if v.Outcome != attest.Built {
-		ended := endingOf(v.Outcome)
-		if s.last == nil || ended < s.ended || ended == s.ended && v.after(s.last) {
-			s.ended, s.last = ended, v
-		}
-		// The source's failure is the same at every try.
-		s.final = s.final || ended == endedFailed || v.Again().IsZero() || v.Again() >= t.c.Opening.Deadline
-		return
+	t.accepted = append(t.accepted, accepted{statement: v.Statement, seat: i, vote: isVote, set: v.Set, finished: v.Finished})
+	if isVote {
+		t.takeVote(s, v)
+	} else {
+		t.takeReport(s, v)
 	}
+}
+
+// takeReport notes that a rebuilder could not build. Its least hopeful report counts.
+func (t *tally) takeReport(s *seat, v *Vote) {
+	ended := endingOf(v.Outcome)
+	if s.last == nil || ended < s.ended || ended == s.ended && v.after(s.last) {
+		s.ended = ended
+		s.last = v
+	}
+	// A source that fails to build fails in the same way at every try.
+	if ended == endedFailed || v.Again().IsZero() || v.Again() >= t.c.Opening.Deadline {
+		s.final = true
+	}
+}
+
+// takeVote notes the set that a rebuilder has built, for the rebuilder's operator (rule 2).
+func (t *tally) takeVote(s *seat, v *Vote) {
 	o := &t.operators[s.operator]
-	o.twice = o.twice || o.voted && o.set != v.Set
+	if o.voted && o.set != v.Set {
+		o.equivocated = true
+	}
 	o.set = v.Set
 	o.voted = true
 	s.voted = true
 	if s.lapsed {
 		return
 	}
-	if !o.valid || v.Finished < o.finished {
+	if !o.hasValidVote || v.Finished < o.finished {
 		o.finished = v.Finished
 	}
-	o.valid = true
+	o.hasValidVote = true
 }
 
-// nominate finds the candidate.
+// nominate finds the candidate, and counts the operators that stand for it (rule 3).
 func (t *tally) nominate() {
 	leaders := 0
 	for i := range t.operators {
 		o := &t.operators[i]
-		if !o.stands() || slices.ContainsFunc(t.operators[:i], func(p operator) bool { return p.stands() && p.set == o.set }) {
+		if !o.mayAgree() {
 			continue
 		}
-		size := 0
-		for j := range t.operators {
-			if p := &t.operators[j]; p.stands() && p.set == o.set {
-				size++
-			}
+		if countStandingFor(t.operators[:i], o.set) > 0 {
+			continue // the loop has counted this set already
 		}
+		size := countStandingFor(t.operators, o.set)
 		switch {
-		case !t.c.claimed(o.set):
+		case !t.c.fitsClaim(o.set):
 			t.other = max(t.other, size)
 		case size > t.agree:
 			t.agree = size
@@ -229,15 +263,15 @@ func (t *tally) nominate() {
 	}
 	switch {
 	case t.c.Claim != nil && t.c.Claim.Files == nil:
-		t.candidate = t.c.Claim.Set // also if nobody stands for it
+		t.candidate = t.c.Claim.Set // even if no operator stands for it
 	case leaders > 1:
 		t.candidate = attest.Digest{}
 	}
 }
 
-// claimed reports whether a set is the claimed one, or holds the claimed files if others
+// fitsClaim reports whether a set is the claimed one, or holds the claimed files if others
 // may be built too. Without a claim every set may lead.
-func (c *Case) claimed(set attest.Digest) bool {
+func (c *Case) fitsClaim(set attest.Digest) bool {
 	if c.Claim == nil || c.Claim.Set == set {
 		return true
 	}
@@ -245,20 +279,33 @@ func (c *Case) claimed(set attest.Digest) bool {
 	return known && c.Claim.Files != nil && len(c.Claim.Contradicted(list)) == 0
 }
 
-// stands reports whether the operator may agree with its set.
-func (o *operator) stands() bool { return o.valid && !o.twice }
+// mayAgree reports whether the operator's vote can count towards the threshold.
+func (o *operator) mayAgree() bool { return o.hasValidVote && !o.equivocated }
 
+// countStandingFor returns how many of some operators stand for a set.
+func countStandingFor(operators []operator, set attest.Digest) int {
+	n := 0
+	for i := range operators {
+		if operators[i].mayAgree() && operators[i].set == set {
+			n++
+		}
+	}
+	return n
+}
+
+// classify puts an operator into one list of the verdict, and counts it as outstanding,
+// dissenting or hopeful. [tally.nominate] has counted those that agree.
 func (t *tally) classify(o *operator) {
 	switch {
-	case o.twice:
+	case o.equivocated:
 		o.class = classEquivocated
 	case o.voted && o.set != t.candidate:
 		o.class = classDiffer
-	case o.valid:
+	case o.hasValidVote:
 		o.class = classAgree
-	case !o.able:
+	case !o.hasValidKey:
 		o.class = classLapsed
-	case o.open || o.ended == endedNot:
+	case o.unanswered || o.ended == endedNot:
 		o.class = classWaiting
 	case o.ended == endedErrored:
 		o.class = classErrored

@@ -102,7 +102,7 @@ func (t *tally) difference(set attest.Digest) string {
 	switch {
 	case claim != nil && (claim.Files == nil || !known && t.candidate.IsZero()):
 		return " from the claim"
-	case claim != nil && known && !t.c.claimed(set):
+	case claim != nil && known && !t.c.fitsClaim(set):
 		var files []string
 		for _, f := range claim.Contradicted(built) {
 			if !slices.ContainsFunc(built, func(a attest.Artifact) bool { return a.Name == f.Name }) {

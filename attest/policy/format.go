@@ -117,14 +117,17 @@ func (u *UnreadableError) Error() string {
 // Unwrap returns [ErrUnreadable].
 func (u *UnreadableError) Unwrap() error { return ErrUnreadable }
 
-// lacking says what this program lacks to read a policy that cause kept it from.
-func lacking(payload []byte, h Head, cause error) string {
-	if known := KnownFormat(); h.Format > known {
+// whyUnreadable says why this program cannot read a policy, and what to install. cause is the
+// parser's error. It may be nil if the policy names a later format than this program knows.
+func whyUnreadable(payload []byte, h Head, cause error) string {
+	known := KnownFormat()
+	if h.Format > known {
 		return fmt.Sprintf("is of format %d, this program reads formats up to %d; install a reprosign that reads policy format %d, CHANGELOG.md says which",
 			h.Format, known, h.Format)
 	}
 	what := attest.CleanReason(cause.Error())
-	unknown, ok := errors.AsType[*json.SemanticError](json.Unmarshal(payload, &signed{}, json.RejectUnknownMembers(true)))
+	err := json.Unmarshal(payload, &signed{}, json.RejectUnknownMembers(true))
+	unknown, ok := errors.AsType[*json.SemanticError](err)
 	if ok && errors.Is(unknown, json.ErrUnknownName) {
 		what = fmt.Sprintf("this program does not know its member %q", clip(string(unknown.JSONPointer)))
 	}

@@ -9,16 +9,16 @@ import (
 
 // Check reports why [Chain.Add] would not take a policy, without adding it.
 func (c *Chain) Check(e *attest.Envelope) error {
-	v, err := read(e)
+	v, err := readVersion(e)
 	if err != nil {
-		return fmt.Errorf("checking policy: %w", c.unread(e, err))
+		return fmt.Errorf("checking policy: %w", c.explainUnreadable(e, err))
 	}
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	if slices.ContainsFunc(c.versions, func(old *Version) bool { return old.Digest == v.Digest }) {
 		return nil
 	}
-	if err := c.follows(v); err != nil {
+	if err := c.checkFollows(v); err != nil {
 		return fmt.Errorf("checking policy %d: %w", v.Serial, err)
 	}
 	return nil
@@ -32,19 +32,19 @@ func (c *Chain) Oldest() *Version {
 	return c.versions[0]
 }
 
-// Precede puts a policy before the oldest one, which names it by digest. That
-// alone shows that the admins of the pinned policy came after it; its own
-// signatures need not be looked at. Whoever follows a log needs the keys of
-// policies older than the pinned one to read the log's old entries. If it cannot
-// be read, that is [ErrUnreadable].
+// Precede puts a policy before the oldest policy, which must name it by digest. The digest
+// shows that it belongs to the chain, so Precede does not verify its signatures. A reader of
+// the log needs the keys of policies before the pinned policy to verify old entries. If this
+// program cannot read the policy, the error wraps [ErrUnreadable].
 func (c *Chain) Precede(e *attest.Envelope) error {
-	v, err := read(e)
+	v, err := readVersion(e)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err != nil {
 		if e != nil && e.Digest() == c.versions[0].Previous {
-			if h, headless := ReadHead(e.Payload); headless == nil {
-				err = &UnreadableError{h, e, lacking(e.Payload, h, err)}
+			h, headErr := ReadHead(e.Payload)
+			if headErr == nil {
+				err = &UnreadableError{h, e, whyUnreadable(e.Payload, h, err)}
 			}
 		}
 		return fmt.Errorf("preceding policy: %w", err)

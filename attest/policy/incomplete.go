@@ -19,8 +19,8 @@ func (p *Policy) leastParties() int {
 // leastCertificates returns how many certificates the files of a suite need, and each index.
 func (p *Policy) leastCertificates() int { return min(1, len(p.Signers)) }
 
-// requireSigner refuses a request that nobody could decide.
-func (p *Policy) requireSigner() error {
+// checkHasSigner refuses a request that nobody could decide.
+func (p *Policy) checkHasSigner() error {
 	if len(p.Signers) == 0 {
 		return fmt.Errorf("policy %d has no signer yet; one joins with reprosign join --role signer, and the admins add it with reprosign policy edit --add", p.Serial)
 	}

@@ -116,10 +116,11 @@ func (p Policy) checkIndexes(s *Suite) error {
 		}
 	}
 	for _, x := range s.Indexes {
-		switch signing := s.IndexCertificates(x.Name); {
-		case len(signing) < p.leastCertificates() || len(signing) > MaxIndexCertificates:
+		signing := s.IndexCertificates(x.Name)
+		if len(signing) < p.leastCertificates() || len(signing) > MaxIndexCertificates {
 			return malformed("index %q is signed by %d certificates, must be one, or two while its key is replaced", x.Name, len(signing))
-		case len(signing) > 1 && signing[0].Fingerprint == signing[1].Fingerprint:
+		}
+		if len(signing) > 1 && signing[0].Fingerprint == signing[1].Fingerprint {
 			return malformed("certificate %s is listed twice for index %q", signing[0].Fingerprint, x.Name)
 		}
 	}
@@ -157,15 +158,17 @@ func (p Policy) checkIndex(s *Suite, x *Index) error {
 			return err
 		}
 	}
-	switch {
-	case x.Validity != 0 && !may.validity:
+	if x.Validity != 0 && !may.validity {
 		return malformed("an index for %s has no validity", x.Format)
-	case x.Unchecked != nil && !may.unchecked:
+	}
+	if x.Unchecked != nil && !may.unchecked {
 		return malformed("an index for %s has no unchecked files", x.Format)
-	case x.Architecture != "" && !may.architecture:
+	}
+	if x.Architecture != "" && !may.architecture {
 		return malformed("an index for %s has no architecture", x.Format)
 	}
-	if most := Seconds(MaxValidity / time.Second); x.Validity < 0 || x.Validity > most {
+	const most = Seconds(MaxValidity / time.Second)
+	if x.Validity < 0 || x.Validity > most {
 		return malformed("validity %v, 1s to %v allowed", x.Validity, most)
 	}
 	return x.checkTie()
@@ -230,7 +233,7 @@ func (s *Suite) IndexCertificate(index string) (Certificate, error) {
 // AdmitIndex returns the suite and the index that a publisher asks to have signed,
 // or why that publisher may not. The error says what to change.
 func (p *Policy) AdmitIndex(publisher, suite, index string) (*Suite, *Index, error) {
-	if err := p.requireSigner(); err != nil {
+	if err := p.checkHasSigner(); err != nil {
 		return nil, nil, err
 	}
 	s, err := p.Suite(suite)
@@ -251,7 +254,7 @@ func (p *Policy) AdmitIndex(publisher, suite, index string) (*Suite, *Index, err
 // that the signer reads.
 func (x *Index) MayMiss(name string) bool {
 	return slices.ContainsFunc(x.Unchecked, func(pattern string) bool {
-		match, _ := path.Match(pattern, name) // its form was checked
+		match, _ := path.Match(pattern, name) // checkFilePattern has refused malformed patterns
 		return match
 	})
 }

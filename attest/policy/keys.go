@@ -12,7 +12,7 @@ import (
 type holder struct {
 	role string
 	key  attest.VerifierKey
-	alg  attest.Algorithm // that the role needs; of witnesses, [Witnesses.Check] knows
+	alg  attest.Algorithm // the algorithm that the role needs; [Witnesses.Check] checks it for witnesses
 	nats string           // empty if the role has no NATS key
 }
 
@@ -55,13 +55,13 @@ func (p Policy) holders() []holder {
 	return list
 }
 
-// checkKeys wants every key to be of its role's algorithm, every name to be
-// unique in its role, and every bare key to occur once over all roles and
-// names. NATS keys are Ed25519 keys too, so they must not double as a role's key.
+// checkKeys refuses a key of the wrong algorithm for its role, a name that occurs twice in one
+// role, and a key that occurs twice under any roles and names. NATS keys are Ed25519 keys too,
+// so they must also differ from the keys of all roles.
 func (p Policy) checkKeys() error {
 	names := map[[2]string]bool{}
 	keys := map[attest.Digest]string{}
-	once := func(key attest.Digest, holder string) error {
+	checkUnique := func(key attest.Digest, holder string) error {
 		if other, taken := keys[key]; taken {
 			return malformed("%s has the same key as %s", holder, other)
 		}
@@ -73,7 +73,8 @@ func (p Policy) checkKeys() error {
 		if h.key.Algorithm() != h.alg {
 			return malformed("%s: key is %v, expected %v", who, h.key.Algorithm(), h.alg)
 		}
-		if h.role != roleLog && h.role != roleWitness { // those are named as C2SP has it
+		// The names of the log and of witnesses follow the rules of C2SP instead.
+		if h.role != roleLog && h.role != roleWitness {
 			if err := attest.CheckName(h.key.Name()); err != nil {
 				return fmt.Errorf("%s: %w", h.role, err)
 			}
@@ -82,7 +83,7 @@ func (p Policy) checkKeys() error {
 			return malformed("two keys of role %s are named %q", h.role, h.key.Name())
 		}
 		names[[2]string{h.role, h.key.Name()}] = true
-		if err := once(h.key.Fingerprint(), who); err != nil {
+		if err := checkUnique(h.key.Fingerprint(), who); err != nil {
 			return err
 		}
 		if h.role == roleLog || h.role == roleWitness || h.role == roleAdmin || h.role == roleApprover || h.role == roleLink {
@@ -92,11 +93,11 @@ func (p Policy) checkKeys() error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", who, err)
 		}
-		if err := once(nkey, "the NATS connection of "+who); err != nil {
+		if err := checkUnique(nkey, "the NATS connection of "+who); err != nil {
 			return err
 		}
 	}
-	return p.checkMonitors(once)
+	return p.checkMonitors(checkUnique)
 }
 
 // The form of a public user nkey: base32 of prefix, Ed25519 key and CRC-16.

@@ -43,8 +43,8 @@ func (p *Policy) Rebuilder(name string) (*Rebuilder, error) {
 	return nil, unknown("rebuilder", name)
 }
 
-// PublisherKey returns the key of a publisher. It is an attest.Keys, as the
-// four beside it are.
+// PublisherKey returns the key of a publisher. Like the methods for the other
+// roles, it can be passed as an [attest.Keys].
 func (p *Policy) PublisherKey(name string) (attest.VerifierKey, error) {
 	publisher, err := p.Publisher(name)
 	if err != nil {
@@ -53,8 +53,8 @@ func (p *Policy) PublisherKey(name string) (attest.VerifierKey, error) {
 	return publisher.Key, nil
 }
 
-// RebuilderKey returns the key of a rebuilder, whether or not it is valid now:
-// when a vote counts is for [Evaluate] to say.
+// RebuilderKey returns the key of a rebuilder, whether or not it is valid now.
+// [Evaluate] decides whether a vote under that key counts.
 func (p *Policy) RebuilderKey(name string) (attest.VerifierKey, error) {
 	rebuilder, err := p.Rebuilder(name)
 	if err != nil {

@@ -13,8 +13,8 @@ type Monitor struct {
 	NATS string `json:"nats"`
 }
 
-// checkMonitors checks the monitors, and has once check that nobody else holds their keys.
-func (p Policy) checkMonitors(once func(key attest.Digest, holder string) error) error {
+// checkMonitors checks the monitors. It calls checkUnique to refuse a key that another party holds.
+func (p Policy) checkMonitors(checkUnique func(key attest.Digest, holder string) error) error {
 	if p.Monitors == nil {
 		return nil
 	}
@@ -28,7 +28,7 @@ func (p Policy) checkMonitors(once func(key attest.Digest, holder string) error)
 		if err != nil {
 			return fmt.Errorf("%s: %w", who, err)
 		}
-		if err := once(key, "the NATS connection of "+who); err != nil {
+		if err := checkUnique(key, "the NATS connection of "+who); err != nil {
 			return err
 		}
 		names = append(names, m.Name)

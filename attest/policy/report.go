@@ -2,15 +2,15 @@ package policy
 
 import (
 	"bytes"
-	"cmp"
 
 	"github.com/reprosign/reprosign/attest"
 )
 
-// ending is how the builds of a rebuilder without vote ended, the least hopeful
-// one counting: a fault of the machine may be gone at the next try, which then says
-// more. Of an operator's rebuilders the most hopeful one counts. Another attempt
-// helps against all but the first.
+// ending is how the builds of a rebuilder without a vote ended. A higher value is more hopeful:
+// another attempt can help against everything but endedFailed.
+//
+// Among one rebuilder's reports the least hopeful counts, because a try that got past a fault of
+// the machine says more about the source. Among an operator's rebuilders the most hopeful counts.
 type ending int
 
 const (
@@ -33,19 +33,22 @@ func endingOf(o attest.Outcome) ending {
 	return endedNot
 }
 
-// after orders reports by the end of their builds, and else by digest, so that
-// the order in which they are given does not matter.
+// after orders reports by the end of their builds, and then by digest, so that
+// the order in which the caller lists them does not matter.
 func (v *Vote) after(other *Vote) bool {
-	return cmp.Or(cmp.Compare(v.Finished, other.Finished), bytes.Compare(v.Statement[:], other.Statement[:])) > 0
+	if v.Finished != other.Finished {
+		return v.Finished > other.Finished
+	}
+	return bytes.Compare(v.Statement[:], other.Statement[:]) > 0
 }
 
 // returns reports whether an operator without vote tries again in this attempt.
 func (t *tally) returns(o *operator) bool {
-	return o.tries && (o.class == classErrored || o.class == classFailed)
+	return o.triesAgain && (o.class == classErrored || o.class == classFailed)
 }
 
-// late is what a statement that came after the votes were closed says, the
-// gravest one counting.
+// late is what a statement says that came after the votes were closed. Among several
+// such statements, the highest value counts.
 type late int
 
 const (
@@ -56,32 +59,45 @@ const (
 	lateTwice // its operator voted for another set before
 )
 
-// hearLate notes what came too late to count.
+// hearLate notes the statements that came too late to count. They change only views and explanations.
 func (t *tally) hearLate() {
 	reference := t.candidate
-	if t.agree == 0 && reference.IsZero() { // nobody agreed in time: late votes are compared with one another
-		for _, v := range t.c.Late {
-			if !v.Set.IsZero() && t.c.claimed(v.Set) && (reference.IsZero() || bytes.Compare(v.Set[:], reference[:]) < 0) {
-				reference = v.Set
-			}
-		}
+	if t.agree == 0 && reference.IsZero() {
+		// No operator agreed in time, so the late votes are compared with one another.
+		reference = t.c.lowestLateSet()
 	}
 	for i := range t.c.Late {
 		t.hear(&t.c.Late[i], reference)
 	}
 }
 
+// lowestLateSet returns the lowest digest among the late votes' sets that fit the claim, or zero.
+// Choosing the lowest makes the result independent of the votes' order.
+func (c *Case) lowestLateSet() attest.Digest {
+	var lowest attest.Digest
+	for _, v := range c.Late {
+		if v.Set.IsZero() || !c.fitsClaim(v.Set) {
+			continue
+		}
+		if lowest.IsZero() || bytes.Compare(v.Set[:], lowest[:]) < 0 {
+			lowest = v.Set
+		}
+	}
+	return lowest
+}
+
 // hear notes a statement that came too late to count.
 func (t *tally) hear(v *Vote, reference attest.Digest) {
-	i := t.find(v.Rebuilder)
-	if t.refusal(v, i) != "" {
+	i := t.seatOf(v.Rebuilder)
+	if t.reasonToIgnore(v, i) != "" {
 		return
 	}
-	s, said := &t.seats[i], lateNothing
+	s := &t.seats[i]
 	o := &t.operators[s.operator]
 	if o.set.IsZero() {
-		o.set = v.Set // nothing is counted any more
+		o.set = v.Set // the count is over, so this cannot change the outcome
 	}
+	said := lateNothing
 	switch {
 	case v.Outcome != attest.Built:
 		s.ended = max(s.ended, endingOf(v.Outcome))
@@ -92,5 +108,6 @@ func (t *tally) hear(v *Vote, reference attest.Digest) {
 	default:
 		said = lateDiffers
 	}
-	s.late, o.late = max(s.late, said), max(o.late, said)
+	s.late = max(s.late, said)
+	o.late = max(o.late, said)
 }

@@ -24,7 +24,7 @@ func (p *Policy) StolenAt(key attest.VerifierKey, entry int64) (Stolen, bool) {
 	return p.Stolen[i], true
 }
 
-// checkStolen wants every stolen key listed once, and in no role of the policy.
+// checkStolen refuses a stolen key that is listed twice, or still has a role in the policy.
 func (p Policy) checkStolen() error {
 	if p.Stolen == nil {
 		return nil
@@ -34,12 +34,14 @@ func (p Policy) checkStolen() error {
 	}
 	stolen := make(map[attest.Digest]bool, len(p.Stolen))
 	for _, s := range p.Stolen {
-		switch name := clip(s.Key.Name()); {
-		case s.Key.IsZero():
+		name := clip(s.Key.Name())
+		if s.Key.IsZero() {
 			return malformed("stolen: key is missing")
-		case s.Since < 0 || s.Since > maxSerial:
+		}
+		if s.Since < 0 || s.Since > maxSerial {
 			return malformed("stolen key %q: since entry %d, 0 to %d allowed", name, s.Since, int64(maxSerial))
-		case stolen[s.Key.Fingerprint()]:
+		}
+		if stolen[s.Key.Fingerprint()] {
 			return malformed("stolen key %q is listed twice", name)
 		}
 		stolen[s.Key.Fingerprint()] = true

@@ -9,8 +9,10 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
+// checkSuites checks each suite, and refuses a certificate that has several uses without being shared.
 func (p Policy) checkSuites() error {
-	names, fingerprints := map[string]bool{}, map[string]Certificate{}
+	names := map[string]bool{}
+	fingerprints := map[string]Certificate{}
 	checks := []func(*Suite) error{p.checkRules, (*Suite).checkGit, (*Suite).checkTimes, p.checkQuorum, p.checkIndexes, p.checkApprovals, p.checkBuildsWith, p.checkSecureBoot}
 	for i := range p.Suites {
 		s := &p.Suites[i]
@@ -70,7 +72,8 @@ func (p Policy) checkRules(s *Suite) error {
 		if c.Use != UseArtifacts {
 			continue
 		}
-		if c.Shared && slices.Contains(s.Certificates[:i], c) { // checkSuites finds the others
+		// checkSuites refuses a repeated certificate that is not shared.
+		if c.Shared && slices.Contains(s.Certificates[:i], c) {
 			return malformed("certificate %s is listed twice for artifacts", c.Fingerprint)
 		}
 		artifacts++
@@ -140,7 +143,9 @@ func (p Policy) checkQuorum(s *Suite) error {
 		}
 		members = append(members, r)
 	}
-	n, m := s.Threshold, max(1, operators(members)) // without rebuilders, the rules must suit the first
+	n := s.Threshold
+	// A suite without rebuilders must have rules that work when the first rebuilder joins.
+	m := max(1, countOperators(members))
 	if n < 1 || n > m {
 		return malformed("threshold %d of %d operators", n, m)
 	}
@@ -176,8 +181,8 @@ func (s *Suite) CheckRelease(source string, set attest.Artifacts) error {
 	return nil
 }
 
-// CheckArtifacts reports why a set is none that the suite admits: malformed,
-// with a file of a kind that the suite does not list, or with a derived value that it does not sign.
+// CheckArtifacts refuses a set that is malformed, has a file of a kind that the suite does not
+// list, or has a derived value that the suite does not sign.
 func (s *Suite) CheckArtifacts(set attest.Artifacts) error {
 	if err := set.Check(); err != nil {
 		return fmt.Errorf("suite %q: %w", s.Name, err)

@@ -37,15 +37,17 @@ func (s *Suite) narrowest(name string, covers func(pattern, name string) bool) *
 		return nil
 	}
 	var best *TagRule
-	name, highest := NormalName(name), 0
+	name = NormalName(name)
+	highest := 0
 	for i := range s.Tags {
 		pattern := NormalName(s.Tags[i].Source)
 		rank := len(pattern)
 		if !strings.HasSuffix(pattern, "*") {
-			rank += attest.MaxText // no prefix is longer
+			rank += attest.MaxText // no prefix is longer, so an exact rule outranks all prefixes
 		}
 		if rank > highest && covers(pattern, name) {
-			best, highest = &s.Tags[i], rank
+			best = &s.Tags[i]
+			highest = rank
 		}
 	}
 	return best
@@ -66,8 +68,8 @@ func (s *Suite) RequiresSignedTags() bool {
 	return s.SignedTagsOnly || slices.ContainsFunc(s.Tags, func(r TagRule) bool { return r.Source == "*" })
 }
 
-// admitGit reports why the suite's tag rules or images forbid a request.
-func (s *Suite) admitGit(r *attest.Request) error {
+// checkGitRequest refuses a request that the suite's tag rules or images forbid.
+func (s *Suite) checkGitRequest(r *attest.Request) error {
 	from, isGit := r.Recipe.Git()
 	rule := s.TagRule(r.Source)
 	if rule == nil && s.SignedTagsOnly {
@@ -100,7 +102,7 @@ func (s *Suite) CheckFileName(source, file string) error {
 	}
 	rule := s.narrowest(file, reserves)
 	if rule != nil && rule.Source == "*" && owner != "" && !versionInside.MatchString(file) {
-		return nil // every project has a SHA256SUMS
+		return nil // the rule * reserves no name such as SHA256SUMS, which every project has
 	}
 	if rule == nil || rule.HasAll(s.TagKeys(source)) {
 		return nil
@@ -127,7 +129,12 @@ func reserves(pattern, file string) bool {
 // HasAll reports whether there are keys, and each is one of the rule's. A tag that one of
 // them signed then satisfies the rule.
 func (r *TagRule) HasAll(keys []TagKey) bool {
-	return len(keys) > 0 && !slices.ContainsFunc(keys, func(k TagKey) bool { return !slices.ContainsFunc(r.Keys, k.Equal) })
+	for _, k := range keys {
+		if !slices.ContainsFunc(r.Keys, k.Equal) {
+			return false
+		}
+	}
+	return len(keys) > 0
 }
 
 // A label of a host name, and a part of a repository's name in the OCI distribution specification.
@@ -201,7 +208,8 @@ func (r *TagRule) check() error {
 
 func (r *TagRule) sentence() string {
 	sources := "Source " + r.Source
-	switch prefix, open := strings.CutSuffix(r.Source, "*"); {
+	prefix, open := strings.CutSuffix(r.Source, "*")
+	switch {
 	case r.Source == "*":
 		sources = "Each source without a rule of its own"
 	case open:

@@ -38,7 +38,7 @@ func (k TagKey) Fingerprint() string {
 		sum := sha256.Sum256(blob)
 		return "SHA256:" + base64.RawStdEncoding.EncodeToString(sum[:])
 	}
-	// All of them, so that a second certificate cannot hide behind the first.
+	// The result names every certificate, so that a second certificate cannot hide behind the first.
 	all, err := openpgp.Fingerprints(k.OpenPGP)
 	if err != nil {
 		return ""
@@ -64,19 +64,21 @@ func (k TagKey) String() string {
 }
 
 func (k TagKey) check() error {
-	switch {
-	case (k.OpenPGP == nil) == (k.SSH == ""):
+	if (k.OpenPGP == nil) == (k.SSH == "") {
 		return malformed("expected either openpgp or ssh")
-	case k.SSH == "":
-		if n := len(k.OpenPGP); n < 1 || n > MaxTagKey {
+	}
+	if k.SSH == "" {
+		n := len(k.OpenPGP)
+		if n < 1 || n > MaxTagKey {
 			return malformed("OpenPGP key of %d bytes, 1 to %d allowed; export it with gpg --export-options export-minimal", n, MaxTagKey)
 		}
-	case len(k.SSH) > maxSSHKey:
+		return nil
+	}
+	if len(k.SSH) > maxSSHKey {
 		return malformed("SSH key of %d bytes, at most %d allowed", len(k.SSH), maxSSHKey)
-	default:
-		if _, ok := sshBlob(k.SSH); !ok {
-			return malformed("SSH key %q: expected its type, one space and base64, without a comment", clip(k.SSH))
-		}
+	}
+	if _, ok := sshBlob(k.SSH); !ok {
+		return malformed("SSH key %q: expected its type, one space and base64, without a comment", clip(k.SSH))
 	}
 	return nil
 }

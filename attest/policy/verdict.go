@@ -8,7 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// verdict tells who said what. The outcome is judge's.
+// verdict returns a verdict that says who said what. [tally.judge] adds the outcome.
 func (t *tally) verdict() Verdict {
 	v := Verdict{Threshold: t.suite.Threshold, Operators: len(t.operators), Views: make(map[string]View, len(t.seats))}
 	lists := v.lists()
@@ -22,7 +22,7 @@ func (t *tally) verdict() Verdict {
 	for i := range t.seats {
 		v.Views[t.invited[i].Key.Name()] = t.view(&t.seats[i])
 	}
-	v.Accepted = t.list()
+	v.Accepted = t.listAccepted()
 	v.Ignored = t.ignored
 	return v
 }
@@ -56,10 +56,10 @@ func (t *tally) view(s *seat) View {
 	return ViewPending
 }
 
-// list returns the accepted statements: at most [MaxListed] of a rebuilder,
-// votes before reports, so that nobody can make a decision too long to sign.
-// Under a key no longer valid, dissent alone is listed.
-func (t *tally) list() []attest.Digest {
+// listAccepted returns the statements that a decision lists. It takes at most [MaxListed] of each
+// rebuilder, votes before reports, so that no rebuilder can make a decision too long to sign.
+// It lists a vote under a lapsed key only if the vote dissents.
+func (t *tally) listAccepted() []attest.Digest {
 	slices.SortFunc(t.accepted, func(a, b accepted) int {
 		if a.vote != b.vote {
 			if a.vote {

@@ -68,7 +68,8 @@ func (w Witnesses) Check() error {
 		if names[k.Key.Name()] || keys[k.Key.Fingerprint()] {
 			return malformed("%s: its name or its key is listed twice", who)
 		}
-		names[k.Key.Name()], keys[k.Key.Fingerprint()] = true, true
+		names[k.Key.Name()] = true
+		keys[k.Key.Fingerprint()] = true
 	}
 	return nil
 }
@@ -83,10 +84,10 @@ func (p *Policy) locatesWitnesses() bool {
 	return slices.ContainsFunc(p.Witnesses.Keys, func(w Witness) bool { return w.URL != "" })
 }
 
-// Independent reports whether every quorum of the witnesses, whoever makes it
-// up, has members of at least two operators other than those of the log. The quorum
-// with the fewest is made up of all keys of the log's operators and of all keys
-// of one other operator, the one with most; a larger quorum needs a second one.
+// Independent reports whether every possible quorum of the witnesses has members of at least
+// two operators other than the log's operators. The largest group that fails this test has all
+// keys of the log's operators, and all keys of the other operator with the most keys. So the
+// quorum must be larger than that group.
 func (w Witnesses) Independent(logOperators ...string) bool {
 	own, most := 0, 0
 	others := map[string]int{}
@@ -105,9 +106,8 @@ func (w Witnesses) Independent(logOperators ...string) bool {
 // ([Witnesses.Independent]). If not, every verdict under it says "unwitnessed".
 func (p *Policy) Witnessed() bool { return p.Witnesses.Independent(p.Log.Operator) }
 
-// CheckWitnesses reports why others than the policy's own witnesses cannot
-// witness its log: they are not valid, or hold a key that the policy has in another role
-// or declares stolen.
+// CheckWitnesses reports why w cannot witness the log in place of the policy's own witnesses:
+// w is not valid, or has a key that the policy has in another role or declares stolen.
 func (p Policy) CheckWitnesses(w Witnesses) error {
 	if err := w.Check(); err != nil {
 		return err
@@ -136,7 +136,8 @@ func (p Policy) checkInterval() error {
 	for _, s := range p.Suites {
 		longest = min(longest, s.CheckpointAge()/checkpoints, s.Deadline.Duration()/checkpoints)
 	}
-	if limit := max(Seconds(longest/time.Second), 0); p.CheckpointInterval < 0 || p.CheckpointInterval > limit {
+	limit := max(Seconds(longest/time.Second), 0)
+	if p.CheckpointInterval < 0 || p.CheckpointInterval > limit {
 		return malformed("checkpoint_interval %v, at most %v allowed, and a third of each suite's deadline and max_checkpoint_age",
 			p.CheckpointInterval, Seconds(MaxCheckpointInterval/time.Second))
 	}
