@@ -93,6 +93,31 @@ func (c api) LostAbout(ctx context.Context, about, after attest.Digest) (attest.
 	return lost, answer(err)
 }
 
+// withdrawnBeforeRestore says who withdrew a file whose decision a restore has lost, or returns [ErrNotFound].
+func (c *Coordinator) withdrawnBeforeRestore(ctx context.Context, sha256 attest.Digest) error {
+	store, ok := c.store.(restoreStore)
+	if !ok {
+		return ErrNotFound
+	}
+	for after := (attest.Digest{}); ; {
+		page, err := store.LostAbout(ctx, sha256, after)
+		if err != nil {
+			return err
+		}
+		if page.Len() == 0 {
+			return ErrNotFound
+		}
+		for _, w := range page.Withdrawals {
+			if slices.Contains(w.Files, sha256) {
+				return bus.Errorf(bus.KindConflict, "the file was withdrawn by %s %s: %s", w.Role, w.By, lostnames.Reason(w))
+			}
+		}
+		ids := page.IDs()
+		attest.SortDigests(ids)
+		after = ids[len(ids)-1]
+	}
+}
+
 func (c *Coordinator) logLost(ctx context.Context, page attest.Lost) error {
 	store, err := c.restoreStore()
 	if err != nil {

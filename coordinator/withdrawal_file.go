@@ -67,5 +67,5 @@ func (c *Coordinator) undecided(ctx context.Context, sha256 attest.Digest) error
 			return bus.Errorf(bus.KindConflict, "the file was withdrawn by %s %s: %s", w.Role, w.By, w.Reason)
 		}
 	}
-	return ErrNotFound
+	return c.withdrawnBeforeRestore(ctx, sha256)
 }

@@ -18,6 +18,8 @@ const KindLoss Kind = "loss"
 type losses struct {
 	logged map[attest.Digest]bool // the IDs that are in the log
 	lifted map[attest.Digest]bool // IDs of items, and digests of withdrawals
+	// statements has the digests of the logged lost withdrawals. A repository's clients know only these.
+	statements map[attest.Digest]bool
 
 	names      map[lostKey][]attest.LostName
 	bySpelling map[spelling.Key][]attest.LostName
@@ -41,6 +43,7 @@ type lostWithdrawal struct {
 func newLosses() losses {
 	return losses{
 		logged:     map[attest.Digest]bool{},
+		statements: map[attest.Digest]bool{},
 		lifted:     map[attest.Digest]bool{},
 		names:      map[lostKey][]attest.LostName{},
 		bySpelling: map[spelling.Key][]attest.LostName{},
@@ -78,8 +81,14 @@ func (x *losses) learn(at int64, lost *attest.Lost) error {
 	for _, id := range lost.IDs() {
 		x.logged[id] = true
 	}
+	for _, w := range lost.Withdrawals {
+		x.statements[w.Statement] = true
+	}
 	return nil
 }
+
+// canLift reports whether a digest is the ID of a logged item, or the statement of a logged lost withdrawal.
+func (x *losses) canLift(d attest.Digest) bool { return x.logged[d] || x.statements[d] }
 
 // add notes lost names and withdrawals. It skips a name that it has, and a withdrawal that an earlier
 // log entry has reported.

@@ -165,7 +165,7 @@ func (r *reader) readApproval(body *attest.Envelope) error {
 		return nil
 	}
 	for _, d := range a.Digests {
-		logged := r.f.index.findWithdrawal(d) != nil || r.f.index.losses.logged[d]
+		logged := r.f.index.findWithdrawal(d) != nil || r.f.index.losses.canLift(d)
 		if !logged {
 			return problemf("approval to lift withdrawal %s, which is not in the log before it", d.Short())
 		}

@@ -115,7 +115,7 @@ func (x *index) findWithdrawal(statement attest.Digest) *withdrawal {
 func (x *index) learnLifts(statements []attest.Digest) error {
 	for _, d := range statements {
 		w := x.findWithdrawal(d)
-		if w == nil && !x.losses.logged[d] {
+		if w == nil && !x.losses.canLift(d) {
 			return errFact
 		}
 		if w != nil {

@@ -28,6 +28,7 @@ type LogLine struct {
 
 	release    attest.Digest // that it is about, zero if it is about something else
 	withdrawal attest.Digest // that it brings into the log, or zero
+	approval   attest.Digest // of the admins, if the entry records a lift or an exemption
 }
 
 // newestEntries lists the entries before an index, newest first.
@@ -119,6 +120,9 @@ func (b *Board) readEntry(ctx context.Context, leaf []byte) (LogLine, error) {
 	if !line.withdrawal.IsZero() {
 		line.What, err = b.describeWithdrawal(ctx, line.withdrawal)
 	}
+	if !line.approval.IsZero() {
+		line.What, err = b.describeAdminsApproval(ctx, line.approval)
+	}
 	line.Link = cmp.Or(line.Link, link)
 	return line, err
 }
@@ -152,9 +156,17 @@ func describeStatement(e *attest.Envelope) (line LogLine, about attest.Digest, e
 		if r.Kind == attest.RecordWithdrawal {
 			line.withdrawal = r.Bodies[0]
 		}
+		if r.Kind == attest.RecordApproval {
+			line.approval = r.Bodies[0]
+		}
 		return line, about, nil
 	case attest.RevocationType:
 		return describeRevocation(e)
+	case attest.LossType:
+		l, err := attest.ParseLoss(e.Payload)
+		names := plural(len(l.Lost.Names), "name", "names")
+		withdrawals := plural(len(l.Lost.Withdrawals), "withdrawal", "withdrawals")
+		return LogLine{What: fmt.Sprintf("%s logged what a restore has lost: %s and %s", l.Coordinator, names, withdrawals)}, about, err
 	case attest.IndexDecisionType:
 		return LogLine{What: "The signer decided about a repository index", Link: "/indexes"}, about, nil
 	case attest.IndexSignedType:

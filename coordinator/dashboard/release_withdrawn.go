@@ -55,3 +55,19 @@ func (b *Board) describeWithdrawal(ctx context.Context, statement attest.Digest)
 	}
 	return wordsOfRecord[attest.RecordWithdrawal], nil
 }
+
+// describeAdminsApproval tells a lift from an exemption.
+func (b *Board) describeAdminsApproval(ctx context.Context, statement attest.Digest) (string, error) {
+	body, err := b.reader.Body(ctx, statement)
+	if err != nil {
+		return "", err
+	}
+	e, err := attest.ParseEnvelope(body)
+	if err != nil {
+		return "", err
+	}
+	if a, err := attest.ParseApproval(e.Payload); err == nil && a.Kind == attest.ApprovalLift {
+		return "The admins lifted a withdrawal or a lost name", nil
+	}
+	return wordsOfRecord[attest.RecordApproval], nil
+}

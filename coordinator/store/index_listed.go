@@ -95,6 +95,8 @@ func (w *Writer) Notices(ctx context.Context, suites []string, after int64) ([]b
 		 WHERE leaf > $2 AND (digest, leaf) IN (
 		       SELECT approval, leaf FROM lifted_withdrawals
 		       UNION ALL
+		       SELECT l.approval, l.leaf FROM lifted_lost_items l JOIN lost_items i USING (id) WHERE i.statement IS NOT NULL
+		       UNION ALL
 		       SELECT approval, leaf FROM index_exemptions WHERE sha256 IN (SELECT sha256 FROM index_exemptions WHERE ends_at > now()))
 		 ORDER BY 1 LIMIT $3`, suites, after, noticesAtOnce)
 	notices, err := collect(rows, err, scanNotice)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/format/lostnames"
 )
 
 // reasonWithPause is the reason of a row of the public view releases, with the way out of a pause.
@@ -107,18 +108,23 @@ func insertLostName(b *pgx.Batch, n attest.LostName, leaf int64) error {
 		return err
 	}
 	id := n.ID()
-	exec(b, `INSERT INTO lost_items (id, item, files, leaf) VALUES ($1::bytea, $2, ARRAY[$3::bytea], $4) ON CONFLICT DO NOTHING`,
-		id[:], item, n.SHA256[:], leaf)
+	version := lostnames.VersionKey(n.Suite, n.Source, n.Version)
+	exec(b, `INSERT INTO lost_items (id, item, files, leaf) VALUES ($1::bytea, $2, ARRAY[$3::bytea, $4::bytea], $5) ON CONFLICT DO NOTHING`,
+		id[:], item, n.SHA256[:], version[:], leaf)
 	return nil
 }
 
 // LostAbout returns one page of the lost items that are not lifted, in the order of their IDs and
-// after the given ID. about is an item's ID, a withdrawal's digest or request, or a file's SHA-256.
+// after the given ID. about is an item's ID, a withdrawal's digest or request, a file's SHA-256, or a
+// [lostnames.VersionKey]. The ID or the request of a lifted withdrawal finds the names of its files.
 func (w *Writer) LostAbout(ctx context.Context, about, after attest.Digest) (attest.Lost, error) {
 	rows, err := w.pool.Query(ctx, `
 		SELECT item FROM lost_items i
 		 WHERE id > $2::bytea AND NOT EXISTS (SELECT FROM lifted_lost_items l WHERE l.id = i.id)
 		   AND ($1::bytea IN (id, statement, request)
+		        OR statement IS NULL AND files[1] IN (
+		           SELECT unnest(w.files) FROM lost_items w JOIN lifted_lost_items l ON l.id = w.id
+		            WHERE w.statement IS NOT NULL AND $1::bytea IN (w.id, w.request))
 		        OR id IN (SELECT withdrawal FROM covered_files WHERE sha256 = $1::bytea)
 		        OR $1::bytea = ANY(files) AND NOT EXISTS (SELECT FROM lifted_withdrawals l WHERE l.withdrawal = i.statement))
 		 ORDER BY id LIMIT $3`, about[:], after[:], lostAtOnce)

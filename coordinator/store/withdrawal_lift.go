@@ -24,7 +24,11 @@ func (w *Writer) Lift(ctx context.Context, d attest.Digest, a attest.Approval, p
 			SELECT count(*), count(lifted)
 			  FROM (SELECT l.leaf FROM withdrawals w LEFT JOIN lifted_withdrawals l ON l.withdrawal = w.digest WHERE w.digest = ANY($1)
 			        UNION ALL
-			        SELECT l.leaf FROM lost_items i LEFT JOIN lifted_lost_items l ON l.id = i.id WHERE i.id = ANY($1)) AS named (lifted)`, column(a.Digests)).Scan(&known, &lifted); err != nil {
+			        SELECT l.leaf FROM lost_items i LEFT JOIN lifted_lost_items l ON l.id = i.id WHERE i.id = ANY($1)
+			        UNION ALL
+			        -- The statement of a lost withdrawal counts only with the IDs of all its items, which do the lifting here.
+			        SELECT max(leaf) FROM lost_items WHERE statement = ANY($1) AND statement NOT IN (SELECT digest FROM withdrawals)
+			         GROUP BY statement HAVING bool_and(id = ANY($1) OR id IN (SELECT id FROM lifted_lost_items))) AS named (lifted)`, column(a.Digests)).Scan(&known, &lifted); err != nil {
 			return err
 		}
 		switch {

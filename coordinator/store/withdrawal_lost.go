@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/format/lostnames"
 )
 
 // lockStoppedBy locks and returns the releases that lost withdrawals are about: the attempts at their
@@ -40,7 +41,7 @@ func insertLostWithdrawal(b *pgx.Batch, w attest.LostWithdrawal, leaf int64) err
 	exec(b, `
 		INSERT INTO lost_items (id, item, files, statement, request, reason, leaf)
 		VALUES ($1::bytea, $2, COALESCE($3::bytea[], '{}'), $4::bytea, $5::bytea, $6, $7) ON CONFLICT DO NOTHING`,
-		id[:], item, column(w.Files), w.Statement[:], request, reasonOfLost(w), leaf)
+		id[:], item, column(w.Files), w.Statement[:], request, lostnames.Reason(w), leaf)
 	if !w.OnlyRelease {
 		// If the coordinator has logged the withdrawal itself again, some files have their rows already.
 		exec(b, `
@@ -52,22 +53,9 @@ func insertLostWithdrawal(b *pgx.Batch, w attest.LostWithdrawal, leaf int64) err
 			ON CONFLICT DO NOTHING`, id[:], string(w.Role), w.By, column(w.Files), request, w.Statement[:])
 	}
 	if request != nil {
-		stopRequest(b, w.Request, reasonOfLost(w))
+		stopRequest(b, w.Request, lostnames.Reason(w))
 	}
 	return nil
-}
-
-// reasonOfLost returns the reason that people see for a lost withdrawal.
-func reasonOfLost(w attest.LostWithdrawal) string {
-	const unknown = "for an unknown reason, before a restore"
-	if w.Signed == nil {
-		return unknown
-	}
-	signed, err := attest.ParseWithdrawal(w.Signed.Payload)
-	if err != nil {
-		return unknown
-	}
-	return signed.Reason + " (before a restore)"
 }
 
 // stopIfWithdrawnBefore ends a new release at once if its request has a lost withdrawal. That happens

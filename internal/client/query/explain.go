@@ -80,6 +80,9 @@ func (x *Explanation) find(ctx context.Context, conn *bus.Conn, t Target) (*bus.
 	switch {
 	case errors.Is(err, ErrWithdrawn):
 		x.notef("%s: this file is withdrawn, so no index may list it and no release with it is signed", t.Given)
+		if len(x.Withdrawals) == 0 { // a restore has lost the withdrawal, so only the error names its author
+			x.notef("%v", err)
+		}
 		return nil, nil
 	case errors.Is(err, ErrUnknown):
 		x.notef("%s: no decision covers this file, so an index may list it only if its rule or the admins permit that", t.Given)

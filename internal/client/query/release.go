@@ -141,7 +141,7 @@ func (d *Release) Advice() string {
 	case d.State == "held":
 		return "operators disagree more than the policy allows; reprosign explain shows what differs, and an admin can withdraw the release"
 	case d.State == "withdrawn":
-		return "a withdrawn release cannot be retried; submit another version, or use submit --again once the admins have lifted the withdrawal"
+		return "a withdrawn release cannot be retried; submit another version, or use submit --again if the admins have lifted the withdrawal or it covers no files"
 	case d.Final:
 		return strings.ReplaceAll(reason.Ended{Release: d.Release, Reason: d.Reason, Code: d.Code, Git: d.Git != nil, Differences: d.Differences}.NextStep(), "`", "")
 	case d.State == "expired":
@@ -186,7 +186,10 @@ func (e *NotSignedError) Error() string {
 	if e.Release.State == "stolen" {
 		return e.Release.Title() + " rests on a stolen key: " + e.Release.Reason
 	}
-	state := e.Release.State + ": " // the reason of a withdrawal begins with it too
+	state := e.Release.State + ": "                             // the reason of a withdrawal begins with it too
+	if e.Release.State == "withdrawn" && e.Release.Log != nil { // it was decided, and may have been signed
+		return e.Release.Title() + " must not be used: " + state + strings.TrimPrefix(e.Release.Reason, state)
+	}
 	return e.Release.Title() + " will not be signed: " + state + strings.TrimPrefix(e.Release.Reason, state)
 }
 

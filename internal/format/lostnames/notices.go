@@ -110,3 +110,16 @@ func split(w attest.LostWithdrawal) (items []attest.LostWithdrawal) {
 	}
 	return items
 }
+
+// Reason returns the reason that people see for a lost withdrawal.
+func Reason(w attest.LostWithdrawal) string {
+	const unknown = "for an unknown reason, before a restore"
+	if w.Signed == nil {
+		return unknown
+	}
+	signed, err := attest.ParseWithdrawal(w.Signed.Payload)
+	if err != nil {
+		return unknown
+	}
+	return signed.Reason + " (before a restore)"
+}

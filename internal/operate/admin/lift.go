@@ -79,7 +79,7 @@ func (c Client) newLift(ctx context.Context, conn *bus.Conn, what, reason string
 	if l, err := c.liftOfLostItem(ctx, conn, t.Digest, reason); l != nil || err != nil {
 		return l, err
 	}
-	scope, named, err := scopeOfTarget(ctx, conn, t)
+	limit, named, err := scopeOfTarget(ctx, conn, t)
 	if err != nil {
 		return nil, err
 	}
@@ -104,6 +104,9 @@ func (c Client) newLift(ctx context.Context, conn *bus.Conn, what, reason string
 		c.showLost(w)
 		a.Digests = append(a.Digests, w.ID())
 	}
+	if a.Digests, err = c.withLostStatements(ctx, conn, l, a.Digests); err != nil {
+		return nil, err
+	}
 	covered, err := l.coveredFiles(ctx, conn)
 	if err != nil {
 		return nil, err
@@ -113,21 +116,32 @@ func (c Client) newLift(ctx context.Context, conn *bus.Conn, what, reason string
 	}
 	l.isLimited = slices.ContainsFunc(l.effect.staying(), func(f reachedFile) bool { return !named.has(f.sha256) })
 	if l.isLimited && reason != "" { // newApproval refuses an empty reason
-		a.Reason = fmt.Sprintf(scopeFormat, reason, scope)
+		a.Reason = fmt.Sprintf(scopeFormat, reason, limit)
 	}
 	l.approval, err = newApproval(a)
 	return l, err
 }
 
-// scopeOfTarget returns the digest under which releases know a target, and the files that it names.
-func scopeOfTarget(ctx context.Context, conn *bus.Conn, t query.Target) (attest.Digest, reach, error) {
-	named, err := namedFiles(ctx, conn, t.Digest)
-	if err != nil || t.Derived.IsZero() || len(named.sharers()) > 0 {
-		return t.Digest, named, err
+// scopeOfTarget returns the digests under which releases know a target, and the files that it names.
+func scopeOfTarget(ctx context.Context, conn *bus.Conn, t query.Target) (scope, reach, error) {
+	s := scope{target: t.Digest}
+	named, err := s.files(ctx, conn)
+	if err != nil || len(named.sharers()) > 0 {
+		return s, named, err
 	}
-	// The file has an attached signature, so it also stands for the file that was built.
-	built, err := namedFiles(ctx, conn, t.Derived)
-	return t.Derived, append(built, named...), err
+	if !t.Derived.IsZero() {
+		// The file has an attached signature, so it also stands for the file that was built.
+		built, err := namedFiles(ctx, conn, t.Derived)
+		return scope{target: t.Derived}, append(built, named...), err
+	}
+	// If a restore has lost the decision and its names, only the file shows its derived value.
+	derived, err := derivedValueOf(t.File)
+	if err != nil || derived.IsZero() || named.has(derived) {
+		return s, named, err
+	}
+	s.derived = derived
+	named, err = s.files(ctx, conn)
+	return s, named, err
 }
 
 // withdrawalsOf returns the withdrawals that cover a target, as many as an approval can lift.
@@ -137,11 +151,13 @@ func withdrawalsOf(ctx context.Context, conn *bus.Conn, t query.Target, named re
 		return nil, err
 	}
 	all := found.Withdrawals
-	if !named.has(t.Digest) { // it is a release
-		return all, nil
-	}
+	isRelease := !named.has(t.Digest)
 	// The derived values of a file can have withdrawals of their own.
 	for _, f := range named {
+		// The coordinator has answered for a release's files, unless a restore has lost their decision.
+		if isRelease && len(f.Holders) > 0 {
+			continue
+		}
 		for _, e := range f.Withdrawals {
 			if !hasStatement(all, e) {
 				all = append(all, e)
@@ -154,17 +170,26 @@ func withdrawalsOf(ctx context.Context, conn *bus.Conn, t query.Target, named re
 // reviewLift shows which withdrawals the approval in a file lifts, and finds out what that does.
 func (c Client) reviewLift(ctx context.Context, conn *bus.Conn, file string, a *Approval) (*lift, error) {
 	l := &lift{approval: a}
+	var statements []attest.Digest
 	for _, d := range a.Digests {
 		isLost, err := c.addLostItem(ctx, conn, l, d)
 		if err != nil {
 			return nil, err
 		}
-		if isLost {
-			continue
+		if !isLost {
+			statements = append(statements, d)
 		}
+	}
+	for _, d := range statements {
 		found, err := withdrawable(ctx, conn, query.Target{Digest: d})
 		if err != nil {
 			return nil, err
+		}
+		if lost := l.lostStatement(d); lost != nil && len(found.Withdrawals) == 0 {
+			if err := c.showLifted(lost); err != nil {
+				return nil, err
+			}
+			continue
 		}
 		if len(found.Withdrawals) != 1 || found.Withdrawals[0].Digest() != d {
 			return nil, fmt.Errorf("withdrawal %v, which %s names, is not in force: it was lifted, or does not exist", d, file)
@@ -175,18 +200,18 @@ func (c Client) reviewLift(ctx context.Context, conn *bus.Conn, file string, a *
 		l.withdrawals = append(l.withdrawals, found.Withdrawals[0])
 	}
 	c.Hint("the reason that others signed: %s", a.Reason)
-	scope, err := scopeOf(a.Reason)
+	limit, err := scopeOf(a.Reason)
 	if err != nil {
 		return nil, err
 	}
-	l.isLimited = !scope.IsZero()
+	l.isLimited = !limit.target.IsZero()
 	covered, err := l.coveredFiles(ctx, conn)
 	if err != nil {
 		return nil, err
 	}
 	named := covered
 	if l.isLimited {
-		if named, err = namedFiles(ctx, conn, scope); err != nil {
+		if named, err = limit.files(ctx, conn); err != nil {
 			return nil, err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
 )
@@ -27,8 +28,58 @@ func (c Client) liftOfLostItem(ctx context.Context, conn *bus.Conn, id attest.Di
 	if err := l.findEffect(ctx, conn, covered, covered); err != nil {
 		return nil, err
 	}
-	l.approval, err = newApproval(attest.Approval{Kind: attest.ApprovalLift, Digests: []attest.Digest{id}, Reason: reason, At: attest.At(time.Now())})
+	digests, err := c.withLostStatements(ctx, conn, l, []attest.Digest{id})
+	if err != nil {
+		return nil, err
+	}
+	l.approval, err = newApproval(attest.Approval{Kind: attest.ApprovalLift, Digests: digests, Reason: reason, At: attest.At(time.Now())})
 	return l, err
+}
+
+// withLostStatements shows the statements of the lost withdrawals that a lift ends, and adds their
+// digests to a list. A repository's clients know a withdrawal by its statement, not by an item's ID.
+func (c Client) withLostStatements(ctx context.Context, conn *bus.Conn, l *lift, digests []attest.Digest) ([]attest.Digest, error) {
+	for _, w := range l.lost {
+		// The admin signs only the digest of a statement that the program can show.
+		if w.Signed == nil || slices.Contains(digests, w.Statement) || len(digests) >= attest.MaxApproved {
+			continue
+		}
+		ends, err := l.endsWithdrawal(ctx, conn, w.Statement)
+		if err != nil {
+			return nil, err
+		}
+		if !ends {
+			continue
+		}
+		if err := c.showLifted(w.Signed); err != nil {
+			return nil, err
+		}
+		digests = append(digests, w.Statement)
+	}
+	return digests, nil
+}
+
+// endsWithdrawal reports whether the lift names all that is in force of a lost withdrawal's statement.
+func (l *lift) endsWithdrawal(ctx context.Context, conn *bus.Conn, statement attest.Digest) (bool, error) {
+	logged, err := withdrawable(ctx, conn, query.Target{Digest: statement})
+	if err != nil || len(logged.Withdrawals) > 0 {
+		return false, err
+	}
+	items, err := lostAbout(ctx, conn, statement)
+	if err != nil {
+		return false, err
+	}
+	return !slices.ContainsFunc(items.Withdrawals, func(w attest.LostWithdrawal) bool { return !l.lifts(w) }), nil
+}
+
+// lostStatement returns the statement with this digest if one of the lift's lost withdrawals has it, or nil.
+func (l *lift) lostStatement(digest attest.Digest) *attest.Envelope {
+	for _, w := range l.lost {
+		if w.Signed != nil && w.Statement == digest {
+			return w.Signed
+		}
+	}
+	return nil
 }
 
 // addLostItem shows the lost item with an ID and adds it to a lift. It reports whether there is such an item.
@@ -162,7 +213,8 @@ func (r *reach) addLost(ctx context.Context, conn *bus.Conn, w attest.LostWithdr
 	return nil
 }
 
-// addLostFilesOf adds the files that a release had when it was withdrawn before a restore.
+// addLostFilesOf adds the files that a release had when it was withdrawn before a restore, or the
+// file of such a release that blocks it.
 func (r *reach) addLostFilesOf(ctx context.Context, conn *bus.Conn, release attest.Digest) error {
 	s, err := statusOf(ctx, conn, release)
 	if err != nil {
@@ -177,7 +229,10 @@ func (r *reach) addLostFilesOf(ctx context.Context, conn *bus.Conn, release atte
 			return err
 		}
 	}
-	return nil
+	if err := r.addNames(ctx, conn, lost.Names); err != nil {
+		return err
+	}
+	return r.addBlockingFile(ctx, conn, s)
 }
 
 // attemptsAtRequest returns no releases if the request is zero, or if a restore has lost it.
@@ -197,10 +252,16 @@ func attemptsAtRequest(ctx context.Context, conn *bus.Conn, request attest.Diges
 
 // errNothingToLift says that no withdrawal covers a target. If the file has lost names, it says how to free them.
 func errNothingToLift(ctx context.Context, conn *bus.Conn, t query.Target) error {
+	s, err := statusOf(ctx, conn, t.Digest)
+	if err == nil && isBlockedByWithdrawal(s) {
+		return failure.Advise(fmt.Errorf("%s: the release has no decided files: %s", t.Given, words.Plain(s.Reason)),
+			"name that file or its withdrawn release; if the withdrawal is lifted already, use submit --again")
+	}
 	lost, err := lostAbout(ctx, conn, t.Digest)
 	if err != nil {
 		return err
 	}
+	lost.Names = slices.DeleteFunc(lost.Names, func(n attest.LostName) bool { return n.SHA256 != t.Digest })
 	err = fmt.Errorf("%s: no withdrawal covers it", t.Given)
 	if len(lost.Names) == 0 {
 		return failure.Advise(err, "there is nothing to lift: it may be signed in a new release")

@@ -21,15 +21,43 @@ import (
 // approval's reason tells the later admins what was named, so that their programs do the same.
 const scopeFormat = "%s (frees only %v)"
 
-var scopePattern = regexp.MustCompile(` \(frees only ([0-9a-f]{64})\)\z`)
+var scopePattern = regexp.MustCompile(` \(frees only ([0-9a-f]{64})(?: and ([0-9a-f]{64}))?\)\z`)
 
-// scopeOf returns the file or release to which a reason limits a lift. It is zero without a limit.
-func scopeOf(reason string) (attest.Digest, error) {
+// scope is what the first admin has named.
+type scope struct {
+	target  attest.Digest // a file or a release; zero if the lift has no limit
+	derived attest.Digest // the file's derived value, if only the file itself shows it
+}
+
+// String is the scope as it stands in a reason.
+func (s scope) String() string {
+	if s.derived.IsZero() {
+		return s.target.String()
+	}
+	return s.target.String() + " and " + s.derived.String()
+}
+
+// files returns the files and derived values in the scope.
+func (s scope) files(ctx context.Context, conn *bus.Conn) (reach, error) {
+	files, err := namedFiles(ctx, conn, s.target)
+	if err != nil || s.derived.IsZero() {
+		return files, err
+	}
+	err = files.add(ctx, conn, "", s.derived)
+	return files, err
+}
+
+// scopeOf returns the scope to which a reason limits a lift.
+func scopeOf(reason string) (s scope, err error) {
 	m := scopePattern.FindStringSubmatch(reason)
 	if m == nil {
-		return attest.Digest{}, nil
+		return scope{}, nil
 	}
-	return userfile.ParseDigest(m[1])
+	if s.target, err = userfile.ParseDigest(m[1]); err != nil || m[2] == "" {
+		return s, err
+	}
+	s.derived, err = userfile.ParseDigest(m[2])
+	return s, err
 }
 
 // namedFiles returns the files that a digest stands for: those of a release, or a file with the
@@ -65,6 +93,11 @@ func fileWithDerived(ctx context.Context, conn *bus.Conn, sha256 attest.Digest) 
 			if err := files.add(ctx, conn, a.Name, a.SHA256); err != nil {
 				return nil, err
 			}
+		}
+	}
+	if len(found.Holders) == 0 {
+		if err := files.addByLostNames(ctx, conn, sha256); err != nil {
+			return nil, err
 		}
 	}
 	err = files.add(ctx, conn, "", sha256)

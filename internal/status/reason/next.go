@@ -33,6 +33,8 @@ func (e Ended) NextStep() string {
 		return "change the request, or have the admins change the policy, as the reason says; then submit it again"
 	case code.Kind == policy.ReasonSignerRefuses:
 		return "do what the reason says; if the source stays the same, then submit it with `--again`, or use " + e.retry()
+	case code.Kind == policy.ReasonFileBlocked && strings.Contains(e.Reason, " was withdrawn by "):
+		return "build another file; or have the admins run `reprosign withdraw lift` with that file, and then submit it with `--again`"
 	case code.Kind == policy.ReasonSuiteRefuses, code.Kind == policy.ReasonFileBlocked:
 		return "these files cannot be signed in this suite; change what the reason names, and submit that"
 	case code.Kind == policy.ReasonClaimDiffers:

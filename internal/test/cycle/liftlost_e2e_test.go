@@ -93,3 +93,40 @@ func TestE2ELiftingTheReleaseOrTheIDOfALostWithdrawalFreesAllItsFiles(t *testing
 		})
 	}
 }
+
+// The first lift ends the lost withdrawal, and gives the package and its derived value withdrawals of their own.
+func TestE2EALaterLiftFreesAFileOfALostWithdrawalWithItsDerivedValue(t *testing.T) {
+	t.Parallel()
+	for _, named := range []string{"file", "ID"} {
+		t.Run(named, func(t *testing.T) {
+			t.Parallel()
+			s := newSharedLicense(t, harness.Options{})
+			admin := s.Admins[0]
+			signed := testkit.Must(attest.Withdrawal{Role: attest.RoleAdmin, By: admin.Name(), Release: attest.Digest{1}, Reason: "bad", At: 1}.Seal(admin))
+			w := attest.LostWithdrawal{Statement: signed.Digest(), Role: attest.RoleAdmin, By: admin.Name(), Request: attest.Digest{2}, Signed: signed}
+			var names []attest.LostName
+			for _, name := range []string{"lost.tar.gz", "lost.deb", "lost.deb/relations"} {
+				sha256 := attest.SHA256([]byte(name))
+				w.Files = append(w.Files, sha256)
+				names = append(names, attest.LostName{Suite: "stable", Source: "lost", Version: "1", Name: name, SHA256: sha256})
+			}
+			tarball, deb, relations := w.Files[0], w.Files[1], w.Files[2]
+			s.logLost(t, attest.Lost{Names: names, Withdrawals: []attest.LostWithdrawal{w}})
+			lift := func(target attest.Digest) {
+				approval, err := s.admins.Lift(t.Context(), target.String(), "a false alarm", s.admins.keys[:1])
+				testkit.Check(t, err)
+				s.complete(t, approval.Envelope)
+			}
+
+			lift(tarball)
+			s.wantShown(t, "stays withdrawn: lost.deb, SHA-256 "+deb.String())
+			lift(map[string]attest.Digest{"file": deb, "ID": w.ID()}[named])
+
+			for _, freed := range []attest.Digest{deb, relations} {
+				if found := testkit.Must(s.PublisherConn.Withdrawable(t.Context(), freed)); len(found.Withdrawals) > 0 {
+					t.Errorf("%v is still withdrawn", freed)
+				}
+			}
+		})
+	}
+}

@@ -103,7 +103,7 @@ rm -f $D/state/signer/lost*`)
 	harness.Expect(t, run(`reprosign publish apt || true
 cat apt/reprosign/stable/notices.json`), `"withdrawals"`)
 	harness.Expect(t, run(`refused request 1.2 other --wait --timeout 2m`), "signed before a restore")
-	harness.Expect(t, run(`refused request 1.1 "" --wait --timeout 2m`), "withdrawn: backdoor (before a restore)", "once the admins have lifted")
+	harness.Expect(t, run(`refused request 1.1 "" --wait --timeout 2m`), "withdrawn: backdoor (before a restore)", "if the admins have lifted")
 	run(`(request 1.1 "" || true) | head -n 1 >withdrawn`)
 	harness.Expect(t, run(`refused request 1.1 "" --again --wait --timeout 2m`), "was withdrawn by admin example", "before a restore")
 	harness.Expect(t, run(`reprosign withdraw lift "$(cat withdrawn)" --reason false --key $KEY 2>&1

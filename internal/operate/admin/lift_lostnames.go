@@ -1,0 +1,109 @@
+package admin
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/derive"
+	"github.com/reprosign/reprosign/internal/format/lostnames"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
+)
+
+// addByLostNames adds what a digest stands for if no decision has it: a file with its derived values,
+// or the files of a lost withdrawal that was lifted. Those files can have withdrawals of their own.
+func (r *reach) addByLostNames(ctx context.Context, conn *bus.Conn, digest attest.Digest) error {
+	lost, err := lostAbout(ctx, conn, digest)
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(lost.Names, func(n attest.LostName) bool { return n.SHA256 == digest }) {
+		return r.addNames(ctx, conn, lost.Names)
+	}
+	// A name without a source is from an index, which shows no derived values.
+	decided := slices.IndexFunc(lost.Names, func(n attest.LostName) bool { return n.Source != "" })
+	if decided < 0 {
+		return nil
+	}
+	// Only one name counts: files with other bytes can have the same derived value.
+	named := lost.Names[decided]
+	version, err := lostAbout(ctx, conn, lostnames.VersionKey(named.Suite, named.Source, named.Version))
+	if err != nil {
+		return err
+	}
+	return r.addNames(ctx, conn, namesOfSameFile(version.Names, named))
+}
+
+// addBlockingFile adds the withdrawn file that has ended a release, if a restore has lost its decision.
+// The status of such a release shows no digests, but its reason names the file.
+func (r *reach) addBlockingFile(ctx context.Context, conn *bus.Conn, s *bus.ReleaseStatus) error {
+	if !isBlockedByWithdrawal(s) {
+		return nil
+	}
+	version, err := lostAbout(ctx, conn, lostnames.VersionKey(s.Suite, s.Source, s.Version))
+	if err != nil {
+		return err
+	}
+	for _, n := range version.Names {
+		if strings.Contains(s.Reason, "the file "+outputname.Short(n.Name)+" was withdrawn") {
+			return r.addNames(ctx, conn, namesOfSameFile(version.Names, n))
+		}
+	}
+	return nil
+}
+
+func isBlockedByWithdrawal(s *bus.ReleaseStatus) bool {
+	return s.State == "conflict" && strings.Contains(s.Reason, " was withdrawn by ")
+}
+
+// namesOfSameFile returns the names of a file and its derived values, given any of them. It leaves
+// out other contents of the given name.
+func namesOfSameFile(all []attest.LostName, given attest.LostName) []attest.LostName {
+	file, _ := attest.SplitDerived(given.Name)
+	return slices.DeleteFunc(slices.Clone(all), func(n attest.LostName) bool {
+		other, _ := attest.SplitDerived(n.Name)
+		return other != file || n.Name == given.Name && n.SHA256 != given.SHA256
+	})
+}
+
+func (r *reach) addNames(ctx context.Context, conn *bus.Conn, names []attest.LostName) error {
+	for _, n := range names {
+		if err := r.add(ctx, conn, n.Name, n.SHA256); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// derivedValueOf returns the SHA-256 of the value that rebuilders may have derived from a file. It is
+// zero if the path is empty, or if the file has no such value.
+func derivedValueOf(path string) (attest.Digest, error) {
+	if path == "" {
+		return attest.Digest{}, nil
+	}
+	f, err := userfile.Open(path)
+	if err != nil {
+		return attest.Digest{}, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return attest.Digest{}, err
+	}
+	file := attest.Artifact{Kind: packaging.KindOf(f, info.Size()), Size: info.Size()}
+	derivation, ok := derive.Rules{Derivations: attest.Derivations(), AllEFI: true}.For(file.Kind)
+	if !ok {
+		return attest.Digest{}, nil
+	}
+	value, unfit := derive.Value(derivation, f, file)
+	if unfit == nil && value != nil {
+		digest, _, err := osfile.ReadDigest(value)
+		return digest, err
+	}
+	return attest.Digest{}, nil
+}
