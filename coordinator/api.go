@@ -49,6 +49,11 @@ func (c api) Status(ctx context.Context, r bus.StatusRequest) bus.StatusReply {
 			if r.Work && reply.Release != nil && !view.Final {
 				c.addWork(ctx, reply.Release)
 			}
+			if r.Revoked && reply.Release != nil {
+				if reply.Revoked, err = c.revokedCertificates(ctx, reply.Release); err != nil {
+					return bus.StatusReply{Error: answer(err)}
+				}
+			}
 			return reply
 		}
 		select {

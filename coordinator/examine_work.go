@@ -61,10 +61,14 @@ func (e *Examiner) examineWaits(ctx context.Context, p *policy.Policy) ([]health
 	if err != nil {
 		return nil, err
 	}
-	findings := append(ofStolenReleases(counts), waitingReleases(counts, signing))
 	paused, err := examinePaused(ctx, e.config.Store)
 	if err != nil {
 		return nil, err
+	}
+	findings := ofStolenReleases(counts)
+	// A paused release is not open, but it waits.
+	if open := waitingReleases(counts, signing); open.Level != health.OK || len(paused) == 0 {
+		findings = append(findings, open)
 	}
 	findings = append(findings, paused...)
 	// An index may wait for the checkpoint of the one before it, and then for its own.

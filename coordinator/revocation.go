@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/openpgp"
@@ -53,4 +54,48 @@ func (c *Coordinator) logRevocation(ctx context.Context, r bus.Revocation) error
 	}
 	c.log.WarnContext(ctx, "revocation logged", slog.String("certificate", certificate.Fingerprint()))
 	return nil
+}
+
+// revocationReader is a [Reader] that has certificates and their revocations.
+type revocationReader interface {
+	Certificate(ctx context.Context, fingerprint string) ([]byte, error)
+	Revocations(ctx context.Context) ([][]byte, error)
+}
+
+// revokedCertificates returns the revoked OpenPGP certificates that have signed a release, with their revocations.
+func (c *Coordinator) revokedCertificates(ctx context.Context, release *bus.ReleaseStatus) (revoked [][]byte, err error) {
+	reader, ok := c.reader.(revocationReader)
+	if !ok {
+		return nil, nil
+	}
+	revocations, err := reader.Revocations(ctx)
+	if err != nil || len(revocations) == 0 {
+		return nil, err
+	}
+	for _, fingerprint := range openPGPCertificatesOf(release) {
+		data, err := reader.Certificate(ctx, fingerprint)
+		if err != nil {
+			return nil, err
+		}
+		certificate, err := openpgp.ParsePublished(data)
+		if err != nil {
+			return nil, err
+		}
+		certificate = certificate.WithRevocations(revocations)
+		if _, isRevoked := certificate.Revocation(); isRevoked {
+			revoked = append(revoked, certificate.Binary())
+		}
+	}
+	return revoked, nil
+}
+
+func openPGPCertificatesOf(release *bus.ReleaseStatus) (fingerprints []string) {
+	for _, a := range release.Artifacts {
+		for _, s := range a.Signatures {
+			if !attest.IsX509(s.Certificate) && !slices.Contains(fingerprints, s.Certificate) {
+				fingerprints = append(fingerprints, s.Certificate)
+			}
+		}
+	}
+	return fingerprints
 }

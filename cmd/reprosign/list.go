@@ -151,7 +151,7 @@ func (a *app) listResting(ctx context.Context, q admin.Reliance, since, output s
 		return err
 	}
 	if len(items) == 0 {
-		a.Hintf("nothing that matches is left to withdraw")
+		a.Hintf("nothing that matches still rests on these keys")
 	}
 	return a.printItems(items, output)
 }

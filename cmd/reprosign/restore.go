@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -179,7 +180,10 @@ func restoreDocumentOf(r backup.Restored) restoreDocument {
 func (a *app) explainRestore(r backup.Restored, dryRun bool) error {
 	what := "settings and keys"
 	if r.Before != nil {
-		what = fmt.Sprintf("log %s with %d entries, policy %d", r.Before.Log.Origin, r.Entries, r.Before.Serial)
+		what = fmt.Sprintf("log %s with %d entries, policy %d", r.Before.Log.Origin, r.Entries, r.OwnPolicy)
+		if r.Before.Serial != r.OwnPolicy {
+			what += fmt.Sprintf(" (the trust file adds the changes up to policy %d)", r.Before.Serial)
+		}
 	}
 	if !r.Made.IsZero() {
 		what = fmt.Sprintf("backup of %s: %s", r.Made.Format(time.RFC3339), what)
@@ -242,7 +246,14 @@ func (a *app) explainLoss(r backup.Restored) {
 		a.Printf("How many later entries are lost is not known; no witness or evidence has shown a checkpoint.")
 	}
 	for _, file := range lost.Evidence {
+		if slices.Contains(lost.Withdrawn, file) {
+			a.Printf("%s: the decision in %s is lost, but a withdrawal covers it: do not repeat it", lost.Titles[file], file)
+			continue
+		}
 		a.Warnf("%s: the decision in %s is lost: submit its release, publish its index, or approve its file or tag again", lost.Titles[file], file)
+	}
+	for _, withdrawal := range lost.Withdrawals {
+		a.Printf("Carried over: %s", withdrawal)
 	}
 	a.Printf("Names and withdrawals after entry %d stay in force only if --evidence or a signer's state has them.", r.Entries)
 	for _, id := range lost.Unsigned {
@@ -256,10 +267,10 @@ func (a *app) explainLoss(r backup.Restored) {
 	a.Printf("Repeat such a revocation before you start a signer, and before restore --resume.")
 	a.Printf("Repeat what was done after entry %d, in this order:", r.Entries)
 	a.Printf("  1. changes of the policy after policy %d, above all the removal of stolen keys", r.Before.Serial)
-	a.Printf("  2. withdrawals and exemptions")
+	a.Printf("  2. exemptions, and withdrawals that are not listed here")
 	a.Printf("  3. new, extended and revoked signing keys: give each restored signer the newest files in certificates/")
 	a.Printf("  4. unfinished releases, which are paused: when all signers run, reprosign restore --resume%s", dirFlag(r.Place))
-	a.Printf("  5. releases: publish each repository once, and submit the packages that it names")
+	a.Printf("  5. releases: publish each repository once, and submit the packages that it names, unless they are withdrawn")
 }
 
 func (a *app) listRevocations(r backup.Restored) {

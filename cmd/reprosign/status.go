@@ -102,6 +102,9 @@ func (a *app) status(ctx context.Context, conn *bus.Conn, t query.Target, output
 	if err := a.inquiry(conn).Complete(ctx, d); err != nil {
 		a.Warnf("the likely cause and the page of the release are not known: %v", err)
 	}
+	for _, warning := range query.RevocationWarnings(ctx, conn, d) {
+		a.Warnf("%s", warning)
+	}
 	if output == "json" {
 		return a.PrintJSON(d)
 	}

@@ -202,6 +202,8 @@ type StatusRequest struct {
 	Dashboard bool `json:"dashboard,omitzero"`
 	// Work asks for [VoteStatus].Now too. Older coordinators refuse it in the same way.
 	Work bool `json:"work,omitzero"`
+	// Revoked asks for the revoked certificates that have signed the release. Older coordinators refuse it in the same way.
+	Revoked bool `json:"revoked,omitzero"`
 	// WaitFor and WaitSeconds let the answer wait, for at most MaxWait, until
 	// the release has reached the state or can no longer reach it.
 	WaitFor     string `json:"waitFor,omitzero"`
@@ -242,6 +244,7 @@ type StatusReply struct {
 	Listed      ListedReply      `json:"listed,omitzero"`      // if it was asked for
 	Health      *Health          `json:"health,omitzero"`      // if it was asked for
 	Requested   []attest.Digest  `json:"requested,omitempty"`  // if it was asked for
+	Revoked     [][]byte         `json:"revoked,omitempty"`    // binary certificates with their revocations, if they were asked for
 	Error       *Error           `json:"error,omitzero"`
 }
 

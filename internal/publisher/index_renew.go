@@ -70,7 +70,7 @@ func (q *indexRequest) warnOfMissingSigners(r *evidence.IndexReport) {
 	for _, fingerprint := range q.signersOf(q.as, q.index.format) {
 		if !slices.Contains(r.Fingerprints(), fingerprint) {
 			q.Progress.Warnf("%v is not signed by certificate %s, so clients that have no other one refuse it. The certificate has expired "+
-				"(reprosign-signer key extend), is revoked (reprosign policy edit --remove-certificate), or is missing in the signer's settings; "+
+				"(reprosign-signer key extend), is revoked (reprosign doctor says how to replace it), or is missing in the signer's settings; "+
 				"fix that, and run this command again", q.as, fingerprint)
 		}
 	}

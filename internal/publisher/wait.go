@@ -62,7 +62,8 @@ type WaitResult struct {
 	Err     error            // nil if the release has reached the state
 	Files   []string         // the paths of its artifacts in WaitOptions.OutDir, in the release's first result
 
-	bundle []byte
+	bundle      []byte
+	revocations []string // warnings about the keys that signed the release
 }
 
 // Wait follows all targets until the client's deadline, and returns a result for each, in their
@@ -114,6 +115,9 @@ func (c *Client) waitFor(ctx context.Context, t query.Target, until string) Wait
 	case until == "signed" || bus.Reached(status.State, "signed") && c.Trust.Policy != nil:
 		r.Report, r.bundle, r.Err = c.verifyRelease(ctx, t, status)
 	}
+	if r.Report != nil {
+		r.revocations = query.RevocationWarnings(ctx, c.Conn, r.Release)
+	}
 	if r.Err != nil && ctx.Err() != nil {
 		r.Err = failure.Advise(failure.Newf(failure.Interrupted, "interrupted"), "run the command again to continue")
 	}
@@ -128,7 +132,7 @@ func (r WaitResult) Caveats() []string {
 	if r.Report == nil {
 		return []string{"nothing was verified: this is only what the coordinator reports"}
 	}
-	c := r.Report.Caveats()
+	c := append(r.Report.Caveats(), r.revocations...)
 	if t := r.Target; t.File == "" && t.Request.IsZero() && t.Digest != r.Report.Release && t.Digest != r.Report.Decision.Request && !hasArtifact(r.Report, t.Digest) {
 		c = append(c, fmt.Sprintf("the coordinator reports this as the next attempt at release %v; that was not verified", t.Digest))
 	}

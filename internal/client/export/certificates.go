@@ -240,7 +240,7 @@ func (k *keys) review(o Options) {
 					o.Warn("retired key %s may be revoked: evidence never shows that, and a dashboard only if the signer got the revocation; give the admins' certificate with --certificate", fingerprint)
 				}
 			case isRevoked(c):
-				o.Warn("key %s is revoked, but policy %d uses it for the %v; remove it with reprosign policy edit --remove-certificate", fingerprint, k.policy.Serial, r.purpose)
+				o.Warn("key %s is revoked, but policy %d uses it for the %v; replace it (docs/operate/stolen-key.md#an-openpgp-signing-key)", fingerprint, k.policy.Serial, r.purpose)
 			case ends && !o.Now.Before(end):
 				o.Warn("key %s for the %v expired at %v; extend it with reprosign-signer key extend, and export again", fingerprint, r.purpose, attest.At(end))
 			}

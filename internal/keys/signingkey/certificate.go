@@ -161,3 +161,9 @@ func AfterRevocation(fingerprint string) string {
 	return "run `reprosign signer add-key ID --user-id TEXT`, then `" + ReplaceCommand("ID.asc", fingerprint) +
 		"`, then submit earlier releases with --again, and publish (" + ReplacementPage + ")"
 }
+
+// AfterLoss returns the next steps for a certificate that the policy names, and whose key no signer has.
+func AfterLoss(fingerprint string) string {
+	return "run `reprosign signer add-key ID --user-id TEXT`, then `" + ReplaceCommand("ID.asc", fingerprint) +
+		"` (docs/operate/backup.md#a-signing-key-is-lost)"
+}

@@ -213,7 +213,7 @@ func (b *writer) addDatabase(ctx context.Context, archive archiveWriter) (err er
 		}
 	}
 	// After the dump, so that none of its policies is missing.
-	if b.policies, err = knownPolicies(ctx, b.in, b.database); err != nil {
+	if b.policies, _, err = knownPolicies(ctx, b.in, b.database); err != nil {
 		return err
 	}
 	b.manifest.Policies = envelopes(b.policies)

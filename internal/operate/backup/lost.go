@@ -38,6 +38,10 @@ type Lost struct {
 	SeenBy string `json:"seen_by,omitzero"`
 	// Evidence are files whose decisions are not in the restored log.
 	Evidence []string `json:"evidence,omitempty"`
+	// Withdrawn are those of Evidence that a withdrawal covers. Nobody should submit them again.
+	Withdrawn []string `json:"withdrawn,omitempty"`
+	// Withdrawals describe the withdrawals with which the next log begins.
+	Withdrawals []string `json:"-"`
 	// Unsigned are the ids of releases that were decided in the ended log, and now get no signature.
 	Unsigned []string `json:"unsigned,omitempty"`
 	// Titles say what each of Evidence and Unsigned is about, such as "hello 1.7".
@@ -121,10 +125,14 @@ func (o RestoreOptions) carryOver(ctx context.Context, r *Restored, db database,
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		o.Warn("the names and withdrawals in the signer's copy of the log are not carried over: %v", err)
 	}
-	lost, err := db.lacks(ctx, lostnames.Merge(found, own))
+	all := lostnames.Merge(found, own)
+	decisions := readLostDecisions(r.Lost, chain)
+	r.Lost.Withdrawn = withdrawnEvidence(decisions, all.Withdrawals)
+	lost, err := db.lacks(ctx, all)
 	if err != nil {
 		return err
 	}
+	r.Lost.Withdrawals = describeWithdrawals(lost.Withdrawals, decisions)
 	r.Lost.CarriedOver = lost.Len()
 	if lost.Len() > 0 {
 		o.Hint("the next log begins with %s and %s that the database lacks", words.Count(len(lost.Names), "name"), words.Count(len(lost.Withdrawals), "withdrawal"))

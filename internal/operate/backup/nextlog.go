@@ -92,6 +92,7 @@ func (o RestoreOptions) nextLog(ctx context.Context, r *Restored, server string)
 	if err := o.carryOver(ctx, r, db, chain); err != nil {
 		return err
 	}
+	o.warnOfLostKeys(in, r.Before)
 	if hasMoved(in) { // its witness may have run at the other place
 		if err := o.renewWitness(ctx, in); err != nil {
 			return err
@@ -109,9 +110,12 @@ func (o RestoreOptions) nextLog(ctx context.Context, r *Restored, server string)
 
 // examine adds to a result what the database has and is known to lack, and returns all known policies.
 func (o RestoreOptions) examine(ctx context.Context, r *Restored, db database) (*policy.Chain, error) {
-	chain, err := knownPolicies(ctx, r.Existing, db)
+	chain, stored, err := knownPolicies(ctx, r.Existing, db)
 	if err != nil {
 		return nil, err
+	}
+	if r.OwnPolicy == 0 { // No backup was read.
+		r.OwnPolicy = stored
 	}
 	if err := o.checkAdminOptions(chain); err != nil {
 		return nil, err

@@ -16,15 +16,25 @@ import (
 )
 
 // knownPolicies returns those of the database, and newer ones that the coordinator has pinned.
-func knownPolicies(ctx context.Context, in setup.Existing, db database) (*policy.Chain, error) {
+// It also returns the serial of the database's newest policy, or of the pinned one if the database has none.
+func knownPolicies(ctx context.Context, in setup.Existing, db database) (_ *policy.Chain, serial uint64, _ error) {
 	stored, err := db.policies(ctx)
 	if err != nil && !in.PrivateDatabase() {
-		return nil, failure.Advise(err, lostDatabaseAdvice)
+		return nil, 0, failure.Advise(err, lostDatabaseAdvice)
 	}
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	return withPinned(in, stored)
+	chain, err := withPinned(in, stored)
+	if err != nil {
+		return nil, 0, err
+	}
+	if len(stored) > 0 {
+		if newest, ok := chain.ByDigest(stored[len(stored)-1].Digest()); ok {
+			return chain, newest.Serial, nil
+		}
+	}
+	return chain, chain.Newest().Serial, nil
 }
 
 // withPinned returns the policies of a database, and newer ones that the coordinator has pinned.

@@ -52,9 +52,10 @@ type Restored struct {
 
 	Units []string // to start, under systemd
 
-	Made    time.Time       // when the backup was made; zero if that is not known
-	Before  *policy.Version // the newest policy from before the restore; nil without a coordinator
-	Entries int64           // of the log
+	Made      time.Time       // when the backup was made; zero if that is not known
+	Before    *policy.Version // the newest policy from before the restore; nil without a coordinator
+	Entries   int64           // of the log
+	OwnPolicy uint64          // serial of the newest policy in the backup or the database; Before may be newer
 	// Moved says that the log continues, and nothing was lost. The fields below are then empty,
 	// as they are after a dry run.
 	Moved bool
@@ -172,6 +173,7 @@ func (r *restore) checkPolicies() (err error) {
 	}
 	own := r.policies.Newest()
 	r.logKey = own.Log.Key
+	r.result.OwnPolicy = own.Serial
 	if err := r.checkAdminOptions(r.policies); err != nil {
 		return err
 	}

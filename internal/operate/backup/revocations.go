@@ -61,11 +61,28 @@ func (o RestoreOptions) carryRevocations(in setup.Existing, named []string) ([]R
 			return nil, err
 		}
 	}
+	if err := o.revokeCertificateFiles(in, found); err != nil {
+		return nil, err
+	}
 	var carried []Revocation
 	for _, r := range found {
 		carried = append(carried, Revocation{Certificate: r.Certificate.Fingerprint(), Reason: r.Reason.String(), Revoked: r.Created, Source: r.Source})
 	}
 	return carried, nil
+}
+
+// revokeCertificateFiles adds revocations to the installation's certificates, because the admins
+// give these files to users.
+func (o RestoreOptions) revokeCertificateFiles(in setup.Existing, found []revoked.Revocation) error {
+	for _, file := range armoredIn(in.Public(certificatesDir)) {
+		err := revoked.AddToFile(file, found)
+		if errors.Is(err, revoked.ErrNotOneCertificate) {
+			o.Warn("%v; it may lack a revocation, so give users the files of reprosign trust export instead", err)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // searchMachine adds the installation's certificates, all that its signer knows, and what earlier

@@ -44,10 +44,7 @@ func (r Rotation) Apply(p *policy.Policy) error {
 		if err != nil {
 			return err
 		}
-		refused := "the repository"
-		if p.ApprovedUses(old) > 0 {
-			refused = "what is approved from now on"
-		}
+		refused := refusedWithout(p, old)
 		if err := policyedit.RemoveCertificate(p, old, canSign); err != nil {
 			return err
 		}
@@ -57,6 +54,17 @@ func (r Rotation) Apply(p *policy.Policy) error {
 		r.Warn("clients that trust only %s will refuse %s; make sure that they have its successor", old, refused)
 	}
 	return nil
+}
+
+// refusedWithout says what clients refuse if they lack the successor of a certificate.
+func refusedWithout(p *policy.Policy, fingerprint string) string {
+	if p.ApprovedUses(fingerprint) > 0 {
+		return "what is approved from now on"
+	}
+	if _, indexes := p.Uses(fingerprint); indexes > 0 {
+		return "the repository"
+	}
+	return "the files that are signed from now on"
 }
 
 func (r Rotation) add(p *policy.Policy) error {

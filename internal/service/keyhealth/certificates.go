@@ -109,11 +109,10 @@ func fileName(file, fingerprint string) string {
 // at reports on a certificate of users. h is zero if the signer lacks it.
 func (h Held) at(fingerprint, users string, now time.Time) health.Finding {
 	f := health.Finding{Level: health.Problem, Topic: health.Certificate, Name: fingerprint}
-	remove := "`reprosign policy edit --remove-certificate " + fingerprint + "`"
 	if h.Certificate == nil {
 		f.Text = fmt.Sprintf("the signer lacks certificate %s of %s", fingerprint, users)
 		f.Advice = "if another signer has it, run `reprosign invite signer` there, and `reprosign join` again on this signer (docs/operate/signers.md); " +
-			"otherwise it needs a table [[certificate]] in the signer's settings, and its key in the device; if no signer has the key, have an admin run " + remove
+			"otherwise it needs a table [[certificate]] in the signer's settings, and its key in the device; if no signer has the key, " + signingkey.AfterLoss(fingerprint)
 		return f
 	}
 	file := fileName(h.File, fingerprint)

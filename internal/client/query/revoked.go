@@ -1,0 +1,45 @@
+package query
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// RevocationWarnings returns a warning for each certificate that has signed a release and whose
+// revocation makes these signatures invalid. Evidence has no revocations, so it asks the coordinator.
+func RevocationWarnings(ctx context.Context, conn *bus.Conn, d *Release) (warnings []string) {
+	if !slices.ContainsFunc(d.Artifacts, func(a Artifact) bool { return len(a.Signatures) > 0 }) {
+		return nil
+	}
+	const unknown = "whether a key that signed this release is revoked is not known: %v"
+	reply, err := conn.Status(ctx, bus.StatusRequest{Release: d.Release, Revoked: true})
+	if bus.KindOf(err) == bus.KindInvalid { // The coordinator is of an earlier version.
+		return nil
+	}
+	if err != nil {
+		return []string{fmt.Sprintf(unknown, err)}
+	}
+	for _, data := range reply.Revoked {
+		certificate, err := openpgp.ParsePublished(data)
+		if err != nil {
+			warnings = append(warnings, fmt.Sprintf(unknown, err))
+			continue
+		}
+		revocation, isRevoked := certificate.Revocation()
+		if isRevoked && !revocation.Reason.KeepsEarlier() {
+			warnings = append(warnings, revocationWarning(d, certificate.Certificate().Fingerprint(), revocation))
+		}
+	}
+	return warnings
+}
+
+func revocationWarning(d *Release, fingerprint string, r openpgp.Revocation) string {
+	return fmt.Sprintf("certificate %s has signed %s and is revoked (%v, %s), so do not publish its signatures: users who have the revocation refuse them; "+
+		"when the policy names the next key in its place, run reprosign submit --again for this source, and fetch into an empty directory "+
+		"(docs/operate/stolen-key.md#an-openpgp-signing-key)", fingerprint, d.Title(), r.Reason, r.Created.UTC().Format(time.DateOnly))
+}

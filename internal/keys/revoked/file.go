@@ -1,0 +1,51 @@
+package revoked
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+)
+
+// ErrNotOneCertificate says that [AddToFile] has left a file alone that it cannot rewrite.
+var ErrNotOneCertificate = errors.New("cannot be read as one certificate")
+
+// AddToFile adds to the armored certificate in a file those revocations that are about it.
+func AddToFile(path string, revocations []Revocation) error {
+	for _, r := range revocations {
+		if err := addToFile(path, r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func addToFile(path string, r Revocation) error {
+	data, err := userfile.ReadFile(path, openpgp.MaxPublishedFile)
+	if err != nil {
+		return fmt.Errorf("%s %w: %w", path, ErrNotOneCertificate, err)
+	}
+	var s Search
+	if err := s.AddKeyring(data, path); err != nil {
+		return fmt.Errorf("%s %w: %w", path, ErrNotOneCertificate, err)
+	}
+	fingerprint := r.Certificate.Fingerprint()
+	if len(s.certificates[fingerprint]) == 0 {
+		return nil
+	}
+	before, err := openpgp.ParsePublishedKey(data, fingerprint)
+	if err != nil {
+		return fmt.Errorf("%s %w: %w", path, ErrNotOneCertificate, err)
+	}
+	if len(openpgp.ListKeys(before.Binary())) != len(s.certificates) { // Writing the file would lose a key.
+		return fmt.Errorf("%s %w", path, ErrNotOneCertificate)
+	}
+	after := before.WithRevocations(openpgp.Revocations{r.Signature})
+	if bytes.Equal(after.Binary(), before.Binary()) {
+		return nil
+	}
+	return durable.Install(path, after.Armor(), fileMode)
+}
