@@ -118,7 +118,8 @@ func (d database) rows(ctx context.Context, query string) ([]string, error) {
 	if err := d.run(ctx, strings.NewReader(query), &out, "psql", "-X", "-q", "-A", "-t", "-v", "ON_ERROR_STOP=1"); err != nil {
 		return nil, fmt.Errorf("reading the database: %w", err)
 	}
-	return strings.Fields(out.String()), nil
+	isLineEnd := func(r rune) bool { return r == '\n' }
+	return strings.FieldsFunc(out.String(), isLineEnd), nil
 }
 
 func (d database) number(ctx context.Context, query string) (int64, error) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
@@ -56,13 +57,14 @@ func (d database) resume(ctx context.Context, dryRun bool) (all []Resumed, _ err
 	if dryRun {
 		paused = `SELECT request, withdrawn FROM reprosign.request_progress WHERE paused`
 	}
-	// Suites, sources and versions contain no spaces, so each request gives three words.
-	words, err := d.rows(ctx, `WITH p AS (`+paused+`)
+	rows, err := d.rows(ctx, `WITH p AS (`+paused+`)
 		SELECT concat_ws(' ', q.suite, q.source, q.version) FROM p JOIN reprosign.requests q ON q.digest = p.request
 		 WHERE NOT p.withdrawn ORDER BY q.stored_at`)
-	const perRequest = 3
-	for ; len(words) >= perRequest; words = words[perRequest:] {
-		all = append(all, Resumed{Suite: words[0], Source: words[1], Version: words[2]})
+	for _, row := range rows {
+		// Suites and sources contain no spaces.
+		suite, rest, _ := strings.Cut(row, " ")
+		source, version, _ := strings.Cut(rest, " ")
+		all = append(all, Resumed{Suite: suite, Source: source, Version: version})
 	}
 	return all, err
 }
