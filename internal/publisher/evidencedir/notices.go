@@ -15,7 +15,7 @@ func (u *update) writeNotices(ctx context.Context) error {
 		return err
 	}
 	path := u.dir.local(repoevidence.NoticesPath(u.dir.suite))
-	if err := u.keepLostWithdrawals(ctx, path); err != nil {
+	if err := u.keepServedNotices(ctx, path); err != nil {
 		return err
 	}
 	data, omitted, err := encodeNewest(u.notices)

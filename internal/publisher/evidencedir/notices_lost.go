@@ -2,6 +2,7 @@ package evidencedir
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
@@ -10,45 +11,97 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// keepLostWithdrawals adds the withdrawals of the served file that a restore has lost together with their
-// releases. The coordinator then knows that they are in force, but lacks the statements that clients verify.
-// New clients, and the next restore, can get those statements only from this file.
-func (u *update) keepLostWithdrawals(ctx context.Context, path string) error {
+// keepServedNotices adds the notices of the served file that a restore has lost. The coordinator lacks
+// their statements, so clients and the next restore can get them only from this file.
+func (u *update) keepServedNotices(ctx context.Context, path string) error {
+	// A file that is missing or damaged has nothing to keep.
+	data, _ := userfile.ReadFile(path, repoevidence.MaxNotices)
+	served, _ := repoevidence.ParseNotices(data)
+	u.keepLifts(served.Approvals)
+	return u.keepWithdrawals(ctx, path, served.Withdrawals)
+}
+
+// keepLifts keeps the lifts that the coordinator lacks. Without its lift, a client that has once seen a
+// withdrawal would refuse the file for ever.
+func (u *update) keepLifts(served []*attest.Envelope) {
+	current := map[attest.Digest]bool{}
+	for _, e := range u.notices.Approvals {
+		current[e.Digest()] = true
+	}
+	admins := u.chain.Newest().Admins
+	for _, e := range served {
+		if current[e.Digest()] {
+			continue
+		}
+		a, err := attest.OpenApproval(e, admins.Keys, admins.Threshold)
+		if err == nil && a.Kind == attest.ApprovalLift {
+			u.notices.Approvals = append(u.notices.Approvals, e)
+		}
+	}
+}
+
+// keepWithdrawals keeps the withdrawals that the coordinator does not serve, unless the admins have
+// lifted them. It warns about each withdrawal that the log does not have either.
+func (u *update) keepWithdrawals(ctx context.Context, path string, served []repoevidence.Withdrawal) error {
 	current := map[attest.Digest]bool{}
 	for _, w := range u.notices.Withdrawals {
 		// The withdrawal of a release names no file without the decisions, which may be lost too.
 		current[w.Statement.Digest()] = len(w.Decisions) > 0 || w.Opening == nil
 	}
-	var lost []repoevidence.Withdrawal
-	for _, w := range servedWithdrawals(path) {
-		if current[w.Statement.Digest()] {
+	lifted := liftedBy(u.notices.Approvals)
+	var kept []repoevidence.Withdrawal
+	for _, w := range served {
+		statement := w.Statement.Digest()
+		if current[statement] {
 			continue
 		}
-		inForce, err := u.isLostAndInForce(ctx, w)
+		var verified repoevidence.Known
+		verified.Learn(repoevidence.Notices{Withdrawals: []repoevidence.Withdrawal{w}}, u.chain)
+		files := inOrder(slices.Collect(maps.Keys(verified.Withdrawals)))
+		if len(files) == 0 {
+			continue // Clients ignore it too.
+		}
+		inForce, err := u.isLostAndInForce(ctx, statement, files)
 		if err != nil {
 			return err
 		}
 		if inForce {
-			lost = append(lost, w)
+			kept = append(kept, w)
+		} else if !lifted[statement] {
+			kept = append(kept, w)
+			u.warnUnknownWithdrawal(path, verified.Withdrawals[files[0]][0], files[0])
 		}
 	}
-	u.notices.Withdrawals = append(lost, u.notices.Withdrawals...)
+	u.notices.Withdrawals = append(kept, u.notices.Withdrawals...)
 	return nil
 }
 
-// servedWithdrawals returns none if the file is missing or damaged.
-func servedWithdrawals(path string) []repoevidence.Withdrawal {
-	data, _ := userfile.ReadFile(path, repoevidence.MaxNotices)
-	served, _ := repoevidence.ParseNotices(data)
-	return served.Withdrawals
+func (u *update) warnUnknownWithdrawal(path string, w repoevidence.Withdrawn, file attest.Digest) {
+	u.warnf("%s has a withdrawal by %s %s (%q) that the coordinator does not know, probably because of a restore; "+
+		"clients obey it, but signers do not; repeat it with reprosign withdraw sha256:%s, then delete the notices and publish again",
+		path, w.Role, w.By, w.Reason, file)
 }
 
-// isLostAndInForce reports whether the log has a withdrawal as a lost item that the admins have not lifted.
-func (u *update) isLostAndInForce(ctx context.Context, w repoevidence.Withdrawal) (bool, error) {
-	var verified repoevidence.Known
-	verified.Learn(repoevidence.Notices{Withdrawals: []repoevidence.Withdrawal{w}}, u.chain)
-	isSame := func(item attest.LostWithdrawal) bool { return item.Statement == w.Statement.Digest() }
-	for file := range verified.Withdrawals {
+// liftedBy returns the digests of the withdrawals that these approvals lift.
+func liftedBy(approvals []*attest.Envelope) map[attest.Digest]bool {
+	lifted := map[attest.Digest]bool{}
+	for _, e := range approvals {
+		a, err := attest.ParseApproval(e.Payload)
+		if err != nil || a.Kind != attest.ApprovalLift {
+			continue
+		}
+		for _, withdrawal := range a.Digests {
+			lifted[withdrawal] = true
+		}
+	}
+	return lifted
+}
+
+// isLostAndInForce reports whether the log has a withdrawal of these files as a lost item that the
+// admins have not lifted.
+func (u *update) isLostAndInForce(ctx context.Context, statement attest.Digest, files []attest.Digest) (bool, error) {
+	isSame := func(item attest.LostWithdrawal) bool { return item.Statement == statement }
+	for _, file := range files {
 		items, err := u.Conn.LostAbout(ctx, file)
 		if bus.KindOf(err) == bus.KindInvalid {
 			return false, nil // an older coordinator logs no lost items

@@ -68,3 +68,32 @@ reprosign publish apt || true`)
 		t.Error("the served lift does not name the withdrawal that clients have learned")
 	}
 }
+
+func TestE2EARestoreWithoutEvidenceTakesNoWithdrawalAndNoLiftFromTheRepository(t *testing.T) {
+	t.Parallel()
+	m, run := newRestoreSite(t)
+	m.Start(t, "reprosign run "+restoreDir)
+	run(`release 1.1
+release 1.2
+release 1.3
+reprosign backup nightly.age -R identity.pub --dir $D
+reprosign withdraw packages/*_1.1_all.deb --reason backdoor --as admin --by example --key $KEY
+reprosign withdraw packages/*_1.2_all.deb --reason mistake --as admin --by example --key $KEY
+reprosign withdraw lift packages/*_1.2_all.deb --reason harmless --key $KEY
+publish 1.3`)
+	m.Interrupt(t)
+	m.Run(t, "D="+restoreDir+`
+rm -r $D
+reprosign restore nightly.age -i identity.txt --dir $D`)
+	m.Start(t, "reprosign run "+restoreDir)
+	awaitPrinted(t, run, "reprosign status packages/*_1.3_all.deb", "signed")
+
+	harness.Expect(t, run("reprosign publish apt 2>&1"), `("backdoor") that the coordinator does not know`)
+	notices := testkit.Must(repoevidence.ParseNotices([]byte(run("cat apt/reprosign/stable/notices.json"))))
+	if len(notices.Withdrawals) != 1 {
+		t.Errorf("the repository serves %d withdrawals, want the one that is not lifted", len(notices.Withdrawals))
+	}
+	if len(notices.Approvals) != 1 {
+		t.Errorf("the repository serves %d approvals, want the lift", len(notices.Approvals))
+	}
+}
