@@ -96,7 +96,7 @@ func Open(c Config) (*Ledger, error) {
 	l.broken = checkForked(c.Directory)
 	if l.broken != nil {
 		l.setHalted(l.broken)
-		return l, nil
+		return l, nil //nolint:nilerr // A halted signer still runs, so that it can say why it has halted.
 	}
 	if err := l.loadState(begun); err != nil {
 		if errors.Is(err, policy.ErrOtherChain) {

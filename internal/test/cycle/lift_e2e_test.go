@@ -32,8 +32,8 @@ type sharedLicense struct {
 func newSharedLicense(t *testing.T, o harness.Options) *sharedLicense {
 	t.Helper()
 	s := &sharedLicense{Repository: harness.StartRepository(t, attest.IndexReport, o)}
-	s.good = s.release(t, "1.0", coordinator.Signed)
-	s.bad = s.release(t, "2.0", coordinator.Signed)
+	s.good = s.release(t, "1.0")
+	s.bad = s.release(t, "2.0")
 	b := withLicense(t, "2.0")
 	s.license = b.Artifacts[0].SHA256
 	s.backdoor = b.Artifacts[1].SHA256
@@ -59,11 +59,11 @@ func withLicense(t *testing.T, version string) harness.Built {
 	}
 }
 
-func (s *sharedLicense) release(t *testing.T, version string, want coordinator.State) attest.Digest {
+func (s *sharedLicense) release(t *testing.T, version string) attest.Digest {
 	t.Helper()
 	release := s.Submit(t, s.Request(t, version, nil))
 	s.VoteAll(t, release, withLicense(t, version))
-	s.AwaitState(t, release, want)
+	s.AwaitState(t, release, coordinator.Signed)
 	return release
 }
 
@@ -116,7 +116,7 @@ func TestE2ELiftingASharedFileLeavesTheBadFileWithdrawn(t *testing.T) {
 
 	s.wantIndexWithBadPackage(t, 0, bus.IndexRefused)
 	s.AwaitState(t, s.good, coordinator.Signed)
-	s.release(t, "3.0", coordinator.Signed)
+	s.release(t, "3.0")
 
 	whole, err := s.admins.Lift(t.Context(), s.bad.String(), "a false alarm", s.admins.keys[:1])
 	testkit.Check(t, err)

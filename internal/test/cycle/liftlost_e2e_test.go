@@ -72,7 +72,7 @@ func TestE2ELiftingAFileOfALostWithdrawalLeavesTheBadFileWithdrawn(t *testing.T)
 
 	s.wantState(t, s.good, coordinator.Signed)
 	s.wantState(t, s.bad, coordinator.Withdrawn)
-	s.release(t, "3.0", coordinator.Signed)
+	s.release(t, "3.0")
 	s.wantIndexWithBadPackage(t, 1, bus.IndexRefused)
 }
 
