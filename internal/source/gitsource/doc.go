@@ -7,6 +7,10 @@
 // A rebuilder calls [Open], [CheckVersion] and [Tree.VerifyTag], and then [Tree.Checkout]. They
 // trust nothing in the packs, and run no program. docs/spec/git-source.md has the rules.
 //
+// The Git sources of a PKGBUILD require the files of their whole history, which is too much to
+// upload. For them a publisher calls [Clone] and makes a [Pin], and a rebuilder calls [Pin.Fetch].
+// Both run git, without the user's settings.
+//
 // [OpenLocal] reads and creates tags in the user's repository, for signatures by approval.
 package gitsource
 

@@ -1,0 +1,18 @@
+package gitsourcetest
+
+import (
+	"net/http/cgi" //nolint:gosec // git http-backend is a CGI program
+	"net/http/httptest"
+	"path/filepath"
+)
+
+// Serve returns an http URL on loopback at which everybody can download the repository.
+func (r *Repository) Serve() string {
+	r.t.Helper()
+	server := httptest.NewServer(&cgi.Handler{
+		Path: filepath.Join(r.Git("--exec-path"), "git-http-backend"),
+		Env:  []string{"GIT_PROJECT_ROOT=" + filepath.Dir(r.Dir), "GIT_HTTP_EXPORT_ALL=1"},
+	})
+	r.t.Cleanup(server.Close)
+	return server.URL + "/" + filepath.Base(r.Dir)
+}
