@@ -28,6 +28,8 @@ type importDocument struct {
 	Tries      int             `json:"tries"` // further tries among the releases
 	// Requests say what each of the releases builds.
 	Requests []importer.Requested `json:"requests"`
+	// PassedOver are the sources that rebuilders cannot build, with the reasons.
+	PassedOver []importer.PassedOver `json:"passed_over,omitzero"`
 }
 
 func (a *app) importCommand() *cobra.Command {
@@ -44,6 +46,9 @@ the start of a line or after a space begins a comment. Each release is printed w
 The command remembers in a file what it has requested. If you run it again, it continues where it was, and
 requests what the archives have published since. With --changed it requests only that: the first run then
 remembers what is there, and requests nothing. Run it with a timer, since archives remove old versions.
+
+A PKGBUILD that rebuilders cannot build, such as one that runs Maven, is passed over with a warning that
+gives the reason. It gets no release, and later runs look only at its next version.
 
 If the release of a Debian package ended in conflict, each run retries it with other build settings, as
 submit --wait does.`,
@@ -116,6 +121,7 @@ func (a *app) printImport(r *importer.Result, output string) error {
 	case r == nil:
 	case output == "json":
 		d := importDocument{Schema: "reprosign/import/v1", Requested: r.Requested, Failed: r.Failed, Remembered: r.Remembered, Tries: r.Tries(), Requests: r.Releases}
+		d.PassedOver = r.PassedOver
 		for _, requested := range r.Releases {
 			d.Releases = append(d.Releases, requested.Release)
 		}
@@ -124,6 +130,9 @@ func (a *app) printImport(r *importer.Result, output string) error {
 		a.Printf("Remembered %s in %s. The next run requests what is published after this one.", words.Count(r.Remembered, "source"), r.State)
 	default:
 		a.Printf("Requested %s, %d could not be requested.", requestedInWords(r), r.Failed)
+		if len(r.PassedOver) > 0 {
+			a.Printf("Passed over %s that rebuilders cannot build.", words.Count(len(r.PassedOver), "source"))
+		}
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/source/archive/pacman/pacmantest"
+	"github.com/reprosign/reprosign/internal/source/gitsource/gitsourcetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -39,7 +40,12 @@ func newPacmanUser(t *testing.T) *pacmanUser {
 // publish publishes a version of sesame. Its PKGBUILD is in the user's directory, and in a .tar.gz there.
 func (p *pacmanUser) publish(t *testing.T, version string) {
 	t.Helper()
-	const pkgbuild = "pkgname=sesame\n"
+	p.publishWith(t, version, "pkgname=sesame\n", "")
+}
+
+// publishWith is publish with a PKGBUILD, and further lines of its .SRCINFO.
+func (p *pacmanUser) publishWith(t *testing.T, version, pkgbuild, srcInfo string) {
+	t.Helper()
 	r := p.repository
 	r.List(
 		r.Pack("gcc", "15.1-1", "x86_64"),
@@ -48,7 +54,7 @@ func (p *pacmanUser) publish(t *testing.T, version string) {
 			"builddir = /build\nstartdir = /startdir\nbuildtool = makepkg\nbuildtoolver = 7.0.0\nbuildenv = check\noptions = strip\ninstalled = gcc-15.1-1-x86_64\n")),
 	)
 	for name, text := range map[string]string{
-		"PKGBUILD": pkgbuild, ".SRCINFO": "pkgbase = sesame\n\tpkgver = " + version + "\n\tpkgrel = 1\n\tarch = x86_64\n\npkgname = sesame\n", "keyring": string(r.Keyring),
+		"PKGBUILD": pkgbuild, ".SRCINFO": "pkgbase = sesame\n\tpkgver = " + version + "\n\tpkgrel = 1\n\tarch = x86_64\n" + srcInfo + "\npkgname = sesame\n", "keyring": string(r.Keyring),
 	} {
 		testkit.Check(t, os.WriteFile(filepath.Join(p.dir, name), []byte(text), 0o600))
 	}
@@ -120,6 +126,69 @@ func TestPackageURLsOfArchLinuxAreImportedOnce(t *testing.T) {
 	const urls = "pkg:alpm/arch/sesame?arch=x86_64\npkg:alpm/arch/sesame@2.0-1\n" // no database lists the second
 	p.want(t, "2.1-1 2.0-1", urls, "import", "-")
 	p.want(t, "", urls, "import", "-")
+}
+
+func TestImportPassesOverAPKGBUILDThatRebuildersCannotBuild(t *testing.T) {
+	t.Parallel()
+	p := newPacmanUser(t)
+	for _, c := range []struct{ version, pkgbuild, srcInfo, reason string }{
+		{"2.1", "build() {\n  mvn package\n}\n", "", `runs "mvn"`},
+		{"2.2", "", "source = hg+https://example.org/sesame\n", "hg+https://example.org/sesame"},
+		{"2.3", "", "source = git+ssh://example.org/sesame\n", "no plain https, http or git URL"},
+		{"2.4", "", "source = ftp://example.org/sesame.tar\n", "no plain https or http URL"},
+	} {
+		p.publishWith(t, c.version, c.pkgbuild, c.srcInfo)
+		printed := p.want(t, "", "", "import", "pkg:alpm/arch/sesame")
+		for _, want := range []string{"passed over sesame " + c.version + "-1", c.reason, "Passed over 1 source"} {
+			if !strings.Contains(printed, want) {
+				t.Errorf("%q is missing in:\n%s", want, printed)
+			}
+		}
+		if again := p.want(t, "", "", "import", "pkg:alpm/arch/sesame"); strings.Contains(again, "assed over") {
+			t.Errorf("the next run has looked at it again:\n%s", again)
+		}
+	}
+	p.publish(t, "2.5")
+	p.want(t, "2.5-1", "", "import", "pkg:alpm/arch/sesame")
+}
+
+func TestSubmitOnlyWarnsOfAPKGBUILDThatSeemsToDownload(t *testing.T) {
+	t.Parallel()
+	p := newPacmanUser(t)
+	p.publishWith(t, "2.1", "build() {\n  mvn package\n}\n", "")
+	if printed := p.want(t, "2.1-1", "", "submit", "pkg:alpm/arch/sesame"); !strings.Contains(printed, "will probably fail") {
+		t.Errorf("no warning:\n%s", printed)
+	}
+}
+
+func TestImportRequestsAGitSourceUnlessItsTagHasMoved(t *testing.T) {
+	t.Parallel()
+	p := newPacmanUser(t)
+	upstream := gitsourcetest.New(t, map[string]string{"text": "open", "notes": "none", ".gitattributes": "notes export-ignore\n"})
+	upstream.Tag("v2")
+	srcInfo := func() string { // with the checksum as makepkg takes it
+		file := filepath.Join(t.TempDir(), "tar")
+		upstream.Git("archive", "--format=tar", "--output="+file, "v2")
+		return "source = git+" + upstream.Serve() + "#tag=v2\nsha256sums = " + attest.SHA256(testkit.Must(os.ReadFile(file))).String() + "\n"
+	}
+	p.publishWith(t, "2.1", "", srcInfo())
+	p.want(t, "2.1-1", "", "import", "pkg:alpm/arch/sesame")
+
+	// Later versions of makepkg turn the attributes off.
+	testkit.Check(t, os.MkdirAll(filepath.Join(upstream.Dir, ".git/info"), 0o755))
+	testkit.Check(t, os.WriteFile(filepath.Join(upstream.Dir, ".git/info/attributes"), []byte("* -export-ignore\n"), 0o644))
+	p.publishWith(t, "2.2", "", srcInfo())
+	p.want(t, "2.2-1", "", "import", "pkg:alpm/arch/sesame")
+
+	p.publishWith(t, "2.3", "", srcInfo())
+	upstream.Commit(map[string]string{"text": "close"})
+	upstream.Tag("v2")
+	if _, printed := p.run(t, "", "import", "pkg:alpm/arch/sesame"); !strings.Contains(printed, "v2 is now commit "+upstream.Head()) {
+		t.Errorf("the moved tag is not named:\n%s", printed)
+	}
+	if requested := p.requested(t); len(requested) > 0 {
+		t.Errorf("requested %+v", requested)
+	}
 }
 
 func TestImportForPacmanNeedsTheURLOfPKGBUILDs(t *testing.T) {

@@ -34,6 +34,7 @@ import (
 //	check              yes: run the function check of the PKGBUILD
 //	executable         sources that get the mode 755, separated by spaces
 //	escaped            yes: names of sources are those of [pacman.EscapeName]
+//	git                fixed: each source REPOSITORY.git.refs names a repository that the rebuilder downloads
 var archlinuxParameters = map[string]parameter{
 	"source_date_epoch": {pattern: whole(`0|[1-9][0-9]{0,11}`), required: true},
 	"packager":          {pattern: whole(`.*`), required: true},
@@ -46,6 +47,7 @@ var archlinuxParameters = map[string]parameter{
 	"check":             {pattern: whole(`yes`)},
 	"executable":        {pattern: whole(`[!-~]+(?: [!-~]+)*`)},
 	"escaped":           {pattern: whole(`yes`)},
+	"git":               {pattern: whole(`fixed`)},
 }
 
 const (
@@ -68,7 +70,8 @@ const (
 var devtoolsAccount = sandbox.Account{Name: "builduser", Home: buildPath, Shell: "/bin/bash"}
 
 // archlinuxScript puts the sources beside the PKGBUILD, where makepkg looks for them before it would download them. It makes
-// repositories of git bundles. Its arguments end with mode, source and file name of each source.
+// repositories of git bundles. Its arguments end with mode, source and file name of each source. A pinned repository has
+// the mode "repository".
 //
 // As in devtools, a login shell runs makepkg, and only LANG names the locale. LC_ALL would override the LANG=C with which
 // makepkg packs the files.
@@ -79,8 +82,12 @@ shift 4
 mkdir -p "$start" "$build"
 cd "$start"
 while [ $# -gt 0 ]; do
-	install -m "$1" -T -- "$in/$2" "$3"
-	case $3 in *.git.bundle) git clone --mirror -- "./$3" "${3%.git.bundle}" ;; esac
+	if [ "$1" = repository ]; then
+		cp -R -T -- "$in/` + repositoriesDir + `/$2" "$3"
+	else
+		install -m "$1" -T -- "$in/$2" "$3"
+		case $3 in *.git.bundle) git clone --mirror -- "./$3" "${3%.git.bundle}" ;; esac
+	fi
 	shift 3
 done
 exec bash --login -c 'cd "$1" && shift && exec makepkg "$@"' bash "$start" \
@@ -90,8 +97,8 @@ exec bash --login -c 'cd "$1" && shift && exec makepkg "$@"' bash "$start" \
 type archlinux struct{ fetcher Fetcher }
 
 // Archlinux returns the back-end for PKGBUILDs, which makepkg builds in the build environment that the recipe names. The other
-// sources are the files that makepkg needs beside the PKGBUILD. A git repository is a source named REPOSITORY.git.bundle.
-// Artifacts are all packages of the PKGBUILD.
+// sources are the files that makepkg needs beside the PKGBUILD. A git repository is a source named REPOSITORY.git.bundle
+// or REPOSITORY.git.refs. Artifacts are all packages of the PKGBUILD.
 func Archlinux(f Fetcher) Backend { return archlinux{f} }
 
 var _ Backend = archlinux{}
@@ -120,12 +127,15 @@ func (archlinux) Check(job Job) error {
 			return refuse("no source is named %s", name)
 		}
 	}
-	return nil
+	return checkPins(job)
 }
 
 func (a archlinux) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) {
 	inputs, err := a.fetcher.Sources(ctx, job.Recipe.Sources, site.In)
 	if err != nil {
+		return nil, err
+	}
+	if _, err := fetchRepositories(ctx, job, site); err != nil {
 		return nil, err
 	}
 	return inputs, os.WriteFile(filepath.Join(site.In, makepkgConfig), []byte(makepkgConfigOf(job, site)), 0o644)
@@ -188,19 +198,32 @@ func startdirFiles(job Job) ([]string, error) {
 		if s.Name == buildenv.SourceName || s.Name == pacman.ConfigName {
 			continue
 		}
-		mode, file := "644", s.Name
+		mode, nameOf := "644", startdirName
 		if slices.Contains(executable, s.Name) {
 			mode = "755"
 		}
-		if job.Recipe.Parameters["escaped"] != "" {
-			var err error
-			if file, err = pacman.UnescapeName(s.Name); err != nil {
-				return nil, refuse("%w", err)
-			}
+		if isPin(job, s) {
+			mode, nameOf = "repository", repositoryName
+		}
+		file, err := nameOf(job, s)
+		if err != nil {
+			return nil, err
 		}
 		args = append(args, mode, s.Name, file)
 	}
 	return args, nil
+}
+
+// startdirName returns the name that a source has beside the PKGBUILD.
+func startdirName(job Job, s attest.Source) (string, error) {
+	if job.Recipe.Parameters["escaped"] == "" {
+		return s.Name, nil
+	}
+	file, err := pacman.UnescapeName(s.Name)
+	if err != nil {
+		return "", refuse("%w", err)
+	}
+	return file, nil
 }
 
 func (archlinux) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sandbox.Result, error) {

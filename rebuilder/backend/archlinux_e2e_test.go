@@ -77,8 +77,8 @@ package_sesame-doc() {
 // publishing does what makechrootpkg does.
 const publishing = `set -e
 cd /startdir
-cp /packaging/* .
-git clone --mirror manual.git.bundle manual
+cp -R /packaging/* .
+if [ -e manual.git.bundle ]; then git clone --mirror manual.git.bundle manual; fi
 cat /etc/makepkg.conf - >/tmp/makepkg.conf <<END
 OPTIONS=(!strip docs !zipman)
 RUSTFLAGS=-g
@@ -87,7 +87,7 @@ PACKAGER="Jérôme O'Person <person@example.org>"
 END
 env -i PATH=/usr/local/sbin:/usr/local/bin:/usr/bin HOME=/build USER=builduser LOGNAME=builduser SHELL=/bin/bash LANG=C.UTF-8 \
 	SOURCE_DATE_EPOCH=1700000000 BUILDTOOL=devtools BUILDTOOLVER=1:1.0-1-any makepkg --config /tmp/makepkg.conf --log --holdver --skipinteg
-makepkg --config /tmp/makepkg.conf --printsrcinfo >/pkgdest/.SRCINFO
+makepkg --config /tmp/makepkg.conf --skippgpcheck --printsrcinfo >/pkgdest/.SRCINFO
 `
 
 // distribution is an archive of packages, with one agent's root directory made of them.
@@ -207,22 +207,9 @@ echo manual >text && git add text && git commit -q -m Begin && git tag v2 && git
 	return dir
 }
 
-func TestE2EAPublishedPackageOfArchLinuxIsRebuiltFromItsBuildInfo(t *testing.T) {
-	d, root := newDistribution(t)
-	dir := sesame(t)
-	d.publish(t, root, dir)
-	d.pacman.Packaging = dir
-	archives, err := pacman.Open(t.Context(), d.pacman)
-	testkit.Check(t, err)
-	plans, err := archives.Plan(t.Context(), archive.Target{Name: "sesame-doc", Version: "1:2.3-1"})
-	testkit.Check(t, err)
-	plan, err := archives.Next(t.Context(), plans[0].Try) // its tests change a file
-	testkit.Check(t, err)
-	for i, s := range plan.Recipe.Sources {
-		if len(s.URLs) > 0 { // the one that the PKGBUILD names by URL, which nobody serves
-			plan.Recipe.Sources[i].URLs = []string{"file://" + filepath.Join(dir, s.Name)}
-		}
-	}
+// rebuild runs the back-end on a plan whose file URLs are below dir. It returns the report and the build log.
+func (d *distribution) rebuild(t *testing.T, plan *archive.Plan, dir string) (backend.Report, string) {
+	t.Helper()
 	b := backend.Archlinux(backend.Fetcher{FileRoots: []string{dir}, Open: func(_ context.Context, s attest.Source) (io.ReadCloser, error) {
 		for _, f := range plan.Files {
 			if f.SHA256 == s.SHA256 {
@@ -239,8 +226,28 @@ func TestE2EAPublishedPackageOfArchLinuxIsRebuiltFromItsBuildInfo(t *testing.T) 
 	var log bytes.Buffer
 	keep := t.TempDir()
 	report := backend.Run(t.Context(), b, job, slot, backend.Options{Log: &log, Keep: keep, Roots: d.store})
+	return report, log.String()
+}
+
+func TestE2EAPublishedPackageOfArchLinuxIsRebuiltFromItsBuildInfo(t *testing.T) {
+	d, root := newDistribution(t)
+	dir := sesame(t)
+	d.publish(t, root, dir)
+	d.pacman.Packaging = dir
+	archives, err := pacman.Open(t.Context(), d.pacman)
+	testkit.Check(t, err)
+	plans, err := archives.Plan(t.Context(), archive.Target{Name: "sesame-doc", Version: "1:2.3-1"})
+	testkit.Check(t, err)
+	plan, err := archives.Next(t.Context(), plans[0].Try) // its tests change a file
+	testkit.Check(t, err)
+	for i, s := range plan.Recipe.Sources {
+		if len(s.URLs) > 0 { // the one that the PKGBUILD names by URL, which nobody serves
+			plan.Recipe.Sources[i].URLs = []string{"file://" + filepath.Join(dir, s.Name)}
+		}
+	}
+	report, log := d.rebuild(t, plan, dir)
 	if report.Outcome != attest.Built {
-		t.Fatalf("%s: %v\n%s", report.Outcome, report.Err, log.String())
+		t.Fatalf("%s: %v\n%s", report.Outcome, report.Err, log)
 	}
 	if got := report.Environment[attest.EnvironmentList]; got != root.Digest.String() {
 		t.Errorf("the statement would name the environment %q, want %v", got, root.Digest)
@@ -253,6 +260,6 @@ func TestE2EAPublishedPackageOfArchLinuxIsRebuiltFromItsBuildInfo(t *testing.T) 
 		want = append(want, f.Name+" "+f.SHA256.String())
 	}
 	if diff := cmp.Diff(want, got); diff != "" || !strings.HasPrefix(strings.Join(got, " "), "sesame-1:2.3-1-any.pkg.tar.zst ") {
-		t.Errorf("published and rebuilt packages (-published +rebuilt):\n%s\n%s", diff, log.String())
+		t.Errorf("published and rebuilt packages (-published +rebuilt):\n%s\n%s", diff, log)
 	}
 }

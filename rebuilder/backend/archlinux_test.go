@@ -31,6 +31,13 @@ func TestArchLinuxRecipesAreReadStrictly(t *testing.T) {
 		"file outside of startdir": func(r *attest.Recipe) {
 			r.Parameters["escaped"], r.Sources = "yes", append(r.Sources, attest.Source{Name: "escaped-..%2F.profile"})
 		},
+		"pin without a name": func(r *attest.Recipe) {
+			r.Parameters["git"], r.Parameters["escaped"] = "fixed", "yes"
+			r.Sources = append(r.Sources, attest.Source{Name: "escaped-...git.refs"})
+		},
+		"huge pin": func(r *attest.Recipe) {
+			r.Parameters["git"], r.Sources = "fixed", append(r.Sources, attest.Source{Name: "sesame.git.refs", Size: 1 << 30})
+		},
 		"command in an option":    func(r *attest.Recipe) { r.Parameters["options"] = "strip $(id)" },
 		"directory of the system": func(r *attest.Recipe) { r.Parameters["startdir"] = "/usr/src/sesame" },
 		"directory that leads up": func(r *attest.Recipe) { r.Parameters["builddir"] = "/build/../usr" },

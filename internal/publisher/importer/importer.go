@@ -56,6 +56,13 @@ type Requested struct {
 	Replaces attest.Digest `json:"replaces,omitzero"`
 }
 
+// PassedOver is a source that a run has not requested, because rebuilders cannot build it.
+type PassedOver struct {
+	Source  string `json:"source"`
+	Version string `json:"version"`
+	Reason  string `json:"reason"`
+}
+
 // Check reports a usage error in the options. [Run] calls it too.
 func (o Options) Check() error {
 	if o.MaxOpen < 1 {
@@ -84,6 +91,8 @@ type Result struct {
 	Requested int
 	Failed    int         // the next run retries them
 	Releases  []Requested // further tries included
+	// PassedOver are no failures, and the next run does not retry them.
+	PassedOver []PassedOver
 
 	// FirstRun says that nothing was requested because of [Options.Changed]. The sources that are
 	// published were remembered in the file State.

@@ -69,12 +69,24 @@ func (r *scheduler) requestAll(ctx context.Context, sources []source, result *Re
 			return ctx.Err()
 		case bus.KindOf(err) == bus.KindUnavailable || bus.KindOf(err) == bus.KindDenied || errors.As(err, new(stateError)):
 			return fmt.Errorf("%s: %w", s.Name, err)
+		case errors.Is(err, archive.ErrUnbuildable):
+			if err := r.passOver(s, err, result); err != nil {
+				return err
+			}
 		default: // of this source alone
 			result.Failed++
 			r.client.Progress.Warnf("%s was not requested, the next run retries it: %v", strings.TrimSpace(s.Name+" "+s.Version), err)
 		}
 	}
 	return nil
+}
+
+// passOver records a source that rebuilders cannot build. A release of it would show everybody a
+// failed build, although the package may be reproducible. Later runs look only at its next version.
+func (r *scheduler) passOver(s source, why error, result *Result) error {
+	result.PassedOver = append(result.PassedOver, PassedOver{Source: s.Name, Version: s.Version, Reason: why.Error()})
+	r.client.Progress.Warnf("passed over %v", why)
+	return r.state.add(s, archive.Together)
 }
 
 // stateError says that a request could not be recorded. Further ones would be forgotten too.
@@ -90,7 +102,7 @@ func (r *scheduler) request(ctx context.Context, s source) error {
 	if missing := r.state.missing(s); len(missing) == 1 {
 		build.Packages = missing[0]
 	}
-	plans, err := s.from.Plan(ctx, archive.Target{Name: s.Name, Version: s.Version, Build: build})
+	plans, err := s.from.Plan(ctx, archive.Target{Name: s.Name, Version: s.Version, Build: build, Unattended: true})
 	if err != nil {
 		return err
 	}

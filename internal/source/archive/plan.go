@@ -168,5 +168,9 @@ func (t Try) Part() string {
 // OfPKGBUILD marks the tries of pacman.
 const OfPKGBUILD Packages = "makepkg"
 
+// ErrUnbuildable marks the reason why rebuilders cannot build a source. A retry does not help, and the
+// source may well be reproducible.
+var ErrUnbuildable = errors.New("not supported")
+
 // ErrReplaced means that the archives no longer have all packages of a version.
 var ErrReplaced = errors.New("this version was replaced, and its published files are required for the comparison")

@@ -23,6 +23,10 @@ type Target struct {
 
 	BuildInfo []byte // for apt, in place of a name: the content of a .buildinfo
 	Directory string // for pacman, in place of a name: a PKGBUILD and the packages built from it
+
+	// Unattended says that no person has chosen this package. If its build would probably fail, the
+	// plan is then refused with [ErrUnbuildable]. Otherwise that is only a warning.
+	Unattended bool
 }
 
 // ParsePackageURL reads the name of a distribution's package, such as

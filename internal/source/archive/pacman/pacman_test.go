@@ -220,10 +220,10 @@ func TestAPlanIsRefusedIfItWouldBuildSomethingElse(t *testing.T) {
 			}
 		}, "escapes"},
 		"path to somebody else": {func(t *testing.T, s *shop) { t.Helper(); s.srcInfo(t, "source = ../../key", patch) }, "key"},
-		"git repository": {func(t *testing.T, s *shop) {
+		"private git repository": {func(t *testing.T, s *shop) {
 			t.Helper()
-			s.srcInfo(t, "source = sesame::git+https://example.org/x.git#tag=v2")
-		}, "git clone --mirror https://example.org/x.git"},
+			s.srcInfo(t, "source = sesame::git+ssh://example.org/x.git#tag=v2")
+		}, "git clone --mirror URL"},
 		"Subversion": {func(t *testing.T, s *shop) { t.Helper(); s.srcInfo(t, "source = svn+https://example.org/x") }, "git repositories and URLs"},
 		"changed package": {func(t *testing.T, s *shop) {
 			t.Helper()

@@ -30,7 +30,10 @@ func (a *Catalog) Plan(ctx context.Context, t archive.Target) ([]archive.Plan, e
 	if t.Directory != "" {
 		plan, err = a.planBuilt(ctx, t.Directory)
 	} else {
-		plan, err = a.planPublished(ctx, packaging.InstalledPackage{Name: t.Name, Version: t.Version, Architecture: t.Architecture})
+		plan, err = a.planPublished(ctx, packaging.InstalledPackage{Name: t.Name, Version: t.Version, Architecture: t.Architecture}, t.Unattended)
+	}
+	if errors.Is(err, archive.ErrUnbuildable) && t.Unattended { // no later run requires its downloads
+		return nil, errors.Join(err, os.RemoveAll(a.forSource(t.Name, t.Version).scratch))
 	}
 	if err != nil {
 		return nil, err
@@ -39,11 +42,12 @@ func (a *Catalog) Plan(ctx context.Context, t archive.Target) ([]archive.Plan, e
 }
 
 // planPublished plans to rebuild a published package. The name may be that of its PKGBUILD.
-func (a *Catalog) planPublished(ctx context.Context, wanted packaging.InstalledPackage) (archive.Plan, error) {
+func (a *Catalog) planPublished(ctx context.Context, wanted packaging.InstalledPackage, unattended bool) (archive.Plan, error) {
 	if wanted.Name == "" || strings.Contains(wanted.String(), "/") {
 		return archive.Plan{}, fmt.Errorf("%q is not the name of a package", wanted)
 	}
 	own := a.forSource(wanted.Name, wanted.Version)
+	own.unattended = unattended
 	published, err := own.published(ctx, wanted)
 	if err != nil {
 		return archive.Plan{}, err
@@ -85,7 +89,7 @@ func (a *Catalog) Next(ctx context.Context, last archive.Try) (*archive.Plan, er
 	if last.Packages != archive.OfPKGBUILD || last.Way != archive.Usual {
 		return nil, archive.ErrLastTry
 	}
-	plan, err := a.planPublished(ctx, packaging.InstalledPackage{Name: last.Name, Version: last.Version})
+	plan, err := a.planPublished(ctx, packaging.InstalledPackage{Name: last.Name, Version: last.Version}, false)
 	if err != nil {
 		return nil, err
 	}
@@ -122,14 +126,15 @@ func (a *Catalog) planBuilt(ctx context.Context, dir string) (archive.Plan, erro
 type planner struct {
 	*Catalog
 
-	scratch string
+	scratch    string
+	unattended bool // as in [archive.Target]
 }
 
 // plans is the directory that holds the scratch directory of each plan.
 func (a *Catalog) plans() string { return filepath.Join(a.config.Cache, "plans") }
 
 func (a *Catalog) forSource(name, version string) *planner {
-	return &planner{a.clone(), filepath.Join(a.plans(), url.PathEscape(name+"@"+version))}
+	return &planner{Catalog: a.clone(), scratch: filepath.Join(a.plans(), url.PathEscape(name+"@"+version))}
 }
 
 // builtIn lists the packages in a directory that makepkg made of the PKGBUILD there.
@@ -325,6 +330,9 @@ func (p *planner) recipe(ctx context.Context, plan *archive.Plan, build packagin
 	if script.SHA256 != build.PKGBUILD {
 		return fmt.Errorf("the PKGBUILD in %s is not the one that the package was built from: its SHA-256 is %v, expected %v", dir, script.SHA256, build.PKGBUILD)
 	}
+	if err := p.checkBuildable(dir); err != nil {
+		return err
+	}
 	plan.Recipe = attest.Recipe{Backend: "archlinux", Parameters: map[string]string{
 		"builddir": build.BuildDir, "packager": build.Packager, "source_date_epoch": strconv.FormatInt(build.Date.Unix(), 10),
 		"buildenv": strings.Join(build.BuildEnv, " "), "options": strings.Join(build.Options, " "),
@@ -336,9 +344,16 @@ func (p *planner) recipe(ctx context.Context, plan *archive.Plan, build packagin
 	}
 	addLocal(plan, script, filepath.Join(dir, pkgbuildName))
 	for _, s := range info.sources {
+		if s.needsPin(dir) {
+			continue
+		}
 		if err := p.source(ctx, plan, s, dir); err != nil {
 			return err
 		}
+	}
+	defer os.RemoveAll(p.clones()) //nolint:errcheck // what stays is pruned with the cache
+	if _, err := p.pinRepositories(ctx, plan, info.sources, dir); err != nil {
+		return err
 	}
 	if err := p.addConfig(ctx, plan, build); err != nil {
 		return err
@@ -379,10 +394,8 @@ func (p *planner) source(ctx context.Context, plan *archive.Plan, s source, dir 
 	missing := errors.Is(err, fs.ErrNotExist)
 	downloadable := !s.git && attest.CheckURL(s.url) == nil && !strings.HasPrefix(s.url, "file:")
 	switch {
-	case missing && s.git:
-		repository := strings.TrimSuffix(s.name, gitBundle)
-		return fmt.Errorf("source %s is a git repository, which rebuilders get as a file: git clone --mirror %s %s && git -C %[3]s bundle create %s --all",
-			repository, s.url, filepath.Join(dir, repository), filepath.Join("..", s.name))
+	case missing && !downloadable && s.url != "":
+		return fmt.Errorf("%w: source %s has no plain https or http URL: put the file into %s", archive.ErrUnbuildable, s.name, dir)
 	case missing && !downloadable:
 		return fmt.Errorf("source %s has no plain https or http URL: put the file into %s", s.name, dir)
 	case missing:

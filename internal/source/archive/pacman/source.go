@@ -20,6 +20,7 @@ import (
 	"golang.org/x/crypto/blake2b"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
 // srcInfo is what a file .SRCINFO says of its PKGBUILD. Reading the PKGBUILD itself would mean
@@ -34,9 +35,14 @@ type srcInfo struct {
 type source struct {
 	name string            // of the file
 	url  string            // empty if the file is part of the packaging
-	git  bool              // the file is a bundle of the repository at url
+	git  bool              // the file is a bundle of the repository at url; without the file, the repository is pinned
 	sums map[string]string // by the name of the algorithm, such as sha256; some may be missing
+
+	revision string            // what makepkg checks out of a repository
+	treeSums map[string]string // the checksums of that revision
 }
+
+var errChecksum = errors.New("does not match its checksum in the PKGBUILD")
 
 const (
 	maxSrcInfo = 1 << 20 // bytes
@@ -117,10 +123,12 @@ func parseSrcInfo(text, architecture string) (srcInfo, error) {
 				return srcInfo{}, fmt.Errorf("source %.200q: %w", entry, err)
 			}
 			for algorithm := range checksums {
-				// Those of a repository are not digests of its bundle.
-				if sums := values[algorithm+"sums"+end]; i < len(sums) && sums[i] != "SKIP" && !source.git {
+				if sums := values[algorithm+"sums"+end]; i < len(sums) && sums[i] != "SKIP" {
 					source.sums[algorithm] = strings.ToLower(sums[i])
 				}
+			}
+			if source.git { // its checksums are not digests of its bundle
+				source.treeSums, source.sums = source.sums, nil
 			}
 			s.add(source)
 		}
@@ -159,11 +167,14 @@ func parseSource(entry string) (source, error) {
 			name, _, _ = strings.Cut(path.Base(s.url), ".git")
 		}
 		s.name = name + gitBundle
+		var err error
+		s.revision, err = revisionOf(from)
+		return s, err
 	case "http", "https", "ftp", "file":
 		s.name = cmp.Or(name, last)
 		s.url, _, _ = strings.Cut(from, "#") // as in download#/name.tar.gz; no server gets it
 	default:
-		return s, fmt.Errorf("source %.200q: only files, git repositories and URLs with https, http, ftp or file can be used", entry)
+		return s, fmt.Errorf("%w: source %.200q: only files, git repositories and URLs with https, http, ftp or file can be used", archive.ErrUnbuildable, entry)
 	}
 	return s, nil
 }
@@ -195,7 +206,7 @@ func (s source) verify(r io.Reader) (attest.Source, error) {
 	}
 	for algorithm, h := range hashes {
 		if got := hex.EncodeToString(h.Sum(nil)); got != s.sums[algorithm] {
-			return attest.Source{}, fmt.Errorf("source %s does not match its checksum in the PKGBUILD: %s is %s, expected %s", s.name, algorithm, got, s.sums[algorithm])
+			return attest.Source{}, fmt.Errorf("source %s %w: %s is %s, expected %s", s.name, errChecksum, algorithm, got, s.sums[algorithm])
 		}
 	}
 	return attest.Source{Name: EscapeName(s.name), SHA256: attest.Digest(all.Sum(nil)), Size: size}, nil

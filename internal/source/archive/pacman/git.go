@@ -1,0 +1,179 @@
+package pacman
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
+)
+
+// GitPin is added to the name of a repository for the source that holds its [gitsource.Pin].
+const GitPin = ".git.refs"
+
+// repository returns the directory in which makepkg looks for a Git source.
+func (s source) repository() string { return strings.TrimSuffix(s.name, gitBundle) }
+
+// needsPin reports whether a source is a repository of which dir has no bundle.
+func (s source) needsPin(dir string) bool {
+	_, err := os.Lstat(filepath.Join(dir, s.name))
+	return s.git && errors.Is(err, fs.ErrNotExist)
+}
+
+// revisionOf returns what makepkg checks out for the URL of a Git source. The query "signed" may
+// come before or after the fragment.
+func revisionOf(url string) (string, error) {
+	_, fragment, _ := strings.Cut(url, "#")
+	fragment, _, _ = strings.Cut(fragment, "?")
+	kind, value, _ := strings.Cut(fragment, "=")
+	switch kind {
+	case "":
+		return "HEAD", nil
+	case "tag", "commit":
+		return value, nil
+	case "branch":
+		return "refs/heads/" + value, nil
+	}
+	return "", fmt.Errorf("#%.100s is not a tag, a commit or a branch", fragment)
+}
+
+// clones is the directory with the repositories of a plan. They are removed as soon as it is made.
+func (p *planner) clones() string { return filepath.Join(p.scratch, "git-"+strconv.Itoa(os.Getpid())) }
+
+// pinRepositories adds a pin for each Git source that has no bundle in dir. It returns the
+// repositories by their names.
+func (p *planner) pinRepositories(ctx context.Context, plan *archive.Plan, sources []source, dir string) (map[string]*gitsource.Mirror, error) {
+	mirrors := map[string]*gitsource.Mirror{}
+	var names []string
+	for _, s := range sources {
+		if !s.needsPin(dir) {
+			continue
+		}
+		m, err := p.cloneSource(ctx, s, dir)
+		if err != nil {
+			return nil, fmt.Errorf("source %s: %w", s.repository(), err)
+		}
+		mirrors[s.repository()] = m
+		names = append(names, s.repository())
+	}
+	script, err := readSmall(dir, pkgbuildName, maxPackaging)
+	if err != nil {
+		return nil, err
+	}
+	if err := includeCommits(ctx, mirrors, wordsOf(string(script))); err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		if err := p.addPin(ctx, plan, name, mirrors[name]); err != nil {
+			return nil, fmt.Errorf("source %s: %w", name, err)
+		}
+	}
+	return mirrors, nil
+}
+
+// cloneSource downloads a repository, and chooses the commit that makepkg would check out.
+func (p *planner) cloneSource(ctx context.Context, s source, dir string) (*gitsource.Mirror, error) {
+	if !gitsource.IsPublicURL(s.url) {
+		return nil, fmt.Errorf("%w: the repository has no plain https, http or git URL; give it to the rebuilders as a file: git clone --mirror URL %s && git -C %[2]s bundle create %s --all",
+			archive.ErrUnbuildable, filepath.Join(dir, s.repository()), filepath.Join("..", s.name))
+	}
+	if p.config.Waiting != nil {
+		p.config.Waiting("downloading the Git repository " + s.url)
+	}
+	m, err := gitsource.Clone(ctx, s.url, filepath.Join(p.clones(), s.name))
+	if err != nil {
+		return nil, err
+	}
+	if err := m.Choose(ctx, s.revision); err != nil {
+		return nil, err
+	}
+	return m, s.checkCommit(ctx, m)
+}
+
+// checkCommit compares a commit with the PKGBUILD's checksums. Since version 6.1, makepkg takes
+// them of what git archive writes. Its first releases let the repository's attributes count.
+func (s source) checkCommit(ctx context.Context, m *gitsource.Mirror) error {
+	if len(s.treeSums) == 0 {
+		return nil
+	}
+	tree := source{name: s.repository(), sums: s.treeSums}
+	var err error
+	for _, write := range []func(context.Context, io.Writer) error{m.Export, m.Archive} {
+		r, w := io.Pipe()
+		go func() { w.CloseWithError(write(ctx, w)) }()
+		_, err = tree.verify(r)
+		if !errors.Is(err, errChecksum) {
+			return err
+		}
+	}
+	return fmt.Errorf("%s is now commit %s, and has probably moved since the package was built; ask its packager: %w", s.revision, m.Commit(), err)
+}
+
+// includeCommits pins the further commits that a build may ask for: those that the words of its
+// PKGBUILD name, such as for git cherry-pick, and those of submodules, at any depth. A PKGBUILD
+// lists submodules as further sources, and only its prepare() says which is which. So each
+// repository is asked for each commit.
+func includeCommits(ctx context.Context, mirrors map[string]*gitsource.Mirror, words []string) error {
+	for _, m := range mirrors {
+		submodules, err := m.Submodules(ctx, m.Commit())
+		if err != nil {
+			return err
+		}
+		words = append(words, submodules...)
+	}
+	for len(words) > 0 {
+		var next []string
+		for _, m := range mirrors {
+			added, err := m.Include(ctx, words)
+			if err != nil {
+				return err
+			}
+			for _, commit := range added {
+				submodules, err := m.Submodules(ctx, commit)
+				if err != nil {
+					return err
+				}
+				next = append(next, submodules...)
+			}
+		}
+		words = next
+	}
+	return nil
+}
+
+// revisionWord matches what may be a tag or an id. It ends before the dots of a range.
+var revisionWord = regexp.MustCompile(`\w[\w+/-]*(?:\.[\w+/-]+)*`)
+
+// wordsOf returns the words of a PKGBUILD outside its comments, each once.
+func wordsOf(script string) []string {
+	words := revisionWord.FindAllString(comment.ReplaceAllString(script, ""), -1)
+	slices.Sort(words)
+	return slices.Compact(words)
+}
+
+func (p *planner) addPin(ctx context.Context, plan *archive.Plan, repository string, m *gitsource.Mirror) error {
+	pin, err := m.Pin(ctx)
+	if err != nil {
+		return err
+	}
+	data, err := pin.Encode()
+	if err != nil {
+		return err
+	}
+	// Rebuilders that know no pins refuse this parameter, and do not start a build that must fail.
+	plan.Recipe.Parameters["git"] = "fixed"
+	name := EscapeName(repository + GitPin)
+	if name != repository+GitPin {
+		plan.Recipe.Parameters["escaped"] = "yes"
+	}
+	return p.addData(plan, name, data)
+}

@@ -1,0 +1,34 @@
+package pacman
+
+import "testing"
+
+func TestDownloadsAreFoundOnlyInTheCommandsOfABuild(t *testing.T) {
+	t.Parallel()
+	for body, downloads := range map[string]bool{
+		"mvn package": true,
+		"cd x && JAVA_HOME=\"/a b\" ./gradlew \\\n assemble": true,
+		"python -m pip install -r requirements.txt":          true,
+		"v=$(curl -s https://example.org/)":                  true,
+		"if true; then yarn install; fi":                     true,
+		"npm install --prefix \"$pkgdir\" -g x.tgz":          true,
+		"git clone --depth 1 https://example.org/x":          true,
+
+		"mvn -o package":                                false,
+		"gradle --offline build":                        false,
+		"pip install --no-deps x.whl":                   false,
+		"make # not mvn; curl":                          false,
+		"depends=(\n curl\n yarn\n )":                   false,
+		"install -D build/curl \"$pkgdir/bin/curl\"":    false,
+		"sed -i 's|a|curl -s|' x; echo \"a; wget b\"":   false,
+		"cat >x <<EOF\ncurl b\nEOF":                     false,
+		"git clone ../library src":                      false,
+		"cargo fetch --locked; go mod download; npm ci": false,
+	} {
+		if err := checkDownloads("makedepends=(\ncurl\n)\nbuild() {\n  " + body + "\n}\n"); (err != nil) != downloads {
+			t.Errorf("%q: got %v", body, err)
+		}
+	}
+	if err := checkDownloads("check() {\n  mvn test\n}\n"); err != nil {
+		t.Errorf("the first try skips check(), but: %v", err)
+	}
+}
