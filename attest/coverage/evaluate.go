@@ -105,6 +105,8 @@ type standing struct {
 	advice     string // how it gets covered
 	kept       bool   // the last signed index lists it in the same way
 	uncompared bool   // it is covered, but nobody voted on its relations
+	outlasts   bool   // it is kept after the exemption by which it was listed
+	hint       string // ends a refusal
 }
 
 // judge counts or refuses a package. downgrade says why its version may not be listed, "" if
@@ -116,17 +118,17 @@ func (e *evaluation) judge(p, earlier *listed, downgrade string) {
 		e.refuse(p, fmt.Sprintf("it was withdrawn by %s (log entry %d); remove it from the repository", w.By, w.Index))
 		return
 	}
-	exempt, ended := e.log.Exempt(p.sha256, e.q.At)
-	kept := p.isAs(earlier) && !ended // it is there for a while only, by the admins' word
+	x := e.exemptionOf(p)
+	kept := p.isAs(earlier) && !e.mustGo(x)
 	why := e.uncovered(p)
 	s := standing{why: why, advice: "have its release signed first", kept: kept}
 	if e.q.Index.Relations {
 		s = e.compareRelations(p, earlier, s)
 	}
 	switch {
-	case !exempt && e.returns(p, kept, ended):
-		e.refuse(p, "it was listed before and another version replaced it, so it cannot return; publish the old content as a new version"+orExempt)
-	case !exempt && downgrade != "":
+	case !x.lasts && e.returns(p, kept, e.mustGo(x)):
+		e.refuse(p, "it was listed before and another version replaced it, so it cannot return; publish the old content as a new version"+orExempt+e.hintAtKeeping(x, p, earlier))
+	case !x.lasts && downgrade != "":
 		e.refuse(p, downgrade+orExempt)
 	case why == otherSHA512:
 		e.refuse(p, why)
@@ -137,10 +139,12 @@ func (e *evaluation) judge(p, earlier *listed, downgrade string) {
 				r.Uncompared = append(r.Uncompared, p.path)
 			}
 		}
-	case exempt:
+	case x.lasts:
 		r.Counts.Exempt++
-	case ended:
+	case x.ended:
 		s.why += ", and its exemption has ended"
+		s.outlasts = s.kept && e.wasListedBy(x, p)
+		s.hint = e.hintAtKeeping(x, p, earlier)
 		e.applyRule(p, s)
 	default:
 		e.applyRule(p, s)
@@ -153,11 +157,11 @@ func (e *evaluation) applyRule(p *listed, s standing) {
 	if s.kept {
 		r.Counts.Kept++
 	}
-	if rule := e.q.Index.Rule; rule == attest.IndexAll || rule == attest.IndexNew && !s.kept {
+	if rule := e.q.Index.Rule; rule == attest.IndexAll && !s.outlasts || rule == attest.IndexNew && !s.kept {
 		if rule == attest.IndexNew && e.wasRemoved(p) {
 			why += ", and it counts as new because it left the index"
 		}
-		e.refuse(p, why+"; "+s.advice+orExempt)
+		e.refuse(p, why+"; "+s.advice+orExempt+s.hint)
 	} else if len(r.Uncovered) < MaxProblems {
 		r.Uncovered = append(r.Uncovered, Problem{p.path, why})
 	}
@@ -165,12 +169,12 @@ func (e *evaluation) applyRule(p *listed, s standing) {
 
 // returns reports whether a file that another version replaced is back without a good reason.
 // It has one if clients still get it, if it was the last version that they got, or if it is
-// higher than that. A file that needed an exemption needs another one.
-func (e *evaluation) returns(p *listed, kept, exemptionEnded bool) bool {
+// higher than that. No reason counts for a file that must go, see [evaluation.mustGo].
+func (e *evaluation) returns(p *listed, kept, mustGo bool) bool {
 	if kept || !e.log.Barred(e.q.Previous, attest.KeyOf(p.sha256)) {
 		return false
 	}
-	return exemptionEnded || !e.wasRemoved(p) && !e.versions.isUpgrade(p)
+	return mustGo || !e.wasRemoved(p) && !e.versions.isUpgrade(p)
 }
 
 func (e *evaluation) refuse(p *listed, why string) {

@@ -21,6 +21,7 @@ type offer struct {
 	version   string
 	file      attest.Key
 	withdrawn bool
+	dropped   bool    // it is withdrawn, and holds no lower version back
 	listed    *listed // nil if only the log knows the file
 }
 
@@ -35,6 +36,11 @@ type versions struct {
 	format    *indexformat.Format // nil only if there are no packages to compare
 	withdrawn map[attest.Key]struct{}
 
+	mayDrop  bool                // the policy lets an admin's withdrawal drop a version
+	dropped  map[attest.Key]bool // see [dropped]
+	suites   []string
+	replaced map[string][]replacedFile // by package; nil until it is needed
+
 	now, signed, decided offers
 	floors               offers // those that were asked for
 }
@@ -42,7 +48,8 @@ type versions struct {
 func newVersions(e *evaluation, now *Listing) *versions {
 	v := &versions{
 		log: e.log, previous: e.q.Previous, withdrawn: map[attest.Key]struct{}{}, floors: offers{},
-		format: cmp.Or(now.format, e.q.MayStay.format, e.before.format),
+		format:  cmp.Or(now.format, e.q.MayStay.format, e.before.format),
+		mayDrop: e.q.Index.KeepExempted, dropped: dropped(e), suites: e.suites,
 	}
 	for file := range e.withdrawn {
 		v.withdrawn[attest.KeyOf(file)] = struct{}{}
@@ -80,15 +87,20 @@ func (v *versions) offersOf(l *Listing, names map[string]struct{}) offers {
 
 func (v *versions) offer(version string, file attest.Key, p *listed) *offer {
 	_, withdrawn := v.withdrawn[file]
-	return &offer{version, file, withdrawn, p}
+	return &offer{version: version, file: file, withdrawn: withdrawn, dropped: v.dropped[file], listed: p}
 }
 
 // better returns the offer with the higher version. A withdrawn file counts only if there is no
-// other: it must leave, and what was listed beside it may stay. Both can be nil.
+// other: it must leave, and what was listed beside it may stay. A dropped file comes last of all.
+// Both offers can be nil.
 func (v *versions) better(a, b *offer) *offer {
 	switch {
 	case a == nil || b == nil:
 		return cmp.Or(a, b)
+	case a.dropped && !b.dropped:
+		return b
+	case b.dropped && !a.dropped:
+		return a
 	case a.withdrawn && !b.withdrawn, a.withdrawn == b.withdrawn && v.format.CompareVersions(b.version, a.version) > 0:
 		return b
 	default:
@@ -141,8 +153,12 @@ func (v *versions) downgrades() map[*listed]string {
 		if newest == nil {
 			continue
 		}
+		floor := v.floor(s)
+		if floor != nil && floor.dropped && v.format.CompareVersions(newest.version, floor.version) < 0 {
+			floor = v.floorBelow(floor, s)
+		}
 		// Of several reasons the same one is given each time.
-		if why := v.downgrade(newest, v.floor(s)); why > found[newest.listed] {
+		if why := v.downgrade(newest, floor); why > found[newest.listed] {
 			found[newest.listed] = why
 		}
 	}
@@ -154,7 +170,7 @@ func (v *versions) downgrade(newest, floor *offer) string {
 	case floor == nil, floor.listed == nil && floor.file == newest.file: // it is new, or it is back
 		return ""
 	case v.format.CompareVersions(newest.version, floor.version) < 0:
-		return fmt.Sprintf("its version %s is lower than %s, which was listed before; publish it with a higher version", newest.version, floor.version)
+		return v.tooLow(newest, floor)
 	}
 	// An epoch that only the index gives can make any old file the newest one. Some packages do
 	// have another epoch than their source: they may keep it.

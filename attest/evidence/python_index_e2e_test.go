@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
@@ -71,4 +72,22 @@ func caveatNames(caveats []string) (words []string) {
 		}
 	}
 	return words
+}
+
+func TestE2EBothVerifiersAcceptKeptPackagesUnderRuleAllWithKeepExempted(t *testing.T) {
+	t.Parallel()
+	x := evidencetest.New(t, evidencetest.Options{Index: policy.IndexApt, Change: func(p *policy.Policy) {
+		p.Suites[0].Indexes[0].Rule = attest.IndexAll
+		p.Suites[0].Indexes[0].KeepExempted = true
+	}}).NewIndex()
+	x.Decision.Previous = attest.Digest{1}
+	x.Decision.Counts = attest.Counts{Packages: 3, Covered: 1, Exempt: 1, Kept: 1}
+	bundle := x.Sign(t).Bundle(t)
+	trust := evidence.Trust{Policy: x.World.Envelope}
+	if _, err := evidence.VerifyIndex(bundle, trust); err != nil {
+		t.Error(err)
+	}
+	if err := startPython(t).ask(t, question{What: "evidence", Data: encodeIndex(t, bundle), Trust: encodeTrust(t, trust)}); err != nil {
+		t.Errorf("the independent verifier: %v", err)
+	}
 }

@@ -32,6 +32,7 @@ func everyIndexMember(format policy.IndexFormat) evidencetest.Options {
 		s.Certificates[1].Shared = true
 		other := s.Indexes[0]
 		other.Name, other.Rule = "updates", attest.IndexAll
+		other.KeepExempted = true
 		s.Indexes = append(s.Indexes, other)
 		s.Certificates = append(s.Certificates, s.Certificates[1])
 		s.Certificates[2].Index = other.Name

@@ -116,6 +116,9 @@ func (x *Index) sentence() string {
 	if x.Relations {
 		text += " The relations of its entries are compared with those in the packages."
 	}
+	if x.KeepExempted {
+		text += " Listed files may stay when their exemptions end, and an admin's withdrawal allows lower versions."
+	}
 	if x.PublishedAs != "" {
 		text += fmt.Sprintf(" Clients know it as %s.", x.PublishedAs)
 	}

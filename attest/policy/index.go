@@ -47,7 +47,10 @@ type Index struct {
 	// the architecture of the one before it.
 	Architecture string      `json:"architecture,omitzero"`
 	Format       IndexFormat `json:"format"`
-	Name         string      `json:"name"`
+	// KeepExempted makes what the admins decide about a file last. A listed file may stay when its
+	// exemption ends, and a version that an admin has withdrawn holds no lower version back.
+	KeepExempted bool   `json:"keepExempted,omitzero"`
+	Name         string `json:"name"`
 	// PublishedAs is the name that clients know: the Codename or Suite of a Release file, or
 	// the name of a pacman database. If it is empty, a Release file must have the name of the
 	// one before it, and a database has the name of the index.
@@ -79,6 +82,13 @@ func (p *Policy) usesIndexes() bool {
 func (p *Policy) tiesIndexes() bool {
 	return slices.ContainsFunc(p.Suites, func(s Suite) bool {
 		return slices.ContainsFunc(s.Indexes, func(x Index) bool { return x.PublishedAs != "" || x.Architecture != "" })
+	})
+}
+
+// keepsExempted reports whether one of the policy's indexes has KeepExempted.
+func (p *Policy) keepsExempted() bool {
+	return slices.ContainsFunc(p.Suites, func(s Suite) bool {
+		return slices.ContainsFunc(s.Indexes, func(x Index) bool { return x.KeepExempted })
 	})
 }
 

@@ -156,6 +156,7 @@ type indexDocument struct {
 	Architecture string           `json:"architecture,omitzero"`
 	Rule         attest.IndexRule `json:"rule"`
 	Relations    bool             `json:"relations,omitzero"`
+	KeepExempted bool             `json:"keep_exempted,omitzero"`
 	Publishers   []string         `json:"publishers"`
 	Also         []string         `json:"also,omitzero"`
 	Validity     duration         `json:"validity,omitzero"`
@@ -166,6 +167,7 @@ func (d indexDocument) index() Index {
 	return Index{
 		Also: d.Also, Architecture: d.Architecture, Format: d.Format, Name: d.Name, PublishedAs: d.PublishedAs,
 		Publishers: d.Publishers, Relations: d.Relations, Rule: d.Rule, Unchecked: d.Unchecked, Validity: Seconds(d.Validity),
+		KeepExempted: d.KeepExempted,
 	}
 }
 
@@ -173,6 +175,7 @@ func documentOf(x Index) indexDocument {
 	return indexDocument{
 		Name: x.Name, Format: x.Format, PublishedAs: x.PublishedAs, Architecture: x.Architecture,
 		Rule: x.Rule, Relations: x.Relations, Publishers: x.Publishers, Also: x.Also, Validity: duration(x.Validity), Unchecked: x.Unchecked,
+		KeepExempted: x.KeepExempted,
 	}
 }
 

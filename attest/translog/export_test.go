@@ -3,6 +3,7 @@ package translog
 import (
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
@@ -15,7 +16,8 @@ func Differ(a, b *Follower) string {
 	if d := cmp.Diff(a.Policies(), b.Policies(), same); d != "" {
 		return d
 	}
-	return cmp.Diff(a.index, b.index, cmp.AllowUnexported(losses{}, lostKey{}, lostWithdrawal{}, spellings{}),
+	sameKey := cmp.Comparer(func(k, l attest.VerifierKey) bool { return k.Fingerprint() == l.Fingerprint() })
+	return cmp.Diff(a.index, b.index, sameKey, cmp.AllowUnexported(losses{}, lostKey{}, lostWithdrawal{}, spellings{}),
 		cmp.AllowUnexported(approvals{}, exemption{}, index{}, turn{}, entryRelease{}, owner{}, withdrawal{}, history{}, removal{}, indexed{}), same)
 }
 

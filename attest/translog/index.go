@@ -191,7 +191,7 @@ func (x *index) learnRecord(p *policies, at int64, kind Kind, record *RecordFact
 		return x.learnLifts(record.Lifts)
 	}
 	if kind == KindWithdrawal && !record.File.IsZero() {
-		x.learnFileWithdrawal(at, record)
+		x.learnFileWithdrawal(at, record, p.inForce())
 		return nil
 	}
 	if kind == KindPolicy {
@@ -213,7 +213,7 @@ func (x *index) learnRecord(p *policies, at int64, kind Kind, record *RecordFact
 	r := &x.releases[i]
 	switch kind {
 	case KindWithdrawal:
-		x.learnWithdrawal(at, r, record)
+		x.learnWithdrawal(at, r, record, p.inForce())
 	case KindEquivocation:
 		x.equivocators[r.id] = append(x.equivocators[r.id], record.By)
 	case KindComplaint:

@@ -15,10 +15,11 @@ type indexed struct {
 	at       int64 // entry in the log
 	decision attest.IndexDecision
 	history  *history
-	number   int      // among the decisions about its index, from 1
-	signers  []string // fingerprints of the certificates that have signed on it
-	repeats  bool     // see [IndexState].Repeats
-	late     bool     // see [Fact].Late
+	number   int         // among the decisions about its index, from 1
+	signers  []string    // fingerprints of the certificates that have signed on it
+	repeats  bool        // see [IndexState].Repeats
+	late     bool        // see [Fact].Late
+	reported attest.Time // see [Follower.ReportedAt]
 }
 
 // IndexState is a decision about a repository index.
@@ -185,7 +186,13 @@ func (x *index) learnIndexDecision(at int64, fact *Fact) error {
 	// The history now holds both lists, so the index does not keep them a second time.
 	d.Removed = nil
 	d.Barred = nil
-	x.listed[fact.Statement] = &indexed{at: at, decision: d, history: h, number: h.decisions, repeats: repeats, late: fact.Late != ""}
+	next := &indexed{at: at, decision: d, history: h, number: h.decisions, repeats: repeats, late: fact.Late != ""}
+	if d.Rule == attest.IndexReport {
+		next.reported = d.Decided
+	} else if before != nil {
+		next.reported = before.reported
+	}
+	x.listed[fact.Statement] = next
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package translog
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
@@ -71,6 +72,29 @@ func (f *Follower) Removed(decision attest.Digest, pkg attest.Key) []attest.Key 
 func (f *Follower) Barred(decision attest.Digest, file attest.Key) bool {
 	d := f.index.listed[decision]
 	return d != nil && d.history.barredIn(file, 1, d.number)
+}
+
+// Replaced yields the name and the key of each decided file of a suite for which [Follower.Barred] is
+// true, in no order. It goes through all files of the suite.
+func (f *Follower) Replaced(decision attest.Digest, suite string) iter.Seq2[string, attest.Key] {
+	return func(yield func(string, attest.Key) bool) {
+		for name, o := range f.index.names[suite] {
+			file := attest.KeyOf(f.index.files[o.file])
+			if f.Barred(decision, file) && !yield(name, file) {
+				return
+			}
+		}
+	}
+}
+
+// ReportedAt returns when an index was last decided under the rule report, up to and including a
+// decision about it. It is zero if that never happened.
+func (f *Follower) ReportedAt(decision attest.Digest) attest.Time {
+	d := f.index.listed[decision]
+	if d == nil {
+		return 0
+	}
+	return d.reported
 }
 
 // Left returns all that [Follower.Removed] and [Follower.Barred] say after the newest decision

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 )
 
 // withdrawal is a withdrawal as the index holds it.
@@ -11,8 +12,9 @@ type withdrawal struct {
 	Withdrawal
 
 	statement   attest.Digest
-	attempt     int32  // which attempt at its request the withdrawn release is
-	serial      uint64 // the serial number of that release's policy
+	admin       attest.VerifierKey // see [adminOf]
+	attempt     int32              // which attempt at its request the withdrawn release is
+	serial      uint64             // the serial number of that release's policy
 	onlyRelease bool
 	lifted      bool
 }
@@ -70,10 +72,11 @@ func (x *index) releasesWithBytes(sha512 attest.Digest512) []uint32 {
 
 // learnWithdrawal notes the withdrawal of a release under its request, so that later attempts find it
 // too.
-func (x *index) learnWithdrawal(at int64, r *entryRelease, record *RecordFact) {
+func (x *index) learnWithdrawal(at int64, r *entryRelease, record *RecordFact, inForce *policy.Version) {
 	x.withdrawals[r.request] = appendIfNew(x.withdrawals[r.request], withdrawal{
 		Withdrawal: Withdrawal{Index: at, Release: r.id, Role: record.Role, By: record.By},
 		statement:  record.Bodies[0], attempt: r.attempt, serial: x.versions[r.version].Serial, onlyRelease: record.OnlyRelease,
+		admin: adminOf(record, inForce),
 	})
 }
 

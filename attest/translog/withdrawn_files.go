@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 )
 
 // WithdrawnFile returns the withdrawal that names a file, given by its SHA-256. It returns
@@ -52,6 +53,51 @@ func (f *Follower) WithdrawnFiles(publisher string) map[attest.Digest]Withdrawal
 	return files
 }
 
+// WithdrawnByAdmins returns the keys of those files of [Follower.WithdrawnFiles] that an admin has
+// withdrawn. Callers permit something on this ground. So it leaves out the withdrawals of former admins,
+// those by stolen keys, and those that a restore has lost.
+func (f *Follower) WithdrawnByAdmins() map[attest.Key]bool {
+	x := &f.index
+	counts := func(w withdrawal) bool {
+		if w.admin.IsZero() || !w.forbidsFiles() {
+			return false
+		}
+		_, stolen := f.InForce().StolenAt(w.admin, w.Index)
+		return !stolen
+	}
+	files := map[attest.Key]bool{}
+	for request, withdrawals := range x.withdrawals {
+		if !slices.ContainsFunc(withdrawals, counts) {
+			continue
+		}
+		for _, file := range x.filesOfRequest(request) {
+			files[attest.KeyOf(file)] = true
+		}
+	}
+	for file, withdrawals := range x.fileWithdrawals {
+		if slices.ContainsFunc(withdrawals, counts) {
+			files[attest.KeyOf(file)] = true
+		}
+	}
+	return files
+}
+
+// adminOf returns the key with which an admin of the policy in force has signed a withdrawal. It is
+// zero for any other author. Facts of older programs have no signature, so there the name decides.
+func adminOf(record *RecordFact, inForce *policy.Version) attest.VerifierKey {
+	if record.Role != attest.RoleAdmin {
+		return attest.VerifierKey{}
+	}
+	key, err := inForce.AuthorKey(attest.RoleAdmin, record.By)
+	if err == nil && record.Withdrawal != nil {
+		_, err = attest.OpenWithdrawal(record.Withdrawal, inForce.AuthorKey)
+	}
+	if err != nil {
+		return attest.VerifierKey{}
+	}
+	return key
+}
+
 // filesOfRequest returns the files that were decided in all attempts at a request that is in the log.
 func (x *index) filesOfRequest(request attest.Digest) (files []attest.Digest) {
 	i := x.attempts[request]
@@ -87,8 +133,8 @@ func (x *index) isHeldElsewhere(file attest.Digest) bool {
 }
 
 // learnFileWithdrawal notes a withdrawal that names a file.
-func (x *index) learnFileWithdrawal(at int64, record *RecordFact) {
+func (x *index) learnFileWithdrawal(at int64, record *RecordFact, inForce *policy.Version) {
 	x.fileWithdrawals[record.File] = appendIfNew(x.fileWithdrawals[record.File], withdrawal{
-		Withdrawal: Withdrawal{Index: at, Role: record.Role, By: record.By}, statement: record.Bodies[0],
+		Withdrawal: Withdrawal{Index: at, Role: record.Role, By: record.By}, statement: record.Bodies[0], admin: adminOf(record, inForce),
 	})
 }

@@ -100,6 +100,9 @@ func (a *app) printExceptions(verdicts []installcheck.Verdict) int {
 			a.Warnf("%s is not verified: %v", title, v.Err)
 		case v.Allowed:
 			a.Printf("%s: %s is not verified: you have allowed this file", installcheck.OwnPackage, title)
+		case v.Exempt != nil && v.Exempt.Ended:
+			a.Printf("%s: %s is not rebuilt: the repository keeps it after its exemption by %s ended at %v: %q",
+				installcheck.OwnPackage, title, words.Names(v.Exempt.By), v.Exempt.Until, v.Exempt.Reason)
 		case v.Exempt != nil:
 			a.Printf("%s: %s is not rebuilt: exempted by %s until %v: %q", installcheck.OwnPackage, title, words.Names(v.Exempt.By), v.Exempt.Until, v.Exempt.Reason)
 		}

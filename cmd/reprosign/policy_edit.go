@@ -39,10 +39,10 @@ func (e editFlags) isZero() bool {
 func (e *editFlags) shareSuite() error {
 	e.approvals.Suite, e.derived.Suite = e.git.Suite, e.git.Suite
 	if e.git.Suite != "" && e.git.IsZero() && e.approvals.IsZero() && e.derived.IsZero() {
-		return failure.Usagef("--suite is only for the flags that change tag keys, images, the Debian release, rules for approvals, relations and rpm headers")
+		return failure.Usagef("--suite is only for the flags that change tag keys, images, the Debian release, rules for approvals, indexes and rpm headers")
 	}
-	if e.derived.Index != "" && e.derived.Relations == nil {
-		return failure.Usagef("--index is only for --relations")
+	if e.derived.Index != "" && !e.derived.ChangesIndexes() {
+		return failure.Usagef("--index is only for --relations and --keep-exempted")
 	}
 	return nil
 }
@@ -115,6 +115,9 @@ that this machine has. Published packages are then rebuilt in their recorded env
 
 --relations on makes the signer compare fields such as Depends and Essential in an index with those in the packages. It
 applies to all indexes, unless --suite or --index names some. Packages that were decided before stay covered.
+
+--keep-exempted on lets a listed file stay when its exemption ends, and allows lower versions after an admin has withdrawn
+the listed one. It applies to the same indexes as --relations, and requires policy format 5. New installations have it on.
 
 --rpm-headers on has the headers of a suite's rpm packages signed, so that reprosign attach can put a signature into them.`
 
@@ -205,9 +208,10 @@ func (e *editFlags) define(cmd *cobra.Command) {
 	f.StringVar(&e.rotation.Beside, "beside", "", "file or fingerprint of a certificate in the policy")
 	f.StringArrayVar(&e.rotation.Remove, "remove-certificate", nil, "file or fingerprint of a certificate that is to sign no more"+several)
 	e.git.define(cmd)
-	f.StringVar(&e.git.Suite, "suite", "", "suite whose tag keys, images, Debian release, rules for approvals, relations or rpm headers change (default the only one that can have them; for relations all)")
-	f.StringVar(&e.derived.Index, "index", "", "index that --relations applies to (default all)")
+	f.StringVar(&e.git.Suite, "suite", "", "suite whose tag keys, images, Debian release, rules for approvals, indexes or rpm headers change (default the only one that can have them; for indexes all)")
+	f.StringVar(&e.derived.Index, "index", "", "index that --relations and --keep-exempted apply to (default all)")
 	f.Func("relations", "`on|off`: compare the entries of indexes with the relations in their packages", onOrOff(&e.derived.Relations))
+	f.Func("keep-exempted", "`on|off`: let listed files stay when their exemptions end", onOrOff(&e.derived.KeepExempted))
 	f.Func("rpm-headers", "`on|off`: sign the headers of rpm packages", onOrOff(&e.derived.RPMHeaders))
 	f.StringArrayVar(&e.git.RemoveTagKeys, "remove-tag-key", nil, "[SOURCE=]FINGERPRINT of a key that is to sign no more tags"+several)
 	f.StringArrayVar(&e.git.RemoveTagRules, "remove-tag-rule", nil, "source or pattern whose tag keys are all removed"+several)

@@ -76,7 +76,8 @@ func (w *Writer) ChangedFiles(ctx context.Context, suites []string, since int64)
 }
 
 // Notices answers [bus.Conn.Notices]. An exemption that has ended stays while another one of the same
-// file has not, because it may have shortened that one.
+// file has not, because it may have shortened that one. The newest exemption of a file stays for
+// good, because an index with keep_exempted may still list the file.
 func (w *Writer) Notices(ctx context.Context, suites []string, after int64) ([]bus.Notice, error) {
 	rows, err := w.pool.Query(ctx, `
 		SELECT w.leaf, NULL::bytea, w.envelope, named.envelope,
@@ -96,6 +97,9 @@ func (w *Writer) Notices(ctx context.Context, suites []string, after int64) ([]b
 		       SELECT approval, leaf FROM lifted_withdrawals
 		       UNION ALL
 		       SELECT l.approval, l.leaf FROM lifted_lost_items l JOIN lost_items i USING (id) WHERE i.statement IS NOT NULL
+		       UNION ALL
+		       (SELECT DISTINCT ON (e.sha256) e.approval, e.leaf FROM index_exemptions e JOIN exemption_times t USING (approval)
+		         ORDER BY e.sha256, t.signed_at DESC, e.ends_at)
 		       UNION ALL
 		       SELECT approval, leaf FROM index_exemptions WHERE sha256 IN (SELECT sha256 FROM index_exemptions WHERE ends_at > now()))
 		 ORDER BY 1 LIMIT $3`, suites, after, noticesAtOnce)

@@ -60,7 +60,8 @@ class IndexEvidence(Decided):
         need("previous" in d or c["kept"] == 0, "packages are kept from an index before, but it is the first one")
         uncompared = c.get("uncompared", 0)
         need("relations" in rules or not uncompared, "packages are counted as uncompared, but the policy compares no relations")
-        allowed = {"report": c["packages"], "new": c["covered"] + c["exempt"] + c["kept"], "all": c["covered"] + c["exempt"]}[d["rule"]]
+        outlasting = c["kept"] if "keepExempted" in rules else 0
+        allowed = {"report": c["packages"], "new": c["covered"] + c["exempt"] + c["kept"], "all": c["covered"] + c["exempt"] + outlasting}[d["rule"]]
         need(allowed == c["packages"], f"{c['packages'] - allowed} packages may not be listed by rule {d['rule']}")
         compared = f"; relations of {c['covered'] - uncompared} compared" if "relations" in rules else ""
         self.step("rule", "{covered} of {packages} reproduced, {exempt} exempt, {kept} kept".format(**c) + compared)
@@ -114,6 +115,7 @@ class IndexEvidence(Decided):
         need(all(now.get(member) == then.get(member) for member in ("architecture", "format", "publishedAs"))
              and all(set(then.get(member, [])) <= set(now.get(member, [])) for member in ("also", "unchecked"))
              and ("relations" in then or "relations" not in now)
+             and ("keepExempted" in now or "keepExempted" not in then)
              and RULES.index(now["rule"]) <= RULES.index(then["rule"]), "the index has other rules")
         self.dates(now)
         need({c["fingerprint"] for c in self.signers} <= {c["fingerprint"] for c in certificates}, "an OpenPGP certificate no longer signs the index")

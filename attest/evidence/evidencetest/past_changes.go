@@ -174,6 +174,11 @@ func indexChanges() []change {
 			name: "relations switched off", world: Options{Change: func(p *policy.Policy) { p.Suites[0].Indexes[0].Relations = true }},
 			step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Indexes[0].Relations = false }),
 		},
+		{name: "keep_exempted switched on", step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Indexes[0].KeepExempted = true })},
+		{
+			name: "keep_exempted switched off", world: Options{Change: func(p *policy.Policy) { p.Suites[0].Indexes[0].KeepExempted = true }},
+			step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Indexes[0].KeepExempted = false }), proof: "other rules",
+		},
 		{name: "a shorter validity", step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Indexes[0].Validity = day }), proof: "the policy allows"},
 		{name: "the publisher stolen before", step: steal(publisherKey, decidedAt), stolen: "its publisher"},
 	}

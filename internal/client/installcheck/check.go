@@ -154,7 +154,7 @@ func (s *survey) judge(ctx context.Context, packages []*Package) []Verdict {
 
 // isSettled reports whether judging a claim again would change nothing.
 func (x *source) isSettled(c *claim) bool {
-	return failure.StatusOf(c.Err) != failure.Unavailable || x.owner.needsServer(c.Package.SHA256)
+	return failure.StatusOf(c.Err) != failure.Unavailable || x.needsServer(c.Package.SHA256)
 }
 
 // allowing returns a repository for which the user has allowed a package, or nil.

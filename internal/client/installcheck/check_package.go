@@ -91,7 +91,7 @@ func (x *source) judgeByEvidence(ctx context.Context, claims []*claim) {
 func (x *source) catchUp(ctx context.Context, files []attest.Digest) error {
 	r := x.owner
 	within := ctx
-	if !slices.ContainsFunc(files, r.needsServer) {
+	if !slices.ContainsFunc(files, x.needsServer) {
 		var cancel context.CancelFunc
 		within, cancel = context.WithTimeoutCause(ctx, offlinePatience, errNoAnswer)
 		defer cancel()
@@ -107,15 +107,19 @@ func (x *source) catchUp(ctx context.Context, files []attest.Digest) error {
 }
 
 // needsServer reports whether a file can only pass with something that the machine has not stored.
-func (r *repository) needsServer(file attest.Digest) bool {
-	if osfile.Exists(r.evidencePath(file)) {
+func (x *source) needsServer(file attest.Digest) bool {
+	if osfile.Exists(x.owner.evidencePath(file)) {
 		return false
 	}
-	_, err := r.exemption(file)
+	_, err := x.exemption(file)
 	return err != nil
 }
 
-func (r *repository) exemption(file attest.Digest) (repoevidence.Exemption, error) {
+func (x *source) exemption(file attest.Digest) (repoevidence.Exemption, error) {
+	r := x.owner
+	if x.rules.KeepExempted {
+		return r.seen.Notices.KeptExemption(file, r.chain.Newest().Admins, attest.At(r.machine.Now()))
+	}
 	return r.seen.Notices.Exemption(file, r.chain.Newest().Admins, attest.At(r.machine.Now()))
 }
 
@@ -221,7 +225,7 @@ func (x *source) judgeUnverified(c *claim, unverified error) (*repoevidence.Exem
 	if err := r.checkNotWithdrawn(file, ""); err != nil {
 		return nil, err
 	}
-	e, err := r.exemption(file)
+	e, err := x.exemption(file)
 	if errors.Is(err, repoevidence.ErrNotExempt) {
 		return nil, x.adviseOnPackage(file, unverified)
 	}

@@ -87,6 +87,23 @@ func TestAnExemptPackageKeepsItsNameAndCanBeWithdrawn(t *testing.T) {
 	f.wantRefused(`withdrawn by admin ` + w.By + `: "back door"`)
 }
 
+func TestAFileOutlastsItsExemptionIfTheIndexKeepsSuchFiles(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, func(p *policy.Policy) { p.Suites[0].Indexes[0].KeepExempted = true })
+	file := f.pending.SHA256
+	delete(f.served, repoevidence.EvidencePath(suite, file))
+	f.serveNotices(repoevidence.Notices{Approvals: []*attest.Envelope{evidencetest.Exempt(t, f.Admins, evidencetest.Issued, evidencetest.Opened+1, file)}})
+	testkit.Check(t, f.enable(f.Envelope))
+	f.machine.Now = (evidencetest.Opened + 1).Time
+	v := f.verdict()
+	testkit.Check(t, v.Err)
+	if v.Exempt == nil || !v.Exempt.Ended {
+		t.Errorf("verdict %+v, want an exemption that has ended", v)
+	}
+	f.relabel(func(e *repoindex.Entry) { e.Name = "bash" })
+	f.wantRefused("to the package hello-0000")
+}
+
 // newSecondSuite returns a fixture in which the index of the suite "next" lists the package.
 func newSecondSuite(t *testing.T, also ...string) *fixture {
 	t.Helper()

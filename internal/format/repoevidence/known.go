@@ -151,11 +151,23 @@ type Exemption struct {
 	attest.Approval
 
 	By []attest.VerifierKey
+	// Ended says that the file is only kept, see [Known.KeptExemption].
+	Ended bool
 }
 
 // Exemption returns the newest exemption of a file, if it lasts now and enough of the admins signed
 // it. Otherwise the error says why not, or is [ErrNotExempt].
 func (k *Known) Exemption(file attest.Digest, admins policy.Admins, now attest.Time) (Exemption, error) {
+	e, err := k.KeptExemption(file, admins, now)
+	if e.Ended {
+		return Exemption{}, fmt.Errorf("its exemption ended at %v", e.Until)
+	}
+	return e, err
+}
+
+// KeptExemption is [Known.Exemption] for an index with keep_exempted, where an exemption also counts
+// after its end. The admins have signed for exactly these bytes, so no thief can choose them.
+func (k *Known) KeptExemption(file attest.Digest, admins policy.Admins, now attest.Time) (Exemption, error) {
 	var newest attest.Approval
 	var signed *attest.Envelope
 	for _, e := range k.Exemptions {
@@ -168,11 +180,8 @@ func (k *Known) Exemption(file attest.Digest, admins policy.Admins, now attest.T
 	if signed == nil {
 		return Exemption{}, ErrNotExempt
 	}
-	if now >= newest.Until {
-		return Exemption{}, fmt.Errorf("its exemption ended at %v", newest.Until)
-	}
 	if _, err := attest.OpenApproval(signed, admins.Keys, admins.Threshold); err != nil {
 		return Exemption{}, fmt.Errorf("the admins have changed since its exemption: %w", err)
 	}
-	return Exemption{newest, signed.SignedBy(admins.Keys)}, nil
+	return Exemption{Approval: newest, By: signed.SignedBy(admins.Keys), Ended: now >= newest.Until}, nil
 }

@@ -8,29 +8,33 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// Derived switches on or off what rebuilders vote on besides the files. Nil changes nothing.
+// Derived switches on or off what rebuilders vote on besides the files, and what indexes keep. Nil changes nothing.
 type Derived struct {
-	Relations  *bool // of each index that Suite and Index match; an empty name matches all
-	RPMHeaders *bool // of Suite, which may be empty if the policy has only one
-	Suite      string
-	Index      string
+	Relations    *bool // of each index that Suite and Index match; an empty name matches all
+	KeepExempted *bool // of the same indexes
+	RPMHeaders   *bool // of Suite, which may be empty if the policy has only one
+	Suite        string
+	Index        string
 }
 
 // IsZero reports whether nothing is to be changed.
-func (d Derived) IsZero() bool { return d.Relations == nil && d.RPMHeaders == nil }
+func (d Derived) IsZero() bool { return !d.ChangesIndexes() && d.RPMHeaders == nil }
+
+// ChangesIndexes reports whether a member of indexes is to be changed.
+func (d Derived) ChangesIndexes() bool { return d.Relations != nil || d.KeepExempted != nil }
 
 // Apply is a [Change].
-func (d Derived) Apply(p *policy.Policy) error { return All(d.setRelations, d.setRPMHeaders)(p) }
+func (d Derived) Apply(p *policy.Policy) error { return All(d.changeIndexes, d.setRPMHeaders)(p) }
 
-func (d Derived) setRelations(p *policy.Policy) error {
-	if d.Relations == nil {
+func (d Derived) changeIndexes(p *policy.Policy) error {
+	if !d.ChangesIndexes() {
 		return nil
 	}
 	found := false
 	for _, s := range p.Suites {
 		for i := range s.Indexes {
 			if x := &s.Indexes[i]; cmp.Or(d.Suite, s.Name) == s.Name && cmp.Or(d.Index, x.Name) == x.Name {
-				x.Relations = *d.Relations
+				d.changeIndex(x)
 				found = true
 			}
 		}
@@ -40,6 +44,15 @@ func (d Derived) setRelations(p *policy.Policy) error {
 	}
 	_, _, err := findIndex(p, d.Suite, d.Index) // for its advice
 	return err
+}
+
+func (d Derived) changeIndex(x *policy.Index) {
+	if d.Relations != nil {
+		x.Relations = *d.Relations
+	}
+	if d.KeepExempted != nil {
+		x.KeepExempted = *d.KeepExempted
+	}
 }
 
 func (d Derived) setRPMHeaders(p *policy.Policy) error {

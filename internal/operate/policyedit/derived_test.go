@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 )
@@ -35,5 +37,17 @@ func TestRelationsAndRPMHeadersAreSwitchedOnlyWhereTheFlagsSay(t *testing.T) {
 		case c.refusal == "" && (err != nil || got != c.want):
 			t.Errorf("%+v: got %v, %v", c.change, got, err)
 		}
+	}
+}
+
+func TestKeepExemptedIsSwitchedWithoutRelations(t *testing.T) {
+	t.Parallel()
+	p := &policy.Policy{Suites: []policy.Suite{{Name: "a", Indexes: []policy.Index{{Name: "x", Relations: true}, {Name: "y"}}}}}
+	if err := (policyedit.Derived{KeepExempted: new(true), Index: "x"}).Apply(p); err != nil {
+		t.Fatal(err)
+	}
+	want := []policy.Index{{Name: "x", Relations: true, KeepExempted: true}, {Name: "y"}}
+	if diff := cmp.Diff(want, p.Suites[0].Indexes); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
 	}
 }

@@ -105,6 +105,8 @@ func (i Installer) AddIndex(ctx context.Context, a Addition, suite string, x pol
 		x.Publishers = a.Publishers
 		x.Rule = cmp.Or(x.Rule, firstRule)
 		x.Relations = true
+		// An addition must not halt the programs of an installation that cannot read format 5 yet.
+		x.KeepExempted = current.Format() >= keepExemptedFormat
 	} else {
 		if !matches(*existing, x) {
 			return Added{}, failure.Advise(failure.Usagef("policy %d has %s already, with other settings than the flags", current.Serial, it.what),
@@ -126,6 +128,9 @@ func (i Installer) AddIndex(ctx context.Context, a Addition, suite string, x pol
 	added.Repository.SharesKey = a.Shared && policyedit.Uses(&current.Policy, c.Fingerprint()) > 0
 	return added, err
 }
+
+// keepExemptedFormat is the policy format that [policy.Index].KeepExempted requires.
+const keepExemptedFormat = 5
 
 // chooseSuite returns the suite with a name, which may be empty if the policy has only one.
 func chooseSuite(current *policy.Version, name string) (*policy.Suite, error) {

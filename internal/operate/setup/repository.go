@@ -45,7 +45,7 @@ func (a Answers) format() (*indexformat.Format, error) {
 func (a Answers) Index() policy.Index {
 	x := policy.Index{
 		Name: a.Repository, Format: policy.IndexFormat(a.Repository), Rule: cmp.Or(attest.IndexRule(a.Rule), firstRule),
-		PublishedAs: a.PublishedAs, Publishers: []string{publisherName}, Relations: true,
+		PublishedAs: a.PublishedAs, Publishers: []string{publisherName}, Relations: true, KeepExempted: true,
 	}
 	// An index that does not state its own name would otherwise be published under the format's.
 	if format, err := a.format(); err == nil && format.Unnamed {

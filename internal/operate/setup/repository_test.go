@@ -45,6 +45,9 @@ func TestTheFirstPolicyAndTheSignerHaveTheKeysOfTheRepository(t *testing.T) {
 		if err != nil || index.Rule != firstRule || !index.Relations || slices.Contains(suite.Backends, "archlinux") != (c.repository == "pacman") {
 			t.Fatalf("%s: index %+v of %+v, %v", name, index, suite, err)
 		}
+		if !index.KeepExempted {
+			t.Errorf("%s: the index of a new installation lacks keep_exempted", name)
+		}
 		signer, err := ReadSigner(in.Public(SignerFile))
 		if err != nil || len(signer.Certificates) != len(keys) {
 			t.Fatalf("%s: the signer has %+v, %v", name, signer, err)

@@ -3,6 +3,7 @@ package evidencedir
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -18,6 +19,7 @@ func (u *update) writeNotices(ctx context.Context) error {
 	if err := u.keepServedNotices(ctx, path); err != nil {
 		return err
 	}
+	u.makeRoom(path)
 	data, omitted, err := encodeNewest(u.notices)
 	if err != nil {
 		return err
@@ -48,6 +50,22 @@ func (u *update) downloadNotices(ctx context.Context) error {
 	}
 }
 
+// makeRoom leaves out old exemptions if clients would not read all notices, because withdrawals matter
+// more. An approval of that age has ended, and so has every approval that it has shortened.
+func (u *update) makeRoom(path string) {
+	if _, err := u.notices.Encode(); err == nil {
+		return
+	}
+	all := len(u.notices.Approvals)
+	u.notices.Approvals = slices.DeleteFunc(u.notices.Approvals, func(e *attest.Envelope) bool {
+		a, err := attest.ParseApproval(e.Payload)
+		return err == nil && a.Kind == attest.ApprovalListing && a.At.Add(attest.MaxExemption) < attest.At(u.began)
+	})
+	if omitted := all - len(u.notices.Approvals); omitted > 0 {
+		u.warnf("%s has no room for %d old exemptions, so new clients refuse their files; exempt again those that are still listed", path, omitted)
+	}
+}
+
 // encodeNewest omits the oldest withdrawals if clients would not read all: a full file must not keep
 // the next one from them.
 func encodeNewest(n repoevidence.Notices) (data []byte, omitted int, err error) {
@@ -61,9 +79,9 @@ func encodeNewest(n repoevidence.Notices) (data []byte, omitted int, err error) 
 	}
 }
 
-// exemptions has an entry for each listed file that depends on an exemption. It is nil if clients count
+// exemptions has an entry for each file of an index that depends on an exemption. It is nil if clients count
 // the exemption, and otherwise says why only the signer does.
-func (u *update) exemptions() map[attest.Digest]error {
+func (u *update) exemptions(index string) map[attest.Digest]error {
 	var known repoevidence.Known
 	var files []attest.Digest
 	for _, e := range u.notices.Approvals {
@@ -75,11 +93,25 @@ func (u *update) exemptions() map[attest.Digest]error {
 		files = append(files, a.Digests...)
 	}
 	now := attest.At(time.Now())
+	find := known.Exemption
+	if u.keepsExempted(index) {
+		find = known.KeptExemption
+	}
 	all := map[attest.Digest]error{}
 	for _, file := range inOrder(files) {
-		if u.inventory.needs(file) && !u.acceptable(file) {
-			_, all[file] = known.Exemption(file, u.chain.Newest().Admins, now)
+		if u.inventory.Indexes[index].needs(file) && !u.acceptable(file) {
+			_, all[file] = find(file, u.chain.Newest().Admins, now)
 		}
 	}
 	return all
+}
+
+// keepsExempted reports whether an index has keep_exempted in the newest policy.
+func (u *update) keepsExempted(index string) bool {
+	suite, err := u.chain.Newest().Suite(u.dir.suite)
+	if err != nil {
+		return false
+	}
+	rules, err := suite.Index(index)
+	return err == nil && rules.KeepExempted
 }

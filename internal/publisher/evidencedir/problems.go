@@ -41,12 +41,12 @@ func (u *update) giveUp(ctx context.Context, files []attest.Digest, why error) e
 
 // warnOfRefusals tells what clients will refuse in each index of the suite. entries may be nil.
 func (u *update) warnOfRefusals(entries Entries) {
-	exemptions := u.exemptions()
 	for _, index := range slices.Sorted(maps.Keys(u.inventory.Indexes)) {
 		l := u.inventory.Indexes[index]
 		if why := u.problems[l.Index]; why != nil {
 			u.warnf("machines with reprosign-verify refuse index %s: %v; publish it again", index, why)
 		}
+		exemptions := u.exemptions(index)
 		byAdvice := map[string]refusals{}
 		for file, why := range u.refusedIn(l, exemptions) {
 			advice := adviceOn(u.dir.suite, why, exemptions[file])

@@ -23,6 +23,9 @@ func CheckCounts(d attest.IndexDecision, rules *policy.Index) error {
 	switch d.Rule {
 	case attest.IndexAll:
 		allowed = c.Covered + c.Exempt
+		if rules.KeepExempted {
+			allowed += c.Kept
+		}
 	case attest.IndexNew:
 		allowed = c.Covered + c.Exempt + c.Kept
 	case attest.IndexReport:
