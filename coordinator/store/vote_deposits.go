@@ -15,6 +15,8 @@ const (
 	// long they stay, as intervals. A deposit goes only when no other can take its place.
 	depositsEnd  = `interval '1 day'`
 	depositsStay = `interval '2 days'`
+
+	removeOldDeposits = `DELETE FROM deposits WHERE deadline < now() - ` + depositsStay
 )
 
 // Deposit stores a sealed statement, unless it is empty or the rebuilder has a deposit or a
@@ -36,6 +38,9 @@ func (w *Writer) Deposit(ctx context.Context, rebuilder string, d bus.Deposit) (
 			// This waits for a deposit that is being stored at the same time. The next statement sees it.
 			if _, err := tx.Exec(ctx, `INSERT INTO deposits (release, rebuilder, deadline, sealed) VALUES ($1::bytea, $2, $3, $4) ON CONFLICT DO NOTHING`,
 				d.Release[:], rebuilder, deadline, d.Sealed); err != nil {
+				return err
+			}
+			if _, err := tx.Exec(ctx, removeOldDeposits); err != nil {
 				return err
 			}
 		}
@@ -73,7 +78,7 @@ func (w *Writer) NoteSchedule(ctx context.Context, rebuilder string, next time.D
 		exec(b, `
 			INSERT INTO agents (rebuilder, agent, releases, next_at) VALUES ($1, $2, '{}', now() + $3::interval)
 			ON CONFLICT (rebuilder, agent) DO UPDATE SET seen_at = now(), next_at = EXCLUDED.next_at`, rebuilder, bus.ScheduledAgent, next)
-		exec(b, `DELETE FROM deposits WHERE deadline < now() - `+depositsStay)
+		exec(b, removeOldDeposits)
 		return send(ctx, tx, b)
 	})
 }
