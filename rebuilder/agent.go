@@ -8,7 +8,8 @@
 //  1. The task is verified against the agent's own policy, and stored in the [Spool].
 //  2. The source is built in a sandbox. When every process of the build has ended, the
 //     outputs are hashed.
-//  3. The statement is signed, stored in the spool, and then published.
+//  3. The result is stored in the spool. Its statement is signed, deposited at the coordinator,
+//     stored in the spool, and then published.
 //  4. The coordinator answers with a signed receipt or rejection. Until then the agent asks
 //     for it, and sends the statement again if the coordinator does not have it.
 //
@@ -17,11 +18,15 @@
 // cause and returns the task to the bus. The release is built again later, by this or
 // another agent of the rebuilder, until shortly before its deadline.
 //
-// A release that was withdrawn or has expired is not built. Its build is cut off within seconds,
-// and no failure is reported for it.
+// A release that was withdrawn or has expired is not built, and no failure is reported for it. If
+// its request gets another attempt that asks for the same build, a running build goes on, and a
+// stored result is signed again for that attempt. Otherwise the build is cut off within seconds.
+//
+// A release that is decided already is built when no other task waits.
 //
 // An agent never publishes votes for two artifact sets of one release: a vote is stored
-// before it is published, is never replaced, and its release is never built again.
+// before it is published, is never replaced, and its release is never built again. Of several
+// agents with one key, all publish the statement that was deposited first.
 //
 // The agent also reads the evidence log. If a decision omits a statement that a receipt
 // confirmed as counted, it publishes a complaint, and repeats it until the log shows it.
@@ -122,10 +127,11 @@ const DefaultExplainPause = 10 * time.Minute
 
 // Pauses between the agent's own rounds.
 const (
-	cleanPause  = time.Hour
-	firstPause  = time.Second
-	longPause   = 30 * time.Second
-	extendPause = bus.AckWait / 6
+	cleanPause   = time.Hour
+	firstPause   = time.Second
+	claimedPause = 5 * time.Second
+	longPause    = 30 * time.Second
+	extendPause  = bus.AckWait / 6
 )
 
 // Agent is one process of a rebuilder.
@@ -139,9 +145,11 @@ type Agent struct {
 	statusPause time.Duration // shorter in tests
 
 	mu   sync.Mutex
-	busy map[attest.Digest]bool // releases in work in this process
+	busy map[attest.Digest]*claimed // by request
 
 	changed chan struct{} // busy has
+
+	late lateTasks
 
 	halted halt
 
@@ -177,7 +185,7 @@ func New(c Config) (*Agent, error) {
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	a := &Agent{
 		Config: c, backends: map[string]backend.Backend{}, metrics: newMetrics(), resubscribe: retry.Pauses{First: firstPause, Longest: longPause},
-		busy: map[attest.Digest]bool{}, changed: make(chan struct{}, 1), wronged: make(chan struct{}, 1), disclosed: make(chan struct{}, 1),
+		busy: map[attest.Digest]*claimed{}, changed: make(chan struct{}, 1), wronged: make(chan struct{}, 1), disclosed: make(chan struct{}, 1),
 		halted: halt{now: make(chan struct{})}, statusPause: statusPause,
 	}
 	if recalled != nil {
@@ -208,6 +216,9 @@ func (a *Agent) serve(ctx context.Context) error {
 	if err := a.settleInterrupted(ctx); err != nil {
 		return err
 	}
+	if err := a.recallLate(); err != nil {
+		return err
+	}
 	if err := a.disputeAll(); err != nil {
 		return err
 	}
@@ -218,13 +229,10 @@ func (a *Agent) serve(ctx context.Context) error {
 	group.Go(func() error {
 		return a.repeating(ctx, "receipts", func() error { return a.Bus.Receipts(ctx, a.Name, a.receive) })
 	})
-	group.Go(func() error {
-		return a.repeating(ctx, "tasks", func() error {
-			return a.Bus.Tasks(ctx, a.Name, a.Slots, func(ctx context.Context, m bus.TaskMessage) { a.handle(ctx, builds, m) })
-		})
-	})
+	group.Go(func() error { return a.takeTasks(ctx, builds) })
 	group.Go(func() error { return a.untilHalted(ctx, stop) })
 	group.Go(func() error { return a.chase(ctx) })
+	group.Go(func() error { return a.carryResults(ctx) })
 	group.Go(func() error {
 		return a.repeating(ctx, "log", func() error { return a.watch(ctx) })
 	})

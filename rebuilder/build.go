@@ -29,8 +29,16 @@ func cutOff(o attest.Opening) time.Time {
 // errTooLate is why a build was cut off that would not end in time.
 var errTooLate = &backend.Failure{Outcome: attest.TimedOut, Err: errors.New("the release's deadline is near")}
 
-// run does what a build needs around it. Nothing may hold the slot longer than
-// the release lasts, a slow mirror least of all.
+// lateness returns why a build is cut off at the deadline. A build that has had less than half of
+// an attempt's time was begun too late, which says nothing about the source.
+func lateness(o attest.Opening, ran time.Duration) error {
+	if ran < o.Deadline.Time().Sub(o.Opened.Time())/2 {
+		return errNoTime
+	}
+	return errTooLate
+}
+
+// run does what a build needs around it.
 func (a *Agent) run(ctx context.Context, j *job) backend.Report {
 	// First of all: a fault is recorded in the directory that this creates.
 	if err := a.Spool.Start(j.id, j.task); err != nil {
@@ -41,8 +49,6 @@ func (a *Agent) run(ctx context.Context, j *job) backend.Report {
 	if !ok {
 		return a.fault(backend.Fault(attest.CauseConfiguration, "configure the back-end "+name, fmt.Errorf("back-end %q is not configured on this rebuilder", name)))
 	}
-	ctx, cancel := context.WithDeadlineCause(ctx, cutOff(j.opening), errTooLate)
-	defer cancel()
 	slot, err := a.Sandbox.Acquire(ctx)
 	if err != nil {
 		return a.fault(fmt.Errorf("preparing a sandbox: %w", err))
@@ -61,7 +67,7 @@ func (a *Agent) run(ctx context.Context, j *job) backend.Report {
 	work := backend.JobOf(j.request)
 	work.Opened = j.opening.Opened.Time()
 	work.Archives, work.KeepPackages = j.archives, j.suite.PackagesKept()
-	work.TagKeys, work.CheckFileName = j.suite.TagKeys(work.Source), j.suite.CheckFileName
+	work.TagKeys, work.CheckFileName = j.suite.TagKeys(work.Source), j.checkFileName
 	report := backend.Run(ctx, b, work, slot, backend.Options{
 		Log: kept, LogLimit: math.MaxInt64, Keep: a.Spool.Outputs(j.id), KeepEvidence: a.Spool.Evidence(j.id), Timeout: a.Timeout, Roots: a.Roots,
 	})
@@ -82,33 +88,29 @@ func (a *Agent) fault(err error) backend.Report {
 	return backend.Report{Isolation: a.Sandbox.Level(), Started: now, Finished: now}.Explain(err)
 }
 
-// sign makes the statement about what a build gave. An agent that has halted
-// makes none.
+// sign makes the statement about what a build gave.
 func (a *Agent) sign(j *job, report backend.Report) (bus.EncodedVote, error) {
+	res, err := a.resultOf(j, report)
+	if err != nil {
+		return bus.EncodedVote{}, err
+	}
+	return a.signResult(j, res)
+}
+
+// signResult makes the statement of a result for a job's release. Its times are those of the build,
+// also if that was before the opening. An agent that has halted makes no statement.
+func (a *Agent) signResult(j *job, res result) (bus.EncodedVote, error) {
 	if err := a.Ready(context.Background()); err != nil {
 		return bus.EncodedVote{}, err
 	}
-	r := attest.Rebuild{
-		Release: j.id, Rebuilder: a.Name, Outcome: report.Outcome, Isolation: report.Isolation,
-		Environment: report.Environment, Log: report.Log, Started: attest.At(report.Started),
-		// A clock that was set back meanwhile must not cost the vote.
-		Finished: max(attest.At(report.Started), attest.At(report.Finished)),
-	}
-	v := bus.Vote{}
-	var err error
-	if r.Inputs, err = report.Inputs.Digest(); err != nil {
+	r, err := attest.ParseRebuild(res.Statement)
+	if err != nil {
 		return bus.EncodedVote{}, err
 	}
-	if report.Outcome == attest.Built {
-		v.Artifacts, v.States = report.Artifacts, report.States
-		if r.Set, err = report.Artifacts.SetDigest(); err != nil {
-			return bus.EncodedVote{}, err
-		}
-	} else {
-		r.Source = j.source
-	}
-	if v.Envelope, err = r.Seal(a.Key); err != nil {
+	r.Release = j.id
+	envelope, err := r.Seal(a.Key)
+	if err != nil {
 		return bus.EncodedVote{}, err
 	}
-	return bus.EncodeVote(v)
+	return bus.EncodeVote(bus.Vote{Envelope: envelope, Artifacts: res.Artifacts, States: res.States})
 }

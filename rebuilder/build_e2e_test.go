@@ -116,3 +116,19 @@ func TestE2EEveryEndOfABuildIsRecordedAndSignedBesideOthers(t *testing.T) {
 		t.Errorf("%d processes of builds survive", left)
 	}
 }
+
+func TestE2EABuildThatHasBarelyBegunAtTheDeadlineIsNotReported(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t, nil)
+	p := h.party(t)
+	late := h.order(t, func(o *order) { o.opening.Opened, o.opening.Deadline = o.opening.Opened-100, o.opening.Opened+8 })
+	p.quick.during = func(ctx context.Context, job backend.Job, _ *backend.Site) error {
+		if job.Version == late.request.Version {
+			<-ctx.Done()
+		}
+		return ctx.Err()
+	}
+	h.send(t, late)
+	p.start(t)
+	h.wantNothingAbout(t, late)
+}

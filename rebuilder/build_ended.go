@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -20,8 +21,12 @@ const (
 	statusTimeout = 3 * time.Second
 )
 
-// errEnded is why a build is cut off whose release was withdrawn or has expired.
-var errEnded = errors.New("the release was withdrawn or has expired")
+// Why a task gets no statement.
+var (
+	errEnded    = errors.New("the release was withdrawn or has expired")
+	errNoTime   = errors.New("the release's deadline came before the build had had its time")
+	errOutlived = errors.New("the release has expired, and the result is kept for its next attempt")
+)
 
 // statusBus is a [Bus] that tells the states of releases.
 type statusBus interface {
@@ -30,34 +35,141 @@ type statusBus interface {
 
 var _ statusBus = (*bus.Conn)(nil)
 
-// ended reports whether a release was withdrawn or has expired. No statement counts then, and no
-// release leaves these states. Without an answer it returns false, so that no vote is lost.
+// ask asks for the status of a release. The reply has that status unless there is an error.
 //
 // The answer is not signed. A coordinator that lies gains nothing: it could also withhold the task.
-func (a *Agent) ended(ctx context.Context, release attest.Digest) bool {
+func (a *Agent) ask(ctx context.Context, q bus.StatusRequest) (bus.StatusReply, error) {
 	conn, ok := a.Bus.(statusBus)
 	if !ok {
-		return false
+		return bus.StatusReply{}, errors.New("the bus does not tell the states of releases")
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	reply, err := conn.Status(ctx, bus.StatusRequest{Release: release})
+	reply, err := conn.Status(ctx, q)
 	if err != nil {
-		a.Log.DebugContext(ctx, "asking for the state of a release failed", slog.Any("release", release), slog.Any("reason", err))
-		return false
+		return bus.StatusReply{}, err
 	}
-	r := reply.Release
-	return r != nil && r.Release == release && (r.State == "withdrawn" || r.State == "expired")
+	if reply.Release == nil || reply.Release.Release != q.Release {
+		return bus.StatusReply{}, errors.New("the coordinator's answer is not about the release")
+	}
+	return reply, nil
 }
 
-// buildUnlessEnded builds a release, and cuts the build off if the release ends meanwhile. It
-// returns false if there is nothing to say: the release has ended, and the build gave no vote.
-func (a *Agent) buildUnlessEnded(ctx context.Context, j *job) (_ backend.Report, wanted bool) {
+// status returns the status of a release, or nil if there is no answer.
+func (a *Agent) status(ctx context.Context, release attest.Digest) *bus.ReleaseStatus {
+	reply, err := a.ask(ctx, bus.StatusRequest{Release: release})
+	if err != nil {
+		a.Log.DebugContext(ctx, "asking for the state of a release failed", slog.Any("release", release), slog.Any("reason", err))
+	}
+	return reply.Release
+}
+
+// hasEnded reports whether a release was withdrawn or has expired. No statement counts then, and no
+// release leaves these states. Without a status it returns false, so that no vote is lost.
+func hasEnded(s *bus.ReleaseStatus) bool {
+	return s != nil && (s.State == "withdrawn" || s.State == "expired")
+}
+
+// isDecided reports whether a release has its outcome, so that a vote can only confirm it or dissent late.
+func isDecided(s *bus.ReleaseStatus) bool {
+	return s != nil && slices.Contains([]string{"agreed", "logged", "signed", "stolen", "conflict"}, s.State)
+}
+
+func (a *Agent) ended(ctx context.Context, release attest.Digest) bool {
+	return hasEnded(a.status(ctx, release))
+}
+
+// nextAttempt returns the verified newest attempt at the request of a release that has ended. It
+// returns nil while that attempt is not known, and an error if there will be none for this agent.
+func (a *Agent) nextAttempt(ctx context.Context, s *bus.ReleaseStatus) (*job, error) {
+	var task *bus.Task
+	if !s.Newest.IsZero() && s.Newest != s.Release {
+		// Without an answer, as from older coordinators, the task on the bus finds the result.
+		reply, _ := a.ask(ctx, bus.StatusRequest{Release: s.Newest, Task: true})
+		s, task = reply.Release, reply.Task
+	}
+	if hasEnded(s) && (s.Final || s.State == "withdrawn") {
+		return nil, errEnded
+	}
+	if hasEnded(s) || task == nil {
+		return nil, nil
+	}
+	next, err := a.verify(ctx, *task)
+	if _, later := errors.AsType[*retryLaterError](err); later {
+		return nil, nil
+	}
+	// The coordinator is about to expire such an attempt too.
+	stale := s.PolicySerial < a.Trust.Newest().Serial || !time.Now().Before(s.Deadline.Time())
+	if err != nil && stale && !s.Final {
+		return nil, nil
+	}
+	return next, err
+}
+
+// course is the way of one build through the attempts at its request.
+type course struct {
+	*Agent
+
+	built   *job        // for which the build began
+	current *job        // the newest attempt that is known
+	expired bool        // built has
+	limit   *time.Timer // cuts the build off
+}
+
+// lastMoment returns when a build for a job is cut off. The build may go on in further attempts.
+func (a *Agent) lastMoment(j *job) time.Time {
+	if _, follows := a.Bus.(statusBus); !follows {
+		return cutOff(j.opening)
+	}
+	further := max(j.suite.Retries+1-j.opening.Attempt, 0)
+	return cutOff(j.opening).Add(time.Duration(further) * j.suite.Deadline.Duration())
+}
+
+// follow asks what has become of the current attempt. It returns an error if the build is of no use any more.
+func (c *course) follow(ctx context.Context) error {
+	status := c.status(ctx, c.current.id)
+	if isDecided(status) && status.Final {
+		c.limit.Reset(time.Until(cutOff(c.current.opening)))
+	}
+	if !hasEnded(status) {
+		return nil
+	}
+	c.expired = true
+	next, err := c.nextAttempt(ctx, status)
+	if err != nil {
+		return err
+	}
+	if next == nil {
+		// The next attempt may wait in the queue, and a change of policy adds one after the last.
+		c.limit.Reset(time.Until(c.lastMoment(c.current).Add(c.current.suite.Deadline.Duration())))
+		return nil
+	}
+	if _, err := c.checkSameBuild(c.built.opening, next); err != nil {
+		return err
+	}
+	c.Log.InfoContext(ctx, "the build continues for the next attempt", slog.Any("release", next.id), slog.Any("earlier", c.current.id))
+	c.current = next
+	c.limit.Reset(time.Until(c.lastMoment(next)))
+	c.workOn(next)
+	return nil
+}
+
+// buildUnlessEnded builds a release, and cuts the build off when no attempt at its request can use
+// it any more. outlived says that the release has ended meanwhile. The error is errEnded or
+// errNoTime if there is nothing to say about the build.
+func (a *Agent) buildUnlessEnded(ctx context.Context, j *job) (_ backend.Report, outlived bool, _ error) {
+	begun := time.Now()
+	if !begun.Before(a.lastMoment(j)) {
+		return backend.Report{}, false, errNoTime
+	}
 	build, cancel := context.WithCancelCause(ctx)
+	c := &course{Agent: a, built: j, current: j}
+	c.limit = time.AfterFunc(time.Until(a.lastMoment(j)), func() { cancel(lateness(j.opening, time.Since(begun))) })
 	var watch sync.WaitGroup
 	watch.Go(func() {
 		for retry.Sleep(build, retry.Jitter(a.statusPause)) == nil {
-			if a.ended(build, j.id) {
+			if err := c.follow(build); err != nil {
+				a.Log.InfoContext(ctx, "cutting the build off", slog.Any("release", j.id), slog.Any("reason", err))
 				cancel(errEnded)
 			}
 		}
@@ -65,16 +177,28 @@ func (a *Agent) buildUnlessEnded(ctx context.Context, j *job) (_ backend.Report,
 	report := a.build(build, j)
 	cancel(nil)
 	watch.Wait()
-	if report.Outcome == attest.Built {
-		return report, true
+	c.limit.Stop()
+	if cause := context.Cause(build); report.Outcome != attest.Built && isBlameless(cause) {
+		return report, false, cause
 	}
-	return report, !errors.Is(context.Cause(build), errEnded) && !a.ended(context.WithoutCancel(ctx), j.id)
+	outlived = c.expired || a.ended(context.WithoutCancel(ctx), j.id)
+	if outlived && !lasting(report.Outcome) {
+		return report, false, errEnded
+	}
+	return report, outlived, nil
 }
 
-// drop ends the work on a release that has ended. The caller has claimed it.
-func (a *Agent) drop(ctx context.Context, release attest.Digest) error {
+// isBlameless reports whether a build was cut off for no failure of the source or the machine.
+func isBlameless(cause error) bool { return errors.Is(cause, errEnded) || errors.Is(cause, errNoTime) }
+
+// drop ends the work on a release that gets no statement. A result stays for the next attempt. The
+// caller has claimed the request.
+func (a *Agent) drop(ctx context.Context, release attest.Digest, why error) error {
 	a.metrics.tasks.WithLabelValues("dropped").Inc()
-	a.Log.InfoContext(ctx, "task dropped", slog.Any("release", release), slog.Any("reason", errEnded))
+	a.Log.InfoContext(ctx, "task dropped", slog.Any("release", release), slog.Any("reason", why))
+	if kept, err := a.Spool.has(release, resultFile); kept || err != nil {
+		return err
+	}
 	return a.Spool.giveUp(release)
 }
 
@@ -89,9 +213,14 @@ func (a *Agent) dropReport(ctx context.Context, release attest.Digest) bool {
 	if _, final, err := a.Spool.LastWord(release); final || err != nil || !a.ended(ctx, release) {
 		return false
 	}
-	if !a.claim(release) {
-		return true // its task is being dropped
+	task, err := a.Spool.Task(release)
+	if err != nil {
+		return false
 	}
-	defer a.disclaim(release)
-	return a.drop(ctx, release) == nil
+	request := task.Request.Digest()
+	if !a.claim(request, release) {
+		return true // the next round drops the report, unless its task has done so
+	}
+	defer a.disclaim(request)
+	return a.drop(ctx, release, errEnded) == nil
 }

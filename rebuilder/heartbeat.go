@@ -4,11 +4,9 @@ import (
 	"context"
 	"crypto/rand"
 	"log/slog"
-	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -108,7 +106,11 @@ func (a *Agent) freeBytes() int64 {
 func (a *Agent) inWork() []attest.Digest {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return slices.Collect(maps.Keys(a.busy))
+	var releases []attest.Digest
+	for _, work := range a.busy {
+		releases = append(releases, work.release)
+	}
+	return releases
 }
 
 func (a *Agent) workChanged() {

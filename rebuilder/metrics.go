@@ -22,7 +22,7 @@ func newMetrics() *metrics {
 	set := &metric.Set{Subsystem: "rebuilder"}
 	return &metrics{
 		Set:    set,
-		tasks:  set.CounterVec("tasks_total", "Tasks that were not built, by result. Alarm on refused.", "result"),
+		tasks:  set.CounterVec("tasks_total", "Tasks that were not built, by result: refused, dropped or reused. Alarm on refused.", "result"),
 		builds: set.CounterVec("builds_total", "Builds ended, by signed outcome.", "outcome"),
 		unbuilt: set.CounterVec("builds_without_artifacts_total",
 			"Builds without artifacts, by cause: source and contradiction are faults of the package, the others of this machine. The log names the packages.", "cause"),

@@ -20,11 +20,11 @@ import (
 // onceBus is what [Agent.Once] needs of the bus beside [Bus].
 type onceBus interface {
 	deliveryBus
+	depositBus
 	statusBus
 
 	Backlog(ctx context.Context, rebuilder string) (bus.Backlog, error)
 	TakeTask(ctx context.Context, rebuilder string) (*bus.TaskMessage, error)
-	Deposit(ctx context.Context, rebuilder string, d bus.Deposit) (bus.Deposited, error)
 	Schedule(ctx context.Context, rebuilder string, next time.Duration) error
 }
 
@@ -72,7 +72,7 @@ type run struct {
 // published, and the first deposit wins; a task is acknowledged only after the receipt. So no two
 // runs publish different final statements about a release, and a killed run loses nothing.
 //
-// Each task is tried once. After a fault of the machine it is left to the next run, and counted
+// Open releases come before decided ones. Each task is tried once. After a fault of the machine it is left to the next run, and counted
 // in the summary. An error means that the run as a whole could not finish.
 func (a *Agent) Once(ctx context.Context, o OnceOptions) (Summary, error) {
 	b, ok := a.Bus.(onceBus)

@@ -34,24 +34,42 @@ type queue struct {
 	// tried are tasks that an earlier run did not end. One of them may kill the machine each
 	// time, so they come after the new ones, and in random order.
 	tried  []heldTask
-	others int  // tasks that were held elsewhere when the queue ran empty
-	told   bool // that it waits for them
+	late   []heldTask // of decided releases, which come last
+	others int        // tasks that were held elsewhere when the queue ran empty
+	told   bool       // that it waits for them
 
 	mu        sync.Mutex
 	postponed []heldTask // held until the run ends, or the bus would deliver them to it again
 }
 
-// next returns a task, or nil if none is left.
+// next returns a task, or nil if none is left. Open releases come before decided ones.
 func (q *queue) next(ctx context.Context) (*heldTask, error) {
 	q.taking.Lock()
 	defer q.taking.Unlock()
+	for {
+		task, err := q.nextUnsorted(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if task == nil {
+			return takeAny(&q.late), nil
+		}
+		if !isDecided(q.status(ctx, task.Opening.Digest())) {
+			return task, nil
+		}
+		q.late = append(q.late, *task)
+	}
+}
+
+// nextUnsorted returns a task that is not known to be of a decided release, or nil if there is none now.
+func (q *queue) nextUnsorted(ctx context.Context) (*heldTask, error) {
 	for idle := time.Now(); ctx.Err() == nil; {
 		backlog, err := q.bus.Backlog(ctx, q.Name)
 		if err != nil {
 			return nil, err
 		}
 		if q.others = max(backlog.Delivered-int(q.held.Load()), 0); backlog.New+q.others == 0 {
-			return q.nextTried(), nil
+			return takeAny(&q.tried), nil
 		}
 		m, err := q.bus.TakeTask(ctx, q.Name)
 		if err != nil {
@@ -70,8 +88,8 @@ func (q *queue) next(ctx context.Context) (*heldTask, error) {
 		case backlog.New > 0 && waited > q.Patience:
 			return nil, bus.Errorf(bus.KindUnavailable, "the bus has tasks for rebuilder %s, but delivered none within %v", q.Name, q.Patience)
 		case backlog.New > 0:
-		case len(q.tried) > 0:
-			return q.nextTried(), nil
+		case len(q.tried)+len(q.late) > 0:
+			return takeAny(&q.tried), nil
 		case waited < time.Second: // the bus counts acknowledgements a moment after it gets them
 		case time.Now().After(q.abandoned):
 			return nil, nil
@@ -84,13 +102,16 @@ func (q *queue) next(ctx context.Context) (*heldTask, error) {
 	return nil, ctx.Err()
 }
 
-func (q *queue) nextTried() *heldTask {
-	if len(q.tried) == 0 {
+// takeAny removes a random task, and returns nil if there is none.
+func takeAny(from *[]heldTask) *heldTask {
+	tasks := *from
+	if len(tasks) == 0 {
 		return nil
 	}
-	i := rand.N(len(q.tried)) //nolint:gosec // no secret depends on the order
-	task := q.tried[i]
-	q.tried = slices.Delete(q.tried, i, i+1)
+	i, last := rand.N(len(tasks)), len(tasks)-1 //nolint:gosec // no secret depends on the order
+	task := tasks[i]
+	tasks[i] = tasks[last]
+	*from = tasks[:last]
 	return &task
 }
 
@@ -110,7 +131,7 @@ func (q *queue) postpone(task *heldTask) {
 
 // close gives back the tasks that were not ended, so that the next run gets them at once.
 func (q *queue) close() {
-	for _, task := range slices.Concat(q.tried, q.postponed) {
+	for _, task := range slices.Concat(q.tried, q.late, q.postponed) {
 		task.stopExtending()
 		task.Later(0)
 	}

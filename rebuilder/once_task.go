@@ -1,7 +1,6 @@
 package rebuilder
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -31,15 +30,19 @@ func (r *run) answer(ctx context.Context, task bus.Task) (ended bool, err error)
 		r.note(&r.summary.Skipped, "release "+task.Opening.Digest().Short(), "skipped: %v", err)
 		return true, nil
 	}
-	if !r.claim(j.id) {
-		return false, nil // the bus has the task twice, and another slot builds it
-	}
-	defer r.disclaim(j.id)
+	r.awaitClaim(j) // another slot may build an earlier attempt, whose result this one can use
+	defer r.disclaim(j.opening.Request)
 	ended, err = r.conclude(ctx, j)
 	switch {
 	case errors.Is(err, errEnded):
 		r.note(&r.summary.Skipped, j.String(), "skipped: it was withdrawn or has expired")
-		return true, r.drop(ctx, j.id)
+		return true, r.drop(ctx, j.id, err)
+	case errors.Is(err, errNoTime), errors.Is(err, errOutlived):
+		r.note(&r.summary.Skipped, j.String(), "skipped: %v", err)
+		return true, r.drop(ctx, j.id, err)
+	case errors.Is(err, errAnswered):
+		r.note(&r.summary.Answered, j.String(), "answered by another run")
+		return true, nil
 	case bus.KindOf(err) == bus.KindNotFound:
 		r.note(&r.summary.Skipped, j.String(), "skipped: the coordinator does not know it, or it is over")
 		return true, r.Spool.abandon(j.id)
@@ -72,62 +75,41 @@ func (r *run) conclude(builds context.Context, j *job) (ended bool, err error) {
 	if r.ended(ctx, j.id) {
 		return false, errEnded
 	}
-	stored, err := r.bus.Deposit(ctx, r.Name, bus.Deposit{Release: j.id})
+	deposit := func(d bus.Deposit) (bus.Deposited, error) { return r.bus.Deposit(ctx, r.Name, d) }
+	stored, err := deposit(bus.Deposit{Release: j.id})
 	if err != nil {
 		return false, fmt.Errorf("asking for an earlier statement: %w", err)
 	}
-	if stored.Answered || stored.Sealed != nil {
-		return r.adopt(ctx, j, stored)
+	own := false
+	if isTaken(stored) {
+		err = r.adopt(j, stored)
+	} else {
+		own, err = r.produceAndState(builds, j, deposit)
 	}
-
-	report, wanted := r.buildUnlessEnded(builds, j)
-	if !wanted {
-		return false, errEnded
+	if fault, ok := errors.AsType[*faultError](err); ok {
+		return false, r.leave(ctx, j, fault.report, stored.Faults)
 	}
-	r.mu.Lock()
-	r.built = append(r.built, j.id)
-	r.mu.Unlock()
-	if !lasting(report.Outcome) {
-		return false, r.leave(ctx, j, report, stored.Faults)
-	}
-	var v bus.EncodedVote
-	var sealed []byte
-	err = r.withKey(builds, j, time.Now().Add(r.Patience), func() (err error) {
-		if v, err = r.sign(j, report); err == nil {
-			sealed, err = sealDeposit(r.Key, j.id, v)
-		}
-		return err
-	})
-	if err != nil {
-		return false, r.leave(ctx, j, r.fault(err), stored.Faults)
-	}
-	// Until this succeeds the statement exists only in memory, so no later run can publish it by mistake.
-	if stored, err = r.bus.Deposit(ctx, r.Name, bus.Deposit{Release: j.id, Sealed: sealed}); err != nil {
-		return false, fmt.Errorf("depositing the statement: %w", err)
-	}
-	if !bytes.Equal(stored.Sealed, sealed) {
-		return r.adopt(ctx, j, stored)
-	}
-	if err := r.Spool.Put(j.id, v); err != nil {
-		return false, err
-	}
-	return r.finish(ctx, j, "this run")
-}
-
-// adopt stands by the final statement that another run has made.
-func (r *run) adopt(ctx context.Context, j *job, stored bus.Deposited) (ended bool, err error) {
-	if stored.Answered {
-		r.note(&r.summary.Answered, j.String(), "answered by another run")
-		return true, r.Spool.abandon(j.id)
-	}
-	v, err := openDeposit(r.Key, j.id, stored.Sealed)
 	if err != nil {
 		return false, err
 	}
-	if err := r.Spool.adopt(j.id, j.task, v); err != nil {
-		return false, err
+	if own {
+		return r.finish(ctx, j, "this run")
 	}
 	return r.finish(ctx, j, "another run")
+}
+
+// produceAndState gets the result for a job, and gives the release its final statement.
+func (r *run) produceAndState(ctx context.Context, j *job, deposit depositFunc) (own bool, err error) {
+	res, err := r.produce(ctx, j)
+	if _, isFault := errors.AsType[*faultError](err); err == nil || isFault {
+		r.mu.Lock()
+		r.built = append(r.built, j.id)
+		r.mu.Unlock()
+	}
+	if err != nil {
+		return false, err
+	}
+	return r.state(ctx, j, res, time.Now().Add(r.Patience), deposit)
 }
 
 // finish delivers the final statement in the spool, and reports it with the coordinator's answer.

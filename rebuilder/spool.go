@@ -20,6 +20,7 @@ import (
 // Spool stores an agent's tasks and statements on disk, one directory per release:
 //
 //	<release id>/task.json      the task, made durable before the build begins
+//	<release id>/result.json    what the build gave, unsigned, while a statement may be made of it
 //	<release id>/vote.json      the newest sealed statement, with its artifact list
 //	<release id>/tries.json     builds that a fault of the machine ended
 //	<release id>/receipt.json   the coordinator's receipt or rejection
@@ -28,6 +29,7 @@ import (
 //	<release id>/published.json where the log shows the complaint
 //	<release id>/out/           the outputs
 //	<release id>/evidence/, inputs.json, log   what explains them
+//	late/<release id>           the task of a decided release that is not built yet
 //	policies/                   the policies that the agent knows
 //	agent                       the agent's name in heartbeats
 //
@@ -52,8 +54,9 @@ type Spool struct {
 	lacking  map[attest.Digest]attest.Digest // statement → release whose decision does not list it
 	unheard  map[attest.Digest]bool          // releases with a complaint that the log does not show
 
-	unwritten map[attest.Digest]tries     // that could not be written
-	stated    map[attest.Digest]time.Time // when the recent statements were made; nil unless somebody asks
+	results   map[attest.Digest]keptResult // by request
+	unwritten map[attest.Digest]tries      // that could not be written
+	stated    map[attest.Digest]time.Time  // when the recent statements were made; nil unless somebody asks
 }
 
 const (
@@ -83,6 +86,7 @@ func OpenSpool(dir string) (*Spool, error) {
 		return nil, fmt.Errorf("opening spool: %w", err)
 	}
 	s := &Spool{dir: dir, lock: lock, pending: map[attest.Digest]pending{}, messages: map[attest.Digest]attest.Digest{}, unheard: map[attest.Digest]bool{}, lacking: map[attest.Digest]attest.Digest{}, unwritten: map[attest.Digest]tries{}}
+	s.results = map[attest.Digest]keptResult{}
 	if err := errors.Join(s.removeHalves(), s.each(s.load)); err != nil {
 		return nil, errors.Join(fmt.Errorf("opening spool %s: %w", dir, err), lock.Close())
 	}
@@ -106,6 +110,9 @@ func (s *Spool) Close() error { return s.lock.Close() }
 // load reads what a release still owes.
 func (s *Spool) load(release attest.Digest) error {
 	if err := s.loadComplaint(release); err != nil {
+		return err
+	}
+	if err := s.loadResult(release); err != nil {
 		return err
 	}
 	if answered, err := s.has(release, receiptFile); answered || err != nil {
@@ -151,6 +158,9 @@ func (s *Spool) Start(release attest.Digest, task bus.Task) error {
 	} else if said {
 		return fmt.Errorf("release %s has a final statement and is never built again", release)
 	}
+	if err := os.RemoveAll(s.path(release, resultFile)); err != nil {
+		return fmt.Errorf("spool: %w", err)
+	}
 	for _, name := range []string{outputsDir, evidenceDir} {
 		if err := errors.Join(os.RemoveAll(s.path(release, name)), os.MkdirAll(s.path(release, name), spoolMode)); err != nil {
 			return fmt.Errorf("spool: %w", err)
@@ -194,6 +204,10 @@ func (s *Spool) Evidence(release attest.Digest) string { return s.path(release, 
 
 // Log creates the file for a release's build log.
 func (s *Spool) Log(release attest.Digest) (*os.File, error) {
+	// The file that is there may be linked to the log of an earlier attempt.
+	if err := unix.Unlink(s.path(release, logFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("removing the log of an earlier build: %w", err)
+	}
 	return os.OpenFile(s.path(release, logFile), os.O_CREATE|os.O_RDWR|os.O_TRUNC|unix.O_NOFOLLOW, fileMode)
 }
 

@@ -55,6 +55,13 @@ func (s *Spool) cleanRelease(release attest.Digest, now time.Time) error {
 	if now.Sub(opening.Deadline.Time()) <= KeepOutputs {
 		return nil
 	}
+	kept, err := s.has(release, resultFile)
+	if kept {
+		err = s.dropResult(keptResult{release: release, opening: opening})
+	}
+	if err != nil {
+		return err
+	}
 	return s.removeExplaining(release)
 }
 
@@ -78,7 +85,7 @@ func (s *Spool) Shrink(limit int64) error {
 			return err
 		}
 		b := build{release: release, ended: info.ModTime()}
-		for _, name := range explaining {
+		for _, name := range buildFiles {
 			size, err := sizeOf(s.path(release, name))
 			if err != nil {
 				return err
@@ -100,12 +107,16 @@ func (s *Spool) Shrink(limit int64) error {
 	return errors.Join(errs...)
 }
 
-// explaining is what a spool holds of a build beside its statement.
-var explaining = []string{outputsDir, evidenceDir, inputsFile, logFile}
+// buildFiles is what a spool holds of a build beside its result and its statement.
+var buildFiles = []string{outputsDir, evidenceDir, inputsFile, logFile}
 
 func (s *Spool) removeExplaining(release attest.Digest) error {
+	// The result goes first, so that it never stays without its outputs.
+	if err := os.RemoveAll(s.path(release, resultFile)); err != nil {
+		return err
+	}
 	var errs []error
-	for _, name := range explaining {
+	for _, name := range buildFiles {
 		errs = append(errs, os.RemoveAll(s.path(release, name)))
 	}
 	return errors.Join(errs...)

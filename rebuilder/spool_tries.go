@@ -86,6 +86,9 @@ func (s *Spool) Interrupted() ([]attest.Digest, error) {
 		if said || err != nil {
 			return err
 		}
+		if finished, err := s.has(release, resultFile); finished || err != nil {
+			return err
+		}
 		t, err := s.tries(release)
 		if err != nil {
 			return err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -22,6 +23,18 @@ type job struct {
 	// What the policy says of build environments, tags and file names.
 	archives []policy.Archive
 	suite    *policy.Suite
+
+	checking     sync.Mutex // a build checks several outputs at once
+	checkedNames []string
+}
+
+// checkFileName applies the suite's tag rules to a name, and notes the name: the rules of a later
+// attempt must permit it too.
+func (j *job) checkFileName(source, name string) error {
+	j.checking.Lock()
+	defer j.checking.Unlock()
+	j.checkedNames = append(j.checkedNames, name)
+	return j.suite.CheckFileName(source, name)
 }
 
 // jobOf reads a task that was verified before, when its build began.

@@ -1,0 +1,304 @@
+package rebuilder
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/retry"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// produce returns the result for a job, and stores it in the spool. It builds only if the spool has no
+// result, also none of an earlier attempt that may be used again. The error is errEnded, errNoTime,
+// errOutlived or a [faultError].
+func (a *Agent) produce(ctx context.Context, j *job) (result, error) {
+	res, err := a.Spool.result(j.id)
+	if err == nil {
+		return res, nil
+	}
+	if earlier, found := a.Spool.resultFor(j.opening.Request); found && earlier.release != j.id {
+		if res, ok := a.reuse(ctx, earlier, j); ok {
+			return res, nil
+		}
+	}
+	report, outlived, err := a.buildUnlessEnded(ctx, j)
+	if err != nil {
+		return result{}, err
+	}
+	if !lasting(report.Outcome) {
+		return result{}, &faultError{report}
+	}
+	res, err = a.resultOf(j, report)
+	if err == nil {
+		err = a.Spool.putResult(j, res)
+	}
+	if err != nil {
+		return result{}, a.unstated(ctx, j, err)
+	}
+	if outlived {
+		return result{}, errOutlived
+	}
+	return res, nil
+}
+
+// reuse gives a job the result of an earlier attempt at its request, if that result may be used
+// again. The earlier attempt has no result afterwards.
+func (a *Agent) reuse(ctx context.Context, earlier keptResult, j *job) (_ result, ok bool) {
+	log := a.Log.With(slog.Any("release", j.id), slog.Any("earlier", earlier.release))
+	res, err := a.Spool.result(earlier.release)
+	if err == nil {
+		err = a.checkReusable(ctx, earlier, res, j)
+	}
+	if err == nil {
+		err = a.Spool.copyResult(earlier.release, j, res)
+	}
+	if err := a.Spool.dropResult(earlier); err != nil {
+		log.WarnContext(ctx, "cleaning the spool failed", slog.Any("reason", err))
+	}
+	if err != nil {
+		log.InfoContext(ctx, "the result of the earlier attempt is not used again", slog.Any("reason", err))
+		return result{}, false
+	}
+	a.metrics.tasks.WithLabelValues("reused").Inc()
+	log.InfoContext(ctx, "using the result of the earlier attempt")
+	return res, true
+}
+
+// checkReusable returns why a job needs a build of its own, although an earlier attempt has a result.
+func (a *Agent) checkReusable(ctx context.Context, earlier keptResult, res result, j *job) error {
+	built, err := attest.ParseRebuild(res.Statement)
+	if err != nil {
+		return err
+	}
+	if built.Isolation != a.Sandbox.Level() {
+		return errors.New("the rebuilder has another isolation now")
+	}
+	before, err := a.checkSameBuild(earlier.opening, j)
+	if err != nil {
+		return err
+	}
+	for _, name := range res.Names {
+		if err := j.suite.CheckFileName(j.request.Source, name); err != nil {
+			return err
+		}
+	}
+	if built.Outcome != attest.Built {
+		if earlier.stated {
+			return errors.New("the build has failed, and each attempt tries anew")
+		}
+		if !reflect.DeepEqual(before.archives, j.archives) || !reflect.DeepEqual(before.suite.Tags, j.suite.Tags) {
+			return errors.New("the build has failed, and the policy has other archives or tag rules now")
+		}
+	}
+	if earlier.stated && earlier.opening.Policy == j.opening.Policy {
+		return a.checkLackedVotes(ctx, earlier.release)
+	}
+	return nil
+}
+
+// checkLackedVotes returns an error unless an attempt has expired with too few votes. If it had
+// enough, they may have differed, and then the same votes would only make the next attempt expire too.
+// The embargo hides whether they did.
+func (a *Agent) checkLackedVotes(ctx context.Context, release attest.Digest) error {
+	reply, err := a.ask(ctx, bus.StatusRequest{Release: release})
+	if err != nil {
+		return err
+	}
+	voted := map[string]bool{}
+	for _, v := range reply.Release.Votes {
+		if slices.Contains([]string{"reported", "agrees", "differs", "equivocated"}, v.View) {
+			voted[v.Operator] = true
+		}
+	}
+	if len(voted) >= reply.Release.Threshold {
+		return errors.New("the attempt has expired although enough operators had voted")
+	}
+	return nil
+}
+
+// terms are what a policy says about a build.
+type terms struct {
+	suite    *policy.Suite
+	archives []policy.Archive
+}
+
+// checkSameBuild returns an error unless a build for an earlier opening is also a build for a job.
+// Back-end, recipe and image need no check: the request names them, and the job's policy has
+// admitted the request. It returns the terms of the earlier opening.
+func (a *Agent) checkSameBuild(earlier attest.Opening, j *job) (terms, error) {
+	if earlier.Request != j.opening.Request {
+		return terms{}, errors.New("the next attempt is about another request")
+	}
+	p, known := a.Trust.ByDigest(earlier.Policy)
+	if !known {
+		return terms{}, errors.New("the policy of the earlier attempt is unknown")
+	}
+	// An operator also replaces a key because somebody has broken into the machine.
+	listed, err := p.Rebuilder(a.Name)
+	if err != nil || listed.Key.String() != a.Key.VerifierKey.String() {
+		return terms{}, errors.New("the rebuilder has another key now")
+	}
+	suite, err := p.Suite(j.request.Suite)
+	if err != nil {
+		return terms{}, err
+	}
+	before := terms{suite, p.SuiteArchives(suite)}
+	return before, before.checkKeptBy(j)
+}
+
+// checkKeptBy returns an error if a job's policy might refuse or change what was built under the terms.
+func (t terms) checkKeptBy(j *job) error {
+	if !t.suite.MinIsolation.AtLeast(j.suite.MinIsolation) {
+		return errors.New("the suite requires more isolation now")
+	}
+	tagKeys := j.suite.TagKeys(j.request.Source)
+	if !slices.EqualFunc(t.suite.TagKeys(j.request.Source), tagKeys, policy.TagKey.Equal) {
+		return errors.New("the source has other tag keys now")
+	}
+	// An archive decides whether a signed tag may be built without a build environment.
+	if len(tagKeys) > 0 && len(t.archives) != len(j.archives) {
+		return errors.New("the suite has other archives now")
+	}
+	hasList := slices.ContainsFunc(j.request.Recipe.Sources, func(s attest.Source) bool { return s.Name == buildenv.SourceName })
+	if !hasList && len(tagKeys) == 0 {
+		return nil
+	}
+	for _, old := range t.archives {
+		if !slices.ContainsFunc(j.archives, func(now policy.Archive) bool { return vouchesForAll(now, old) }) {
+			return errors.New("the archive " + old.Name + " has changed or lost a key")
+		}
+	}
+	return nil
+}
+
+// vouchesForAll reports whether an archive is an old one, at most with further keys.
+func vouchesForAll(now, old policy.Archive) bool {
+	if !containsAll(now.Keys, old.Keys) || !containsAll(now.SnapshotKeys, old.SnapshotKeys) {
+		return false
+	}
+	now.Keys, now.SnapshotKeys = old.Keys, old.SnapshotKeys
+	return reflect.DeepEqual(now, old)
+}
+
+func containsAll(all, some []string) bool {
+	return !slices.ContainsFunc(some, func(s string) bool { return !slices.Contains(all, s) })
+}
+
+// carryResults makes statements of stored results, until ctx ends: of those that could not be
+// deposited, and of those whose request has a new attempt. It needs neither a slot nor the task,
+// which may wait behind a long build or go to another machine.
+func (a *Agent) carryResults(ctx context.Context) error {
+	pauses := retry.Pauses{First: a.statusPause, Longest: 4 * a.statusPause}
+	for {
+		if err := a.carryDue(ctx); err == nil {
+			pauses.Reset()
+		} else if ctx.Err() == nil {
+			a.metrics.failures.WithLabelValues("statement").Inc()
+			a.Log.WarnContext(ctx, "a finished build has no statement yet, retrying", slog.Any("reason", err))
+		}
+		if err := pauses.Wait(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// carryDue is one round over the results that lack their statement, or whose attempt may have expired.
+func (a *Agent) carryDue(ctx context.Context) error {
+	var errs []error
+	for _, k := range a.Spool.keptResults() {
+		current := k.opening.Policy == a.Trust.Newest().Digest && time.Now().Before(k.opening.Deadline.Time())
+		if k.stated && current {
+			continue
+		}
+		err := a.carry(ctx, k)
+		if err != nil {
+			errs = append(errs, err)
+		}
+		if ctx.Err() != nil || bus.KindOf(err) == bus.KindUnavailable {
+			break // the others would fare no better
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// carry takes one result as far as it can now.
+func (a *Agent) carry(ctx context.Context, k keptResult) error {
+	if a.isClaimed(k.opening.Request) {
+		return nil
+	}
+	reply, err := a.ask(ctx, bus.StatusRequest{Release: k.release})
+	if bus.KindOf(err) == bus.KindUnavailable {
+		return err
+	}
+	status := reply.Release // nil if the coordinator does not know the release
+	var next *job
+	var ended error
+	if hasEnded(status) {
+		next, ended = a.nextAttempt(ctx, status)
+		if next == nil && ended == nil {
+			return nil
+		}
+	}
+	if !a.claim(k.opening.Request, k.release) {
+		return nil
+	}
+	defer a.disclaim(k.opening.Request)
+	if now, _ := a.Spool.resultFor(k.opening.Request); now != k {
+		return nil // a slot was faster
+	}
+	switch {
+	case next != nil:
+		if _, ok := a.reuse(ctx, k, next); !ok {
+			return nil
+		}
+		return a.stateStored(ctx, next.id)
+	case ended == nil && !k.stated:
+		return a.stateStored(ctx, k.release)
+	case ended != nil, status == nil, status.Final:
+		return a.Spool.dropResult(k)
+	}
+	return nil
+}
+
+// stateStored makes and publishes the final statement about a release whose result is in the spool.
+func (a *Agent) stateStored(ctx context.Context, release attest.Digest) error {
+	task, err := a.Spool.Task(release)
+	if err != nil {
+		return err
+	}
+	j, err := jobOf(task)
+	if err != nil {
+		return err
+	}
+	_, said, err := a.Spool.LastWord(release)
+	if err != nil {
+		return err
+	}
+	if said { // a disk has failed just when the statement had got its name
+		a.Spool.noteStated(j)
+		return a.publishLastWord(ctx, release)
+	}
+	res, err := a.Spool.result(release)
+	if errors.Is(err, fs.ErrNotExist) {
+		return a.Spool.dropResult(keptResult{release: release, opening: j.opening})
+	}
+	if err != nil {
+		return err
+	}
+	_, err = a.state(ctx, j, res, time.Now(), a.depositing(ctx, depositTimeout))
+	if errors.Is(err, errAnswered) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return a.publishLastWord(ctx, release)
+}

@@ -1,0 +1,191 @@
+package rebuilder
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/rebuilder/backend"
+)
+
+const (
+	resultFile = "result.json"
+	maxResult  = 4 * bus.MaxVote // bytes of that file
+)
+
+// result is what a build gave. It is not signed, so it binds the agent to nothing.
+type result struct {
+	// Statement is the payload of a rebuild statement. Signing changes only its release.
+	Statement []byte           `json:"statement"`
+	Artifacts attest.Artifacts `json:"artifacts,omitempty"`
+	States    []attest.State   `json:"states,omitempty"`
+	// Names are those of files and packages that the build has checked against the suite's tag rules.
+	Names []string `json:"names,omitempty"`
+}
+
+// resultOf describes the report on a job.
+func (a *Agent) resultOf(j *job, report backend.Report) (result, error) {
+	r := attest.Rebuild{
+		Release: j.id, Rebuilder: a.Name, Outcome: report.Outcome, Isolation: report.Isolation,
+		Environment: report.Environment, Log: report.Log, Started: attest.At(report.Started),
+		// A clock that was set back meanwhile must not cost the vote.
+		Finished: max(attest.At(report.Started), attest.At(report.Finished)),
+	}
+	res := result{Names: j.checkedNames}
+	var err error
+	if r.Inputs, err = report.Inputs.Digest(); err != nil {
+		return result{}, err
+	}
+	if report.Outcome == attest.Built {
+		res.Artifacts, res.States = report.Artifacts, report.States
+		if r.Set, err = report.Artifacts.SetDigest(); err != nil {
+			return result{}, err
+		}
+	} else {
+		r.Source = j.source
+	}
+	res.Statement, err = r.Encode()
+	return res, err
+}
+
+// keptResult says for which release the spool has the newest result of a request.
+type keptResult struct {
+	release attest.Digest
+	opening attest.Opening
+	stated  bool // the release has its final statement
+}
+
+// result returns what the build of a release gave, fs.ErrNotExist if the spool does not have it.
+func (s *Spool) result(release attest.Digest) (result, error) {
+	return read(s, release, resultFile, func(data []byte) (res result, err error) {
+		err = attest.UnmarshalStrict(data, maxResult, &res)
+		return res, err
+	})
+}
+
+// putResult makes the result of a release that was started durable.
+func (s *Spool) putResult(j *job, res result) error {
+	data, err := attest.MarshalCanonical(res)
+	if err != nil {
+		return fmt.Errorf("encoding the result of release %s: %w", j.id, err)
+	}
+	if err := s.write(j.id, resultFile, data); err != nil {
+		return err
+	}
+	s.noteResult(keptResult{release: j.id, opening: j.opening})
+	return nil
+}
+
+// copyResult gives a job the result of an earlier attempt, with the outputs and the log. The files
+// are linked, because the coordinators may still ask for those of the earlier attempt.
+func (s *Spool) copyResult(earlier attest.Digest, j *job, res result) error {
+	if err := s.Start(j.id, j.task); err != nil {
+		return err
+	}
+	if err := s.removeExplaining(j.id); err != nil {
+		return err
+	}
+	for _, name := range buildFiles {
+		if err := linkAll(s.path(earlier, name), s.path(j.id, name)); err != nil {
+			return err
+		}
+	}
+	// Cleaning removes the result first. If the result is still there, no output was missed.
+	if _, err := os.Lstat(s.path(earlier, resultFile)); err != nil {
+		return err
+	}
+	return s.putResult(j, res)
+}
+
+// linkAll makes hard links to a file, or to all files of a directory.
+func linkAll(from, to string) error {
+	return filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		target := to + path[len(from):]
+		if d.IsDir() {
+			return os.Mkdir(target, spoolMode)
+		}
+		return os.Link(path, target)
+	})
+}
+
+// loadResult notes the result that a release has from an earlier process.
+func (s *Spool) loadResult(release attest.Digest) error {
+	kept, err := s.has(release, resultFile)
+	if !kept {
+		return err
+	}
+	task, err := s.Task(release)
+	if err != nil {
+		return err
+	}
+	opening, err := attest.ParseOpening(task.Opening.Payload)
+	if err != nil {
+		return err
+	}
+	other, found := s.resultFor(opening.Request)
+	if found && isLater(other.opening, opening) {
+		return nil
+	}
+	_, said, err := s.LastWord(release)
+	s.noteResult(keptResult{release: release, opening: opening, stated: said})
+	return err
+}
+
+// isLater reports whether an opening follows another opening of the same request.
+func isLater(o, than attest.Opening) bool {
+	if o.PolicySerial != than.PolicySerial {
+		return o.PolicySerial > than.PolicySerial
+	}
+	return o.Attempt > than.Attempt
+}
+
+func (s *Spool) noteResult(k keptResult) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.results[k.opening.Request] = k
+}
+
+// noteStated notes that the result of a job needs no statement any more.
+func (s *Spool) noteStated(j *job) {
+	k, found := s.resultFor(j.opening.Request)
+	if found && k.release == j.id {
+		k.stated = true
+		s.noteResult(k)
+	}
+}
+
+func (s *Spool) resultFor(request attest.Digest) (keptResult, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	k, found := s.results[request]
+	return k, found
+}
+
+func (s *Spool) keptResults() []keptResult {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Values(s.results))
+}
+
+// dropResult removes a result that no statement will be made of any more.
+func (s *Spool) dropResult(k keptResult) error {
+	s.mu.Lock()
+	if s.results[k.opening.Request].release == k.release {
+		delete(s.results, k.opening.Request)
+	}
+	s.mu.Unlock()
+	err := os.Remove(s.path(k.release, resultFile))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return s.giveUp(k.release)
+}

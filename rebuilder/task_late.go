@@ -1,0 +1,182 @@
+package rebuilder
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/retry"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// lateDir holds the tasks of decided releases until they are built, each named by its release.
+// They do not wait on the bus, which would deliver thousands of them again and again.
+const lateDir = "late"
+
+// takingBus is a [Bus] that can tell at once whether a task waits.
+type takingBus interface {
+	TakeTask(ctx context.Context, rebuilder string) (*bus.TaskMessage, error)
+}
+
+var _ takingBus = (*bus.Conn)(nil)
+
+// lateTask is a task in lateDir that no slot works on.
+type lateTask struct {
+	release attest.Digest
+	due     time.Time
+}
+
+// lateTasks is the order in which an agent builds decided releases.
+type lateTasks struct {
+	mu    sync.Mutex
+	tasks []lateTask // by due
+}
+
+func (l *lateTasks) add(release attest.Digest, due time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	at, _ := slices.BinarySearchFunc(l.tasks, due, func(t lateTask, due time.Time) int { return t.due.Compare(due) })
+	l.tasks = slices.Insert(l.tasks, at, lateTask{release, due})
+}
+
+// takeDue removes the first task if it is due.
+func (l *lateTasks) takeDue() (release attest.Digest, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.tasks) == 0 || l.tasks[0].due.After(time.Now()) {
+		return attest.Digest{}, false
+	}
+	release = l.tasks[0].release
+	l.tasks = l.tasks[1:]
+	return release, true
+}
+
+func (l *lateTasks) isEmpty() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.tasks) == 0
+}
+
+// takeTasks works on tasks in all slots, until ctx ends.
+func (a *Agent) takeTasks(ctx, builds context.Context) error {
+	subscribe := func(slots int) error {
+		return a.repeating(ctx, "tasks", func() error {
+			return a.Bus.Tasks(ctx, a.Name, slots, func(ctx context.Context, m bus.TaskMessage) {
+				a.handle(ctx, builds, m)
+				a.catchUp(ctx, builds)
+			})
+		})
+	}
+	if a.late.isEmpty() {
+		return subscribe(a.Slots)
+	}
+	// One slot begins with what the last process has left, since no task may come for a long time.
+	var others sync.WaitGroup
+	defer others.Wait()
+	if a.Slots > 1 {
+		others.Go(func() { _ = subscribe(a.Slots - 1) }) // it returns only when ctx ends
+	}
+	a.catchUp(ctx, builds)
+	return subscribe(1)
+}
+
+// putLast moves the task of a decided release from the bus to the spool. If it returns false, the
+// task is built at once.
+func (a *Agent) putLast(ctx context.Context, j *job) bool {
+	if _, ok := a.Bus.(takingBus); !ok {
+		return false
+	}
+	if err := a.Spool.putLate(j); err != nil {
+		a.Log.WarnContext(ctx, "storing the task of a decided release failed", slog.Any("release", j.id), slog.Any("reason", err))
+		return false
+	}
+	a.Log.InfoContext(ctx, "the release is decided, and is built when no open release waits", slog.Any("release", j.id))
+	a.late.add(j.id, time.Now())
+	return true
+}
+
+// catchUp uses a slot for decided releases until none is left. Before each of them it takes all
+// tasks that wait on the bus.
+func (a *Agent) catchUp(ctx, builds context.Context) {
+	conn, ok := a.Bus.(takingBus)
+	for ok && ctx.Err() == nil && !a.late.isEmpty() {
+		m, err := conn.TakeTask(ctx, a.Name)
+		if err != nil {
+			a.Log.DebugContext(ctx, "asking for a task failed", slog.Any("reason", err))
+		}
+		if m != nil {
+			a.handle(ctx, builds, *m)
+		} else if ctx.Err() != nil || !a.buildLate(builds) {
+			_ = retry.Sleep(ctx, firstPause) // the loop ends with ctx
+		}
+	}
+}
+
+// buildLate works on the first decided release that is due, and reports whether there was one.
+func (a *Agent) buildLate(ctx context.Context) bool {
+	release, ok := a.late.takeDue()
+	if !ok {
+		return false
+	}
+	task, err := a.Spool.lateTask(release)
+	if errors.Is(err, fs.ErrNotExist) {
+		return true // the bus has delivered the task twice
+	}
+	if err == nil {
+		if again := a.take(ctx, bus.TaskMessage{Task: task, Redelivered: true}, lastTurn); again > 0 {
+			a.late.add(release, time.Now().Add(again))
+			return true
+		}
+	}
+	if err := errors.Join(err, os.RemoveAll(a.Spool.latePath(release))); err != nil {
+		a.metrics.failures.WithLabelValues("spool").Inc()
+		a.Log.WarnContext(ctx, "reading or removing the task of a decided release failed", slog.Any("release", release), slog.Any("reason", err))
+	}
+	return true
+}
+
+// recallLate queues the tasks that the last process has left in the spool.
+func (a *Agent) recallLate() error {
+	entries, err := os.ReadDir(filepath.Join(a.Spool.dir, lateDir))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("reading spool: %w", err)
+	}
+	for _, e := range entries {
+		if release, err := attest.ParseDigest(e.Name()); err == nil { // others are halves that a crash left
+			a.late.add(release, time.Now())
+		}
+	}
+	return nil
+}
+
+func (s *Spool) latePath(release attest.Digest) string {
+	return filepath.Join(s.dir, lateDir, release.String())
+}
+
+func (s *Spool) putLate(j *job) error {
+	data, err := bus.EncodeTask(j.task)
+	if err != nil {
+		return err
+	}
+	if err := makePrivate(filepath.Join(s.dir, lateDir)); err != nil {
+		return err
+	}
+	return durable.Replace(s.latePath(j.id), data, fileMode)
+}
+
+func (s *Spool) lateTask(release attest.Digest) (bus.Task, error) {
+	data, err := os.ReadFile(s.latePath(release))
+	if err != nil {
+		return bus.Task{}, err
+	}
+	return bus.DecodeTask(data)
+}
