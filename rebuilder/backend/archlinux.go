@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/source/archive/pacman"
+	"github.com/reprosign/reprosign/internal/source/lockfile"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
@@ -35,6 +36,7 @@ import (
 //	executable         sources that get the mode 755, separated by spaces
 //	escaped            yes: names of sources are those of [pacman.EscapeName]
 //	git                fixed: each source REPOSITORY.git.refs names a repository that the rebuilder downloads
+//	locks              lock files whose packages the build gets, each as SOURCE/PATH, separated by spaces
 var archlinuxParameters = map[string]parameter{
 	"source_date_epoch": {pattern: whole(`0|[1-9][0-9]{0,11}`), required: true},
 	"packager":          {pattern: whole(`.*`), required: true},
@@ -48,6 +50,7 @@ var archlinuxParameters = map[string]parameter{
 	"executable":        {pattern: whole(`[!-~]+(?: [!-~]+)*`)},
 	"escaped":           {pattern: whole(`yes`)},
 	"git":               {pattern: whole(`fixed`)},
+	"locks":             {pattern: whole(`[!-~]+(?: [!-~]+)*`)},
 }
 
 const (
@@ -94,12 +97,15 @@ exec bash --login -c 'cd "$1" && shift && exec makepkg "$@"' bash "$start" \
 	--config "$in/` + makepkgConfig + `" --holdver --noconfirm --nosign --skippgpcheck "$check"
 `
 
-type archlinux struct{ fetcher Fetcher }
+type archlinux struct{ cfg GitConfig }
 
 // Archlinux returns the back-end for PKGBUILDs, which makepkg builds in the build environment that the recipe names. The other
 // sources are the files that makepkg needs beside the PKGBUILD. A git repository is a source named REPOSITORY.git.bundle
 // or REPOSITORY.git.refs. Artifacts are all packages of the PKGBUILD.
-func Archlinux(f Fetcher) Backend { return archlinux{f} }
+func Archlinux(f Fetcher) Backend { return ArchlinuxWith(GitConfig{Fetcher: f}) }
+
+// ArchlinuxWith is [Archlinux] with the servers and the cache for what lock files list.
+func ArchlinuxWith(cfg GitConfig) Backend { return archlinux{cfg} }
 
 var _ Backend = archlinux{}
 
@@ -127,18 +133,26 @@ func (archlinux) Check(job Job) error {
 			return refuse("no source is named %s", name)
 		}
 	}
-	return checkPins(job)
+	if err := checkPins(job); err != nil {
+		return err
+	}
+	return checkLocks(job, names)
 }
 
 func (a archlinux) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) {
-	inputs, err := a.fetcher.Sources(ctx, job.Recipe.Sources, site.In)
+	inputs, err := a.cfg.Fetcher.Sources(ctx, job.Recipe.Sources, site.In)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := fetchRepositories(ctx, job, site); err != nil {
+	repositories, err := fetchRepositories(ctx, job, site)
+	if err != nil {
 		return nil, err
 	}
-	return inputs, os.WriteFile(filepath.Join(site.In, makepkgConfig), []byte(makepkgConfigOf(job, site)), 0o644)
+	locked, err := a.fetchLocked(ctx, job, site, repositories)
+	if err != nil {
+		return nil, err
+	}
+	return append(inputs, locked...).sorted(), os.WriteFile(filepath.Join(site.In, makepkgConfig), []byte(makepkgConfigOf(job, site)), 0o644)
 }
 
 // makepkgConfigOf returns the makepkg.conf of a job: that of the recipe or of the system, and behind it what is particular to
@@ -241,6 +255,9 @@ func (archlinux) Build(ctx context.Context, job Job, site *Site, log io.Writer) 
 	if inDevtoolsDirectories(job) {
 		dirs = append(dirs, devtoolsLogs, devtoolsTarballs)
 	}
+	if site.locked.Packages.HasCrates() {
+		dirs = append(dirs, lockfile.CargoConfigDir)
+	}
 	mounts, err := site.workMounts(dirs...)
 	if err != nil {
 		return sandbox.Result{}, err
@@ -259,6 +276,7 @@ func (archlinux) Build(ctx context.Context, job Job, site *Site, log io.Writer) 
 		if tool := job.Recipe.Parameters["buildtool"]; tool == "devtools" { // it exports them, so the build's programs see them
 			spec.Env["BUILDTOOL"], spec.Env["BUILDTOOLVER"] = tool, job.Recipe.Parameters["buildtoolver"]
 		}
+		site.offerLocked(spec)
 	})
 }
 

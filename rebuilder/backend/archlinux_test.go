@@ -38,6 +38,8 @@ func TestArchLinuxRecipesAreReadStrictly(t *testing.T) {
 		"huge pin": func(r *attest.Recipe) {
 			r.Parameters["git"], r.Sources = "fixed", append(r.Sources, attest.Source{Name: "sesame.git.refs", Size: 1 << 30})
 		},
+		"lock file of no source":  func(r *attest.Recipe) { r.Parameters["locks"] = "a.tar/Cargo.lock" },
+		"lock file that leads up": func(r *attest.Recipe) { r.Parameters["locks"] = "PKGBUILD/../Cargo.lock" },
 		"command in an option":    func(r *attest.Recipe) { r.Parameters["options"] = "strip $(id)" },
 		"directory of the system": func(r *attest.Recipe) { r.Parameters["startdir"] = "/usr/src/sesame" },
 		"directory that leads up": func(r *attest.Recipe) { r.Parameters["builddir"] = "/build/../usr" },

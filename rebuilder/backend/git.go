@@ -40,7 +40,7 @@ const (
 	inputsDir   = "inputs"
 )
 
-// GitConfig is how an agent downloads for the back-end git.
+// GitConfig is how an agent downloads for the back-ends git and archlinux.
 type GitConfig struct {
 	Fetcher Fetcher
 	Go      GoDownloads
@@ -182,7 +182,7 @@ func (g git) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) {
 	if err != nil {
 		return nil, err
 	}
-	locked, err := g.fetchLocked(ctx, job, site, p)
+	locked, err := g.cfg.fetchLocked(ctx, job, site, &p.Locks, cmp.Or(p.Go, p.GoModules))
 	if err != nil {
 		return nil, err
 	}

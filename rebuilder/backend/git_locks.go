@@ -1,7 +1,6 @@
 package backend
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -10,6 +9,7 @@ import (
 	"regexp"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/source/gomodules"
 	"github.com/reprosign/reprosign/internal/source/lockfile"
 	"github.com/reprosign/reprosign/internal/source/project"
 )
@@ -17,16 +17,16 @@ import (
 // locksDir has the locked files, below the inputs.
 const locksDir = ".locks"
 
-// fetchLocked brings all that the tree's lock files and Go modules require into site.In.
-func (g git) fetchLocked(ctx context.Context, job Job, site *Site, p *project.Project) (Inputs, error) {
-	d := lockfile.Downloader{Mirrors: g.cfg.Mirrors, HTTP: g.cfg.Fetcher.Client, Cache: g.cfg.Go.Dir, Downloading: g.cfg.Go.Downloading}
-	stored, err := d.Download(ctx, &p.Locks, job.Architecture, filepath.Join(site.In, locksDir))
+// fetchLocked brings all that lock files and a Go module, which may be nil, require into site.In.
+func (c GitConfig) fetchLocked(ctx context.Context, job Job, site *Site, locks *lockfile.Set, m *gomodules.Module) (Inputs, error) {
+	d := lockfile.Downloader{Mirrors: c.Mirrors, HTTP: c.Fetcher.Client, Cache: c.Go.Dir, Downloading: c.Go.Downloading}
+	stored, err := d.Download(ctx, locks, job.Architecture, filepath.Join(site.In, locksDir))
 	if err != nil {
 		return nil, lockFailure(err)
 	}
 	var inputs Inputs
-	if m := cmp.Or(p.Go, p.GoModules); m != nil {
-		if inputs, err = g.cfg.Go.fetch(ctx, site, m, job.Recipe.Parameters[project.ParamGo]); err != nil {
+	if m != nil {
+		if inputs, err = c.Go.fetch(ctx, site, m, job.Recipe.Parameters[project.ParamGo]); err != nil {
 			return nil, err
 		}
 	}

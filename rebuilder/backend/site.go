@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/source/pkglocks"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
@@ -36,6 +37,8 @@ type Site struct {
 	image *sandbox.Image
 	// checkout is what Fetch of the back-end git leaves for the later steps.
 	checkout *checkout
+	// locked is what Fetch of the back-end archlinux has downloaded for the build's tools.
+	locked pkglocks.Locked
 	// scratch is where commands find Build.
 	scratch string
 }

@@ -26,15 +26,12 @@ type entry struct {
 
 // all lists every back-end, sorted by name.
 var all = []entry{
-	{build: func(a Agent) (backend.Backend, bool) { return backend.Archlinux(a.Fetcher), a.Environments }},
+	{build: func(a Agent) (backend.Backend, bool) { return backend.ArchlinuxWith(a.downloads()), a.Environments }},
 	{build: func(a Agent) (backend.Backend, bool) {
 		return backend.Command(a.Fetcher, a.executables()), len(a.Commands) > 0
 	}, uncheckedByPublisher: true},
 	{build: func(a Agent) (backend.Backend, bool) { return backend.Debian(a.Fetcher), a.Debian.Enabled }},
-	{build: func(a Agent) (backend.Backend, bool) {
-		downloads := backend.GoDownloads{Proxy: a.Golang.Proxy, SumDB: a.Golang.SumDB, Dir: a.GoDir}
-		return backend.Git(backend.GitConfig{Fetcher: a.Fetcher, Go: downloads, Mirrors: lockfile.Mirrors(a.Mirrors)}), a.Environments
-	}},
+	{build: func(a Agent) (backend.Backend, bool) { return backend.Git(a.downloads()), a.Environments }},
 	{build: func(a Agent) (backend.Backend, bool) {
 		g := a.Golang
 		return backend.Golang(backend.GolangConfig{Go: g.Go, Proxy: g.Proxy, SumDB: g.SumDB, Cache: g.Cache}), g.Go != ""
@@ -74,7 +71,7 @@ type Agent struct {
 	Fetcher backend.Fetcher
 	// Environments says that the rebuilder installs build environments.
 	Environments bool
-	// GoDir stores Go toolchains and all locked files between builds from Git. Empty stores none.
+	// GoDir stores Go toolchains and all locked files between builds. Empty stores none.
 	GoDir string
 }
 
@@ -121,6 +118,12 @@ func (a Agent) check() error {
 		}
 	}
 	return nil
+}
+
+// downloads says where sources and locked files come from.
+func (a Agent) downloads() backend.GitConfig {
+	modules := backend.GoDownloads{Proxy: a.Golang.Proxy, SumDB: a.Golang.SumDB, Dir: a.GoDir}
+	return backend.GitConfig{Fetcher: a.Fetcher, Go: modules, Mirrors: lockfile.Mirrors(a.Mirrors)}
 }
 
 func (a Agent) executables() map[string]backend.Executable {

@@ -34,7 +34,19 @@ func ModFile(sums string) string {
 
 // ReadLocks reads one or more sums files: go.sum, go.work.sum, or NAME.sum beside NAME.mod. As go
 // writes no empty one, only its [ModFile] must exist.
-func ReadLocks(tree fs.FS, names []string) (*Locks, error) {
+func ReadLocks(tree fs.FS, names []string) (*Locks, error) { return readLocks(tree, names, false) }
+
+// ReadAllSums returns a module with every file that the sums files pin, or nil if they pin none.
+// go mod tidy requires them all, also those that only tests of dependencies import.
+func ReadAllSums(tree fs.FS, names []string) (*Module, error) {
+	l, err := readLocks(tree, names, true)
+	if err != nil || l.files == nil {
+		return nil, err
+	}
+	return l.Dependencies(), nil
+}
+
+func readLocks(tree fs.FS, names []string, everyZip bool) (*Locks, error) {
 	l := &Locks{}
 	for _, name := range names {
 		w, err := workspaceOf(tree, name)
@@ -45,6 +57,7 @@ func ReadLocks(tree fs.FS, names []string) (*Locks, error) {
 			return nil, err
 		}
 		w.strict = true
+		w.everyZip = everyZip
 		files, err := w.dependencies(tree)
 		if err != nil {
 			return nil, err

@@ -24,6 +24,7 @@ type workspace struct {
 	goLine    *modfile.Go
 	toolchain *modfile.Toolchain
 	strict    bool // refuses invalid lines in sums files
+	everyZip  bool // also lists the zip files that no build uses
 }
 
 // readWorkspace reads the module in a directory, and the go.work beside or above it.
@@ -163,7 +164,7 @@ func (w *workspace) dependencies(tree fs.FS) ([]File, error) {
 	}
 	var files []File
 	for _, f := range sums {
-		if !f.Zip || !complete || required[f.Module] {
+		if !f.Zip || w.everyZip || !complete || required[f.Module] {
 			files = append(files, f)
 		}
 	}

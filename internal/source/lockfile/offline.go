@@ -8,18 +8,22 @@ import (
 const fillNPMCache = `cp -R "$1/` + npmDir + `" "$npm_config_cache"
 `
 
-// vendorCrates makes a directory source of the crates. Of each it unpacks only its own directory,
-// and it writes through no link that a crate has.
-const vendorCrates = `mkdir -p "$CARGO_HOME/vendor"
-cd "$1/` + cargoDir + `"
-sha256sum -- *.crate >"$CARGO_HOME/sums"
-while read -r sum file; do
-	dir=$CARGO_HOME/vendor/${file%.crate}
+// unpackCrates makes $into a directory source of the crates whose sums it reads. Of each it unpacks only
+// its own directory, and it writes through no link that a crate has.
+const unpackCrates = `while read -r sum file; do
+	dir=$into/${file%.crate}
 	mkdir "$dir"
 	tar -xzof "$file" -C "$dir" --strip-components=1 "${file%.crate}"
 	rm -f "$dir/.cargo-checksum.json"
 	printf '{"files":{},"package":"%s"}' "$sum" >"$dir/.cargo-checksum.json"
-done <"$CARGO_HOME/sums"
+done`
+
+// vendorCrates has cargo use the crates in place of the public registry.
+const vendorCrates = `into=$CARGO_HOME/vendor
+mkdir -p "$into"
+cd "$1/` + cargoDir + `"
+sha256sum -- *.crate >"$CARGO_HOME/sums"
+` + unpackCrates + ` <"$CARGO_HOME/sums"
 cat >"$CARGO_HOME/config.toml" <<END
 source.crates-io.replace-with = "locks"
 source.locks.directory = ".cargo/vendor"

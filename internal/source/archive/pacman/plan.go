@@ -352,7 +352,11 @@ func (p *planner) recipe(ctx context.Context, plan *archive.Plan, build packagin
 		}
 	}
 	defer os.RemoveAll(p.clones()) //nolint:errcheck // what stays is pruned with the cache
-	if _, err := p.pinRepositories(ctx, plan, info.sources, dir); err != nil {
+	repositories, err := p.pinRepositories(ctx, plan, info.sources, dir)
+	if err != nil {
+		return err
+	}
+	if err := p.addLocks(ctx, plan, build.Installed, info.sources, repositories, dir); err != nil {
 		return err
 	}
 	if err := p.addConfig(ctx, plan, build); err != nil {
@@ -399,7 +403,7 @@ func (p *planner) source(ctx context.Context, plan *archive.Plan, s source, dir 
 	case missing && !downloadable:
 		return fmt.Errorf("source %s has no plain https or http URL: put the file into %s", s.name, dir)
 	case missing:
-		err = p.save(ctx, []string{s.url}, filepath.Join(p.scratch, "sources", plan.Source+"-"+plan.Version), EscapeName(s.name), func(f *os.File) (err error) {
+		err = p.save(ctx, []string{s.url}, p.downloads(plan), EscapeName(s.name), func(f *os.File) (err error) {
 			found, err = s.verify(f)
 			return err
 		})

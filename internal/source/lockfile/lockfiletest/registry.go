@@ -96,12 +96,12 @@ func (r *Registry) NPM(name, version, members string) string {
 	return "sha512-" + base64.StdEncoding.EncodeToString(sum[:])
 }
 
-// Crate publishes a library with the constant VERSION, and returns its entry for Cargo.lock.
+// Crate publishes a library with the constant VERSION and the function file, and returns its entry for Cargo.lock.
 func (r *Registry) Crate(name, version string) string {
 	identity := fmt.Sprintf("name = %q\nversion = %q\n", name, version)
 	packed := r.tarball(Files{
 		name + "-" + version + "/Cargo.toml": "[package]\n" + identity,
-		name + "-" + version + "/src/lib.rs": fmt.Sprintf("pub const VERSION: &str = %q;", version),
+		name + "-" + version + "/src/lib.rs": fmt.Sprintf("pub const VERSION: &str = %q;\npub fn file() -> &'static str { file!() }", version),
 	})
 	r.Put("/crates/"+name+"/"+version+"/download", packed)
 	return fmt.Sprintf("[[package]]\n%ssource = \"registry+https://github.com/rust-lang/crates.io-index\"\nchecksum = \"%x\"\n", identity, sha256.Sum256([]byte(packed)))

@@ -141,3 +141,38 @@ func (r *Repository) installedFiles(name, architecture string) []File {
 	}
 	return files
 }
+
+// SystemWith is [Repository.System] for a root directory that also has these Debian packages.
+func (r *Repository) SystemWith(more ...string) []packaging.InstalledPackage {
+	r.t.Helper()
+	return r.System(slices.Concat(programs, more)...)
+}
+
+// Directory returns the files of a directory of this machine, for another place in a package. It leaves out Go's tests.
+func (r *Repository) Directory(dir, inside string) []File {
+	r.t.Helper()
+	var files []File
+	r.must(fs.WalkDir(os.DirFS(dir), ".", func(name string, d fs.DirEntry, err error) error {
+		if err != nil || strings.HasSuffix(name, "_test.go") {
+			return err
+		}
+		if d.IsDir() && (d.Name() == "testdata" || name == "test" || name == "src/cmd") {
+			return fs.SkipDir
+		}
+		from, to := filepath.Join(dir, name), filepath.Join(inside, name)
+		info, err := d.Info()
+		switch {
+		case err != nil:
+		case d.IsDir():
+			files = append(files, File{Header: tar.Header{Typeflag: tar.TypeDir, Name: to + "/", Mode: 0o755}})
+		case d.Type().IsRegular():
+			files = append(files, File{Header: tar.Header{Typeflag: tar.TypeReg, Name: to, Mode: int64(info.Mode().Perm()), Size: info.Size()}, From: from})
+		default:
+			var target string
+			target, err = os.Readlink(from)
+			files = append(files, Link(to, target))
+		}
+		return err
+	}))
+	return files
+}

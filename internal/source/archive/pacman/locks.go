@@ -1,0 +1,70 @@
+package pacman
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
+	"github.com/reprosign/reprosign/internal/source/pkglocks"
+)
+
+// addLocks names the lock files in the recipe whose packages the build would download.
+func (p *planner) addLocks(ctx context.Context, plan *archive.Plan, installed []packaging.InstalledPackage, sources []source, repositories map[string]*gitsource.Mirror, dir string) error {
+	script, err := readSmall(dir, pkgbuildName, maxPackaging)
+	if err != nil {
+		return err
+	}
+	build := pkglocks.Build{PKGBUILD: string(script)}
+	for _, i := range installed {
+		build.Installed = append(build.Installed, i.Name)
+	}
+	if !build.Needed() {
+		return nil
+	}
+	var found pkglocks.Sources
+	for _, s := range sources {
+		if s.needsPin(dir) {
+			if err := found.AddTar(ctx, EscapeName(s.repository()+GitPin), repositories[s.repository()].Archive); err != nil {
+				return err
+			}
+			continue
+		}
+		err := found.AddFile(ctx, EscapeName(s.name), p.fileOf(plan, s, dir))
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if err != nil { // makepkg may never unpack this source
+			p.config.Warnf("%s %s: %v", plan.Source, plan.Version, err)
+		}
+	}
+	choice, err := found.Choose(build)
+	if err != nil {
+		return fmt.Errorf("%w: %w", archive.ErrUnbuildable, err)
+	}
+	for _, reason := range choice.LeftOut {
+		p.config.Warnf("%s %s: the build does not get the packages of a lock file: %v", plan.Source, plan.Version, reason)
+	}
+	if choice.Names != nil {
+		plan.Recipe.Parameters[pkglocks.Parameter] = strings.Join(choice.Names, " ")
+	}
+	return nil
+}
+
+// fileOf returns the path of a source that [planner.source] has verified.
+func (p *planner) fileOf(plan *archive.Plan, s source, dir string) string {
+	beside := filepath.Join(dir, s.name)
+	if _, err := os.Stat(beside); err == nil {
+		return beside
+	}
+	return filepath.Join(p.downloads(plan), EscapeName(s.name))
+}
+
+// downloads is the directory of the sources that are not beside the PKGBUILD.
+func (p *planner) downloads(plan *archive.Plan) string {
+	return filepath.Join(p.scratch, "sources", plan.Source+"-"+plan.Version)
+}

@@ -1,0 +1,193 @@
+package pkglocks
+
+import (
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// tool is a program that downloads what a lock file lists.
+type tool struct {
+	name     string
+	packages []string // of Arch Linux, which have it
+	files    []string // the names that mark one of its projects
+	vendored string   // the name of a file that vendored dependencies have
+	// These match a PKGBUILD that runs the tool with the project's dependencies, that has it download them
+	// even if they are vendored, and that cannot work without a lock file.
+	runs, ignoresVendored, requiresLock *regexp.Regexp
+}
+
+var tools = []tool{
+	{
+		name: "cargo", packages: []string{"rust", "rustup", "cargo"}, files: []string{cargoLock}, vendored: cargoVendored,
+		runs:            regexp.MustCompile(`\bcargo +(fetch|c?build|install)\b`),
+		ignoresVendored: regexp.MustCompile(`\bcargo +fetch\b`),
+		requiresLock:    regexp.MustCompile(`\bcargo +fetch\b`),
+	},
+	{
+		name: "go", packages: []string{"go", "gcc-go"}, files: []string{goMod}, vendored: goVendored,
+		runs:            regexp.MustCompile(`\bgo +(mod|build|install)\b`),
+		ignoresVendored: regexp.MustCompile(`\bgo +mod +(download|vendor|tidy)\b|-mod=(readonly|mod)\b`),
+		requiresLock:    regexp.MustCompile(`\bgo +mod +download\b`),
+	},
+	{
+		name: "npm", packages: []string{"npm"}, files: []string{npmLock, npmShrinkwrap},
+		runs:         regexp.MustCompile(`(?m)\bnpm +(ci\b|clean-install\b|install *$)`),
+		requiresLock: regexp.MustCompile(`\bnpm +(ci|clean-install)\b`),
+	},
+}
+
+// Directories whose lock files a package is not built with.
+var (
+	notBuilt = []string{"bench", "benches", "benchmarks", "example", "examples", "fixtures", "fuzz", "test", "testdata", "tests", "testsuite"}
+	bundled  = []string{"node_modules", "third_party", "vendor"}
+)
+
+var comment = regexp.MustCompile(`(?m)(^|[ \t])#.*`)
+
+// Build is what the publisher knows of a build without running it.
+type Build struct {
+	PKGBUILD  string
+	Installed []string // names of packages
+}
+
+// Needed reports whether the build has a tool that reads lock files. If not, no source has to be searched.
+func (b Build) Needed() bool { return slices.ContainsFunc(tools, b.has) }
+
+func (b Build) has(t tool) bool {
+	installed := slices.ContainsFunc(t.packages, func(name string) bool { return slices.Contains(b.Installed, name) })
+	return installed || b.matches(t.runs)
+}
+
+func (b Build) commands() string { return comment.ReplaceAllString(b.PKGBUILD, "") }
+
+func (b Build) matches(pattern *regexp.Regexp) bool { return pattern.MatchString(b.commands()) }
+
+// Choice is the lock files for a recipe.
+type Choice struct {
+	Names []string
+	// LeftOut says why other lock files, which the build may not require, cannot be used.
+	LeftOut []error
+}
+
+// Choose returns the lock files that the build probably uses. It fails only if the PKGBUILD runs a
+// tool for which no lock file can be used, so that the build would fail for certain.
+func (s *Sources) Choose(b Build) (Choice, error) {
+	var c Choice
+	for _, t := range tools {
+		if !b.has(t) {
+			continue
+		}
+		if err := s.chooseFor(t, b, &c); err != nil {
+			return Choice{}, err
+		}
+	}
+	return c, nil
+}
+
+func (s *Sources) chooseFor(t tool, b Build, c *Choice) error {
+	candidates := s.candidates(t, b)
+	vendored := s.hasVendored(t, candidates)
+	if vendored && !b.matches(t.ignoresVendored) {
+		return nil
+	}
+	var faults []error
+	for _, name := range candidates {
+		if err := s.addTo(c, name); err != nil {
+			faults = append(faults, err)
+		}
+	}
+	switch {
+	case vendored:
+	case candidates == nil && b.matches(t.requiresLock):
+		return fmt.Errorf("the PKGBUILD has %s download dependencies, but no source has a %s; add one to the sources", t.name, lockOf(t.files[0]))
+	case faults != nil && len(faults) == len(candidates) && b.matches(t.runs):
+		return fmt.Errorf("the PKGBUILD runs %s, but its dependencies are not locked: %w", t.name, faults[0])
+	}
+	c.LeftOut = append(c.LeftOut, faults...)
+	return nil
+}
+
+// addTo adds a lock file to a choice, if it lists something and rebuilders can read it together with the others.
+func (s *Sources) addTo(c *Choice, name string) error {
+	names := append(slices.Clone(c.Names), name)
+	if err := CheckNames(names); err != nil {
+		return fmt.Errorf("%.250q: %w", name, err)
+	}
+	alone, err := s.Read([]string{name})
+	if err != nil || alone.Go == nil && alone.Packages.Empty() {
+		return err
+	}
+	if _, err := s.Read(names); err != nil {
+		return err
+	}
+	c.Names = names
+	return nil
+}
+
+// lockOf returns the lock file for the file that marks a project. A go.mod may lack its go.sum, which is then a fault.
+func lockOf(name string) string {
+	if path.Base(name) == goMod {
+		return path.Join(path.Dir(name), goSum)
+	}
+	return name
+}
+
+// directories returns the directories between the top of a file's source and the file.
+func (s *Sources) directories(name string) []string {
+	parts := strings.Split(strings.TrimPrefix(name, s.tops[SourceOf(name)]+"/"), "/")
+	return parts[:len(parts)-1]
+}
+
+func containsAny(directories, names []string) bool {
+	return slices.ContainsFunc(directories, func(d string) bool { return slices.Contains(names, d) })
+}
+
+// hasVendored reports whether the dependencies of the first candidate are among the sources. Go looks for
+// them beside the go.mod. The configuration of cargo can name any directory.
+func (s *Sources) hasVendored(t tool, candidates []string) bool {
+	if t.vendored == goVendored && candidates != nil {
+		_, found := s.files[path.Join(path.Dir(candidates[0]), "vendor", goVendored)]
+		return found
+	}
+	for name := range s.files {
+		if path.Base(name) == t.vendored && !containsAny(s.directories(name), notBuilt) {
+			return true
+		}
+	}
+	return false
+}
+
+// candidates returns the lock files that are nearest to the top of each source, and those in a directory
+// that the PKGBUILD mentions. The nearest come first.
+func (s *Sources) candidates(t tool, b Build) []string {
+	var all []string
+	nearest := map[string]int{}
+	for _, name := range slices.Sorted(maps.Keys(s.files)) {
+		directories := s.directories(name)
+		if !slices.Contains(t.files, path.Base(name)) || containsAny(directories, notBuilt) || containsAny(directories, bundled) {
+			continue
+		}
+		all = append(all, name)
+		if depth, known := nearest[SourceOf(name)]; !known || len(directories) < depth {
+			nearest[SourceOf(name)] = len(directories)
+		}
+	}
+	mentioned := map[string]bool{}
+	for word := range strings.FieldsFuncSeq(b.commands(), func(r rune) bool { return strings.ContainsRune(" \t\n/\"'=;()", r) }) {
+		mentioned[word] = true
+	}
+	var first, further []string
+	for _, name := range all {
+		switch {
+		case len(s.directories(name)) == nearest[SourceOf(name)]:
+			first = append(first, lockOf(name))
+		case mentioned[path.Base(path.Dir(name))]:
+			further = append(further, lockOf(name))
+		}
+	}
+	return append(first, further...)
+}

@@ -1,0 +1,69 @@
+package pkglocks
+
+import (
+	"fmt"
+	"io/fs"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/source/gomodules"
+	"github.com/reprosign/reprosign/internal/source/lockfile"
+)
+
+// Parameter is the parameter of a recipe that names the lock files, separated by one space.
+const Parameter = "locks"
+
+// plainPath admits the paths that can stand in the parameter and in a message as they are.
+var plainPath = regexp.MustCompile(`\A[!-:<-~]{1,250}\z`)
+
+// CheckNames refuses a value of [Parameter] that is wrong for any sources.
+func CheckNames(names []string) error {
+	if len(names) > MaxLocks {
+		return fmt.Errorf("it names %d lock files, at most %d allowed", len(names), MaxLocks)
+	}
+	for _, name := range names {
+		known := slices.Contains([]string{cargoLock, npmLock, npmShrinkwrap, goSum}, path.Base(name))
+		if !known || !plainPath.MatchString(name) || !fs.ValidPath(name) || !strings.Contains(name, "/") {
+			return fmt.Errorf("%.250q is not SOURCE/PATH of a %s, %s, %s or %s", name, cargoLock, goSum, npmLock, npmShrinkwrap)
+		}
+	}
+	return nil
+}
+
+// SourceOf returns the source that has a lock file.
+func SourceOf(name string) string {
+	source, _, _ := strings.Cut(name, "/")
+	return source
+}
+
+// Locked is what lock files list.
+type Locked struct {
+	Packages lockfile.Set
+	// Go is nil if the lock files list no Go module.
+	Go *gomodules.Module
+}
+
+// Read reads the lock files with these paths. An error is the fault of the sources.
+func (s *Sources) Read(names []string) (Locked, error) {
+	var locked Locked
+	var sums, others []string
+	for _, name := range names {
+		switch {
+		case path.Base(name) == goSum:
+			sums = append(sums, name)
+		case s.files[name] == nil:
+			return Locked{}, fmt.Errorf("%s: the source has no such lock file", name)
+		default:
+			others = append(others, name)
+		}
+	}
+	var err error
+	locked.Packages, err = lockfile.Read(s.files, others)
+	if err != nil {
+		return Locked{}, err
+	}
+	locked.Go, err = gomodules.ReadAllSums(s.files, sums)
+	return locked, err
+}

@@ -1,0 +1,102 @@
+package backend
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
+	"github.com/reprosign/reprosign/internal/source/lockfile"
+	"github.com/reprosign/reprosign/internal/source/pkglocks"
+	"github.com/reprosign/reprosign/rebuilder/sandbox"
+)
+
+func locksOf(job Job) []string { return strings.Fields(job.Recipe.Parameters[pkglocks.Parameter]) }
+
+// checkLocks refuses lock files that are not in a source of the recipe.
+func checkLocks(job Job, sources []string) error {
+	if err := pkglocks.CheckNames(locksOf(job)); err != nil {
+		return refuse("parameter %q: %w", pkglocks.Parameter, err)
+	}
+	for _, name := range locksOf(job) {
+		if !slices.Contains(sources, pkglocks.SourceOf(name)) {
+			return refuse("no source is named %s", pkglocks.SourceOf(name))
+		}
+	}
+	return nil
+}
+
+// fetchLocked brings what the recipe's lock files list into site.In, which has the sources.
+func (a archlinux) fetchLocked(ctx context.Context, job Job, site *Site, repositories map[string]*gitsource.Mirror) (Inputs, error) {
+	if len(locksOf(job)) == 0 {
+		return nil, nil
+	}
+	locked, err := readLocks(ctx, job, site, repositories)
+	if err != nil {
+		return nil, err
+	}
+	inputs, err := a.cfg.fetchLocked(ctx, job, site, &locked.Packages, locked.Go)
+	if err != nil {
+		return nil, err
+	}
+	site.locked = locked
+	return inputs, locked.Packages.WriteWrappers(filepath.Join(site.In, locksDir), site.path(path.Join(inPath, locksDir)))
+}
+
+func readLocks(ctx context.Context, job Job, site *Site, repositories map[string]*gitsource.Mirror) (pkglocks.Locked, error) {
+	var sources pkglocks.Sources
+	for _, s := range job.Recipe.Sources {
+		if !slices.ContainsFunc(locksOf(job), func(name string) bool { return pkglocks.SourceOf(name) == s.Name }) {
+			continue
+		}
+		var err error
+		if isPin(job, s) {
+			err = searchRepository(ctx, &sources, job, s, repositories)
+		} else {
+			err = searchFile(ctx, &sources, site, s)
+		}
+		if err != nil {
+			return pkglocks.Locked{}, err
+		}
+	}
+	locked, err := sources.Read(locksOf(job))
+	if err != nil {
+		return pkglocks.Locked{}, refuse("%w", err)
+	}
+	return locked, nil
+}
+
+// searchRepository blames no error on the source, since git has verified the repository.
+func searchRepository(ctx context.Context, sources *pkglocks.Sources, job Job, pin attest.Source, repositories map[string]*gitsource.Mirror) error {
+	name, err := repositoryName(job, pin)
+	if err != nil {
+		return err
+	}
+	return sources.AddTar(ctx, pin.Name, repositories[name].Archive)
+}
+
+func searchFile(ctx context.Context, sources *pkglocks.Sources, site *Site, s attest.Source) error {
+	err := sources.AddFile(ctx, s.Name, filepath.Join(site.In, s.Name))
+	if _, onDisk := errors.AsType[*fs.PathError](err); onDisk || err == nil {
+		return err
+	}
+	return refuse("%w", err)
+}
+
+// offerLocked lets the tools of a build find the locked files. It leaves their directories to the PKGBUILD,
+// since those get into the packages.
+func (s *Site) offerLocked(spec *sandbox.Spec) {
+	if s.locked.Go != nil {
+		modules := goModulesEnvironment(s)
+		spec.Env["GOPROXY"] = modules["GOPROXY"]
+		spec.Env["GOSUMDB"] = modules["GOSUMDB"]
+	}
+	if !s.locked.Packages.Empty() {
+		spec.Env["PATH"] = s.path(path.Join(inPath, locksDir, lockfile.WrapperDir)) + ":" + spec.Env["PATH"]
+	}
+}
