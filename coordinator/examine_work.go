@@ -82,7 +82,7 @@ func (e *Examiner) examineWaits(ctx context.Context, p *policy.Policy) ([]health
 // ofRebuilders reports on the processes of each rebuilder, and whether each suite has enough.
 func ofRebuilders(p *policy.Policy, reports health.Reports, work map[string]WorkView, now attest.Time) []health.Finding {
 	var findings []health.Finding
-	online := map[string]bool{}
+	online := map[string]int{} // processes, by rebuilder
 	for i := range p.Rebuilders {
 		name := p.Rebuilders[i].Key.Name()
 		frequent := reports.Of(health.RoleRebuilder, name)
@@ -92,18 +92,22 @@ func ofRebuilders(p *policy.Policy, reports health.Reports, work map[string]Work
 			}
 			return a.Status(now)
 		}
-		online[name] = slices.ContainsFunc(work[name].Agents, func(a AgentView) bool { return status(a).Online() })
 		for _, a := range work[name].Agents {
-			findings = append(findings, ofAgent(name, a, status(a), online[name], now))
+			if status(a).Online() {
+				online[name]++
+			}
+		}
+		for _, a := range work[name].Agents {
+			findings = append(findings, ofAgent(name, a, status(a), online[name] > 0, now))
 		}
 	}
-	findings = append(findings, health.OfRebuilders(p, func(name string) bool { return online[name] }, now.Time())...)
+	findings = append(findings, health.OfRebuilders(p, func(name string) bool { return online[name] > 0 }, now.Time())...)
 	for i, f := range findings {
 		if f.Topic != health.RebuilderKey {
 			findings[i] = reports.Excuse(f)
 		}
 	}
-	return findings
+	return append(findings, ofOperators(p, online)...)
 }
 
 // ofAgent reports on one agent. online says whether its rebuilder has any that works.

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/status/fleet"
 )
 
 // auditor reads the entries of one log, from the first one on, and says what is
@@ -120,7 +121,7 @@ func (a *auditor) announce(fact *translog.Fact, about func(Kind, attest.Digest, 
 		return about(LateDecision, attest.Digest{}, "the decision about an index at log entry %d was logged after %s", a.follower.Size(), fact.Late)
 	case translog.KindEquivocation:
 		r := fact.Record
-		return about(Equivocation, r.Release, "the operator of rebuilder %s voted for two artifact sets in %s", r.By, a.name(r.Release))
+		return about(Equivocation, r.Release, "the operator of rebuilder %s voted for two artifact sets in %s%s", r.By, a.name(r.Release), a.twinsOf(r))
 	case translog.KindPolicy:
 		p, err := policy.Parse(fact.Record.Policy.Payload)
 		if err != nil || a.follower.Size() == 0 {
@@ -141,6 +142,23 @@ func (a *auditor) announce(fact *translog.Fact, about func(Kind, attest.Digest, 
 	default:
 		return nil
 	}
+}
+
+// twinsOf ends the alarm about an equivocation with its harmless cause, if the policy has one.
+func (a *auditor) twinsOf(record *translog.RecordFact) string {
+	release, known := a.follower.Release(record.Release)
+	if !known {
+		return ""
+	}
+	r, err := release.Policy.Rebuilder(record.By)
+	if err != nil {
+		return ""
+	}
+	twins := fleet.Twins(&release.Policy.Policy, r)
+	if len(twins) == 0 {
+		return ""
+	}
+	return "; that operator also runs " + fleet.Describe(twins...) + ", so this happens without any fault if the source does not reproduce"
 }
 
 // namesTwice reports whether a decision is about a file name that has other

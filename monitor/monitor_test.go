@@ -333,6 +333,18 @@ func rebuilt(t *testing.T, l *monitortest.Log, entries []translog.Entry) *monito
 	return again
 }
 
+func TestTheAlarmSaysThatTwoRebuildersOfAnOperatorMayDifferHonestly(t *testing.T) {
+	t.Parallel()
+	twins := func(p *policy.Policy) { p.Rebuilders[1].Operator = p.Rebuilders[0].Operator }
+	l := monitortest.New(t, evidencetest.New(t, evidencetest.Options{Change: twins}))
+	r := l.Release(t, 1)
+	other := slices.Clone(r.Artifacts)
+	other[0].SHA256[0] ^= 1
+	l.Record(t, attest.RecordEquivocation, r.Votes[0], r.Vote(t, l.Rebuilders[1], other))
+	l.Publish(t)
+	newScene(t, l, nil).wants(t, "without any fault if the source does not reproduce", monitor.Equivocation)
+}
+
 func TestAnEquivocatingKeyIsAnAlarm(t *testing.T) {
 	t.Parallel()
 	l := monitortest.New(t, evidencetest.New(t, evidencetest.Options{}))

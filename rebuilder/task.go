@@ -52,6 +52,9 @@ func (a *Agent) take(ctx context.Context, m bus.TaskMessage, turn turn) (again t
 			return longPause
 		}
 		return firstPause
+	case errors.Is(err, errOtherArchitecture):
+		log.InfoContext(ctx, "task passed over", slog.Any("reason", err))
+		return 0
 	case err != nil:
 		a.metrics.tasks.WithLabelValues("refused").Inc()
 		log.WarnContext(ctx, "task refused", slog.Any("reason", err))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -98,7 +99,7 @@ func (a *Agent) verify(ctx context.Context, t bus.Task) (*job, error) {
 	if !now.Before(j.opening.Deadline.Time()) {
 		return nil, fmt.Errorf("deadline %v has passed", j.opening.Deadline)
 	}
-	if err := a.invited(p, suite, j.request.Architecture, attest.At(now)); err != nil {
+	if err := a.invited(p, suite, j, attest.At(now)); err != nil {
 		return nil, err
 	}
 	j.suite, j.archives = suite, p.SuiteArchives(suite)
@@ -106,8 +107,12 @@ func (a *Agent) verify(ctx context.Context, t bus.Task) (*job, error) {
 	return j, err
 }
 
+// errOtherArchitecture marks a task that is good, but for other rebuilders. The bus gives every task to all.
+var errOtherArchitecture = errors.New("the release is for another architecture")
+
 // invited reports why a vote of this agent would not count.
-func (a *Agent) invited(p *policy.Version, s *policy.Suite, architecture string, at attest.Time) error {
+func (a *Agent) invited(p *policy.Version, s *policy.Suite, j *job, at attest.Time) error {
+	architecture := j.request.Architecture
 	for _, r := range p.Invited(s, architecture) {
 		switch {
 		case r.Key.Name() != a.Name:
@@ -118,8 +123,14 @@ func (a *Agent) invited(p *policy.Version, s *policy.Suite, architecture string,
 			return &retryLaterError{a.wrongKey(p)}
 		case at < r.ValidFrom || at >= r.ValidUntil:
 			return fmt.Errorf("policy %d lets rebuilder %s vote from %v until %v only", p.Serial, a.Name, r.ValidFrom, r.ValidUntil)
+		case j.opening.Opened < r.ValidFrom:
+			// This vote would not count, but it could contradict the vote of the operator's previous key.
+			return fmt.Errorf("the release was opened before %v, when the key of rebuilder %s became valid", r.ValidFrom, a.Name)
 		}
 		return nil
+	}
+	if slices.Contains(s.Rebuilders, a.Name) {
+		return fmt.Errorf("%w, %s", errOtherArchitecture, architecture)
 	}
 	return fmt.Errorf("rebuilder %s does not vote on %s in suite %s", a.Name, architecture, s.Name)
 }

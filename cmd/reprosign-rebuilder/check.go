@@ -21,6 +21,7 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/internal/service/settings"
+	"github.com/reprosign/reprosign/internal/status/fleet"
 	"github.com/reprosign/reprosign/rebuilder"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -101,7 +102,11 @@ func checkVoter(version *policy.Version, key attest.VerifierKey, now attest.Time
 	if suites == nil {
 		return "", fmt.Errorf("rebuilder %s votes in no suite of policy %d", key.Name(), version.Serial)
 	}
-	return fmt.Sprintf("votes on %v in %v until %v", r.Architectures, suites, r.ValidUntil), nil
+	votes := fmt.Sprintf("votes on %v in %v until %v", r.Architectures, suites, r.ValidUntil)
+	if all := fleet.Of(&version.Policy, r.Operator); len(all) > 1 {
+		votes += fmt.Sprintf("; operator %s has the rebuilders %s", r.Operator, fleet.Describe(all...))
+	}
+	return votes, nil
 }
 
 // checkEnvironments checks what build environments need.

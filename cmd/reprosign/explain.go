@@ -138,7 +138,7 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 		{"agreed", []policy.View{policy.ViewAgrees}},
 		{"built different files", []policy.View{policy.ViewDiffers}},
 		{"could not build it", []policy.View{policy.ViewBuildFailed, policy.ViewInfraError}},
-		{"sent conflicting votes", []policy.View{policy.ViewEquivocated}},
+		{"not counted, because their operator reported two different builds", []policy.View{policy.ViewEquivocated}},
 	} {
 		a.printVoters(group.what, d.Votes, group.views)
 	}

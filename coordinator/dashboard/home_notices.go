@@ -161,8 +161,12 @@ func dissent(o *overview, late lateDissent, now attest.Time) []Notice {
 		}
 		var others []string
 		for _, v := range o.votes[r.Release] {
-			if v.View == policy.ViewDiffers || v.View == policy.ViewEquivocated {
+			if v.View == policy.ViewDiffers {
 				others = append(others, v.Rebuilder)
+			}
+			// All rebuilders of the operator have this view, also one that built the agreed files or nothing.
+			if machine := "a machine of " + v.Operator; v.View == policy.ViewEquivocated && !slices.Contains(others, machine) {
+				others = append(others, machine)
 			}
 		}
 		if len(others) > 0 && !late.names(r.Release) && len(notices) < mostNotices {

@@ -216,7 +216,7 @@ func lookOfView(v policy.View) look {
 	case policy.ViewInfraError:
 		return look{"gap", "could not build", "calm"}
 	case policy.ViewEquivocated:
-		return look{"fork", "contradicted itself, does not count", "notice"}
+		return look{"fork", "two results from its operator, not counted", "notice"}
 	}
 	return look{"dots", string(v), "calm"}
 }

@@ -202,7 +202,7 @@ func describeRevocation(e *attest.Envelope) (line LogLine, about attest.Digest, 
 // wordsOfRecord say what the statements are that a coordinator brought into the log.
 var wordsOfRecord = map[attest.RecordKind]string{
 	attest.RecordWithdrawal:   "A release was withdrawn",
-	attest.RecordEquivocation: "An operator voted for two different builds",
+	attest.RecordEquivocation: "Two builds of one operator differ",
 	attest.RecordComplaint:    "A rebuilder complained about a decision",
 	attest.RecordApproval:     "The admins approved an exception",
 }

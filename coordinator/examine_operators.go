@@ -1,0 +1,37 @@
+package coordinator
+
+import (
+	"fmt"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/service/health"
+	"github.com/reprosign/reprosign/internal/status/fleet"
+)
+
+// ofOperators reports on each operator that has several rebuilders or processes. online has the
+// number of processes that work, by rebuilder.
+func ofOperators(p *policy.Policy, online map[string]int) []health.Finding {
+	var findings []health.Finding
+	for _, operator := range fleet.Operators(p) {
+		rebuilders := fleet.Of(p, operator)
+		if len(rebuilders) == 1 && online[rebuilders[0].Key.Name()] <= 1 {
+			continue
+		}
+		parts := make([]string, len(rebuilders))
+		for i, r := range rebuilders {
+			parts[i] = fmt.Sprintf("%d of %s", online[r.Key.Name()], fleet.Describe(r))
+		}
+		f := health.Finding{
+			Level: health.Note, Topic: health.Rebuilders, Name: "operator/" + operator,
+			Text: fmt.Sprintf("operator %s has one vote; its processes online: %s", operator, words.And(parts)),
+		}
+		if doubling := fleet.Doubling(p, operator); doubling != "" {
+			f.Level = health.Warning
+			f.Text = doubling
+			f.Advice = fleet.DoublingAdvice
+		}
+		findings = append(findings, f)
+	}
+	return findings
+}
