@@ -23,10 +23,12 @@ invitations too: invitation.json for rebuilders and witnesses, and the others in
 ROLE is what the other machine gives to join as --role; the default is rebuilder.
 
 A further signer or coordinator needs secrets of the first. Run the command there, with --to: the invitation is then
-encrypted to a key of the new machine, such as its SSH host key. Without --to, it tells them only a new address.`,
+encrypted to a key of the new machine, such as its SSH host key. Without --to, it tells them only a new address.
+An operator adds a machine to a rebuilder in the same way. That invitation has the rebuilder's keys, but no admin key.`,
 		Example: `  reprosign invite >invitation.json
   reprosign invite publisher >publisher.json
-  reprosign invite coordinator --to coordinator2.pub >coordinator2.age`,
+  reprosign invite coordinator --to coordinator2.pub >coordinator2.age
+  reprosign invite rebuilder --to machine2.pub >machine2.age`,
 		Args:      cobra.MaximumNArgs(1),
 		ValidArgs: setup.JoinRoles(),
 	}

@@ -35,12 +35,18 @@ The command creates keys, settings and services as reprosign init does. If the p
 request. Send that to the admin, who adds it with reprosign policy edit --add. Confirm its checksum over another channel,
 such as a phone call. Services wait until the new policy is in force. A witness must run before.
 
+A new --name makes a new operator, with a vote of its own. To add a machine to an operator, join with the output of
+reprosign invite rebuilder --to KEY from its first machine. The machines then share keys and work, and the admins do nothing.
+A machine for another architecture needs a name of its own, --operator, and the admins.
+
 Run it again to see the request again; then only --role and --dir are needed. With a newer invitation, the machine takes
 over new addresses and certificates. With a newer signed policy or trust file, a witness also cosigns the log under its
 new key or name. After a restore it stops cosigning the log that has ended.`,
 		Example: `  reprosign join invitation.json --name gamma
   reprosign join invitation.json --name gamma --admin --dir ./reprosign
   reprosign join invitation.json --name gamma --admin-key ~/.ssh/reprosign-admin.pub
+  reprosign join machine2.age --identity /etc/ssh/ssh_host_ed25519_key
+  reprosign join invitation.json --name gamma-arm64 --operator gamma
   reprosign join invitation.json --role witness --name witness.example.net --url https://witness.example.net
   reprosign join publisher.json --role publisher --name ci
   reprosign join signer2.age --role signer --name signer2 --identity /etc/ssh/ssh_host_ed25519_key
@@ -82,6 +88,7 @@ func (f *joinFlags) define(cmd *cobra.Command) {
 	roleFlags(cmd, func(*cobra.Command) {
 		flags.BoolVar(&f.Admin, "admin", false, "also create an admin key, which signs policies")
 		flags.StringVar(&f.AdminKey, "admin-key", "", "OpenSSH public key file of your admin key in ssh-agent; implies --admin")
+		flags.StringVar(&f.Architecture, "arch", "", "architecture that it builds for (default that of this machine)")
 	}, "rebuilder")
 	roleFlags(cmd, func(*cobra.Command) {
 		flags.StringVar(&f.Key, "key", "", "OpenSSH public key file of its key in ssh-agent; no key file is created for it")
@@ -92,12 +99,15 @@ func (f *joinFlags) define(cmd *cobra.Command) {
 	}, "signer", "witness")
 	roleFlags(cmd, func(*cobra.Command) {
 		flags.StringVar(&f.URL, "url", "", "URL at which coordinators reach it, such as that of a TLS proxy (default http:// and --listen)")
-		flags.StringVar(&f.Operator, "operator", "", "who runs it; use your rebuilder's name if you have one (default example for witness.example.net)")
 	}, "witness")
+	roleFlags(cmd, func(*cobra.Command) {
+		flags.StringVar(&f.Operator, "operator", "", "who runs it; use your first rebuilder's name if you have one "+
+			"(default for a rebuilder its own name, and example for witness.example.net)")
+	}, "rebuilder", "witness")
 	roleFlags(cmd, func(*cobra.Command) {
 		flags.StringVar(&f.Address, "address", "", "host name or IP address at which others reach this machine")
 	}, "coordinator", "witness")
-	roleFlags(cmd, f.identity.define, "coordinator", "signer")
+	roleFlags(cmd, f.identity.define, "coordinator", "rebuilder", "signer")
 	roleFlags(cmd, f.defineBus, "bus")
 	roleFlags(cmd, f.defineMonitor, "monitor")
 	roleFlags(cmd, f.defineSigner, "signer")
@@ -130,7 +140,10 @@ func (a *app) explainJoined(j setup.Joined) {
 	}
 	a.Printf("")
 	a.Printf("You trust policy %d of the admins %s, with digest %v.", j.Trusted.Serial, words.Names(j.Trusted.Admins.Keys), j.Trusted.Digest)
-	if j.RequestFile != "" {
+	if j.Role == "rebuilder" {
+		a.explainVote(j)
+	}
+	if j.RequestFile != "" && !j.SharesKeys {
 		a.Printf("")
 		a.Printf("Send %s to an admin. It is this line:", shellPath(j.RequestFile))
 		a.Printf("%s", j.Line)
@@ -153,6 +166,20 @@ func (a *app) explainJoined(j setup.Joined) {
 	}
 }
 
+// explainVote says whose vote a rebuilder casts, so that nobody becomes a second operator by mistake.
+func (a *app) explainVote(j setup.Joined) {
+	r := j.Request
+	switch {
+	case j.SharesKeys:
+		a.Printf("This machine shares the work and the vote of rebuilder %s. The admins need to do nothing.", r.Party())
+	case r.IsFurtherRebuilder():
+		a.Printf("Rebuilder %s casts the vote of operator %s on releases for %s.", r.Party(), r.Operator, words.And(r.Architectures))
+	default:
+		a.Printf("You join as operator %s, with a vote of your own. If you are an operator under another name, do not send the request,", r.Operator)
+		a.Printf("and see docs/start/run-a-rebuilder.md, \"Further machines\".")
+	}
+}
+
 // explainStart says how to start the processes, unless systemd has done that.
 func (a *app) explainStart(j setup.Joined) {
 	if j.System() || len(j.Outcome.Services) == 0 {
@@ -162,7 +189,7 @@ func (a *app) explainStart(j setup.Joined) {
 	switch {
 	case j.Request.Witness():
 		a.Printf("Start the witness before the admins add it, and leave it running:")
-	case j.RequestFile != "" && j.Role != "monitor":
+	case j.RequestFile != "" && j.Role != "monitor" && !j.SharesKeys:
 		a.Printf("Start the %s. It works as soon as the admins have added you:", j.Role)
 	default:
 		a.Printf("Start the %s:", j.Role)

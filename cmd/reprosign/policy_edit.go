@@ -240,7 +240,12 @@ func (a *app) showRequest(r policydiff.JoinRequest, checksum string) {
 	if r.Admin != nil {
 		role += " and admin"
 	}
-	a.Printf("Request of %s as %s, checksum %s. Confirm role and checksum with %[1]s over another channel, such as a phone call.", r.Party(), role, checksum)
+	sender := r.Party()
+	if r.IsFurtherRebuilder() {
+		role = "a further " + role + " of operator " + r.Operator
+		sender = r.Operator
+	}
+	a.Printf("Request of %s as %s, checksum %s. Confirm role and checksum with %s over another channel, such as a phone call.", r.Party(), role, checksum, sender)
 }
 
 // editor returns the person's text editor.

@@ -120,6 +120,7 @@ func warnings(p policy.Policy, now attest.Time) []string {
 		add("all admins must sign: if one key is lost, the policy cannot be renewed")
 	}
 	w = append(w, endingKeys(p)...)
+	w = append(w, doublingWarnings(&p)...)
 	w = append(w, tagWarnings(&p, now)...)
 	w = append(w, approvalWarnings(&p)...)
 	w = append(w, secureBootWarnings(&p)...)
@@ -135,7 +136,8 @@ func warnings(p policy.Policy, now attest.Time) []string {
 // ChangeWarnings returns what may surprise the admins who sign the later of two policies.
 func ChangeWarnings(before, after policy.Policy) []string {
 	all := slices.Concat(endingKeys(after), tagWarnings(&after, after.Issued), approvalWarnings(&after), changedUses(&before, &after))
-	all = slices.Concat(all, secureBootWarnings(&after), secureBootChanges(&before, &after), raisedThresholds(&before, &after))
+	all = slices.Concat(all, secureBootWarnings(&after), secureBootChanges(&before, &after), raisedThresholds(&before, &after), doublingWarnings(&after))
+	all = append(all, shortArchitectures(&before, &after)...)
 	if reflect.DeepEqual(before.Witnesses, after.Witnesses) {
 		return all
 	}

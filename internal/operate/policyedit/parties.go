@@ -51,7 +51,7 @@ func addParty(p *policy.Policy, r policydiff.JoinRequest) error {
 	case policydiff.RolePublisher:
 		addPublisher(p, r)
 	case policydiff.RoleRebuilder:
-		addRebuilder(p, r)
+		return addRebuilder(p, r)
 	case policydiff.RoleSigner:
 		p.Signers = append(p.Signers, policy.Party{Key: r.Key, NATS: r.NATS})
 		return takeCertificates(p, r)
@@ -74,19 +74,6 @@ func addPublisher(p *policy.Policy, r policydiff.JoinRequest) {
 	p.Publishers = append(p.Publishers, b)
 }
 
-// addRebuilder adds a rebuilder to all suites, and its operator to the admins if the request says so.
-func addRebuilder(p *policy.Policy, r policydiff.JoinRequest) {
-	p.Rebuilders = append(p.Rebuilders, policy.Rebuilder{
-		Architectures: r.Architectures, Key: r.Key, NATS: r.NATS, Operator: r.Operator, ValidFrom: p.Issued, ValidUntil: p.Expires,
-	})
-	for i := range p.Suites {
-		p.Suites[i].Rebuilders = append(p.Suites[i].Rebuilders, r.Party())
-	}
-	if r.Admin != nil {
-		p.Admins.Keys = append(p.Admins.Keys, *r.Admin)
-	}
-}
-
 // replaceParty gives a party the keys of a request. Its rights stay, and the old keys no longer count.
 func replaceParty(p *policy.Policy, r policydiff.JoinRequest) error {
 	i, err := findParty(p, "--replace-key", r.Asks(), r.Party())
@@ -102,7 +89,7 @@ func replaceParty(p *policy.Policy, r policydiff.JoinRequest) error {
 		p.Publishers[i].Key = r.Key
 		p.Publishers[i].NATS = r.NATS
 	case policydiff.RoleRebuilder:
-		replaceRebuilder(p, &p.Rebuilders[i], r)
+		return replaceRebuilder(p, &p.Rebuilders[i], r)
 	case policydiff.RoleSigner:
 		p.Signers[i] = policy.Party{Key: r.Key, NATS: r.NATS}
 		return takeCertificates(p, r)
@@ -110,18 +97,6 @@ func replaceParty(p *policy.Policy, r policydiff.JoinRequest) error {
 		p.Witnesses.Keys[i] = witnessOf(r)
 	}
 	return nil
-}
-
-func replaceRebuilder(p *policy.Policy, old *policy.Rebuilder, r policydiff.JoinRequest) {
-	old.Key = r.Key
-	old.NATS = r.NATS
-	old.ValidFrom = p.Issued
-	old.ValidUntil = p.Expires
-	if r.Admin != nil {
-		if i := indexOf(p.Admins.Keys, r.Admin.Name()); i >= 0 {
-			p.Admins.Keys[i] = *r.Admin
-		}
-	}
 }
 
 // removeParty returns what removes a party of a role, also from the suites and indexes that name it.

@@ -94,7 +94,7 @@ func (i Installer) InviteReplica(ctx context.Context, o InviteOptions) ([]byte, 
 		return nil, err
 	}
 	if r.secrets == nil {
-		return nil, failure.Usagef("--to is only for signers and coordinators; the invitation for a %s has no secret", o.Role)
+		return nil, failure.Usagef("--to is only for signers, coordinators and rebuilders; the invitation for a %s has no secret", o.Role)
 	}
 	if o.Move {
 		r.secrets = inviteSuccessor
@@ -128,7 +128,11 @@ func (i Installer) InviteReplica(ctx context.Context, o InviteOptions) ([]byte, 
 
 // invitationLike returns an invitation with what the settings of a role in this place say.
 func (p Place) invitationLike(role string) (Invitation, error) {
-	f, err := readSettings(p.Public(role + ".toml"))
+	file := p.Public(role + ".toml")
+	if role == rebuilderName {
+		file = p.rebuilderFile()
+	}
+	f, err := readSettings(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = failure.Advise(failure.Usagef("%s contains no %s", p.Public(""), role), "run this command on the machine of a %s, or name its directory with --dir", role)
 	}

@@ -30,8 +30,10 @@ type JoinOptions struct {
 	Key, AdminKey string
 
 	// Listen is the witness's address, HOST:PORT. URL is where coordinators reach it, if that is
-	// a proxy. Operator is who runs it. All have defaults.
+	// a proxy. Operator is who runs the witness or the rebuilder. All have defaults.
 	Listen, URL, Operator string
+
+	Architecture string // that a rebuilder builds for; empty means that of this machine
 
 	Address string // at which others reach this machine
 
@@ -56,6 +58,8 @@ type Joined struct {
 	Role     string
 	Trusted  *policy.Version // the policy of the invitation
 	Settings string          // the role's main settings file
+	// SharesKeys says that the machine runs a rebuilder that exists already, so the admins need no request.
+	SharesKeys bool
 	// The rest is empty after a dry run.
 
 	RequestFile string // empty for a role that the policy does not name
@@ -124,6 +128,11 @@ func (g *guest) admit(r role) (err error) {
 			return err
 		}
 	}
+	if shared := g.invitation.Rebuilder; shared != nil {
+		if err := shared.takeIdentity(o); err != nil {
+			return err
+		}
+	}
 	if r.party {
 		if !osfile.NameExists(g.requestOf(o.Role)) {
 			o.Name = cmp.Or(o.Name, r.name)
@@ -140,7 +149,7 @@ func (g *guest) admit(r role) (err error) {
 }
 
 func (g guest) join(ctx context.Context, m member) (j Joined, err error) {
-	j = Joined{Place: g.Place, Role: g.options.Role, Trusted: g.trusted, Settings: m.settings}
+	j = Joined{Place: g.Place, Role: g.options.Role, Trusted: g.trusted, Settings: m.settings, SharesKeys: g.invitation.Rebuilder != nil}
 	j.Outcome.Plan = g.plan(m)
 	moved, err := g.followBus(m.settings)
 	if err != nil {

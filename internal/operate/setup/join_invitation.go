@@ -21,7 +21,7 @@ type Invitation struct {
 	Policy *attest.Envelope `json:"policy"`      // which the machine pins
 	Schema string           `json:"schema"`
 
-	// Invitations for rebuilders and witnesses have none of the rest, which released programs refuse.
+	// Invitations for new operators and witnesses have none of the rest, which released programs refuse.
 
 	Role      string `json:"role,omitzero"`
 	Dashboard string `json:"dashboard,omitzero"` // URL
@@ -29,6 +29,7 @@ type Invitation struct {
 	// An invitation with one of these is written only encrypted.
 
 	Coordinator *coordinatorSecrets `json:"coordinator,omitzero"`
+	Rebuilder   *rebuilderSecrets   `json:"rebuilder,omitzero"`
 	Signer      *signerSecrets      `json:"signer,omitzero"`
 }
 
@@ -41,7 +42,7 @@ const (
 // forRole returns the invitation as a role gets it.
 func (i Invitation) forRole(role string) Invitation {
 	if role == rebuilderName || role == witnessName {
-		return Invitation{Bus: i.Bus, CA: i.CA, Policy: i.Policy}
+		return Invitation{Bus: i.Bus, CA: i.CA, Policy: i.Policy, Rebuilder: i.Rebuilder}
 	}
 	i.Role = role
 	return i

@@ -17,13 +17,15 @@ type Operator struct {
 	Place
 	Tools
 
-	Name    string // of the rebuilder, and of its operator
+	Name    string // of the rebuilder
+	Owner   string // the name of its operator
 	Admin   bool   // whether the operator also signs policies
 	Port    int    // for health checks, on this machine only
 	UIDBase int    // of builds; 0 means the default
 	Bus, CA string // URL, and the file with its certificate
 
-	heldKey, heldAdminKey *sshagent.Key // nil unless the key is in ssh-agent
+	heldKey, heldAdminKey *sshagent.Key     // nil unless the key is in ssh-agent
+	shared                *rebuilderSecrets // nil unless another machine runs this rebuilder already
 }
 
 // AdminKey returns the file with the key that signs policies.
@@ -40,11 +42,16 @@ func planRebuilder(ctx context.Context, g guest) (m member, err error) {
 	if o.Tools, err = findTools(); err != nil {
 		return m, err
 	}
+	o.shared = g.invitation.Rebuilder
+	if err := o.chooseVote(g); err != nil {
+		return m, err
+	}
 	if err := o.chooseResources(ctx); err != nil {
 		return m, err
 	}
-	if _, err := g.trusted.Rebuilder(o.Name); err == nil && !osfile.NameExists(o.Private(rebuilderName, "")) {
-		g.installer.Warn("the policy has a rebuilder %s already; if its keys were lost or stolen, ask an admin for --replace-key, otherwise join under another name", o.Name)
+	if _, err := g.trusted.Rebuilder(o.Name); err == nil && o.shared == nil && !osfile.NameExists(o.Private(rebuilderName, "")) {
+		g.installer.Warn("the policy has a rebuilder %s already; if its keys were lost or stolen, ask an admin for --replace-key; "+
+			"to add a machine to it, see docs/start/run-a-rebuilder.md, \"Further machines\"; otherwise join under another name", o.Name)
 	}
 	if o.Instance != "" {
 		g.installer.Hint("the rebuilder for %s is the service %s, with its own keys in %s", o.Instance, o.RebuilderUnit(), o.Public(""))
@@ -64,12 +71,8 @@ func (o Operator) member() member {
 	p := o.rebuilder(s, net.JoinHostPort(loopback, strconv.Itoa(o.Port)))
 	plan := Plan{
 		Directories: o.rebuilderDirectories(),
-		Files: []File{
-			keyFile(o.Private(rebuilderName, "attestation.pem"), "key of the rebuilder", o.heldKey),
-			{o.Private(rebuilderName, seedFile), "key of the rebuilder for the bus", private, newSeed},
-			{p.file, "settings of " + p.program, public, p.encode},
-		},
-		Services: []Service{{rebuilderName, o.RebuilderUnit(), []string{p.health}}},
+		Files:       append(o.keyFiles(), File{p.file, "settings of " + p.program, public, p.encode}),
+		Services:    []Service{{rebuilderName, o.RebuilderUnit(), []string{p.health}}},
 	}
 	if o.Admin {
 		plan.Directories = append(plan.Directories, Directory{o.Private("admin", ""), privateDir})
@@ -87,7 +90,7 @@ func (o Operator) adminSettings() File {
 func (o Operator) request() (policydiff.JoinRequest, error) {
 	keys := publicKeyReader{place: o.Place}
 	r := policydiff.JoinRequest{
-		Architectures: []string{o.Architecture}, Key: keys.key(rebuilderName, "attestation.pem", o.Name), NATS: keys.seed(rebuilderName), Operator: o.Name,
+		Architectures: []string{o.Architecture}, Key: keys.key(rebuilderName, attestationFile, o.Name), NATS: keys.seed(rebuilderName), Operator: o.Owner,
 	}
 	if o.Admin {
 		admin := keys.key("admin", o.Name+".pem", o.Name)

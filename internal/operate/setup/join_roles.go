@@ -35,7 +35,7 @@ func roles() map[string]role {
 		coordinatorName: {plan: planCoordinator, secrets: inviteCoordinator, party: true},
 		monitorName:     {plan: planMonitor, party: true, name: monitorName},
 		publisherName:   {plan: planPublisher, party: true},
-		rebuilderName:   {plan: planRebuilder, party: true},
+		rebuilderName:   {plan: planRebuilder, secrets: inviteRebuilder, party: true},
 		signerName:      {plan: planSigner, secrets: inviteSigner, party: true},
 		witnessName:     {party: true}, // it follows policies instead of a bus: see joinWitness
 	}

@@ -32,6 +32,7 @@ type Change struct {
 func Compare(before, after *policy.Policy) []Change {
 	c := comparison{before: before, after: after}
 	c.members("", reflect.ValueOf(*before), reflect.ValueOf(*after))
+	c.operators()
 	c.approvals()
 	if was, is := before.Format(), after.Format(); was != is {
 		c.changes = append(c.changes, Change{Text: fmt.Sprintf("format changes from %d to %d, which all programs must support", was, is)})

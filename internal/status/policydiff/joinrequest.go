@@ -55,6 +55,11 @@ func (r JoinRequest) Asks() string {
 // Party returns the name that the request asks for.
 func (r JoinRequest) Party() string { return cmp.Or(r.Name, r.Key.Name()) }
 
+// IsFurtherRebuilder reports whether the request is for a rebuilder that votes in another name than its own.
+func (r JoinRequest) IsFurtherRebuilder() bool {
+	return r.Asks() == RoleRebuilder && r.Operator != r.Party()
+}
+
 // InstallationOf returns the keys by which an installation is recognized. Its name would not do:
 // a restore changes it, and a trial installation may have the same.
 func InstallationOf(p *policy.Policy) []string {

@@ -111,16 +111,16 @@ func TestLongAnOperatorJoinsAndLeavesAsThePageSays(t *testing.T) {
 	one.Run(t, `reprosign init --name log.example.org --user-id Example --hsm software --address 192.0.2.1 --dir ./reprosign
 cp reprosign/invitation.json .`)
 	one.Start(t, "reprosign run ./reprosign")
-	_, printed := g.Follow(t, "start/run-a-rebuilder.md", func(m *harness.Machine, _ string) {
-		if m == one { // before the operator leaves
-			one.Run(t, "reprosign policy edit --add gamma/request.txt --key "+firstAdmin)
-			gamma.Start(t, "reprosign run ./gamma")
-			gamma.Ready(t)
-			gamma.Run(t, "timeout 60 sh -c 'until reprosign doctor ./gamma; do :; done'")
-			one.In(t, "/home/reprosign", "release 1.1")
-		}
-	})
-	harness.Expect(t, printed, "Its checksum is", "rebuilder gamma is removed")
+	_, printed := g.Follow(t, "start/run-a-rebuilder.md#join", func(*harness.Machine, string) {})
+	harness.Expect(t, printed, "Its checksum is")
+	one.Ready(t)
+	one.Run(t, "reprosign policy edit --add gamma/request.txt --key "+firstAdmin)
+	gamma.Start(t, "reprosign run ./gamma")
+	gamma.Ready(t)
+	gamma.Run(t, "timeout 60 sh -c 'until reprosign doctor ./gamma; do :; done'")
+	one.In(t, "/home/reprosign", "release 1.1")
+	_, printed = g.Follow(t, "start/run-a-rebuilder.md#leave", func(*harness.Machine, string) {})
+	harness.Expect(t, printed, "rebuilder gamma is removed")
 	harness.Expect(t, one.In(t, "/home/reprosign", `reprosign trust export --dir trust
 reprosign evidence update evidence/*.evidence.json --dashboard http://192.0.2.1:8080 --trust trust/trust.json
 reprosign verify packages/*.deb evidence/*.evidence.json --trust trust/trust.json`), "2 of 2 operators agree")

@@ -1,0 +1,124 @@
+package policyedit
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/status/fleet"
+	"github.com/reprosign/reprosign/internal/status/policydiff"
+)
+
+// addRebuilder adds a rebuilder, and its operator to the admins if the request says so. A new operator
+// takes part in all suites. A further rebuilder of an operator gets the suites of that operator.
+func addRebuilder(p *policy.Policy, r policydiff.JoinRequest) error {
+	others := fleet.Of(p, r.Operator)
+	if err := checkOperator(p, r, others); err != nil {
+		return err
+	}
+	for i := range p.Suites {
+		s := &p.Suites[i]
+		inSuite := func(other *policy.Rebuilder) bool { return slices.Contains(s.Rebuilders, other.Key.Name()) }
+		if others == nil || slices.ContainsFunc(others, inSuite) {
+			s.Rebuilders = append(s.Rebuilders, r.Party())
+		}
+	}
+	p.Rebuilders = append(p.Rebuilders, policy.Rebuilder{
+		Architectures: r.Architectures, Key: r.Key, NATS: r.NATS, Operator: r.Operator, ValidFrom: p.Issued, ValidUntil: p.Expires,
+	})
+	if r.Admin != nil {
+		p.Admins.Keys = append(p.Admins.Keys, *r.Admin)
+	}
+	return nil
+}
+
+// checkOperator refuses a request by which an operator would count twice, or could lose its vote.
+// others are the rebuilders that the request's operator has already.
+func checkOperator(p *policy.Policy, r policydiff.JoinRequest, others []*policy.Rebuilder) error {
+	if r.IsFurtherRebuilder() && others == nil {
+		return failure.Advise(
+			failure.Usagef("%s asks to be a rebuilder of operator %s, but the policy has the operators %s", r.Party(), r.Operator, strings.Join(fleet.Operators(p), ", ")),
+			"nothing was changed; add the request of that operator first, or ask for a request with the right --operator")
+	}
+	if r.IsFurtherRebuilder() && r.Admin != nil {
+		return failure.Advise(failure.Usagef("%s is a further rebuilder of operator %s, and cannot bring an admin key", r.Party(), r.Operator),
+			"nothing was changed; ask for a request without --admin")
+	}
+	for _, other := range others {
+		for _, architecture := range r.Architectures {
+			if !slices.Contains(other.Architectures, architecture) {
+				continue
+			}
+			return failure.Advise(
+				failure.Usagef("operator %s has the rebuilder %s for %s already; a second one would build everything again, and could cancel that operator's vote",
+					r.Operator, other.Key.Name(), architecture),
+				"nothing was changed; the operator adds a machine without the admins, with reprosign invite rebuilder --to KEY on the machine of %s", other.Key.Name())
+		}
+	}
+	return nil
+}
+
+// replaceRebuilder gives a rebuilder the keys of a request. Its operator stays.
+func replaceRebuilder(p *policy.Policy, old *policy.Rebuilder, r policydiff.JoinRequest) error {
+	// The admin was told to confirm the request with the operator that it names.
+	if r.IsFurtherRebuilder() && r.Operator != old.Operator {
+		return failure.Advise(failure.Usagef("rebuilder %s belongs to operator %s, but the request names operator %s", r.Party(), old.Operator, r.Operator),
+			"nothing was changed; ask %s whether the request is theirs", old.Operator)
+	}
+	old.Key = r.Key
+	old.NATS = r.NATS
+	old.ValidFrom = p.Issued
+	old.ValidUntil = p.Expires
+	if r.Admin != nil {
+		if i := indexOf(p.Admins.Keys, r.Admin.Name()); i >= 0 {
+			p.Admins.Keys[i] = *r.Admin
+		}
+	}
+	return nil
+}
+
+// doublingWarnings returns a warning for each operator whose rebuilders build the same releases.
+func doublingWarnings(p *policy.Policy) (warnings []string) {
+	for _, operator := range fleet.Operators(p) {
+		if doubling := fleet.Doubling(p, operator); doubling != "" {
+			warnings = append(warnings, doubling+"; "+fleet.DoublingAdvice)
+		}
+	}
+	return warnings
+}
+
+// shortArchitectures returns a warning for each architecture that a change leaves with too few operators.
+// The threshold follows from all operators of a suite, whatever they build.
+func shortArchitectures(before, after *policy.Policy) (warnings []string) {
+	var architectures []string
+	for i := range after.Rebuilders {
+		architectures = append(architectures, after.Rebuilders[i].Architectures...)
+	}
+	slices.Sort(architectures)
+	for _, architecture := range slices.Compact(architectures) {
+		for i := range after.Suites {
+			s := &after.Suites[i]
+			n := countOperators(after, s, architecture)
+			if n == 0 || n >= s.Threshold {
+				continue
+			}
+			old, err := before.Suite(s.Name)
+			if err == nil && old.Threshold == s.Threshold && countOperators(before, old, architecture) == n {
+				continue // the admins were told when this began
+			}
+			warnings = append(warnings, fmt.Sprintf("suite %s requires %d operators, but has only %d for %s; it refuses releases for %[4]s until more operators build them",
+				s.Name, s.Threshold, n, architecture))
+		}
+	}
+	return warnings
+}
+
+func countOperators(p *policy.Policy, s *policy.Suite, architecture string) int {
+	operators := map[string]bool{}
+	for _, r := range p.Invited(s, architecture) {
+		operators[r.Operator] = true
+	}
+	return len(operators)
+}

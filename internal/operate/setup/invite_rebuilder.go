@@ -1,0 +1,60 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// rebuilderSecrets makes another machine a further process of a rebuilder. It never has an admin's key.
+type rebuilderSecrets struct {
+	Architecture string `json:"architecture"`
+	Key          string `json:"key"` // the key's file; only the public half if the key is in ssh-agent
+	Name         string `json:"name"`
+	Operator     string `json:"operator"`
+	Seed         string `json:"seed"`
+}
+
+func inviteRebuilder(_ context.Context, i Installer, p Place, to *Invitation) error {
+	f, err := readSettings(p.rebuilderFile())
+	if err != nil {
+		return err
+	}
+	joined, _, err := readRequest(p.requestOf(rebuilderName))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // the rebuilder of init has no request
+		return err
+	}
+	const advice = "the invitation needs the rebuilder's keys, which only their owner can read"
+	key, held, err := config.ReadKeyFile(p.rebuilderSecret(f.get("key"), attestationFile))
+	if err != nil {
+		return failure.Advise(err, advice)
+	}
+	defer clear(key)
+	if held != nil {
+		key = held.PublicFile()
+		i.Warn("the rebuilder's key is in ssh-agent, so the invitation has only its public half; the new machine needs the same key in its ssh-agent")
+	}
+	seed, err := config.ReadSecretFile(p.rebuilderSecret(f.get("nats.seed"), seedFile))
+	if err != nil {
+		return failure.Advise(err, advice)
+	}
+	defer clear(seed)
+	name := f.get("name")
+	to.Rebuilder = &rebuilderSecrets{
+		Architecture: architectureOf(joined), Key: string(key), Name: name, Operator: cmp.Or(joined.Operator, name), Seed: string(seed),
+	}
+	return nil
+}
+
+// rebuilderSecret returns the file that a setting names. Only the unit gets a credential, from the file of that name.
+func (p Place) rebuilderSecret(setting, name string) string {
+	if strings.HasPrefix(setting, "credential:") {
+		return p.Private(rebuilderName, name)
+	}
+	return setting
+}

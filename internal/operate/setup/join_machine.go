@@ -1,0 +1,130 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/status/fleet"
+	"github.com/reprosign/reprosign/internal/status/policydiff"
+)
+
+const attestationFile = "attestation.pem"
+
+var isArchitecture = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,31}$`).MatchString
+
+// architectureOf returns the architecture that a request names. For an empty request it is that of this machine.
+func architectureOf(r policydiff.JoinRequest) string {
+	if len(r.Architectures) > 0 {
+		return r.Architectures[0]
+	}
+	return packaging.Architecture(runtime.GOARCH)
+}
+
+// takeIdentity sets the name and the operator in the options to those of the inviting rebuilder.
+func (s *rebuilderSecrets) takeIdentity(o *JoinOptions) error {
+	if cmp.Or(o.Name, s.Name) != s.Name || cmp.Or(o.Operator, s.Operator) != s.Operator {
+		return failure.Advise(failure.Usagef("the invitation is for a further machine of rebuilder %s, which has the same name and operator", s.Name),
+			"nothing was changed; omit --name and --operator")
+	}
+	if o.Admin || o.Key != "" {
+		return failure.Advise(failure.Usagef("a further machine of rebuilder %s gets its keys from the invitation", s.Name),
+			"nothing was changed; omit --admin, --admin-key and --key")
+	}
+	o.Name = s.Name
+	o.Operator = s.Operator
+	return nil
+}
+
+// chooseVote sets in whose name the rebuilder votes, and on which architecture. Both stay as an earlier call chose them.
+func (o *Operator) chooseVote(g guest) error {
+	o.Owner = cmp.Or(g.options.Operator, g.earlier.Operator, o.Name)
+	o.Architecture = cmp.Or(packaging.Architecture(g.options.Architecture), architectureOf(g.earlier))
+	if err := attest.CheckName(o.Owner); err != nil {
+		return failure.Usagef("--operator: %w", err)
+	}
+	if !isArchitecture(o.Architecture) {
+		return failure.Usagef("--arch is %.40q, must be one architecture, such as arm64", o.Architecture)
+	}
+	if g.earlier.Operator != "" && (o.Owner != g.earlier.Operator || o.Architecture != architectureOf(g.earlier)) {
+		return failure.Advise(failure.Usagef("you have joined as a rebuilder of operator %s for %s", g.earlier.Operator, architectureOf(g.earlier)),
+			"nothing was changed; to join otherwise, choose a new directory with --dir")
+	}
+	switch {
+	case o.shared != nil:
+		return o.checkShared()
+	case o.Owner != o.Name && g.earlier.Operator == "":
+		return o.checkFurtherRebuilder(g)
+	}
+	return nil
+}
+
+// checkShared refuses a machine that cannot build the tasks of the inviting rebuilder, or that has other keys.
+func (o *Operator) checkShared() error {
+	if o.Architecture != o.shared.Architecture {
+		return failure.Advise(
+			failure.Usagef("rebuilder %s builds for %s, and this machine for %s", o.Name, o.shared.Architecture, o.Architecture),
+			"nothing was changed; join with an ordinary invitation and --name %s-%s --operator %[1]s", o.Owner, o.Architecture)
+	}
+	for name, invited := range map[string]string{attestationFile: o.shared.Key, seedFile: o.shared.Seed} {
+		file := o.Private(rebuilderName, name)
+		installed, held, err := config.ReadKeyFile(file)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		if held != nil {
+			installed = held.PublicFile()
+		}
+		if strings.TrimSpace(string(installed)) != strings.TrimSpace(invited) {
+			return failure.Advise(failure.Usagef("%s has another key than the invitation", file),
+				"nothing was changed; if the rebuilder has new keys, remove it from this machine with reprosign leave, or choose a new directory with --dir")
+		}
+	}
+	return nil
+}
+
+// checkFurtherRebuilder says early what the admins would refuse.
+func (o *Operator) checkFurtherRebuilder(g guest) error {
+	if o.Admin {
+		return failure.Advise(failure.Usagef("a further rebuilder of operator %s cannot bring an admin key", o.Owner),
+			"nothing was changed; omit --admin and --admin-key")
+	}
+	others := fleet.Of(&g.trusted.Policy, o.Owner)
+	if others == nil { // the invitation may be older than the operator
+		g.installer.Hint("policy %d of the invitation has no operator %s; the admins can add this rebuilder only if theirs has", g.trusted.Serial, o.Owner)
+	}
+	for _, other := range others {
+		if other.Key.Name() != o.Name && slices.Contains(other.Architectures, o.Architecture) {
+			return failure.Advise(failure.Usagef("operator %s has the rebuilder %s for %s already", o.Owner, other.Key.Name(), o.Architecture),
+				"nothing was changed; to share its work, run reprosign invite rebuilder --to KEY on its machine, and join with that invitation")
+		}
+	}
+	return nil
+}
+
+// keyFiles returns the rebuilder's two keys, which are new unless the invitation has them.
+func (o Operator) keyFiles() []File {
+	key := keyFile(o.Private(rebuilderName, attestationFile), "key of the rebuilder", o.heldKey)
+	seed := File{o.Private(rebuilderName, seedFile), "key of the rebuilder for the bus", private, newSeed}
+	if o.shared != nil {
+		key.Make = lineOf(o.shared.Key)
+		seed.Make = lineOf(o.shared.Seed)
+	}
+	return []File{key, seed}
+}
+
+func lineOf(text string) func(context.Context) ([]byte, error) {
+	return func(context.Context) ([]byte, error) { return []byte(strings.TrimSpace(text) + "\n"), nil }
+}
