@@ -106,23 +106,29 @@ func ParseApproval(payload []byte) (Approval, error) { return parse[Approval]("a
 // at least one. An admin who signed twice counts once. If too few signed, the error
 // wraps [ErrTooFewSigned].
 func OpenApproval(e *Envelope, admins []VerifierKey, threshold int) (Approval, error) {
-	if e == nil || e.PayloadType != StatementType {
-		return Approval{}, fmt.Errorf("opening approval: %w", malformed("the envelope does not contain a statement"))
-	}
-	if err := e.Check(); err != nil {
-		return Approval{}, fmt.Errorf("opening approval: %w", err)
-	}
-	a, err := ParseApproval(e.Payload)
-	if err != nil {
-		return Approval{}, err
-	}
-	if n := len(e.SignedBy(admins)); n < max(threshold, 1) {
-		return Approval{}, fmt.Errorf("opening approval: %w: %d admins signed it, %d required", ErrTooFewSigned, n, threshold)
-	}
-	return a, nil
+	return openByAdmins("approval", e, ParseApproval, admins, threshold)
 }
 
-// Period holds the times of an [ApprovalListing].
+// openByAdmins is [open] for a statement that several admins must sign.
+func openByAdmins[S any](what string, e *Envelope, parse func([]byte) (S, error), admins []VerifierKey, threshold int) (S, error) {
+	var none S
+	if e == nil || e.PayloadType != StatementType {
+		return none, fmt.Errorf("opening %s: %w", what, malformed("the envelope does not contain a statement"))
+	}
+	if err := e.Check(); err != nil {
+		return none, fmt.Errorf("opening %s: %w", what, err)
+	}
+	s, err := parse(e.Payload)
+	if err != nil {
+		return none, err
+	}
+	if n := len(e.SignedBy(admins)); n < max(threshold, 1) {
+		return none, fmt.Errorf("opening %s: %w: %d admins signed it, %d required", what, ErrTooFewSigned, n, threshold)
+	}
+	return s, nil
+}
+
+// Period holds the times of an [ApprovalListing] or of a [NameExemption].
 type Period struct {
 	At    Time `json:"at"`
 	Until Time `json:"until"`

@@ -52,7 +52,7 @@ type Removed struct {
 type Counts struct {
 	Packages int // all packages
 	Covered  int // a decision is about exactly these bytes
-	Exempt   int // several admins exempted them, see [ApprovalListing]
+	Exempt   int // several admins exempted them, see [ApprovalListing] and [NameExemption]
 	Kept     int // not covered, but listed before
 	// Uncompared is how many of the Covered were decided before rebuilders had to vote on relations,
 	// in an index that compares them.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
@@ -51,18 +52,18 @@ func (c api) SubmitApproval(ctx context.Context, approval *attest.Envelope) *bus
 }
 
 // lift takes an approval of the admins: to lift withdrawals, so that the files may be
-// signed again in new releases, or to exempt files from the rules of indexes.
+// signed again in new releases, or to exempt files or names from the rules of indexes.
 func (c *Coordinator) lift(ctx context.Context, e *attest.Envelope) error {
 	if err := c.refresh(ctx); err != nil {
 		return err
 	}
 	newest := c.trust.Newest()
-	a, err := attest.OpenApproval(e, newest.Admins.Keys, newest.Admins.Threshold)
-	if errors.Is(err, attest.ErrTooFewSigned) {
-		return bus.Errorf(bus.KindDenied, "%v, by policy %d", err, newest.Serial)
+	if isNameExemption(e) {
+		return c.exemptNames(ctx, e, newest)
 	}
+	a, err := attest.OpenApproval(e, newest.Admins.Keys, newest.Admins.Threshold)
 	if err != nil {
-		return err
+		return refuseApproval(err, newest)
 	}
 	logged, err := c.record(attest.RecordApproval, e)
 	if err != nil {
@@ -72,30 +73,48 @@ func (c *Coordinator) lift(ctx context.Context, e *attest.Envelope) error {
 	if a.Kind == attest.ApprovalListing {
 		store = c.exempt
 	}
-	switch err := store(ctx, e.Digest(), a, newest.Serial, logged); {
-	case errors.Is(err, ErrExists):
+	err = store(ctx, e.Digest(), a, newest.Serial, logged)
+	if errors.Is(err, ErrExists) {
 		return nil // approved already
+	}
+	if err != nil {
+		return refuseApproval(err, newest)
+	}
+	c.log.WarnContext(ctx, "approval of the admins logged", slog.Any("kind", a.Kind), slog.Any("digests", a.Digests), slog.Any("approval", e.Digest()), slog.Any("reason", a.Reason))
+	return nil
+}
+
+// refuseApproval turns an error from opening or storing an approval into the answer to the admins.
+func refuseApproval(err error, newest *policy.Version) error {
+	switch {
+	case errors.Is(err, attest.ErrTooFewSigned):
+		return bus.Errorf(bus.KindDenied, "%v, by policy %d", err, newest.Serial)
 	case errors.Is(err, ErrNewerApproval):
 		return bus.Errorf(bus.KindConflict, "%v; to change that, sign a new approval", err)
 	case errors.Is(err, ErrTooLate):
 		return bus.Errorf(bus.KindConflict, "a policy after policy %d came into force meanwhile; have its admins sign the approval", newest.Serial)
 	case errors.Is(err, ErrNotFound):
 		return bus.Errorf(bus.KindNotFound, "the approval names an unknown withdrawal")
-	case err != nil:
-		return err
 	}
-	c.log.WarnContext(ctx, "approval of the admins logged", slog.Any("kind", a.Kind), slog.Any("digests", a.Digests), slog.Any("approval", e.Digest()), slog.Any("reason", a.Reason))
-	return nil
+	return err
 }
 
 // exempt stores an exemption, unless it is from the future.
-func (c *Coordinator) exempt(ctx context.Context, digest attest.Digest, a attest.Approval, policy uint64, entry Entry) error {
+func (c *Coordinator) exempt(ctx context.Context, digest attest.Digest, a attest.Approval, serial uint64, entry Entry) error {
+	if err := c.checkNotAhead(ctx, a.At); err != nil {
+		return err
+	}
+	return c.store.Exempt(ctx, digest, a, serial, entry)
+}
+
+// checkNotAhead refuses the time of an exemption if it is in the future.
+func (c *Coordinator) checkNotAhead(ctx context.Context, at attest.Time) error {
 	now, err := c.store.Now(ctx)
 	if err != nil {
 		return err
 	}
-	if a.At > attest.At(now).Add(maxApprovalAhead) {
-		return bus.Errorf(bus.KindDenied, "the approval is from %v, and now it is %v; fix the clock of the first admin, and sign a new one", a.At, attest.At(now))
+	if at > attest.At(now).Add(maxApprovalAhead) {
+		return bus.Errorf(bus.KindDenied, "the approval is from %v, and now it is %v; fix the clock of the first admin, and sign a new one", at, attest.At(now))
 	}
-	return c.store.Exempt(ctx, digest, a, policy, entry)
+	return nil
 }

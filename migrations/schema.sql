@@ -1390,6 +1390,36 @@ CREATE VIEW public_face.evidence WITH (security_barrier='true') AS
            FROM reprosign.log_checkpoints));
 GRANT SELECT ON TABLE public_face.evidence TO reprosign_dashboard;
 
+CREATE TABLE reprosign.exempt_names (
+    approval reprosign.sha256_digest NOT NULL,
+    suite text NOT NULL,
+    name text NOT NULL,
+    reason text NOT NULL,
+    signed_at timestamp with time zone NOT NULL,
+    ends_at timestamp with time zone NOT NULL,
+    leaf bigint NOT NULL,
+    stored_at timestamp with time zone DEFAULT now() NOT NULL
+);
+ALTER TABLE ONLY reprosign.exempt_names
+    ADD CONSTRAINT exempt_names_pkey PRIMARY KEY (approval, name);
+CREATE INDEX exempt_names_by_name ON reprosign.exempt_names USING btree (suite, name);
+CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.exempt_names FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+GRANT SELECT,INSERT ON TABLE reprosign.exempt_names TO reprosign_coordinator;
+
+CREATE VIEW public_face.exempt_names WITH (security_barrier='true') AS
+ SELECT DISTINCT ON (e.suite, e.name) e.approval,
+    e.suite,
+    e.name,
+    e.reason,
+    e.ends_at,
+    i.index AS log_index
+   FROM (reprosign.exempt_names e
+     JOIN reprosign.log_entries i ON ((i.leaf = e.leaf)))
+  WHERE (i.index < ( SELECT max(log_checkpoints.size) AS max
+           FROM reprosign.log_checkpoints))
+  ORDER BY e.suite, e.name, e.signed_at DESC, e.ends_at, i.index;
+GRANT SELECT ON TABLE public_face.exempt_names TO reprosign_dashboard;
+
 CREATE TABLE reprosign.comparers (
     id integer NOT NULL,
     asked_at timestamp with time zone NOT NULL,
@@ -3107,6 +3137,9 @@ ALTER TABLE ONLY reprosign.evidence_bundles
 
 ALTER TABLE ONLY reprosign.evidence_wanted
     ADD CONSTRAINT evidence_wanted_release_fkey FOREIGN KEY (release) REFERENCES reprosign.decisions(release);
+
+ALTER TABLE ONLY reprosign.exempt_names
+    ADD CONSTRAINT exempt_names_leaf_fkey FOREIGN KEY (leaf) REFERENCES reprosign.log_leaves(id);
 
 ALTER TABLE ONLY reprosign.explained_releases
     ADD CONSTRAINT explained_releases_release_fkey FOREIGN KEY (release) REFERENCES reprosign.openings(id);

@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"fmt"
 	"strings"
 	"time"
 
@@ -11,17 +12,19 @@ import (
 // exemptionNotice is how long before its end an exemption is an alarm.
 const exemptionNotice = 14 * 24 * time.Hour
 
-// exemption is an approval that exempts files from the rules of repository indexes.
+// exemption is an approval that exempts files, or packages of a suite by name, from the rules of repository indexes.
 type exemption struct {
 	approval attest.Digest
 	files    []attest.Digest
+	suite    string
+	packages []string
 	until    attest.Time
 }
 
 // learnExemption takes the exemption in a fact, if it has one.
 func (a *auditor) learnExemption(fact *translog.Fact) {
-	if r := fact.Record; r != nil && fact.Problem == "" && len(r.Exempts) > 0 {
-		a.exemptions = append(a.exemptions, exemption{r.Bodies[0], r.Exempts, r.Until})
+	if r := fact.Record; r != nil && fact.Problem == "" && len(r.Exempts)+len(r.Packages) > 0 {
+		a.exemptions = append(a.exemptions, exemption{r.Bodies[0], r.Exempts, r.Suite, r.Packages, r.Until})
 	}
 }
 
@@ -45,6 +48,9 @@ func (w *watch) exemptions() {
 
 // permits names the files of an approval that are not withdrawn, and that no newer one names.
 func (x exemption) permits(log *translog.Follower) (files []string) {
+	if len(x.packages) > 0 {
+		return x.permitsByName(log)
+	}
 	withdrawn := log.WithdrawnFiles("")
 	for _, file := range x.files {
 		newest, _ := log.Exemption(file)
@@ -53,4 +59,21 @@ func (x exemption) permits(log *translog.Follower) (files []string) {
 		}
 	}
 	return files
+}
+
+// mostExemptNames bounds the packages that one alarm names.
+const mostExemptNames = 10
+
+// permitsByName names the first packages of an approval that no newer one names, and counts the others.
+func (x exemption) permitsByName(log *translog.Follower) (names []string) {
+	for _, name := range x.packages {
+		newest, _ := log.NameExemption(x.suite, name)
+		if newest.Approval == x.approval && !newest.Until.IsZero() {
+			names = append(names, name)
+		}
+	}
+	if more := len(names) - mostExemptNames; more > 0 {
+		return append(names[:mostExemptNames], fmt.Sprintf("%d more", more))
+	}
+	return names
 }

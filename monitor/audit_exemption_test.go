@@ -5,8 +5,10 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/monitor"
+	"github.com/reprosign/reprosign/monitor/monitortest"
 )
 
 func (s *scene) exempt(t *testing.T, at, until attest.Time, files ...attest.Digest) {
@@ -45,4 +47,19 @@ func TestAnIndexOfASignerThatIgnoresWithdrawnFilesIsAnAlarm(t *testing.T) {
 	p.Record(t, attest.RecordWithdrawal, e)
 	p.put(t, nil, entry, nil)
 	p.wants(t, "withdrawn by admin-1", monitor.IndexDiffers)
+}
+
+func TestTheAlarmNamesThePackagesWhoseExemptionByNameEnds(t *testing.T) {
+	t.Parallel()
+	certificate := evidencetest.Certify(t, "archive").Fingerprint()
+	l := monitortest.New(t, evidencetest.New(t, evidencetest.Options{Change: func(p *policy.Policy) {
+		p.Suites[0].Indexes = []policy.Index{{Name: "main", Format: policy.IndexApt, Rule: attest.IndexAll, Publishers: []string{"publisher"}, ExemptNames: true}}
+		p.Suites[0].Certificates = append(p.Suites[0].Certificates, policy.Certificate{Fingerprint: certificate, Use: policy.UseIndex, Index: "main"})
+	}}))
+	s := newScene(t, l, nil)
+	const day = 86400
+	s.Record(t, attest.RecordApproval, s.ExemptNames(t, s.now-1, s.now+day, "firefox", "linux"))
+	s.Record(t, attest.RecordApproval, s.ExemptNames(t, s.now, s.now+60*day, "firefox"))
+	s.Publish(t)
+	s.wants(t, "allows indexes to list linux, expires", monitor.ExemptionEnds)
 }

@@ -125,6 +125,7 @@ func (e *evaluation) judge(p, earlier *listed, downgrade string) {
 	if e.q.Index.Relations {
 		s = e.compareRelations(p, earlier, s)
 	}
+	byName, s := e.exemptionByName(p, earlier, s)
 	switch {
 	case !x.lasts && e.returns(p, kept, e.mustGo(x)):
 		e.refuse(p, "it was listed before and another version replaced it, so it cannot return; publish the old content as a new version"+orExempt+e.hintAtKeeping(x, p, earlier))
@@ -139,11 +140,11 @@ func (e *evaluation) judge(p, earlier *listed, downgrade string) {
 				r.Uncompared = append(r.Uncompared, p.path)
 			}
 		}
-	case x.lasts:
+	case x.lasts, byName.lasts:
 		r.Counts.Exempt++
 	case x.ended:
 		s.why += ", and its exemption has ended"
-		s.outlasts = s.kept && e.wasListedBy(x, p)
+		s.outlasts = s.outlasts || s.kept && e.wasListedBy(x, p)
 		s.hint = e.hintAtKeeping(x, p, earlier)
 		e.applyRule(p, s)
 	default:

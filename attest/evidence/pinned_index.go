@@ -55,5 +55,6 @@ func permits(now, then *policy.Index) bool {
 	}
 	return now.Format == then.Format && now.PublishedAs == then.PublishedAs && now.Architecture == then.Architecture &&
 		slices.Index(strictness, now.Rule) <= slices.Index(strictness, then.Rule) && (then.Relations || !now.Relations) &&
-		(now.KeepExempted || !then.KeepExempted) && within(then.Also, now.Also) && within(then.Unchecked, now.Unchecked)
+		(now.KeepExempted || !then.KeepExempted) && (now.ExemptNames || !then.ExemptNames) &&
+		within(then.Also, now.Also) && within(then.Unchecked, now.Unchecked)
 }

@@ -33,6 +33,7 @@ func everyIndexMember(format policy.IndexFormat) evidencetest.Options {
 		other := s.Indexes[0]
 		other.Name, other.Rule = "updates", attest.IndexAll
 		other.KeepExempted = true
+		other.ExemptNames = true
 		s.Indexes = append(s.Indexes, other)
 		s.Certificates = append(s.Certificates, s.Certificates[1])
 		s.Certificates[2].Index = other.Name

@@ -122,6 +122,9 @@ func (x *Index) sentence() string {
 	if x.PublishedAs != "" {
 		text += fmt.Sprintf(" Clients know it as %s.", x.PublishedAs)
 	}
+	if x.ExemptNames {
+		text += " The admins may exempt its packages by name."
+	}
 	if x.Architecture != "" {
 		text += fmt.Sprintf(" Its architecture is %s.", x.Architecture)
 	}

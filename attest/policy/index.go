@@ -45,8 +45,10 @@ type Index struct {
 	// Architecture is the only one that the packages of a pacman database may have, besides
 	// any. It tells databases with the same name apart. If it is empty, a database must have
 	// the architecture of the one before it.
-	Architecture string      `json:"architecture,omitzero"`
-	Format       IndexFormat `json:"format"`
+	Architecture string `json:"architecture,omitzero"`
+	// ExemptNames lets the index list the packages of an [attest.NameExemption] without a decision.
+	ExemptNames bool        `json:"exemptNames,omitzero"`
+	Format      IndexFormat `json:"format"`
 	// KeepExempted makes what the admins decide about a file last. A listed file may stay when its
 	// exemption ends, and a version that an admin has withdrawn holds no lower version back.
 	KeepExempted bool   `json:"keepExempted,omitzero"`

@@ -161,11 +161,13 @@ type indexDocument struct {
 	Also         []string         `json:"also,omitzero"`
 	Validity     duration         `json:"validity,omitzero"`
 	Unchecked    []string         `json:"unchecked,omitzero"`
+	ExemptNames  bool             `json:"exempt_names,omitzero"`
 }
 
 func (d indexDocument) index() Index {
 	return Index{
-		Also: d.Also, Architecture: d.Architecture, Format: d.Format, Name: d.Name, PublishedAs: d.PublishedAs,
+		ExemptNames: d.ExemptNames,
+		Also:        d.Also, Architecture: d.Architecture, Format: d.Format, Name: d.Name, PublishedAs: d.PublishedAs,
 		Publishers: d.Publishers, Relations: d.Relations, Rule: d.Rule, Unchecked: d.Unchecked, Validity: Seconds(d.Validity),
 		KeepExempted: d.KeepExempted,
 	}
@@ -173,7 +175,8 @@ func (d indexDocument) index() Index {
 
 func documentOf(x Index) indexDocument {
 	return indexDocument{
-		Name: x.Name, Format: x.Format, PublishedAs: x.PublishedAs, Architecture: x.Architecture,
+		ExemptNames: x.ExemptNames,
+		Name:        x.Name, Format: x.Format, PublishedAs: x.PublishedAs, Architecture: x.Architecture,
 		Rule: x.Rule, Relations: x.Relations, Publishers: x.Publishers, Also: x.Also, Validity: duration(x.Validity), Unchecked: x.Unchecked,
 		KeepExempted: x.KeepExempted,
 	}

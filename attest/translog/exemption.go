@@ -7,8 +7,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Exemption is the approval that sets the end of a file's exemption from the rules of
-// repository indexes.
+// Exemption is the approval that sets the end of the exemption of a file, or of a package's name,
+// from the rules of repository indexes.
 type Exemption struct {
 	attest.Period
 
@@ -29,6 +29,16 @@ func (f *Follower) Exempt(sha256 attest.Digest, at attest.Time) (exempt, ended b
 	e, known := f.Exemption(sha256)
 	return at < e.Until, known && at >= e.Until
 }
+
+// NameExemption returns the exemption by name of a suite's package, also if it has ended. Its end is
+// zero if it rested on stolen keys. It returns false if no approval names the package.
+func (f *Follower) NameExemption(suite, name string) (Exemption, bool) {
+	e, known := f.index.exemptNames[suitePackage{suite, name}]
+	return e, known
+}
+
+// suitePackage is the name of a package in a suite.
+type suitePackage struct{ suite, name string }
 
 // exemption is an approval of the admins, at an entry of the log.
 type exemption struct {
@@ -53,44 +63,60 @@ func (e *exemption) lacksAdmins(newest *policy.Version) bool {
 	return left < e.policy.Admins.Threshold
 }
 
-// learnExemption notes an approval if it exempts files.
+// learnExemption notes an approval if it exempts files or names.
 func (x *index) learnExemption(e exemption) {
-	if len(e.record.Exempts) > 0 {
+	if len(e.record.Exempts) > 0 || len(e.record.Packages) > 0 {
 		x.exemptions = append(x.exemptions, e)
 		x.applyExemption(e.record)
 	}
 }
 
 // reviewExemptions ends the exemptions that rest on keys which a new policy declares stolen. A
-// later approval can exempt their files again.
+// later approval can exempt their files and names again.
 func (x *index) reviewExemptions(newest *policy.Version) {
 	x.exemptions = slices.DeleteFunc(x.exemptions, func(e exemption) bool {
 		if !e.lacksAdmins(newest) {
 			return false
 		}
 		for _, file := range e.record.Exempts {
-			approval := e.record.Bodies[0]
-			if x.exempt[file].Approval == approval {
-				// The exemption loses its end but keeps its time, so that no older approval counts again.
-				x.exempt[file] = Exemption{attest.Period{At: e.record.At}, approval}
-			}
+			voidExemption(x.exempt, file, e.record)
+		}
+		for _, name := range e.record.Packages {
+			voidExemption(x.exemptNames, suitePackage{e.record.Suite, name}, e.record)
 		}
 		return true
 	})
 }
 
-// applyExemption gives each file of an approval its period, unless a newer approval names the file.
+// voidExemption ends the exemption of a file or name, if this approval has set it.
+func voidExemption[K comparable](exempt map[K]Exemption, key K, record *RecordFact) {
+	approval := record.Bodies[0]
+	if exempt[key].Approval == approval {
+		// The exemption loses its end but keeps its time, so that no older approval counts again.
+		exempt[key] = Exemption{attest.Period{At: record.At}, approval}
+	}
+}
+
+// applyExemption gives each file and name of an approval its period.
 func (x *index) applyExemption(record *RecordFact) {
-	period := attest.Period{At: record.At, Until: record.Until}
 	for _, file := range record.Exempts {
-		e, known := x.exempt[file]
-		counts := !known || period.Supersedes(e.Period)
-		// Older programs stored no time of signing, and let the approval with the latest end count.
-		if period.At.IsZero() {
-			counts = period.Until > e.Until
-		}
-		if counts {
-			x.exempt[file] = Exemption{period, record.Bodies[0]}
-		}
+		setExemption(x.exempt, file, record)
+	}
+	for _, name := range record.Packages {
+		setExemption(x.exemptNames, suitePackage{record.Suite, name}, record)
+	}
+}
+
+// setExemption gives a file or name the period of an approval, unless a newer approval has it too.
+func setExemption[K comparable](exempt map[K]Exemption, key K, record *RecordFact) {
+	period := attest.Period{At: record.At, Until: record.Until}
+	e, known := exempt[key]
+	counts := !known || period.Supersedes(e.Period)
+	// Older programs stored no time of signing, and let the approval with the latest end count.
+	if period.At.IsZero() {
+		counts = period.Until > e.Until
+	}
+	if counts {
+		exempt[key] = Exemption{period, record.Bodies[0]}
 	}
 }

@@ -18,7 +18,7 @@ func Differ(a, b *Follower) string {
 	}
 	sameKey := cmp.Comparer(func(k, l attest.VerifierKey) bool { return k.Fingerprint() == l.Fingerprint() })
 	return cmp.Diff(a.index, b.index, sameKey, cmp.AllowUnexported(losses{}, lostKey{}, lostWithdrawal{}, spellings{}),
-		cmp.AllowUnexported(approvals{}, exemption{}, index{}, turn{}, entryRelease{}, owner{}, withdrawal{}, history{}, removal{}, indexed{}), same)
+		cmp.AllowUnexported(approvals{}, exemption{}, suitePackage{}, index{}, turn{}, entryRelease{}, owner{}, withdrawal{}, history{}, removal{}, indexed{}), same)
 }
 
 // OpenLeaf and MakeLeaf read and write leaves without looking at signatures.

@@ -136,6 +136,9 @@ type RecordFact struct {
 	At      attest.Time      `json:"at,omitzero"`
 	Until   attest.Time      `json:"until,omitzero"`
 	Policy  *attest.Envelope `json:"policy,omitzero"`
+	// Suite and Packages are those of an [attest.NameExemption], which has At and Until too.
+	Suite    string   `json:"suite,omitzero"`
+	Packages []string `json:"packages,omitzero"`
 	// Admins names the admins who signed an exemption. It is absent in
 	// facts that older programs stored.
 	Admins []string `json:"admins,omitzero"`

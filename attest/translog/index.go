@@ -43,10 +43,11 @@ type index struct {
 	refused         map[attest.Digest]string       // by release: why a decision had no effect
 	contradicted    string                         // see [Follower.Contradiction]
 
-	indexes    map[indexName]*history      // repository indexes
-	listed     map[attest.Digest]*indexed  // their decisions, by statement
-	exempt     map[attest.Digest]Exemption // by SHA-256
-	exemptions []exemption                 // in the order of the log
+	indexes     map[indexName]*history      // repository indexes
+	listed      map[attest.Digest]*indexed  // their decisions, by statement
+	exempt      map[attest.Digest]Exemption // by SHA-256
+	exemptNames map[suitePackage]Exemption
+	exemptions  []exemption // in the order of the log
 
 	approvals approvals
 	spellings spellings
@@ -116,6 +117,7 @@ func newIndex() index {
 		indexes:         map[indexName]*history{},
 		listed:          map[attest.Digest]*indexed{},
 		exempt:          map[attest.Digest]Exemption{},
+		exemptNames:     map[suitePackage]Exemption{},
 		shared:          map[attest.Digest]attest.Digest512{},
 		attempts:        map[attest.Digest]uint32{},
 		fileWithdrawals: map[attest.Digest][]withdrawal{},

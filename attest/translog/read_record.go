@@ -150,6 +150,9 @@ func (r *reader) readFileWithdrawal(body *attest.Envelope) error {
 // admins of the policy in force count. If a new policy replaces them before their approval reaches the
 // log, the new admins must sign it again.
 func (r *reader) readApproval(body *attest.Envelope) error {
+	if _, err := attest.ParseNameExemption(body.Payload); err == nil {
+		return r.readNameExemption(body)
+	}
 	admins := r.f.InForce().Admins
 	a, err := attest.OpenApproval(body, admins.Keys, admins.Threshold)
 	if err != nil {
@@ -157,11 +160,7 @@ func (r *reader) readApproval(body *attest.Envelope) error {
 	}
 	if a.Kind == attest.ApprovalListing {
 		r.fact.Record.Exempts = a.Digests
-		r.fact.Record.At = a.At
-		r.fact.Record.Until = a.Until
-		for _, key := range body.SignedBy(admins.Keys) {
-			r.fact.Record.Admins = append(r.fact.Record.Admins, key.Name())
-		}
+		r.noteExemption(body, attest.Period{At: a.At, Until: a.Until})
 		return nil
 	}
 	for _, d := range a.Digests {
@@ -172,6 +171,31 @@ func (r *reader) readApproval(body *attest.Envelope) error {
 	}
 	r.fact.Record.Lifts = a.Digests
 	return nil
+}
+
+// readNameExemption reads an approval that exempts packages by name.
+func (r *reader) readNameExemption(body *attest.Envelope) error {
+	inForce := r.f.InForce()
+	x, err := attest.OpenNameExemption(body, inForce.Admins.Keys, inForce.Admins.Threshold)
+	if err != nil {
+		return problemf("%w", err)
+	}
+	if err := inForce.AdmitNameExemption(x); err != nil {
+		return problemf("%w", err)
+	}
+	r.fact.Record.Suite = x.Suite
+	r.fact.Record.Packages = x.Packages
+	r.noteExemption(body, x.Period)
+	return nil
+}
+
+// noteExemption adds to the fact what both kinds of exemptions have: their times, and who signed them.
+func (r *reader) noteExemption(body *attest.Envelope, period attest.Period) {
+	r.fact.Record.At = period.At
+	r.fact.Record.Until = period.Until
+	for _, key := range body.SignedBy(r.f.InForce().Admins.Keys) {
+		r.fact.Record.Admins = append(r.fact.Record.Admins, key.Name())
+	}
 }
 
 // readComplaint reads a rebuilder's complaint. As with a withdrawal, its author must be in the policy in

@@ -103,6 +103,9 @@ func (a *app) printExceptions(verdicts []installcheck.Verdict) int {
 		case v.Exempt != nil && v.Exempt.Ended:
 			a.Printf("%s: %s is not rebuilt: the repository keeps it after its exemption by %s ended at %v: %q",
 				installcheck.OwnPackage, title, words.Names(v.Exempt.By), v.Exempt.Until, v.Exempt.Reason)
+		case v.Exempt != nil && v.Exempt.ByName:
+			a.Printf("%s: %s is not rebuilt: all its versions are exempted by %s until %v: %q",
+				installcheck.OwnPackage, title, words.Names(v.Exempt.By), v.Exempt.Until, v.Exempt.Reason)
 		case v.Exempt != nil:
 			a.Printf("%s: %s is not rebuilt: exempted by %s until %v: %q", installcheck.OwnPackage, title, words.Names(v.Exempt.By), v.Exempt.Until, v.Exempt.Reason)
 		}

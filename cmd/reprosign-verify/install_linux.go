@@ -76,6 +76,7 @@ Run the command again to change the settings. That also ends what you have allow
 	cmd.Flags().StringVar(&trustFile, "trust", "", "trust file: the admins' trust.json or signed policy")
 	cmd.Flags().IntVar(&s.Operators, "operators", 0, "least number of operators who built each package (default what the newest policy requires)")
 	cmd.Flags().BoolVar(&s.Witnessed, "witnessed", false, "require that independent witnesses have cosigned the log")
+	cmd.Flags().StringVar((*string)(&s.RefuseExempt), "refuse-exempt", "", "`names|all`: refuse packages that the admins have exempted by name, or all exempt packages")
 	cmd.Flags().BoolVar(&s.Warn, "warn", false, "only report what does not verify, and install it")
 	return a.onMachine(cmd, func(ctx context.Context, m *installcheck.Machine, args []string) error {
 		given := cmd.Flags().Changed
@@ -86,6 +87,8 @@ Run the command again to change the settings. That also ends what you have allow
 			return failure.Usagef("give --trust with the trust file that the repository's admins publish")
 		case given("operators") && s.Operators < 1:
 			return failure.Usagef("--operators is %d, must be at least 1", s.Operators)
+		case given("refuse-exempt") && s.RefuseExempt != installcheck.RefuseNames && s.RefuseExempt != installcheck.RefuseAll:
+			return failure.Usagef("--refuse-exempt is %q, must be names or all", s.RefuseExempt)
 		case given("apt"):
 			s.Manager = policy.IndexApt
 		default:

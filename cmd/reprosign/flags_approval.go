@@ -51,6 +51,8 @@ type approvalDocument struct {
 	Digests  []attest.Digest     `json:"digests"` // of withdrawals or files, by kind
 	Reason   string              `json:"reason"`
 	Until    attest.Time         `json:"until,omitzero"`
+	Suite    string              `json:"suite,omitzero"`    // of an exemption by name
+	Packages []string            `json:"packages,omitzero"` // that it names
 }
 
 // printApproval prints the digest of an approval that the coordinator has accepted, and calls
@@ -70,7 +72,15 @@ func (a *app) printApproval(f approvalFlags, approval *admin.Approval, explain f
 	explain()
 	digest := approval.Envelope.Digest()
 	if f.output == "json" {
-		return a.PrintJSON(approvalDocument{"reprosign/approval/v1", digest, approval.Kind, approval.Digests, words.Plain(approval.Reason), approval.Until})
+		d := approvalDocument{
+			Schema: "reprosign/approval/v1", Approval: digest, Kind: approval.Kind, Digests: approval.Digests,
+			Reason: words.Plain(approval.Reason), Until: approval.Until,
+		}
+		if x := approval.Names; x != nil {
+			d.Suite = x.Suite
+			d.Packages = x.Packages
+		}
+		return a.PrintJSON(d)
 	}
 	a.Printf("%v", digest)
 	return nil

@@ -11,7 +11,9 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/cmd/internal/console"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/operate/admin"
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
@@ -231,29 +233,56 @@ If packages are not decided yet, the command fails with exit status 3. With --wa
 func (a *app) indexExemptCommand() *cobra.Command {
 	var f approvalFlags
 	var until string
+	var names admin.Names
 	cmd := &cobra.Command{
-		Use:   "exempt (FILE|SHA256… --until DATE --reason TEXT | APPROVAL) --key KEY…",
+		Use:   "exempt ((FILE|SHA256… | --package NAME… | --packages-from FILE) --until DATE --reason TEXT | APPROVAL) --key KEY…",
 		Short: "Allow packages without a decision in indexes for some time; requires several admins",
 		Long: `Allow repository indexes to list package files that do not meet their rule, until a date within the next 90 days.
 The exemption is for exactly these bytes, for example of a package that cannot be reproduced, or that is older
 than one that was listed before. Withdrawn files stay refused. The newest approval about a file sets the end,
 even if that is earlier than before.
 
-This requires as many admins as a new policy. The first admin names the files and gives the reason, which is
+With --package or --packages-from, the exemption is for all versions of up to 2,048 packages of one suite. Under these names,
+a publisher alone then chooses the bytes and relations. Lower versions, replaced files, and files that differ from a
+decided file of their name stay refused. The newest approval about a name sets the end. The policy must allow this:
+see --exempt-names of reprosign policy edit.
+
+This requires as many admins as a new policy. The first admin names the packages and gives the reason, which is
 public. The result is a file, the approval, with one signature for each key. The next admin signs that file. With
 the last required signature, the command sends it to the coordinator, and it goes into the log.`,
 		Example: `  reprosign index exempt nvidia_1_amd64.deb --until 2027-03-01 --reason "cannot be rebuilt" --key alice.pem --out e.json
+  reprosign index exempt --suite core --packages-from list.txt --until 2027-03-01 --reason "not reproducible" --key alice.pem --out e.json
   reprosign index exempt e.json --key bob.pem`,
-		Args: cobra.MinimumNArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
-			approval, listable, err := a.admin().Exempt(ctx, args, until, f.reason, f.keys)
+		Args: func(cmd *cobra.Command, args []string) error {
+			if names.IsZero() {
+				return cobra.MinimumNArgs(1)(cmd, args)
+			}
+			if len(args) > 0 {
+				return failure.Usagef("--package, --packages-from and --suite begin an exemption by name, which takes no file or approval such as %s", args[0])
+			}
+			return nil
+		},
+		RunE: a.do(func(ctx context.Context, args []string) (err error) {
+			var approval *admin.Approval
+			var listable []string
+			if names.IsZero() {
+				approval, listable, err = a.admin().Exempt(ctx, args, until, f.reason, f.keys)
+			} else {
+				approval, err = a.admin().ExemptNames(ctx, names, until, f.reason, f.keys)
+			}
 			if err != nil {
 				return err
+			}
+			if x := approval.Names; x != nil {
+				listable = []string{fmt.Sprintf("all versions of %s of suite %s", words.Count(len(x.Packages), "package"), x.Suite)}
 			}
 			return a.printApproval(f, approval, func() { a.explainExemption(approval.Until, listable) })
 		}),
 	}
 	f.flags(cmd)
+	cmd.Flags().StringArrayVar(&names.Packages, "package", nil, "exact name of a package whose versions are all exempt; may be given several times")
+	cmd.Flags().StringVar(&names.File, "packages-from", "", "file with one such name in each line; # begins a comment")
+	cmd.Flags().StringVar(&names.Suite, "suite", "", "suite in which the names are exempt (default the only suite with indexes)")
 	cmd.Flags().StringVar(&until, "until", "", "first day without the exemption, such as 2027-03-01, or a time in RFC 3339 (UTC)")
 	a.addSettingFlags(cmd, append(busSettings, "trust")...)
 	return cmd

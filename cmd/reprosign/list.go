@@ -172,6 +172,8 @@ func (a *app) printItems(items []bus.Item, output string) error {
 			a.Printf("%v  entry %-6s  %-9s  %s  %v", item.At, entry, words.Plain(item.State), query.Title(item), id)
 		case withdrawable:
 			a.Printf("%v", id)
+		case item.Kind == bus.ItemExemption:
+			a.Warnf("left out: the exemption by name %s; it ends when the policy declares its keys stolen, and reprosign index check then names its files", id.Short())
 		default:
 			indexes++
 		}

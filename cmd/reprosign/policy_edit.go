@@ -42,7 +42,7 @@ func (e *editFlags) shareSuite() error {
 		return failure.Usagef("--suite is only for the flags that change tag keys, images, the Debian release, rules for approvals, indexes and rpm headers")
 	}
 	if e.derived.Index != "" && !e.derived.ChangesIndexes() {
-		return failure.Usagef("--index is only for --relations and --keep-exempted")
+		return failure.Usagef("--index is only for --relations, --keep-exempted and --exempt-names")
 	}
 	return nil
 }
@@ -118,6 +118,9 @@ applies to all indexes, unless --suite or --index names some. Packages that were
 
 --keep-exempted on lets a listed file stay when its exemption ends, and allows lower versions after an admin has withdrawn
 the listed one. It applies to the same indexes as --relations, and requires policy format 5. New installations have it on.
+
+--exempt-names on lets the admins exempt all versions of a package with reprosign index exempt --package. It applies to the
+same indexes as --relations. It requires policy format 5, so upgrade all parties and verifiers first.
 
 --rpm-headers on has the headers of a suite's rpm packages signed, so that reprosign attach can put a signature into them.`
 
@@ -209,9 +212,10 @@ func (e *editFlags) define(cmd *cobra.Command) {
 	f.StringArrayVar(&e.rotation.Remove, "remove-certificate", nil, "file or fingerprint of a certificate that is to sign no more"+several)
 	e.git.define(cmd)
 	f.StringVar(&e.git.Suite, "suite", "", "suite whose tag keys, images, Debian release, rules for approvals, indexes or rpm headers change (default the only one that can have them; for indexes all)")
-	f.StringVar(&e.derived.Index, "index", "", "index that --relations and --keep-exempted apply to (default all)")
+	f.StringVar(&e.derived.Index, "index", "", "index that --relations, --keep-exempted and --exempt-names apply to (default all)")
 	f.Func("relations", "`on|off`: compare the entries of indexes with the relations in their packages", onOrOff(&e.derived.Relations))
 	f.Func("keep-exempted", "`on|off`: let listed files stay when their exemptions end", onOrOff(&e.derived.KeepExempted))
+	f.Func("exempt-names", "`on|off`: let indexes list packages that the admins exempt by name", onOrOff(&e.derived.ExemptNames))
 	f.Func("rpm-headers", "`on|off`: sign the headers of rpm packages", onOrOff(&e.derived.RPMHeaders))
 	f.StringArrayVar(&e.git.RemoveTagKeys, "remove-tag-key", nil, "[SOURCE=]FINGERPRINT of a key that is to sign no more tags"+several)
 	f.StringArrayVar(&e.git.RemoveTagRules, "remove-tag-rule", nil, "source or pattern whose tag keys are all removed"+several)

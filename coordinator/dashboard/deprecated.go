@@ -161,3 +161,10 @@ func (withoutApprovals) ApprovedSignature(context.Context, attest.Digest) ([]byt
 func (withoutApprovals) ApprovedEvidence(context.Context, attest.Digest) ([]byte, error) {
 	return nil, coordinator.ErrNotFound
 }
+
+// withoutNameExemptions stands in for a Reader that was written before there were exemptions by name.
+type withoutNameExemptions struct{}
+
+func (withoutNameExemptions) NameExemptions(context.Context) ([]coordinator.NameExemption, error) {
+	return nil, nil
+}

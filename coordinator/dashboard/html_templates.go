@@ -104,10 +104,12 @@ type frame struct {
 	// Exempt is how many files are exempt from the rules of indexes now, and
 	// EndSoon for how many of them that ends within two weeks.
 	Exempt, EndSoon int
-	Stopped         []Notice    // why nothing can be signed
-	Topic           string      // see [followed]
-	Live            bool        // whether updates are told
-	Read            attest.Time // when the page's data was read
+	// ExemptNames is how many packages are exempt by name now.
+	ExemptNames int
+	Stopped     []Notice    // why nothing can be signed
+	Topic       string      // see [followed]
+	Live        bool        // whether updates are told
+	Read        attest.Time // when the page's data was read
 }
 
 // render makes a page as a whole, so that an error in the middle shows nothing

@@ -47,6 +47,13 @@ func (b *Board) render(ctx context.Context, name string, value any, read time.Ti
 			framed.EndSoon++
 		}
 	}
+	byName, err := b.names.NameExemptions(ctx)
+	if err != nil {
+		return response.File{}, err
+	}
+	for _, x := range byName {
+		framed.ExemptNames += len(x.Packages)
+	}
 	if _, home := value.(Home); !home { // it lists all findings
 		framed.Stopped = stopped(b.findings(ctx))
 	}

@@ -23,6 +23,8 @@ type Indexes struct {
 	Indexes    []coordinator.IndexView      `json:"indexes"` // the newest ones, newest first
 	Exemptions []coordinator.Exemption      `json:"exemptions"`
 	Withdrawn  []coordinator.FileWithdrawal `json:"withdrawn,omitempty"` // the newest ones, newest first
+
+	NameExemptions []coordinator.NameExemption `json:"nameExemptions,omitempty"`
 }
 
 // Soon reports whether an exemption ends within two weeks.
@@ -34,6 +36,11 @@ func endsSoon(e coordinator.Exemption) bool { return e.Until < attest.At(time.No
 type repositoriesPage struct {
 	Decisions Indexes
 	Users     enrol.Instructions
+}
+
+// NamesEndSoon reports whether an exemption by name ends within two weeks.
+func (repositoriesPage) NamesEndSoon(x coordinator.NameExemption) bool {
+	return endsSoon(coordinator.Exemption{Until: x.Until})
 }
 
 func (b *Board) repositories(r *http.Request) (any, error) {
@@ -72,6 +79,10 @@ func (b *Board) readIndexes(r *http.Request) (Indexes, error) {
 		}
 	}
 	if page.Withdrawn, err = b.withdrawals.FileWithdrawals(r.Context(), attest.Digest{}, mostWithdrawn); err != nil {
+		return Indexes{}, err
+	}
+	page.NameExemptions, err = b.names.NameExemptions(r.Context())
+	if err != nil {
 		return Indexes{}, err
 	}
 	page.Exemptions, err = b.reader.Exemptions(r.Context())

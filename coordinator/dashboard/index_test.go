@@ -45,6 +45,21 @@ func TestEveryPageSaysWhatIsExemptAndWhatSoonEnds(t *testing.T) {
 	}
 }
 
+func TestEveryPageSaysWhatIsExemptByName(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t)
+	now := attest.At(time.Now())
+	for _, e := range []*attest.Envelope{
+		h.world.ExemptNames(t, now-100, now.Add(time.Hour), "firefox", "linux", "linux-lts"),
+		h.world.ExemptNames(t, now-50, now-40, "firefox"),
+	} {
+		testkit.Check(t, h.writer.ExemptNames(t.Context(), e.Digest(), testkit.Must(attest.ParseNameExemption(e.Payload)), 1, h.record(e)))
+	}
+	h.publish()
+	wantText(t, h.page("/"), `all versions of <a href="/indexes#exempt-names">2 packages</a>`)
+	wantText(t, h.page("/indexes"), ">linux, linux-lts<", "<b>ends soon</b>")
+}
+
 func TestThePageOfRepositoriesHasTheLinesForUsersAsText(t *testing.T) {
 	t.Parallel()
 	h := houseOf(t, storetest.Borrow(t), evidencetest.Options{Index: policy.IndexApt}, func(p *policy.Policy) {

@@ -124,12 +124,18 @@ type WithdrawalReader interface {
 	FileWithdrawals(ctx context.Context, only attest.Digest, limit int) ([]coordinator.FileWithdrawal, error)
 }
 
+// nameExemptionReader lists the packages that are exempt by name at present.
+type nameExemptionReader interface {
+	NameExemptions(ctx context.Context) ([]coordinator.NameExemption, error)
+}
+
 // readers is a [Reader] with the further interfaces that it may implement.
 type readers struct {
 	reader      ListReader
 	withdrawals WithdrawalReader
 	standings   standingReader
 	approved    approvedReader
+	names       nameExemptionReader
 
 	// These are nil if it does not.
 	proofs       EvidenceReader
@@ -148,6 +154,7 @@ func readersOf(r Reader) readers {
 		withdrawals: as[WithdrawalReader](r, withoutWithdrawals{r}),
 		standings:   as[standingReader](r, withoutStandings{lists}),
 		approved:    as[approvedReader](r, withoutApprovals{}),
+		names:       as[nameExemptionReader](r, withoutNameExemptions{}),
 		proofs:      as[EvidenceReader](r, nil),
 		revocations: as[revocationReader](r, nil),
 		// These are used only if r is a ListReader too.

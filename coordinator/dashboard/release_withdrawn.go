@@ -69,5 +69,8 @@ func (b *Board) describeAdminsApproval(ctx context.Context, statement attest.Dig
 	if a, err := attest.ParseApproval(e.Payload); err == nil && a.Kind == attest.ApprovalLift {
 		return "The admins lifted a withdrawal or a lost name", nil
 	}
+	if x, err := attest.ParseNameExemption(e.Payload); err == nil {
+		return "The admins exempted packages of suite " + x.Suite + " by name", nil
+	}
 	return wordsOfRecord[attest.RecordApproval], nil
 }

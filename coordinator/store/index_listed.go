@@ -76,7 +76,7 @@ func (w *Writer) ChangedFiles(ctx context.Context, suites []string, since int64)
 }
 
 // Notices answers [bus.Conn.Notices]. An exemption that has ended stays while another one of the same
-// file has not, because it may have shortened that one. The newest exemption of a file stays for
+// file or name has not, because it may have shortened that one. The newest exemption of a file stays for
 // good, because an index with keep_exempted may still list the file.
 func (w *Writer) Notices(ctx context.Context, suites []string, after int64) ([]bus.Notice, error) {
 	rows, err := w.pool.Query(ctx, `
@@ -101,7 +101,10 @@ func (w *Writer) Notices(ctx context.Context, suites []string, after int64) ([]b
 		       (SELECT DISTINCT ON (e.sha256) e.approval, e.leaf FROM index_exemptions e JOIN exemption_times t USING (approval)
 		         ORDER BY e.sha256, t.signed_at DESC, e.ends_at)
 		       UNION ALL
-		       SELECT approval, leaf FROM index_exemptions WHERE sha256 IN (SELECT sha256 FROM index_exemptions WHERE ends_at > now()))
+		       SELECT approval, leaf FROM index_exemptions WHERE sha256 IN (SELECT sha256 FROM index_exemptions WHERE ends_at > now())
+		       UNION ALL
+		       SELECT e.approval, e.leaf FROM exempt_names e JOIN exempt_names lasting USING (suite, name)
+		        WHERE suite = ANY($1) AND lasting.ends_at > now() AND lasting.signed_at <= e.signed_at)
 		 ORDER BY 1 LIMIT $3`, suites, after, noticesAtOnce)
 	notices, err := collect(rows, err, scanNotice)
 	return notices, wrap("reading withdrawals and exemptions", err)

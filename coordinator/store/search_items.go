@@ -87,7 +87,10 @@ var itemQueries = map[bus.ItemKind]itemQuery{
 		                    UNION SELECT request FROM index_decisions WHERE digest` + inRange + `)`,
 	},
 	// Also after its end, since an index may keep a file that it listed before.
-	bus.ItemExemption: allowedFiles(`'exempt file'`, `index_exemptions`),
+	// An exemption by name is one item, without a file.
+	bus.ItemExemption: allowedFiles(`f.title`,
+		`(SELECT approval, sha256::bytea, leaf, stored_at, 'exempt file' AS title FROM index_exemptions
+		  UNION ALL SELECT DISTINCT approval, NULL::bytea, leaf, stored_at, 'exemption by name in suite ' || suite FROM exempt_names)`),
 	bus.ItemLift: allowedFiles(`'file whose withdrawal was lifted'`,
 		`(SELECT DISTINCT l.approval, w.sha256, l.leaf, l.stored_at FROM lifted_withdrawals l JOIN withdrawn_files w USING (withdrawal)
 		  UNION SELECT l.approval, w.sha256, l.leaf, l.stored_at FROM lifted_lost_items l JOIN withdrawn_files w ON w.withdrawal = l.id)`),
@@ -96,7 +99,7 @@ var itemQueries = map[bus.ItemKind]itemQuery{
 // allowedFiles selects the files that approvals of the admins name.
 func allowedFiles(title, table string) itemQuery {
 	return itemQuery{
-		position: `(f.approval || f.sha256)`,
+		position: `(f.approval || COALESCE(f.sha256::bytea, ''))`,
 		rest: `f.approval, f.sha256, ` + title + `, '', '', '',
 		       CASE WHEN ` + adminWithdrew + ` THEN 'withdrawn' ELSE 'allowed' END, f.stored_at, i.index, ` + adminWithdrew + `,
 		       '', '', b.envelope, NULL::bytea, NULL::text[], ` + noVotes + `

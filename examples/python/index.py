@@ -116,6 +116,7 @@ class IndexEvidence(Decided):
              and all(set(then.get(member, [])) <= set(now.get(member, [])) for member in ("also", "unchecked"))
              and ("relations" in then or "relations" not in now)
              and ("keepExempted" in now or "keepExempted" not in then)
+             and ("exemptNames" in now or "exemptNames" not in then)
              and RULES.index(now["rule"]) <= RULES.index(then["rule"]), "the index has other rules")
         self.dates(now)
         need({c["fingerprint"] for c in self.signers} <= {c["fingerprint"] for c in certificates}, "an OpenPGP certificate no longer signs the index")

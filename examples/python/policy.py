@@ -120,7 +120,7 @@ class Policy:
         suites = self.suites.values()
         if any("settleFromQuorum" in s for s in suites):
             return 5
-        if any("keepExempted" in x for s in suites for x in s.get("indexes", [])):
+        if any({"exemptNames", "keepExempted"} & set(x) for s in suites for x in s.get("indexes", [])):
             return 5
         if "monitors" in v or any("signedTagsOnly" in s for s in suites) or not self.signers or not self.rebuilders or self.interval:
             return 4
@@ -237,10 +237,12 @@ class Policy:
         return self.group(rules[0])
 
     def index(self, x: JSON) -> str:
-        shape(x, "index", ["format", "name", "publishers", "rule"], ["also", "architecture", "keepExempted", "publishedAs", "relations", "unchecked", "validity"])
+        shape(x, "index", ["format", "name", "publishers", "rule"],
+              ["also", "architecture", "exemptNames", "keepExempted", "publishedAs", "relations", "unchecked", "validity"])
         need(x.get("relations", True) is True, "index: relations")
         need(x.get("keepExempted", True) is True, "index: keepExempted")
         need(x["rule"] in RULES, "index: rule")
+        need(x.get("exemptNames", True) is True, "index: exemptNames")
         need(set(words(x["publishers"], "index: publishers", name)) <= set(self.publishers), "index: unknown publisher")
         if "also" in x:
             words(x["also"], "index: also", name)

@@ -14,7 +14,7 @@ const (
 	ItemApproval  ItemKind = "approval" // of a file or a Git tag
 	ItemRelease   ItemKind = "release"
 	ItemIndex     ItemKind = "index"
-	ItemExemption ItemKind = "exemption" // of one file
+	ItemExemption ItemKind = "exemption" // of one file, or by name and then without a file
 	ItemLift      ItemKind = "lift"      // of the withdrawal of one file
 )
 

@@ -179,6 +179,10 @@ func indexChanges() []change {
 			name: "keep_exempted switched off", world: Options{Change: func(p *policy.Policy) { p.Suites[0].Indexes[0].KeepExempted = true }},
 			step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Indexes[0].KeepExempted = false }), proof: "other rules",
 		},
+		{
+			name: "exempt_names switched off", world: Options{Change: func(p *policy.Policy) { p.Suites[0].Indexes[0].ExemptNames = true }},
+			step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Indexes[0].ExemptNames = false }), proof: "other rules",
+		},
 		{name: "a shorter validity", step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Indexes[0].Validity = day }), proof: "the policy allows"},
 		{name: "the publisher stolen before", step: steal(publisherKey, decidedAt), stolen: "its publisher"},
 	}

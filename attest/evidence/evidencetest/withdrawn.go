@@ -1,6 +1,7 @@
 package evidencetest
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
@@ -34,11 +35,25 @@ func Exempt(tb testing.TB, admins []attest.SigningKey, at, until attest.Time, fi
 	return approve(tb, admins, attest.Approval{Kind: attest.ApprovalListing, Digests: files, Reason: "cannot be built again", At: at, Until: until})
 }
 
+// ExemptNames returns an exemption of packages of [Suite] by name, signed by all admins.
+func (w *World) ExemptNames(tb testing.TB, at, until attest.Time, names ...string) *attest.Envelope {
+	tb.Helper()
+	x := attest.NameExemption{
+		Period: attest.Period{At: at, Until: until}, Log: w.Policy.Log.Origin, Suite: Suite,
+		Packages: slices.Sorted(slices.Values(names)), Reason: "does not reproduce",
+	}
+	return addSignatures(tb, seal(tb, w.Admins[0], x), w.Admins[1:])
+}
+
 func approve(tb testing.TB, admins []attest.SigningKey, a attest.Approval) *attest.Envelope {
 	tb.Helper()
 	attest.SortDigests(a.Digests)
-	e := seal(tb, admins[0], a)
-	for _, admin := range admins[1:] {
+	return addSignatures(tb, seal(tb, admins[0], a), admins[1:])
+}
+
+func addSignatures(tb testing.TB, e *attest.Envelope, admins []attest.SigningKey) *attest.Envelope {
+	tb.Helper()
+	for _, admin := range admins {
 		if err := e.AddSignature(admin); err != nil {
 			tb.Fatal(err)
 		}

@@ -225,15 +225,15 @@ func (x *source) judgeUnverified(c *claim, unverified error) (*repoevidence.Exem
 	if err := r.checkNotWithdrawn(file, ""); err != nil {
 		return nil, err
 	}
-	e, err := x.exemption(file)
+	e, err := x.exemptionOf(c)
 	if errors.Is(err, repoevidence.ErrNotExempt) {
 		return nil, x.adviseOnPackage(file, unverified)
 	}
 	if err != nil {
 		return nil, failure.Advise(fmt.Errorf("%w, and %w", unverified, err), "ask the repository's admins to exempt it again")
 	}
-	if err := c.compareEntry(x.rules.Format, false); err != nil {
-		return nil, r.adviseOfTheft(err)
+	if err := x.checkExempt(c, e); err != nil {
+		return nil, err
 	}
 	return &e, nil
 }
@@ -262,6 +262,11 @@ func (c *claim) compareEntry(manager policy.IndexFormat, relations bool) error {
 	if manager == policy.IndexPacman && !relations {
 		return nil // pacman has compared name and version
 	}
+	return c.compareWithPackage(manager, relations)
+}
+
+// compareWithPackage reads the package, and compares its name, version and architecture with the entry.
+func (c *claim) compareWithPackage(manager policy.IndexFormat, relations bool) error {
 	format, err := indexformat.Lookup(manager)
 	if err != nil {
 		return err

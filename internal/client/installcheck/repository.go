@@ -36,6 +36,8 @@ type Settings struct {
 	Witnessed bool               `json:"witnessed"`
 	Warn      bool               `json:"warn"`             // report, and refuse nothing
 	Allowed   []attest.Digest    `json:"allowed,omitzero"` // SHA-256 of files that are not checked
+
+	RefuseExempt RefuseExempt `json:"refuseExempt,omitzero"`
 }
 
 func (s *Settings) allows(file attest.Digest) bool {

@@ -18,7 +18,7 @@ var ErrNotExempt = errors.New("the file has no exemption")
 type Known struct {
 	Withdrawals map[attest.Digest][]Withdrawn `json:"withdrawals"` // by the SHA-256 of each covered file
 	Lifted      map[attest.Digest]bool        `json:"lifted"`      // by the digest of the withdrawal
-	// Exemptions keep their signatures, which must be those of the admins at the time of use.
+	// Exemptions, of files and by name, keep their signatures, which must be those of the admins at the time of use.
 	Exemptions []*attest.Envelope `json:"exemptions"`
 }
 
@@ -45,6 +45,10 @@ func (k *Known) Learn(n Notices, chain *policy.Chain) {
 	}
 	admins := chain.Newest().Admins
 	for _, e := range n.Approvals {
+		if _, err := attest.OpenNameExemption(e, admins.Keys, admins.Threshold); err == nil {
+			k.learnExemption(e)
+			continue
+		}
 		a, err := attest.OpenApproval(e, admins.Keys, admins.Threshold)
 		if err != nil {
 			continue
@@ -153,6 +157,9 @@ type Exemption struct {
 	By []attest.VerifierKey
 	// Ended says that the file is only kept, see [Known.KeptExemption].
 	Ended bool
+	// ByName says that the admins have signed for the package's name, and not for the file. The
+	// Approval then has only reason and times.
+	ByName bool
 }
 
 // Exemption returns the newest exemption of a file, if it lasts now and enough of the admins signed

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
@@ -15,6 +16,9 @@ import (
 type Approval struct {
 	attest.Approval
 
+	// Names is the statement if it is an exemption by name. The embedded Approval then has only kind, reason and end.
+	Names *attest.NameExemption
+
 	Envelope *attest.Envelope // nil until the first admin has signed
 	Tally    policyedit.Tally // if no signature is missing, the coordinator has accepted it
 	// Effect says what it does to its files: "lifted", "exempt", or "changed" if one of them is
@@ -22,11 +26,14 @@ type Approval struct {
 	Effect string
 }
 
-// readApproval reads an approval of a kind that other admins have signed. It returns nil if the
+// readApproval reads an approval of one of these kinds that other admins have signed. It returns nil if the
 // file is no approval: it may then be a package file, or a digest.
-func readApproval(path string, kind attest.ApprovalKind) (*Approval, error) {
+func readApproval(path string, kinds ...attest.ApprovalKind) (*Approval, error) {
 	a := parseApproval(path)
-	if a != nil && a.Kind != kind {
+	if a == nil {
+		return nil, nil
+	}
+	if !slices.Contains(kinds, a.Kind) {
 		return nil, failure.Usagef("%s approves something else: %s", path, a.Kind)
 	}
 	return a, nil
@@ -44,6 +51,11 @@ func parseApproval(path string) *Approval {
 	if err != nil {
 		return nil
 	}
+	if x, err := attest.ParseNameExemption(e.Payload); err == nil {
+		a := approvalOfNames(x)
+		a.Envelope = e
+		return a
+	}
 	approval, err := attest.ParseApproval(e.Payload)
 	if err != nil {
 		return nil
@@ -60,6 +72,13 @@ func newApproval(a attest.Approval) (*Approval, error) {
 	return &Approval{Approval: a}, nil
 }
 
+func (a *Approval) seal(key attest.SigningKey) (*attest.Envelope, error) {
+	if a.Names != nil {
+		return a.Names.Seal(key)
+	}
+	return a.Seal(key)
+}
+
 // approve adds a signature for each file with an admin's key, and submits the approval if it then
 // has enough.
 func (a *Approval) approve(ctx context.Context, conn *bus.Conn, newest *policy.Version, keys []string) error {
@@ -68,7 +87,7 @@ func (a *Approval) approve(ctx context.Context, conn *bus.Conn, newest *policy.V
 		switch {
 		case err != nil:
 		case a.Envelope == nil:
-			a.Envelope, err = a.Seal(key)
+			a.Envelope, err = a.seal(key)
 		case !policyedit.HasSigned(a.Envelope, key.VerifierKey):
 			err = a.Envelope.AddSignature(key)
 		}

@@ -14,7 +14,7 @@ import (
 // Exempt signs an approval that exempts files from the rules of indexes, with each key in the
 // files keys, and submits it if it has enough signatures. The first admin names package files or
 // their digests, and gives a reason and the end: a day, or a time in RFC 3339. The others name
-// only the file with the approval.
+// only the file with the approval, which may be one of [Client.ExemptNames].
 //
 // It also returns the names of the files that indexes may then list: those that are not withdrawn.
 func (c Client) Exempt(ctx context.Context, what []string, until, reason string, keys []string) (a *Approval, listable []string, err error) {
@@ -30,6 +30,9 @@ func (c Client) Exempt(ctx context.Context, what []string, until, reason string,
 	newest, err := c.Newest(ctx, conn)
 	if err != nil {
 		return nil, nil, err
+	}
+	if a.Names != nil {
+		return a, nil, c.approveNames(ctx, conn, newest, a, keys)
 	}
 	a.Effect = "exempt"
 	for _, file := range a.Digests {
@@ -73,7 +76,7 @@ func (c Client) exemption(what []string, until, reason string) (*Approval, map[a
 	var a *Approval
 	if len(what) == 1 {
 		var err error
-		if a, err = readApproval(what[0], attest.ApprovalListing); err != nil {
+		if a, err = readApproval(what[0], attest.ApprovalListing, kindNames); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -93,19 +96,13 @@ func (c Client) exemption(what []string, until, reason string) (*Approval, map[a
 func newExemption(files []string, until, reason string, now attest.Time) (*Approval, map[attest.Digest]string, error) {
 	targets, err := query.ParseTargets(files)
 	if err != nil { // its own advice is about releases
-		return nil, nil, failure.Advise(failure.Usagef("%v", err), "name package files or their SHA-256, or the approval that another admin has signed")
+		return nil, nil, failure.Advise(failure.Usagef("%v", err), "name package files or their SHA-256, or the approval that another admin has signed; for all versions of a package, give --package")
 	}
-	end, err := time.Parse(time.DateOnly, until)
+	period, err := periodUntil(until, now)
 	if err != nil {
-		end, err = time.Parse(time.RFC3339, until)
+		return nil, nil, err
 	}
-	if err != nil {
-		return nil, nil, failure.Usagef("--until is %q, must be a day such as 2027-03-01, or a time in RFC 3339", until)
-	}
-	exemption := attest.Approval{Kind: attest.ApprovalListing, Reason: reason, At: now, Until: attest.At(end)}
-	if latest := now.Add(attest.MaxExemption); exemption.Until <= now || exemption.Until > latest {
-		return nil, nil, failure.Usagef("--until is %s; an exemption must end in the future and within 90 days, so by %v", until, latest)
-	}
+	exemption := attest.Approval{Kind: attest.ApprovalListing, Reason: reason, At: period.At, Until: period.Until}
 	paths := map[attest.Digest]string{}
 	for _, t := range targets {
 		exemption.Digests = append(exemption.Digests, t.Digest)
@@ -113,4 +110,20 @@ func newExemption(files []string, until, reason string, now attest.Time) (*Appro
 	}
 	a, err := newApproval(exemption)
 	return a, paths, err
+}
+
+// periodUntil returns the times of an exemption that is signed now, with the end that an admin has typed.
+func periodUntil(until string, now attest.Time) (attest.Period, error) {
+	end, err := time.Parse(time.DateOnly, until)
+	if err != nil {
+		end, err = time.Parse(time.RFC3339, until)
+	}
+	if err != nil {
+		return attest.Period{}, failure.Usagef("--until is %q, must be a day such as 2027-03-01, or a time in RFC 3339", until)
+	}
+	period := attest.Period{At: now, Until: attest.At(end)}
+	if latest := now.Add(attest.MaxExemption); period.Until <= now || period.Until > latest {
+		return attest.Period{}, failure.Usagef("--until is %s; an exemption must end in the future and within 90 days, so by %v", until, latest)
+	}
+	return period, nil
 }

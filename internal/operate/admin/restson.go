@@ -91,10 +91,18 @@ func itemsWith(ctx context.Context, conn *bus.Conn, keys *bus.ItemKeys, kind bus
 	}
 }
 
-// WithdrawAs returns the digest by which [Client.Withdraw] stops an item, or false for an index.
+// WithdrawAs returns the digest by which [Client.Withdraw] stops an item, or false for an index and
+// for an exemption by name.
 func WithdrawAs(item bus.Item) (attest.Digest, bool) {
+	if isExemptionByName(item) {
+		return item.ID, false
+	}
 	if item.Kind == bus.ItemExemption || item.Kind == bus.ItemLift { // their id stands for several files
 		return item.File, true
 	}
 	return item.ID, item.Kind != bus.ItemIndex
+}
+
+func isExemptionByName(item bus.Item) bool {
+	return item.Kind == bus.ItemExemption && item.File.IsZero()
 }

@@ -145,6 +145,10 @@ func (d *withdrawalDraft) withdraw(ctx context.Context, onlyFile bool) (err erro
 	if d.items, err = query.Items(ctx, d.conn, t.Digest.String()); err != nil {
 		return err
 	}
+	if slices.ContainsFunc(d.items, isExemptionByName) {
+		return failure.Advise(fmt.Errorf("%s names an exemption by name, which cannot be withdrawn", t.Given),
+			"nothing was withdrawn; withdraw the files that must go, and end the exemption with reprosign index exempt --package and an earlier --until")
+	}
 	if t.MayBeRelease() && !onlyFile {
 		if err := d.release(ctx, t.Digest); bus.KindOf(err) != bus.KindNotFound {
 			return err

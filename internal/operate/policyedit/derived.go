@@ -8,10 +8,11 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// Derived switches on or off what rebuilders vote on besides the files, and what indexes keep. Nil changes nothing.
+// Derived switches on or off what rebuilders vote on besides the files, and what indexes may list. Nil changes nothing.
 type Derived struct {
 	Relations    *bool // of each index that Suite and Index match; an empty name matches all
 	KeepExempted *bool // of the same indexes
+	ExemptNames  *bool // of the same indexes
 	RPMHeaders   *bool // of Suite, which may be empty if the policy has only one
 	Suite        string
 	Index        string
@@ -21,7 +22,9 @@ type Derived struct {
 func (d Derived) IsZero() bool { return !d.ChangesIndexes() && d.RPMHeaders == nil }
 
 // ChangesIndexes reports whether a member of indexes is to be changed.
-func (d Derived) ChangesIndexes() bool { return d.Relations != nil || d.KeepExempted != nil }
+func (d Derived) ChangesIndexes() bool {
+	return d.Relations != nil || d.KeepExempted != nil || d.ExemptNames != nil
+}
 
 // Apply is a [Change].
 func (d Derived) Apply(p *policy.Policy) error { return All(d.changeIndexes, d.setRPMHeaders)(p) }
@@ -52,6 +55,9 @@ func (d Derived) changeIndex(x *policy.Index) {
 	}
 	if d.KeepExempted != nil {
 		x.KeepExempted = *d.KeepExempted
+	}
+	if d.ExemptNames != nil {
+		x.ExemptNames = *d.ExemptNames
 	}
 }
 

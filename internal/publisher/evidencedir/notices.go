@@ -94,7 +94,7 @@ func (u *update) exemptions(index string) map[attest.Digest]error {
 	}
 	now := attest.At(time.Now())
 	find := known.Exemption
-	if u.keepsExempted(index) {
+	if rules := u.rulesOf(index); rules != nil && rules.KeepExempted {
 		find = known.KeptExemption
 	}
 	all := map[attest.Digest]error{}
@@ -104,14 +104,4 @@ func (u *update) exemptions(index string) map[attest.Digest]error {
 		}
 	}
 	return all
-}
-
-// keepsExempted reports whether an index has keep_exempted in the newest policy.
-func (u *update) keepsExempted(index string) bool {
-	suite, err := u.chain.Newest().Suite(u.dir.suite)
-	if err != nil {
-		return false
-	}
-	rules, err := suite.Index(index)
-	return err == nil && rules.KeepExempted
 }

@@ -47,6 +47,7 @@ func (u *update) warnOfRefusals(entries Entries) {
 			u.warnf("machines with reprosign-verify refuse index %s: %v; publish it again", index, why)
 		}
 		exemptions := u.exemptions(index)
+		u.addExemptNames(exemptions, index, entries)
 		byAdvice := map[string]refusals{}
 		for file, why := range u.refusedIn(l, exemptions) {
 			advice := adviceOn(u.dir.suite, why, exemptions[file])

@@ -66,7 +66,7 @@ func (e edit) loosens() bool {
 	case "Index.Rule":
 		rules := attest.IndexRules()
 		return slices.Index(rules, attest.IndexRule(e.after.String())) < slices.Index(rules, attest.IndexRule(e.before.String()))
-	case "Policy.Insecure", "Policy.LinkKey", "Certificate.Shared", "Archive.Snapshots", "Archive.Buildinfo", "Suite.RPMHeaders", "Index.KeepExempted":
+	case "Policy.Insecure", "Policy.LinkKey", "Certificate.Shared", "Archive.Snapshots", "Archive.Buildinfo", "Suite.RPMHeaders", "Index.KeepExempted", "Index.ExemptNames":
 		return !e.after.IsZero()
 	case "Log.Operator", "Index.PublishedAs", "Index.Architecture", "Index.Relations", "Suite.SignedTagsOnly", "Suite.SettleFromQuorum":
 		return !e.before.IsZero()

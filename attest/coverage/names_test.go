@@ -1,0 +1,104 @@
+package coverage_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// newNamingRepository returns a repository in which hello is exempt by name for 100 seconds.
+func newNamingRepository(t *testing.T, rule attest.IndexRule, keepExempted bool) *repository {
+	t.Helper()
+	r := newRepository(t, rule)
+	r.nextPolicy(t, func(p *policy.Policy) {
+		p.Suites[0].Indexes[0].ExemptNames = true
+		p.Suites[0].Indexes[0].KeepExempted = keepExempted
+	})
+	r.Log.Record(t, attest.RecordApproval, r.Coordinator, r.ExemptNames(t, r.now, r.now+100, "hello", "linux"))
+	r.follow(t)
+	return r
+}
+
+func TestEachVersionOfANamedPackageCountsAsExemptUnlessItIsCovered(t *testing.T) {
+	t.Parallel()
+	r := newNamingRepository(t, attest.IndexAll, false)
+	for _, version := range []string{"1", "2", "2"} {
+		if got := r.publish(t, hello(version)); got.Counts != (attest.Counts{Packages: 1, Exempt: 1}) {
+			t.Errorf("version %s: %+v", version, got)
+		}
+	}
+	r.decide(t, hello("3"))
+	if got := r.publish(t, hello("3")); got.Counts != (attest.Counts{Packages: 1, Covered: 1}) {
+		t.Errorf("a decided version: %+v", got)
+	}
+	r.wantRefused(t, "no decision", hello("3"), evidencetest.Package{Name: "hello-doc", Version: "3", Content: "manual"})
+}
+
+func TestAnExemptionByNamePermitsNoStepBack(t *testing.T) {
+	t.Parallel()
+	r := newNamingRepository(t, attest.IndexAll, true)
+	r.wantSigned(t, hello("2"))
+	r.wantSigned(t, hello("3"))
+	r.wantRefused(t, "lower than 3", hello("1"))
+	r.wantRefused(t, "lower than 3", hello("1"), hello("3"))
+	r.wantRefused(t, "cannot return", hello("2"))
+	r.wantRefused(t, "another version replaced it", evidencetest.Package{Name: "hello", Version: "4", Content: hello("2").Content})
+	r.decide(t, hello("5"))
+	r.wantRefused(t, "its content differs", evidencetest.Package{Name: "hello", Version: "5", Content: "a back door"})
+}
+
+func TestAnExemptionByNameNeedsThatNameInTheFileNameToo(t *testing.T) {
+	t.Parallel()
+	r := newNamingRepository(t, attest.IndexAll, false)
+	r.wantRefused(t, "do not plainly name", evidencetest.Package{Name: "hello", Version: "1", Content: "sudo", File: "sudo_1_amd64.deb"})
+	r.wantRefused(t, "do not plainly name", evidencetest.Package{Name: "Hello", Version: "1", Content: "capitals"})
+	r.wantRefused(t, "do not plainly name", hello("1"), evidencetest.Package{Name: "sudo", Version: "1", Content: hello("1").Content})
+}
+
+func TestAfterTheEndOfAnExemptionByNameOnlyTheListedFileMayStay(t *testing.T) {
+	t.Parallel()
+	for _, rule := range []attest.IndexRule{attest.IndexNew, attest.IndexAll} {
+		r := newNamingRepository(t, rule, true)
+		r.wantSigned(t, hello("1"))
+		r.now += 100
+		r.wantRefused(t, "the exemption of its name has ended", hello("2"))
+		r.wantSigned(t, hello("1"))
+		r.nextPolicy(t, func(p *policy.Policy) { p.Suites[0].Indexes[0].KeepExempted = false })
+		r.wantRefused(t, "--keep-exempted on", hello("1"))
+	}
+}
+
+func TestWhatStolenKeysHaveExemptedByNameMustGo(t *testing.T) {
+	t.Parallel()
+	for _, rule := range []attest.IndexRule{attest.IndexNew, attest.IndexAll} {
+		for _, staysOn := range []bool{true, false} {
+			r := newNamingRepository(t, rule, true)
+			r.wantSigned(t, hello("1"))
+			r.nextPolicy(t, func(p *policy.Policy) { p.Suites[0].Indexes[0].ExemptNames = staysOn })
+			r.stealFirstAdmin(t)
+			r.wantRefused(t, "the exemption of its name has ended", hello("1"))
+		}
+	}
+}
+
+func TestAnExemptionByNameCountsOnlyWhereThePolicyAllowsIt(t *testing.T) {
+	t.Parallel()
+	r := newNamingRepository(t, attest.IndexAll, true)
+	r.nextPolicy(t, func(p *policy.Policy) { p.Suites[0].Indexes[0].ExemptNames = false })
+	r.wantRefused(t, "no decision", hello("1"))
+
+	// Released programs find such an entry malformed, so it must have no effect here either.
+	r = newRepository(t, attest.IndexAll)
+	r.follow(t)
+	r.Log.Record(t, attest.RecordApproval, r.Coordinator, r.ExemptNames(t, r.now, r.now+100, "hello"))
+	facts, err := r.follower.Append(r.Log.Entries[r.follower.Size():])
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(facts[0].Problem, "allows no exemptions by name") {
+		t.Errorf("the entry has the problem %q", facts[0].Problem)
+	}
+}

@@ -1,0 +1,119 @@
+package attest
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/canonical"
+)
+
+// NameExemptionType is the predicate type of a [NameExemption].
+const NameExemptionType = specBase + "name-exemption/v1"
+
+// MaxExemptNames is the largest number of packages in one [NameExemption].
+const MaxExemptNames = 2048
+
+// NameExemption lets the repository indexes of a suite list every version of some packages without a
+// decision, until a given time. Under these names, a publisher alone chooses the bytes and relations.
+// As many admins must sign it as the newest policy requires. Of several exemptions of one name the
+// newest counts, see [Period.Supersedes].
+//
+// Unlike an [ApprovalListing], it permits no lower version and no return of a replaced file.
+type NameExemption struct {
+	Period // Until is at most [MaxExemption] after At
+
+	Log      string // origin of the log, so that no other installation accepts it
+	Suite    string
+	Packages []string // their names, sorted by bytes, 1 to [MaxExemptNames]
+	Reason   string   // for people, public
+}
+
+// CheckPackageName returns an error unless s can be the name of a package for apt or pacman, and
+// so cannot be a pattern. The error wraps [ErrMalformed].
+func CheckPackageName(s string) error {
+	if s == "" || len(s) > MaxText {
+		return malformed("package name %q has %d bytes, 1 to %d allowed", clip(s), len(s), MaxText)
+	}
+	if strings.ContainsAny(s, "*?[") {
+		return malformed("%q is a pattern; give the exact name of each package", clip(s))
+	}
+	if strings.ContainsFunc(s, isNotInPackageNames) || s[0] == '-' || s[0] == '.' {
+		return malformed("%q is not a package name, which has only letters, digits and @._+- and begins with no hyphen or dot", clip(s))
+	}
+	return nil
+}
+
+func isNotInPackageNames(r rune) bool {
+	alphanumeric := r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9'
+	return !alphanumeric && !strings.ContainsRune("@._+-", r)
+}
+
+// Check returns nil if the exemption is well-formed, else an error that wraps [ErrMalformed].
+func (x NameExemption) Check() error {
+	if err := x.check(); err != nil {
+		return fmt.Errorf("exemption by name: %w", err)
+	}
+	return nil
+}
+
+func (x NameExemption) check() error {
+	if x.Log == "" || len(x.Log) > maxOrigin || !printableASCII(x.Log) {
+		return malformed("log %q is not a host name", clip(x.Log))
+	}
+	if err := CheckName(x.Suite); err != nil {
+		return fmt.Errorf("suite: %w", err)
+	}
+	if len(x.Packages) == 0 || len(x.Packages) > MaxExemptNames {
+		return malformed("%d packages, 1 to %d allowed", len(x.Packages), MaxExemptNames)
+	}
+	for i, name := range x.Packages {
+		if err := CheckPackageName(name); err != nil {
+			return err
+		}
+		if i > 0 && x.Packages[i-1] >= name {
+			return malformed("package %q is out of order, or named twice", name)
+		}
+	}
+	if x.At.IsZero() || x.Reason == "" {
+		return malformed("time or reason missing")
+	}
+	if x.Until <= x.At || x.Until > x.At.Add(MaxExemption) {
+		return malformed("from %v until %v: an exemption must end, at most 90 days later", x.At, x.Until)
+	}
+	return checkReason(x.Reason)
+}
+
+// Encode returns the exemption in canonical JSON: the payload of its envelope. It fails if [NameExemption.Check] does.
+func (x NameExemption) Encode() ([]byte, error) {
+	if err := x.Check(); err != nil {
+		return nil, err
+	}
+	return writeStatement(x.walk)
+}
+
+func (x *NameExemption) walk(w *canonical.Walk) {
+	moment(w, beginStatement+`{"at":`, &x.At)
+	canonical.Word(w, `,"log":`, &x.Log)
+	canonical.List(w, `,"packages":`, &x.Packages, func(name *string) { canonical.Word(w, "", name) })
+	canonical.Word(w, `,"reason":`, &x.Reason)
+	canonical.Word(w, `,"suite":`, &x.Suite)
+	moment(w, `,"until":`, &x.Until)
+	// in-toto requires a subject with a digest. It follows from the names, so the reader only compares it.
+	list := SHA256([]byte(strings.Join(x.Packages, "\n") + "\n"))
+	w.Text(`},"predicateType":"` + NameExemptionType + oneSubject + `"` + list.String() + `"},"name":"packages"}]}`)
+}
+
+// Seal signs the exemption as the first admin. Others add their signatures with [Envelope.AddSignature].
+func (x NameExemption) Seal(key SigningKey) (*Envelope, error) {
+	return seal("exemption by name", key.Name(), key, x.Encode)
+}
+
+// ParseNameExemption reads a payload and verifies no signature; [OpenNameExemption] does both.
+func ParseNameExemption(payload []byte) (NameExemption, error) {
+	return parse[NameExemption]("exemption by name", payload)
+}
+
+// OpenNameExemption is [OpenApproval] for an exemption by name.
+func OpenNameExemption(e *Envelope, admins []VerifierKey, threshold int) (NameExemption, error) {
+	return openByAdmins("exemption by name", e, ParseNameExemption, admins, threshold)
+}

@@ -1,0 +1,63 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// NameExemption lists the packages that one approval of the admins exempts by name at present.
+type NameExemption struct {
+	Suite    string      `json:"suite"`
+	Packages []string    `json:"packages"` // sorted, and without those that a newer approval names
+	Reason   string      `json:"reason"`
+	Until    attest.Time `json:"until"`
+	LogIndex int64       `json:"logIndex"`
+}
+
+// nameExemptionStore is a [Store] that also stores exemptions by name.
+type nameExemptionStore interface {
+	// ExemptNames is [IndexStore.Exempt] for an exemption by name.
+	ExemptNames(ctx context.Context, digest attest.Digest, x attest.NameExemption, policy uint64, entry Entry) error
+}
+
+// exemptNames logs an exemption by name, if the admins of the newest policy have signed it.
+func (c *Coordinator) exemptNames(ctx context.Context, e *attest.Envelope, newest *policy.Version) error {
+	store, ok := c.store.(nameExemptionStore)
+	if !ok {
+		return bus.Errorf(bus.KindInvalid, "this coordinator's store logs no exemptions by name")
+	}
+	x, err := attest.OpenNameExemption(e, newest.Admins.Keys, newest.Admins.Threshold)
+	if err != nil {
+		return refuseApproval(err, newest)
+	}
+	if err := newest.AdmitNameExemption(x); err != nil {
+		return bus.Errorf(bus.KindDenied, "%v", err)
+	}
+	if err := c.checkNotAhead(ctx, x.At); err != nil {
+		return err
+	}
+	logged, err := c.record(attest.RecordApproval, e)
+	if err != nil {
+		return err
+	}
+	err = store.ExemptNames(ctx, e.Digest(), x, newest.Serial, logged)
+	if errors.Is(err, ErrExists) {
+		return nil // approved already
+	}
+	if err != nil {
+		return refuseApproval(err, newest)
+	}
+	c.log.WarnContext(ctx, "exemption by name logged", slog.Any("suite", x.Suite), slog.Any("packages", len(x.Packages)),
+		slog.Any("approval", e.Digest()), slog.Any("reason", x.Reason))
+	return nil
+}
+
+func isNameExemption(e *attest.Envelope) bool {
+	_, err := attest.ParseNameExemption(e.Payload)
+	return err == nil
+}

@@ -1,0 +1,76 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/coordinator"
+)
+
+// ExemptNames stores that the admins exempted packages by name, with the log entry of their approval.
+// It returns ErrNewerApproval if the approval would not set the end for each of its names.
+func (w *Writer) ExemptNames(ctx context.Context, d attest.Digest, x attest.NameExemption, policy uint64, entry coordinator.Entry) error {
+	return w.tx(ctx, "exempting packages by approval "+d.Short(), func(tx pgx.Tx) error {
+		if err := underNewest(ctx, tx, policy); err != nil {
+			return err
+		}
+		if err := checkNotSuperseded(ctx, tx, x); err != nil {
+			return err
+		}
+		var known bool
+		if err := tx.QueryRow(ctx, `SELECT EXISTS (SELECT FROM exempt_names WHERE approval = $1)`, d[:]).Scan(&known); err != nil {
+			return err
+		}
+		if known {
+			return coordinator.ErrExists
+		}
+		leaf, err := appendEntry(ctx, tx, entry, attest.Digest{})
+		if err != nil {
+			return err
+		}
+		_, err = tx.Exec(ctx, `
+			INSERT INTO exempt_names (approval, suite, name, reason, signed_at, ends_at, leaf)
+			SELECT $1::bytea, $2, u.name, $4, $5, $6, $7 FROM unnest($3::text[]) AS u (name)`,
+			d[:], x.Suite, x.Packages, x.Reason, x.At.Time(), x.Until.Time(), leaf)
+		if err != nil {
+			return err
+		}
+		return notify(ctx, tx, coordinator.TopicOutbox)
+	})
+}
+
+// checkNotSuperseded compares an exemption with the newest one that has any of its names.
+func checkNotSuperseded(ctx context.Context, tx pgx.Tx, x attest.NameExemption) error {
+	var name string
+	var newest attest.Period
+	err := tx.QueryRow(ctx, `
+		SELECT name, signed_at, ends_at FROM exempt_names WHERE suite = $1 AND name = ANY($2)
+		 ORDER BY signed_at DESC, ends_at, name LIMIT 1`, x.Suite, x.Packages).Scan(&name, timestamp{&newest.At}, timestamp{&newest.Until})
+	if errors.Is(err, pgx.ErrNoRows) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if newest.Supersedes(x.Period) {
+		return fmt.Errorf("%w: the approval of %v exempts the package %s until %v", coordinator.ErrNewerApproval, newest.At, name, newest.Until)
+	}
+	return nil
+}
+
+// NameExemptions lists the packages that are exempt by name now, by approval and by when it ends.
+func (r *Reader) NameExemptions(ctx context.Context) ([]coordinator.NameExemption, error) {
+	rows, err := r.pool.Query(ctx, `
+		SELECT suite, array_agg(name ORDER BY name COLLATE "C"), reason, ends_at, log_index FROM exempt_names WHERE ends_at > now()
+		 GROUP BY log_index, suite, reason, ends_at ORDER BY ends_at, log_index`)
+	found, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.NameExemption, error) {
+		var x coordinator.NameExemption
+		err := row.Scan(&x.Suite, &x.Packages, &x.Reason, timestamp{&x.Until}, &x.LogIndex)
+		return x, err
+	})
+	return found, wrap("listing exemptions by name", err)
+}

@@ -1,0 +1,54 @@
+package installcheck
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/format/repoevidence"
+)
+
+// RefuseExempt says which exemptions of the admins a user does not accept. The zero value accepts all.
+type RefuseExempt string
+
+// The exemptions that a user can refuse.
+const (
+	RefuseNames RefuseExempt = "names" // those by name; the admins have then signed for the bytes of each exempt file
+	RefuseAll   RefuseExempt = "all"
+)
+
+// exemptionOf returns the exemption of a claim's file, or else of the name in its entry. For the
+// second, the caller must still compare the entry with the package.
+func (x *source) exemptionOf(c *claim) (repoevidence.Exemption, error) {
+	ofFile, fileErr := x.exemption(c.Package.SHA256)
+	if fileErr == nil || !x.rules.ExemptNames || c.Entry.Irregular != "" {
+		return ofFile, fileErr
+	}
+	r := x.owner
+	ofName, err := r.seen.Notices.ExemptNames(r.Suite, r.chain).Exemption(c.Entry.Name, attest.At(r.machine.Now()))
+	if errors.Is(err, repoevidence.ErrNotExempt) {
+		return ofFile, fileErr
+	}
+	return ofName, err
+}
+
+// checkExempt refuses an exempt package that is not what its entry says, or that the user does not want.
+func (x *source) checkExempt(c *claim, e repoevidence.Exemption) error {
+	r := x.owner
+	var err error
+	if e.ByName {
+		// The admins have signed only the name. So the package itself must have it, under every package manager.
+		err = c.compareWithPackage(x.rules.Format, false)
+	} else {
+		err = c.compareEntry(x.rules.Format, false)
+	}
+	if err != nil {
+		return r.adviseOfTheft(err)
+	}
+	if r.RefuseExempt == "" || r.RefuseExempt == RefuseNames && !e.ByName {
+		return nil
+	}
+	return failure.Advise(fmt.Errorf("it is not rebuilt but exempt (%q), and you have enabled %s with --refuse-exempt %s", e.Reason, r.name, r.RefuseExempt),
+		"only if you trust this file: %s", r.machine.Command("allow", r.name, c.Package.SHA256.String()))
+}

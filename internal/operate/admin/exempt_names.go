@@ -1,0 +1,202 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// kindNames is the [Approval].Kind of an exemption by name. No statement has it.
+const kindNames attest.ApprovalKind = "name-exemption"
+
+// maxNamesFile bounds a file with names of packages, in bytes.
+const maxNamesFile = 1 << 20
+
+// Names are packages that the first admin wants to exempt by name.
+type Names struct {
+	Suite    string // may be empty if only one suite has indexes
+	Packages []string
+	File     string // has more of them, one in each line
+}
+
+// IsZero reports whether the admin gave nothing.
+func (n Names) IsZero() bool { return n.Suite == "" && n.Packages == nil && n.File == "" }
+
+// read returns all names, sorted and each once.
+func (n Names) read() ([]string, error) {
+	all := slices.Clone(n.Packages)
+	for _, name := range all {
+		if err := attest.CheckPackageName(name); err != nil {
+			return nil, failure.Usagef("--package: %w", err)
+		}
+	}
+	if n.File != "" {
+		listed, err := readNames(n.File)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, listed...)
+	}
+	slices.Sort(all)
+	all = slices.Compact(all)
+	if len(all) == 0 {
+		return nil, failure.Usagef("no package is named; give --package NAME, or --packages-from with a file that has one name in each line")
+	}
+	if len(all) > attest.MaxExemptNames {
+		return nil, failure.Usagef("%d packages are named, and one approval holds %d; split the list", len(all), attest.MaxExemptNames)
+	}
+	return all, nil
+}
+
+// readNames reads one name from each line. It skips empty lines, and comments, which begin with #.
+func readNames(path string) (names []string, _ error) {
+	data, err := userfile.ReadFile(path, maxNamesFile)
+	if err != nil {
+		return nil, err
+	}
+	for i, line := range strings.Split(string(data), "\n") {
+		uncommented, _, _ := strings.Cut(line, "#")
+		name := strings.TrimSpace(uncommented)
+		if name == "" {
+			continue
+		}
+		if err := attest.CheckPackageName(name); err != nil {
+			return nil, failure.Usagef("%s, line %d: %w", path, i+1, err)
+		}
+		names = append(names, name)
+	}
+	return names, nil
+}
+
+// suiteIn returns the suite that the admin gave, or else the only one with indexes.
+func (n Names) suiteIn(p *policy.Version) (string, error) {
+	if n.Suite != "" {
+		return n.Suite, nil
+	}
+	var suites []string
+	for _, s := range p.Suites {
+		if len(s.Indexes) > 0 {
+			suites = append(suites, s.Name)
+		}
+	}
+	if len(suites) == 0 {
+		return "", failure.Usagef("policy %d has no repository index; add one with reprosign index add", p.Serial)
+	}
+	if len(suites) > 1 {
+		return "", failure.Usagef("several suites have indexes; give --suite with %s", words.Or(suites))
+	}
+	return suites[0], nil
+}
+
+// ExemptNames is [Client.Exempt] for the first admin of an exemption by name. The other admins give
+// the file with the approval to Exempt.
+func (c Client) ExemptNames(ctx context.Context, names Names, until, reason string, keys []string) (*Approval, error) {
+	packages, err := names.read()
+	if err != nil {
+		return nil, err
+	}
+	period, err := periodUntil(until, attest.At(time.Now()))
+	if err != nil {
+		return nil, err
+	}
+	conn, err := c.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	newest, err := c.Newest(ctx, conn)
+	if err != nil {
+		return nil, err
+	}
+	suite, err := names.suiteIn(newest)
+	if err != nil {
+		return nil, err
+	}
+	a := approvalOfNames(attest.NameExemption{Period: period, Log: newest.Log.Origin, Suite: suite, Packages: packages, Reason: reason})
+	if err := a.Names.Check(); err != nil {
+		return nil, failure.New(failure.Usage, err)
+	}
+	return a, c.approveNames(ctx, conn, newest, a, keys)
+}
+
+func approvalOfNames(x attest.NameExemption) *Approval {
+	return &Approval{Approval: attest.Approval{Kind: kindNames, Reason: x.Reason, Until: x.Until}, Names: &x, Effect: "exempt"}
+}
+
+// approveNames shows what an exemption by name changes, and signs it.
+func (c Client) approveNames(ctx context.Context, conn *bus.Conn, newest *policy.Version, a *Approval, keys []string) error {
+	x := a.Names
+	if err := newest.AdmitNameExemption(*x); err != nil {
+		return err
+	}
+	earlier, err := nameExemptions(ctx, conn, x.Suite)
+	if err != nil {
+		return err
+	}
+	now := attest.At(time.Now())
+	var added, changed []string
+	for _, name := range x.Packages {
+		before := earlier[name]
+		if before.Until > now {
+			changed = append(changed, name)
+		} else {
+			added = append(added, name)
+		}
+		if a.Envelope == nil { // It must be the newer one, also in the same second or by a slower clock.
+			x.At = max(x.At, before.At.Add(time.Second))
+		}
+	}
+	if len(added) > 0 {
+		c.Hint("this exempts all versions of %s in suite %s: %s", words.Count(len(added), "package"), x.Suite, strings.Join(added, " "))
+	}
+	if len(changed) > 0 {
+		a.Effect = "changed"
+		c.Hint("this sets a new end for %s in suite %s: %s", words.Count(len(changed), "exempt package"), x.Suite, strings.Join(changed, " "))
+	}
+	c.Warn("until %v, a publisher alone chooses the bytes and relations of the packages with these names", x.Until)
+	return a.approve(ctx, conn, newest, keys)
+}
+
+// nameExemptions returns the newest period of each name that is exempt in a suite, and of some whose
+// exemption has ended. It is the coordinator's word.
+func nameExemptions(ctx context.Context, conn *bus.Conn, suite string) (map[string]attest.Period, error) {
+	periods := map[string]attest.Period{}
+	for after := int64(0); ; {
+		page, err := conn.Notices(ctx, []string{suite}, after)
+		if err != nil || len(page) == 0 {
+			return periods, err
+		}
+		for _, n := range page {
+			if n.Position <= after {
+				return nil, fmt.Errorf("the coordinator's exemptions of suite %s are out of order", suite)
+			}
+			after = n.Position
+			notePeriods(periods, n.Approval, suite)
+		}
+	}
+}
+
+// notePeriods adds the names of an envelope, which may be nil, if it is an exemption by name in the suite.
+func notePeriods(periods map[string]attest.Period, e *attest.Envelope, suite string) {
+	if e == nil {
+		return
+	}
+	x, err := attest.ParseNameExemption(e.Payload)
+	if err != nil || x.Suite != suite {
+		return
+	}
+	for _, name := range x.Packages {
+		if x.Supersedes(periods[name]) {
+			periods[name] = x.Period
+		}
+	}
+}

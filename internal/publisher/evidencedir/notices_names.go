@@ -1,0 +1,55 @@
+package evidencedir
+
+import (
+	"errors"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/format/repoevidence"
+)
+
+var errNameNotExempt = errors.New("it was not rebuilt, and the exemption of its name has ended")
+
+// addExemptNames completes the result of [update.exemptions] with the undecided files of an index
+// that depend on an exemption by name. Only the entries tell their names.
+func (u *update) addExemptNames(exemptions map[attest.Digest]error, index string, entries Entries) {
+	rules := u.rulesOf(index)
+	undecided := u.inventory.Indexes[index].Undecided
+	if rules == nil || !rules.ExemptNames || entries == nil || len(undecided) == 0 {
+		return
+	}
+	known := repoevidence.Known{Exemptions: u.notices.Approvals}
+	names := known.ExemptNames(u.dir.suite, u.chain)
+	now := attest.At(time.Now())
+	// If the index cannot be read, only these warnings are missing.
+	_ = entries(func(e repoindex.Entry) error {
+		ofFile, hasOwn := exemptions[e.SHA256]
+		if !undecided.has(e.SHA256) || hasOwn && ofFile == nil {
+			return nil
+		}
+		_, err := names.Exemption(e.Name, now)
+		switch {
+		case !errors.Is(err, repoevidence.ErrNotExempt):
+			exemptions[e.SHA256] = err
+		case !hasOwn && rules.Rule == attest.IndexAll:
+			// The coordinator passes on no exemption by name that has run out, but nothing else explains the file.
+			exemptions[e.SHA256] = errNameNotExempt
+		}
+		return nil
+	})
+}
+
+// rulesOf returns the rules of an index in the newest policy, or nil.
+func (u *update) rulesOf(index string) *policy.Index {
+	suite, err := u.chain.Newest().Suite(u.dir.suite)
+	if err != nil {
+		return nil
+	}
+	rules, err := suite.Index(index)
+	if err != nil {
+		return nil
+	}
+	return rules
+}
