@@ -71,6 +71,9 @@ func readSrcInfo(dir, architecture string) (srcInfo, error) {
 		return srcInfo{}, err
 	}
 	s, err := parseSrcInfo(string(text), architecture)
+	if errors.Is(err, archive.ErrUnbuildable) { // nothing is wrong with the file
+		return srcInfo{}, err
+	}
 	if err != nil {
 		return srcInfo{}, fmt.Errorf("%s: %w", filepath.Join(dir, srcInfoName), err)
 	}

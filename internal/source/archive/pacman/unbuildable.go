@@ -43,10 +43,11 @@ func commandsOf(script string) []string {
 var downloader = regexp.MustCompile(`^(mvnw?|gradlew?|sbt|lein|bazel|bazelisk|stack|yarn|pnpm|bun|curl|wget|` +
 	`pip3? (?:install|download)|poetry install|uv sync|dotnet (?:restore|build|publish)|nuget restore|composer (?:install|update)|` +
 	`bundle install|cabal (?:v2-|new-)?update|mix deps\.get|opam install|(?:dart|flutter) pub|dub fetch|` +
-	`cargo update|go get|npm (?:install|i)(?: \S+)* (?:-g|--global)|git (?:lfs (?:fetch|pull)|(?:clone|fetch|pull|remote add)(?: \S+)* https?:\S+))(?: |$)`)
+	`cargo update|go get|npm (?:install|i)(?:(?: \S+)* (?:-g|--global)| [a-z@]\S*)|` +
+	`git (?:lfs (?:fetch|pull)|(?:clone|fetch|pull|remote add)(?: \S+)* https?:\S+))(?: |$)`)
 
 // offline matches the options with which those commands download nothing.
-var offline = regexp.MustCompile(` (?:--offline|--no-index|--no-deps|--local|--no-restore|--version)(?: |$)|^mvn.* -o(?: |$)`)
+var offline = regexp.MustCompile(` (?:--offline|--no-index|--no-deps|--local|--no-restore|--version)(?: |$)|^mvn.* -o(?: |$)|^cargo update --workspace`)
 
 // checkDownloads returns an error if the build of a PKGBUILD seems to require the network.
 func checkDownloads(script string) error {

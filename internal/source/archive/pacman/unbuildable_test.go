@@ -5,7 +5,8 @@ import "testing"
 func TestDownloadsAreFoundOnlyInTheCommandsOfABuild(t *testing.T) {
 	t.Parallel()
 	for body, downloads := range map[string]bool{
-		"mvn package": true,
+		"npm install left-pad": true,
+		"mvn package":          true,
 		"cd x && JAVA_HOME=\"/a b\" ./gradlew \\\n assemble": true,
 		"python -m pip install -r requirements.txt":          true,
 		"v=$(curl -s https://example.org/)":                  true,
@@ -13,6 +14,8 @@ func TestDownloadsAreFoundOnlyInTheCommandsOfABuild(t *testing.T) {
 		"npm install --prefix \"$pkgdir\" -g x.tgz":          true,
 		"git clone --depth 1 https://example.org/x":          true,
 
+		"npm install --production":                      false,
+		"cargo update --workspace":                      false,
 		"mvn -o package":                                false,
 		"gradle --offline build":                        false,
 		"pip install --no-deps x.whl":                   false,
