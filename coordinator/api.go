@@ -25,6 +25,9 @@ func (c api) Status(ctx context.Context, r bus.StatusRequest) bus.StatusReply {
 	if r.Proof != nil {
 		return c.proofOf(ctx, *r.Proof)
 	}
+	if r.UrgentFor != "" {
+		return c.urgentFor(ctx, r.UrgentFor)
+	}
 	if r.Items != nil {
 		items, err := c.items(ctx, *r.Items)
 		return bus.StatusReply{Items: items, Error: answer(err)}
@@ -56,17 +59,39 @@ func (c api) Status(ctx context.Context, r bus.StatusRequest) bus.StatusReply {
 			}
 			return reply
 		}
+		if err := c.awaitChange(ctx, view, changed, timer.C); err != nil {
+			return bus.StatusReply{Error: answer(err)}
+		}
+	}
+}
+
+// awaitChange returns when a view may have changed, or the time is over. A position in the queue
+// is costly to read, so for a queued request only its opening counts as a change.
+func (c *Coordinator) awaitChange(ctx context.Context, v *View, changed <-chan struct{}, over <-chan time.Time) error {
+	for {
 		select {
 		case <-changed:
-		case <-timer.C:
+		case <-over:
+			return nil
 		case <-ctx.Done():
-			return bus.StatusReply{Error: bus.Errorf(bus.KindUnavailable, "coordinator is stopping; try again")}
+			return bus.Errorf(bus.KindUnavailable, "coordinator is stopping; try again")
+		}
+		if v.State != queued {
+			return nil
+		}
+		changed = c.events.wait()
+		if _, err := c.reader.NewestOf(ctx, v.Request); !errors.Is(err, ErrNotFound) {
+			return err
 		}
 	}
 }
 
 // ListReleases answers with releases, newest first.
 func (c api) ListReleases(ctx context.Context, r bus.ListRequest) ([]*bus.ReleaseStatus, *bus.Error) {
+	if State(r.State) == queued {
+		list, err := c.listQueued(ctx, r)
+		return list, answer(err)
+	}
 	found, err := c.reader.Releases(ctx, Filter{
 		Suite: r.Suite, Source: r.Source, State: State(r.State), Before: Position{Opened: r.Opened, Release: r.Release},
 	}, bus.MaxList)
@@ -90,18 +115,23 @@ func reached(state, want State) bool {
 // find looks a release up by what was given. An artifact is looked up among
 // decided releases only, and by a request's digest one sees its newest attempt.
 func (c *Coordinator) find(ctx context.Context, r bus.StatusRequest) (*View, error) {
-	id := r.Release
+	var id attest.Digest
 	var err error
 	switch {
 	case !r.Release.IsZero():
+		view, err := c.reader.View(ctx, r.Release)
+		if errors.Is(err, ErrNotFound) { // for a queued request, submit has printed the request's digest
+			return c.viewOfRequest(ctx, r.Release)
+		}
+		return view, err
 	case !r.Request.IsZero():
-		id, err = c.reader.NewestOf(ctx, r.Request)
+		return c.viewOfRequest(ctx, r.Request)
 	case !r.Artifact.IsZero():
 		if id, err = c.reader.ByArtifact(ctx, r.Artifact); errors.Is(err, ErrNotFound) {
 			err = c.undecided(ctx, r.Artifact)
 		}
 	case r.Source != "":
-		id, err = c.reader.NewestOfSource(ctx, r.Source)
+		return c.viewOfSource(ctx, r.Source)
 	default:
 		err = bus.Errorf(bus.KindInvalid, "a release id, a request's digest or an artifact's SHA-256 is required")
 	}
@@ -130,7 +160,7 @@ func (c *Coordinator) reply(ctx context.Context, v *View, withEvidence bool) bus
 // confirm returns when no failover can lose the signatures in a view, or the end of its release.
 // The reader cannot wait for a standby, and may still read from the server before a failover.
 func (c *Coordinator) confirm(ctx context.Context, v *View) error {
-	if !v.Final && len(v.Artifacts) == 0 {
+	if !v.Final && len(v.Artifacts) == 0 || v.Release == v.Request {
 		return nil
 	}
 	stored, err := c.store.Release(ctx, v.Release)
@@ -232,7 +262,11 @@ func (c *Coordinator) withdraw(ctx context.Context, e *attest.Envelope) (bus.Wit
 	if !w.File.IsZero() {
 		return c.withdrawFile(ctx, w, e)
 	}
-	return bus.WithdrawReply{Release: w.Release}, c.withdrawRelease(ctx, w, e)
+	err = c.withdrawRelease(ctx, w, e)
+	if errors.Is(err, ErrNotFound) {
+		err = c.withdrawRequest(ctx, w)
+	}
+	return bus.WithdrawReply{Release: w.Release}, err
 }
 
 func (c *Coordinator) withdrawRelease(ctx context.Context, w attest.Withdrawal, e *attest.Envelope) error {

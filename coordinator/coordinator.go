@@ -161,6 +161,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 		TopicApproval:  {work: c.signApproved, due: true, ifAble: true},
 		TopicCatalogue: {work: c.catalogue, due: true},
 		topicRank:      {work: c.rank, due: true},
+		topicQueue:     {work: c.openQueued, due: true, ifAble: true},
 	}
 	for topic, l := range loops {
 		l.topic, l.wake = topic, make(chan struct{}, 1)
@@ -179,6 +180,9 @@ func (c *Coordinator) Run(ctx context.Context) error {
 				case TopicEvents:
 					c.events.tell()
 					loops[topicRank].poke()
+					loops[topicQueue].poke()
+				case TopicEvaluate:
+					loops[topicQueue].poke()
 				case TopicLog:
 					c.grown.tell()
 				case TopicIndex:

@@ -65,12 +65,17 @@ func (e *Examiner) examineWaits(ctx context.Context, p *policy.Policy) ([]health
 	if err != nil {
 		return nil, err
 	}
+	inQueue, err := examineQueue(ctx, e.config.Reader)
+	if err != nil {
+		return nil, err
+	}
+	unopened := slices.Concat(paused, inQueue)
 	findings := ofStolenReleases(counts)
-	// A paused release is not open, but it waits.
-	if open := waitingReleases(counts, signing); open.Level != health.OK || len(paused) == 0 {
+	// A paused or queued release is not open, but it waits.
+	if open := waitingReleases(counts, signing); open.Level != health.OK || len(unopened) == 0 {
 		findings = append(findings, open)
 	}
-	findings = append(findings, paused...)
+	findings = append(findings, unopened...)
 	// An index may wait for the checkpoint of the one before it, and then for its own.
 	waits, err := e.config.Store.Waits(ctx, health.LongWait+2*p.CheckpointInterval.Duration())
 	for _, w := range waits {

@@ -17,9 +17,17 @@ type ClaimStore interface {
 }
 
 // withTask adds to an answer what its release was opened with. Both envelopes are
-// in the public log, so whoever may ask may have them.
+// in the public log, so whoever may ask may have them. A queued request has no opening yet.
 func (c *Coordinator) withTask(ctx context.Context, reply bus.StatusReply, wanted bool) bus.StatusReply {
 	if !wanted || reply.Release == nil {
+		return reply
+	}
+	if store, ok := c.store.(queueStore); ok && reply.Release.Release == reply.Release.Request {
+		s, err := store.Request(ctx, reply.Release.Request)
+		if err != nil {
+			return bus.StatusReply{Error: answer(err)}
+		}
+		reply.Task = &bus.Task{Request: s.Envelope}
 		return reply
 	}
 	release, err := c.store.Release(ctx, reply.Release.Release)

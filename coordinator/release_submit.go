@@ -82,12 +82,18 @@ func (c *Coordinator) submitRequest(ctx context.Context, publisher string, r bus
 	if s.Files, err = c.requestFiles(ctx, request, r.Files); err != nil {
 		return none, 0, err
 	}
-	newest, _, err := c.store.Submit(ctx, s, rules.Quota)
+	newest, waits, err := c.storeRequest(ctx, s, rules.Quota, r.Urgent)
 	if err != nil {
 		return none, 0, unlessUnnamed(err, request, r.Files)
 	}
 	if newest != nil {
 		return newest.ID, newest.Attempt, nil
+	}
+	if waits { // the digest of the request stands for its release wherever a client names it
+		return s.Digest, 1, nil
+	}
+	if err := c.stillAdmits(s); err != nil {
+		return none, 0, bus.Errorf(bus.KindDenied, "%v", err)
 	}
 	return c.openAttempt(ctx, s, 1)
 }
@@ -184,17 +190,27 @@ func (c *Coordinator) openNext(ctx context.Context) error {
 			return err
 		}
 		for i, s := range submissions {
-			if err := c.stillAdmits(s); err != nil {
-				if err := c.store.Abandon(ctx, s.Digest, "the policy now in force does not admit it: "+err.Error()); err != nil {
-					return err
-				}
-				continue
-			}
-			if _, _, err := c.openAttempt(ctx, s, attempts[i]); err != nil && !errors.Is(err, ErrTooLate) {
+			if err := c.openOrAbandon(ctx, s, attempts[i]); err != nil {
 				return err
 			}
 		}
 	}
+}
+
+// openOrAbandon opens an attempt at a stored request, or ends the request if the policy no longer admits it.
+func (c *Coordinator) openOrAbandon(ctx context.Context, s Submission, attempt int) error {
+	if c.stillAdmits(s) != nil { // another replica may have taken the request under a newer policy
+		if err := c.refresh(ctx); err != nil {
+			return err
+		}
+	}
+	if err := c.stillAdmits(s); err != nil {
+		return c.store.Abandon(ctx, s.Digest, "the policy now in force does not admit it: "+err.Error())
+	}
+	if _, _, err := c.openAttempt(ctx, s, attempt); err != nil && !errors.Is(err, ErrTooLate) {
+		return err
+	}
+	return nil
 }
 
 // stillAdmits checks a stored request by the newest policy, in which its publisher may have another key.

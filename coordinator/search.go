@@ -21,7 +21,13 @@ func (c api) Search(ctx context.Context, text string) (bus.Found, *bus.Error) {
 	if err != nil {
 		return bus.Found{}, bus.Errorf(bus.KindInvalid, "%v", err)
 	}
+	// The queue comes first, so that a request that is opened meanwhile is not missed.
+	waiting, err := c.searchQueued(ctx, q)
+	if err != nil {
+		return bus.Found{}, answer(err)
+	}
 	found, err := q.Run(ctx, index, c.storedPolicy)
+	found.Matches = append(waiting, found.Matches...)
 	return found, answer(err)
 }
 

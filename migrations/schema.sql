@@ -328,6 +328,17 @@ BEGIN
 END
 $$;
 
+CREATE FUNCTION reprosign.request_leaves_queue() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'reprosign', 'pg_temp'
+    AS $$
+BEGIN
+    DELETE FROM queue WHERE request = NEW.request;
+    NEW.next_at := NULL;
+    RETURN NEW;
+END
+$$;
+
 CREATE FUNCTION reprosign.signature_is_due() RETURNS trigger
     LANGUAGE plpgsql
     SET search_path TO 'reprosign', 'pg_temp'
@@ -484,7 +495,9 @@ CREATE TABLE reprosign.agents (
     slots integer,
     free_bytes bigint,
     stopped boolean DEFAULT false NOT NULL,
-    frequent boolean DEFAULT false NOT NULL
+    frequent boolean DEFAULT false NOT NULL,
+    idle_since timestamp with time zone,
+    caught_up_at timestamp with time zone
 )
 WITH (fillfactor='50');
 ALTER TABLE ONLY reprosign.agents
@@ -1076,6 +1089,7 @@ CREATE TABLE reprosign.request_progress (
     reason text DEFAULT ''::text NOT NULL,
     next_at timestamp with time zone,
     paused boolean DEFAULT false NOT NULL,
+    urgent_at timestamp with time zone,
     CONSTRAINT request_progress_attempts_check CHECK (((attempts >= 0) AND (attempts <= 100))),
     CONSTRAINT wanted_is_open CHECK ((open OR (NOT wanted))),
     CONSTRAINT withdrawn_is_over CHECK ((NOT (withdrawn AND open)))
@@ -1084,7 +1098,11 @@ WITH (fillfactor='80');
 ALTER TABLE ONLY reprosign.request_progress
     ADD CONSTRAINT request_progress_pkey PRIMARY KEY (request);
 CREATE INDEX request_progress_open ON reprosign.request_progress USING btree (publisher) WHERE open;
+CREATE INDEX request_progress_unopened ON reprosign.request_progress USING btree (request) WHERE (attempts = 0);
+CREATE INDEX request_progress_unqueued ON reprosign.request_progress USING btree (request) WHERE (wanted AND ((next_at IS NULL) OR (next_at < '9999-01-01 00:00:00+00'::timestamp with time zone)));
+CREATE INDEX request_progress_urgent ON reprosign.request_progress USING btree (publisher, urgent_at) WHERE (urgent_at IS NOT NULL);
 CREATE INDEX request_progress_wanted ON reprosign.request_progress USING btree (request) WHERE wanted;
+CREATE TRIGGER leave_queue BEFORE UPDATE OF wanted ON reprosign.request_progress FOR EACH ROW WHEN ((old.wanted AND (NOT new.wanted) AND (old.attempts = 0))) EXECUTE FUNCTION reprosign.request_leaves_queue();
 CREATE TRIGGER tell_standings AFTER UPDATE OF wanted ON reprosign.request_progress FOR EACH ROW WHEN ((old.wanted AND (NOT new.wanted) AND (old.attempts = new.attempts))) EXECUTE FUNCTION reprosign.standings_are_due();
 GRANT SELECT,INSERT,UPDATE ON TABLE reprosign.request_progress TO reprosign_coordinator;
 
@@ -2036,6 +2054,75 @@ CREATE VIEW public_face.published WITH (security_barrier='true') AS
           WHERE ((e.release)::bytea = (o.id)::bytea));
 GRANT SELECT ON TABLE public_face.published TO reprosign_dashboard;
 
+CREATE TABLE reprosign.queue (
+    request reprosign.sha256_digest NOT NULL,
+    number bigint NOT NULL,
+    suite text NOT NULL,
+    architecture text NOT NULL,
+    publisher text NOT NULL
+)
+WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='500');
+ALTER TABLE reprosign.queue ALTER COLUMN number ADD GENERATED ALWAYS AS IDENTITY (
+    SEQUENCE NAME reprosign.queue_number_seq
+    START WITH 1
+    INCREMENT BY 1
+    NO MINVALUE
+    NO MAXVALUE
+    CACHE 1
+);
+ALTER TABLE ONLY reprosign.queue
+    ADD CONSTRAINT queue_pkey PRIMARY KEY (request);
+CREATE INDEX queue_in_order ON reprosign.queue USING btree (publisher, suite, architecture, number);
+GRANT SELECT,INSERT,DELETE ON TABLE reprosign.queue TO reprosign_coordinator;
+
+CREATE TABLE reprosign.queue_lanes (
+    suite text NOT NULL,
+    architecture text NOT NULL,
+    publisher text NOT NULL,
+    served_at timestamp with time zone DEFAULT '1970-01-01 00:00:00+00'::timestamp with time zone NOT NULL
+);
+ALTER TABLE ONLY reprosign.queue_lanes
+    ADD CONSTRAINT queue_lanes_pkey PRIMARY KEY (suite, architecture, publisher);
+GRANT SELECT,INSERT,UPDATE ON TABLE reprosign.queue_lanes TO reprosign_coordinator;
+
+CREATE VIEW public_face.queue WITH (security_barrier='true') AS
+ WITH lanes AS (
+         SELECT queue_lanes.suite,
+            queue_lanes.architecture,
+            queue_lanes.publisher,
+            queue_lanes.served_at,
+            max(queue_lanes.served_at) OVER (PARTITION BY queue_lanes.suite, queue_lanes.architecture) AS suite_served_at
+           FROM reprosign.queue_lanes
+        ), in_lane AS (
+         SELECT queue.suite,
+            queue.architecture,
+            queue.publisher,
+            queue.request,
+            queue.number,
+            lanes.served_at,
+            lanes.suite_served_at,
+            row_number() OVER (PARTITION BY queue.publisher, queue.suite, queue.architecture ORDER BY queue.number) AS round
+           FROM (reprosign.queue
+             JOIN lanes USING (suite, architecture, publisher))
+        ), in_suite AS (
+         SELECT in_lane.suite,
+            in_lane.architecture,
+            in_lane.publisher,
+            in_lane.request,
+            in_lane.number,
+            in_lane.served_at,
+            in_lane.suite_served_at,
+            in_lane.round,
+            row_number() OVER (PARTITION BY in_lane.suite, in_lane.architecture ORDER BY in_lane.round, in_lane.served_at, in_lane.number) AS turn
+           FROM in_lane
+        )
+ SELECT in_suite.request,
+    in_suite.architecture,
+    row_number() OVER (PARTITION BY in_suite.architecture ORDER BY in_suite.turn, in_suite.suite_served_at, in_suite.number) AS "position",
+    count(*) OVER (PARTITION BY in_suite.architecture) AS length
+   FROM in_suite;
+GRANT SELECT ON TABLE public_face.queue TO reprosign_dashboard;
+
 CREATE VIEW public_face.rebuilds AS
  SELECT p.id,
     p.release,
@@ -2484,6 +2571,24 @@ CREATE VIEW public_face.tries AS
     tries.turn
    FROM reprosign.tries;
 GRANT SELECT ON TABLE public_face.tries TO reprosign_dashboard;
+
+CREATE VIEW public_face.unopened WITH (security_barrier='true') AS
+ SELECT q.digest AS request,
+    q.suite,
+    q.source,
+    q.version,
+    q.architecture,
+    q.build,
+    q.publisher,
+    q.stored_at,
+    p.wanted,
+    p.withdrawn,
+    p.paused,
+    p.reason
+   FROM (reprosign.request_progress p
+     JOIN reprosign.requests q ON (((q.digest)::bytea = (p.request)::bytea)))
+  WHERE (p.attempts = 0);
+GRANT SELECT ON TABLE public_face.unopened TO reprosign_dashboard;
 
 CREATE VIEW public_face.votes WITH (security_barrier='true') AS
  SELECT o.id AS release,
@@ -2985,6 +3090,19 @@ CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.sign
 CREATE TRIGGER is_due BEFORE INSERT ON reprosign.signatures_made FOR EACH ROW EXECUTE FUNCTION reprosign.signature_is_due();
 GRANT SELECT,INSERT ON TABLE reprosign.signatures_made TO reprosign_coordinator;
 
+CREATE VIEW reprosign.unanswered AS
+ SELECT o.id AS release,
+    o.request,
+    o.opened_at,
+    i.rebuilder
+   FROM ((reprosign.releases r
+     JOIN reprosign.openings o ON (((o.id)::bytea = (r.id)::bytea)))
+     CROSS JOIN LATERAL UNNEST(o.rebuilders, o.operators) i(rebuilder, operator))
+  WHERE ((r.due_at IS NOT NULL) AND (NOT (EXISTS ( SELECT
+           FROM reprosign.statements s
+          WHERE (((s.release)::bytea = (o.id)::bytea) AND (s.operator = i.operator))))));
+GRANT SELECT ON TABLE reprosign.unanswered TO reprosign_coordinator;
+
 CREATE TABLE reprosign.uncatalogued (
     release reprosign.sha256_digest NOT NULL
 )
@@ -3248,6 +3366,12 @@ ALTER TABLE ONLY reprosign.packages
 
 ALTER TABLE ONLY reprosign.policies
     ADD CONSTRAINT policies_leaf_fkey FOREIGN KEY (leaf) REFERENCES reprosign.log_leaves(id);
+
+ALTER TABLE ONLY reprosign.queue
+    ADD CONSTRAINT queue_request_fkey FOREIGN KEY (request) REFERENCES reprosign.requests(digest);
+
+ALTER TABLE ONLY reprosign.queue
+    ADD CONSTRAINT queue_suite_architecture_publisher_fkey FOREIGN KEY (suite, architecture, publisher) REFERENCES reprosign.queue_lanes(suite, architecture, publisher);
 
 ALTER TABLE ONLY reprosign.releases
     ADD CONSTRAINT releases_id_fkey FOREIGN KEY (id) REFERENCES reprosign.openings(id);

@@ -152,6 +152,7 @@ type Agent struct {
 	late lateTasks
 
 	halted halt
+	urgent urgency
 
 	sealing    sync.Mutex    // so that one complaint is signed once
 	wronged    chan struct{} // there is a complaint to deliver

@@ -20,6 +20,10 @@ func (a *Agent) handle(ctx, builds context.Context, m bus.TaskMessage) {
 		m.Later(firstPause) // stopping; another agent may be there
 		return
 	}
+	if a.yieldsToUrgent(ctx, m.Task.Opening.Digest()) {
+		m.Later(yieldPause)
+		return
+	}
 	again := func() time.Duration {
 		defer extend(m)()
 		return a.take(builds, m, firstTurn)

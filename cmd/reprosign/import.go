@@ -35,6 +35,7 @@ type importDocument struct {
 func (a *app) importCommand() *cobra.Command {
 	var o importer.Options
 	var output string
+	var urgent bool
 	cmd := &cobra.Command{
 		Use:   "import [ARCHIVE… | PACKAGE-URL… | -] --suite SUITE",
 		Short: "Request that whole package archives are rebuilt",
@@ -56,16 +57,17 @@ submit --wait does.`,
   reprosign import debian debian-security --suite stable --changed
   cut -f1 packages.txt | reprosign import - --suite stable`,
 		Args: cobra.ArbitraryArgs,
-		RunE: a.do(func(ctx context.Context, args []string) error { return a.importArchives(ctx, o, args, output) }),
+		RunE: a.do(func(ctx context.Context, args []string) error { return a.importArchives(ctx, o, args, urgent, output) }),
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.Suite, "suite", "", "suite that the releases belong to")
 	f.StringVar(&o.Architecture, "arch", "", "architecture, named as in the policy (default that of this machine)")
 	f.StringVar(&o.State, "state", "", "file that records what was requested (default import-SUITE in --cache)")
 	f.StringArrayVar(&o.First, "first", nil, "sources that are requested before the others, a name or a pattern; may be given several times")
-	f.IntVar(&o.MaxOpen, "open", 50, "how many releases may be open at the same time, with those of earlier runs")
+	f.IntVar(&o.MaxOpen, "open", 50, "how many releases may be open or queued at the same time, with those of earlier runs")
 	f.BoolVar(&o.Changed, "changed", false, "request only what was published since the last run")
 	f.StringVar(&o.BuildOptions, "build-options", "", "DEB_BUILD_OPTIONS for Debian's packages (default nocheck, and tests only after a conflict)")
+	urgentFlag(cmd, &urgent)
 	archiveFlags(cmd, &o.Archives)
 	console.OutputFlag(cmd, &output, "text", "json")
 	a.sourceCheckFlag(cmd)
@@ -74,7 +76,7 @@ submit --wait does.`,
 	return cmd
 }
 
-func (a *app) importArchives(ctx context.Context, o importer.Options, args []string, output string) error {
+func (a *app) importArchives(ctx context.Context, o importer.Options, args []string, urgent bool, output string) error {
 	if err := o.Check(); err != nil {
 		return err
 	}
@@ -95,6 +97,7 @@ func (a *app) importArchives(ctx context.Context, o importer.Options, args []str
 	if err != nil {
 		return err
 	}
+	c.Urgent = urgent
 	if err := a.connectClient(ctx, c, true); err != nil {
 		return err
 	}

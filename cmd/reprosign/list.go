@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,7 +19,7 @@ import (
 )
 
 // releaseStates are the states that docs/design/states.md describes.
-var releaseStates = []string{"building", "held", "agreed", "logged", "signed", "conflict", "expired", "withdrawn", "stolen"}
+var releaseStates = []string{"building", "held", "agreed", "logged", "signed", "conflict", "expired", "withdrawn", "stolen", bus.StateQueued}
 
 type listDocument struct {
 	Schema   string         `json:"schema"`
@@ -35,6 +36,9 @@ func (a *app) listCommand() *cobra.Command {
 		Long: `List releases, newest first: when each was opened, its state, what it is, and its id. The mark insecure says that
 its policy is marked so. If the setting dashboard is set, the dashboard is asked, which needs no key. Otherwise the
 coordinator is asked over the bus.
+
+Requests that wait in the queue have no release yet. --state queued lists them with their positions, in the order
+in which they will be opened.
 
 --rests-on lists instead all that is signed or waiting, and rests on a key: releases, approved files and tags,
 indexes, exempt files and lifted withdrawals. KEY is the NAME, ROLE:NAME or verifier key of a party, or the file or
@@ -125,6 +129,10 @@ func (a *app) printList(releases []query.Listed, output string) error {
 		mark := ""
 		if r.Insecure {
 			mark = " insecure"
+		}
+		if r.State == bus.StateQueued {
+			position, _, _ := strings.Cut(r.Reason, ";")
+			mark += ", " + position
 		}
 		a.Printf("%v  %-9s  %s %s %s (%s)%s  %v", r.Opened, r.State, r.Source, r.Version, r.Architecture, r.Suite, mark, r.Release)
 	}

@@ -17,7 +17,7 @@ func (a *app) retryCommand() *cobra.Command {
 		Short: "Retry a release that was not signed",
 		Long: `Request a release again that expired or ended in conflict, and print the new id. First fix the
 cause. The new request has the same content as the old one, claim included. If you run the command again, it
-opens no further release, but prints the state of this one.
+opens no further release, but prints the state of this one. --urgent also makes a queued or open release urgent.
 
 Only the publisher who made the old request can do this, with the same key. A withdrawn release cannot be retried.` + exactReleaseHelp,
 		Example: `  reprosign retry "$RELEASE" --wait --trust trust.json`,

@@ -115,7 +115,12 @@ func (a *app) status(ctx context.Context, conn *bus.Conn, t query.Target, output
 
 func (a *app) printRelease(d *query.Release) {
 	a.Printf("%s: %s", d.Title(), query.Verdict(d.State, d.Insecure))
-	a.Printf("  release   %v, attempt %d", d.Release, d.Attempt)
+	unopened := d.Release == d.Request
+	if unopened {
+		a.Printf("  request   %v", d.Request)
+	} else {
+		a.Printf("  release   %v, attempt %d", d.Release, d.Attempt)
+	}
 	if d.Newest != d.Release {
 		a.Printf("  newest    %v", d.Newest)
 	}
@@ -123,7 +128,11 @@ func (a *app) printRelease(d *query.Release) {
 	a.Printf("  policy    %d, %d of %s", d.Policy.Serial, d.Policy.N, words.Count(d.Policy.M, "operator"))
 	a.Printf("  reason    %s", d.Reason)
 	a.printOutcome(d)
-	a.Printf("  opened    %v, deadline %v", d.Opened, d.Deadline)
+	if unopened {
+		a.Printf("  submitted %v", d.Opened)
+	} else {
+		a.Printf("  opened    %v, deadline %v", d.Opened, d.Deadline)
+	}
 	for _, v := range d.Votes {
 		if d.Final && policy.View(v.View) == policy.ViewPending {
 			v.View = "no answer"

@@ -60,6 +60,10 @@ are public already: rebuilders could copy them instead of building, and the evid
 of the suite's next key. Files that were signed must be built to the same bytes, and withdrawn files stay refused.
 While the new release is open, the same command continues with it.
 
+If the rebuilders have enough to do, the request waits in the queue, and its deadline starts when it is opened. The
+command then prints the id of the request, which every command takes in place of the release's id. --urgent skips
+the queue and the quota, and rebuilders take the release next. It also works for a request that is queued already.
+
 --policy submits a policy that enough admins have signed. If it changes the log's key, use reprosign log switch.`,
 		Example: `  reprosign submit git+https://example.org/hello.git@v1.2 --suite releases --wait --out dist
   reprosign submit pkg:deb/debian/hello@2.10-5 --suite stable --wait
@@ -116,6 +120,7 @@ While the new release is open, the same command continues with it.
 	cmd.MarkFlagsMutuallyExclusive("claim", "claim-set")
 	cmd.MarkFlagsMutuallyExclusive("wait", "policy")
 	cmd.MarkFlagsMutuallyExclusive("again", "policy")
+	cmd.MarkFlagsMutuallyExclusive("urgent", "policy")
 	return cmd
 }
 

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/publisher/importer"
+	"github.com/reprosign/reprosign/internal/status/backlog"
 )
 
 // afterSubmit is what a command does once its request is submitted: it waits for
@@ -21,7 +23,8 @@ import (
 type afterSubmit struct {
 	waitFlags
 
-	wait bool
+	wait   bool
+	urgent bool
 }
 
 type submitDocument struct {
@@ -39,7 +42,12 @@ const schemaSubmit = "reprosign/submit/v1"
 
 func (s *afterSubmit) flags(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&s.wait, "wait", false, "wait for the release, as reprosign wait does")
+	urgentFlag(cmd, &s.urgent)
 	s.waitFlags.flags(cmd)
+}
+
+func urgentFlag(cmd *cobra.Command, urgent *bool) {
+	cmd.Flags().BoolVar(urgent, "urgent", false, fmt.Sprintf("skip the queue, and have it built first; allowed for %d releases in 24 hours", backlog.MaxUrgent))
 }
 
 // publisherFor checks the flags before anything is sent, and returns the client for them.
@@ -66,6 +74,7 @@ func (a *app) publisherFor(w *afterSubmit) (*publisher.Client, error) {
 		return nil, err
 	}
 	c.Trust = trust
+	c.Urgent = w.urgent
 	return c, nil
 }
 
@@ -109,6 +118,9 @@ func (a *app) printSubmitted(s publisher.Submitted, status *bus.ReleaseStatus, u
 	case release != nil && release.EndedUnsigned():
 		return release.NotSigned()
 	case output == "json":
+	case release != nil && release.State == bus.StateQueued:
+		a.Hintf("%s is queued: %s", release.Title(), release.Reason)
+		a.Hintf("%s", release.Advice())
 	case release != nil && release.State != "building":
 		a.Hintf("%s is %s; %s", release.Title(), release.State, release.Advice())
 	case release != nil || errors.Is(unknown, query.ErrUnknown): // opened a moment ago, and not shown yet

@@ -35,6 +35,7 @@ var operations = []operation{
 	{path: "/api/v1/releases/{id}/votes", summary: "The signed statements of all rebuilders, to be checked offline", answer: jsontext.Value{}},
 	{path: "/api/v1/releases/{id}/anchor", summary: "The proof that another log holds the decision", answer: jsontext.Value{}},
 	{path: "/api/v1/releases/{id}/differences", summary: "Why the builds of a release differ", answer: Differences{}},
+	{path: "/api/v1/requests", summary: "Requests that wait to be opened, with their positions", parameters: queueParameters, answer: queuePage{}},
 	{path: "/api/v1/search", summary: "The releases that a short id, a name with a version, or a package URL names", parameters: matchParameters, answer: Matches{}},
 	{path: "/api/v1/artifacts/{sha256}", summary: "The release of a file, and a warning if the rebuilders did not agree on the file", answer: Found{}},
 	{path: "/api/v1/artifacts/{sha256}/evidence", summary: "The evidence of the release of an agreed file", parameters: evidenceParameters, answer: jsontext.Value{}},

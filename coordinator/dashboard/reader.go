@@ -136,6 +136,7 @@ type readers struct {
 	standings   standingReader
 	approved    approvedReader
 	names       nameExemptionReader
+	backlog     queueReader
 
 	// These are nil if it does not.
 	proofs       EvidenceReader
@@ -155,6 +156,7 @@ func readersOf(r Reader) readers {
 		standings:   as[standingReader](r, withoutStandings{lists}),
 		approved:    as[approvedReader](r, withoutApprovals{}),
 		names:       as[nameExemptionReader](r, withoutNameExemptions{}),
+		backlog:     as[queueReader](r, withoutQueue{}),
 		proofs:      as[EvidenceReader](r, nil),
 		revocations: as[revocationReader](r, nil),
 		// These are used only if r is a ListReader too.

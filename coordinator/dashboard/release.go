@@ -2,6 +2,7 @@ package dashboard
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -163,6 +164,9 @@ func (b *Board) release(r *http.Request) (any, error) {
 		return nil, err
 	}
 	v, err := b.reader.View(r.Context(), id)
+	if errors.Is(err, coordinator.ErrNotFound) && kindOf(r.URL.Path) == kindPage {
+		return b.pageOfRequest(r.Context(), id)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/purl"
+	"github.com/reprosign/reprosign/internal/status/backlog"
 	"github.com/reprosign/reprosign/internal/status/search"
 )
 
@@ -205,6 +206,9 @@ func (b *Board) findDigest(r *http.Request, page Search, digest attest.Digest) (
 	}
 	if f, err := b.reader.DifferingFile(r.Context(), digest); !errors.Is(err, coordinator.ErrNotFound) {
 		return link("/releases/" + f.Release.String() + "?file=" + digest.String()), err
+	}
+	if queued, err := b.backlog.Queued(r.Context(), backlog.Filter{Digest: digest}, 1); len(queued) > 0 || err != nil {
+		return link("/queue?request=" + digest.String()), err
 	}
 	if _, err := b.reader.Body(r.Context(), digest); !errors.Is(err, coordinator.ErrNotFound) {
 		return link("/body/" + digest.String()), err

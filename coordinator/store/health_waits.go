@@ -10,7 +10,7 @@ import (
 )
 
 // Waits describes what has waited longer than a time, for each step of a release, an index or an
-// approval. It leaves out builds, which may take long, and what [Writer.Unsignable] reports.
+// approval. It leaves out the queue and builds, which may take long, and what [Writer.Unsignable] reports.
 func (w *Writer) Waits(ctx context.Context, longer time.Duration) ([]health.Wait, error) {
 	rows, err := w.pool.Query(ctx, `
 		WITH waiting (kind, step, since, release, name, reason) AS (

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -12,6 +13,10 @@ import (
 // up names could fill the database, and slow down every page that reads them.
 const maxAgents = 64
 
+// caughtUpAfter is how long an agent must have had a free slot, until the queue assumes that it
+// will not take the older tasks that it has left.
+const caughtUpAfter = time.Minute
+
 // NoteWork implements coordinator.ExplainStore. An agent is forgotten a day after it was seen or
 // expected last, unless it is the last one of its rebuilder.
 func (w *Writer) NoteWork(ctx context.Context, rebuilder string, work bus.Working) error {
@@ -19,7 +24,9 @@ func (w *Writer) NoteWork(ctx context.Context, rebuilder string, work bus.Workin
 		b := &pgx.Batch{}
 		exec(b, `
 			INSERT INTO agents (rebuilder, agent, releases) VALUES ($1, $2, $3)
-			ON CONFLICT (rebuilder, agent) DO UPDATE SET releases = EXCLUDED.releases, seen_at = now(), stopped = false`, rebuilder, work.Agent, column(work.Releases))
+			ON CONFLICT (rebuilder, agent) DO UPDATE SET releases = EXCLUDED.releases, seen_at = now(), stopped = false,
+			       idle_since = CASE WHEN agents.seen_at > now() - $4::interval THEN agents.idle_since END`,
+			rebuilder, work.Agent, column(work.Releases), caughtUpAfter)
 		if s := work.State; s != nil {
 			slots := s.Slots
 			if s.WrongKey {
@@ -27,6 +34,10 @@ func (w *Writer) NoteWork(ctx context.Context, rebuilder string, work bus.Workin
 			}
 			exec(b, `UPDATE agents SET version = $3, slots = $4, free_bytes = $5, stopped = $6, frequent = $7 WHERE rebuilder = $1 AND agent = $2`,
 				rebuilder, work.Agent, s.Version, slots, s.FreeBytes, s.Stopped, s.Frequent)
+			exec(b, `
+				UPDATE agents SET idle_since = CASE WHEN cardinality(releases) < slots AND NOT stopped THEN COALESCE(idle_since, now()) END,
+				       caught_up_at = CASE WHEN cardinality(releases) < slots AND idle_since < now() - $3::interval THEN now() - $3::interval ELSE caught_up_at END
+				 WHERE rebuilder = $1 AND agent = $2`, rebuilder, work.Agent, caughtUpAfter)
 		}
 		exec(b, `
 			DELETE FROM agents a

@@ -46,15 +46,16 @@ func (w *Writer) Open(ctx context.Context, r coordinator.NewRelease) error {
 		}
 		var attempts int
 		var withdrawn, stored bool
+		var reason string
 		if err := tx.QueryRow(ctx, `
-			SELECT attempts, withdrawn, EXISTS (SELECT FROM openings WHERE id = $2)
-			  FROM request_progress WHERE request = $1 FOR UPDATE`, o.Request[:], r.ID[:]).Scan(&attempts, &withdrawn, &stored); err != nil {
+			SELECT attempts, withdrawn, reason, EXISTS (SELECT FROM openings WHERE id = $2)
+			  FROM request_progress WHERE request = $1 FOR UPDATE`, o.Request[:], r.ID[:]).Scan(&attempts, &withdrawn, &reason, &stored); err != nil {
 			return err
 		}
 		switch {
 		case stored:
 			return nil
-		case withdrawn:
+		case withdrawn && attempts > 0:
 			return coordinator.ErrTooLate
 		case o.Attempt <= attempts:
 			return coordinator.ErrExists
@@ -75,6 +76,9 @@ func (w *Writer) Open(ctx context.Context, r coordinator.NewRelease) error {
 		exec(b, `INSERT INTO releases (id, reason, due_at) VALUES ($1::bytea, $2, $3)`, r.ID[:], r.Reason, r.Due.Time())
 		exec(b, `UPDATE request_progress SET attempts = $2, wanted = false, paused = false WHERE request = $1`, o.Request[:], o.Attempt)
 		exec(b, `UPDATE request_files SET until = $2 WHERE request = $1`, o.Request[:], r.FilesUntil.Time())
+		if withdrawn { // in the queue, see WithdrawRequest
+			stopRequest(b, o.Request, reason)
+		}
 		if err := stopIfWithdrawnBefore(ctx, tx, b, o.Request); err != nil {
 			return err
 		}

@@ -66,7 +66,7 @@ func (o otherCommit) explain() string {
 	case o.decided: // its file names stay taken, so a withdrawal would not help
 		return fmt.Sprintf("release %v has decided commit %.64s; tag a new version", o.release, o.commit)
 	case o.release.IsZero():
-		return fmt.Sprintf("a release of commit %.64s is being opened; tag a new version, or submit again to get its id and withdraw it", o.commit)
+		return fmt.Sprintf("a release of commit %.64s is being opened or is queued; tag a new version, or withdraw it; reprosign list --state queued shows its id", o.commit)
 	}
 	return fmt.Sprintf("release %v is open with commit %.64s; tag a new version, or first run reprosign withdraw for that release", o.release, o.commit)
 }

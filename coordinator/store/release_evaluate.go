@@ -226,7 +226,7 @@ func (w *Writer) NextDue(ctx context.Context, topic coordinator.Topic) (time.Tim
 	case coordinator.TopicReword:
 		query = `SELECT min(reword_at) FROM releases WHERE reword_at IS NOT NULL`
 	case coordinator.TopicRetry:
-		query = `SELECT min(next_at) FROM request_progress WHERE wanted AND NOT paused`
+		query = `SELECT min(next_at) FROM request_progress p WHERE wanted AND NOT paused AND ` + notQueued
 	case coordinator.TopicIndex:
 		query = `SELECT min(claimable_at) FROM ready_indexes`
 	case coordinator.TopicApproval:

@@ -20,60 +20,14 @@ import (
 // other only a moment: the opening that follows takes it to the disk, and before
 // that nobody was told anything.
 func (w *Writer) Submit(ctx context.Context, s coordinator.Submission, quota int) (newest *coordinator.Release, created bool, err error) {
-	encoded, err := s.Envelope.Encode()
-	if err != nil {
-		return nil, false, err
-	}
 	err = w.mark(ctx, "storing release request", func(tx pgx.Tx) error {
-		newest, created = nil, false
-		// Serialises one publisher's submissions, so that the quota is exact.
-		if _, err := tx.Exec(ctx, `SELECT pg_advisory_xact_lock(hashtextextended($1, 0))`, "quota of "+s.Request.Publisher); err != nil {
-			return err
-		}
-		release, err := newestOf(ctx, tx, s.Digest)
-		if err == nil {
-			newest = release
-			_, err := tx.Exec(ctx, awaitStandby) // no opening follows that would wait
-			return err
-		}
-		if !errors.Is(err, pgx.ErrNoRows) {
-			return err
-		}
-		// Another replica may have opened it since that query. Its row then looks as if it was given up.
-		var open, known, underWay bool
-		if err := tx.QueryRow(ctx, `
-			SELECT count(*) < $2, EXISTS (SELECT FROM requests WHERE digest = $3),
-			       EXISTS (SELECT FROM request_progress WHERE request = $3 AND (wanted OR attempts > 0))
-			  FROM (SELECT FROM request_progress WHERE publisher = $1 AND open LIMIT $2) AS counted`,
-			s.Request.Publisher, quota, s.Digest[:]).Scan(&open, &known, &underWay); err != nil {
-			return err
-		}
-		if underWay {
-			return nil
-		}
-		if err := refuseMovedTag(ctx, tx, s.Request); err != nil {
-			return err
-		}
-		if !open {
+		stored, err := storeRequest(ctx, tx, s, quota)
+		newest, created = stored.newest, stored.created
+		// The publisher would upload missing files in vain.
+		if _, missing := errors.AsType[coordinator.MissingFiles](err); (stored.started || missing) && !stored.withinQuota {
 			return coordinator.ErrQuota
 		}
-		if missing, err := missingFiles(ctx, tx, s.Files); err != nil {
-			return err
-		} else if len(missing) > 0 {
-			return coordinator.MissingFiles(missing)
-		}
-		if known { // given up before it was ever opened
-			_, err = tx.Exec(ctx, `
-				UPDATE request_progress SET wanted = true, open = true, reason = '' WHERE request = $1 AND NOT withdrawn`, s.Digest[:])
-			err = errors.Join(err, notify(ctx, tx, coordinator.TopicRetry))
-		} else {
-			created = true
-			err = insertRequest(ctx, tx, s, encoded)
-		}
-		if err != nil || len(s.Files) == 0 {
-			return err
-		}
-		return nameFiles(ctx, tx, s)
+		return err
 	})
 	if err != nil {
 		return nil, false, err
@@ -81,7 +35,68 @@ func (w *Writer) Submit(ctx context.Context, s coordinator.Submission, quota int
 	return newest, created, nil
 }
 
-func insertRequest(ctx context.Context, tx pgx.Tx, s coordinator.Submission, encoded []byte) error {
+// storedRequest is what [storeRequest] has found or done.
+type storedRequest struct {
+	newest      *coordinator.Release // nil if the request has none
+	created     bool                 // the request is new
+	started     bool                 // it is new, or it was given up and is wanted again
+	withinQuota bool                 // its publisher had fewer unfinished requests than the quota
+}
+
+// storeRequest takes the publisher's lock, and stores a request unless it is under way.
+func storeRequest(ctx context.Context, tx pgx.Tx, s coordinator.Submission, quota int) (stored storedRequest, _ error) {
+	// Serialises one publisher's submissions, so that its limits are exact.
+	if _, err := tx.Exec(ctx, `SELECT pg_advisory_xact_lock(hashtextextended($1, 0))`, "quota of "+s.Request.Publisher); err != nil {
+		return stored, err
+	}
+	release, err := newestOf(ctx, tx, s.Digest)
+	if err == nil {
+		_, err := tx.Exec(ctx, awaitStandby) // no opening follows that would wait
+		return storedRequest{newest: release}, err
+	}
+	if !errors.Is(err, pgx.ErrNoRows) {
+		return stored, err
+	}
+	// Another replica may have opened it since that query. Its row then looks as if it was given up.
+	var known, underWay bool
+	if err := tx.QueryRow(ctx, `
+		SELECT count(*) < $2, EXISTS (SELECT FROM requests WHERE digest = $3),
+		       EXISTS (SELECT FROM request_progress WHERE request = $3 AND (wanted OR withdrawn OR attempts > 0))
+		  FROM (SELECT FROM request_progress WHERE publisher = $1 AND open LIMIT $2) AS counted`,
+		s.Request.Publisher, quota, s.Digest[:]).Scan(&stored.withinQuota, &known, &underWay); err != nil {
+		return stored, err
+	}
+	if underWay {
+		return stored, nil
+	}
+	if err := refuseMovedTag(ctx, tx, s.Request); err != nil {
+		return stored, err
+	}
+	if missing, err := missingFiles(ctx, tx, s.Files); err != nil {
+		return stored, err
+	} else if len(missing) > 0 {
+		return stored, coordinator.MissingFiles(missing)
+	}
+	if known { // given up before it was ever opened
+		_, err = tx.Exec(ctx, `
+			UPDATE request_progress SET wanted = true, open = true, reason = '', urgent_at = NULL WHERE request = $1 AND NOT withdrawn`, s.Digest[:])
+		err = errors.Join(err, notify(ctx, tx, coordinator.TopicRetry))
+	} else {
+		err = insertRequest(ctx, tx, s)
+	}
+	if err == nil && len(s.Files) > 0 {
+		err = nameFiles(ctx, tx, s)
+	}
+	stored.created = err == nil && !known
+	stored.started = err == nil
+	return stored, err
+}
+
+func insertRequest(ctx context.Context, tx pgx.Tx, s coordinator.Submission) error {
+	encoded, err := s.Envelope.Encode()
+	if err != nil {
+		return err
+	}
 	b := &pgx.Batch{}
 	r := s.Request
 	gitSource, gitCommit := gitColumns(r)
@@ -104,12 +119,21 @@ func insertRequest(ctx context.Context, tx pgx.Tx, s coordinator.Submission, enc
 // Unopened returns requests whose next attempt must be opened, with the number
 // of that attempt. Whoever submits a request opens its first attempt right away,
 // so that one is left out until the request was stored for as long as fresh.
+// Requests in the queue are left out too.
 func (w *Writer) Unopened(ctx context.Context, limit int, fresh time.Duration) ([]coordinator.Submission, []int, error) {
-	rows, err := w.pool.Query(ctx, `
-		SELECT q.digest, q.envelope, p.attempts + 1, c.salt, c.set_digest, c.files
-		  FROM request_progress p JOIN requests q ON q.digest = p.request LEFT JOIN claims c ON c.request = p.request
-		 WHERE p.wanted AND NOT p.paused AND (p.next_at IS NULL OR p.next_at <= clock_timestamp())
+	rows, err := w.pool.Query(ctx, selectSubmission+`
+		 WHERE p.wanted AND NOT p.paused AND (p.next_at IS NULL OR p.next_at <= clock_timestamp()) AND `+notQueued+`
 		   AND (p.attempts > 0 OR q.stored_at <= clock_timestamp() - $2::interval) ORDER BY q.stored_at LIMIT $1`, limit, fresh)
+	submissions, attempts, err := collectSubmissions(rows, err)
+	return submissions, attempts, wrap("reading requests that wait for an attempt", err)
+}
+
+const selectSubmission = `
+	SELECT q.digest, q.envelope, p.attempts + 1, c.salt, c.set_digest, c.files
+	  FROM request_progress p JOIN requests q ON q.digest = p.request LEFT JOIN claims c ON c.request = p.request `
+
+// collectSubmissions reads the rows of selectSubmission: requests, and the numbers of their next attempts.
+func collectSubmissions(rows pgx.Rows, err error) ([]coordinator.Submission, []int, error) {
 	var attempts []int
 	submissions, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.Submission, error) {
 		var s coordinator.Submission
@@ -126,7 +150,7 @@ func (w *Writer) Unopened(ctx context.Context, limit int, fresh time.Duration) (
 		s.Request, err = attest.ParseRequest(s.Envelope.Payload)
 		return s, err
 	})
-	return submissions, attempts, wrap("reading requests that wait for an attempt", err)
+	return submissions, attempts, err
 }
 
 // Abandon ends a request whose next attempt the policy no longer admits.

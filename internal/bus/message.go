@@ -142,12 +142,18 @@ type SubmitRequest struct {
 	Policy *attest.Envelope `json:"policy,omitzero"`
 	Index  *IndexSubmission `json:"index,omitzero"`
 	Piece  *Piece           `json:"piece,omitzero"`
+	// Urgent, with Request, has it opened at once and built first. Older coordinators refuse it, as [KindInvalid].
+	Urgent bool `json:"urgent,omitzero"`
 	// Deliver and Download are each alone too, see [DeliveryAPI].
 	Deliver  *DeliveryRequest `json:"deliver,omitzero"`
 	Download *ArtifactPiece   `json:"download,omitzero"`
 }
 
-// SubmitReply names the newest release of the request, or the accepted policy's digest.
+// StateQueued is the state of a request that has no release yet. Its digest stands for the release's id.
+const StateQueued = "queued"
+
+// SubmitReply names the newest release of the request, or the accepted policy's digest. If the
+// request is queued, Release is the request's digest.
 type SubmitReply struct {
 	Release attest.Digest   `json:"release,omitzero"`
 	Attempt int             `json:"attempt,omitzero"`
@@ -188,6 +194,9 @@ type StatusRequest struct {
 	// Requested asks instead for the releases whose artifacts a publisher waits for. Older
 	// coordinators refuse it, as [KindInvalid].
 	Requested bool `json:"requested,omitzero"`
+	// UrgentFor asks instead for the urgent releases that this rebuilder has not begun. Older
+	// coordinators refuse it, as [KindInvalid].
+	UrgentFor string `json:"urgentFor,omitzero"`
 	// Evidence asks for the bundle too, if there is one.
 	Evidence bool `json:"evidence,omitzero"`
 	// Task asks for the envelopes that the release was opened with. Older
@@ -244,6 +253,7 @@ type StatusReply struct {
 	Listed      ListedReply      `json:"listed,omitzero"`      // if it was asked for
 	Health      *Health          `json:"health,omitzero"`      // if it was asked for
 	Requested   []attest.Digest  `json:"requested,omitempty"`  // if it was asked for
+	Urgent      []attest.Digest  `json:"urgent,omitempty"`     // if it was asked for
 	Revoked     [][]byte         `json:"revoked,omitempty"`    // binary certificates with their revocations, if they were asked for
 	Error       *Error           `json:"error,omitzero"`
 }

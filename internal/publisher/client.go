@@ -46,6 +46,9 @@ type Client struct {
 	// Sources, if not nil, checks the URLs of a release's sources before it is requested.
 	Sources *SourceCheck
 
+	// Urgent has the requested releases opened at once, and built before others.
+	Urgent bool
+
 	// Deadline ends all waiting. A request that is under way still gets its answer.
 	Deadline time.Time
 	// AwaitPackages has an index requested again while it lists packages that it may not list.

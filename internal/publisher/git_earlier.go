@@ -103,13 +103,29 @@ func (c *Client) resume(ctx context.Context, e earlierRelease, claim *attest.Cla
 		c.Progress.Hintf("it was withdrawn before its decision; to request the commit again, add --again")
 	}
 	c.hintAtNewCertificates(s)
+	if c.Urgent && !s.Final && e.request.Publisher == c.Name {
+		if _, err := c.send(ctx, bus.SubmitRequest{Request: e.sealed}); err != nil {
+			return nil, submitFailed(err)
+		}
+	}
 	return &Submitted{Statement: e.request, Request: s.Request, Release: s.Release, Attempt: s.Attempt, Earlier: true}, nil
 }
 
 // earlierReleases returns the newest attempt at each request for the same release and commit, newest first.
 func (c *Client) earlierReleases(ctx context.Context, q attest.Request) ([]earlierRelease, error) {
+	// The queue comes first, so that a request that is opened meanwhile is not missed.
+	queued, err := c.earlierInState(ctx, q, bus.StateQueued)
+	if err != nil {
+		return nil, err
+	}
+	opened, err := c.earlierInState(ctx, q, "")
+	return append(queued, opened...), err
+}
+
+// earlierInState is [Client.earlierReleases] for one state, or with "" for all that are opened.
+func (c *Client) earlierInState(ctx context.Context, q attest.Request, state string) ([]earlierRelease, error) {
 	var all []earlierRelease
-	for page := (bus.ListRequest{Suite: q.Suite, Source: q.Source}); ; {
+	for page := (bus.ListRequest{Suite: q.Suite, Source: q.Source, State: state}); ; {
 		listed, err := c.Conn.ListReleases(ctx, page)
 		if err != nil {
 			return nil, fmt.Errorf("looking for an earlier release of this commit: %w", err)

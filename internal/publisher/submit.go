@@ -26,7 +26,7 @@ type Request struct {
 type Submitted struct {
 	Statement attest.Request
 	Request   attest.Digest // of the signed request
-	Release   attest.Digest
+	Release   attest.Digest // the same as Request while that is queued
 	Attempt   int
 	Try       archive.Try // as in [Request]
 	Build     string      // as in [query.Target]
@@ -97,13 +97,28 @@ func (c *Client) signAndSubmit(ctx context.Context, statement attest.Request, cl
 	files = distinct(files)
 	var reply bus.SubmitReply
 	err = c.withFiles(ctx, files, func() (missing []attest.Digest, err error) {
-		reply, err = c.Conn.Submit(ctx, c.Name, bus.SubmitRequest{Request: sealed, Claim: claim, Files: filesOf(files)})
+		reply, err = c.send(ctx, bus.SubmitRequest{Request: sealed, Claim: claim, Files: filesOf(files)})
 		return reply.Missing, err
 	})
 	if err != nil {
 		return Submitted{}, submitFailed(err)
 	}
 	return Submitted{Statement: statement, Request: sealed.Digest(), Release: reply.Release, Attempt: reply.Attempt}, nil
+}
+
+// send submits a request, as urgent if the client is told so and the coordinator knows that.
+func (c *Client) send(ctx context.Context, q bus.SubmitRequest) (bus.SubmitReply, error) {
+	q.Urgent = c.Urgent
+	reply, err := c.Conn.Submit(ctx, c.Name, q)
+	if !q.Urgent || bus.KindOf(err) != bus.KindInvalid {
+		return reply, err
+	}
+	q.Urgent = false
+	reply, err = c.Conn.Submit(ctx, c.Name, q)
+	if err == nil && len(reply.Missing) == 0 {
+		c.Progress.Warnf("the request is not marked as urgent, because the coordinator is older than this program")
+	}
+	return reply, err
 }
 
 // submitFailed adds what a publisher can do.

@@ -16,6 +16,7 @@ import (
 // Retry requests a release again that expired or ended in conflict. The new request depends only
 // on the newest attempt of the old one, so a second call opens no further release. If the release
 // is open, signed or withdrawn, Retry requests nothing and returns its newest attempt.
+// With Client.Urgent, a queued or open one becomes urgent.
 func (c *Client) Retry(ctx context.Context, release attest.Digest) (Submitted, error) {
 	old, err := fetchOpened(ctx, c.Conn, release)
 	if err == nil && old.status.Newest != release {
@@ -30,7 +31,11 @@ func (c *Client) Retry(ctx context.Context, release attest.Digest) (Submitted, e
 	}
 	if d := query.Describe(old.status); !d.EndedUnsigned() || d.State == "withdrawn" {
 		statement, err := attest.ParseRequest(old.request.Payload)
-		return Submitted{Statement: statement, Request: old.request.Digest(), Release: d.Release, Attempt: d.Attempt}, err
+		newest := bus.SubmitReply{Release: d.Release, Attempt: d.Attempt}
+		if err == nil && c.Urgent && !d.Final {
+			newest, err = c.send(ctx, bus.SubmitRequest{Request: old.request})
+		}
+		return Submitted{Statement: statement, Request: old.request.Digest(), Release: newest.Release, Attempt: newest.Attempt}, submitFailed(err)
 	}
 	statement, err := old.again(c.Key)
 	if err != nil {
@@ -71,8 +76,14 @@ func fetchOpened(ctx context.Context, conn *bus.Conn, release attest.Digest) (op
 	if err != nil {
 		return openedRelease{}, err
 	}
-	if reply.Release == nil || reply.Task == nil || reply.Task.Opening == nil || reply.Task.Request == nil {
+	if reply.Release == nil || reply.Task == nil || reply.Task.Request == nil {
 		return openedRelease{}, errors.New("the coordinator answered without the release's request")
+	}
+	if reply.Release.Request == release && reply.Task.Request.Digest() == release { // it is or was queued
+		return openedRelease{reply.Release, reply.Task.Request}, nil
+	}
+	if reply.Task.Opening == nil {
+		return openedRelease{}, errors.New("the coordinator answered without the release's opening")
 	}
 	o, err := attest.ParseOpening(reply.Task.Opening.Payload)
 	if err != nil {

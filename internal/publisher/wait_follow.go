@@ -98,16 +98,24 @@ func (f *follower) await(ctx context.Context) error {
 
 // announce says why a new attempt is followed, and its id.
 func (f *follower) announce(ctx context.Context) {
-	why := "has ended"
-	// Without the reason, the wait can still go on.
-	if old, err := query.Submitted(f.known, f.last.Request).Find(ctx, f.client.Conn); err == nil && old.Reason != "" {
-		why += ": " + old.Reason
+	if f.known == f.last.Request {
+		f.client.Progress.Hintf("request %v has left the queue, and is release %v", f.known, f.last.Release)
+	} else {
+		f.client.Progress.Hintf("release %v %s; attempt %d is release %v", f.known, f.ending(ctx), f.last.Attempt, f.last.Release)
 	}
-	f.client.Progress.Hintf("release %v %s; attempt %d is release %v", f.known, why, f.last.Attempt, f.last.Release)
 	if f.target.Digest == f.known {
 		f.target = Submitted{Release: f.last.Release, Request: f.last.Request, Build: f.target.Build}.Target()
 	}
 	f.known = f.last.Release
+}
+
+// ending says why the attempt has ended that the user knows of. Without the reason, the wait can still go on.
+func (f *follower) ending(ctx context.Context) string {
+	old, err := query.Submitted(f.known, f.last.Request).Find(ctx, f.client.Conn)
+	if err != nil || old.Reason == "" {
+		return "has ended"
+	}
+	return "has ended: " + old.Reason
 }
 
 // ask asks for the newest attempt at the same request.

@@ -72,13 +72,19 @@ func List(ctx context.Context, conn *bus.Conn, f Filter) ([]Listed, error) {
 
 // List returns releases, newest first.
 func (d Dashboard) List(ctx context.Context, f Filter) ([]Listed, error) {
-	next := "?" + url.Values{"suite": {f.Suite}, "source": {f.Source}, "state": {f.State}}.Encode()
+	path := "api/v1/releases"
+	values := url.Values{"suite": {f.Suite}, "source": {f.Source}, "state": {f.State}}
+	if f.State == bus.StateQueued {
+		path = "api/v1/requests"
+		values.Del("state")
+	}
+	next := "?" + values.Encode()
 	return f.collect(func() ([]Listed, bool, error) {
 		var page struct {
 			Releases []Listed `json:"releases"`
 			Next     string   `json:"next"`
 		}
-		err := d.get(ctx, "api/v1/releases"+next, maxPage, &page)
+		err := d.get(ctx, path+next, maxPage, &page)
 		next = page.Next
 		return page.Releases, next != "", err
 	})
@@ -93,6 +99,9 @@ func (f Filter) collect(nextPage func() (page []Listed, more bool, err error)) (
 			return nil, err
 		}
 		for _, r := range page {
+			if r.Opened < f.Since && f.State == bus.StateQueued { // the queue is not in the order of time
+				continue
+			}
 			if r.Opened < f.Since {
 				return all, nil
 			}

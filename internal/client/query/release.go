@@ -138,6 +138,10 @@ func (d *Release) Advice() string {
 		return strings.ReplaceAll(reason.AfterTheft, "`", "")
 	case d.Newest != d.Release:
 		return fmt.Sprintf("there is a newer attempt: reprosign status %v", d.Newest)
+	case d.State == bus.StateQueued:
+		return fmt.Sprintf("reprosign wait %v returns when it is signed; its publisher can move it to the front with reprosign retry %[1]v --urgent", d.Release)
+	case d.Release == d.Request && d.State == "expired":
+		return "submit it again when the policy admits it"
 	case d.State == "held":
 		return "operators disagree more than the policy allows; reprosign explain shows what differs, and an admin can withdraw the release"
 	case d.State == "withdrawn":

@@ -281,12 +281,38 @@ func (d *withdrawalDraft) result() *Withdrawn {
 }
 
 func (d *withdrawalDraft) release(ctx context.Context, id attest.Digest) error {
+	if s, err := statusOf(ctx, d.conn, id); err == nil && s.Request == id {
+		return d.request(ctx, s)
+	}
 	if err := d.reviewRelease(ctx, id); err != nil {
 		return err
 	}
 	d.statement.Release = id
 	_, err := d.submit(ctx)
 	return failure.Advise(err, "the release was not changed")
+}
+
+// request withdraws what the digest of a request names. If the request is queued, the coordinator
+// stops it and gives it a release. The withdrawal of that release then goes into the log.
+func (d *withdrawalDraft) request(ctx context.Context, s *bus.ReleaseStatus) error {
+	if s.Release != s.Request {
+		return d.release(ctx, s.Release)
+	}
+	d.statement.Release = s.Request
+	_, err := d.submit(ctx)
+	decidedMeanwhile := bus.KindOf(err) == bus.KindConflict
+	if err != nil && !decidedMeanwhile {
+		return failure.Advise(err, "the request was not changed")
+	}
+	now, err := statusOf(ctx, d.conn, s.Request)
+	if err != nil {
+		return failure.Advise(err, "the withdrawal is not in the log; run the command again")
+	}
+	if now.Release == now.Request {
+		d.Warn("the request is stopped, but the log does not show that, because the policy does not allow to open it")
+		return nil
+	}
+	return d.release(ctx, now.Release)
 }
 
 // file withdraws the bytes of the target, and no release.

@@ -153,9 +153,9 @@ func (r *scheduler) mayRequest(p archive.Plan) error {
 	return r.client.Policy.Admit(statement)
 }
 
-// awaitRoom waits until another release may be opened.
+// awaitRoom waits until another release may be opened. An urgent release does not wait.
 func (r *scheduler) awaitRoom(ctx context.Context, next string) error {
-	for len(r.open) >= r.maxOpen {
+	for len(r.open) >= r.maxOpen && !r.client.Urgent {
 		r.client.Progress.Activityf("%d of %d done; %d releases are open; next is %s", r.done, r.all, len(r.open), next)
 		if err := r.poll(ctx); err != nil {
 			return err

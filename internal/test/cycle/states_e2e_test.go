@@ -29,17 +29,14 @@ func TestE2EThePublisherMayHaveAsManyReleasesOpenAsItsQuota(t *testing.T) {
 	h := harness.Start(t, harness.Options{Change: func(p *policy.Policy) { p.Publishers[0].Quota = 1 }})
 	first := h.Request(t, "1.0", nil)
 	release := h.Submit(t, first)
-	second := h.Request(t, "2.0", nil)
-	_, err := h.PublisherConn.Submit(t.Context(), h.Publisher.Name(), second)
-	if bus.KindOf(err) != bus.KindDenied || !strings.Contains(err.Error(), "quota") {
-		t.Fatalf("beyond the quota: %v, want denied", err)
-	}
+	second := h.Submit(t, h.Request(t, "2.0", nil))
+	wantPosition(t, h, second, "1 of 1")
 	if again := h.Submit(t, first); again != release {
 		t.Error("repeating a request counts against the quota")
 	}
 	h.VoteAll(t, release, harness.Build(t, "1.0", ""))
 	h.AwaitState(t, release, coordinator.Signed)
-	h.Submit(t, second)
+	h.AwaitState(t, second, coordinator.Building)
 }
 
 // wantReason fails the test unless a release's reason begins and goes on as given.

@@ -1,0 +1,122 @@
+package dashboard
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/status/backlog"
+)
+
+// queueReader is a [Reader] that also reads the queue.
+type queueReader interface {
+	Queued(ctx context.Context, f backlog.Filter, limit int) ([]backlog.Request, error)
+	NewestOf(ctx context.Context, request attest.Digest) (attest.Digest, error)
+}
+
+// withoutQueue is the queue of a [Reader] that knows none.
+type withoutQueue struct{}
+
+func (withoutQueue) Queued(context.Context, backlog.Filter, int) ([]backlog.Request, error) {
+	return nil, nil
+}
+
+func (withoutQueue) NewestOf(context.Context, attest.Digest) (attest.Digest, error) {
+	return attest.Digest{}, coordinator.ErrNotFound
+}
+
+var queueParameters = parameters{
+	"suite":   "only requests of this suite",
+	"source":  "only requests of this source",
+	"request": "only the request with this digest, also if it has ended without a release",
+	"limit":   "how many requests to list, 1 to 200; 50 if absent",
+	"after":   "continues a list; comes with the member next",
+}
+
+// queuePage lists requests that have no release yet. Its members have the names of those of [List].
+type queuePage struct {
+	Schema   string          `json:"schema"`
+	Releases []queuedRequest `json:"releases"`
+	Next     string          `json:"next,omitzero"`
+	Filtered bool            `json:"-"`
+}
+
+type queuedRequest struct {
+	Release      attest.Digest `json:"release"` // the digest of the request stands for it
+	Request      attest.Digest `json:"request"`
+	Suite        string        `json:"suite"`
+	Source       string        `json:"source"`
+	Version      string        `json:"version"`
+	Architecture string        `json:"architecture"`
+	Publisher    string        `json:"publisher"`
+	State        string        `json:"state"`
+	Reason       string        `json:"reason"`
+	Submitted    attest.Time   `json:"opened"`
+	Position     int           `json:"position,omitzero"` // among the requests for its architecture
+	Length       int           `json:"length,omitzero"`
+	InLine       bool          `json:"-"` // the position says all that the reason says
+}
+
+func (b *Board) queue(r *http.Request) (any, error) {
+	q, err := queueParameters.read(r)
+	if err != nil {
+		return nil, err
+	}
+	limit, err := q.limit()
+	if err != nil {
+		return nil, err
+	}
+	f := backlog.Filter{Suite: q["suite"], Source: q["source"]}
+	for name, digest := range map[string]*attest.Digest{"request": &f.Digest, "after": &f.After} {
+		if q[name] != "" && digest.UnmarshalText([]byte(q[name])) != nil {
+			return nil, badRequest("The parameter %s must be the digest of a request.", name)
+		}
+	}
+	// One more than is shown tells whether there are more.
+	found, err := b.backlog.Queued(r.Context(), f, limit+1)
+	if err != nil {
+		return nil, err
+	}
+	if len(found) == 0 && !f.Digest.IsZero() && kindOf(r.URL.Path) == kindPage {
+		return b.releaseOfRequest(r.Context(), f.Digest)
+	}
+	page := queuePage{Schema: "reprosign.queue.v1", Releases: []queuedRequest{}, Filtered: f != backlog.Filter{}}
+	for _, request := range found[:min(len(found), limit)] {
+		page.Releases = append(page.Releases, queuedRequestOf(request))
+	}
+	if len(found) > limit {
+		page.Next = q.with("after", found[limit-1].Digest.String()).encode()
+	}
+	return page, nil
+}
+
+func queuedRequestOf(r backlog.Request) queuedRequest {
+	return queuedRequest{
+		Release: r.Digest, Request: r.Digest, Suite: r.Suite, Source: r.Source, Version: r.Version, Architecture: r.Architecture,
+		Publisher: r.Publisher, State: r.State(), Reason: r.Reason(), Submitted: r.Stored, Position: r.Position, Length: r.Length,
+		InLine: r.State() == bus.StateQueued && !r.Paused && r.Position > 0,
+	}
+}
+
+// pageOfRequest leads from the ID that submit has printed for a queued request to its place in the
+// queue, or to its release.
+func (b *Board) pageOfRequest(ctx context.Context, request attest.Digest) (any, error) {
+	found, err := b.backlog.Queued(ctx, backlog.Filter{Digest: request}, 1)
+	if err != nil {
+		return nil, err
+	}
+	if len(found) > 0 {
+		return link("/queue?request=" + request.String()), nil
+	}
+	return b.releaseOfRequest(ctx, request)
+}
+
+func (b *Board) releaseOfRequest(ctx context.Context, request attest.Digest) (any, error) {
+	newest, err := b.backlog.NewestOf(ctx, request)
+	if err != nil {
+		return nil, err
+	}
+	return link("/releases/" + newest.String()), nil
+}

@@ -1,0 +1,45 @@
+package store
+
+import (
+	"context"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/internal/status/backlog"
+)
+
+// Queued returns at most limit requests that have no release, by architecture and in the order in
+// which they will be opened.
+func (r *Reader) Queued(ctx context.Context, f backlog.Filter, limit int) ([]backlog.Request, error) {
+	// The positions cost a sort of the whole queue, so they are worked out once, and only if a request matches.
+	// The full join keeps the planner from a nested loop over two long lists, and the statement is planned for its arguments.
+	rows, err := r.pool.Query(ctx, `
+		WITH found AS MATERIALIZED (
+		     SELECT * FROM unopened
+		      WHERE (request = $1::bytea OR $1::bytea IS NULL AND wanted) AND ($2 = '' OR starts_with(encode(request, 'hex'), $2))
+		        AND $3 IN ('', suite) AND $4 IN ('', source) AND $5 IN ('', version)),
+		     places AS MATERIALIZED (SELECT * FROM queue WHERE EXISTS (SELECT FROM found))
+		SELECT request, suite, source, version, architecture, publisher, build, stored_at, wanted, withdrawn, paused, reason,
+		       COALESCE(position, 0), COALESCE(length, 0)
+		  FROM found FULL JOIN places USING (request, architecture)
+		 WHERE COALESCE(suite, '') <> ''
+		   AND COALESCE((architecture, COALESCE(position, 0)) > (SELECT architecture, position FROM places WHERE request = $6::bytea), true)
+		 ORDER BY architecture, COALESCE(position, 0), request LIMIT $7`,
+		pgx.QueryExecModeCacheDescribe, nullable(f.Digest), f.Prefix, f.Suite, f.Source, f.Version, nullable(f.After), limit)
+	found, err := collect(rows, err, func(row pgx.CollectableRow) (q backlog.Request, err error) {
+		err = row.Scan(digest{&q.Digest}, &q.Suite, &q.Source, &q.Version, &q.Architecture, &q.Publisher, &q.Part, timestamp{&q.Stored},
+			&q.Waits, &q.Withdrawn, &q.Paused, &q.Ended, &q.Position, &q.Length)
+		return q, err
+	})
+	return found, wrap("reading the queue", err)
+}
+
+// Queues describes the queue of each architecture that has one. Paused requests are left out.
+func (r *Reader) Queues(ctx context.Context) ([]backlog.Summary, error) {
+	rows, err := r.pool.Query(ctx, `SELECT architecture, count(*), min(stored_at) FROM unopened WHERE wanted AND NOT paused GROUP BY 1 ORDER BY 1`)
+	queues, err := collect(rows, err, func(row pgx.CollectableRow) (s backlog.Summary, err error) {
+		err = row.Scan(&s.Architecture, &s.Length, timestamp{&s.Oldest})
+		return s, err
+	})
+	return queues, wrap("measuring the queue", err)
+}

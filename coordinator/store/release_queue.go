@@ -1,0 +1,248 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/status/backlog"
+)
+
+const (
+	// whileQueued is the next_at of a queued request.
+	whileQueued = `'9999-01-01 00:00Z'`
+	// notQueued says that the row p of request_progress is not queued. An index has this condition.
+	notQueued = `(p.next_at IS NULL OR p.next_at < ` + whileQueued + `)`
+)
+
+// Enqueue is [Writer.Submit] for a coordinator that has a queue. It refuses nothing for the quota.
+// Unless it returns a release or queued, the caller opens the request. A known request that is
+// submitted as urgent becomes urgent. The error is a denial of the bus if the publisher has too
+// many queued or urgent requests.
+func (w *Writer) Enqueue(ctx context.Context, s coordinator.Submission, quota int, urgent bool) (newest *coordinator.Release, queued bool, err error) {
+	err = w.mark(ctx, "storing release request", func(tx pgx.Tx) error {
+		stored, err := storeRequest(ctx, tx, s, quota)
+		if err != nil {
+			return err
+		}
+		newest = stored.newest
+		if urgent {
+			err = markUrgent(ctx, tx, s)
+		} else if stored.started {
+			err = joinQueue(ctx, tx, s, quota, stored.withinQuota)
+		}
+		if err != nil {
+			return err
+		}
+		queued, err = isQueued(ctx, tx, s.Digest)
+		return err
+	})
+	return newest, queued, err
+}
+
+// joinQueue gives a request its place, unless nothing could make it wait. The caller has the
+// publisher's lock, so the limit is exact.
+func joinQueue(ctx context.Context, tx pgx.Tx, s coordinator.Submission, quota int, withinQuota bool) error {
+	r := s.Request
+	var length int
+	var slotsKnown bool
+	if err := tx.QueryRow(ctx, `
+		SELECT (SELECT count(*) FROM queue WHERE publisher = $1), EXISTS (SELECT FROM agents WHERE slots IS NOT NULL)`,
+		r.Publisher).Scan(&length, &slotsKnown); err != nil {
+		return err
+	}
+	if length >= quota*backlog.PerQuota {
+		return bus.Errorf(bus.KindDenied, "the queue is full: publisher %s has %d requests in it, and a quota of %d allows %d; "+
+			"submit again when some are opened, withdraw some, or use --urgent for a fix that cannot wait", r.Publisher, length, quota, quota*backlog.PerQuota)
+	}
+	if withinQuota && length == 0 && !slotsKnown {
+		return nil
+	}
+	b := &pgx.Batch{}
+	exec(b, `UPDATE request_progress SET next_at = `+whileQueued+` WHERE request = $1`, s.Digest[:])
+	exec(b, `INSERT INTO queue_lanes (suite, architecture, publisher) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`, r.Suite, r.Architecture, r.Publisher)
+	exec(b, `INSERT INTO queue (request, suite, architecture, publisher) VALUES ($1::bytea, $2, $3, $4)`, s.Digest[:], r.Suite, r.Architecture, r.Publisher)
+	return send(ctx, tx, b)
+}
+
+// markUrgent takes an unfinished request out of the queue, and has rebuilders take it first. A
+// request counts against the limit once. One that a restore has paused stays where it is.
+func markUrgent(ctx context.Context, tx pgx.Tx, s coordinator.Submission) error {
+	marked, err := tx.Exec(ctx, `
+		UPDATE request_progress SET urgent_at = now(), next_at = NULL WHERE request = $1 AND open AND NOT paused AND urgent_at IS NULL`, s.Digest[:])
+	if err != nil || marked.RowsAffected() == 0 {
+		return err
+	}
+	var recent int
+	var oldest time.Time
+	if err := tx.QueryRow(ctx, `
+		SELECT count(*), min(urgent_at) FROM request_progress WHERE publisher = $1 AND urgent_at > now() - $2::interval`,
+		s.Request.Publisher, backlog.UrgentPeriod).Scan(&recent, &oldest); err != nil {
+		return err
+	}
+	if recent > backlog.MaxUrgent {
+		return bus.Errorf(bus.KindDenied, "too many urgent requests: publisher %s has made %d in 24 hours, and may make the next at %v; submit it without --urgent",
+			s.Request.Publisher, backlog.MaxUrgent, attest.At(oldest.Add(backlog.UrgentPeriod)))
+	}
+	_, err = tx.Exec(ctx, `DELETE FROM queue WHERE request = $1`, s.Digest[:])
+	return err
+}
+
+func isQueued(ctx context.Context, tx pgx.Tx, request attest.Digest) (queued bool, err error) {
+	err = tx.QueryRow(ctx, `SELECT EXISTS (SELECT FROM queue WHERE request = $1)`, request[:]).Scan(&queued)
+	return queued, err
+}
+
+// IsQueued reports whether a request is in the queue. If it is, no crash or failover loses it.
+func (w *Writer) IsQueued(ctx context.Context, request attest.Digest) (queued bool, err error) {
+	err = w.tx(ctx, "looking for request "+request.Short()+" in the queue", func(tx pgx.Tx) error {
+		queued, err = isQueued(ctx, tx, request)
+		return err
+	})
+	return queued, err
+}
+
+// Dequeue takes the request out of the queue that choose names, and returns nil if it names none.
+// The caller opens the request. After fresh, [Writer.Unopened] returns it, in case the caller has died.
+//
+// Coordinators choose one after the other, and each counts what the others have taken.
+func (w *Writer) Dequeue(ctx context.Context, fresh time.Duration, choose func(backlog.State) (backlog.Head, bool)) (taken *coordinator.Submission, err error) {
+	err = w.mark(ctx, "taking a request out of the queue", func(tx pgx.Tx) error {
+		taken = nil
+		if _, err := tx.Exec(ctx, `SELECT pg_advisory_xact_lock(hashtextextended('the queue', 0))`); err != nil {
+			return err
+		}
+		state, err := readBacklog(ctx, tx)
+		if err != nil {
+			return err
+		}
+		head, chosen := choose(state)
+		if !chosen {
+			return nil
+		}
+		// The request may have been withdrawn, paused or marked as urgent since it was read.
+		b := &pgx.Batch{}
+		exec(b, `
+			WITH due AS (UPDATE request_progress SET next_at = now() + $2::interval WHERE request = $1 AND wanted AND NOT paused RETURNING request)
+			DELETE FROM queue WHERE request = (SELECT request FROM due)`, head.Request[:], fresh)
+		exec(b, `UPDATE queue_lanes SET served_at = clock_timestamp() WHERE (suite, architecture, publisher) = ($1, $2, $3)`,
+			head.Suite, head.Architecture, head.Publisher)
+		if err := send(ctx, tx, b); err != nil {
+			return err
+		}
+		rows, err := tx.Query(ctx, selectSubmission+`WHERE p.request = $1 AND p.wanted AND NOT p.paused AND p.attempts = 0`, head.Request[:])
+		found, _, err := collectSubmissions(rows, err)
+		if len(found) > 0 {
+			taken = &found[0]
+		}
+		return err
+	})
+	return taken, err
+}
+
+// readBacklog reads the loads before the rebuilders. So a release that is opened in between is
+// counted twice, and never missed.
+func readBacklog(ctx context.Context, tx pgx.Tx) (s backlog.State, err error) {
+	rows, err := tx.Query(ctx, `
+		SELECT l.suite, l.architecture, l.publisher, head.request
+		  FROM (SELECT *, max(served_at) OVER (PARTITION BY suite, architecture) AS suite_served_at FROM queue_lanes) l
+		 CROSS JOIN LATERAL (
+		       SELECT u.request, u.number FROM queue u
+		        WHERE (u.publisher, u.suite, u.architecture) = (l.publisher, l.suite, l.architecture)
+		          AND NOT (SELECT paused FROM request_progress p WHERE p.request = u.request)
+		        ORDER BY u.number LIMIT 1) head
+		 ORDER BY l.suite_served_at, l.served_at, head.number`)
+	s.Heads, err = collect(rows, err, func(row pgx.CollectableRow) (h backlog.Head, err error) {
+		err = row.Scan(&h.Suite, &h.Architecture, &h.Publisher, digest{&h.Request})
+		return h, err
+	})
+	if err != nil || len(s.Heads) == 0 {
+		return s, err
+	}
+	rows, err = tx.Query(ctx, `
+		WITH started (request, starting) AS (
+		     SELECT request, attempts = 0 OR next_at IS NULL OR next_at <= now()
+		       FROM request_progress p WHERE wanted AND NOT paused AND `+notQueued+`
+		     UNION ALL
+		     SELECT o.request, false FROM releases r JOIN openings o ON o.id = r.id
+		      WHERE r.due_at IS NOT NULL AND r.state = 'building'
+		        AND (SELECT count(DISTINCT operator) FROM statements s WHERE s.release = r.id) < o.threshold)
+		SELECT q.suite, q.architecture, q.publisher, count(*), count(*) FILTER (WHERE starting)
+		  FROM started s JOIN requests q ON q.digest = s.request GROUP BY 1, 2, 3`)
+	s.Loads, err = collect(rows, err, pgx.RowToStructByPos[backlog.Load])
+	if err != nil {
+		return s, err
+	}
+	// A task that a rebuilder has refused gets no answer. It must not take up room until its deadline.
+	rows, err = tx.Query(ctx, `
+		WITH fleet AS (
+		     SELECT rebuilder, max(caught_up_at) AS caught_up_at,
+		            COALESCE(sum(slots) FILTER (WHERE agent <> $1 AND NOT stopped AND seen_at > now() - $2::interval), 0) AS slots,
+		            COALESCE(max(slots), 0) AS last_slots, bool_or(agent = $1 OR slots IS NULL) AS scheduled
+		       FROM agents GROUP BY rebuilder)
+		SELECT f.rebuilder, f.slots, f.last_slots, f.scheduled, count(u.release)
+		  FROM fleet f
+		  LEFT JOIN unanswered u ON u.rebuilder = f.rebuilder AND (f.caught_up_at IS NULL OR u.opened_at >= f.caught_up_at OR `+inWork+`)
+		 GROUP BY 1, 2, 3, 4`, bus.ScheduledAgent, coordinator.MissingAfter)
+	s.Rebuilders, err = collect(rows, err, pgx.RowToStructByPos[backlog.Rebuilder])
+	return s, err
+}
+
+// inWork says that an agent builds the release of the row u of unanswered.
+const inWork = `EXISTS (SELECT FROM agents a WHERE a.rebuilder = u.rebuilder AND NOT a.stopped AND u.release::bytea = ANY(a.releases))`
+
+// UrgentFor returns the urgent releases that a rebuilder has neither answered nor begun.
+func (w *Writer) UrgentFor(ctx context.Context, rebuilder string) ([]attest.Digest, error) {
+	rows, err := w.pool.Query(ctx, `
+		SELECT u.release FROM request_progress p JOIN unanswered u ON u.request = p.request
+		 WHERE p.urgent_at IS NOT NULL AND p.open AND u.rebuilder = $1 AND NOT `+inWork+` ORDER BY p.urgent_at LIMIT $2`, rebuilder, bus.MaxWorking)
+	urgent, err := collect(rows, err, scanDigest)
+	return urgent, wrap("looking for urgent releases", err)
+}
+
+// Request returns a stored request.
+func (w *Writer) Request(ctx context.Context, request attest.Digest) (coordinator.Submission, error) {
+	rows, err := w.pool.Query(ctx, selectSubmission+`WHERE p.request = $1`, request[:])
+	found, _, err := collectSubmissions(rows, err)
+	if err == nil && len(found) == 0 {
+		err = pgx.ErrNoRows
+	}
+	if err != nil {
+		return coordinator.Submission{}, wrap("reading request "+request.Short(), err)
+	}
+	return found[0], nil
+}
+
+// WithdrawRequest stops a request and its undecided release, without an entry in the log. If the
+// request is opened afterwards, that release is withdrawn from its start. The error is
+// [coordinator.ErrTooLate] if a release of the request is decided, or if its last one has failed.
+func (w *Writer) WithdrawRequest(ctx context.Context, request attest.Digest, reason string) error {
+	return w.tx(ctx, "withdrawing request "+request.Short(), func(tx pgx.Tx) error {
+		// Releases before their request, the order in which verdicts lock them.
+		if _, err := tx.Exec(ctx, `
+			SELECT FROM releases WHERE id IN (SELECT id FROM openings WHERE request = $1) ORDER BY id FOR NO KEY UPDATE`, request[:]); err != nil {
+			return err
+		}
+		var withdrawn bool
+		err := tx.QueryRow(ctx, `
+			SELECT withdrawn FROM request_progress WHERE request = $1 AND (open OR withdrawn OR attempts = 0) FOR UPDATE`, request[:]).Scan(&withdrawn)
+		if errors.Is(err, pgx.ErrNoRows) {
+			return coordinator.ErrTooLate
+		}
+		if err != nil || withdrawn {
+			return err
+		}
+		b := &pgx.Batch{}
+		exec(b, `UPDATE request_progress SET withdrawn = true, wanted = false, open = false, reason = $2 WHERE request = $1`, request[:], attest.CleanReason(reason))
+		stopRequest(b, request, reason)
+		if err := send(ctx, tx, b); err != nil {
+			return err
+		}
+		return notify(ctx, tx, coordinator.TopicEvents)
+	})
+}

@@ -1,0 +1,146 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/service/health"
+	"github.com/reprosign/reprosign/internal/status/backlog"
+	"github.com/reprosign/reprosign/internal/status/search"
+)
+
+// queued is only shown, never stored: the request has no release yet.
+const queued State = bus.StateQueued
+
+// queueReader is a reader that also reads the queue. Package store documents the methods.
+type queueReader interface {
+	Queued(ctx context.Context, f backlog.Filter, limit int) ([]backlog.Request, error)
+	Queues(ctx context.Context) ([]backlog.Summary, error)
+}
+
+func (c *Coordinator) unopened(ctx context.Context, f backlog.Filter, limit int) ([]backlog.Request, error) {
+	reader, ok := c.reader.(queueReader)
+	if !ok {
+		return nil, nil
+	}
+	return reader.Queued(ctx, f, limit)
+}
+
+// viewOfRequest returns the newest release of a request, or else the request itself.
+func (c *Coordinator) viewOfRequest(ctx context.Context, request attest.Digest) (*View, error) {
+	newest, err := c.reader.NewestOf(ctx, request)
+	if errors.Is(err, ErrNotFound) {
+		return c.viewOfUnopened(ctx, request)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return c.reader.View(ctx, newest)
+}
+
+func (c *Coordinator) viewOfUnopened(ctx context.Context, request attest.Digest) (*View, error) {
+	found, err := c.unopened(ctx, backlog.Filter{Digest: request}, 1)
+	if err != nil {
+		return nil, err
+	}
+	if len(found) > 0 {
+		return c.viewOf(found[0]), nil
+	}
+	newest, err := c.reader.NewestOf(ctx, request) // it may have been opened a moment ago
+	if err != nil {
+		return nil, err
+	}
+	return c.reader.View(ctx, newest)
+}
+
+// viewOfSource returns the request for a source that will be opened last, or else its newest release.
+func (c *Coordinator) viewOfSource(ctx context.Context, source string) (*View, error) {
+	found, err := c.unopened(ctx, backlog.Filter{Source: source}, bus.MaxList)
+	if err != nil {
+		return nil, err
+	}
+	if len(found) > 0 {
+		return c.viewOf(found[len(found)-1]), nil
+	}
+	newest, err := c.reader.NewestOfSource(ctx, source)
+	if err != nil {
+		return nil, err
+	}
+	return c.reader.View(ctx, newest)
+}
+
+// viewOf shows a request as a release whose ID is the request's digest, so that every client can
+// follow it. Opened is when it was stored, and it has no deadline.
+func (c *Coordinator) viewOf(r backlog.Request) *View {
+	version := c.trust.Newest()
+	v := &View{
+		Release: r.Digest, Request: r.Digest, Newest: r.Digest, Attempt: 1, Suite: r.Suite, Source: r.Source, Version: r.Version,
+		Architecture: r.Architecture, Publisher: r.Publisher, State: State(r.State()), Final: !r.Waits, Reason: r.Reason(),
+		PolicySerial: version.Serial, Policy: version.Digest, Opened: r.Stored, LogIndex: -1,
+	}
+	if suite, err := version.Suite(r.Suite); err == nil {
+		operators := map[string]bool{}
+		for _, invited := range version.Invited(suite, r.Architecture) {
+			operators[invited.Operator] = true
+		}
+		v.Threshold = suite.Threshold
+		v.Operators = len(operators)
+	}
+	return v
+}
+
+// listQueued answers a request for the list of the state queued.
+func (c *Coordinator) listQueued(ctx context.Context, r bus.ListRequest) ([]*bus.ReleaseStatus, error) {
+	found, err := c.unopened(ctx, backlog.Filter{Suite: r.Suite, Source: r.Source, After: r.Release}, bus.MaxList)
+	list := make([]*bus.ReleaseStatus, len(found))
+	for i, request := range found {
+		list[i] = status(c.viewOf(request))
+	}
+	return list, err
+}
+
+// searchQueued returns the queued requests that the start of a digest or NAME=VERSION names.
+func (c *Coordinator) searchQueued(ctx context.Context, q search.Query) ([]bus.Match, error) {
+	if q.Prefix == "" && (q.Name == "" || q.URL.Type != "") {
+		return nil, nil
+	}
+	found, err := c.unopened(ctx, backlog.Filter{Prefix: q.Prefix, Source: q.Name, Version: q.Version}, bus.MaxList)
+	matches := make([]bus.Match, len(found))
+	for i, r := range found {
+		m := bus.Match{
+			By: bus.MatchedSource, Release: r.Digest, Request: r.Digest, Suite: r.Suite, Source: r.Source, Version: r.Version,
+			Architecture: r.Architecture, Part: r.Part, State: string(queued), Opened: r.Stored, Insecure: c.trust.Newest().Insecure,
+		}
+		if q.Prefix != "" {
+			m.By = bus.MatchedRequest
+			m.Digest = r.Digest
+		}
+		matches[len(found)-1-i] = m // newest first
+	}
+	return matches, err
+}
+
+// examineQueue says how long the queues are.
+func examineQueue(ctx context.Context, reader any) ([]health.Finding, error) {
+	r, ok := reader.(queueReader)
+	if !ok {
+		return nil, nil
+	}
+	queues, err := r.Queues(ctx)
+	if err != nil || len(queues) == 0 {
+		return nil, err
+	}
+	var parts []string
+	for _, q := range queues {
+		parts = append(parts, fmt.Sprintf("%s for %s, the oldest since %v", words.Count(q.Length, "request"), q.Architecture, q.Oldest))
+	}
+	return []health.Finding{{
+		Level: health.Note, Topic: health.Releases, Name: "queue", Text: "queued: " + strings.Join(parts, "; "),
+		Advice: "`reprosign list --state queued` shows their positions; more slots or a higher quota open them sooner",
+	}}, nil
+}
