@@ -30,6 +30,8 @@ type site struct {
 	down    string // a server
 	open    []coordinator.Listed
 	dissent []coordinator.LateDissent
+	files   []coordinator.Exemption
+	names   []coordinator.NameExemption
 	reports map[string]health.Report
 	seen    map[string]time.Time
 }

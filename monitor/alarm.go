@@ -195,7 +195,7 @@ func (k Kind) Next() string {
 	case LooserIndex:
 		return "ask the admins whether this is intended; package managers do not show the change"
 	case ExemptionEnds:
-		return "rebuild or replace the packages, or ask the admins to renew the exemption; otherwise the index will be refused"
+		return "rebuild or replace the packages, or ask the admins to renew the exemption; otherwise their new files are refused, and without keep_exempted the listed ones too"
 	case IndexDiffers, ForbiddenIndex:
 		return "install nothing from the repository, and ask the operator of the signer why it accepted the index"
 	case IndexUnknown:

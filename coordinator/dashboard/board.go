@@ -51,6 +51,7 @@ type Board struct {
 	policies     policies
 	recent       valueCache[overview]
 	concerning   valueCache[concerns]
+	changed      valueCache[packageChanges]
 	queued       valueCache[[]rebuilderd.Job]
 	found        valueCache[[]health.Finding]
 	readFindings func(context.Context) ([]health.Finding, error)
@@ -82,6 +83,7 @@ func New(c Config) (*Board, error) {
 		policies:     policies{read: c.Reader.Policies},
 		recent:       valueCache[overview]{fresh: overviewFresh, usable: overviewFresh},
 		concerning:   valueCache[concerns]{fresh: overviewFresh, usable: overviewFresh},
+		changed:      valueCache[packageChanges]{fresh: changesFresh, usable: 10 * changesFresh},
 		queued:       valueCache[[]rebuilderd.Job]{fresh: queueFresh, usable: 2 * queueFresh},
 		found:        valueCache[[]health.Finding]{fresh: findingsFresh, usable: 2 * findingsFresh},
 		readFindings: findingsOf(c.Reader),

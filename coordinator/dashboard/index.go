@@ -25,6 +25,9 @@ type Indexes struct {
 	Withdrawn  []coordinator.FileWithdrawal `json:"withdrawn,omitempty"` // the newest ones, newest first
 
 	NameExemptions []coordinator.NameExemption `json:"nameExemptions,omitempty"`
+
+	ExemptButReproduced coordinator.ChangedPackages `json:"exemptButReproduced,omitzero"`
+	NoLongerReproduced  coordinator.ChangedPackages `json:"noLongerReproduced,omitzero"`
 }
 
 // Soon reports whether an exemption ends within two weeks.
@@ -85,6 +88,12 @@ func (b *Board) readIndexes(r *http.Request) (Indexes, error) {
 	if err != nil {
 		return Indexes{}, err
 	}
+	changes, err := b.changes(r.Context())
+	if err != nil {
+		return Indexes{}, err
+	}
+	page.ExemptButReproduced = changes.reproduced
+	page.NoLongerReproduced = changes.regressed
 	page.Exemptions, err = b.reader.Exemptions(r.Context())
 	return page, err
 }

@@ -145,6 +145,7 @@ type readers struct {
 	buildFiles   coordinator.BuildFileReader
 	searchIndex  search.Index
 	bySHA512     sha512Reader
+	changeReader changeReader
 }
 
 func readersOf(r Reader) readers {
@@ -164,6 +165,7 @@ func readersOf(r Reader) readers {
 		buildFiles:   as[coordinator.BuildFileReader](lists, nil),
 		searchIndex:  as[search.Index](lists, nil),
 		bySHA512:     as[sha512Reader](lists, nil),
+		changeReader: as[changeReader](lists, nil),
 	}
 }
 

@@ -45,6 +45,7 @@ const (
 	Policy              Topic = "policy"
 	Certificate         Topic = "certificate"
 	RebuilderKey        Topic = "rebuilder-key"
+	Exemption           Topic = "exemption"
 	OwnKey              Topic = "key"
 	BusCertificate      Topic = "bus-certificate"
 	DatabaseCertificate Topic = "database-certificate"
@@ -67,7 +68,7 @@ const (
 
 // topics are in the order of [Merge].
 var topics = []Topic{
-	Process, Coordinator, Log, Witness, Monitor, Alarm, Policy, Certificate, RebuilderKey, OwnKey, BusCertificate, DatabaseCertificate,
+	Process, Coordinator, Log, Witness, Monitor, Alarm, Policy, Certificate, RebuilderKey, Exemption, OwnKey, BusCertificate, DatabaseCertificate,
 	Signer, Device, Bus, Database, Disk, Rebuilders, Agent, Releases, Backup, Security,
 }
 

@@ -1,0 +1,49 @@
+package dashboard
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
+)
+
+const (
+	// mostChanges bounds each list of packages that have begun or ceased to reproduce.
+	mostChanges = 500
+	// changesFresh is how long these lists are remembered.
+	changesFresh = time.Minute
+)
+
+// changeReader is a [Reader] that knows which packages have begun or ceased to reproduce.
+type changeReader interface {
+	ExemptButReproduced(ctx context.Context, p *policy.Policy, limit int) (coordinator.ChangedPackages, error)
+	NoLongerReproduced(ctx context.Context, limit int) (coordinator.ChangedPackages, error)
+}
+
+// packageChanges are the two lists that admins read before they renew an exemption.
+type packageChanges struct{ reproduced, regressed coordinator.ChangedPackages }
+
+// changes returns the lists. They are remembered, because reading them goes through all packages.
+func (b *Board) changes(ctx context.Context) (*packageChanges, error) {
+	if b.changeReader == nil {
+		return &packageChanges{}, nil
+	}
+	return b.changed.get(ctx, func(ctx context.Context) (*packageChanges, error) {
+		rules, err := b.policies.newest(ctx)
+		if errors.Is(err, errNoPolicyYet) {
+			return &packageChanges{}, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		c := &packageChanges{}
+		c.reproduced, err = b.changeReader.ExemptButReproduced(ctx, rules, mostChanges)
+		if err != nil {
+			return nil, err
+		}
+		c.regressed, err = b.changeReader.NoLongerReproduced(ctx, mostChanges)
+		return c, err
+	})
+}

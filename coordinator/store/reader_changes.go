@@ -1,0 +1,89 @@
+package store
+
+import (
+	"context"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
+)
+
+// ExemptButReproduced lists at most limit exempt packages whose newest version is signed. The package of an
+// exempt file is known only if it was submitted. Its release must be younger than the exemption, because the
+// admins also exempt reproduced files, to roll back.
+func (r *Reader) ExemptButReproduced(ctx context.Context, p *policy.Policy, limit int) (coordinator.ChangedPackages, error) {
+	const what = "listing exempt packages that reproduce"
+	exempting, building := countedSuites(p)
+	rows, err := r.pool.Query(ctx, `
+		WITH files AS MATERIALIZED (SELECT sha256, stored_at FROM index_exemptions WHERE ends_at > now()),
+		     exempt (suite, package, since) AS MATERIALIZED (
+		       SELECT s.building, n.name, '-infinity'::timestamptz
+		         FROM exempt_names n JOIN unnest($1::text[], $2::text[]) AS s (exempting, building) ON s.exempting = n.suite
+		        WHERE n.ends_at > now()
+		       UNION ALL
+		       SELECT p.suite, p.package, f.stored_at FROM files f JOIN packages p USING (sha256)
+		       UNION ALL
+		       SELECT p.suite, p.package, f.stored_at FROM files f JOIN differing_files d USING (sha256) JOIN packages p ON p.file = d.name)
+		SELECT p.suite, p.package, p.architecture, p.version, p.release, p.opened_at, p.state
+		  FROM (SELECT suite, package, min(since) AS since FROM exempt GROUP BY suite, package) e
+		 CROSS JOIN LATERAL (SELECT * FROM packages p WHERE p.newest AND (p.suite, p.package) = (e.suite, e.package) OFFSET 0) p
+		 WHERE p.result = 'equal' AND p.state = 'signed' AND p.opened_at >= date_trunc('second', e.since)
+		 ORDER BY p.opened_at DESC, p.id`, exempting, building)
+	type signed struct {
+		coordinator.ChangedPackage
+
+		state coordinator.State
+	}
+	found, err := collect(rows, err, func(row pgx.CollectableRow) (signed, error) {
+		var s signed
+		err := row.Scan(&s.Suite, &s.Name, &s.Architecture, &s.Version, digest{&s.Release}, timestamp{&s.Opened}, &s.state)
+		return s, err
+	})
+	if err == nil {
+		err = markStolen(ctx, r, found, func(s *signed) (attest.Digest, *coordinator.State) { return s.Release, &s.state })
+	}
+	// A release that needed a stolen key shows nothing about its package.
+	found = slices.DeleteFunc(found, func(s signed) bool { return s.state != coordinator.Signed })
+	list := coordinator.ChangedPackages{Count: len(found)}
+	for _, s := range found[:min(len(found), limit)] {
+		list.Packages = append(list.Packages, s.ChangedPackage)
+	}
+	return list, wrap(what, err)
+}
+
+// countedSuites returns pairs: a suite with an index, and a suite whose decisions count for that index.
+func countedSuites(p *policy.Policy) (exempting, building []string) {
+	for _, s := range p.Suites {
+		for _, x := range s.Indexes {
+			for _, counted := range slices.Concat([]string{s.Name}, x.Also) {
+				exempting = append(exempting, s.Name)
+				building = append(building, counted)
+			}
+		}
+	}
+	return exempting, building
+}
+
+// NoLongerReproduced lists at most limit packages whose newest version differs, although an earlier
+// version was signed.
+func (r *Reader) NoLongerReproduced(ctx context.Context, limit int) (coordinator.ChangedPackages, error) {
+	rows, err := r.pool.Query(ctx, `
+		SELECT p.suite, p.package, p.architecture, p.version, p.release, p.opened_at, earlier.version, count(*) OVER ()
+		  FROM packages p
+		 CROSS JOIN LATERAL (
+		       SELECT e.version FROM packages e
+		        WHERE (e.suite, e.package, e.architecture) = (p.suite, p.package, p.architecture) AND e.result = 'equal' AND e.state = 'signed'
+		        ORDER BY e.opened_at DESC, e.id DESC LIMIT 1) earlier
+		 WHERE p.newest AND p.result = 'differs'
+		 ORDER BY p.opened_at DESC, p.id LIMIT $1`, limit)
+	var list coordinator.ChangedPackages
+	list.Packages, err = collect(rows, err, func(row pgx.CollectableRow) (coordinator.ChangedPackage, error) {
+		var p coordinator.ChangedPackage
+		err := row.Scan(&p.Suite, &p.Name, &p.Architecture, &p.Version, digest{&p.Release}, timestamp{&p.Opened}, &p.LastReproduced, &list.Count)
+		return p, err
+	})
+	return list, wrap("listing packages that no longer reproduce", err)
+}

@@ -1,0 +1,25 @@
+package coordinator
+
+import "github.com/reprosign/reprosign/attest"
+
+// ChangedPackage is the newest version of a package in a suite and an architecture, which reproduces
+// although the package is exempt, or differs although an earlier version reproduced.
+type ChangedPackage struct {
+	Suite        string        `json:"suite"`
+	Name         string        `json:"name"`
+	Architecture string        `json:"architecture"`
+	Version      string        `json:"version"`
+	Release      attest.Digest `json:"release"`
+	Opened       attest.Time   `json:"opened"` // of the release
+	// LastReproduced is the earlier version that was signed last. It is empty for a package that reproduces.
+	LastReproduced string `json:"lastReproduced,omitzero"`
+}
+
+// ChangedPackages is the newest of some packages, by the opening of their releases.
+type ChangedPackages struct {
+	Packages []ChangedPackage `json:"packages"`
+	Count    int              `json:"count"` // with those that are left out
+}
+
+// IsZero reports whether there is no such package.
+func (c ChangedPackages) IsZero() bool { return c.Count == 0 }
