@@ -126,6 +126,7 @@ func Run(ctx context.Context, c *publisher.Client, o Options) (*Result, error) {
 		return nil, err
 	}
 	conf.Warn = once(conf.Warn)
+	conf.Archives = archivesToOpen(conf.Archives, o.From)
 	catalogs, err := formats.OpenAll(ctx, conf)
 	if err != nil {
 		return nil, err

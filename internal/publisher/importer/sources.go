@@ -30,6 +30,25 @@ type source struct {
 // builds returns the builds that are to be imported and whose packages are published.
 func (s source) builds() []archive.Packages { return s.from.Builds(s.Available, s.only) }
 
+// archivesToOpen returns the archives that have the format of a named archive. The others cannot supply
+// these builds, so the user needs neither their keys nor their mirrors. If a name is unknown, it
+// returns all archives, which the error then lists.
+func archivesToOpen(archives []policy.Archive, names []string) []policy.Archive {
+	if len(names) == 0 {
+		return archives
+	}
+	needed := map[policy.IndexFormat]bool{}
+	for _, withComponent := range names {
+		name, _, _ := strings.Cut(withComponent, ":")
+		at := slices.IndexFunc(archives, func(a policy.Archive) bool { return a.Name == name })
+		if at < 0 {
+			return archives
+		}
+		needed[archives[at].Format] = true
+	}
+	return slices.DeleteFunc(slices.Clone(archives), func(a policy.Archive) bool { return !needed[a.Format] })
+}
+
 // sourcesOfArchives returns the sources of archives, as [Options.From] names them and in that order.
 // An archive or a component may be empty.
 func sourcesOfArchives(catalogs archive.Catalogs, archives []policy.Archive, names []string) ([]source, error) {

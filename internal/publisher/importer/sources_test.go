@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
@@ -38,6 +39,27 @@ func TestAMalformedListIsRefusedWithItsLine(t *testing.T) {
 	} {
 		if _, err := urlsOf(list); failure.StatusOf(err) != failure.Usage || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want a usage error with %q", err, want)
+		}
+	}
+}
+
+func TestOnlyArchivesInTheFormatOfANamedArchiveAreOpened(t *testing.T) {
+	all := []policy.Archive{
+		{Name: "bookworm", Format: policy.IndexApt}, {Name: "core", Format: policy.IndexPacman}, {Name: "extra", Format: policy.IndexPacman},
+	}
+	for named, want := range map[string]string{
+		"core":               "core extra",
+		"bookworm:main":      "bookworm",
+		"core bookworm:main": "bookworm core extra",
+		"core mistyped":      "bookworm core extra",
+		"":                   "bookworm core extra",
+	} {
+		var opened []string
+		for _, a := range archivesToOpen(all, strings.Fields(named)) {
+			opened = append(opened, a.Name)
+		}
+		if got := strings.Join(opened, " "); got != want {
+			t.Errorf("for %q, import opens %s, want %s", named, got, want)
 		}
 	}
 }
