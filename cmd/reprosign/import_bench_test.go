@@ -19,6 +19,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/process"
 	"github.com/reprosign/reprosign/internal/source/archive/pacman/pacmantest"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/gitsource/gitsourcetest"
 	"github.com/reprosign/reprosign/internal/test/sandboxtest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -26,19 +27,29 @@ import (
 )
 
 const (
-	// collectionCommit is the commit of github.com/loongarchlinux/extra from which PKGBUILDs are drawn.
+	// The PKGBUILDs are drawn from this commit of this repository.
+	collectionURL    = "https://github.com/loongarchlinux/extra"
 	collectionCommit = "6ed5cbcf1b52edd05de36141be1fc77df5bd259f"
 	drawSize         = 200
 )
 
-// TestBenchImportOfRealPKGBUILDs prints how many PKGBUILDs of a random draw import requests, and
-// why it leaves out the others. REPROSIGN_PKGBUILDS is the Git directory of a clone of the
-// collection, and REPROSIGN_SEED chooses the draw. The test contacts only loopback.
-func TestBenchImportOfRealPKGBUILDs(t *testing.T) {
-	collection := os.Getenv("REPROSIGN_PKGBUILDS")
-	if collection == "" {
-		t.Skip("set REPROSIGN_PKGBUILDS to the directory that git clone --bare https://github.com/loongarchlinux/extra makes")
+// collectionOfPKGBUILDs returns the Git directory that REPROSIGN_PKGBUILDS names, or else a new clone.
+func collectionOfPKGBUILDs(t *testing.T) string {
+	t.Helper()
+	if dir := os.Getenv("REPROSIGN_PKGBUILDS"); dir != "" {
+		return dir
 	}
+	dir := filepath.Join(t.TempDir(), "extra.git")
+	if _, err := gitsource.Clone(t.Context(), collectionURL, dir); err != nil {
+		t.Fatalf("%v; without a network, set REPROSIGN_PKGBUILDS to a bare clone", err)
+	}
+	return dir
+}
+
+// TestBenchImportOfRealPKGBUILDs prints how many PKGBUILDs of a random draw import requests, and
+// why it leaves out the others. REPROSIGN_SEED chooses the draw. Their sources come from loopback.
+func TestBenchImportOfRealPKGBUILDs(t *testing.T) {
+	collection := collectionOfPKGBUILDs(t)
 	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("REPROSIGN_SEED"), "1"), 10, 64)
 	testkit.Check(t, err)
 	sandboxtest.RequireEnvironments(t)
@@ -136,7 +147,7 @@ func newStandIns(t *testing.T) *standIns {
 		case path.Dir(r.URL.Path) == "/packaging":
 			http.ServeFile(w, r, s.packagingOf(path.Base(r.URL.Path)))
 		case strings.HasSuffix(r.URL.Path, "/info/refs"):
-			http.Redirect(w, r, repository+"/info/refs?"+r.URL.RawQuery, http.StatusFound)
+			http.Redirect(w, r, repository+"/info/refs?service=git-upload-pack", http.StatusFound)
 		default:
 			_, _ = w.Write(testkit.Must(os.ReadFile(tarball)))
 		}
