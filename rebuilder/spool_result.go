@@ -105,16 +105,26 @@ func (s *Spool) copyResult(earlier attest.Digest, j *job, res result) error {
 
 // linkAll makes hard links to a file, or to all files of a directory.
 func linkAll(from, to string) error {
-	return filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
-		if err != nil {
+	info, err := os.Lstat(from)
+	if err != nil {
+		return err
+	}
+	if !info.IsDir() {
+		return os.Link(from, to)
+	}
+	entries, err := os.ReadDir(from)
+	if err != nil {
+		return err
+	}
+	if err := os.Mkdir(to, spoolMode); err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if err := linkAll(filepath.Join(from, e.Name()), filepath.Join(to, e.Name())); err != nil {
 			return err
 		}
-		target := to + path[len(from):]
-		if d.IsDir() {
-			return os.Mkdir(target, spoolMode)
-		}
-		return os.Link(path, target)
-	})
+	}
+	return nil
 }
 
 // loadResult notes the result that a release has from an earlier process.

@@ -41,7 +41,7 @@ func TestTheCommandsSayWhatElseAKeyForApprovalsNeeds(t *testing.T) {
 		t.Errorf("the steps of the rotation are:\n%s", printed)
 	}
 	out := in.Path("revoked.asc")
-	signertest.WantText(t, keyRun(t, "revoke", in.Stable, "--reason", "compromised", "--out", out), renew+out, "the next key for approvals")
+	signertest.WantText(t, keyRun(t, "revoke", in.Stable, "--reason", "compromised", "--out", out), renew+out, "--user-id TEXT --approved")
 }
 
 func TestTheListOfAKeyHasWhatItSignedByApproval(t *testing.T) {

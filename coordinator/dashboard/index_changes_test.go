@@ -17,7 +17,7 @@ import (
 )
 
 // reproduces has a version of a package signed.
-func (h *house) reproduces(name, version string) coordinator.NewRelease {
+func (h *house) reproduces(name, version string) {
 	h.t.Helper()
 	n := h.open(name, version)
 	for i := range threshold {
@@ -27,7 +27,6 @@ func (h *house) reproduces(name, version string) coordinator.NewRelease {
 	h.publish()
 	h.sign()
 	h.publish()
-	return n
 }
 
 // differs ends a version of a package with different builds, and returns the file of the first rebuilder.

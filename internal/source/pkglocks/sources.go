@@ -77,7 +77,7 @@ func (s *Sources) AddTar(ctx context.Context, source string, write func(context.
 		w.CloseWithError(write(ctx, w))
 	}()
 	err := s.add(source, func(c *scan) error { return c.tar(ctx, r) })
-	r.CloseWithError(io.ErrClosedPipe)
+	_ = r.Close() // This ends a writer that has more to write.
 	<-written
 	return err
 }

@@ -16,7 +16,8 @@ const (
 	// PerQuota is how many requests of a publisher may be queued for each release of its quota.
 	PerQuota = 100
 	// MaxUrgent is how many requests a publisher may mark as urgent within UrgentPeriod.
-	MaxUrgent    = 32
+	MaxUrgent = 32
+	// UrgentPeriod is how long an urgent request counts against MaxUrgent.
 	UrgentPeriod = 24 * time.Hour
 
 	// Each slot of a rebuilder gets one open release for every timePerBuild of the suite's deadline,

@@ -1,7 +1,7 @@
 package gitsourcetest
 
 import (
-	"net/http/cgi" //nolint:gosec // git http-backend is a CGI program
+	"net/http/cgi"
 	"net/http/httptest"
 	"path/filepath"
 )
