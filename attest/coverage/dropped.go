@@ -26,13 +26,28 @@ func dropped(e *evaluation) map[attest.Key]bool {
 // floorBelow returns the floor that counts in place of a dropped version: the highest version below
 // it that the index has listed. It is nil if the log knows none. Without it, the withdrawal of one
 // bad version would let the publisher go back as far as it likes.
-func (v *versions) floorBelow(gone *offer, s slot) (floor *offer) {
+func (v *versions) floorBelow(gone *offer, s slot) *offer {
+	return v.highestReplaced(s, func(version string) bool { return v.format.CompareVersions(version, gone.version) <= 0 })
+}
+
+// floorFor returns the floor that holds a version back. A dropped floor gives way to the next one.
+func (v *versions) floorFor(version string, s slot) *offer {
+	floor := v.floor(s)
+	if floor != nil && floor.dropped && v.format.CompareVersions(version, floor.version) < 0 {
+		return v.floorBelow(floor, s)
+	}
+	return floor
+}
+
+// highestReplaced returns the highest replaced file that is decided, is not dropped, and has a version
+// that counts. It is nil if the log knows none.
+func (v *versions) highestReplaced(s slot, counts func(version string) bool) (floor *offer) {
 	for _, r := range v.replacedFiles(s.name) {
 		if r.architecture != s.architecture && r.architecture != v.format.AnyArchitecture && s.architecture != every {
 			continue
 		}
 		o := v.offer(v.log.DecidedVersion(r.file), r.file, nil)
-		if o.dropped || o.version == "" || v.format.CompareVersions(o.version, gone.version) > 0 {
+		if o.dropped || o.version == "" || !counts(o.version) {
 			continue
 		}
 		if floor == nil || v.format.CompareVersions(o.version, floor.version) > 0 {

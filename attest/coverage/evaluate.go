@@ -97,7 +97,7 @@ type evaluation struct {
 	result    Result
 }
 
-const orExempt = ", or ask the admins to exempt it"
+const orExempt = ", or ask the admins to exempt this file"
 
 // standing is what the log and the last signed index say about a package.
 type standing struct {

@@ -23,8 +23,12 @@ func (e *evaluation) exemptionByName(p, earlier *listed, s standing) (exemption,
 		return exemption{}, s
 	}
 	newest, known := log.NameExemption(e.q.Suite, p.called.name())
+	if !known {
+		return exemption{}, s
+	}
 	// What a thief's exemption has let in must go, also if the admins have switched exempt_names off since.
-	if !known || !e.q.Index.ExemptNames && !newest.Until.IsZero() {
+	if !e.q.Index.ExemptNames && !newest.Until.IsZero() {
+		s.why += ", and an exemption of its name counts only after reprosign policy edit --exempt-names on"
 		return exemption{}, s
 	}
 	x := exemption{lasts: e.q.At < newest.Until, ended: e.q.At >= newest.Until, until: newest.Until}
@@ -67,9 +71,19 @@ func (e *evaluation) obstacleToName(log nameHistory, p, earlier *listed) string 
 		return "the file was listed before, and another version replaced it"
 	}
 	// The check for downgrades looks only at the newest version, and apt lists others beside it.
-	floor := e.versions.floor(p.slot())
-	if floor != nil && !floor.dropped && e.versions.format.CompareVersions(p.called.version(), floor.version) < 0 {
+	floor := e.versions.floorFor(p.called.version(), p.slot())
+	if floor != nil && e.versions.format.CompareVersions(p.called.version(), floor.version) < 0 {
 		return "its version is lower than " + floor.version + ", which was listed before"
 	}
 	return ""
+}
+
+// wasExemptByName reports whether the admins have ever exempted a package of the index's suite by name.
+func (v *versions) wasExemptByName(name string) bool {
+	log, ok := v.log.(nameHistory)
+	if !ok {
+		return false
+	}
+	_, known := log.NameExemption(v.suites[0], name)
+	return known
 }

@@ -50,6 +50,50 @@ func TestAnExemptionByNamePermitsNoStepBack(t *testing.T) {
 	r.wantRefused(t, "its content differs", evidencetest.Package{Name: "hello", Version: "5", Content: "a back door"})
 }
 
+func TestRemovingAFileThatIsExemptByNamePermitsNoStepBack(t *testing.T) {
+	t.Parallel()
+	disguised := evidencetest.Package{Name: "hello", Version: "2.1", Content: hello("1.1").Content}
+	for name, between := range map[string][]evidencetest.Package{
+		"an undecided file":                   {hello("2.1")},
+		"the old bytes in a higher version":   {disguised},
+		"the old version beside a higher one": {hello("1.1"), hello("2.1")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newNamingRepository(t, attest.IndexAll, false)
+			r.decide(t, hello("1.1"), hello("2.0"), hello("2.0.1"))
+			r.wantSigned(t, hello("2.0"))
+			r.wantSigned(t, between...)
+			r.wantSigned(t)
+			r.wantRefused(t, "1.1 is lower than 2.0", hello("1.1"))
+			r.wantRefused(t, "exempt this file", hello("0.5"))
+			r.now += 100
+			r.nextPolicy(t, func(p *policy.Policy) { p.Suites[0].Indexes[0].ExemptNames = false })
+			r.wantRefused(t, "1.1 is lower than 2.0", hello("1.1"))
+			r.wantSigned(t, hello("2.0.1"))
+		})
+	}
+}
+
+func TestARemovedFileThatIsExemptByNameMayReturn(t *testing.T) {
+	t.Parallel()
+	r := newNamingRepository(t, attest.IndexAll, true)
+	r.decide(t, hello("2"))
+	r.wantSigned(t, hello("2"))
+	r.wantSigned(t, hello("3"))
+	r.wantSigned(t)
+	r.wantSigned(t, hello("3"))
+}
+
+func TestAWithdrawalLetsNoOldVersionInByNameBesideANewOne(t *testing.T) {
+	t.Parallel()
+	r := newNamingRepository(t, attest.IndexAll, true)
+	r.Withdraw(t, r.listWithdrawable(t))
+	r.follow(t)
+	r.wantRefused(t, "lower than 2,", hello("0.5"), hello("2.1"))
+	r.wantSigned(t, hello("2.2"))
+}
+
 func TestAnExemptionByNameNeedsThatNameInTheFileNameToo(t *testing.T) {
 	t.Parallel()
 	r := newNamingRepository(t, attest.IndexAll, false)
@@ -88,7 +132,7 @@ func TestAnExemptionByNameCountsOnlyWhereThePolicyAllowsIt(t *testing.T) {
 	t.Parallel()
 	r := newNamingRepository(t, attest.IndexAll, true)
 	r.nextPolicy(t, func(p *policy.Policy) { p.Suites[0].Indexes[0].ExemptNames = false })
-	r.wantRefused(t, "no decision", hello("1"))
+	r.wantRefused(t, "--exempt-names on", hello("1"))
 
 	// Released programs find such an entry malformed, so it must have no effect here either.
 	r = newRepository(t, attest.IndexAll)

@@ -36,9 +36,9 @@ type versions struct {
 	format    *indexformat.Format // nil only if there are no packages to compare
 	withdrawn map[attest.Key]struct{}
 
-	mayDrop  bool                // the policy lets an admin's withdrawal drop a version
-	dropped  map[attest.Key]bool // see [dropped]
-	suites   []string
+	mayDrop  bool                      // the policy lets an admin's withdrawal drop a version
+	dropped  map[attest.Key]bool       // see [dropped]
+	suites   []string                  // the first is the suite of the index
 	replaced map[string][]replacedFile // by package; nil until it is needed
 
 	now, signed, decided offers
@@ -117,11 +117,25 @@ func (v *versions) floor(s slot) *offer {
 	floor, known := v.floors[s]
 	if !known {
 		if floor = cmp.Or(v.seen(v.signed, s), v.seen(v.decided, s)); floor == nil {
-			floor = v.lastRemoved(s)
+			floor = v.floorOfAbsent(s)
 		}
 		v.floors[s] = floor
 	}
 	return floor
+}
+
+// floorOfAbsent returns the floor of a package that the last index does not list. Under an exemption by
+// name, a publisher alone can replace a decided file with a file whose listed version the log does
+// not know, and then remove that file. So the replaced files count too, also after the exemption.
+func (v *versions) floorOfAbsent(s slot) *offer {
+	removed := v.lastRemoved(s)
+	if !v.wasExemptByName(s.name) {
+		return removed
+	}
+	isHigher := func(version string) bool {
+		return removed == nil || v.format.CompareVersions(version, removed.version) > 0
+	}
+	return cmp.Or(v.highestReplaced(s, isHigher), removed)
 }
 
 // lastRemoved returns the newest version of a package that left an earlier index without a
@@ -153,10 +167,7 @@ func (v *versions) downgrades() map[*listed]string {
 		if newest == nil {
 			continue
 		}
-		floor := v.floor(s)
-		if floor != nil && floor.dropped && v.format.CompareVersions(newest.version, floor.version) < 0 {
-			floor = v.floorBelow(floor, s)
-		}
+		floor := v.floorFor(newest.version, s)
 		// Of several reasons the same one is given each time.
 		if why := v.downgrade(newest, floor); why > found[newest.listed] {
 			found[newest.listed] = why
