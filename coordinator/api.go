@@ -25,6 +25,9 @@ func (c api) Status(ctx context.Context, r bus.StatusRequest) bus.StatusReply {
 	if r.Proof != nil {
 		return c.proofOf(ctx, *r.Proof)
 	}
+	if r.ExemptName != "" {
+		return c.exemptIn(ctx, r.ExemptName)
+	}
 	if r.UrgentFor != "" {
 		return c.urgentFor(ctx, r.UrgentFor)
 	}

@@ -15,10 +15,14 @@ import (
 // exemptionNotice is how long before the end of an exemption the warning begins.
 const exemptionNotice = 14 * 24 * time.Hour
 
-// exemptionReader is a reader that lists the exemptions in force, by when they end.
+// endedNameNotice is how long after the end of an exemption by name the warning stays. The coordinator
+// does not know whether an index still lists the packages.
+const endedNameNotice = 7 * 24 * time.Hour
+
+// exemptionReader is a reader that lists exemptions by when they end.
 type exemptionReader interface {
 	Exemptions(ctx context.Context) ([]Exemption, error)
-	NameExemptions(ctx context.Context) ([]NameExemption, error)
+	RecentNameExemptions(ctx context.Context, within time.Duration) ([]NameExemption, error)
 }
 
 // examineExemptions warns of exemptions that end soon. Several admins must sign a new one, which takes days.
@@ -31,29 +35,78 @@ func (e *Examiner) examineExemptions(ctx context.Context, p *policy.Policy, now 
 	if err != nil {
 		return nil, err
 	}
-	names, err := reader.NameExemptions(ctx)
+	names, err := reader.RecentNameExemptions(ctx, endedNameNotice)
 	if err != nil {
 		return nil, err
 	}
 	soon := now.Add(exemptionNotice)
 	files = slices.DeleteFunc(files, func(x Exemption) bool { return x.Until > soon })
-	names = slices.DeleteFunc(names, func(x NameExemption) bool { return x.Until > soon })
 
 	var findings []health.Finding
 	if len(files) > 0 {
 		advice := "listed files stay; the admins need `reprosign index exempt` again only for files that are not listed yet"
 		findings = append(findings, ofEndingExemptions(p, "file", len(files), files[0].Until, advice))
 	}
-	if len(names) > 0 {
-		count := 0
-		for _, x := range names {
-			count += len(x.Packages)
+	return append(findings, ofNameExemptions(p, names, now)...), nil
+}
+
+// renewNames ends the advice about exemptions by name.
+const renewNames = "the admins renew it with `reprosign index exempt --suite SUITE --packages-from FILE`"
+
+// ofNameExemptions tells of the exemptions by name that end soon, that have ended, and that no index obeys.
+func ofNameExemptions(p *policy.Policy, names []NameExemption, now attest.Time) (findings []health.Finding) {
+	var ignored, ended, ending []NameExemption
+	for _, x := range names {
+		switch {
+		case !obeysNames(p, x.Suite):
+			ignored = append(ignored, x)
+		case x.Until <= now:
+			ended = append(ended, x)
+		case x.Until <= now.Add(exemptionNotice):
+			ending = append(ending, x)
 		}
-		advice := "listed files stay, but new versions are refused, and machines with reprosign-verify refuse the listed files too; " +
-			"the admins renew it with `reprosign index exempt --suite SUITE --packages-from FILE`"
-		findings = append(findings, ofEndingExemptions(p, "package name", count, names[0].Until, advice))
 	}
-	return findings, nil
+	if len(ending) > 0 {
+		advice := "listed files stay, but new versions are refused, and machines with reprosign-verify refuse the listed files too; " + renewNames
+		findings = append(findings, ofEndingExemptions(p, "package name", countNames(ending), ending[0].Until, advice))
+	}
+	if len(ended) > 0 {
+		findings = append(findings, ofEndedNames(p, ended))
+	}
+	if len(ignored) > 0 {
+		findings = append(findings, health.Finding{
+			Level: health.Note, Topic: health.Exemption, Name: "ignored package name",
+			Text:   fmt.Sprintf("the exemption of %s does not count, because no index of the suite has exempt_names", words.Count(countNames(ignored), "package name")),
+			Advice: "under the rule all, an index that still lists such a package is refused; remove the package, or run `reprosign policy edit --exempt-names on`",
+		})
+	}
+	return findings
+}
+
+func ofEndedNames(p *policy.Policy, ended []NameExemption) health.Finding {
+	advice := "machines with reprosign-verify refuse such packages unless they were rebuilt"
+	if refusesEndedExemptions(p) {
+		advice += ", and an index without keep_exempted that still lists them is refused"
+	}
+	last := ended[len(ended)-1].Until
+	return health.Finding{
+		Level: health.Warning, Topic: health.Exemption, Name: "ended package name",
+		Text:   fmt.Sprintf("the exemption of %s has ended, at the latest on %s", words.Count(countNames(ended), "package name"), last.Time().UTC().Format(time.DateOnly)),
+		Advice: advice + "; if they are still listed, " + renewNames + "; this warning stays for a week",
+	}
+}
+
+func countNames(exemptions []NameExemption) (count int) {
+	for _, x := range exemptions {
+		count += len(x.Packages)
+	}
+	return count
+}
+
+// obeysNames reports whether the policy has a suite, and an index of that suite has exempt_names.
+func obeysNames(p *policy.Policy, suite string) bool {
+	s, err := p.Suite(suite)
+	return err == nil && slices.ContainsFunc(s.Indexes, func(x policy.Index) bool { return x.ExemptNames })
 }
 
 // ofEndingExemptions takes the advice that holds if all indexes keep their exempted files.

@@ -2,6 +2,7 @@ package coordinator_test
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +10,8 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/health"
@@ -18,18 +21,21 @@ func (s *site) Exemptions(context.Context) ([]coordinator.Exemption, error) {
 	return slices.Clone(s.files), nil
 }
 
-func (s *site) NameExemptions(context.Context) ([]coordinator.NameExemption, error) {
+func (s *site) RecentNameExemptions(context.Context, time.Duration) ([]coordinator.NameExemption, error) {
 	return slices.Clone(s.names), nil
 }
 
 func TestDoctorIsWarnedTwoWeeksBeforeAnExemptionEnds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s, e := newSite(t)
+		s, e := newSite(t, withExemptNames(t))
 		soon := attest.At(time.Now()).Add(13 * 24 * time.Hour)
 		later := soon.Add(48 * time.Hour)
 		s.files = []coordinator.Exemption{{Until: soon}, {Until: later}}
-		s.names = []coordinator.NameExemption{{Packages: []string{"linux", "gcc"}, Until: soon}, {Packages: []string{"ghc"}, Until: later}}
+		s.names = []coordinator.NameExemption{
+			{Suite: evidencetest.Suite, Packages: []string{"linux", "gcc"}, Until: soon},
+			{Suite: evidencetest.Suite, Packages: []string{"ghc"}, Until: later},
+		}
 
 		told := e.Answering(nil).(bus.HealthAPI).Health(t.Context(), bus.HealthRequest{}).Findings
 
@@ -43,4 +49,46 @@ func TestDoctorIsWarnedTwoWeeksBeforeAnExemptionEnds(t *testing.T) {
 			}
 		}
 	})
+}
+
+// withExemptNames gives the suite an index that has exempt_names and keep_exempted.
+func withExemptNames(t *testing.T) func(*policy.Policy) {
+	t.Helper()
+	certificate := policy.Certificate{Fingerprint: evidencetest.Certify(t, "archive").Fingerprint(), Use: policy.UseIndex, Index: "main"}
+	return func(p *policy.Policy) {
+		p.Suites[0].Certificates = append(p.Suites[0].Certificates, certificate)
+		p.Suites[0].Indexes = []policy.Index{{
+			Name: "main", Format: policy.IndexApt, Rule: attest.IndexAll, Publishers: []string{"publisher"}, ExemptNames: true, KeepExempted: true,
+		}}
+	}
+}
+
+// toldOfExemptName returns what doctor is told when one name is exempt until some time from now.
+func toldOfExemptName(t *testing.T, left time.Duration, changes ...func(*policy.Policy)) (told string) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		s, e := newSite(t, changes...)
+		s.names = []coordinator.NameExemption{{Suite: evidencetest.Suite, Packages: []string{"linux"}, Until: attest.At(time.Now()).Add(left)}}
+		told = fmt.Sprint(e.Answering(nil).(bus.HealthAPI).Health(t.Context(), bus.HealthRequest{}).Findings)
+	})
+	return told
+}
+
+func TestDoctorIsWarnedAfterAnExemptionByNameHasEnded(t *testing.T) {
+	t.Parallel()
+	told := toldOfExemptName(t, -time.Hour, withExemptNames(t))
+	if !strings.Contains(told, "of 1 package name has ended") {
+		t.Errorf("doctor is told %s", told)
+	}
+}
+
+func TestDoctorPromisesNothingForNamesThatNoIndexObeys(t *testing.T) {
+	t.Parallel()
+	told := toldOfExemptName(t, time.Hour)
+	if strings.Contains(told, "ends within two weeks") {
+		t.Errorf("doctor is warned of the end: %s", told)
+	}
+	if !strings.Contains(told, "--exempt-names on") {
+		t.Errorf("doctor is not told of the switch: %s", told)
+	}
 }

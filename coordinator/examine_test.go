@@ -142,13 +142,16 @@ func (s *site) second(t *testing.T, f siteFault, n int) {
 	testkit.Check(t, retry.Sleep(t.Context(), time.Second))
 }
 
-func newSite(t *testing.T) (*site, *coordinator.Examiner) {
+func newSite(t *testing.T, changes ...func(*policy.Policy)) (*site, *coordinator.Examiner) {
 	second := func(role string) policy.Party {
 		return policy.Party{Key: evidencetest.P256Key(t, role, role+"-2").VerifierKey, NATS: evidencetest.NATSUser("second " + role)}
 	}
 	w := evidencetest.New(t, evidencetest.Options{Change: func(p *policy.Policy) {
 		p.Coordinators = append(p.Coordinators, second("coordinator"))
 		p.Signers = append(p.Signers, second("signer"))
+		for _, change := range changes {
+			change(p)
+		}
 	}})
 	testkit.Check(t, retry.Sleep(t.Context(), time.Until(evidencetest.Issued.Time())))
 	s := &site{reports: map[string]health.Report{}, seen: map[string]time.Time{}}

@@ -23,6 +23,8 @@ type NameExemption struct {
 type nameExemptionStore interface {
 	// ExemptNames is [IndexStore.Exempt] for an exemption by name.
 	ExemptNames(ctx context.Context, digest attest.Digest, x attest.NameExemption, policy uint64, entry Entry) error
+	// ExemptIn returns the newest exemption of a package's name in each suite, also if it has ended.
+	ExemptIn(ctx context.Context, name string) ([]bus.ExemptIn, error)
 }
 
 // exemptNames logs an exemption by name, if the admins of the newest policy have signed it.
@@ -60,4 +62,14 @@ func (c *Coordinator) exemptNames(ctx context.Context, e *attest.Envelope, newes
 func isNameExemption(e *attest.Envelope) bool {
 	_, err := attest.ParseNameExemption(e.Payload)
 	return err == nil
+}
+
+// exemptIn answers [bus.StatusRequest].ExemptName.
+func (c *Coordinator) exemptIn(ctx context.Context, name string) bus.StatusReply {
+	store, ok := c.store.(nameExemptionStore)
+	if !ok {
+		return bus.StatusReply{}
+	}
+	suites, err := store.ExemptIn(ctx, name)
+	return bus.StatusReply{ExemptIn: suites, Error: answer(err)}
 }

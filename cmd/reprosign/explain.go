@@ -105,6 +105,10 @@ func (a *app) printExplanation(x query.Explanation) {
 	case len(x.Withdrawals) > 0:
 		a.printWithdrawals(x.Withdrawals)
 		a.Hintf("remove it from the repository; the admins together can allow it again: reprosign withdraw lift")
+	case x.IsExempt():
+		a.Hintf("it needs no release while the exemption applies; reprosign index check tells whether an index may list it")
+	case len(x.Exemptions) > 0:
+		a.Hintf("have it rebuilt with reprosign submit, or ask the admins to renew the exemption: reprosign index exempt")
 	default:
 		a.Hintf("no release of it was requested: reprosign submit")
 	}

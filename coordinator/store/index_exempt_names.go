@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // ExemptNames stores that the admins exempted packages by name, with the log entry of their approval.
@@ -62,11 +64,29 @@ func checkNotSuperseded(ctx context.Context, tx pgx.Tx, x attest.NameExemption) 
 	return nil
 }
 
+// ExemptIn returns the newest exemption of a package's name in each suite, also if it has ended.
+func (w *Writer) ExemptIn(ctx context.Context, name string) ([]bus.ExemptIn, error) {
+	rows, err := w.pool.Query(ctx, `
+		SELECT DISTINCT ON (suite) suite, ends_at FROM exempt_names WHERE name = $1 ORDER BY suite, signed_at DESC, ends_at`, name)
+	found, err := collect(rows, err, func(row pgx.CollectableRow) (bus.ExemptIn, error) {
+		var x bus.ExemptIn
+		err := row.Scan(&x.Suite, timestamp{&x.Until})
+		return x, err
+	})
+	return found, wrap("looking for exemptions by name", err)
+}
+
 // NameExemptions lists the packages that are exempt by name now, by approval and by when it ends.
 func (r *Reader) NameExemptions(ctx context.Context) ([]coordinator.NameExemption, error) {
+	return r.RecentNameExemptions(ctx, 0)
+}
+
+// RecentNameExemptions is [Reader.NameExemptions] with those that have ended within some time.
+func (r *Reader) RecentNameExemptions(ctx context.Context, within time.Duration) ([]coordinator.NameExemption, error) {
 	rows, err := r.pool.Query(ctx, `
-		SELECT suite, array_agg(name ORDER BY name COLLATE "C"), reason, ends_at, log_index FROM exempt_names WHERE ends_at > now()
-		 GROUP BY log_index, suite, reason, ends_at ORDER BY ends_at, log_index`)
+		SELECT suite, array_agg(name ORDER BY name COLLATE "C"), reason, ends_at, log_index FROM exempt_names
+		 WHERE ends_at > now() - make_interval(secs => $1)
+		 GROUP BY log_index, suite, reason, ends_at ORDER BY ends_at, log_index`, within.Seconds())
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.NameExemption, error) {
 		var x coordinator.NameExemption
 		err := row.Scan(&x.Suite, &x.Packages, &x.Reason, timestamp{&x.Until}, &x.LogIndex)

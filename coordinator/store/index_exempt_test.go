@@ -68,3 +68,22 @@ func TestOnlyTheNewestExemptionOfAFileIsTakenAndShown(t *testing.T) {
 	testkit.Check(t, w.lift(1, withdrawal))
 	w.wantExempt(map[attest.Digest]attest.Time{other: long})
 }
+
+func TestOnlyTheRecentExemptionsByNameIncludeThoseThatHaveEnded(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	now := attest.At(w.now())
+	admins := evidencetest.New(t, evidencetest.Options{})
+	for name, until := range map[string]attest.Time{"old": now.Add(-48 * time.Hour), "ended": now - 60, "lasting": now.Add(time.Hour)} {
+		e := admins.ExemptNames(t, until.Add(-2*time.Hour), until, name)
+		x := testkit.Must(attest.ParseNameExemption(e.Payload))
+		testkit.Check(t, w.writer.ExemptNames(t.Context(), e.Digest(), x, 1, w.record(attest.RecordApproval, e)))
+	}
+	w.publish()
+	if recent := testkit.Must(w.reader.RecentNameExemptions(t.Context(), 24*time.Hour)); len(recent) != 2 {
+		t.Errorf("the recent exemptions are %+v", recent)
+	}
+	if lasting := testkit.Must(w.reader.NameExemptions(t.Context())); len(lasting) != 1 {
+		t.Errorf("the lasting exemptions are %+v", lasting)
+	}
+}

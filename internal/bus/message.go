@@ -197,6 +197,9 @@ type StatusRequest struct {
 	// UrgentFor asks instead for the urgent releases that this rebuilder has not begun. Older
 	// coordinators refuse it, as [KindInvalid].
 	UrgentFor string `json:"urgentFor,omitzero"`
+	// ExemptName asks instead for the newest exemption of this package name in each suite, also if it
+	// has ended. Older coordinators refuse it, as [KindInvalid].
+	ExemptName string `json:"exemptName,omitzero"`
 	// Evidence asks for the bundle too, if there is one.
 	Evidence bool `json:"evidence,omitzero"`
 	// Task asks for the envelopes that the release was opened with. Older
@@ -254,8 +257,15 @@ type StatusReply struct {
 	Health      *Health          `json:"health,omitzero"`      // if it was asked for
 	Requested   []attest.Digest  `json:"requested,omitempty"`  // if it was asked for
 	Urgent      []attest.Digest  `json:"urgent,omitempty"`     // if it was asked for
+	ExemptIn    []ExemptIn       `json:"exemptIn,omitempty"`   // if it was asked for
 	Revoked     [][]byte         `json:"revoked,omitempty"`    // binary certificates with their revocations, if they were asked for
 	Error       *Error           `json:"error,omitzero"`
+}
+
+// ExemptIn says until when a package is, or was, exempt by name in a suite.
+type ExemptIn struct {
+	Suite string      `json:"suite"`
+	Until attest.Time `json:"until"`
 }
 
 // ReleaseStatus is what anybody on the bus may know of a release.

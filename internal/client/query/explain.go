@@ -22,6 +22,8 @@ type Explanation struct {
 	Notes       []string     `json:"notes"`            // how the release was found
 	Release     *Release     `json:"release,omitzero"` // nil if none was requested, and from a dashboard
 	Withdrawals []Withdrawal `json:"withdrawals"`
+	// Exemptions are those of the file and, if no decision covers it, of its package's name.
+	Exemptions []Exemption `json:"exemptions,omitempty"`
 	// Differences say why builds differ. They are nil until they are public.
 	Differences *bus.Differences `json:"differences,omitzero"`
 	Page        string           `json:"page,omitzero"` // URL of the release on the dashboard
@@ -86,9 +88,11 @@ func (x *Explanation) find(ctx context.Context, conn *bus.Conn, t Target) (*bus.
 		return nil, nil
 	case errors.Is(err, ErrUnknown):
 		x.notef("%s: no decision covers this file, so an index may list it only if its rule or the admins permit that", t.Given)
-		return x.findBySource(ctx, conn, t.File)
+		return x.findUndecided(ctx, conn, t)
+	case err != nil:
+		return nil, err
 	}
-	return status, err
+	return status, x.findFileExemption(ctx, conn, t)
 }
 
 func (x *Explanation) findWithdrawals(ctx context.Context, conn *bus.Conn, t Target) error {
@@ -109,11 +113,21 @@ func (x *Explanation) findWithdrawals(ctx context.Context, conn *bus.Conn, t Tar
 	return nil
 }
 
-// findBySource returns the newest release of the source that a file's metadata names, or nil.
-func (x *Explanation) findBySource(ctx context.Context, conn *bus.Conn, file string) (*bus.ReleaseStatus, error) {
-	d, err := describe(file)
-	if err != nil || d.Source == "" {
+// findUndecided notes the exemptions of a file, and returns the newest release of the source that
+// its metadata names, or nil.
+func (x *Explanation) findUndecided(ctx context.Context, conn *bus.Conn, t Target) (*bus.ReleaseStatus, error) {
+	if err := x.findFileExemption(ctx, conn, t); err != nil {
 		return nil, err
+	}
+	d, err := describe(t.File)
+	if err != nil {
+		return nil, err
+	}
+	if err := x.findNameExemptions(ctx, conn, d.Name); err != nil {
+		return nil, err
+	}
+	if d.Source == "" {
+		return nil, nil
 	}
 	status, err := NewestOf(ctx, conn, d.Source)
 	found := ""

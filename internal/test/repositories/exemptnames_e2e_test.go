@@ -32,6 +32,7 @@ func TestE2EAKernelThatIsExemptByNameReachesUsersUntilTheAdminsEndThat(t *testin
 	l.awaitSigner()
 	l.wantPublished(l.packed("kernel", 1))
 	harness.Expect(t, l.wantPublished(l.packed("kernel", 2)), "1 exempt")
+	harness.Expect(t, l.Run(t, 0, "reprosign", "explain", l.packed("kernel", 4).path), "have exempted the name kernel in suite stable", "needs no release")
 
 	t.Run("with the check", func(t *testing.T) {
 		testkit.Require(t, testkit.Namespaces)
@@ -55,4 +56,8 @@ func TestE2EAKernelThatIsExemptByNameReachesUsersUntilTheAdminsEndThat(t *testin
 	testkit.Eventually(t, "the end of the exemption", func() bool { return attest.At(time.Now()) > at })
 	harness.Expect(t, l.wantPublished(l.newRebuilt()), "machines with reprosign-verify refuse", "the exemption of its name ended")
 	l.wantNotPublished(l.packed("kernel", 3), "the exemption of its name has ended")
+	ended := l.packed("kernel", 5)
+	harness.Expect(t, l.Run(t, 0, "reprosign", "explain", ended.path), "name kernel in suite stable ended at", "renew the exemption")
+	l.exemptBetween(now, now.Add(time.Hour), ended)
+	harness.Expect(t, l.Run(t, 0, "reprosign", "explain", ended.path), "have exempted this file until")
 }

@@ -1,0 +1,79 @@
+package query
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// Exemption is the newest exemption of a file, or of its package's name in a suite. It is the
+// coordinator's word.
+type Exemption struct {
+	Suite string      `json:"suite,omitzero"` // only for an exemption by name
+	Until attest.Time `json:"until"`
+	Ended bool        `json:"ended"`
+}
+
+// IsExempt reports whether one of the exemptions lasts.
+func (x *Explanation) IsExempt() bool {
+	return slices.ContainsFunc(x.Exemptions, func(e Exemption) bool { return !e.Ended })
+}
+
+func (x *Explanation) addExemption(suite string, until attest.Time) Exemption {
+	e := Exemption{Suite: words.Plain(suite), Until: until, Ended: until <= attest.At(time.Now())}
+	x.Exemptions = append(x.Exemptions, e)
+	return e
+}
+
+// findFileExemption notes the exemption of the target's digest.
+func (x *Explanation) findFileExemption(ctx context.Context, conn *bus.Conn, t Target) error {
+	if t.IsRelease() {
+		return nil
+	}
+	period, err := conn.Exemption(ctx, t.Digest)
+	if period == nil {
+		return unlessUnanswerable(err)
+	}
+	e := x.addExemption("", period.Until)
+	if e.Ended {
+		x.notef("The exemption of this file ended at %v. Only an index with keep_exempted keeps a file that depends on it.", e.Until)
+	} else {
+		x.notef("The admins have exempted this file until %v.", e.Until)
+	}
+	return nil
+}
+
+// findNameExemptions notes the exemptions of a package's name, which may be empty.
+func (x *Explanation) findNameExemptions(ctx context.Context, conn *bus.Conn, name string) error {
+	if name == "" {
+		return nil
+	}
+	reply, err := conn.Status(ctx, bus.StatusRequest{ExemptName: name})
+	if err != nil {
+		return unlessUnanswerable(err)
+	}
+	for _, in := range reply.ExemptIn {
+		e := x.addExemption(in.Suite, in.Until)
+		if e.Ended {
+			x.notef("The exemption of the name %s in suite %s ended at %v. An index with keep_exempted keeps a listed file, "+
+				"but machines with reprosign-verify refuse it.", name, e.Suite, e.Until)
+		} else {
+			x.notef("The admins have exempted the name %s in suite %s until %v. "+
+				"That counts in indexes with exempt_names, but not for a lower version or a replaced file.", name, e.Suite, e.Until)
+		}
+	}
+	return nil
+}
+
+// unlessUnanswerable drops the error of a coordinator that knows nothing, or is too old for the question.
+func unlessUnanswerable(err error) error {
+	kind := bus.KindOf(err)
+	if kind == bus.KindInvalid || kind == bus.KindNotFound {
+		return nil
+	}
+	return err
+}
