@@ -157,8 +157,7 @@ func (c *Client) change(ctx context.Context, r *repository.Repository, p Publica
 		}
 	}
 	for _, d := range r.Downgrades() {
-		c.Progress.Warnf("%s has a lower version than %s, which it replaces; the signer refuses that, unless the admins exempt it; "+
-			"if the index has keep_exempted and never listed this file, it is enough that an admin has withdrawn the higher one", d.Lower, d.Higher)
+		c.Progress.Warnf("%s has a lower version than %s, which it replaces; only admins can allow such a rollback", d.Lower, d.Higher)
 	}
 	for _, file := range p.Remove {
 		if err := r.Remove(file); err != nil {

@@ -137,7 +137,7 @@ func warnings(p policy.Policy, now attest.Time) []string {
 func ChangeWarnings(before, after policy.Policy) []string {
 	all := slices.Concat(endingKeys(after), tagWarnings(&after, after.Issued), approvalWarnings(&after), changedUses(&before, &after))
 	all = slices.Concat(all, secureBootWarnings(&after), secureBootChanges(&before, &after), raisedThresholds(&before, &after), doublingWarnings(&after))
-	all = append(all, shortArchitectures(&before, &after)...)
+	all = slices.Concat(all, shortArchitectures(&before, &after), ignoredNames(&before, &after))
 	if reflect.DeepEqual(before.Witnesses, after.Witnesses) {
 		return all
 	}
@@ -158,6 +158,34 @@ func raisedThresholds(before, after *policy.Policy) (warnings []string) {
 		}
 	}
 	return warnings
+}
+
+// ignoredNames returns a warning for each index that stops obeying exemptions by name.
+func ignoredNames(before, after *policy.Policy) (warnings []string) {
+	for _, suite := range after.Suites {
+		for _, x := range suite.Indexes {
+			if x.ExemptNames || !obeysNames(before, suite.Name, x.Name) {
+				continue
+			}
+			effect := "machines with reprosign-verify will refuse the packages that are exempt only by name"
+			if x.Rule == attest.IndexAll {
+				effect = "the whole index is refused while it lists a package that is exempt only by name, even with keep_exempted"
+			}
+			warnings = append(warnings, fmt.Sprintf("index %s of suite %s loses exempt_names: %s; "+
+				"first remove or rebuild these packages, or exempt their files", x.Name, suite.Name, effect))
+		}
+	}
+	return warnings
+}
+
+// obeysNames reports whether the policy has an index, and that index has exempt_names.
+func obeysNames(p *policy.Policy, suite, index string) bool {
+	s, err := p.Suite(suite)
+	if err != nil {
+		return false
+	}
+	x, err := s.Index(index)
+	return err == nil && x.ExemptNames
 }
 
 // isListed reports whether an index takes the packages of a suite.

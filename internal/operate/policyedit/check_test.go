@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
@@ -30,6 +31,22 @@ func TestAdminsAreWarnedThatAHigherThresholdRefusesListedPackages(t *testing.T) 
 		warnings := fmt.Sprint(policyedit.ChangeWarnings(before, after))
 		if strings.Contains(warnings, "will refuse the packages of suite stable") != c.warned {
 			t.Errorf("%s: the warnings are %s", name, warnings)
+		}
+	}
+}
+
+func TestAdminsAreWarnedThatAnIndexWithoutExemptNamesIsRefused(t *testing.T) {
+	t.Parallel()
+	with := func(exemptNames bool) policy.Policy {
+		p := evidencetest.New(t, evidencetest.Options{Index: policy.IndexApt}).Policy
+		p.Suites[0].Indexes[0].Rule = attest.IndexAll
+		p.Suites[0].Indexes[0].ExemptNames = exemptNames
+		return p
+	}
+	for _, c := range []struct{ before, after, warned bool }{{true, false, true}, {true, true, false}, {false, false, false}} {
+		warnings := fmt.Sprint(policyedit.ChangeWarnings(with(c.before), with(c.after)))
+		if strings.Contains(warnings, "the whole index is refused") != c.warned {
+			t.Errorf("%+v: the warnings are %s", c, warnings)
 		}
 	}
 }
