@@ -291,7 +291,7 @@ func (m *month) dropVersion() {
 func (m *month) rollBack() {
 	good := m.life.listed["editor"]
 	m.publish(m.signed("editor", 3))
-	m.wantRefused(good, "ask the admins to exempt it")
+	m.wantRefused(good, "ask the admins to exempt this file")
 	now := attest.At(time.Now())
 	m.approve(m.exemptionOf(good, now.Add(-time.Minute), now.Add(time.Hour)))
 	m.publish(good)
