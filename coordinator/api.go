@@ -91,7 +91,7 @@ func (c *Coordinator) awaitChange(ctx context.Context, v *View, changed <-chan s
 
 // ListReleases answers with releases, newest first.
 func (c api) ListReleases(ctx context.Context, r bus.ListRequest) ([]*bus.ReleaseStatus, *bus.Error) {
-	if State(r.State) == queued {
+	if State(r.State) == queued || r.State == bus.ListEnded {
 		list, err := c.listQueued(ctx, r)
 		return list, answer(err)
 	}

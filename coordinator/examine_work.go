@@ -69,7 +69,7 @@ func (e *Examiner) examineWaits(ctx context.Context, p *policy.Policy) ([]health
 	if err != nil {
 		return nil, err
 	}
-	inQueue, err := examineQueue(ctx, e.config.Reader)
+	inQueue, err := e.examineQueue(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -66,7 +66,7 @@ type NewRelease struct {
 	Threshold int       // n
 	Retries   int       // attempts that may follow the first
 	// Number counts the openings of the request, from 1; zero means the opening's attempt. It is
-	// higher than that if the last attempt is repeated, see [Transition].PolicyEnded.
+	// higher than that if an attempt is repeated, see [Transition].PolicyEnded.
 	Number int
 	Reason string      // what it waits for
 	Due    attest.Time // when to evaluate it if no statement comes
@@ -142,7 +142,7 @@ type Transition struct {
 	Explanation string
 	Views       []policy.View // of the rebuilders, in the order in which they were invited
 	// PolicyEnded says that the release expires with its policy. With Retry it is then opened
-	// again, also after its last attempt.
+	// again, and uses up no retry.
 	PolicyEnded bool
 
 	ReasonCode, ExplanationCode policy.ReasonCode // zero if there is none

@@ -143,10 +143,14 @@ func (c *Coordinator) newRelease(ctx context.Context, version *policy.Version, s
 	if err := version.InForce(attest.At(now)); err != nil {
 		return NewRelease{}, bus.Errorf(bus.KindDenied, "%v", err)
 	}
+	counted, err := c.countedAttempt(ctx, s.Digest, attempt)
+	if err != nil {
+		return NewRelease{}, err
+	}
 	o := attest.Opening{
 		Coordinator: c.key.Name(), Request: s.Digest, Policy: version.Digest, PolicySerial: version.Serial,
-		// Verifiers refuse an attempt beyond the retries, so the last one is repeated after a change of policy.
-		Attempt: min(attempt, suite.Retries+1), Opened: attest.At(now), Deadline: attest.At(now).Add(suite.Deadline.Duration()),
+		// Verifiers refuse an attempt beyond the retries, and a new policy may allow fewer.
+		Attempt: min(counted, suite.Retries+1), Opened: attest.At(now), Deadline: attest.At(now).Add(suite.Deadline.Duration()),
 	}
 	if _, err := rand.Read(o.Nonce[:]); err != nil {
 		return NewRelease{}, fmt.Errorf("nonce: %w", err)
@@ -176,6 +180,21 @@ func (c *Coordinator) newRelease(ctx context.Context, version *policy.Version, s
 	}
 	r.Operators = len(operators)
 	return r, nil
+}
+
+// attemptCounter is a [Store] that knows which attempts have ended with their policy.
+type attemptCounter interface {
+	CountedAttempt(ctx context.Context, request attest.Digest, number int) (int, error)
+}
+
+// countedAttempt returns the attempt that an opening states. After a change of policy it is the
+// same as before, so that the change uses up no retry.
+func (c *Coordinator) countedAttempt(ctx context.Context, request attest.Digest, number int) (int, error) {
+	store, ok := c.store.(attemptCounter)
+	if !ok || number == 1 {
+		return number, nil
+	}
+	return store.CountedAttempt(ctx, request, number)
 }
 
 // openNext opens what a crash between submission and opening left unopened,

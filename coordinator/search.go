@@ -27,7 +27,12 @@ func (c api) Search(ctx context.Context, text string) (bus.Found, *bus.Error) {
 		return bus.Found{}, answer(err)
 	}
 	found, err := q.Run(ctx, index, c.storedPolicy)
-	found.Matches = append(waiting, found.Matches...)
+	if err != nil {
+		return bus.Found{}, answer(err)
+	}
+	// A request that was never opened comes last, so that it hides no release.
+	ended, err := c.searchEnded(ctx, q)
+	found.Matches = slices.Concat(waiting, found.Matches, ended)
 	return found, answer(err)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
@@ -94,9 +95,9 @@ func (c *Coordinator) viewOf(r backlog.Request) *View {
 	return v
 }
 
-// listQueued answers a request for the list of the state queued.
+// listQueued answers a request for the list of the state queued, or of [bus.ListEnded].
 func (c *Coordinator) listQueued(ctx context.Context, r bus.ListRequest) ([]*bus.ReleaseStatus, error) {
-	found, err := c.unopened(ctx, backlog.Filter{Suite: r.Suite, Source: r.Source, After: r.Release}, bus.MaxList)
+	found, err := c.unopened(ctx, backlog.Filter{Suite: r.Suite, Source: r.Source, After: r.Release, Ended: r.State == bus.ListEnded}, bus.MaxList)
 	list := make([]*bus.ReleaseStatus, len(found))
 	for i, request := range found {
 		list[i] = status(c.viewOf(request))
@@ -110,29 +111,48 @@ func (c *Coordinator) searchQueued(ctx context.Context, q search.Query) ([]bus.M
 		return nil, nil
 	}
 	found, err := c.unopened(ctx, backlog.Filter{Prefix: q.Prefix, Source: q.Name, Version: q.Version}, bus.MaxList)
+	slices.Reverse(found) // newest first
+	return c.matchesOf(q, found), err
+}
+
+// searchEnded is [Coordinator.searchQueued] for requests that have ended without a release. A name
+// alone finds none, because it means the highest version.
+func (c *Coordinator) searchEnded(ctx context.Context, q search.Query) ([]bus.Match, error) {
+	if q.Prefix == "" && (q.Version == "" || q.URL.Type != "") {
+		return nil, nil
+	}
+	found, err := c.unopened(ctx, backlog.Filter{Prefix: q.Prefix, Source: q.Name, Version: q.Version, Ended: true}, bus.MaxList)
+	return c.matchesOf(q, found), err
+}
+
+func (c *Coordinator) matchesOf(q search.Query, found []backlog.Request) []bus.Match {
 	matches := make([]bus.Match, len(found))
 	for i, r := range found {
 		m := bus.Match{
 			By: bus.MatchedSource, Release: r.Digest, Request: r.Digest, Suite: r.Suite, Source: r.Source, Version: r.Version,
-			Architecture: r.Architecture, Part: r.Part, State: string(queued), Opened: r.Stored, Insecure: c.trust.Newest().Insecure,
+			Architecture: r.Architecture, Part: r.Part, State: r.State(), Opened: r.Stored, Insecure: c.trust.Newest().Insecure,
 		}
 		if q.Prefix != "" {
 			m.By = bus.MatchedRequest
 			m.Digest = r.Digest
 		}
-		matches[len(found)-1-i] = m // newest first
+		matches[i] = m
 	}
-	return matches, err
+	return matches
 }
 
 // examineQueue says how long the queues are.
-func examineQueue(ctx context.Context, reader any) ([]health.Finding, error) {
-	r, ok := reader.(queueReader)
+func (e *Examiner) examineQueue(ctx context.Context) ([]health.Finding, error) {
+	r, ok := e.config.Reader.(queueReader)
 	if !ok {
 		return nil, nil
 	}
 	queues, err := r.Queues(ctx)
 	if err != nil || len(queues) == 0 {
+		return nil, err
+	}
+	remedy, err := e.remedyForQueue(ctx)
+	if err != nil {
 		return nil, err
 	}
 	var parts []string
@@ -141,6 +161,29 @@ func examineQueue(ctx context.Context, reader any) ([]health.Finding, error) {
 	}
 	return []health.Finding{{
 		Level: health.Note, Topic: health.Releases, Name: "queue", Text: "queued: " + strings.Join(parts, "; "),
-		Advice: "`reprosign list --state queued` shows their positions; more slots or a higher quota open them sooner",
+		Advice: "`reprosign list --state queued` shows their positions; " + remedy,
 	}}, nil
+}
+
+// backlogStore is a store that says what the queue waits for.
+type backlogStore interface {
+	Backlog(ctx context.Context) (backlog.State, error)
+}
+
+// remedyForQueue names the quota only if it holds a request back.
+func (e *Examiner) remedyForQueue(ctx context.Context) (string, error) {
+	const moreSlots = "they wait for the rebuilders, so more slots open them sooner"
+	store, ok := e.config.Store.(backlogStore)
+	if !ok {
+		return moreSlots, nil
+	}
+	state, err := store.Backlog(ctx)
+	if err != nil {
+		return "", err
+	}
+	full := state.AtQuota(e.config.Trust.Newest())
+	if len(full) == 0 {
+		return moreSlots, nil
+	}
+	return "the quota of " + strings.Join(full, ", ") + " is full; if the rebuilders have room, a higher quota opens them sooner", nil
 }

@@ -42,6 +42,11 @@ CREATE INDEX request_progress_urgent ON request_progress (publisher, urgent_at) 
 CREATE INDEX request_progress_unqueued ON request_progress (request) WHERE wanted AND (next_at IS NULL OR next_at < '9999-01-01 00:00Z');
 CREATE INDEX request_progress_unopened ON request_progress (request) WHERE attempts = 0;
 
+-- An attempt that the end of its policy has ended does not count against the retries.
+-- counted is the attempt that the signed opening states. Older coordinators leave it null.
+ALTER TABLE openings ADD COLUMN counted integer;
+ALTER TABLE request_progress ADD COLUMN excused integer NOT NULL DEFAULT 0; -- the last attempt that has ended so
+
 -- An agent that has had a free slot for a minute has taken all earlier tasks that it will take.
 ALTER TABLE agents ADD COLUMN idle_since timestamptz, ADD COLUMN caught_up_at timestamptz;
 
@@ -82,7 +87,8 @@ DROP VIEW public_face.unopened, public_face.queue, unanswered;
 ALTER TABLE agents DROP COLUMN idle_since, DROP COLUMN caught_up_at;
 DROP INDEX request_progress_unopened, request_progress_unqueued;
 UPDATE request_progress SET next_at = NULL WHERE request IN (SELECT request FROM queue);
-ALTER TABLE request_progress DROP COLUMN urgent_at;
+ALTER TABLE request_progress DROP COLUMN urgent_at, DROP COLUMN excused;
+ALTER TABLE openings DROP COLUMN counted;
 DROP TRIGGER leave_queue ON request_progress;
 DROP FUNCTION request_leaves_queue;
 DROP TABLE queue, queue_lanes;

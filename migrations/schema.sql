@@ -732,6 +732,7 @@ CREATE TABLE reprosign.openings (
     opened_at timestamp with time zone NOT NULL,
     settles_at timestamp with time zone DEFAULT now() NOT NULL,
     deadline timestamp with time zone NOT NULL,
+    counted integer,
     CONSTRAINT openings_attempt_check CHECK (((attempt >= 1) AND (attempt <= 100))),
     CONSTRAINT openings_check CHECK ((cardinality(operators) = cardinality(rebuilders))),
     CONSTRAINT openings_check1 CHECK (((threshold >= 1) AND (threshold <= operator_count))),
@@ -1090,6 +1091,7 @@ CREATE TABLE reprosign.request_progress (
     next_at timestamp with time zone,
     paused boolean DEFAULT false NOT NULL,
     urgent_at timestamp with time zone,
+    excused integer DEFAULT 0 NOT NULL,
     CONSTRAINT request_progress_attempts_check CHECK (((attempts >= 0) AND (attempts <= 100))),
     CONSTRAINT wanted_is_open CHECK ((open OR (NOT wanted))),
     CONSTRAINT withdrawn_is_over CHECK ((NOT (withdrawn AND open)))

@@ -62,11 +62,7 @@ This command prints what the server answers. To verify the evidence, use reprosi
 			if filter.Since, err = parseSince(since, time.Now()); err != nil {
 				return err
 			}
-			releases, err := a.list(ctx, filter)
-			if err != nil {
-				return err
-			}
-			return a.printList(releases, output)
+			return a.list(ctx, filter, output)
 		}),
 	}
 	f := cmd.Flags()
@@ -101,20 +97,50 @@ func parseSince(text string, now time.Time) (attest.Time, error) {
 }
 
 // list asks the dashboard if one is set, and otherwise a coordinator.
-func (a *app) list(ctx context.Context, filter query.Filter) ([]query.Listed, error) {
+func (a *app) list(ctx context.Context, filter query.Filter, output string) error {
 	if a.settings.Dashboard != "" {
 		dashboard, err := query.OpenDashboard(a.settings.Dashboard)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		return dashboard.List(ctx, filter)
+		return a.listFrom(ctx, dashboard.List, filter, output)
 	}
 	conn, err := a.connect(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer conn.Close()
-	return query.List(ctx, conn, filter)
+	overBus := func(ctx context.Context, f query.Filter) ([]query.Listed, error) { return query.List(ctx, conn, f) }
+	return a.listFrom(ctx, overBus, filter, output)
+}
+
+func (a *app) listFrom(ctx context.Context, list query.Lister, filter query.Filter, output string) error {
+	releases, err := list.WithEnded(ctx, filter)
+	if err != nil {
+		return err
+	}
+	if err := a.printList(releases, output); err != nil {
+		return err
+	}
+	if output == "text" && (filter.State == "" || filter.State == "building") {
+		a.hintAtQueue(ctx, list, filter)
+	}
+	return nil
+}
+
+// hintAtQueue says how many requests wait. An older server has no queue, so an error is not reported.
+func (a *app) hintAtQueue(ctx context.Context, list query.Lister, filter query.Filter) {
+	filter.State = bus.StateQueued
+	filter.Limit = bus.MaxList
+	queued, err := list(ctx, filter)
+	if err != nil || len(queued) == 0 || queued[0].State != bus.StateQueued {
+		return
+	}
+	count := words.Count(len(queued), "request")
+	if len(queued) == filter.Limit {
+		count = "at least " + count
+	}
+	a.Hintf("not shown: %s in the queue; see reprosign list --state queued", count)
 }
 
 func (a *app) printList(releases []query.Listed, output string) error {
@@ -133,6 +159,9 @@ func (a *app) printList(releases []query.Listed, output string) error {
 		if r.State == bus.StateQueued {
 			position, _, _ := strings.Cut(r.Reason, ";")
 			mark += ", " + position
+		}
+		if r.Release == r.Request && r.Final {
+			mark += ", never opened"
 		}
 		a.Printf("%v  %-9s  %s %s %s (%s)%s  %v", r.Opened, r.State, r.Source, r.Version, r.Architecture, r.Suite, mark, r.Release)
 	}

@@ -107,6 +107,10 @@ func (a *app) printWithdrawn(w *admin.Withdrawn) {
 		a.Hintf("indexes that were signed before stay valid: remove the file from every repository, and publish again")
 		return
 	}
+	if w.Unopened {
+		a.Hintf("the request is withdrawn by %s %s before its turn; nothing of it is signed, and another request can still have the same files signed", w.Role, w.By)
+		return
+	}
 	a.Hintf("withdrawn by %s %s; it gets no further signature and no further attempt", w.Role, w.By)
 	switch {
 	case w.OnlyRelease:

@@ -31,6 +31,7 @@ var queueParameters = parameters{
 	"suite":   "only requests of this suite",
 	"source":  "only requests of this source",
 	"request": "only the request with this digest, also if it has ended without a release",
+	"state":   "ended lists the requests that have ended without a release, newest first; queued if absent",
 	"limit":   "how many requests to list, 1 to 200; 50 if absent",
 	"after":   "continues a list; comes with the member next",
 }
@@ -41,6 +42,7 @@ type queuePage struct {
 	Releases []queuedRequest `json:"releases"`
 	Next     string          `json:"next,omitzero"`
 	Filtered bool            `json:"-"`
+	Ended    bool            `json:"-"`
 }
 
 type queuedRequest struct {
@@ -52,6 +54,7 @@ type queuedRequest struct {
 	Architecture string        `json:"architecture"`
 	Publisher    string        `json:"publisher"`
 	State        string        `json:"state"`
+	Final        bool          `json:"final"`
 	Reason       string        `json:"reason"`
 	Submitted    attest.Time   `json:"opened"`
 	Position     int           `json:"position,omitzero"` // among the requests for its architecture
@@ -68,7 +71,10 @@ func (b *Board) queue(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := backlog.Filter{Suite: q["suite"], Source: q["source"]}
+	f := backlog.Filter{Suite: q["suite"], Source: q["source"], Ended: q["state"] == bus.ListEnded}
+	if !f.Ended && q["state"] != "" && q["state"] != bus.StateQueued {
+		return nil, badRequest("The parameter state must be queued or ended.")
+	}
 	for name, digest := range map[string]*attest.Digest{"request": &f.Digest, "after": &f.After} {
 		if q[name] != "" && digest.UnmarshalText([]byte(q[name])) != nil {
 			return nil, badRequest("The parameter %s must be the digest of a request.", name)
@@ -82,7 +88,7 @@ func (b *Board) queue(r *http.Request) (any, error) {
 	if len(found) == 0 && !f.Digest.IsZero() && kindOf(r.URL.Path) == kindPage {
 		return b.releaseOfRequest(r.Context(), f.Digest)
 	}
-	page := queuePage{Schema: "reprosign.queue.v1", Releases: []queuedRequest{}, Filtered: f != backlog.Filter{}}
+	page := queuePage{Schema: "reprosign.queue.v1", Releases: []queuedRequest{}, Filtered: f != backlog.Filter{}, Ended: f.Ended}
 	for _, request := range found[:min(len(found), limit)] {
 		page.Releases = append(page.Releases, queuedRequestOf(request))
 	}
@@ -95,7 +101,7 @@ func (b *Board) queue(r *http.Request) (any, error) {
 func queuedRequestOf(r backlog.Request) queuedRequest {
 	return queuedRequest{
 		Release: r.Digest, Request: r.Digest, Suite: r.Suite, Source: r.Source, Version: r.Version, Architecture: r.Architecture,
-		Publisher: r.Publisher, State: r.State(), Reason: r.Reason(), Submitted: r.Stored, Position: r.Position, Length: r.Length,
+		Publisher: r.Publisher, State: r.State(), Final: !r.Waits, Reason: r.Reason(), Submitted: r.Stored, Position: r.Position, Length: r.Length,
 		InLine: r.State() == bus.StateQueued && !r.Paused && r.Position > 0,
 	}
 }

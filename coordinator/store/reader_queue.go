@@ -11,6 +11,9 @@ import (
 // Queued returns at most limit requests that have no release, by architecture and in the order in
 // which they will be opened.
 func (r *Reader) Queued(ctx context.Context, f backlog.Filter, limit int) ([]backlog.Request, error) {
+	if f.Ended {
+		return r.ended(ctx, f, limit)
+	}
 	// The positions cost a sort of the whole queue, so they are worked out once, and only if a request matches.
 	// The full join keeps the planner from a nested loop over two long lists, and the statement is planned for its arguments.
 	rows, err := r.pool.Query(ctx, `
@@ -26,12 +29,28 @@ func (r *Reader) Queued(ctx context.Context, f backlog.Filter, limit int) ([]bac
 		   AND COALESCE((architecture, COALESCE(position, 0)) > (SELECT architecture, position FROM places WHERE request = $6::bytea), true)
 		 ORDER BY architecture, COALESCE(position, 0), request LIMIT $7`,
 		pgx.QueryExecModeCacheDescribe, nullable(f.Digest), f.Prefix, f.Suite, f.Source, f.Version, nullable(f.After), limit)
-	found, err := collect(rows, err, func(row pgx.CollectableRow) (q backlog.Request, err error) {
-		err = row.Scan(digest{&q.Digest}, &q.Suite, &q.Source, &q.Version, &q.Architecture, &q.Publisher, &q.Part, timestamp{&q.Stored},
-			&q.Waits, &q.Withdrawn, &q.Paused, &q.Ended, &q.Position, &q.Length)
-		return q, err
-	})
+	found, err := collect(rows, err, scanUnopened)
 	return found, wrap("reading the queue", err)
+}
+
+// ended returns requests that have ended without a release, newest first.
+func (r *Reader) ended(ctx context.Context, f backlog.Filter, limit int) ([]backlog.Request, error) {
+	rows, err := r.pool.Query(ctx, `
+		SELECT request, suite, source, version, architecture, publisher, build, stored_at, wanted, withdrawn, paused, reason, 0, 0
+		  FROM unopened
+		 WHERE NOT wanted AND ($1::bytea IS NULL OR request = $1::bytea) AND starts_with(encode(request, 'hex'), $2)
+		   AND $3 IN ('', suite) AND $4 IN ('', source) AND $5 IN ('', version)
+		   AND COALESCE((stored_at, request) < (SELECT stored_at, request FROM unopened WHERE request = $6::bytea), true)
+		 ORDER BY stored_at DESC, request DESC LIMIT $7`,
+		pgx.QueryExecModeCacheDescribe, nullable(f.Digest), f.Prefix, f.Suite, f.Source, f.Version, nullable(f.After), limit)
+	found, err := collect(rows, err, scanUnopened)
+	return found, wrap("reading the requests that were never opened", err)
+}
+
+func scanUnopened(row pgx.CollectableRow) (q backlog.Request, err error) {
+	err = row.Scan(digest{&q.Digest}, &q.Suite, &q.Source, &q.Version, &q.Architecture, &q.Publisher, &q.Part, timestamp{&q.Stored},
+		&q.Waits, &q.Withdrawn, &q.Paused, &q.Ended, &q.Position, &q.Length)
+	return q, err
 }
 
 // Queues describes the queue of each architecture that has one. Paused requests are left out.

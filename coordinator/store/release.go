@@ -69,10 +69,10 @@ func (w *Writer) Open(ctx context.Context, r coordinator.NewRelease) error {
 		b := &pgx.Batch{}
 		exec(b, `
 			INSERT INTO openings (id, request, attempt, suite, policy, policy_serial, envelope, leaf, rebuilders, operators,
-			                      operator_count, threshold, retries, opened_at, deadline)
-			VALUES ($1::bytea, $2::bytea, $3, $4, $5::bytea, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15)`,
+			                      operator_count, threshold, retries, opened_at, deadline, counted)
+			VALUES ($1::bytea, $2::bytea, $3, $4, $5::bytea, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16)`,
 			r.ID[:], o.Request[:], o.Attempt, r.Suite, o.Policy[:], o.PolicySerial, encoded, leaf, rebuilders, operators,
-			r.Operators, r.Threshold, r.Retries, o.Opened.Time(), o.Deadline.Time())
+			r.Operators, r.Threshold, r.Retries, o.Opened.Time(), o.Deadline.Time(), r.Opening.Attempt)
 		exec(b, `INSERT INTO releases (id, reason, due_at) VALUES ($1::bytea, $2, $3)`, r.ID[:], r.Reason, r.Due.Time())
 		exec(b, `UPDATE request_progress SET attempts = $2, wanted = false, paused = false WHERE request = $1`, o.Request[:], o.Attempt)
 		exec(b, `UPDATE request_files SET until = $2 WHERE request = $1`, o.Request[:], r.FilesUntil.Time())
@@ -87,6 +87,16 @@ func (w *Writer) Open(ctx context.Context, r coordinator.NewRelease) error {
 		}
 		return notify(ctx, tx, coordinator.TopicTasks, coordinator.TopicOutbox)
 	})
+}
+
+// CountedAttempt returns which attempt the opening with this number is, if attempts that ended
+// with their policy do not count. The opening before it must exist.
+func (w *Writer) CountedAttempt(ctx context.Context, request attest.Digest, number int) (counted int, err error) {
+	err = w.pool.QueryRow(ctx, `
+		SELECT COALESCE(o.counted, o.attempt) + CASE WHEN p.excused = o.attempt THEN 0 ELSE 1 END
+		  FROM openings o JOIN request_progress p ON p.request = o.request
+		 WHERE o.request = $1 AND o.attempt = $2`, request[:], number-1).Scan(&counted)
+	return counted, wrap("counting the attempts at request "+request.Short(), err)
 }
 
 const selectRelease = `

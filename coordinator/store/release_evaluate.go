@@ -156,8 +156,10 @@ func (ts transitions) apply(ctx context.Context, tx pgx.Tx) error {
 		           AS u (id, state, reason, due, set_digest, ended, explanation, views, codes)
 		 WHERE r.id = u.id`, ids, states, reasons, due, sets, ended, explanations, views, codes)
 	exec(b, `
-		UPDATE request_progress p SET wanted = u.again AND NOT p.withdrawn, open = u.again AND NOT p.withdrawn, next_at = u.next
-		  FROM (SELECT o.request, o.attempt, e.retry AND (o.attempt <= o.retries OR e.excused AND o.attempt < $6) AS again, e.next
+		UPDATE request_progress p SET wanted = u.again AND NOT p.withdrawn, open = u.again AND NOT p.withdrawn, next_at = u.next,
+		       excused = CASE WHEN u.excused THEN u.attempt ELSE p.excused END
+		  FROM (SELECT o.request, o.attempt, e.next, e.excused,
+		               e.retry AND o.attempt < $6 AND (COALESCE(o.counted, o.attempt) <= o.retries OR e.excused) AS again
 		          FROM unnest($1::bytea[], $2::boolean[], $3::boolean[], $4::timestamptz[], $5::boolean[]) AS e (id, ended, retry, next, excused)
 		          JOIN openings o ON o.id = e.id
 		         WHERE e.ended) u

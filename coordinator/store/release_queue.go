@@ -71,8 +71,15 @@ func joinQueue(ctx context.Context, tx pgx.Tx, s coordinator.Submission, quota i
 }
 
 // markUrgent takes an unfinished request out of the queue, and has rebuilders take it first. A
-// request counts against the limit once. One that a restore has paused stays where it is.
+// request counts against the limit once. A request that a restore has paused is refused.
 func markUrgent(ctx context.Context, tx pgx.Tx, s coordinator.Submission) error {
+	var paused bool
+	if err := tx.QueryRow(ctx, `SELECT wanted AND paused FROM request_progress WHERE request = $1`, s.Digest[:]).Scan(&paused); err != nil {
+		return err
+	}
+	if paused {
+		return bus.Errorf(bus.KindConflict, "the request was not made urgent: %s; run this command again after that", backlog.PausedReason)
+	}
 	marked, err := tx.Exec(ctx, `
 		UPDATE request_progress SET urgent_at = now(), next_at = NULL WHERE request = $1 AND open AND NOT paused AND urgent_at IS NULL`, s.Digest[:])
 	if err != nil || marked.RowsAffected() == 0 {
@@ -143,6 +150,15 @@ func (w *Writer) Dequeue(ctx context.Context, fresh time.Duration, choose func(b
 		return err
 	})
 	return taken, err
+}
+
+// Backlog returns what decides which request leaves the queue next.
+func (w *Writer) Backlog(ctx context.Context) (state backlog.State, err error) {
+	err = w.mark(ctx, "reading what the queue waits for", func(tx pgx.Tx) error {
+		state, err = readBacklog(ctx, tx)
+		return err
+	})
+	return state, err
 }
 
 // readBacklog reads the loads before the rebuilders. So a release that is opened in between is

@@ -152,6 +152,10 @@ type SubmitRequest struct {
 // StateQueued is the state of a request that has no release yet. Its digest stands for the release's id.
 const StateQueued = "queued"
 
+// ListEnded stands in place of a state in a [ListRequest]. It selects the requests that have ended
+// without a release, newest first.
+const ListEnded = "ended"
+
 // SubmitReply names the newest release of the request, or the accepted policy's digest. If the
 // request is queued, Release is the request's digest.
 type SubmitReply struct {

@@ -1,12 +1,16 @@
 package query
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"net/url"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/monitor"
 )
 
 // Filter selects releases. Zero values select all.
@@ -74,9 +78,8 @@ func List(ctx context.Context, conn *bus.Conn, f Filter) ([]Listed, error) {
 func (d Dashboard) List(ctx context.Context, f Filter) ([]Listed, error) {
 	path := "api/v1/releases"
 	values := url.Values{"suite": {f.Suite}, "source": {f.Source}, "state": {f.State}}
-	if f.State == bus.StateQueued {
+	if f.State == bus.StateQueued || f.State == bus.ListEnded {
 		path = "api/v1/requests"
-		values.Del("state")
 	}
 	next := "?" + values.Encode()
 	return f.collect(func() ([]Listed, bool, error) {
@@ -88,6 +91,39 @@ func (d Dashboard) List(ctx context.Context, f Filter) ([]Listed, error) {
 		next = page.Next
 		return page.Releases, next != "", err
 	})
+}
+
+// Lister is [Dashboard.List], or [List] on a connection.
+type Lister func(context.Context, Filter) ([]Listed, error)
+
+// WithEnded lists releases, and among them the requests that have ended without a release.
+func (list Lister) WithEnded(ctx context.Context, f Filter) ([]Listed, error) {
+	all, err := list(ctx, f)
+	if err != nil || !slices.Contains([]string{"", "expired", "withdrawn"}, f.State) {
+		return all, err
+	}
+	// Both states come in one list, so the limit is applied afterwards.
+	ofEnded := Filter{Suite: f.Suite, Source: f.Source, State: bus.ListEnded, Since: f.Since}
+	if f.State == "" {
+		ofEnded.Limit = f.Limit
+	}
+	ended, err := list(ctx, ofEnded)
+	if errors.Is(err, monitor.ErrMissing) { // an older dashboard knows no queue
+		return all, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range ended {
+		if r.Release == r.Request && (f.State == "" || r.State == f.State) {
+			all = append(all, r)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b Listed) int { return cmp.Compare(b.Opened, a.Opened) })
+	if f.Limit > 0 {
+		all = all[:min(len(all), f.Limit)]
+	}
+	return all, nil
 }
 
 // collect requests pages until the filter or the list ends.

@@ -22,6 +22,9 @@ import (
 // maxCandidates is how many releases an error lists.
 const maxCandidates = 20
 
+// maxOthers is how many matches are named beside the match that is shown.
+const maxOthers = 3
+
 // ParseRelease is [ParseTarget], but also takes the start of a digest, NAME=VERSION and a package
 // URL, unless a file has that name. Such a target has no digest until [Target.Resolve].
 func ParseRelease(s string) (Target, error) {
@@ -173,7 +176,28 @@ func (t Target) search(ctx context.Context, s Searcher, purpose Purpose, bothPar
 		}
 		resolved = append(resolved, t.matching(m, purpose))
 	}
+	if purpose == ToShow && t.query.Version != "" {
+		t.mentionOthers(found.Matches, matches, hint)
+	}
 	return resolved, nil
+}
+
+// mentionOthers names the newest release of each other request that has matched.
+func (t Target) mentionOthers(all, chosen []bus.Match, hint func(format string, args ...any)) {
+	named := slices.Clone(chosen)
+	var others []bus.Match
+	for _, m := range all {
+		if !slices.ContainsFunc(named, func(n bus.Match) bool { return n.Request == m.Request }) {
+			named = append(named, m)
+			others = append(others, m)
+		}
+	}
+	for _, m := range others[:min(len(others), maxOthers)] {
+		hint("%s also matches %s", t.Given, candidate(m))
+	}
+	if len(others) > maxOthers {
+		hint("%s has further matches; reprosign list --source %s shows them", t.Given, words.Plain(others[maxOthers].Source))
+	}
 }
 
 func (t Target) matching(m bus.Match, purpose Purpose) Target {
@@ -275,6 +299,8 @@ func candidate(m bus.Match) string {
 		release = fmt.Sprintf("file %v, %s of %s", m.Digest, outputname.Short(m.File), release)
 	case m.By == bus.MatchedOther:
 		release = fmt.Sprintf("file %v, a %s that was not agreed on, of %s", m.Digest, outputname.Short(m.File), release)
+	case m.Release == m.Request:
+		release = fmt.Sprintf("request %s, %s", m.Request.Short(), release)
 	case m.By == bus.MatchedRelease:
 		release = fmt.Sprintf("release %v, %s", m.Release, release)
 	default:

@@ -35,6 +35,7 @@ type Withdrawn struct {
 
 	Stopped  []string // for people: each release, approval or exemption; empty if the bytes are unknown
 	Approved string   // the file or tag, if the bytes are approved
+	Unopened bool     // the request had no release, so nothing of it was decided
 }
 
 // SetTarget sets the target from an argument. Call it after the role is set.
@@ -134,10 +135,11 @@ type withdrawalDraft struct {
 	statement attest.Withdrawal
 
 	// What the target is, as it was before the withdrawal.
-	items   []bus.Item
-	holders []bus.Holder
-	exempt  bool
-	others  []sharer // the other releases that the withdrawal of a release stops
+	items    []bus.Item
+	holders  []bus.Holder
+	exempt   bool
+	others   []sharer // the other releases that the withdrawal of a release stops
+	unopened bool     // see [Withdrawn]
 }
 
 func (d *withdrawalDraft) withdraw(ctx context.Context, onlyFile bool) (err error) {
@@ -246,7 +248,7 @@ func titleOf(h bus.Holder) string {
 
 // result says what the accepted statement has stopped.
 func (d *withdrawalDraft) result() *Withdrawn {
-	r := &Withdrawn{Withdrawal: d.statement}
+	r := &Withdrawn{Withdrawal: d.statement, Unopened: d.unopened}
 	items := d.items
 	if len(items) == 0 && d.target.Item != nil && !d.target.IsRelease() {
 		items = []bus.Item{*d.target.Item}
@@ -304,6 +306,7 @@ func (d *withdrawalDraft) request(ctx context.Context, s *bus.ReleaseStatus) err
 	if err != nil && !decidedMeanwhile {
 		return failure.Advise(err, "the request was not changed")
 	}
+	d.unopened = !decidedMeanwhile
 	now, err := statusOf(ctx, d.conn, s.Request)
 	if err != nil {
 		return failure.Advise(err, "the withdrawal is not in the log; run the command again")

@@ -150,6 +150,8 @@ func Wait(ctx context.Context, c *publisher.Client, b publisher.Batch, o publish
 		switch {
 		case s.Earlier:
 			c.Progress.Hintf("if this is interrupted, continue with reprosign wait %v", s.Release)
+		case s.Try.Name == "" && s.Release == s.Request:
+			c.Progress.Hintf("queued as request %v; if this is interrupted, continue with reprosign wait %[1]v", s.Request)
 		case s.Try.Name == "":
 			c.Progress.Hintf("submitted as release %v; if this is interrupted, continue with reprosign wait %[1]v", s.Release)
 		default:

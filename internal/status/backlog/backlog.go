@@ -28,6 +28,9 @@ const (
 	mostPerSlot  = 4
 )
 
+// PausedReason is the reason of a queued request that a restore has paused.
+const PausedReason = "after the restore it waits until an admin runs reprosign restore --resume on the coordinator"
+
 // Lane holds the requests of one publisher for one suite and architecture.
 type Lane struct {
 	Suite, Architecture, Publisher string
@@ -84,11 +87,7 @@ func (s State) Next(v *policy.Version) (Head, bool) {
 			return head, true
 		}
 		ofLane, ofPublisher := s.started(head.Lane)
-		quota := publisher.Quota
-		if !crew.running {
-			quota -= quota / 10 // these releases may wait for a day, and the publisher's others need room
-		}
-		if ofPublisher >= quota {
+		if ofPublisher >= crew.share(publisher.Quota) {
 			continue
 		}
 		if crew.withRoom(reserved) >= suite.Threshold {
@@ -101,6 +100,27 @@ func (s State) Next(v *policy.Version) (Head, bool) {
 		}
 	}
 	return Head{}, false
+}
+
+// AtQuota returns the publishers whose quota keeps a request in the queue.
+func (s State) AtQuota(v *policy.Version) (publishers []string) {
+	fleet := s.fleet(v)
+	for _, head := range s.Heads {
+		suite, err := v.Suite(head.Suite)
+		if err != nil {
+			continue
+		}
+		publisher, err := v.Publisher(head.Publisher)
+		if err != nil {
+			continue
+		}
+		_, started := s.started(head.Lane)
+		if started >= fleet.crewOf(v, suite, head.Architecture).share(publisher.Quota) {
+			publishers = append(publishers, head.Publisher)
+		}
+	}
+	slices.Sort(publishers)
+	return slices.Compact(publishers)
 }
 
 func (s State) started(lane Lane) (ofLane, ofPublisher int) {
@@ -193,6 +213,14 @@ func (f fleet) room(name string, perSlot int) (is presence, hasRoom bool) {
 	return offline, r.Owes < max(r.LastSlots, 1)*perSlot
 }
 
+// share is the part of a publisher's quota that releases for this crew may fill.
+func (c crew) share(quota int) int {
+	if c.running {
+		return quota
+	}
+	return quota - quota/10 // these releases may wait for a day, and the publisher's others need room
+}
+
 // withRoom counts the operators that can take another release. It is zero if the release would
 // give work to a reserved rebuilder.
 func (c crew) withRoom(reserved []string) (n int) {
@@ -251,7 +279,7 @@ func (r Request) Reason() string {
 	case !r.Waits:
 		return "it was never opened: " + r.Ended
 	case r.Paused:
-		return "after the restore it waits until an admin runs reprosign restore --resume on the coordinator"
+		return PausedReason
 	case r.Position == 0:
 		return "it is being opened"
 	}
@@ -261,7 +289,8 @@ func (r Request) Reason() string {
 
 // Filter selects requests that have no release. Empty fields select all.
 type Filter struct {
-	Digest        attest.Digest // only with this is a request found that has ended
+	Digest        attest.Digest // finds a request whether or not it has ended
+	Ended         bool          // the requests that have ended, newest first, and not those that wait
 	Prefix        string        // of the digest, in hexadecimal
 	Suite, Source string
 	Version       string

@@ -221,8 +221,14 @@ func TestE2EARestorePausesTheQueue(t *testing.T) {
 	testkit.Check(t, h.Writer.Pause(t.Context(), 2))
 	finish(t, h, ids[0])
 	h.AwaitState(t, ids[0], coordinator.Signed)
-	h.Submit(t, urgently(h.Request(t, "3.0", nil)))
+	_, err := h.PublisherConn.Submit(t.Context(), h.Publisher.Name(), urgently(h.Request(t, "3.0", nil)))
+	if bus.KindOf(err) != bus.KindConflict {
+		t.Errorf("making a paused request urgent: %v", err)
+	}
 	wantReason(t, statusNow(t, h, ids[window]), "after the restore", "--resume")
+	if advice := query.Describe(statusNow(t, h, ids[window])).Advice(); !strings.Contains(advice, "--resume") {
+		t.Errorf("the advice is: %s", advice)
+	}
 	execute(t, h, `UPDATE reprosign.request_progress SET paused = false`)
 	h.AwaitState(t, ids[window], coordinator.Building)
 }
@@ -271,6 +277,9 @@ func TestE2ETheWithdrawalOfAQueuedRequestIsLoggedAndNothingIsBuilt(t *testing.T)
 		testkit.Check(t, q.SetTarget(name))
 		w, err := c.Withdraw(t.Context(), q)
 		testkit.Check(t, err)
+		if !w.Unopened {
+			t.Errorf("the withdrawal of %s does not say that nothing was decided", name)
+		}
 		s := h.AwaitState(t, ids[window+i], coordinator.Withdrawn)
 		if w.Release != s.Release || s.Release == s.Request {
 			t.Errorf("the withdrawal of %s names %v, want its release %v", name, w.Release, s.Release)
@@ -397,6 +406,9 @@ func TestE2ECommandsFollowAQueuedTagAndMakeItUrgent(t *testing.T) {
 		if !strings.Contains(out, position) {
 			t.Errorf("%q does not show the position:\n%s", c.args, out)
 		}
+	}
+	if out := u.shop.Run(t, 0, "reprosign", "list"); !strings.Contains(out, "not shown: 1 request in the queue") {
+		t.Errorf("list does not mention the queue:\n%s", out)
 	}
 	u.submit(t, 0, "is open", repository.Dir, "--urgent")
 
