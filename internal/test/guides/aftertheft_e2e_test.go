@@ -61,6 +61,8 @@ func TestE2ETheOnlyRebuilderIsReplacedAfterATheftAsDoctorAndThePageSay(t *testin
 	p.Interrupt(t)
 	p.Run(t, "cp stolen-keys/* reprosign/private/rebuilder/")
 	p.Start(t, "reprosign run ./reprosign")
+	// doctor answers at once, and the test would end before run can handle Ctrl-C.
+	p.says(t, "reprosign list", "withdrawn")
 	p.says(t, "reprosign doctor", "the key of rebuilder example on this machine is declared stolen", section)
 }
 
