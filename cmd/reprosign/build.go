@@ -38,12 +38,27 @@ $PIP_INDEX_URL, $npm_config_registry and $CARGO_REGISTRIES_CRATES_IO_INDEX.
 If both builds agree, the files are printed with their SHA-256. If they differ, the exit status is 3.
 Warnings say what the build passes over, and what looks wrong with the files.
 
+--compare compares the files that you ship with the built files of the same names. For tarballs, zip files, wheels
+and packages it lists the added, missing and changed members, or says that only times and owners differ.
+If a file differs, the exit status is 3, and nothing is written to --out.
+
 --init writes a .reprosign.yaml for the project's build system, and says what it could not know. It replaces no file.`,
 		Example: `  reprosign build .
   reprosign build --init
+  reprosign build --compare hello-1.2.tar.gz
   reprosign build git+https://example.org/hello.git@v1.2 --suite releases --trust policy-2.json --out dist`,
-		Args: cobra.MaximumNArgs(1),
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(o.Compare) > 0 {
+				args, _ = splitCompared(args)
+			}
+			return cobra.MaximumNArgs(1)(cmd, args)
+		},
 		RunE: a.do(func(ctx context.Context, args []string) (err error) {
+			if len(o.Compare) > 0 {
+				projects, files := splitCompared(args)
+				args = projects
+				o.Compare = append(o.Compare, files...)
+			}
 			o.Cache, o.Environment.Policy = cmp.Or(o.Cache, a.defaultCache()), a.settings.Trust
 			o.GoProxy, o.GoSumDB = a.getenv("GOPROXY"), a.getenv("GOSUMDB")
 			o.Mirrors = localbuild.MirrorsFrom(a.getenv)
@@ -80,6 +95,7 @@ Warnings say what the build passes over, and what looks wrong with the files.
 	f.StringVar(&template, "init", "", "write a build file, and build nothing; --init=`KIND` chooses "+words.Or(scaffold.Kinds()))
 	f.Lookup("init").NoOptDefVal = anyTemplate
 	f.StringVar(&o.Out, "out", "", "directory for the files, if both builds agree")
+	f.StringArrayVar(&o.Compare, "compare", nil, "`files` that you ship, a pattern for them, or their directory, to compare with the built files")
 	f.StringVar(&o.Source, "source", "", "name of the release (default the project's)")
 	f.StringVar(&o.Version, "version", "", "version of the release (default the tag's, or else the project's)")
 	f.IntVar((*int)(&o.Rules), "rules", int(project.NewestRules), "version of the built-in rules; to build a release again, give that of its recipe")
@@ -92,7 +108,7 @@ Warnings say what the build passes over, and what looks wrong with the files.
 	f.BoolVar(&verbose, "verbose", false, "show all that the builds print")
 	a.addSettingFlags(cmd, "trust")
 	cmd.MarkFlagsMutuallyExclusive("no-environment", "debian", "suite")
-	for _, other := range []string{"out", "source", "version", "rules", "clear-cache"} {
+	for _, other := range []string{"out", "compare", "source", "version", "rules", "clear-cache"} {
 		cmd.MarkFlagsMutuallyExclusive("init", other)
 	}
 	return cmd
@@ -114,7 +130,7 @@ func (a *app) initBuildFile(ctx context.Context, o localbuild.Options, template 
 	for _, note := range file.Notes {
 		a.Say("note", note)
 	}
-	a.Hintf("run reprosign build --out DIRECTORY, compare the files with your last release, and commit the build file")
+	a.Hintf("commit the build file, and check it against the files of your last release: reprosign build --compare FILE...")
 	return nil
 }
 
@@ -137,7 +153,7 @@ func (a *app) printBuilds(r *localbuild.Result) error {
 			a.Hintf("a release may have other digests: commit and tag first if you need files for --claim")
 		}
 		a.showProgress().Report(r.Findings)
-		return nil
+		return a.printShipped(r)
 	}
 	for _, d := range r.Different {
 		for line := range strings.Lines(d.Report) {

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/format/archivediff"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
@@ -34,6 +36,9 @@ When the release is decided or final, this command also says which files differ 
 between rebuilders, the likely cause, and what diffoscope found. It gives links to the build logs, the .buildinfo,
 the packages of the build environment, and the files. The dashboard shows this without a key: give
 --dashboard, or the setting dashboard and no setting nats-url, and name a release.
+
+If another file was signed under the name of your file, this command says so. For a publisher it also downloads the
+signed file, and lists the members that your file adds, lacks or changes.
 
 For all packages of an index, use reprosign index check.` + releaseHelp,
 		Example: `  reprosign explain hello_2.10-3_amd64.deb
@@ -86,12 +91,30 @@ func (a *app) explain(ctx context.Context, t query.Target) (query.Explanation, e
 	if t, err = t.Resolve(ctx, conn, query.ToShow, a.Hintf); err != nil {
 		return query.Explanation{}, err
 	}
-	return a.inquiry(conn).Explain(ctx, t)
+	x, err := a.inquiry(conn).Explain(ctx, t)
+	if err == nil && x.DiffersFrom != nil {
+		x.Comparison = archivediff.Describe(a.compareWithSigned(ctx, conn, x, t.File))
+	}
+	return x, err
 }
+
+func (a *app) compareWithSigned(ctx context.Context, conn *bus.Conn, x query.Explanation, path string) (*archivediff.Difference, error) {
+	if a.settings.Role != string(bus.RolePublisher) {
+		return nil, errors.New("only publishers can download the signed file")
+	}
+	c := a.newClient()
+	c.Conn = conn
+	return c.CompareWithSigned(ctx, x.Release.Release, *x.DiffersFrom, path)
+}
+
+const exemptHint = "it needs no release while the exemption applies; reprosign index check tells whether an index may list it"
 
 func (a *app) printExplanation(x query.Explanation) {
 	for _, n := range x.Notes {
 		a.Printf("%s", n)
+	}
+	for _, line := range x.Comparison {
+		a.Printf("  %s", line)
 	}
 	switch {
 	case x.Release != nil:
@@ -106,7 +129,7 @@ func (a *app) printExplanation(x query.Explanation) {
 		a.printWithdrawals(x.Withdrawals)
 		a.Hintf("remove it from the repository; the admins together can allow it again: reprosign withdraw lift")
 	case x.IsExempt():
-		a.Hintf("it needs no release while the exemption applies; reprosign index check tells whether an index may list it")
+		a.Hintf(exemptHint)
 	case len(x.Exemptions) > 0:
 		a.Hintf("have it rebuilt with reprosign submit, or ask the admins to renew the exemption: reprosign index exempt")
 	default:
@@ -159,6 +182,12 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 	switch {
 	case d.State != "signed":
 		a.Hintf("%s", d.Advice())
+	case x.Uncovered && x.IsExempt():
+		a.Hintf(exemptHint)
+	case x.DiffersFrom != nil:
+		a.Hintf("your file is not signed; publish the signed file, which reprosign fetch %v downloads, or release a new version", d.Release)
+	case x.Uncovered:
+		a.Hintf("your file is not part of that release; have it rebuilt with reprosign submit")
 	case d.Git != nil:
 		a.Hintf("reprosign fetch %v downloads its files", d.Release)
 	default:

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -55,6 +56,7 @@ Any other problem is a warning.
 --claim names the files of your own build. Then the release is signed only if the rebuilders get the same
 bytes. The coordinator keeps your claim secret until the release is decided. Add --claim-public if the files
 are public already: rebuilders could copy them instead of building, and the evidence will say so.
+If public files differ from the rebuilt files, --wait lists their added, missing and changed members.
 
 --again requests a new release of what was signed, has failed or was withdrawn: for example, to get the signature
 of the suite's next key. Files that were signed must be built to the same bytes, and withdrawn files stay refused.
@@ -150,12 +152,16 @@ func (a *app) submit(ctx context.Context, s publisher.Source, after afterSubmit)
 		}
 	}
 	defer a.watchHealth(ctx, c.Conn)()
+	after.Local = prepared.Claimed
+	after.noEnvironment = s.NoEnvironment
 	batch, err := c.SubmitSource(ctx, prepared)
+	if signed, ok := errors.AsType[*publisher.SignedOtherwiseError](err); ok {
+		a.printClaimDifferences(ctx, c, signed.Release, after)
+	}
 	if err != nil {
 		return err
 	}
 	defer batch.Catalogs.Close()
-	after.Local = prepared.Claimed
 	return a.afterSubmit(ctx, c, batch, after)
 }
 

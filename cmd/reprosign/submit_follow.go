@@ -25,6 +25,8 @@ type afterSubmit struct {
 
 	wait   bool
 	urgent bool
+	// noEnvironment is the flag of the request, which a build on this machine needs too.
+	noEnvironment bool
 }
 
 type submitDocument struct {
@@ -87,7 +89,13 @@ func (a *app) afterSubmit(ctx context.Context, c *publisher.Client, b publisher.
 		if err != nil {
 			return err
 		}
-		return a.printResults(w.waitFlags, a.explainResults(ctx, c, results))
+		results = a.explainResults(ctx, c, results)
+		for _, r := range results {
+			if r.Release != nil && r.Release.EndedUnsigned() {
+				a.printClaimDifferences(ctx, c, r.Release, w)
+			}
+		}
+		return a.printResults(w.waitFlags, results)
 	}
 	var failures []error
 	for _, s := range b.Releases {

@@ -176,7 +176,7 @@ func (c *Client) confirm(ctx context.Context, s *bus.ReleaseStatus, claim *attes
 		err = fmt.Errorf("your %s is not one of its files", outputname.Short((*claim.Files)[at].Name))
 	}
 	if err != nil {
-		return failure.Advise(failure.Newf(failure.Refused, "this commit is signed already, as release %v, and %w", s.Release, err),
+		return failure.Advise(failure.New(failure.Refused, &SignedOtherwiseError{query.Describe(s), err}),
 			"your build gave other files than the rebuilders; publish theirs (reprosign fetch %v), or tag a new version", s.Release)
 	}
 	return nil

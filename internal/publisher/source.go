@@ -79,7 +79,7 @@ func (c *Client) Prepare(s Source) (*Prepared, error) {
 	tag := !published && gitsource.IsTarget(s.Name)
 	var err error
 	if !published {
-		if p.Claimed, err = claimedPaths(s.Claim); err != nil {
+		if p.Claimed, err = ExpandFiles("claim", s.Claim); err != nil {
 			return nil, err
 		}
 		p.source.Claim = p.Claimed

@@ -83,12 +83,13 @@ func saltOf(key attest.SigningKey, r attest.Request, set attest.Digest) (attest.
 	return attest.SHA256(signature), nil
 }
 
-// claimedPaths expands patterns and directories. Of a directory it takes the files directly in it,
+// ExpandFiles expands patterns and directories. Of a directory it takes the files directly in it,
 // except hidden ones, which no release has. Both leave out the signatures and evidence of an earlier run.
-func claimedPaths(patterns []string) ([]string, error) {
+// Errors begin with what.
+func ExpandFiles(what string, patterns []string) ([]string, error) {
 	named, err := userfile.Expand(patterns)
 	if err != nil {
-		return nil, fmt.Errorf("claim: %w", err)
+		return nil, fmt.Errorf("%s: %w", what, err)
 	}
 	var paths []string
 	for _, path := range named {
@@ -100,7 +101,7 @@ func claimedPaths(patterns []string) ([]string, error) {
 		}
 		entries, err := os.ReadDir(path)
 		if err != nil {
-			return nil, fmt.Errorf("claim: %w", err)
+			return nil, fmt.Errorf("%s: %w", what, err)
 		}
 		before := len(paths)
 		for _, e := range entries {
@@ -109,11 +110,11 @@ func claimedPaths(patterns []string) ([]string, error) {
 			}
 		}
 		if len(paths) == before {
-			return nil, failure.Usagef("claim: the directory %s contains no files", path)
+			return nil, failure.Usagef("%s: the directory %s contains no files", what, path)
 		}
 	}
 	if len(named) > 0 && paths == nil {
-		return nil, failure.Usagef("claim: only signatures and evidence match %s", strings.Join(patterns, ", "))
+		return nil, failure.Usagef("%s: only signatures and evidence match %s", what, strings.Join(patterns, ", "))
 	}
 	return paths, nil
 }

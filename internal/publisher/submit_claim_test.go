@@ -46,7 +46,7 @@ func TestClaimedFilesAreFoundByPatternsAndAsAptNamesThem(t *testing.T) {
 	dir := t.TempDir()
 	_, deb := apttest.New(t, "trixie").Add(t, apttest.Package{Name: "sesame", Version: "1:2.3-1", Architecture: "all"})
 	testkit.Check(t, os.WriteFile(filepath.Join(dir, "sesame_1%3a2.3-1_all.deb"), deb, 0o600))
-	files, err := claimedPaths([]string{filepath.Join(dir, "*.deb")})
+	files, err := ExpandFiles("claim", []string{filepath.Join(dir, "*.deb")})
 	testkit.Check(t, err)
 	claimed, err := claimedSet(files, attest.Request{Source: "sesame", Version: "1:2.3-1", Architecture: "amd64"})
 	if err != nil || len(claimed) != 1 || claimed[0].Name != "sesame_2.3-1_all.deb" {

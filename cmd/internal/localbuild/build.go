@@ -38,6 +38,9 @@ type Options struct {
 	Cache string
 	// Out is a directory for the files if both builds agree. It may be empty.
 	Out string
+	// Compare are files, patterns or directories to compare with the built files, if both builds agree.
+	// If a file differs, nothing is written to Out, which may be where that file is.
+	Compare []string
 
 	// Step is called when a step begins. It is required.
 	Step     func(text string)
@@ -51,12 +54,14 @@ type Result struct {
 	// Same are the files that both builds made alike, and Different all others, sorted by name.
 	Same      attest.Artifacts
 	Different []Difference
-	// Dir has the files and logs of both builds if any file is different.
+	// Dir has the files and logs of both builds if any file is different, or a shipped file differs.
 	Dir string
 	// Provisional is set if no tag has what was built. A release may then have other files.
 	Provisional bool
 	// Findings say what may be wrong with the files, if both builds agree.
 	Findings []scaffold.Finding
+	// Shipped are the files of Options.Compare, if both builds agree.
+	Shipped []Shipped
 }
 
 // Run builds twice. That the files differ is a result and no error. The error of a build that
@@ -69,6 +74,10 @@ func Run(ctx context.Context, o Options) (_ *Result, err error) {
 	if err := checkOut(o.Out); err != nil {
 		return nil, err
 	}
+	shipped, err := hashShipped(o.Compare)
+	if err != nil {
+		return nil, err
+	}
 	m, err := openMachine(ctx, o)
 	if err != nil {
 		return nil, err
@@ -78,14 +87,14 @@ func Run(ctx context.Context, o Options) (_ *Result, err error) {
 	if err != nil {
 		return nil, err
 	}
-	result, err := m.buildTwice(ctx, src)
+	result, err := m.buildTwice(ctx, src, shipped)
 	// The version is in a file of the project, or only in what it builds.
 	if c, ok := errors.AsType[*packaging.Contradiction](err); ok && c.What == "version" && src.guessedVersion {
 		o.Step("HEAD has no tag, so the project's version " + c.Found + " is used")
 		if err := src.setVersion(ctx, c.Found); err != nil {
 			return nil, err
 		}
-		result, err = m.buildTwice(ctx, src)
+		result, err = m.buildTwice(ctx, src, shipped)
 	}
 	if ctx.Err() != nil {
 		return nil, failure.Newf(failure.Interrupted, "interrupted")
@@ -96,7 +105,7 @@ func Run(ctx context.Context, o Options) (_ *Result, err error) {
 	return result, err
 }
 
-func (m *machine) buildTwice(ctx context.Context, src *source) (r *Result, err error) {
+func (m *machine) buildTwice(ctx context.Context, src *source, shipped []Shipped) (r *Result, err error) {
 	b, err := m.prepare(ctx, src)
 	if err != nil {
 		return nil, err
@@ -106,7 +115,7 @@ func (m *machine) buildTwice(ctx context.Context, src *source) (r *Result, err e
 		return nil, err
 	}
 	defer func() {
-		if ctx.Err() != nil || err == nil && len(r.Different) == 0 { // nothing to look at
+		if ctx.Err() != nil || err == nil && r.Dir == "" { // nothing to look at
 			err = errors.Join(err, os.RemoveAll(dir))
 		}
 	}()
@@ -130,5 +139,10 @@ func (m *machine) buildTwice(ctx context.Context, src *source) (r *Result, err e
 	}
 	m.warnOfNames(r.Same, b.work)
 	r.Findings = b.inspect(src, r.Same, firstDir, first.Finished)
+	r.Shipped = compareShipped(ctx, shipped, r.Same, firstDir)
+	if r.ShippedDiffer() > 0 {
+		r.Dir = dir
+		return r, nil
+	}
 	return r, m.export(r.Same, firstDir)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/process"
+	"github.com/reprosign/reprosign/internal/format/archivediff"
 	"github.com/reprosign/reprosign/internal/format/diffoscope"
 	"github.com/reprosign/reprosign/internal/source/project"
 	"github.com/reprosign/reprosign/rebuilder/compare"
@@ -91,7 +92,11 @@ func (j *job) adviseNormalize(ctx context.Context, different []Difference, first
 	var archives []*Difference
 	var patterns []string
 	for i, d := range different {
-		if !sameMembers(ctx, filepath.Join(firstDir, d.Name), filepath.Join(secondDir, d.Name)) {
+		if slices.Contains([]string{".deb", ".udeb", ".ddeb"}, filepath.Ext(d.Name)) { // normalize does not rewrite these
+			continue
+		}
+		found, err := archivediff.CompareFiles(ctx, filepath.Join(firstDir, d.Name), filepath.Join(secondDir, d.Name))
+		if err != nil || !found.SameMembers() {
 			continue
 		}
 		different[i].Cause = "Only the archive's metadata differs, such as order, times or owners."

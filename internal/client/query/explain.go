@@ -29,6 +29,12 @@ type Explanation struct {
 	Page        string           `json:"page,omitzero"` // URL of the release on the dashboard
 	// NextStep is what a dashboard recommends for a release that ended unsigned.
 	NextStep string `json:"nextStep,omitzero"`
+	// Uncovered says that no decision covers the target. Release is then only related to it.
+	Uncovered bool `json:"uncovered,omitzero"`
+	// DiffersFrom is the file of Release that was signed under the target's name, with other content.
+	DiffersFrom *Artifact `json:"differsFrom,omitzero"`
+	// Comparison says, for people, how the target differs from that file. The caller sets it.
+	Comparison []string `json:"comparison,omitempty"`
 }
 
 // Withdrawal says who withdrew a release or a file.
@@ -64,6 +70,9 @@ func (q Inquiry) Explain(ctx context.Context, t Target) (Explanation, error) {
 	if x.Release, err = DescribeFully(ctx, q.Conn, status); err != nil {
 		return x, err
 	}
+	if x.Uncovered && x.Release.State == "signed" {
+		x.DiffersFrom = x.Release.Namesake(t.File)
+	}
 	err = q.Complete(ctx, x.Release)
 	x.Differences = x.Release.Differences
 	x.Page = x.Release.Page
@@ -87,7 +96,7 @@ func (x *Explanation) find(ctx context.Context, conn *bus.Conn, t Target) (*bus.
 		}
 		return nil, nil
 	case errors.Is(err, ErrUnknown):
-		x.notef("%s: no decision covers this file, so an index may list it only if its rule or the admins permit that", t.Given)
+		x.Uncovered = true
 		return x.findUndecided(ctx, conn, t)
 	case err != nil:
 		return nil, err
@@ -113,21 +122,30 @@ func (x *Explanation) findWithdrawals(ctx context.Context, conn *bus.Conn, t Tar
 	return nil
 }
 
-// findUndecided notes the exemptions of a file, and returns the newest release of the source that
-// its metadata names, or nil.
+// findUndecided notes the exemptions of a file, and returns the release that has signed another file
+// of its name, or else the newest release of the source that its metadata names, or nil.
 func (x *Explanation) findUndecided(ctx context.Context, conn *bus.Conn, t Target) (*bus.ReleaseStatus, error) {
-	if err := x.findFileExemption(ctx, conn, t); err != nil {
-		return nil, err
-	}
 	d, err := describe(t.File)
 	if err != nil {
+		return nil, err
+	}
+	namesake, err := findNamesake(ctx, conn, t.File, d)
+	if err != nil {
+		return nil, err
+	}
+	if namesake != nil {
+		x.notef("%s: this file differs from the signed file of that name, and no decision covers this file", t.Given)
+	} else {
+		x.notef("%s: no decision covers this file, so an index may list it only if its rule or the admins permit that", t.Given)
+	}
+	if err := x.findFileExemption(ctx, conn, t); err != nil {
 		return nil, err
 	}
 	if err := x.findNameExemptions(ctx, conn, d.Name); err != nil {
 		return nil, err
 	}
-	if d.Source == "" {
-		return nil, nil
+	if namesake != nil || d.Source == "" {
+		return namesake, nil
 	}
 	status, err := NewestOf(ctx, conn, d.Source)
 	found := ""

@@ -1,0 +1,54 @@
+package main
+
+import (
+	"os"
+	"slices"
+
+	"github.com/reprosign/reprosign/cmd/internal/localbuild"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// splitCompared separates the project from further files of --compare, which a shell makes of dist/*.
+// A project is never a regular file.
+func splitCompared(args []string) (projects, files []string) {
+	for _, arg := range args {
+		if info, err := os.Stat(arg); err == nil && info.Mode().IsRegular() {
+			files = append(files, arg)
+		} else {
+			projects = append(projects, arg)
+		}
+	}
+	return projects, files
+}
+
+// printShipped prints the result of --compare, and returns an error if a file differs.
+func (a *app) printShipped(r *localbuild.Result) error {
+	if len(r.Shipped) == 0 {
+		return nil
+	}
+	for _, s := range r.Shipped {
+		switch {
+		case s.Same:
+			a.PrintStep("same", s.Path)
+		case s.Built == "":
+			a.PrintStep("not built", s.Path+": the build made no file of this name")
+		default:
+			a.PrintStep("differs", s.Path+", compared with the built "+s.Built)
+		}
+		for _, line := range s.Lines {
+			a.Printf("  %s", line)
+		}
+	}
+	for _, file := range r.Same {
+		if !slices.ContainsFunc(r.Shipped, func(s localbuild.Shipped) bool { return s.Built == file.Name }) {
+			a.PrintStep("not compared", file.Name)
+		}
+	}
+	if r.ShippedDiffer() == 0 {
+		return nil
+	}
+	err := failure.Newf(failure.Refused, "the build does not reproduce %s of --compare", words.Count(r.ShippedDiffer(), "file"))
+	err = failure.Advise(err, "the built files are in %s", r.Dir)
+	return failure.Advise(err, "find out where each added or changed member comes from; then correct the build file, or ship the built files")
+}

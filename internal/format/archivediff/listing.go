@@ -1,0 +1,143 @@
+package archivediff
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+)
+
+// Limits of one archive.
+const (
+	maxMembers  = 1 << 18
+	maxNames    = 64 << 20 // bytes of all names together
+	maxUnpacked = 4 << 30  // bytes
+	maxTop      = 256      // bytes of a top directory's name, which renaming adds to every member
+)
+
+var (
+	errTooManyMembers = fmt.Errorf("it has more than %d members", maxMembers)
+	errLongNames      = fmt.Errorf("the names of its members have more than %d MiB", maxNames>>20)
+	errTooLarge       = fmt.Errorf("it unpacks to more than %d GiB", maxUnpacked>>30)
+)
+
+// privileges are the bits of a mode that count as a change. The other bits follow the packer's umask.
+const privileges = fs.ModeSetuid | fs.ModeSetgid | fs.ModeSticky | 0o100
+
+// member has digests in place of texts, because an archive chooses their length.
+type member struct {
+	mode       fs.FileMode
+	content    attest.Digest // also a link's target, or a device's numbers
+	attributes attest.Digest // extended attributes and access lists
+	// earlier stands for the entries of the same name before this entry. Unpackers disagree on
+	// which entry counts, so none may go unnoticed.
+	earlier attest.Digest
+	owner   attest.Digest
+	time    int64 // nanoseconds
+}
+
+func digestOf(values ...any) attest.Digest { return attest.SHA256(fmt.Appendf(nil, "%#v", values)) }
+
+// changesFrom names the differences that are more than metadata.
+func (m member) changesFrom(other member) (what []string) {
+	if m.mode.Type() != other.mode.Type() {
+		return []string{"type"}
+	}
+	if m.content != other.content {
+		what = append(what, "content")
+	}
+	if m.mode&privileges != other.mode&privileges {
+		what = append(what, "mode")
+	}
+	if m.attributes != other.attributes {
+		what = append(what, "extended attributes")
+	}
+	if m.earlier != other.earlier {
+		what = append(what, "other entries of the same name")
+	}
+	return what
+}
+
+// listing has the members of an archive. The name of a directory ends in a slash.
+type listing struct {
+	members  map[string]member
+	order    []string
+	names    int // bytes
+	unpacked int64
+}
+
+func (l *listing) add(name string, m member) error {
+	l.names += len(name)
+	if l.names > maxNames {
+		return errLongNames
+	}
+	if len(l.order) == maxMembers {
+		return errTooManyMembers
+	}
+	name = strings.Clone(name) // or it keeps the whole extended header in memory
+	if before, repeated := l.members[name]; repeated {
+		m.earlier = digestOf(before.mode&(fs.ModeType|privileges), before.content, before.attributes, before.earlier)
+	}
+	l.members[name] = m
+	l.order = append(l.order, name)
+	return nil
+}
+
+// hash reads a member's content, and counts it against the limit of the archive.
+func (l *listing) hash(ctx context.Context, content io.Reader) (attest.Digest, error) {
+	digest, size, err := osfile.ReadDigest(io.LimitReader(interruptible{ctx, content}, maxUnpacked-l.unpacked+1))
+	l.unpacked += size
+	if err == nil && l.unpacked > maxUnpacked {
+		err = errTooLarge
+	}
+	return digest, err
+}
+
+// interruptible is a reader that ends with its context.
+type interruptible struct {
+	ctx  context.Context
+	from io.Reader
+}
+
+// Read implements [io.Reader].
+func (r interruptible) Read(p []byte) (int, error) {
+	if err := r.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return r.from.Read(p)
+}
+
+// topDirectory returns the directory that has all members, with its slash, or "".
+func (l *listing) topDirectory() string {
+	if len(l.order) == 0 {
+		return ""
+	}
+	top, _, _ := strings.Cut(l.order[0], "/")
+	top += "/"
+	if len(top) > maxTop || slices.ContainsFunc(l.order, func(name string) bool { return !strings.HasPrefix(name, top) }) {
+		return ""
+	}
+	return top
+}
+
+func (l *listing) renameTop(from, to string) {
+	renamed := make(map[string]member, len(l.members))
+	for i, name := range l.order {
+		l.order[i] = to + strings.TrimPrefix(name, from)
+		renamed[l.order[i]] = l.members[name]
+	}
+	l.members = renamed
+}
+
+// orderAmong returns the order of the members that the other listing has too.
+func (l *listing) orderAmong(other *listing) []string {
+	return slices.DeleteFunc(slices.Clone(l.order), func(name string) bool {
+		_, found := other.members[name]
+		return !found
+	})
+}

@@ -1,0 +1,109 @@
+//go:build e2e
+
+package cycle_test
+
+import (
+	"archive/tar"
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+const (
+	xzTarball = "xz-1.0.tar"
+	plantedM4 = "m4/build-to-host.m4"
+)
+
+// tarballOf returns a build whose only file is a tarball with empty members.
+func tarballOf(t *testing.T, owner string, members ...string) harness.Built {
+	t.Helper()
+	var out bytes.Buffer
+	w := tar.NewWriter(&out)
+	for _, name := range members {
+		testkit.Check(t, w.WriteHeader(&tar.Header{Name: name, Uname: owner}))
+	}
+	testkit.Check(t, w.Close())
+	a, state, err := attest.HashArtifact(bytes.NewReader(out.Bytes()), xzTarball, "file")
+	testkit.Check(t, err)
+	var b harness.Built
+	b.Files, b.Artifacts, b.States = append(b.Files, out.Bytes()), append(b.Artifacts, a), append(b.States, state)
+	return b
+}
+
+func TestE2EAPlantedFileReadsDifferentlyFromOtherOwners(t *testing.T) {
+	t.Parallel()
+	u := newTagger(t)
+	u.shop.Environ = append(u.shop.Environ, "REPROSIGN_DASHBOARD="+u.StartDashboard(t).URL)
+	rebuilt := tarballOf(t, "root", "configure")
+	const planted, honest = "planted/" + xzTarball, "honest/" + xzTarball
+	u.shop.Write(t, planted, string(tarballOf(t, "root", "configure", plantedM4).Files[0]))
+	u.shop.Write(t, honest, string(tarballOf(t, "maintainer", "configure").Files[0]))
+	r := tagged(t, "name: xz")
+	rebuilder := startExplainer(u.Installation, 0)
+
+	// submitAndWait has the rebuilders answer while submit --wait runs.
+	submitAndWait := func(t *testing.T, says string, answered func(release attest.Digest), flags ...string) {
+		t.Helper()
+		ended := make(chan struct{})
+		go func() {
+			defer close(ended)
+			u.submit(t, failure.Refused, says, append(flags, r.Dir, "--claim", planted, "--wait")...)
+		}()
+		defer func() { <-ended }()
+		var open []*bus.ReleaseStatus
+		testkit.Eventually(t, "the release is open", func() bool {
+			open = testkit.Must(u.PublisherConn.ListReleases(t.Context(), bus.ListRequest{State: "building"}))
+			return len(open) > 0
+		})
+		u.VoteAll(t, open[0].Release, rebuilt)
+		u.AwaitState(t, open[0].Release, coordinator.Conflict)
+		answered(open[0].Release)
+	}
+	submitAndWait(t, "--compare "+planted, func(attest.Digest) {})
+	submitAndWait(t, "  added: "+plantedM4, func(release attest.Digest) {
+		wanted, err := rebuilder.WantedFiles(t.Context(), []attest.Digest{release})
+		testkit.Check(t, err)
+		for _, f := range wanted {
+			if f.Kind == bus.FileOutput {
+				testkit.Check(t, rebuilder.UploadBuildFile(t.Context(), f, bytes.NewReader(rebuilt.Files[0])))
+			}
+		}
+		for _, f := range wanted {
+			if f.Kind == bus.FilePublished {
+				testkit.Check(t, rebuilder.ReportMissingFile(t.Context(), bus.MissingFile{File: f, Reason: "no archive has it"}))
+			}
+		}
+	}, "--claim-public")
+
+	release := u.submit(t, failure.OK, "is open", r.Dir)
+	u.VoteAll(t, release, rebuilt)
+	u.AwaitState(t, release, coordinator.Signed)
+	_, err := u.PublisherConn.RequestArtifacts(t.Context(), u.Publisher.Name(), bus.DeliveryRequest{Release: release, Names: []string{xzTarball}})
+	testkit.Check(t, err)
+	next, err := rebuilder.OfferArtifacts(t.Context(), bus.Offer{Release: release})
+	if next == nil {
+		t.Fatalf("the rebuilder is not asked for the signed file: %v", err)
+	}
+	testkit.Check(t, rebuilder.UploadBuildFile(t.Context(), next.BuildFile(), bytes.NewReader(rebuilt.Files[0])))
+
+	u.submit(t, failure.Refused, "they differ only in owners", r.Dir, "--claim", honest)
+	explain := func(file string) string { return u.shop.Run(t, failure.OK, "reprosign", "explain", file) }
+	harness.Expect(t, explain(honest), "differs from the signed file", "they differ only in owners")
+	said := explain(planted)
+	harness.Expect(t, said, "differs from the signed file", "added: "+plantedM4, "your file is not signed")
+	if strings.Contains(said, "an index may list it") {
+		t.Errorf("a file that differs may be listed:\n%s", said)
+	}
+	if left := testkit.Must(os.ReadDir(filepath.Join(u.shop.Dir, "tmp"))); len(left) != 1 {
+		t.Errorf("temporary files are left: %v", left)
+	}
+}
