@@ -98,7 +98,8 @@ type indexResult struct {
 	Problems        []string         `json:"problems"`
 	Uncovered       []string         `json:"uncovered"`
 	UncomparedFiles []string         `json:"uncompared_files,omitzero"`
-	Written         []string         `json:"written,omitzero"` // files, if it was signed
+	Written         []string         `json:"written,omitzero"`  // files, if it was signed
+	Unlisted        []string         `json:"unlisted,omitzero"` // package files that publish took out of the index
 }
 
 func (a *app) indexCheckCommand() *cobra.Command {
@@ -129,7 +130,7 @@ The exit status is that of reprosign index sign: 0 if the index would be signed,
 func indexResultOf(r *publisher.IndexResult) indexResult {
 	d := indexResult{
 		Schema: "reprosign/index/v1", Suite: r.Suite, Index: r.Index, SHA256: r.SHA256, Request: r.Request,
-		Problems: []string{}, Uncovered: []string{}, Written: r.Written,
+		Problems: []string{}, Uncovered: []string{}, Written: r.Written, Unlisted: r.Left,
 	}
 	v := r.Verdict
 	if v == nil {
@@ -175,6 +176,9 @@ func (a *app) printIndex(r *publisher.IndexResult, output string) error {
 		d.Index, d.Suite, d.Covered, words.Count(d.Packages, "package"), uncompared, d.Exempt, d.Kept, d.Rule)
 	a.printPackages("refused", d.Problems, d.Refused)
 	a.printPackages("uncovered", d.Uncovered, d.Packages-d.Covered-d.Exempt-d.Refused)
+	for _, file := range d.Unlisted {
+		a.PrintStep("unlisted", words.Plain(file))
+	}
 	for _, file := range d.Written {
 		a.PrintStep("ok", file)
 	}

@@ -12,7 +12,7 @@ import (
 
 func (a *app) publishCommand() *cobra.Command {
 	var s indexSigning
-	var remove []string
+	var p publisher.Publication
 	var output string
 	cmd := &cobra.Command{
 		Use:   "publish DIR [FILE…]",
@@ -20,8 +20,9 @@ func (a *app) publishCommand() *cobra.Command {
 		Long: `Add packages (.deb or .pkg.tar.zst) and their signatures (FILE.sig) to the repository in DIR, and have its index
 signed, as reprosign index sign does. Clients see the new index only when it is signed, and all of it at once.
 
-The directory is created if a package is added; for an empty repository, create it first. Use one directory for
-an index: for the signer, a new repository replaces the one before it.
+The directory is created if a package is added; for an empty repository, create it first. For the signer, a new
+repository replaces the one before it. DIR may be a copy from an object store. The command refuses a copy that
+lacks the last signed index, and names each package that leaves the index.
 
 The index lists one version of each package. A new version replaces the old one; the old file stays, for clients
 that still have the old index. --remove removes a package from the index and deletes its file. Use it for
@@ -49,14 +50,19 @@ If the policy gives the index the member published_as, that replaces SUITE or IN
 			}
 			defer c.Conn.Close()
 			defer a.watchHealth(ctx, c.Conn)()
-			result, err := c.Publish(ctx, publisher.Publication{Dir: args[0], Add: args[1:], Remove: remove, Name: s.name})
+			p.Dir = args[0]
+			p.Add = args[1:]
+			p.Name = s.name
+			result, err := c.Publish(ctx, p)
 			if result == nil && err == nil {
 				a.Hintf("%s lists these packages already; only the evidence for clients was updated, where necessary", args[0])
 			}
 			return errors.Join(a.printIndex(result, output), err)
 		}),
 	}
-	cmd.Flags().StringArrayVar(&remove, "remove", nil, "package file to remove; may be given several times")
+	cmd.Flags().StringArrayVar(&p.Remove, "remove", nil, "package file to remove; may be given several times")
+	cmd.Flags().StringArrayVar(&p.Fields, "field", nil, "NAME=VALUE for the Release file, such as Origin=Example; later runs keep it; may be given several times")
+	cmd.Flags().BoolVar(&p.Supersede, "supersede", false, "continue from DIR although a later index was signed, and undo the changes of that index")
 	s.flags(cmd)
 	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)

@@ -23,6 +23,9 @@ type indexRequest struct {
 	as         IndexName
 	digest     attest.Digest // by which its status is asked for
 	submission bus.IndexSubmission
+
+	// checkBase, if set, is called before each submission, because another run may have published in the meantime.
+	checkBase func(context.Context) error
 }
 
 func (c *Client) newIndexRequest(x *Index, as IndexName) (*indexRequest, error) {
@@ -30,7 +33,7 @@ func (c *Client) newIndexRequest(x *Index, as IndexName) (*indexRequest, error) 
 	if err != nil {
 		return nil, err
 	}
-	return &indexRequest{c, x, as, sealed.Digest(), bus.IndexSubmission{Request: sealed, Files: filesOf(x.files)}}, nil
+	return &indexRequest{Client: c, index: x, as: as, digest: sealed.Digest(), submission: bus.IndexSubmission{Request: sealed, Files: filesOf(x.files)}}, nil
 }
 
 // send calls SubmitIndex or CheckIndex of the connection, and uploads the files that the
@@ -83,6 +86,11 @@ func (q *indexRequest) status(ctx context.Context) (*bus.IndexStatus, error) {
 func (q *indexRequest) decide(ctx context.Context, awaitPackages bool) (*bus.IndexStatus, error) {
 	q.digest = q.submission.Request.Digest()
 	for {
+		if q.checkBase != nil {
+			if err := q.checkBase(ctx); err != nil {
+				return nil, err
+			}
+		}
 		if _, err := q.send(ctx, q.Conn.SubmitIndex); err != nil {
 			return nil, err
 		}

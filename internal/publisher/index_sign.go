@@ -17,6 +17,7 @@ type IndexResult struct {
 	Request attest.Digest
 	Verdict *bus.IndexVerdict // nil if the signer refused the index before it judged the packages
 	Written []string          // files, the one that clients read first at the beginning
+	Left    []string          // package files that [Client.Publish] took out of the index
 }
 
 func (q *indexRequest) result(v *bus.IndexVerdict) *IndexResult {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/deb822"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
@@ -34,12 +35,15 @@ type Publication struct {
 	Dir         string
 	Add, Remove []string // package files
 	Name        IndexName
+	Fields      []string // of a Release file, as NAME=VALUE
+	Supersede   bool     // continue the index in Dir even if a later one was signed
 }
 
 // Publish changes a repository, has its index signed, and shows it to clients. Before that it
 // publishes or discards the index of an earlier call that was interrupted. If no index had to be
 // signed, result and error are nil, unless the published one lists a package that the signer now
-// refuses. After [ErrRefused] index and packages are as they were.
+// refuses. It refuses a directory that lacks the last signed index.
+// After [ErrRefused] index and packages are as they were.
 func (c *Client) Publish(ctx context.Context, p Publication) (*IndexResult, error) {
 	name, err := p.format()
 	if err != nil {
@@ -57,22 +61,64 @@ func (c *Client) Publish(ctx context.Context, p Publication) (*IndexResult, erro
 	if err != nil {
 		return nil, err
 	}
+	fields, err := p.fields(format)
+	if err != nil {
+		return nil, err
+	}
 	// For pacman, scripts begin an empty repository in this way.
 	if _, err := os.Stat(p.Dir); errors.Is(err, fs.ErrNotExist) && len(p.Add) == 0 && !format.SelfContained {
 		return nil, failure.Advise(failure.Usagef("there is no directory %s, and no package to add", p.Dir),
 			"check its name; to publish an empty repository, create the directory first")
 	}
-	return c.serving(ctx, p.Dir, t.Suite.Name, func(c *Client) (*IndexResult, error) { return c.publish(ctx, p, t, format) })
+	return c.serving(ctx, p.Dir, t.Suite.Name, func(c *Client) (*IndexResult, error) { return c.publish(ctx, p, fields, t, format) })
 }
 
-func (c *Client) publish(ctx context.Context, p Publication, t IndexTarget, format *indexformat.Format) (result *IndexResult, err error) {
+// fields parses the fields that are to be set.
+func (p Publication) fields(format *indexformat.Format) ([]deb822.Field, error) {
+	if len(p.Fields) > 0 && format.Name != policy.IndexApt {
+		return nil, failure.Usagef("an index for %s has no fields; leave out --field", format.Name)
+	}
+	var fields []deb822.Field
+	for _, text := range p.Fields {
+		f, err := repository.ParseField(text)
+		if err != nil {
+			return nil, failure.Usagef("--field: %w", err)
+		}
+		fields = append(fields, f)
+	}
+	return fields, nil
+}
+
+// setFields sets fields of the next index, and warns of the changes that apt asks its users about.
+func (c *Client) setFields(r *repository.Repository, fields []deb822.Field) {
+	for _, f := range fields {
+		old := r.Field(f.Name)
+		if old != "" && old != f.Value && (f.Name == "Origin" || f.Name == "Label") {
+			c.Progress.Warnf("%s changes from %q to %q; existing clients must confirm that with apt-get update --allow-releaseinfo-change", f.Name, old, f.Value)
+		}
+		r.SetField(f)
+	}
+}
+
+func (c *Client) publish(ctx context.Context, p Publication, fields []deb822.Field, t IndexTarget, format *indexformat.Format) (result *IndexResult, err error) {
 	r, result, err := c.open(ctx, p.Dir, t, format)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, r.Close()) }()
 	c.warnIfLost(ctx, format.EvidencePath(r.Current()))
+	checkBase := func(ctx context.Context) error { return c.checkBase(ctx, p.Dir, r.Base(), t.Name()) }
+	err = checkBase(ctx)
+	supersedes := p.Supersede && errors.Is(err, errStale)
+	if err != nil && !supersedes {
+		return nil, err
+	}
+	before := listedFiles(r.Base())
 	for again := false; ; again = true {
+		if supersedes {
+			r.Renew() // even without a change, this directory must get the last signed index
+		}
+		c.setFields(r, fields)
 		path, err := c.change(ctx, r, p, t, format)
 		if err != nil {
 			return nil, err
@@ -88,7 +134,14 @@ func (c *Client) publish(ctx context.Context, p Publication, t IndexTarget, form
 		if err != nil {
 			return nil, err
 		}
+		if !p.Supersede {
+			q.checkBase = checkBase
+		}
 		signed, err := q.finish(ctx, r, p.Dir, func(*filesDatabase) (*bus.IndexStatus, error) { return q.decide(ctx, c.AwaitPackages) })
+		if err == nil {
+			signed.Left = filesLeft(before, listedFiles(r.Current()))
+			c.warnOfUnknownRemovals(r.Current(), format, before)
+		}
 		if again || !errors.Is(err, ErrRefused) || reason.OfError(err) != bus.CodeLaterDate {
 			return signed, err
 		}
@@ -195,7 +248,12 @@ func (c *Client) needsSignature(path string, t IndexTarget, format *indexformat.
 			return true
 		}
 		bundle, request, err := readEvidence(format.EvidencePath(path))
-		return err != nil || nameOf(request) != t.Name() || c.outdated(bundle, t.Name(), format) != ""
+		if err != nil {
+			return true
+		}
+		// After an interrupted upload, a copy can have the evidence of another index.
+		same, err := fileMatches(path, bus.RepositoryFile{SHA256: request.File.SHA256, Size: request.File.Size})
+		return err != nil || !same || nameOf(request) != t.Name() || c.outdated(bundle, t.Name(), format) != ""
 	})
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
 // keepLists is how long a list can be fetched by its digest after it was replaced: a
@@ -46,7 +47,80 @@ func (a apt) fileName(d packaging.Description) (stem, ending string) {
 	return d.Name + "_" + version + "_" + d.Architecture, ".deb"
 }
 
-func (a apt) links() map[string]string { return map[string]string{"dists/" + a.suite: ""} }
+func (a apt) links() map[string]string { return map[string]string{a.served(): ""} }
+
+func (a apt) served() string { return "dists/" + a.suite }
+
+// wrote tells the suites of other tools by their further components and files.
+func (a apt) wrote(dir string) bool {
+	release, err := readRelease(dir)
+	if err != nil || !release.ByHash || release.Codename != a.suite || !slices.Equal(release.Components, []string{"main"}) {
+		return false
+	}
+	other := func(f repoindex.File) bool { return !strings.HasSuffix(strings.TrimSuffix(f.Name, ".gz"), "/Packages") }
+	return slices.Contains(release.Architectures, packaging.Independent) && !slices.ContainsFunc(release.Files, other)
+}
+
+// repair collects the lists by their digests, which clients with an older index still need. If an
+// upload was interrupted, a list may belong to another Release file; repair takes the right one.
+func (a apt) repair(dir string) error {
+	release, err := readRelease(dir)
+	if err != nil {
+		return err
+	}
+	for _, architecture := range release.Architectures {
+		if err := a.collectLists(filepath.Join(dir, "main", "binary-"+filepath.Base(architecture), "by-hash", "SHA256")); err != nil {
+			return err
+		}
+	}
+	for _, f := range release.Files {
+		list := filepath.Join(dir, filepath.FromSlash(f.Name))
+		if hasDigest(list, f.SHA256) {
+			continue
+		}
+		stored := filepath.Join(a.lists, f.SHA256.String())
+		if !hasDigest(stored, f.SHA256) {
+			return fmt.Errorf("%s is missing, or does not match its checksum in Release", list)
+		}
+		if err := copyFile(stored, list); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// collectLists moves the lists out of a directory that was a link to all lists, and restores the link.
+func (a apt) collectLists(byHash string) error {
+	if isLink(byHash) {
+		return nil
+	}
+	for _, dir := range []string{a.lists, byHash} {
+		if err := os.MkdirAll(dir, directoryMode); err != nil {
+			return err
+		}
+	}
+	entries, err := os.ReadDir(byHash)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if err := os.Rename(filepath.Join(byHash, e.Name()), filepath.Join(a.lists, e.Name())); err != nil {
+			return err
+		}
+	}
+	if err := os.Remove(byHash); err != nil {
+		return err
+	}
+	return os.Symlink(listsFromByHash, byHash)
+}
+
+// listsFromByHash leads from a directory by-hash of a numbered index to the lists.
+const listsFromByHash = "../../../../lists"
+
+func hasDigest(path string, want attest.Digest) bool {
+	got, _, err := osfile.Digest(path)
+	return err == nil && got == want
+}
 
 // ownFields are what the index says of a file, and the package cannot.
 var ownFields = []string{"filename", "size", "md5sum", "sha1", "sha256", "sha512"}
@@ -119,13 +193,14 @@ func readRelease(dir string) (*repoindex.Release, error) {
 	return repoindex.ParseRelease(text)
 }
 
-func (a apt) write(dir string, packages []indexEntry, date, until time.Time, _ func(string) string) error {
+func (a apt) write(dir string, packages []indexEntry, fields deb822.Paragraph, date, until time.Time, _ func(string) string) error {
 	lists := map[string][]byte{packaging.Independent: nil} // by architecture
 	for _, p := range packages {
 		lists[p.architecture] = append(lists[p.architecture], p.text...)
 	}
 	architectures := slices.Sorted(maps.Keys(lists))
 	var release bytes.Buffer
+	release.WriteString(strings.TrimSuffix(paragraph(fields), "\n"))
 	fmt.Fprintf(&release, "Suite: %s\nCodename: %[1]s\nDate: %s\n", a.suite, date.UTC().Format(releaseTime))
 	if !until.IsZero() {
 		fmt.Fprintf(&release, "Valid-Until: %s\n", until.UTC().Format(releaseTime))
@@ -138,7 +213,7 @@ func (a apt) write(dir string, packages []indexEntry, date, until time.Time, _ f
 		if err := os.MkdirAll(byHash, directoryMode); err != nil {
 			return err
 		}
-		if err := os.Symlink("../../../../lists", filepath.Join(byHash, "SHA256")); err != nil {
+		if err := os.Symlink(listsFromByHash, filepath.Join(byHash, "SHA256")); err != nil {
 			return err
 		}
 		packed, err := gzipped(lists[architecture])

@@ -199,12 +199,7 @@ func move(from, to string) error {
 	if !errors.Is(err, syscall.EXDEV) {
 		return err
 	}
-	f, err := os.Open(from)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	return durable.Copy(to, f, fileMode)
+	return copyFile(from, to)
 }
 
 func (r *Repository) replaceIndex() error {
@@ -247,12 +242,17 @@ func (r *Repository) link() error {
 	for link, file := range r.writer.links() {
 		path := filepath.Join(r.dir, link)
 		if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
-			if err := durable.ReplaceLink(path, filepath.Join(filepath.Base(r.indexes), current, file)); err != nil {
+			if err := durable.ReplaceLink(path, r.linkTarget(file)); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// linkTarget returns what the link to a file of the current index says.
+func (r *Repository) linkTarget(file string) string {
+	return filepath.Join(filepath.Base(r.indexes), current, file)
 }
 
 // removeOld deletes removed packages and old indexes. Readers may still be in the index before

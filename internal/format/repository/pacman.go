@@ -37,6 +37,16 @@ func (p pacman) fileName(d packaging.Description) (stem, ending string) {
 
 func (p pacman) prepare(string) error { return nil }
 
+func (p pacman) repair(string) error { return nil }
+
+func (p pacman) served() string { return "." }
+
+// wrote tells a database of repo-add by its other name, such as NAME.db.tar.gz.
+func (p pacman) wrote(dir string) bool {
+	entries, err := os.ReadDir(dir)
+	return err == nil && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), p.index()+".tar") })
+}
+
 func (p pacman) links() map[string]string {
 	links := map[string]string{}
 	for _, database := range []string{p.name + ".db", p.name + ".files"} {
@@ -167,7 +177,7 @@ func eachMember(archive io.Reader, each func(*tar.Header, io.Reader) error) erro
 }
 
 // write writes the database as a plain archive, and the much larger files database packed.
-func (p pacman) write(dir string, packages []indexEntry, date, _ time.Time, find func(string) string) error {
+func (p pacman) write(dir string, packages []indexEntry, _ deb822.Paragraph, date, _ time.Time, find func(string) string) error {
 	for i, l := range packages {
 		if l.contents != "" {
 			continue

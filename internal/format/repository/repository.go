@@ -18,6 +18,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -53,6 +54,8 @@ type Repository struct {
 	writer  writer
 	lock    *durable.Locked
 
+	base       string // path of the index that the next one continues
+	fields     deb822.Paragraph
 	packages   []indexEntry
 	date       time.Time // of the current index; zero if there is none
 	until      time.Time // end of its validity, zero if it has none
@@ -93,9 +96,17 @@ type writer interface {
 	index() string
 	// read returns what the index in a directory lists, and its times.
 	read(dir string) (packages []indexEntry, date, until time.Time, err error)
+	// readFields returns the fields that the publisher chose for the index in a directory.
+	readFields(dir string) (deb822.Paragraph, error)
+	// served is the directory in which clients find the index.
+	served() string
+	// wrote reports whether the index in a directory has the form that write gives it.
+	wrote(dir string) bool
+	// repair completes an index that was downloaded into a directory, or says what it lacks.
+	repair(dir string) error
 	// write writes the index with packages, which are sorted, into a directory. find returns
 	// where the file of a package is now.
-	write(dir string, packages []indexEntry, date, until time.Time, find func(file string) string) error
+	write(dir string, packages []indexEntry, fields deb822.Paragraph, date, until time.Time, find func(file string) string) error
 	// prepare stores what clients need outside the directory, before its index is published.
 	prepare(dir string) error
 	// links are what clients ask for, each with the file in the directory of the index.
@@ -103,7 +114,8 @@ type writer interface {
 }
 
 // Open opens an index of the repository in dir, or creates it. name is the suite for apt, or
-// the name of the database for pacman. Only one process at a time can open a repository; for
+// the name of the database for pacman. The directory may be a copy without symbolic links.
+// Only one process at a time can open a repository; for
 // others the error wraps [ErrInUse]. Call [Repository.Close] at the end.
 func Open(dir string, kind policy.IndexFormat, name string) (*Repository, error) {
 	if name != filepath.Base(name) || strings.HasPrefix(name, ".") {
@@ -123,13 +135,20 @@ func Open(dir string, kind policy.IndexFormat, name string) (*Repository, error)
 	if err != nil {
 		return nil, fmt.Errorf("opening repository %s: %w", dir, err)
 	}
-	if err = r.read(); err == nil {
-		err = r.readPending()
-	}
-	if err != nil {
+	if err := r.load(); err != nil {
 		return nil, errors.Join(fmt.Errorf("opening repository %s: %w", dir, err), r.lock.Close())
 	}
 	return r, nil
+}
+
+func (r *Repository) load() error {
+	if err := r.restoreLinks(); err != nil {
+		return err
+	}
+	if err := r.read(); err != nil {
+		return err
+	}
+	return r.readPending()
 }
 
 // layouts return the directory of indexes and the writer, for each format that can be published.
@@ -162,11 +181,7 @@ func (r *Repository) in(names ...string) string {
 // read reads the published index, and forgets all changes.
 func (r *Repository) read() error {
 	*r = Repository{dir: r.dir, indexes: r.indexes, format: r.format, writer: r.writer, lock: r.lock}
-	for link := range r.writer.links() {
-		if info, err := os.Lstat(filepath.Join(r.dir, link)); err == nil && info.Mode()&fs.ModeSymlink == 0 {
-			return fmt.Errorf("%s was not created by this program; move it elsewhere, or choose another directory for the repository", link)
-		}
-	}
+	r.base = r.Current()
 	dir := r.in(current)
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		r.changed = true // there is no index yet
@@ -174,11 +189,19 @@ func (r *Repository) read() error {
 	}
 	var err error
 	r.packages, r.date, r.until, err = r.writer.read(dir)
+	if err != nil {
+		return err
+	}
+	r.fields, err = r.writer.readFields(dir)
 	return err
 }
 
 // Current returns the path of the published index, which may not exist.
 func (r *Repository) Current() string { return r.in(current, r.writer.index()) }
+
+// Base returns the path of the index that the next one continues, which may not exist. It differs
+// from [Repository.Current] after [Repository.Continue].
+func (r *Repository) Base() string { return r.base }
 
 // Renew has [Repository.Write] write an index even if it lists the same packages.
 func (r *Repository) Renew() { r.changed = true }
@@ -187,6 +210,8 @@ func (r *Repository) Renew() { r.changed = true }
 // later than this one.
 func (r *Repository) Continue(other *Repository) {
 	if other.date.After(r.date) {
+		r.base = other.base
+		r.fields = other.fields
 		r.packages = other.packages
 		r.date = other.date
 		r.changed = true
@@ -225,7 +250,7 @@ func (r *Repository) Write(date time.Time, validity time.Duration) (string, erro
 		err = os.MkdirAll(dir, directoryMode)
 	}
 	if err == nil {
-		err = r.writer.write(dir, r.packages, date, until, r.Path)
+		err = r.writer.write(dir, r.packages, r.fields, date, until, r.Path)
 	}
 	if err != nil {
 		return "", fmt.Errorf("writing the index of %s: %w", r.dir, err)
@@ -255,7 +280,7 @@ func (r *Repository) Close() error {
 // Found is an index that this package has written.
 type Found struct {
 	Name    string // for [Open]
-	Current string // as from [Repository.Current]
+	Current string // as from [Repository.Current], or where a downloaded copy has the index
 	Note    []byte // of its pending index; nil if there is none
 }
 
@@ -269,12 +294,18 @@ func Find(dir string, kind policy.IndexFormat) []Found {
 	entries, _ := os.ReadDir(filepath.Dir(example.indexes)) // a new repository has none
 	for _, e := range entries {
 		name, hidden := strings.CutPrefix(e.Name(), ".")
-		if !hidden || !e.IsDir() {
+		if !hidden && !e.IsDir() {
+			name = strings.TrimSuffix(name, ".db")
+		}
+		if slices.ContainsFunc(all, func(f Found) bool { return f.Name == name }) {
 			continue
 		}
 		r, _ := locate(dir, kind, name) // the format is known
-		if c, err := r.readChange(); err == nil || r.published() > 0 {
+		c, err := r.readChange()
+		if r.published() > 0 {
 			all = append(all, Found{name, r.Current(), c.Note})
+		} else if copied := r.findCopy(); copied != "" || err == nil {
+			all = append(all, Found{name, cmp.Or(copied, r.Current()), c.Note})
 		}
 	}
 	return all

@@ -53,6 +53,9 @@ func (h *Hook) Aptly(ctx context.Context, staging, published, distribution strin
 		}
 		defer func() { _ = os.Remove(dists) }() // fails unless it is still empty
 	}
+	if err := a.versions.restoreLinks(); err != nil {
+		return err
+	}
 	p := publication{h, a.published, a.versions, "Release", a.publish}
 	if err := p.resume(ctx); err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/process"
 )
@@ -52,6 +53,9 @@ func (h *Hook) Pacman(ctx context.Context, command []string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
+	if err := r.versions.restoreLinks(); err != nil {
+		return err
+	}
 	p := publication{h, filepath.Clean(r.dir), r.versions, r.file(packagesKind), r.publish}
 	repeated := r.removes() && len(r.packages) > 0 && slices.Equal(readNote(r.versions.path(pending, removedNote)), r.packages)
 	interrupted, _ := os.Readlink(r.versions.path(pending))
@@ -60,6 +64,9 @@ func (h *Hook) Pacman(ctx context.Context, command []string) (err error) {
 	}
 	if now, _ := os.Readlink(r.versions.path(current)); repeated && now == interrupted {
 		return nil // repo-remove would fail, because the packages are gone now
+	}
+	if err := r.checkServed(); err != nil {
+		return err
 	}
 	date := nextSecond(r.served(packagesKind))
 	return p.change(ctx, func(dir string) error {
@@ -74,6 +81,17 @@ func (h *Hook) Pacman(ctx context.Context, command []string) (err error) {
 		}
 		return h.await(ctx, date)
 	})
+}
+
+// checkServed refuses a copy whose links were skipped. The hook would take it for a new repository,
+// and have a database signed that lacks all earlier packages.
+func (r *pacman) checkServed() error {
+	database := r.served(packagesKind)
+	if osfile.Exists(database) || osfile.NameExists(r.versions.path(current)) || !r.versions.anyHas(r.file(packagesKind)+signatureEnding) {
+		return nil
+	}
+	return failure.Advise(fmt.Errorf("%s is missing, but %s has signed versions of it", database, r.versions),
+		"copy the repository again and follow symbolic links (docs/guides/object-store.md); to begin with an empty database, delete %s", r.versions)
 }
 
 func (r *pacman) file(kind string) string   { return r.name + kind + r.ending }

@@ -99,6 +99,17 @@ func TestTheDirectoriesOfTheFirstRepoSignAreTakenOver(t *testing.T) {
 	})
 }
 
+func TestACopyWhoseLinksWereSkippedIsNoNewRepository(t *testing.T) {
+	operate(t, func(o *operator) {
+		o.want(o.repo("repo-add", o.path(core), o.pkg("a", "1")), nil)
+		run(o.t, o.dir, "find", ".", "-type", "l", "-delete")
+		err := o.repo("repo-add", o.path(core), o.pkg("b", "1"))
+		if err == nil || !strings.Contains(err.Error(), "has signed versions of it") {
+			o.t.Errorf("got %v, want a refusal", err)
+		}
+	})
+}
+
 func TestHooksOfOneRepositoryWaitForEachOther(t *testing.T) {
 	operate(t, func(o *operator) {
 		o.signer.during = func() { o.want(o.repo("repo-add", o.path(core)), repohook.ErrBusy) }

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
@@ -44,6 +45,38 @@ func (v versions) create() (string, error) {
 	}
 	dir := v.path(rand.Text()[:versionName])
 	return dir, durable.ShareDirectory(dir)
+}
+
+// restoreLinks repairs a copy from an object store, which has directories in place of the two
+// links. Each directory becomes a version. Anything else in such a place is an error now, and not
+// only when the index is signed.
+func (v versions) restoreLinks() error {
+	for _, link := range []string{current, pending} {
+		info, err := os.Lstat(v.path(link))
+		if osfile.IgnoreMissing(err) != nil {
+			return err
+		}
+		if err != nil || info.Mode().Type() == fs.ModeSymlink {
+			continue
+		}
+		if !info.IsDir() {
+			return failure.Advise(fmt.Errorf("%s is neither a symbolic link nor a directory", v.path(link)), "delete it, and run the hook again")
+		}
+		name := rand.Text()[:versionName]
+		if err := os.Rename(v.path(link), v.path(name)); err != nil {
+			return err
+		}
+		if err := durable.ReplaceLink(v.path(link), name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// anyHas reports whether one of the versions has a file.
+func (v versions) anyHas(file string) bool {
+	entries, _ := os.ReadDir(string(v)) // a new repository has none
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return osfile.Exists(v.path(e.Name(), file)) })
 }
 
 // discard deletes a version that was never published.

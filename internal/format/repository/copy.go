@@ -1,0 +1,242 @@
+package repository
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+	"strconv"
+
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+)
+
+// An object store has no symbolic links. So a downloaded copy of a repository has files and
+// directories in place of its links, or lacks them, and it may lack the whole directory of indexes.
+
+// restoreLinks turns such a copy into a repository that can be published. It also finds the
+// faults that would let [Repository.Publish] fail when the index is signed already.
+func (r *Repository) restoreLinks() error {
+	if err := r.checkCanLink(); err != nil {
+		return err
+	}
+	copied, err := r.copiedLinks()
+	if err != nil {
+		return err
+	}
+	switch {
+	case len(copied) > 0:
+		err = r.adoptServed(copied)
+	case !isLink(r.in(current)):
+		err = r.adoptStored()
+	}
+	if err != nil || !osfile.Exists(r.Current()) {
+		return err
+	}
+	return r.link()
+}
+
+func isLink(path string) bool {
+	_, err := os.Readlink(path)
+	return err == nil
+}
+
+func (r *Repository) checkCanLink() error {
+	if err := os.RemoveAll(r.in(draft)); err != nil {
+		return err
+	}
+	if err := os.Symlink(current, r.in(draft)); err != nil {
+		return failure.Advise(err, "publish in a directory that can have symbolic links, and upload it (docs/guides/object-store.md)")
+	}
+	return os.Remove(r.in(draft))
+}
+
+// copiedLinks returns the names that clients ask for and that are no links. A link that leads
+// elsewhere is an error, because clients would never get the signed index.
+func (r *Repository) copiedLinks() ([]string, error) {
+	var copied []string
+	for link, file := range r.writer.links() {
+		path := filepath.Join(r.dir, link)
+		if !osfile.NameExists(path) {
+			continue
+		}
+		target, err := os.Readlink(path)
+		if err != nil {
+			copied = append(copied, link)
+		} else if target != r.linkTarget(file) && !sameFile(path, r.in(current, file)) {
+			return nil, r.foreign(link)
+		}
+	}
+	return copied, nil
+}
+
+func sameFile(a, b string) bool {
+	first, errA := os.Stat(a)
+	second, errB := os.Stat(b)
+	return errA == nil && errB == nil && os.SameFile(first, second)
+}
+
+// foreign returns the error for a name that another tool has taken.
+func (r *Repository) foreign(link string) error {
+	err := fmt.Errorf("%s was not created by this program; move it elsewhere, or choose another directory for the repository", link)
+	fields, _ := r.writer.readFields(r.served()) // the advice is optional
+	if len(fields) == 0 {
+		return err
+	}
+	return failure.Advise(err, "so that clients accept the new index, give it the fields of the old index: %s", asFlags(fields))
+}
+
+// served returns the directory in which clients find the index.
+func (r *Repository) served() string { return filepath.Join(r.dir, r.writer.served()) }
+
+func (r *Repository) hasEvidence(dir string) bool {
+	return osfile.Exists(r.format.EvidencePath(filepath.Join(dir, r.writer.index())))
+}
+
+// servesOwn reports whether clients get an index that this package wrote and that was signed.
+func (r *Repository) servesOwn() bool { return r.hasEvidence(r.served()) && r.writer.wrote(r.served()) }
+
+// adoptServed makes the index that clients get the current one. It counts for more than the
+// directory of indexes, which an upload may have left out.
+func (r *Repository) adoptServed(copied []string) error {
+	if !r.servesOwn() {
+		return r.foreign(copied[0])
+	}
+	if err := r.writer.repair(r.served()); err != nil {
+		return failure.Advise(err, "download the repository again, with all its files")
+	}
+	from := r.served()
+	if r.writer.served() == "." { // the index lies among the packages, and cannot be moved as a whole
+		from = r.in(draft)
+		if err := r.copyServed(from); err != nil {
+			return err
+		}
+	}
+	if err := r.makeCurrent(from); err != nil {
+		return err
+	}
+	for _, link := range copied {
+		if err := durable.ReplaceLink(filepath.Join(r.dir, link), r.linkTarget(r.writer.links()[link])); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// copyServed copies the files of the index that clients get into a new directory.
+func (r *Repository) copyServed(dir string) error {
+	if err := os.Mkdir(dir, directoryMode); err != nil {
+		return err
+	}
+	for link, file := range r.writer.links() {
+		if err := osfile.IgnoreMissing(copyFile(filepath.Join(r.dir, link), filepath.Join(dir, file))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func copyFile(from, to string) error {
+	f, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return durable.Copy(to, f, fileMode)
+}
+
+// adoptStored finds the current index in the directory of indexes, if there is one.
+func (r *Repository) adoptStored() error {
+	dir := r.in(current)
+	if !osfile.NameExists(dir) {
+		dir = r.newestSigned()
+	}
+	if dir == "" {
+		return nil
+	}
+	if !r.hasEvidence(dir) || !r.writer.wrote(dir) {
+		return fmt.Errorf("%s is not a signed index of this program; download the repository again, or move it elsewhere", dir)
+	}
+	if err := r.writer.repair(dir); err != nil {
+		return failure.Advise(err, "download the repository again, with all its files")
+	}
+	return r.makeCurrent(dir)
+}
+
+// newestSigned returns the directory of the last signed index that is not pending, or "".
+func (r *Repository) newestSigned() string {
+	limit := math.MaxInt
+	if c, err := r.readChange(); err == nil {
+		limit = c.Number
+	}
+	n, found := r.highest(func(n int) bool { return n < limit && r.hasEvidence(r.number(n)) })
+	if !found {
+		return ""
+	}
+	return r.number(n)
+}
+
+// highest returns the highest number of a stored index that fits.
+func (r *Repository) highest(fits func(n int) bool) (highest int, found bool) {
+	entries, _ := os.ReadDir(r.indexes) // a copy may lack the directory
+	for _, e := range entries {
+		if n, err := strconv.Atoi(e.Name()); err == nil && n >= highest && fits(n) {
+			highest = n
+			found = true
+		}
+	}
+	return highest, found
+}
+
+// makeCurrent moves the directory of a signed index among the numbered ones, and links to it.
+func (r *Repository) makeCurrent(dir string) error {
+	n, err := r.numberFor(dir)
+	if err != nil {
+		return err
+	}
+	if dir != r.number(n) {
+		if err := os.RemoveAll(r.number(n)); err != nil {
+			return err
+		}
+		if err := os.Rename(dir, r.number(n)); err != nil {
+			return err
+		}
+	}
+	if !isLink(r.in(current)) {
+		if err := os.RemoveAll(r.in(current)); err != nil {
+			return err
+		}
+	}
+	return durable.ReplaceLink(r.in(current), strconv.Itoa(n))
+}
+
+// numberFor returns the number for the index in dir, which is lower than the number of a pending
+// index. It deletes a pending change that is older than this index: uploads can leave one behind.
+func (r *Repository) numberFor(dir string) (int, error) {
+	_, date, _, err := r.writer.read(dir)
+	if err != nil {
+		return 0, err
+	}
+	c, err := r.readChange()
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return 0, err
+	}
+	if c.Number > 0 && !c.Date.Before(date) {
+		return c.Number - 1, nil
+	}
+	n, _ := r.highest(func(int) bool { return true })
+	return n + 1, os.RemoveAll(r.in(pending))
+}
+
+// findCopy returns the path of the signed index in a copy whose links are not restored yet, or "".
+func (r *Repository) findCopy() string {
+	for _, dir := range []string{r.served(), r.newestSigned()} {
+		if dir != "" && r.hasEvidence(dir) && r.writer.wrote(dir) {
+			return filepath.Join(dir, r.writer.index())
+		}
+	}
+	return ""
+}

@@ -1,0 +1,90 @@
+package repository
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/reprosign/reprosign/attest/deb822"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// freeFields are the fields of a Release file that the publisher chooses, in the order in which
+// they are written. All other fields follow from the policy and the packages.
+var freeFields = []string{"Origin", "Label", "Version", "Description", "NotAutomatic", "ButAutomaticUpgrades", "Changelogs", "Snapshots"}
+
+// maxFieldValue bounds the value of such a field, in bytes.
+const maxFieldValue = 1024
+
+// ParseField reads NAME=VALUE as a field of a Release file that the publisher may choose.
+func ParseField(text string) (deb822.Field, error) {
+	name, value, found := strings.Cut(text, "=")
+	if !found {
+		return deb822.Field{}, fmt.Errorf("%.80q is not NAME=VALUE, such as Origin=Example", text)
+	}
+	i := slices.IndexFunc(freeFields, func(free string) bool { return strings.EqualFold(free, name) })
+	if i < 0 {
+		return deb822.Field{}, fmt.Errorf("the field %.80q cannot be set; choose one of %s", name, strings.Join(freeFields, ", "))
+	}
+	if len(value) > maxFieldValue || !utf8.ValidString(value) || strings.ContainsFunc(value, unicode.IsControl) {
+		return deb822.Field{}, fmt.Errorf("the value of %s must be one line of text with at most %d bytes", freeFields[i], maxFieldValue)
+	}
+	return deb822.Field{Name: freeFields[i], Value: strings.TrimSpace(value)}, nil
+}
+
+// Field returns the value that a field from [ParseField] has in the next index.
+func (r *Repository) Field(name string) string { return r.fields.Get(name) }
+
+// SetField sets a field from [ParseField] for the next index and all later ones. An empty value
+// removes the field. Only indexes for apt have fields.
+func (r *Repository) SetField(f deb822.Field) {
+	if r.Field(f.Name) == f.Value {
+		return
+	}
+	r.fields = chosenFields(func(name string) string {
+		if name == f.Name {
+			return f.Value
+		}
+		return r.Field(name)
+	})
+	r.changed = true
+}
+
+// chosenFields returns the free fields that have a value.
+func chosenFields(valueOf func(name string) string) deb822.Paragraph {
+	var fields deb822.Paragraph
+	for _, name := range freeFields {
+		if value := valueOf(name); value != "" {
+			fields = append(fields, deb822.Field{Name: name, Value: value})
+		}
+	}
+	return fields
+}
+
+func (a apt) readFields(dir string) (deb822.Paragraph, error) {
+	text, err := os.ReadFile(filepath.Join(dir, a.index()))
+	if err != nil {
+		return nil, err
+	}
+	all, err := deb822.NewReader(bytes.NewReader(text)).Next()
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", a.index(), err)
+	}
+	return chosenFields(all.Get), nil
+}
+
+func (p pacman) readFields(string) (deb822.Paragraph, error) { return nil, nil }
+
+// asFlags returns the flags of reprosign publish that set these fields.
+func asFlags(fields deb822.Paragraph) string {
+	var flags []string
+	for _, f := range fields {
+		flags = append(flags, "--field "+words.Shell(f.Name+"="+f.Value))
+	}
+	return strings.Join(flags, " ")
+}

@@ -1,0 +1,170 @@
+//go:build e2e
+
+package repositories_test
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+	"github.com/reprosign/reprosign/signer/key"
+)
+
+// Scripts that copy the repository $0 to $1, as different ways through an object store do.
+const (
+	followLinks = `cp -RLp "$0"/. "$1"`
+	servedOnly  = followLinks + `; find "$1" -mindepth 1 -type d -name '.*' -prune -exec rm -r {} +`
+	skipLinks   = `cp -a "$0"/. "$1"; find "$1" -type l -delete`
+)
+
+func copyOf(t *testing.T, dir, script string) string {
+	t.Helper()
+	w := &harness.Workspace{Dir: t.TempDir()}
+	w.Run(t, 0, "sh", "-ec", script, dir, w.Dir)
+	return w.Dir
+}
+
+func (p *publishing) releaseFile() string { return filepath.Join(p.dir, "dists/stable/Release") }
+
+// wantStale publishes, and wants the refusal of a copy that lacks the last signed index.
+func (p *publishing) wantStale(t *testing.T, add ...string) {
+	t.Helper()
+	made := p.IndexDevice.Made.Load()
+	_, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Add: add})
+	if !errors.Is(err, publisher.ErrRefused) {
+		t.Fatalf("a stale copy: %v, want a refusal", err)
+	}
+	harness.Expect(t, fmt.Sprint(err, failure.Advice(err)), "does not have the last signed index", "--supersede")
+	if n := p.IndexDevice.Made.Load() - made; n != 0 {
+		t.Errorf("%d signatures were made, want 0", n)
+	}
+}
+
+func TestE2EPublishContinuesACopyWithoutLinks(t *testing.T) {
+	t.Parallel()
+	p := newPublishing(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
+	p.publish(t, nil, builtDeb(t, "p0", "1"))
+	want := []string{"p0 1"}
+	damagedList := servedOnly + `; echo >"$1"/dists/stable/main/binary-amd64/Packages`
+	movedAway := followLinks + `; rm -r "$1"/dists/stable`
+	for i, script := range []string{followLinks, servedOnly, skipLinks, damagedList, movedAway} {
+		p.dir = copyOf(t, p.dir, script)
+		name := fmt.Sprint("p", i+1)
+		p.publish(t, nil, builtDeb(t, name, "1"))
+		want = append(want, name+" 1")
+		wantListed(t, p.releaseFile(), want...)
+	}
+	wantApt(t, 0, p.dir, p.IndexCertificate)
+
+	// The copy has an interrupted run, whose index is signed before the next run begins.
+	p.IndexDevice.Fail(key.ErrUnavailable)
+	interrupted := publisher.Publication{Dir: p.dir, Add: []string{builtDeb(t, "q", "1")}}
+	if _, err := p.client.Publish(p.interruptAt(t, key.Fault(key.ErrUnavailable)), interrupted); err == nil {
+		t.Fatal("signed without the device")
+	}
+	p.IndexDevice.Recover()
+	p.dir = copyOf(t, p.dir, followLinks)
+	p.publish(t, nil, builtDeb(t, "r", "1"))
+	wantListed(t, p.releaseFile(), append(want, "q 1", "r 1")...)
+}
+
+func TestE2EPacmanToolsContinueACopyWithoutLinks(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"publish", "hook"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			k := newKeyChange(t, policy.IndexPacman)
+			w := &harness.Workspace{Dir: t.TempDir(), Environ: append(os.Environ(), "LC_ALL=C")}
+			pacmanTools[name](t, k, w, k.signedPackage(t, w, "a", "1-1"))
+			k.dir = copyOf(t, k.dir, followLinks)
+			pacmanTools[name](t, k, w, k.signedPackage(t, w, "b", "2-1"))
+			k.dir = copyOf(t, k.dir, servedOnly)
+			pacmanTools[name](t, k, w)
+			wantListed(t, filepath.Join(k.dir, "main.db"), "a 1-1", "b 2-1")
+			wantPacman(t, k.dir, "a", k.IndexCertificate, k.Certificate)
+		})
+	}
+}
+
+func TestE2EPublishRefusesACopyThatLacksTheLastSignedIndex(t *testing.T) {
+	t.Parallel()
+	p := newPublishing(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
+	first, second := builtDeb(t, "first", "1"), builtDeb(t, "second", "1")
+	p.publish(t, nil, builtDeb(t, "hello", "1"))
+	stale := copyOf(t, p.dir, `cp -a "$0"/. "$1"`)
+	p.publish(t, nil, first)
+
+	p.dir = stale
+	p.wantStale(t, second)
+	p.wantStale(t) // an upload would take clients back
+	wantListed(t, p.releaseFile(), "hello 1")
+
+	_, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Supersede: true})
+	testkit.Check(t, err)
+	harness.Expect(t, fmt.Sprint(p.notices), "lacks at least 1 package that another run had added")
+	result := p.publish(t, nil, first, second, builtDeb(t, "hello", "2"))
+	wantListed(t, p.releaseFile(), "first 1", "hello 2", "second 1")
+	if want := []string{"pool/stable/hello_1_amd64.deb"}; !slices.Equal(result.Left, want) {
+		t.Errorf("%q left the index, want %q", result.Left, want)
+	}
+
+	p.dir = t.TempDir() // a new repository needs no flag
+	p.notices = nil
+	p.publish(t, nil, first)
+	harness.Expect(t, fmt.Sprint(p.notices), "lacks at least 2 packages")
+}
+
+func TestE2EPublishRefusesAStaleCopyForPacman(t *testing.T) {
+	t.Parallel()
+	p, _, sesame, doc := newPacmanPublishing(t)
+	p.publish(t, nil, sesame)
+	stale := copyOf(t, p.dir, servedOnly)
+	judgedBySigner := copyOf(t, p.dir, servedOnly+`; rm "$1"/core.files*`)
+	p.publish(t, nil, doc)
+	for _, p.dir = range []string{stale, judgedBySigner} {
+		p.wantStale(t)
+	}
+}
+
+func TestE2EPublishKeepsTheFieldsOfTheReleaseFile(t *testing.T) {
+	t.Parallel()
+	p := newPublishing(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
+	set := func(fields ...string) error {
+		_, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Fields: fields})
+		return err
+	}
+	wantStart := func(want string) {
+		t.Helper()
+		if text := string(testkit.Must(os.ReadFile(p.releaseFile()))); !strings.HasPrefix(text, want) {
+			t.Errorf("the Release file does not begin with %q:\n%s", want, text)
+		}
+	}
+	testkit.Check(t, set("label=Tools", "Origin=Example Ltd"))
+	p.publish(t, nil, builtDeb(t, "hello", "1"))
+	wantStart("Origin: Example Ltd\nLabel: Tools\nSuite: stable\n")
+	wantApt(t, 0, p.dir, p.IndexCertificate)
+
+	testkit.Check(t, set("Label="))
+	wantStart("Origin: Example Ltd\nSuite: stable\n")
+	harness.Expect(t, fmt.Sprint(p.notices), `Label changes from "Tools" to ""`)
+	for _, bad := range []string{"Origin", "Date=today", "Origin=a\nSuite: other"} {
+		if err := set(bad); failure.StatusOf(err) != failure.Usage {
+			t.Errorf("--field %q: %v, want a usage error", bad, err)
+		}
+	}
+
+	// The suite of another tool is refused, with the flags that keep its fields.
+	p.dir = copyOf(t, p.dir, servedOnly+`; sed -i 's/^Components: main/& contrib/' "$1"/dists/stable/Release`)
+	err := set()
+	harness.Expect(t, fmt.Sprint(err, failure.Advice(err)), "was not created by this program", "--field 'Origin=Example Ltd'")
+}
