@@ -99,7 +99,7 @@ func TestAServedDistributionIsTakenOverWithThoseInsideIt(t *testing.T) {
 		o.want(os.Rename(o.path("www"), o.path("mirror")), nil)
 		read(o.t, o.path("mirror/debian/dists/stable/updates/InRelease")) // all links are relative
 
-		run(o.t, o.dir, "cp", "-RLp", "mirror", "www") // as from an object store
+		run(o.t, o.dir, "sh", "-ec", "find mirror -xtype l -delete; cp -RLp mirror www") // as from an object store
 		o.want(o.aptlySign("stable"), nil)
 		o.offers("stable", "aa")
 	})

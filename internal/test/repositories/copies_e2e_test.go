@@ -120,7 +120,11 @@ func TestE2EPublishRefusesACopyThatLacksTheLastSignedIndex(t *testing.T) {
 
 	p.dir = t.TempDir() // a new repository needs no flag
 	p.notices = nil
-	p.publish(t, nil, first)
+	// The dates of these fast runs are ahead of the clock, and a new directory does not know them.
+	testkit.Await(t, "a new repository", func() error {
+		_, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Add: []string{first}})
+		return err
+	})
 	harness.Expect(t, fmt.Sprint(p.notices), "lacks at least 2 packages")
 }
 
