@@ -37,7 +37,7 @@ type Explanation struct {
 	Release attest.Digest
 	// Statements is how many of them there were when the list was made.
 	Statements int64
-	Logs       []WantedFile // and .buildinfo files
+	Logs       []WantedFile // also .buildinfo files, and the outputs that contradict a secret claim
 	Pairs      []WantedPair
 	// Packages is the text with the packages of the build environment; nil if there is none.
 	Packages []byte
@@ -155,6 +155,9 @@ func (c *Coordinator) wantedFrom(ctx context.Context, rebuilder string, releases
 	for _, x := range unexplained {
 		if err := x.list(ctx, c.reader); err != nil {
 			return nil, fmt.Errorf("listing the build logs and differing files of release %s: %w", x.Release.Short(), err)
+		}
+		if err := c.wantRebuilt(ctx, &x); err != nil {
+			return nil, fmt.Errorf("listing the files that contradict the claim of release %s: %w", x.Release.Short(), err)
 		}
 		if x.Packages, err = c.packagesOf(ctx, x.Release); err != nil {
 			return nil, fmt.Errorf("reading the build environment of release %s: %w", x.Release.Short(), err)

@@ -24,6 +24,7 @@ const (
 const (
 	valueNotCompared = "The files are equal, but the derived value %s is not. A rebuilder is faulty or was changed; tell the operators."
 	claimNotCompared = "The builds differ from the publisher's files. There is no comparison, because the coordinators have only the digests of these files. " +
+		"reprosign submit --wait compares them for their publisher. " +
 		"Read the build logs on the dashboard, or run diffoscope on the publisher's file and a rebuilt one. " +
 		"For a release from Git, reprosign build git+URL@TAG --suite SUITE --out DIR builds it as the rebuilders do. " +
 		"Otherwise an operator finds it in the rebuilder's spool, for up to a week."

@@ -56,7 +56,7 @@ Any other problem is a warning.
 --claim names the files of your own build. Then the release is signed only if the rebuilders get the same
 bytes. The coordinator keeps your claim secret until the release is decided. Add --claim-public if the files
 are public already: rebuilders could copy them instead of building, and the evidence will say so.
-If public files differ from the rebuilt files, --wait lists their added, missing and changed members.
+If your files differ from the rebuilt files, --wait lists their added, missing and changed members.
 
 --again requests a new release of what was signed, has failed or was withdrawn: for example, to get the signature
 of the suite's next key. Files that were signed must be built to the same bytes, and withdrawn files stay refused.

@@ -91,7 +91,7 @@ func (a *app) afterSubmit(ctx context.Context, c *publisher.Client, b publisher.
 		}
 		results = a.explainResults(ctx, c, results)
 		for _, r := range results {
-			if r.Release != nil && r.Release.EndedUnsigned() {
+			if r.Release != nil && r.Release.ContradictsClaim() {
 				a.printClaimDifferences(ctx, c, r.Release, w)
 			}
 		}

@@ -38,6 +38,8 @@ func (q SubmitRequest) Dispatch(ctx context.Context, api SubmitAPI, publisher st
 		r.Delivery, r.Error = callDelivery(api, func(d DeliveryAPI) (*Delivery, *Error) { return d.RequestArtifacts(ctx, *q.Deliver) })
 	case q.Download != nil:
 		r.Data, r.Error = callDelivery(api, func(d DeliveryAPI) ([]byte, *Error) { return d.DownloadArtifact(ctx, *q.Download) })
+	case q.Rebuilt != nil:
+		r = q.Rebuilt.dispatch(ctx, api, publisher)
 	default:
 		r = api.Submit(ctx, publisher, q)
 	}
@@ -45,7 +47,7 @@ func (q SubmitRequest) Dispatch(ctx context.Context, api SubmitAPI, publisher st
 }
 
 func (q SubmitRequest) check() *Error {
-	members := countTrue(q.Request != nil, q.Policy != nil, q.Index != nil, q.Piece != nil, q.Deliver != nil, q.Download != nil)
+	members := countTrue(q.Request != nil, q.Policy != nil, q.Index != nil, q.Piece != nil, q.Deliver != nil, q.Download != nil, q.Rebuilt != nil)
 	switch {
 	case members != 1 || (q.Claim != nil || q.Files != nil || q.Urgent) && q.Request == nil:
 		return Errorf(KindInvalid, "expected exactly one of: a release request, a policy, a repository index, a piece of a file, a request for artifacts or for a piece of one")

@@ -147,6 +147,8 @@ type SubmitRequest struct {
 	// Deliver and Download are each alone too, see [DeliveryAPI].
 	Deliver  *DeliveryRequest `json:"deliver,omitzero"`
 	Download *ArtifactPiece   `json:"download,omitzero"`
+	// Rebuilt is alone too, see [RebuiltAPI].
+	Rebuilt *RebuiltRequest `json:"rebuilt,omitzero"`
 }
 
 // StateQueued is the state of a request that has no release yet. Its digest stands for the release's id.
@@ -167,7 +169,8 @@ type SubmitReply struct {
 	// Bring their pieces and submit again; until then nothing happens.
 	Missing  []attest.Digest `json:"missing,omitzero"`
 	Delivery *Delivery       `json:"delivery,omitzero"` // answers Deliver
-	Data     []byte          `json:"data,omitempty"`    // answers Download
+	Data     []byte          `json:"data,omitempty"`    // answers Download, and Rebuilt with a piece
+	Rebuilt  []RebuiltFile   `json:"rebuilt,omitempty"` // answers Rebuilt
 	Error    *Error          `json:"error,omitzero"`
 }
 

@@ -1,7 +1,6 @@
 package publisher
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -25,8 +24,10 @@ import (
 
 // Comparison says how a local file differs from the rebuilders' file of the same name.
 type Comparison struct {
-	Path  string
-	Lines []string // as of [archivediff.Describe]
+	Path string
+	// Difference is nil if Err says why the members are not compared.
+	Difference *archivediff.Difference
+	Err        error
 }
 
 // SignedOtherwiseError says that a commit is signed already, with other files than are claimed.
@@ -40,49 +41,70 @@ func (e *SignedOtherwiseError) Error() string {
 	return fmt.Sprintf("this commit is signed already, as release %v, and %v", e.Release.Release, e.how)
 }
 
-// CompareClaim compares the claimed files that differ from the files of a release. The rebuilders'
-// files are available only if the release is signed or its claim is public. For any other
-// release the result is empty.
-func (c *Client) CompareClaim(ctx context.Context, d *query.Release, paths []string) (all []Comparison) {
+// CompareClaim compares claimed files with the rebuilders' files of a release that is signed or in
+// conflict. It leaves out the files that are equal, and those that no rebuilder built.
+func (c *Client) CompareClaim(ctx context.Context, d *query.Release, paths []string) (all []Comparison, err error) {
+	defer c.Progress.Idle()
+	var rebuilt []bus.RebuiltFile
+	if d.State == "conflict" {
+		rebuilt, err = c.awaitRebuilt(ctx, d)
+		if err != nil {
+			return nil, err
+		}
+	}
 	for _, path := range paths {
 		digest, err := userfile.Digest(path)
-		if err != nil { // it was readable when it was claimed
-			c.Progress.Warnf("%s is not compared: %v", path, err)
-			continue
+		if err != nil {
+			return all, err
 		}
 		signed := d.Namesake(path)
-		rebuilt, public := rebuiltVersion(d, path)
+		names := []string{filepath.Base(path), verify.ArchiveName(filepath.Base(path))}
+		i := slices.IndexFunc(rebuilt, func(f bus.RebuiltFile) bool { return slices.Contains(names, outputname.Short(f.Name)) })
+		file := Comparison{Path: path}
 		switch {
 		case d.State == "signed" && signed != nil && signed.SHA256 != digest:
-			all = append(all, Comparison{path, archivediff.Describe(c.CompareWithSigned(ctx, d.Release, *signed, path))})
-		case public && rebuilt.SHA256 != digest:
-			all = append(all, Comparison{path, archivediff.Describe(compareWithRebuilt(ctx, d, rebuilt, path))})
+			file.Difference, file.Err = c.CompareWithSigned(ctx, d.Release, *signed, path)
+		case i >= 0:
+			file.Difference, file.Err = c.compareWithRebuilt(ctx, d.Release, rebuilt[i], path)
+		default:
+			continue
 		}
+		all = append(all, file)
 	}
-	return all
+	return all, nil
 }
 
-// rebuiltVersion returns the version of a publicly claimed file that most rebuilders built.
-func rebuiltVersion(d *query.Release, path string) (_ bus.FileVersion, found bool) {
-	if d.Differences == nil {
-		return bus.FileVersion{}, false
-	}
-	names := []string{filepath.Base(path), verify.ArchiveName(filepath.Base(path))}
-	for _, f := range d.Differences.Files {
-		public := slices.ContainsFunc(f.Versions, func(v bus.FileVersion) bool { return v.Published })
-		if public && slices.Contains(names, outputname.Short(f.Name)) && len(f.Versions[0].Rebuilders) > 0 {
-			return f.Versions[0], true
+// awaitRebuilt lists the files that contradict a claim. It waits for their upload for at most
+// [query.ComparisonWait], and not beyond the client's deadline.
+func (c *Client) awaitRebuilt(ctx context.Context, d *query.Release) ([]bus.RebuiltFile, error) {
+	pauses := retry.Pauses{First: 100 * time.Millisecond, Longest: time.Second}
+	until := time.Now().Add(min(query.ComparisonWait, time.Until(c.Deadline)))
+	for {
+		files, err := c.Conn.RebuiltFiles(ctx, c.Name, d.Release)
+		if bus.KindOf(err) == bus.KindInvalid {
+			return nil, errors.New("the coordinators are too old to hand out the rebuilt files")
+		}
+		pending := slices.ContainsFunc(files, func(f bus.RebuiltFile) bool { return f.Pending })
+		if err != nil || !pending || time.Now().After(until) {
+			return files, err
+		}
+		c.Progress.WaitOn(d.Title(), "it will not be signed; waiting for a rebuilder to upload the files that differ from yours")
+		if err := pauses.Wait(ctx); err != nil {
+			return nil, err
 		}
 	}
-	return bus.FileVersion{}, false
 }
 
-func compareWithRebuilt(ctx context.Context, d *query.Release, v bus.FileVersion, path string) (*archivediff.Difference, error) {
-	data, err := d.DownloadRebuilt(ctx, v)
+func (c *Client) compareWithRebuilt(ctx context.Context, release attest.Digest, f bus.RebuiltFile, path string) (*archivediff.Difference, error) {
+	if !f.Stored {
+		return nil, errors.New("the coordinators do not have the rebuilt file; no rebuilder has uploaded it yet, or it is empty or too large")
+	}
+	from, err := c.Conn.OpenRebuilt(ctx, c.Name, release, f.File)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("downloading the rebuilders' file: %w", err)
 	}
-	return archivediff.CompareFile(ctx, path, io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data))))
+	defer from.Close()
+	return compareWithDownload(ctx, path, c.Progress.Reading(ctx, "downloading "+outputname.Short(f.Name), f.File.Size, from))
 }
 
 // CompareWithSigned downloads a file of a signed release, and compares a local file with it. Which

@@ -160,6 +160,11 @@ func (d *Release) Advice() string {
 // EndedUnsigned reports whether the release has ended without signatures that can be relied on.
 func (d *Release) EndedUnsigned() bool { return d.Final && d.State != "signed" }
 
+// ContradictsClaim reports whether the release has ended because the rebuilders got other files than were claimed.
+func (d *Release) ContradictsClaim() bool {
+	return d.EndedUnsigned() && (d.Code.Kind == policy.ReasonClaimDiffers || d.Code.Kind == policy.ReasonPublishedDiffers)
+}
+
 // NotSigned returns the error for a release that has ended without signatures. It is never nil.
 func (d *Release) NotSigned() error {
 	err := failure.New(failure.Refused, &NotSignedError{d})

@@ -56,30 +56,20 @@ func Compare(ctx context.Context, file, reference *io.SectionReader) (*Differenc
 
 // CompareFiles is [Compare] for two paths.
 func CompareFiles(ctx context.Context, path, reference string) (*Difference, error) {
-	f, err := os.Open(reference)
-	if err != nil {
-		return nil, err
+	var contents []*io.SectionReader
+	for _, name := range []string{path, reference} {
+		f, err := os.Open(name)
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		content, err := whole(f)
+		if err != nil {
+			return nil, err
+		}
+		contents = append(contents, content)
 	}
-	defer f.Close()
-	content, err := whole(f)
-	if err != nil {
-		return nil, err
-	}
-	return CompareFile(ctx, path, content)
-}
-
-// CompareFile is [Compare] for a path and a reference that is open.
-func CompareFile(ctx context.Context, path string, reference *io.SectionReader) (*Difference, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	content, err := whole(f)
-	if err != nil {
-		return nil, err
-	}
-	return Compare(ctx, content, reference)
+	return Compare(ctx, contents[0], contents[1])
 }
 
 func whole(f *os.File) (*io.SectionReader, error) {

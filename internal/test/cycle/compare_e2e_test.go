@@ -5,6 +5,7 @@ package cycle_test
 import (
 	"archive/tar"
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -42,7 +43,6 @@ func tarballOf(t *testing.T, owner string, members ...string) harness.Built {
 func TestE2EAPlantedFileReadsDifferentlyFromOtherOwners(t *testing.T) {
 	t.Parallel()
 	u := newTagger(t)
-	u.shop.Environ = append(u.shop.Environ, "REPROSIGN_DASHBOARD="+u.StartDashboard(t).URL)
 	rebuilt := tarballOf(t, "root", "configure")
 	const planted, honest = "planted/" + xzTarball, "honest/" + xzTarball
 	u.shop.Write(t, planted, string(tarballOf(t, "root", "configure", plantedM4).Files[0]))
@@ -68,21 +68,34 @@ func TestE2EAPlantedFileReadsDifferentlyFromOtherOwners(t *testing.T) {
 		u.AwaitState(t, open[0].Release, coordinator.Conflict)
 		answered(open[0].Release)
 	}
-	submitAndWait(t, "--compare "+planted, func(attest.Digest) {})
-	submitAndWait(t, "  added: "+plantedM4, func(release attest.Digest) {
-		wanted, err := rebuilder.WantedFiles(t.Context(), []attest.Digest{release})
-		testkit.Check(t, err)
-		for _, f := range wanted {
-			if f.Kind == bus.FileOutput {
+	// upload answers as a rebuilder does, unless its outputs are gone.
+	upload := func(release attest.Digest, gone bool) {
+		for _, f := range testkit.Must(rebuilder.WantedFiles(t.Context(), []attest.Digest{release})) {
+			if f.Kind == bus.FileOutput && !gone {
 				testkit.Check(t, rebuilder.UploadBuildFile(t.Context(), f, bytes.NewReader(rebuilt.Files[0])))
+			} else {
+				testkit.Check(t, rebuilder.ReportMissingFile(t.Context(), bus.MissingFile{File: f, Reason: "it is not here"}))
 			}
 		}
-		for _, f := range wanted {
-			if f.Kind == bus.FilePublished {
-				testkit.Check(t, rebuilder.ReportMissingFile(t.Context(), bus.MissingFile{File: f, Reason: "no archive has it"}))
-			}
-		}
-	}, "--claim-public")
+	}
+	var lost, secret attest.Digest
+	submitAndWait(t, "--compare "+planted, func(release attest.Digest) {
+		lost = release
+		upload(release, true)
+	})
+	submitAndWait(t, "  added: "+plantedM4, func(release attest.Digest) {
+		secret = release
+		upload(release, false)
+	})
+	submitAndWait(t, "  added: "+plantedM4, func(release attest.Digest) { upload(release, false) }, "--claim-public")
+
+	file := bus.RepositoryFile{SHA256: rebuilt.Artifacts[0].SHA256, Size: rebuilt.Artifacts[0].Size}
+	if _, _, err := u.Reader.OpenBuildFile(t.Context(), secret, file.SHA256); !errors.Is(err, coordinator.ErrNotFound) {
+		t.Errorf("the dashboard gets the file that contradicts a secret claim: %v", err)
+	}
+	if _, err := u.PublisherConn.OpenRebuilt(t.Context(), u.Publisher.Name(), lost, file); bus.KindOf(err) != bus.KindNotFound {
+		t.Errorf("a release hands out a file that was uploaded only for another release: %v", err)
+	}
 
 	release := u.submit(t, failure.OK, "is open", r.Dir)
 	u.VoteAll(t, release, rebuilt)

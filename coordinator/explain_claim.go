@@ -1,0 +1,132 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// Only the publisher has a claimed file. So the coordinators get the rebuilt file from a
+// rebuilder, and the publisher compares the two.
+
+var _ bus.RebuiltAPI = api{}
+
+// RebuiltFiles tells the publisher of a release which rebuilt files contradict its claim.
+func (c api) RebuiltFiles(ctx context.Context, publisher string, id attest.Digest) ([]bus.RebuiltFile, *bus.Error) {
+	files, err := c.rebuiltFiles(ctx, publisher, id)
+	return files, answer(err)
+}
+
+// DownloadRebuilt gives the publisher of a release a piece of such a file.
+func (c api) DownloadRebuilt(ctx context.Context, publisher string, id attest.Digest, p bus.PieceOf) ([]byte, *bus.Error) {
+	files, err := c.rebuiltFiles(ctx, publisher, id)
+	if err != nil {
+		return nil, answer(err)
+	}
+	// The store finds a piece by its digest alone, also among the files of other releases.
+	if !slices.ContainsFunc(files, func(f bus.RebuiltFile) bool { return f.File == p.File && f.Stored }) {
+		return nil, bus.Errorf(bus.KindNotFound, "no rebuilt file %s of release %s is stored", p.File.SHA256.Short(), id.Short())
+	}
+	return c.DownloadPiece(ctx, p)
+}
+
+func (c *Coordinator) rebuiltFiles(ctx context.Context, publisher string, id attest.Digest) ([]bus.RebuiltFile, error) {
+	release, request, err := c.releaseWithRequest(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	if request.Publisher != publisher {
+		return nil, bus.Errorf(bus.KindDenied, "only the publisher of a release gets its unsigned files")
+	}
+	reader, ok := c.reader.(BuildFileReader)
+	if !ok || release.State != Conflict {
+		return nil, nil
+	}
+	differing, err := c.contradictingClaim(ctx, id, request)
+	if err != nil {
+		return nil, err
+	}
+	explained, err := reader.Explained(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	var files []bus.RebuiltFile
+	for _, f := range differing {
+		v := f.Versions[0]
+		upload := explained.version(f.Name, v.SHA256)
+		files = append(files, bus.RebuiltFile{
+			Name: f.Name, File: bus.RepositoryFile{SHA256: v.SHA256, Size: v.Size}, Stored: upload.Stored, Pending: explained.expects(upload),
+		})
+	}
+	return files, nil
+}
+
+// expects reports whether a rebuilder will probably upload a file soon.
+func (x Explained) expects(f BuildFileView) bool {
+	switch {
+	case !x.Listed:
+		return x.Ended < requestWait
+	case f.SHA256.IsZero(), f.Stored, f.Dropped:
+		return false
+	case f.Requested:
+		return f.Idle < uploadWait
+	}
+	return f.Problem == "" && f.Idle < requestWait
+}
+
+// wantRebuilt adds the files that contradict a secret claim to an explanation. The files that
+// contradict a public claim are among its pairs already.
+func (c *Coordinator) wantRebuilt(ctx context.Context, x *Explanation) error {
+	_, request, err := c.releaseWithRequest(ctx, x.Release)
+	if err != nil || request.ClaimPublic {
+		return err
+	}
+	differing, err := c.contradictingClaim(ctx, x.Release, request)
+	for _, f := range differing[:min(len(differing), maxPairs)] {
+		if !badSize(f.Versions[0]) {
+			x.Logs = append(x.Logs, x.version(f, f.Versions[0]))
+		}
+	}
+	return err
+}
+
+// contradictingClaim returns the claimed files of which the rebuilders built only other versions.
+// It reads the builds as the public does, so it returns nothing under the embargo.
+func (c *Coordinator) contradictingClaim(ctx context.Context, id attest.Digest, request attest.Request) ([]bus.DifferingFile, error) {
+	claims, ok := c.store.(ClaimStore)
+	if !ok || request.Claim.IsZero() {
+		return nil, nil
+	}
+	claim, err := claims.EarlierClaim(ctx, request)
+	if errors.Is(err, ErrNotFound) { // a missing claim must not keep rebuilders from uploading other files
+		return nil, nil
+	}
+	if err != nil || claim.Files == nil {
+		return nil, err
+	}
+	builds, err := c.reader.Builds(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	sets, err := c.reader.Sets(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	differing, _ := differingFiles(builds, sets, *claim.Files)
+	onlyClaimed := func(v bus.FileVersion) bool { return len(v.Rebuilders) == 0 }
+	return slices.DeleteFunc(differing, func(f bus.DifferingFile) bool {
+		return onlyClaimed(f.Versions[0]) || !slices.ContainsFunc(f.Versions, onlyClaimed)
+	}), nil
+}
+
+func (c *Coordinator) releaseWithRequest(ctx context.Context, id attest.Digest) (*Release, attest.Request, error) {
+	release, err := c.store.Release(ctx, id)
+	if err != nil {
+		return nil, attest.Request{}, err
+	}
+	request, err := attest.ParseRequest(release.Body.Payload)
+	return release, request, err
+}

@@ -1,0 +1,66 @@
+package bus
+
+import (
+	"context"
+	"io"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// RebuiltRequest asks for the rebuilt files that contradict a publisher's claim, or for a piece of such a file.
+type RebuiltRequest struct {
+	Release attest.Digest `json:"release"`
+	Piece   *PieceOf      `json:"piece,omitzero"`
+}
+
+// RebuiltFile is what most rebuilders built in place of a claimed file. It is not signed.
+type RebuiltFile struct {
+	Name   string         `json:"name"`
+	File   RepositoryFile `json:"file"`
+	Stored bool           `json:"stored,omitzero"`
+	// Pending says that a rebuilder is expected to upload the file soon.
+	Pending bool `json:"pending,omitzero"`
+}
+
+// RebuiltAPI lets the publisher of a release in conflict see how the rebuilt files differ from its
+// claim. Its functions are on the subject of [SubmitAPI]. Older coordinators refuse them as [KindInvalid].
+type RebuiltAPI interface {
+	RebuiltFiles(ctx context.Context, publisher string, release attest.Digest) ([]RebuiltFile, *Error)
+	DownloadRebuilt(ctx context.Context, publisher string, release attest.Digest, p PieceOf) ([]byte, *Error)
+}
+
+func (q *RebuiltRequest) dispatch(ctx context.Context, api SubmitAPI, publisher string) (r SubmitReply) {
+	rebuilt, ok := api.(RebuiltAPI)
+	switch {
+	case !ok:
+		r.Error = Errorf(KindInvalid, "this coordinator does not hand out rebuilt files")
+	case q.Piece == nil:
+		r.Rebuilt, r.Error = rebuilt.RebuiltFiles(ctx, publisher, q.Release)
+	case q.Piece.File.Size > MaxOutput || q.Piece.length() == 0:
+		r.Error = Errorf(KindInvalid, "a rebuilt file of %d bytes has no piece %d that can be downloaded", q.Piece.File.Size, q.Piece.Number)
+	default:
+		r.Data, r.Error = rebuilt.DownloadRebuilt(ctx, publisher, q.Release, *q.Piece)
+	}
+	return r
+}
+
+// RebuiltFiles lists the rebuilt files that contradict the claim of a release in conflict. The error
+// is of [KindDenied] unless this publisher has requested the release.
+func (c *Conn) RebuiltFiles(ctx context.Context, publisher string, release attest.Digest) ([]RebuiltFile, error) {
+	r, err := c.submitToNewer(ctx, publisher, SubmitRequest{Rebuilt: &RebuiltRequest{Release: release}})
+	return r.Rebuilt, err
+}
+
+// OpenRebuilt is [Conn.OpenFile] for a stored file of [Conn.RebuiltFiles].
+func (c *Conn) OpenRebuilt(ctx context.Context, publisher string, release attest.Digest, f RepositoryFile) (io.ReadCloser, error) {
+	return openPieces(ctx, f, func(ctx context.Context, p PieceOf) ([]byte, error) {
+		r, err := c.submitToNewer(ctx, publisher, SubmitRequest{Rebuilt: &RebuiltRequest{Release: release, Piece: &p}})
+		if err != nil {
+			return nil, err
+		}
+		if problem := (&Piece{PieceOf: p, Data: r.Data}).Check(); problem != nil {
+			return nil, Errorf(KindInternal, "the coordinator's answer is wrong: %v", problem)
+		}
+		return r.Data, nil
+	})
+}
