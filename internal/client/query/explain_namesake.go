@@ -63,6 +63,9 @@ func findNamesakeOf(ctx context.Context, conn *bus.Conn, source, name, version s
 		for _, s := range listed {
 			page.Opened = s.Opened
 			page.Release = s.Release
+			if s.State != "signed" {
+				continue
+			}
 			if s.Version != version && !strings.Contains(name, strings.TrimPrefix(s.Version, "v")) {
 				continue
 			}
