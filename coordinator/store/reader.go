@@ -147,7 +147,7 @@ func (r *Reader) NewestOfSource(ctx context.Context, source string) (attest.Dige
 }
 
 // ByArtifact returns the release that decides the standing of an artifact with this SHA-256: the
-// newest signed one of the suite, source and publisher that had it first. It returns a withdrawn or
+// newest signed one of the suite, version and publisher that had it first. It returns a withdrawn or
 // expired release only if all are. A release that needed a stolen key gives way to the release
 // that has confirmed the artifact.
 func (r *Reader) ByArtifact(ctx context.Context, sha256 attest.Digest) (attest.Digest, error) {

@@ -10,14 +10,14 @@ import (
 // release that [bestFirst] has found.
 //
 // A publisher submits a source again to replace its votes or its signatures, so the newest release
-// counts. It must be of the same suite, source and publisher: another suite has other keys, and others
-// must not take over the file's page by building the same bytes.
+// counts. It must be of the same suite, source, version and publisher. Another suite has other keys, a
+// later version may only share the file, and others must not take over its page by building the same bytes.
 func (r *Reader) decidingRelease(ctx context.Context, first, file attest.Digest) (attest.Digest, error) {
 	newest, err := r.one(ctx, "looking for the newest release with a file", `
 		SELECT release FROM artifacts a
 		 WHERE sha256 = $2
-		   AND (SELECT (r.suite, r.source, r.publisher) FROM releases r WHERE r.id = a.release)
-		     = (SELECT (r.suite, r.source, r.publisher) FROM releases r WHERE r.id = $1)
+		   AND (SELECT (r.suite, r.source, r.version, r.publisher) FROM releases r WHERE r.id = a.release)
+		     = (SELECT (r.suite, r.source, r.version, r.publisher) FROM releases r WHERE r.id = $1)
 		 ORDER BY `+isWithdrawn+`,
 		          (SELECT l.state = 'expired' FROM listing l WHERE l.id = a.release),
 		          (SELECT l.state = 'logged' FROM listing l WHERE l.id = a.release),

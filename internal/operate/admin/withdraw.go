@@ -218,11 +218,11 @@ func (d *withdrawalDraft) chooseHolder(ctx context.Context, candidates []bus.Hol
 	return newest
 }
 
-// newestOfFirstSource returns the last holder with the suite, source and publisher of the first.
+// newestOfFirstSource returns the last holder with the suite, source, version and publisher of the first.
 func newestOfFirstSource(holders []bus.Holder) bus.Holder {
 	newest := holders[0]
 	for _, h := range holders {
-		if h.Suite == newest.Suite && h.Source == newest.Source && h.Publisher == newest.Publisher {
+		if h.Suite == newest.Suite && h.Source == newest.Source && h.Version == newest.Version && h.Publisher == newest.Publisher {
 			newest = h
 		}
 	}
