@@ -71,3 +71,17 @@ func TestE2EAServerWithoutFsyncIsReported(t *testing.T) {
 	testkit.Must(server.Query(t.Context(), "postgres", `ALTER SYSTEM SET fsync = off; SELECT pg_reload_conf()`))
 	testkit.Eventually(t, "a warning", func() bool { return worst() == health.Warning })
 }
+
+func TestE2EARequestIsNotCalledQueuedBeforeTheStandbyHasIt(t *testing.T) {
+	t.Parallel()
+	const quota = 1
+	pair := storetest.NewPair(t)
+	w := worldOn(t, pair.DSN)
+	_, _, err := w.writer.Enqueue(t.Context(), w.submission("hello", "1.0", nil), quota, false)
+	testkit.Check(t, err)
+	pair.CutOff(t)
+	_, _, err = w.writer.Enqueue(t.Context(), w.submission("hello", "2.0", nil), quota, false)
+	if !errors.Is(err, coordinator.ErrUnavailable) {
+		t.Errorf("got %v, want ErrUnavailable", err)
+	}
+}

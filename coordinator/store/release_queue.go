@@ -40,6 +40,11 @@ func (w *Writer) Enqueue(ctx context.Context, s coordinator.Submission, quota in
 			return err
 		}
 		queued, err = isQueued(ctx, tx, s.Digest)
+		if err != nil || !queued {
+			return err
+		}
+		// No opening follows that would take the request to the disk before the publisher gets the reply.
+		_, err = tx.Exec(ctx, awaitStandby)
 		return err
 	})
 	return newest, queued, err
