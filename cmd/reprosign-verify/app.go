@@ -55,6 +55,7 @@ func (a *app) execute(ctx context.Context, args []string) error {
 	if a.argsParsed {
 		return err
 	}
+	err = console.ExplainUsage(cmd, err)
 	// A script must not take the success of help, or of another command, for a verdict on a file
 	// of that name. Each verification has --trust, because no setting stands for it.
 	if slices.ContainsFunc(args, isTrustFlag) && (err == nil || cmd.Flags().Lookup("trust") == nil) {

@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/publisher/live"
@@ -29,6 +31,9 @@ type app struct {
 	settings     settings.CLI
 	settingFlags *pflag.FlagSet
 	argsParsed   bool // the arguments were understood
+	newConfig    bool // the command creates the configuration file that was named
+
+	downloaded atomic.Pointer[policy.Policy] // the coordinator's newest policy, once the command has asked for it
 
 	deadline time.Time // of --timeout; zero if the command does not wait
 	progress progress
@@ -47,23 +52,29 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 		a.display = live.On(stderr)
 		a.Above = a.display.Above
 	}
-	root, err := a.root()
-	if err == nil {
-		about.Prepare(root, args)
-		root.SetArgs(args)
-		root.SetIn(stdin)
-		root.SetOut(stdout)
-		root.SetErr(stderr)
-		err = root.ExecuteContext(ctx)
-	}
+	err := a.execute(ctx, args)
 	if err == nil {
 		return failure.OK
 	}
-	if !a.argsParsed {
-		err = failure.New(failure.Usage, err)
-	}
 	a.Report(err)
 	return exitCode(err)
+}
+
+func (a *app) execute(ctx context.Context, args []string) error {
+	root, err := a.root()
+	if err != nil {
+		return err
+	}
+	about.Prepare(root, args)
+	root.SetArgs(args)
+	root.SetIn(a.stdin)
+	root.SetOut(a.Stdout)
+	root.SetErr(a.Stderr)
+	cmd, err := root.ExecuteContextC(ctx)
+	if err != nil {
+		return a.explainMistake(cmd, err)
+	}
+	return nil
 }
 
 func (a *app) root() (*cobra.Command, error) {
@@ -78,6 +89,9 @@ func (a *app) root() (*cobra.Command, error) {
 Settings are read from a file, then from REPROSIGN_ variables, then from flags; later ones override earlier ones. The file is
 --config, or $REPROSIGN_CONFIG, or $XDG_CONFIG_HOME/reprosign/config.toml, or /etc/reprosign/config.toml. The
 setting url in the table [nats], for example, is the variable REPROSIGN_NATS_URL and the flag --nats-url.`,
+		Example: `  reprosign init
+  reprosign submit hello_2.10-3.dsc --suite stable --wait --out dist
+  reprosign verify --dir dist --trust trust.json`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          program.NoArguments,
@@ -96,12 +110,13 @@ setting url in the table [nats], for example, is the variable REPROSIGN_NATS_URL
 		a.policyCommand(), a.suiteCommand(), a.inviteCommand(), a.keygenCommand(), a.secureBootCommand(), a.approvalsCommand(),
 		a.approveCommand(), a.signCommand())
 	section(root, "For operators of machines:",
-		a.runCommand(), a.joinCommand(), a.leaveCommand(), a.doctorCommand(), a.backupCommand(), a.restoreCommand(), a.upgradeCommand(),
-		a.addressCommand(), a.busCommand(), a.natsConfigCommand(), a.witnessCommand())
+		withDirFlag(a.runCommand()), a.joinCommand(), a.leaveCommand(), withDirFlag(a.doctorCommand()), a.backupCommand(), a.restoreCommand(),
+		a.upgradeCommand(), a.addressCommand(), a.busCommand(), a.natsConfigCommand(), a.witnessCommand())
 	section(root, "For those who hold the HSM and its secrets:",
 		a.hsmCommand(), a.signerCommand(), a.sealCommand(), a.unsealCommand(), a.shareCommand())
 	root.AddCommand(a.versionCommand(), exitCodesTopic())
 	separateBusFlags(root)
+	a.addCompletions(root)
 	return root, nil
 }
 
@@ -109,6 +124,7 @@ setting url in the table [nats], for example, is the variable REPROSIGN_NATS_URL
 // before it is a matter of usage.
 func (a *app) do(action func(ctx context.Context, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
+		a.newConfig = a.createsConfig(cmd)
 		if err := a.loadSettings(); err != nil {
 			return err
 		}
@@ -117,6 +133,9 @@ func (a *app) do(action func(ctx context.Context, args []string) error) func(*co
 		}
 		a.argsParsed = true
 		if err := console.CheckOutput(cmd); err != nil {
+			return err
+		}
+		if err := checkTextArgument(cmd, args); err != nil {
 			return err
 		}
 		return action(cmd.Context(), args)

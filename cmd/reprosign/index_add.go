@@ -88,7 +88,8 @@ The command creates the next policy as reprosign policy edit does: it shows what
 and submits the policy when enough admins have signed.`,
 		Example: `  reprosign index rule new --key alice.pem
   reprosign index rule all --suite stable --index apt --key alice.pem --key bob.pem`,
-		Args: cobra.ExactArgs(1),
+		Args:      cobra.ExactArgs(1),
+		ValidArgs: indexRules,
 		RunE: a.do(func(ctx context.Context, args []string) error {
 			return a.withProposal(ctx, f, func(p policyedit.Proposal) (policyedit.Result, error) {
 				return p.SetRule(ctx, suite, index, attest.IndexRule(args[0]))

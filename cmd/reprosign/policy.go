@@ -61,7 +61,12 @@ func (a *app) newestPolicy(ctx context.Context, conn *bus.Conn) (*policy.Version
 	if err != nil {
 		return nil, err
 	}
-	return policyedit.Newest(ctx, conn, trust.Policy)
+	newest, err := policyedit.Newest(ctx, conn, trust.Policy)
+	if err != nil {
+		return nil, err
+	}
+	a.downloaded.Store(&newest.Policy)
+	return newest, nil
 }
 
 func (a *app) policyNewCommand() *cobra.Command {

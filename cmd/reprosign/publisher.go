@@ -23,6 +23,9 @@ func (a *app) newPublisher() (*publisher.Client, error) {
 	if a.settings.Role != string(bus.RolePublisher) {
 		return nil, failure.Usagef("role is %q; only publishers submit", a.settings.Role)
 	}
+	if a.settings.Key == "" && a.unconfigured() {
+		return nil, noConfiguration("no publisher key", "--key FILE and the flags of the bus")
+	}
 	if a.settings.Key == "" {
 		return nil, failure.Usagef("no publisher key; give --key FILE or put it into the configuration file")
 	}

@@ -62,6 +62,9 @@ func (a *app) loadSettings() error {
 	if err != nil {
 		return err
 	}
+	if a.newConfig {
+		file = ""
+	}
 	a.settings, err = config.Load(config.Source{File: file, Environ: a.environ, Flags: a.settingFlags}, defaults())
 	a.Color = a.settings.Color
 	if a.config == "" && a.getenv(config.FileVariable) != "" && errors.Is(err, fs.ErrNotExist) {
@@ -112,6 +115,9 @@ func (a *app) getenv(name string) string {
 // retried until the command's deadline, or for the patience in the settings.
 func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 	s := a.settings
+	if a.unconfigured() {
+		return nil, noConfiguration("no bus to connect to", "--name, --nats-url and --nats-seed")
+	}
 	var missing []error
 	for _, setting := range [][2]string{{"name", s.Name}, {"nats-url", s.NATS.URL}, {"nats-seed", s.NATS.Seed}} {
 		if setting[1] == "" {
@@ -136,13 +142,17 @@ func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 		if a.deadline.IsZero() {
 			a.Warnf("%v; retrying for %v", err, patience)
 		}
+		// The command still waits, because a script may have just started the installation.
+		if start := a.startAdvice(); start != "" {
+			a.Hintf("%s", start)
+		}
 		within, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
 		c.Once = false
 		conn, err = bus.Connect(within, c)
 	}
 	if bus.KindOf(err) == bus.KindUnavailable {
-		return nil, failure.Advise(err, "nothing was changed; check that the bus is running at %s", s.NATS.URL)
+		return nil, failure.Advise(err, "nothing was changed; %s", cmp.Or(a.startAdvice(), "check that the bus is running at "+s.NATS.URL))
 	}
 	if err != nil {
 		return nil, err

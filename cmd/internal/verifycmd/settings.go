@@ -10,6 +10,9 @@ import (
 	"github.com/reprosign/reprosign/internal/client/verify"
 )
 
+// ErrNoTrust means that no setting names a trust file.
+var ErrNoTrust = errors.New("no trust file")
+
 // Settings are those that reprosign may take from its configuration.
 type Settings struct {
 	Trust     string // the trust file
@@ -19,7 +22,7 @@ type Settings struct {
 // ReadTrust reads the trust file.
 func (s Settings) ReadTrust() (evidence.Trust, error) {
 	if s.Trust == "" {
-		return evidence.Trust{}, failure.Advise(failure.Usagef("no trust file"),
+		return evidence.Trust{}, failure.Advise(failure.New(failure.Usage, ErrNoTrust),
 			"give --trust FILE: the trust.json or the signed policy that you got from the admins, not one that came with the evidence")
 	}
 	return verify.ReadTrust(s.Trust)

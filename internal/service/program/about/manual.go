@@ -14,8 +14,9 @@ import (
 const manualCommand = "__manual"
 
 // Prepare gives the root command of a program what every program has: the flag --version,
-// and the hidden command __manual, which prints the manual page.
+// the layout of [Help], and the hidden command __manual, which prints the manual page.
 func Prepare(root *cobra.Command, args []string) {
+	root.SetHelpFunc(printHelp)
 	// The flag of reprosign-verify with this name takes a value, unless it stands alone.
 	if slices.Equal(args, []string{"--version"}) {
 		root.ResetFlags()

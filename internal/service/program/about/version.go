@@ -1,4 +1,4 @@
-// Package about has what every program says about itself: its version and its manual page.
+// Package about has what every program says about itself: its version, its help and its manual page.
 package about
 
 import "runtime/debug"

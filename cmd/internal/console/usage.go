@@ -1,0 +1,64 @@
+package console
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// ExplainUsage rewords cobra's errors about arguments and flags, and says how the command is
+// used. It returns other errors as they are. cobra's errors have no types, so their texts are compared.
+func ExplainUsage(cmd *cobra.Command, err error) error {
+	if err == nil {
+		return nil
+	}
+	_, unknownFlag := errors.AsType[*pflag.NotExistError](err)
+	text := err.Error()
+	switch {
+	case unknownFlag:
+		return failure.Advise(err, "%s --help lists the flags", cmd.CommandPath())
+	case strings.HasPrefix(text, "required flag(s) "):
+		return describeMissingFlags(cmd, err)
+	case strings.Contains(text, " arg(s), "), strings.HasPrefix(text, "unknown command ") && !cmd.HasSubCommands():
+		return adviseUsage(cmd, wrongArguments(cmd))
+	}
+	return err
+}
+
+// adviseUsage adds the usage line of a command to an error.
+func adviseUsage(cmd *cobra.Command, err error) error {
+	err = failure.Advise(err, "%s --help has examples", cmd.CommandPath())
+	return failure.Advise(err, "usage: %s", cmd.UseLine())
+}
+
+// wrongArguments says whether a command got too many arguments, or too few.
+func wrongArguments(cmd *cobra.Command) error {
+	args := cmd.Flags().Args()
+	for accepted, arg := range slices.Backward(args) {
+		if cmd.ValidateArgs(args[:accepted]) == nil {
+			return fmt.Errorf("unexpected argument %q", arg)
+		}
+	}
+	return errors.New("an argument is missing")
+}
+
+// describeMissingFlags adds the help of each required flag that was not given.
+func describeMissingFlags(cmd *cobra.Command, err error) error {
+	var missing []*pflag.Flag
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if f.Annotations[cobra.BashCompOneRequiredFlag] != nil && !f.Changed {
+			missing = append(missing, f)
+		}
+	})
+	for _, f := range slices.Backward(missing) { // the last advice is printed first
+		_, help := pflag.UnquoteUsage(f)
+		err = failure.Advise(err, "give --%s: %s", f.Name, help)
+	}
+	return err
+}

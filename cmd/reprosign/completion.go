@@ -1,0 +1,91 @@
+package main
+
+import (
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/operate/setup"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+)
+
+var indexRules = []string{string(attest.IndexReport), string(attest.IndexNew), string(attest.IndexAll)}
+
+// addCompletions offers values for the flags of a command and of all commands below it. A flag
+// keeps a completion that its command has defined.
+func (a *app) addCompletions(cmd *cobra.Command) {
+	add := func(f *pflag.Flag) {
+		complete := a.completionOf(cmd, f)
+		if complete != nil {
+			_ = cmd.RegisterFlagCompletionFunc(f.Name, complete) // it fails only if the flag has a completion
+		}
+	}
+	cmd.Flags().VisitAll(add)
+	cmd.PersistentFlags().VisitAll(add)
+	for _, below := range cmd.Commands() {
+		a.addCompletions(below)
+	}
+}
+
+// completionOf returns nil for a flag whose values are not known.
+func (a *app) completionOf(cmd *cobra.Command, f *pflag.Flag) cobra.CompletionFunc {
+	if f.Name == "suite" {
+		return a.completeSuite
+	}
+	choices := choicesOf(cmd, f)
+	if choices == nil {
+		return nil
+	}
+	return cobra.FixedCompletions(choices, cobra.ShellCompDirectiveNoFileComp)
+}
+
+// choicesOf returns the fixed values of flags that mean the same in several commands.
+func choicesOf(cmd *cobra.Command, f *pflag.Flag) []string {
+	switch f.Name {
+	case "color":
+		return []string{"auto", "always", "never"}
+	case "output", "log-format":
+		return []string{"text", "json"}
+	case "log-level":
+		return []string{"debug", "info", "warn", "error"}
+	case "role":
+		return []string{string(bus.RolePublisher), string(bus.RoleRebuilder)}
+	case "rule":
+		return indexRules
+	case "key-type":
+		return []string{string(setup.Ed25519), string(setup.RSA4096)}
+	case "snapshots", "buildinfo":
+		return []string{"debian", "none"}
+	case "repository":
+		return withNoneForInit(cmd, repositoryFormats())
+	case "hsm":
+		return withNoneForInit(cmd, []string{setup.SoftwareHSM, "gpg-agent"})
+	}
+	return nil
+}
+
+// withNoneForInit adds the value with which init leaves out a part of an installation.
+func withNoneForInit(cmd *cobra.Command, choices []string) []string {
+	if cmd.Name() == "init" {
+		return append(choices, "none")
+	}
+	return choices
+}
+
+func repositoryFormats() []string {
+	var names []string
+	for _, f := range indexformat.All() {
+		names = append(names, string(f.Name))
+	}
+	return names
+}
+
+// completeSuite offers the suites of the trust file. It asks no server, so the shell never waits.
+func (a *app) completeSuite(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+	if a.loadSettings() != nil {
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+	_, suites := a.knownSuites(cmd)
+	return suites, cobra.ShellCompDirectiveNoFileComp
+}

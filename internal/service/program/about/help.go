@@ -1,0 +1,173 @@
+package about
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+)
+
+// The widths of help, in columns.
+const (
+	usualWidth    = 80 // without a terminal
+	smallestWidth = 40
+	largestWidth  = 120 // longer lines are hard to read
+)
+
+// printHelp answers --help.
+func printHelp(cmd *cobra.Command, _ []string) {
+	out := cmd.OutOrStdout()
+	fmt.Fprint(out, Help(cmd, widthOf(out)))
+}
+
+func widthOf(out io.Writer) int {
+	file, ok := out.(*os.File)
+	if !ok {
+		return usualWidth
+	}
+	width, _, err := term.GetSize(int(file.Fd()))
+	if err != nil || width == 0 {
+		return usualWidth
+	}
+	return min(max(width, smallestWidth), largestWidth)
+}
+
+// Help returns the help of a command: its purpose, usage, examples and commands, then its
+// description, and then its flags. Only a line that cannot be broken has more columns than width.
+func Help(cmd *cobra.Command, width int) string {
+	var usage, flags string
+	if cmd.Runnable() || cmd.HasSubCommands() {
+		usage = cmd.UsageString()
+	}
+	if at := strings.Index(usage, "\n\nFlags:\n"); at >= 0 {
+		usage, flags = usage[:at], usage[at:]
+	}
+	var parts []string
+	for _, part := range []string{
+		wrapDescription(cmd.Short, width), wrapUsage(usage, width), wrapDescription(description(cmd), width), wrapUsage(flags, width),
+	} {
+		if part != "" {
+			parts = append(parts, strings.Trim(part, "\n"))
+		}
+	}
+	return strings.Join(parts, "\n\n") + "\n"
+}
+
+// description returns the long text of a command, without a first paragraph that repeats its purpose.
+func description(cmd *cobra.Command) string {
+	first, rest, _ := strings.Cut(cmd.Long, "\n\n")
+	if strings.TrimSuffix(first, ".") == cmd.Short {
+		return rest
+	}
+	return cmd.Long
+}
+
+// wrapUsage wraps cobra's text, in which each heading is followed by indented lines.
+func wrapUsage(text string, width int) string {
+	var lines []string
+	var heading string
+	for line := range strings.SplitSeq(text, "\n") {
+		indent := indentOf(line)
+		switch {
+		case line == "":
+			lines = append(lines, "")
+		case indent == "":
+			heading = line
+			lines = append(lines, fill("", "", strings.Fields(line), "", width))
+		case heading == "Examples:":
+			lines = append(lines, wrapCommand(line, width))
+		case heading == "Usage:":
+			lines = append(lines, fill(indent, indent+"    ", strings.Fields(line), "", width))
+		default:
+			lines = append(lines, wrapTable(line, width))
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+// block matches consecutive lines that are all indented, or all not indented.
+var block = regexp.MustCompile(`(?m)^ .*(\n .*)*|^[^ \n].*(\n[^ \n].*)*`)
+
+// wrapDescription wraps paragraphs. Indented lines are a table if they have columns, and otherwise commands.
+func wrapDescription(text string, width int) string {
+	return block.ReplaceAllStringFunc(text, func(lines string) string {
+		if indentOf(lines) == "" {
+			return fill("", "", strings.Fields(lines), "", width)
+		}
+		if firstColumn.MatchString(lines) {
+			return wrapTable(lines, width)
+		}
+		var commands []string
+		for line := range strings.SplitSeq(lines, "\n") {
+			commands = append(commands, wrapCommand(line, width))
+		}
+		return strings.Join(commands, "\n")
+	})
+}
+
+// firstColumn matches a row of a table up to its second column.
+var firstColumn = regexp.MustCompile(`^ +\S.*?  +`)
+
+// wrapTable continues each row below its second column.
+func wrapTable(table string, width int) string {
+	var rows []string
+	hang := indentOf(table) + "  "
+	for row := range strings.SplitSeq(table, "\n") {
+		lead := firstColumn.FindString(row)
+		if lead == "" {
+			lead = indentOf(row)
+		} else {
+			hang = strings.Repeat(" ", min(utf8.RuneCountInString(lead), width*2/3))
+		}
+		rows = append(rows, fill(lead, hang, strings.Fields(row[len(lead):]), "", width))
+	}
+	return strings.Join(rows, "\n")
+}
+
+// shellWord matches what must stay on one line: a comment, or a word with its quoted parts. A flag
+// keeps its value, and the last word keeps the backslash that continues the line.
+var shellWord = regexp.MustCompile(`#.*|(--[a-z-]+ ([^-\s'"#|]|"[^"]*"|'[^']*'))?("[^"]*"|'[^']*'|\S)*( \\$)?`)
+
+// wrapCommand wraps a line for the shell, so that it can still be pasted.
+func wrapCommand(line string, width int) string {
+	if utf8.RuneCountInString(line) <= width {
+		return line
+	}
+	indent := indentOf(line)
+	if comment, ok := strings.CutPrefix(line, indent+"# "); ok {
+		return fill(indent+"# ", indent+"# ", strings.Fields(comment), "", width)
+	}
+	var words []string
+	for _, word := range shellWord.FindAllString(line, -1) {
+		if word != "" {
+			words = append(words, word)
+		}
+	}
+	return fill(indent, "    ", words, ` \`, width)
+}
+
+// fill puts words on lines. The first line begins with lead, and the others with hang. All lines
+// but the last end with tail.
+func fill(lead, hang string, words []string, tail string, width int) string {
+	var text strings.Builder
+	line := lead
+	for i, word := range words {
+		switch {
+		case i == 0:
+			line += word
+		case utf8.RuneCountInString(line+" "+word+tail) <= width:
+			line += " " + word
+		default:
+			text.WriteString(line + tail + "\n")
+			line = hang + word
+		}
+	}
+	return text.String() + line
+}
+
+func indentOf(line string) string { return line[:len(line)-len(strings.TrimLeft(line, " "))] }
