@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -82,7 +83,7 @@ func (f *fleet) startMachine(number int, key attest.SigningKey, slots int, box *
 	f.t.Cleanup(func() { testkit.Check(f.t, spool.Close()) })
 	agent, err := rebuilder.New(rebuilder.Config{
 		Name: key.Name(), Key: key, Trust: f.Trust(f.t), Bus: m, Spool: spool, Sandbox: box, Slots: slots,
-		Backends: []backend.Backend{standIn{m}}, Log: harness.Logger(f.t).With("machine", number),
+		Backends: []backend.Backend{standIn{m}}, Log: harness.Logger(f.t).With(slog.Int("machine", number)),
 	})
 	testkit.Check(f.t, err)
 	testkit.Background(f.t, agent.Run)
