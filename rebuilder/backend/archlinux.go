@@ -255,7 +255,7 @@ func (archlinux) Build(ctx context.Context, job Job, site *Site, log io.Writer) 
 	if inDevtoolsDirectories(job) {
 		dirs = append(dirs, devtoolsLogs, devtoolsTarballs)
 	}
-	if site.locked.Packages.HasCrates() {
+	if site.locked != nil && site.locked.Packages.HasCrates() {
 		dirs = append(dirs, lockfile.CargoConfigDir)
 	}
 	mounts, err := site.workMounts(dirs...)

@@ -44,7 +44,7 @@ func (a archlinux) fetchLocked(ctx context.Context, job Job, site *Site, reposit
 	if err != nil {
 		return nil, err
 	}
-	site.locked = locked
+	site.locked = &locked
 	return inputs, locked.Packages.WriteWrappers(filepath.Join(site.In, locksDir), site.path(path.Join(inPath, locksDir)))
 }
 
@@ -91,6 +91,9 @@ func searchFile(ctx context.Context, sources *pkglocks.Sources, site *Site, s at
 // offerLocked lets the tools of a build find the locked files. It leaves their directories to the PKGBUILD,
 // since those get into the packages.
 func (s *Site) offerLocked(spec *sandbox.Spec) {
+	if s.locked == nil {
+		return
+	}
 	if s.locked.Go != nil {
 		modules := goModulesEnvironment(s)
 		spec.Env["GOPROXY"] = modules["GOPROXY"]

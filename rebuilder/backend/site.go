@@ -37,8 +37,8 @@ type Site struct {
 	image *sandbox.Image
 	// checkout is what Fetch of the back-end git leaves for the later steps.
 	checkout *checkout
-	// locked is what Fetch of the back-end archlinux has downloaded for the build's tools.
-	locked pkglocks.Locked
+	// locked is what Fetch of the back-end archlinux has downloaded for the build's tools, or nil.
+	locked *pkglocks.Locked
 	// scratch is where commands find Build.
 	scratch string
 }
