@@ -41,6 +41,8 @@ func TestListUnderstandsTheDashboard(t *testing.T) {
 		asked = append(asked, r.URL.String())
 		page := wiretest.Full[dashboard.List]()
 		page.Next = ""
+		// Only a request that was never opened has the same digest in both members.
+		page.Releases[0].Request = attest.SHA256([]byte("request"))
 		if len(asked) == 1 {
 			page.Next = "?before=1.x"
 		}
