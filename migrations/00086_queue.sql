@@ -24,6 +24,8 @@ CREATE TABLE queue (
 ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 500);
 CREATE INDEX queue_in_order ON queue (publisher, suite, architecture, number);
 GRANT SELECT, INSERT, DELETE ON queue TO reprosign_coordinator;
+-- A backup reads the sequence with this role.
+GRANT SELECT ON SEQUENCE queue_number_seq TO reprosign_coordinator;
 
 -- +goose StatementBegin
 CREATE FUNCTION request_leaves_queue() RETURNS trigger LANGUAGE plpgsql SET search_path = reprosign, pg_temp AS $$

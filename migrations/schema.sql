@@ -3162,6 +3162,8 @@ GRANT SELECT ON SEQUENCE reprosign.log_leaves_id_seq TO reprosign_coordinator;
 
 GRANT SELECT ON SEQUENCE reprosign.packages_id_seq TO reprosign_coordinator;
 
+GRANT SELECT ON SEQUENCE reprosign.queue_number_seq TO reprosign_coordinator;
+
 GRANT SELECT ON SEQUENCE reprosign.release_changes_sequence_seq TO reprosign_coordinator;
 
 GRANT SELECT ON SEQUENCE reprosign.schema_version_id_seq TO reprosign_coordinator;

@@ -70,6 +70,19 @@ func TestWhatIsSignedCanOnlyBeAddedTo(t *testing.T) {
 	}
 }
 
+// The backup of a separate database is made with the coordinator's role.
+func TestTheCoordinatorMayReadEveryTableAndSequence(t *testing.T) {
+	t.Parallel()
+	var unreadable string
+	testkit.Check(t, newWorld(t).connect("").QueryRow(t.Context(), `
+		SELECT COALESCE(string_agg(relname, ', '), '') FROM pg_class
+		 WHERE relnamespace = 'reprosign'::regnamespace AND relkind IN ('r', 'S')
+		   AND NOT has_table_privilege('reprosign_coordinator', oid, 'SELECT')`).Scan(&unreadable))
+	if unreadable != "" {
+		t.Errorf("a backup would fail at %s", unreadable)
+	}
+}
+
 func TestPublicFaceReachesNothingButItsViews(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
