@@ -36,7 +36,7 @@ var queueParameters = parameters{
 	"after":   "continues a list; comes with the member next",
 }
 
-// queuePage lists requests that have no release yet. Its members have the names of those of [List].
+// queuePage lists requests that have no release yet. Its members have the same names as in [List].
 type queuePage struct {
 	Schema   string          `json:"schema"`
 	Releases []queuedRequest `json:"releases"`

@@ -22,7 +22,7 @@ type Explanation struct {
 	Notes       []string     `json:"notes"`            // how the release was found
 	Release     *Release     `json:"release,omitzero"` // nil if none was requested, and from a dashboard
 	Withdrawals []Withdrawal `json:"withdrawals"`
-	// Exemptions are those of the file and, if no decision covers it, of its package's name.
+	// Exemptions lists the file's exemptions and, if no decision covers the file, the exemptions of its package's name.
 	Exemptions []Exemption `json:"exemptions,omitempty"`
 	// Differences say why builds differ. They are nil until they are public.
 	Differences *bus.Differences `json:"differences,omitzero"`

@@ -38,7 +38,7 @@ type Lost struct {
 	SeenBy string `json:"seen_by,omitzero"`
 	// Evidence are files whose decisions are not in the restored log.
 	Evidence []string `json:"evidence,omitempty"`
-	// Withdrawn are those of Evidence that a withdrawal covers. Nobody should submit them again.
+	// Withdrawn lists the files in Evidence that a withdrawal covers. Nobody should submit them again.
 	Withdrawn []string `json:"withdrawn,omitempty"`
 	// Withdrawals describe the withdrawals with which the next log begins.
 	Withdrawals []string `json:"-"`

@@ -41,7 +41,7 @@ func (o RestoreOptions) rescueRevocations(in setup.Existing) error {
 
 // carryRevocations leaves every revocation that this machine can find for its coordinator, which
 // logs them before it asks for a signature, and for its signer, which obeys them whatever is logged.
-// It looks for those of the machine's own certificates, and of the certificates with the named fingerprints.
+// It looks for revocations of the machine's own certificates, and of the certificates with the named fingerprints.
 func (o RestoreOptions) carryRevocations(in setup.Existing, named []string) ([]Revocation, error) {
 	var s revoked.Search
 	if err := o.searchMachine(&s, in); err != nil {

@@ -89,7 +89,7 @@ func (c *Carrier) logged(ctx context.Context) []translog.RevocationFact {
 	return logged
 }
 
-// keep stores those of the log's revocations that are about the signer's certificates.
+// keep stores the log's revocations that are about the signer's certificates.
 func (c *Carrier) keep(keys []signingkey.Key, logged []translog.RevocationFact) error {
 	var signatures openpgp.Revocations
 	for _, r := range logged {

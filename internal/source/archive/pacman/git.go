@@ -119,7 +119,7 @@ func (s source) checkCommit(ctx context.Context, m *gitsource.Mirror) error {
 }
 
 // includeCommits pins the further commits that a build may ask for: those that the words of its
-// PKGBUILD name, such as for git cherry-pick, and those of submodules, at any depth. A PKGBUILD
+// PKGBUILD name, such as for git cherry-pick, and the commits of submodules, at any depth. A PKGBUILD
 // lists submodules as further sources, and only its prepare() says which is which. So each
 // repository is asked for each commit.
 func includeCommits(ctx context.Context, mirrors map[string]*gitsource.Mirror, words []string) error {
