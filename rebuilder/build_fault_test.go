@@ -43,7 +43,7 @@ func TestAReleaseIsBuiltAsSoonAsTheMachineIsInOrderAndTheFaultReportedOnce(t *te
 	p.quick.failing(o, missing, missing, missing)
 	p.start(t)
 	h.send(t, o)
-	testkit.Eventually(t, "vote", func() bool { return len(h.outcomes(t, o, attest.Built)) == 1 })
+	h.awaitOutcome(t, o, attest.Built)
 	all := h.statements(t, o.release)
 	if len(all) != 2 || p.quick.count(o) != 4 {
 		t.Fatalf("%d statements on %d builds, want 2 on 4", len(all), p.quick.count(o))
@@ -90,7 +90,7 @@ func TestAFaultThatChangesIsReportedAFewTimesAtMost(t *testing.T) {
 	p.quick.failing(o, faults...)
 	p.start(t)
 	h.send(t, o)
-	testkit.Eventually(t, "vote", func() bool { return len(h.outcomes(t, o, attest.Built)) == 1 })
+	h.awaitOutcome(t, o, attest.Built)
 	var causes []attest.Cause
 	for _, r := range h.outcomes(t, o, attest.InfraError) {
 		causes = append(causes, r.Cause())
@@ -128,7 +128,7 @@ func TestAnotherAgentOfTheRebuilderTakesOverWhatOneCannotBuild(t *testing.T) {
 	h.send(t, o)
 	h.wantOutcome(t, o, attest.InfraError)
 	sound.start(t)
-	testkit.Eventually(t, "vote", func() bool { return len(h.outcomes(t, o, attest.Built)) == 1 })
+	h.awaitOutcome(t, o, attest.Built)
 	if sound.quick.count(o) != 1 {
 		t.Error("the sound agent did not build it")
 	}
@@ -200,7 +200,7 @@ func TestAReceiptForAReportIsNotTakenForThatOfTheVote(t *testing.T) {
 			testkit.Eventually(t, "receipt for the report", func() bool { return p.has(o, "receipt.json") })
 		}
 		close(goOn)
-		testkit.Eventually(t, "vote", func() bool { return len(h.outcomes(t, o, attest.Built)) == 1 })
+		h.awaitOutcome(t, o, attest.Built)
 		vote := digest(t, h.outcomes(t, o, attest.Built)[0])
 		h.push(t, h.receipt(t, report))
 		// Receipts come in order: when the next one has worked, that one has been read.
@@ -238,7 +238,7 @@ func TestAnAgentWhoseSpoolIsFullSaysSoAndBuildsWhenThereIsRoom(t *testing.T) {
 	if err := os.Remove(ballast); err != nil {
 		t.Fatal(err)
 	}
-	testkit.Eventually(t, "vote", func() bool { return len(h.outcomes(t, o, attest.Built)) == 1 })
+	h.awaitOutcome(t, o, attest.Built)
 	if n := len(h.outcomes(t, o, attest.InfraError)); n != 1 {
 		t.Errorf("%d reports, want one", n)
 	}
@@ -260,7 +260,7 @@ func TestALastWordThatTheAgentTookForUnwrittenIsSent(t *testing.T) {
 	}
 	p.start(t)
 	h.send(t, o)
-	testkit.Eventually(t, "last word", func() bool { return len(h.outcomes(t, o, attest.TimedOut)) == 1 })
+	h.awaitOutcome(t, o, attest.TimedOut)
 	if n := p.quick.count(o); n != 1 {
 		t.Errorf("built %d times", n)
 	}
@@ -282,5 +282,5 @@ func TestABuildThatWasInterruptedIsReportedAndDoneAgain(t *testing.T) {
 		t.Errorf("got %s %v", r.Outcome, r.Environment)
 	}
 	h.send(t, o)
-	testkit.Eventually(t, "vote", func() bool { return len(h.outcomes(t, o, attest.Built)) == 1 })
+	h.awaitOutcome(t, o, attest.Built)
 }

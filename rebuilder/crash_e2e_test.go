@@ -280,7 +280,7 @@ func TestE2EATaskThatAnotherAgentDroppedIsBuilt(t *testing.T) {
 
 	// The one that had begun it says so all the same, though no task reminds it.
 	h.partyOf(t, crashed).start(t)
-	testkit.Eventually(t, "report of the crashed agent", func() bool { return len(h.statements(t, o.release)) == 2 })
+	testkit.Eventually(t, "report of the crashed agent", func() bool { return len(h.statements(t, o.release)) >= 2 })
 	if r := h.statements(t, o.release)[1]; r.Outcome != attest.InfraError {
 		t.Errorf("got %s, want infra-error", r.Outcome)
 	}

@@ -251,6 +251,13 @@ func (h *house) outcomes(t *testing.T, o *order, want attest.Outcome) []attest.R
 	return slices.DeleteFunc(h.statements(t, o.release), func(r attest.Rebuild) bool { return r.Outcome != want })
 }
 
+// awaitOutcome waits for a statement with an outcome. It does not count them, because an agent
+// sends a statement again until it has a receipt.
+func (h *house) awaitOutcome(t *testing.T, o *order, want attest.Outcome) {
+	t.Helper()
+	testkit.Eventually(t, "statement with the outcome "+string(want), func() bool { return len(h.outcomes(t, o, want)) > 0 })
+}
+
 func (h *house) wantOutcome(t *testing.T, o *order, want attest.Outcome) {
 	t.Helper()
 	if r := h.statement(t, o); r.Outcome != want {
