@@ -13,7 +13,6 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
-	"github.com/reprosign/reprosign/internal/source/project"
 	"github.com/reprosign/reprosign/internal/source/scaffold"
 )
 
@@ -22,14 +21,16 @@ func (a *app) buildCommand() *cobra.Command {
 	var verbose, clearCache bool
 	var template string
 	cmd := &cobra.Command{
-		Use:   "build [DIRECTORY[@TAG] | git+URL@TAG]",
+		Use:   "build [DIRECTORY[@TAG] | git+URL@TAG | FILE.dsc]",
 		Short: "Build a project twice on this machine, and show what differs",
-		Long: `Build a project from Git twice on this machine, as the rebuilders would, and show with diffoscope what differs.
-It requires git and bubblewrap, but no server, policy or key.
+		Long: `Build a project from Git or a Debian source package twice on this machine, as the rebuilders would,
+and show with diffoscope what differs. It requires git and bubblewrap, but no server, policy or key.
 
 A directory stands for the HEAD of that checkout, which need not be tagged; the default is the current one.
 It may be a subdirectory. After a URL and its tag, #subdirectory=PATH names one.
 Uncommitted changes are not built, except those of .reprosign.yaml and its lock files.
+
+A .dsc is built with the newest packages that it requires, and a .buildinfo with the packages that it records.
 
 The environment is the image that .reprosign.yaml names, or else packages of this machine's Debian release.
 It is kept in the cache, like Go toolchains and locked dependencies. Their mirrors are $GOPROXY,
@@ -46,6 +47,7 @@ If a file differs, the exit status is 3, and nothing is written to --out.
 		Example: `  reprosign build .
   reprosign build --init
   reprosign build --compare hello-1.2.tar.gz
+  reprosign build hello_1.2.dsc --compare hello_1.2_amd64.deb
   reprosign build git+https://example.org/hello.git@v1.2 --suite releases --trust policy-2.json --out dist`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(o.Compare) > 0 {
@@ -73,7 +75,9 @@ If a file differs, the exit status is 3, and nothing is written to --out.
 			if verbose {
 				o.Log = a.showLogLine
 			}
-			if o.Target, err = gitsource.ParseTarget(append(args, ".")[0]); err != nil {
+			if name := append(args, ".")[0]; localbuild.IsDebianSource(name) {
+				o.DebianSource = name
+			} else if o.Target, err = gitsource.ParseTarget(name); err != nil {
 				return err
 			}
 			if template != "" {
@@ -98,7 +102,8 @@ If a file differs, the exit status is 3, and nothing is written to --out.
 	f.StringArrayVar(&o.Compare, "compare", nil, "`files` that you ship, a pattern for them, or their directory, to compare with the built files")
 	f.StringVar(&o.Source, "source", "", "name of the release (default the project's)")
 	f.StringVar(&o.Version, "version", "", "version of the release (default the tag's, or else the project's)")
-	f.IntVar((*int)(&o.Rules), "rules", int(project.NewestRules), "version of the built-in rules; to build a release again, give that of its recipe")
+	f.IntVar((*int)(&o.Rules), "rules", 0, "version of the built-in rules (default the newest); to build a release again, give the version in its recipe")
+	debianFlags(cmd, &o.Debian, "default the directory of the .dsc")
 	f.BoolVar(&o.Environment.None, "no-environment", false, "build with the tools of this machine, unless the build file names an image")
 	f.StringVar(&o.Environment.Debian, "debian", "", "take packages from this Debian release, such as trixie (default this machine's)")
 	f.StringVar(&o.Environment.Suite, "suite", "", "take packages from the archives of this suite; --trust must name a policy that has it")
@@ -108,7 +113,7 @@ If a file differs, the exit status is 3, and nothing is written to --out.
 	f.BoolVar(&verbose, "verbose", false, "show all that the builds print")
 	a.addSettingFlags(cmd, "trust")
 	cmd.MarkFlagsMutuallyExclusive("no-environment", "debian", "suite")
-	for _, other := range []string{"out", "compare", "source", "version", "rules", "clear-cache"} {
+	for _, other := range []string{"out", "compare", "source", "version", "rules", "clear-cache", "url-base", "build", "build-options"} {
 		cmd.MarkFlagsMutuallyExclusive("init", other)
 	}
 	return cmd

@@ -10,7 +10,7 @@ import (
 )
 
 // splitCompared separates the project from further files of --compare, which a shell makes of dist/*.
-// A project is never a regular file.
+// A project is no regular file, except for a .dsc or a .buildinfo that comes first.
 func splitCompared(args []string) (projects, files []string) {
 	for _, arg := range args {
 		if info, err := os.Stat(arg); err == nil && info.Mode().IsRegular() {
@@ -18,6 +18,9 @@ func splitCompared(args []string) (projects, files []string) {
 		} else {
 			projects = append(projects, arg)
 		}
+	}
+	if len(projects) == 0 && len(files) > 0 && localbuild.IsDebianSource(files[0]) {
+		return files[:1], files[1:]
 	}
 	return projects, files
 }

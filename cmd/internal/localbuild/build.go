@@ -1,5 +1,5 @@
-// Package localbuild builds a source from Git twice on this machine, as the rebuilders would build
-// it, and compares the results. It needs no server, policy or key.
+// Package localbuild builds a source from Git or a Debian source package twice on this machine, as
+// the rebuilders would build it, and compares the results. It needs no server, policy or key.
 //
 // It is below cmd because only programs may connect the rebuilder with other parts.
 package localbuild
@@ -18,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/lockfile"
 	"github.com/reprosign/reprosign/internal/source/project"
+	"github.com/reprosign/reprosign/internal/source/recipe"
 	"github.com/reprosign/reprosign/internal/source/scaffold"
 )
 
@@ -26,6 +27,9 @@ type Options struct {
 	// Target is what to build. A checkout without a tag stands for its HEAD, which need not be tagged,
 	// with the build file and its lock files as they are in the checkout.
 	Target gitsource.Target
+	// DebianSource is the path of a .dsc or a .buildinfo to build in place of Target, or empty.
+	DebianSource string
+	Debian       recipe.DebianOptions
 	// Source and Version may be empty, as for submit.
 	Source, Version string
 	// Rules are the newest if zero. Earlier ones give the files of an earlier release.
@@ -70,6 +74,9 @@ func Run(ctx context.Context, o Options) (_ *Result, err error) {
 	defer o.Progress.Idle()
 	if err := cmp.Or(o.Rules, project.NewestRules).Check(); err != nil {
 		return nil, failure.New(failure.Usage, err)
+	}
+	if err := o.checkSourceOptions(); err != nil {
+		return nil, err
 	}
 	if err := checkOut(o.Out); err != nil {
 		return nil, err
@@ -138,7 +145,9 @@ func (m *machine) buildTwice(ctx context.Context, src *source, shipped []Shipped
 		return r, nil
 	}
 	m.warnOfNames(r.Same, b.work)
-	r.Findings = b.inspect(src, r.Same, firstDir, first.Finished)
+	if b.plan != nil {
+		r.Findings = b.inspect(src, r.Same, firstDir, first.Finished)
+	}
 	r.Shipped = compareShipped(ctx, shipped, r.Same, firstDir)
 	if r.ShippedDiffer() > 0 {
 		r.Dir = dir

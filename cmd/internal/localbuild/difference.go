@@ -86,7 +86,7 @@ func (m *machine) explain(ctx context.Context, different []Difference, firstDir,
 
 // adviseNormalize points out the archives that the setting normalize would make alike.
 func (j *job) adviseNormalize(ctx context.Context, different []Difference, firstDir, secondDir string) {
-	if j.Rules == project.Rules1 {
+	if j.plan == nil || j.Rules == project.Rules1 {
 		return
 	}
 	var archives []*Difference

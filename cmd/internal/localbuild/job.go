@@ -19,6 +19,7 @@ import (
 	"github.com/reprosign/reprosign/cmd/internal/backends"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/source/archive"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/gomodules"
 	"github.com/reprosign/reprosign/internal/source/lockfile"
@@ -36,18 +37,27 @@ func (l localFiles) open(_ context.Context, f buildenv.File) (io.ReadCloser, err
 	return os.Open(l[f])
 }
 
+func (l localFiles) add(files []archive.File) {
+	for _, f := range files {
+		l[f.File] = f.Path
+	}
+}
+
 // job is what a rebuilder would be asked to build.
 type job struct {
 	*machine
 
 	work      backend.Job
-	plan      *project.Plan
+	plan      *project.Plan      // nil for a Debian source package
 	findings  []scaffold.Finding // about the tree
 	committed time.Time
 }
 
 // prepare makes the recipe as submit does.
 func (m *machine) prepare(ctx context.Context, src *source) (*job, error) {
+	if m.DebianSource != "" {
+		return m.prepareDebian(ctx)
+	}
 	packs, err := os.MkdirTemp(m.scratch, "packs-")
 	if err != nil {
 		return nil, err
@@ -78,9 +88,7 @@ func (m *machine) prepare(ctx context.Context, src *source) (*job, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, f := range g.Files {
-		m.files[f.File] = f.Path
-	}
+	m.files.add(g.Files)
 	work := backend.Job{Source: g.Source, Version: g.Version, Architecture: g.Architecture, Recipe: g.Recipe, Archives: archives}
 	return &job{m, work, g.Plan, m.review(g, src), g.Checked.Time}, nil
 }
@@ -95,16 +103,25 @@ func (m *machine) addEnvironment(ctx context.Context, g *recipe.Git) ([]policy.A
 		m.Step("environment: the tools of this machine")
 		return nil, nil
 	}
-	archives, err := m.Environment.archives()
+	config, err := m.openArchives(ctx, g.Architecture)
 	if err != nil {
 		return nil, err
 	}
+	return config.Archives, g.AddEnvironment(ctx, config)
+}
+
+// openArchives prepares this machine to install packages, and returns where they come from.
+func (m *machine) openArchives(ctx context.Context, architecture string) (archive.Config, error) {
+	archives, err := m.Environment.archives()
+	if err != nil {
+		return archive.Config{}, err
+	}
 	if err := m.openRoots(ctx); err != nil {
-		return nil, err
+		return archive.Config{}, err
 	}
 	m.Step(fmt.Sprintf("environment: packages of %s; their first installation can take minutes", archives[0].Name))
 	o := publisher.ArchiveOptions{Cache: m.Cache, Keyring: m.Environment.Keyring, Trust: m.Environment.Policy}
-	return archives, g.AddEnvironment(ctx, o.Config(archives, g.Architecture, m.Progress))
+	return o.Config(archives, architecture, m.Progress), nil
 }
 
 // BuildError is the error of a build that failed.
@@ -169,7 +186,7 @@ func (j *job) advise(err error, report backend.Report) error {
 	case report.Outcome == attest.FetchFailed:
 		return failure.New(failure.Unavailable, err)
 	case cause == attest.CauseDependencies && j.roots == nil:
-		return failure.Advise(err, "install the program that the end of the log names, or give --debian trixie in place of --no-environment")
+		return failure.Advise(err, "install what the end of the log names, or give --debian trixie in place of --no-environment")
 	case cause == attest.CauseDisk:
 		return failure.Advise(err, "free space in %s, or give another directory with --cache", j.dir)
 	case report.Outcome == attest.BuildFailed && !strings.Contains(err.Error(), remedy):
@@ -179,15 +196,19 @@ func (j *job) advise(err error, report backend.Report) error {
 }
 
 func (j *job) backend() backend.Backend {
+	fetcher := backend.Fetcher{Open: func(ctx context.Context, s attest.Source) (io.ReadCloser, error) {
+		return j.files.open(ctx, buildenv.File{SHA256: s.SHA256, Size: s.Size})
+	}}
+	if j.DebianSource != "" {
+		return backend.Debian(fetcher)
+	}
 	defaults := backends.Defaults().Golang
 	sumDB := j.GoSumDB
 	if sumDB == "" || sumDB == "off" { // only the toolchain is looked up, which tells nothing about private modules
 		sumDB = defaults.SumDB
 	}
 	return backend.Git(backend.GitConfig{
-		Fetcher: backend.Fetcher{Open: func(ctx context.Context, s attest.Source) (io.ReadCloser, error) {
-			return j.files.open(ctx, buildenv.File{SHA256: s.SHA256, Size: s.Size})
-		}},
+		Fetcher: fetcher,
 		Mirrors: j.Mirrors,
 		Go: backend.GoDownloads{
 			Proxy: cmp.Or(j.GoProxy, defaults.Proxy), SumDB: sumDB, Dir: filepath.Join(j.dir, goDir),

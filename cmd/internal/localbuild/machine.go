@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/source/archive"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -43,6 +44,7 @@ type machine struct {
 	work         string       // the work directory of box
 	roots        *roots.Store // nil until an environment is needed
 	files        localFiles
+	catalog      archive.Catalog // nil unless a .buildinfo is built; it holds some of the files
 }
 
 func openMachine(ctx context.Context, o Options) (*machine, error) {
@@ -82,6 +84,9 @@ func lockMachine(ctx context.Context, o Options) (_ *machine, err error) {
 
 func (m *machine) close() error {
 	errs := []error{m.removeScratch()}
+	if m.catalog != nil {
+		m.catalog.Close()
+	}
 	if m.roots != nil {
 		errs = append(errs, m.roots.Close())
 	}

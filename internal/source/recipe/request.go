@@ -98,7 +98,7 @@ func architectureOf(name string, dsc packaging.SourcePackage) (string, error) {
 	if len(dsc.Architectures) == 1 && !strings.Contains(dsc.Architectures[0], "any") {
 		return dsc.Architectures[0], nil
 	}
-	return "", fmt.Errorf("%s builds for %s, not for this machine (%s); choose with --arch", name, strings.Join(dsc.Architectures, " "), here.Architecture)
+	return "", fmt.Errorf("%s builds for %s, not for this machine (%s); submit it with --arch", name, strings.Join(dsc.Architectures, " "), here.Architecture)
 }
 
 // localDSC reads the .dsc of a recipe if it is on this machine: beside the

@@ -38,7 +38,7 @@ func (e Ended) NextStep() string {
 	case code.Kind == policy.ReasonSuiteRefuses, code.Kind == policy.ReasonFileBlocked:
 		return "these files cannot be signed in this suite; change what the reason names, and submit that"
 	case code.Kind == policy.ReasonClaimDiffers:
-		return "compare your files with " + e.rebuilt() + "; then submit it again with the right files, or without a claim"
+		return "find out why your files differ from the rebuilt ones" + e.howToCompare() + "; then submit it again with the right files"
 	case found.Advice != "":
 		return strings.TrimSuffix(found.Advice, ".")
 	case code.Kind == policy.ReasonPublishedDiffers:
@@ -84,11 +84,11 @@ func built(b bus.BuildOf) bool { return b.Outcome == attest.Built }
 
 func (e Ended) retry() string { return fmt.Sprintf("`reprosign retry %v`", e.Release) }
 
-func (e Ended) rebuilt() string {
+func (e Ended) howToCompare() string {
 	if e.Git {
-		return "those of `reprosign build --out DIR`"
+		return ", with `reprosign build --compare FILE...` in a checkout"
 	}
-	return "the rebuilt ones"
+	return " (for a .dsc, with `reprosign build FILE.dsc --compare FILE...`)"
 }
 
 func (e Ended) newVersion() string {

@@ -57,8 +57,8 @@ func TestRetryIsRecommendedOnlyWhereItCanHelp(t *testing.T) {
 	}{
 		"published file differs":   {reason.Ended{Reason: published}, false, ".buildinfo"},
 		"its cause is known":       {reason.Ended{Reason: published, Differences: &bus.Differences{Advice: "sort the files."}}, false, "sort the files"},
-		"publisher's file differs": {reason.Ended{Reason: claimed}, false, "without a claim"},
-		"the same from Git":        {reason.Ended{Reason: claimed, Git: true}, false, "reprosign build --out DIR"},
+		"publisher's file differs": {reason.Ended{Reason: claimed}, false, "reprosign build FILE.dsc --compare"},
+		"the same from Git":        {reason.Ended{Reason: claimed, Git: true}, false, "reprosign build --compare FILE..."},
 		"nobody can build it":      {reason.Ended{Reason: broken}, false, "build log"},
 		"request contradicted":     {reason.Ended{Reason: broken + ": source or files are not what the request says (requested: 1; found: 2)"}, false, "correct the name"},
 		"lookalike":                {reason.Ended{Reason: broken + ": a client would take a built file for an index or a Git object"}, false, "change the built file"},
