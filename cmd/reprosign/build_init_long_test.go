@@ -51,7 +51,7 @@ func (m *maintainer) build(args ...string) localBuild {
 func (m *maintainer) release(tarball, member, text string) localBuild {
 	m.t.Helper()
 	testkit.Check(m.t, os.RemoveAll(filepath.Join(m.Dir, ".reprosign.yaml")))
-	m.build("--init").expect(m.t, failure.OK, "ok: wrote")
+	m.build("--init").expect(m.t, failure.OK, "ok: wrote", "reprosign build --compare FILE...")
 	b := m.build("--out", m.out)
 	b.expect(m.t, failure.OK, "ok: both builds")
 	got, err := exec.Command("tar", "-xOf", filepath.Join(m.out, tarball), member).CombinedOutput()

@@ -53,7 +53,7 @@ func draftGo(t *tree) (*draft, error) {
 	}
 	d := &draft{
 		kind: "goreleaser", packages: r.Packages, locks: r.Locks, command: r.Script,
-		outputs: []string{goreleaser.Out + "/*"}, normalize: r.Normalize, checksums: r.Checksums, notes: r.Notes,
+		outputs: []string{goreleaser.Out + "/*"}, normalize: r.Normalize, checksums: r.Checksums, notes: r.Notes, copied: r.Copied,
 	}
 	if r.Name != t.Name {
 		d.name = r.Name

@@ -29,7 +29,7 @@ var (
 
 // ciFiles returns the settings of continuous integration, some of which may not exist.
 func (t *tree) ciFiles() []string {
-	return append(t.list(".github/workflows", "*.y*ml"), ".gitlab-ci.yml", ".circleci/config.yml", ".travis.yml", "appveyor.yml", ".appveyor.yml")
+	return append(t.list(".github/workflows", "*.y*ml"), gitLabFile, ".circleci/config.yml", ".travis.yml", "appveyor.yml", ".appveyor.yml")
 }
 
 // releaseFiles returns the scripts and instructions for a release.

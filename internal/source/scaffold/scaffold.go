@@ -117,6 +117,9 @@ func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 		d, err = draftWithoutTemplate(t, o.Kind)
 		err = cmp.Or(refusal, err)
 	}
+	if err == nil {
+		d.noteReleaseJobs(t)
+	}
 	if err = cmp.Or(t.err, err); err != nil {
 		return nil, failure.New(failure.Usage, err)
 	}
@@ -125,6 +128,10 @@ func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 	}
 	if !usesGoreleaser(t) {
 		d.follow(t.procedure)
+	}
+	if t.has("debian/control") {
+		d.notef("debian/ is passed over: Debian's packages are built from a source package; " +
+			"make it with dpkg-source --build ., and check it with: reprosign build ../NAME_VERSION.dsc")
 	}
 	d.lookUpNeeds(ctx, o)
 	return &File{Kind: d.kind, Text: d.encode(), Notes: d.notes}, context.Cause(ctx)

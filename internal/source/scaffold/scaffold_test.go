@@ -180,6 +180,8 @@ func FuzzAGeneratedFileIsValid(f *testing.F) {
 		}
 	}
 	f.Add("package.json", npmPackage(`"main": "a\nimage: b\u2028'\u001b.js"`))
+	f.Add(".gitlab-ci.yml", "a: {only: [tags], script: [b], variables: {c: d}}")
+	f.Add(publishingJob, "on: release\njobs: {a: {env: b, steps: [{uses: c}, {run: d}]}}")
 	f.Fuzz(func(t *testing.T, name, text string) {
 		if !fs.ValidPath(name) || name == "." {
 			return

@@ -21,10 +21,10 @@ var archiveFormats = []string{"tar", "tar.gz", "tgz", "tar.xz", "txz", "tar.zst"
 const pack = "bsdtar --no-xattrs -caf"
 
 func (t *translator) planArchives(p *plan) {
-	for _, a := range cmp.Or(t.config.get("archives", "archive"), &node{}).items() {
+	for _, a := range cmp.Or(t.config.Get("archives", "archive"), &node{}).Items() {
 		programs := p.programsFor(a)
-		if a.text("meta") == "true" {
-			t.notef("left out: the archive without programs in line %d", a.line)
+		if a.Text("meta") == "true" {
+			t.notef("left out: the archive without programs in line %d", a.Line)
 			continue
 		}
 		if len(programs) == 0 {
@@ -46,19 +46,19 @@ func (t *translator) planArchives(p *plan) {
 }
 
 func formatsOf(archive *node, os string) []string {
-	for _, o := range archive.get("format_overrides").items() {
-		if formats := o.get("formats", "format"); formats != nil && o.text("goos") == os {
-			return formats.texts()
+	for _, o := range archive.Get("format_overrides").Items() {
+		if formats := o.Get("formats", "format"); formats != nil && o.Text("goos") == os {
+			return formats.Texts()
 		}
 	}
-	return archive.get("formats", "format").texts("tar.gz")
+	return archive.Get("formats", "format").Texts("tar.gz")
 }
 
 func (s scope) archiveName(a *node) string {
-	if slices.Contains(a.get("formats", "format").texts(), "binary") {
-		return s.textOr(a.get("name_template"), "{{.Binary}}"+platformSuffix)
+	if slices.Contains(a.Get("formats", "format").Texts(), "binary") {
+		return s.textOr(a.Get("name_template"), "{{.Binary}}"+platformSuffix)
 	}
-	return s.textOr(a.get("name_template"), "{{.ProjectName}}"+platformSuffix)
+	return s.textOr(a.Get("name_template"), "{{.ProjectName}}"+platformSuffix)
 }
 
 func (t *translator) planSingleFiles(p *plan, a *node, programs []program, format string) {
@@ -86,7 +86,7 @@ func (t *translator) planArchive(p *plan, a *node, programs []program, format st
 	}
 	appendNew(&t.Packages, "libarchive-tools")
 	appendNew(&t.Normalize, Out+"/*."+format)
-	wrap := s.textOr(a.get("wrap_in_directory"), "")
+	wrap := s.textOr(a.Get("wrap_in_directory"), "")
 	switch wrap {
 	case "true":
 		wrap = name
@@ -94,13 +94,13 @@ func (t *translator) planArchive(p *plan, a *node, programs []program, format st
 		wrap = ""
 	}
 	staged := func(member string) string { return t.scratch(path.Join(".archive", wrap, path.Clean("/"+member))) }
-	inPlace, moves := t.archiveFiles(s, a.get("files"), staged)
+	inPlace, moves := t.archiveFiles(s, a.Get("files"), staged)
 	renamed := wrap != "" || moves != nil
 	var b block
 	var members []string
 	for _, built := range programs {
 		member := built.name + p.ending()
-		if s.isTrue(a.get("strip_binary_directory", "strip_parent_binary_folder")) {
+		if s.isTrue(a.Get("strip_binary_directory", "strip_parent_binary_folder")) {
 			member = path.Base(member)
 		}
 		b.add("install -D", built.path, staged(member))

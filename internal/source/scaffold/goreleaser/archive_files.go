@@ -6,6 +6,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -15,27 +16,77 @@ func (t *translator) archiveFiles(s scope, files *node, staged func(member strin
 		usual := []string{"LICENSE*", "license*", "README*", "readme*", "CHANGELOG*", "changelog*"}
 		return slices.DeleteFunc(usual, func(pattern string) bool { return !t.matches(pattern) }), nil
 	}
-	for _, f := range files.items() {
-		from, _ := s.text(cmp.Or(f.get("src"), f))
+	for _, f := range files.Items() {
+		from, _ := s.text(cmp.Or(f.Get("src"), f))
 		pattern := t.shellPattern(from)
-		to := staged(f.text("dst"))
+		if pattern == "" {
+			continue
+		}
+		mode := t.fileMode(f.Get("info"))
 		switch {
-		case pattern == "":
-		case f.text("strip_parent") == "true":
-			moves.add("mkdir -p", to)
-			moves.add("find ./"+pattern+" ! -type d -exec cp -Pt", to)
-			moves.extend("{} +")
-		case f.text("dst") == "":
+		case mode != "":
+			// The files get their mode in a directory of their own, so that no other file changes.
+			part := t.scratch(".part")
+			moves.add("mkdir -p", part, staged(""))
+			moves = append(moves, t.copyFiles(f, from, pattern, path.Join(part, path.Clean("/"+f.Text("dst"))))...)
+			moves.add(`find "$work/.part" -type f -exec chmod ` + mode + " {} +")
+			moves.add("cp -RT", part, staged(""))
+			moves.add("rm -r", part)
+		case f.Text("dst") == "" && f.Text("strip_parent") != "true":
 			appendNew(&inPlace, pattern)
-		case isPattern(from):
-			moves.add("mkdir -p", to)
-			moves.add("cp -R -- "+pattern, to)
 		default:
-			moves.add("mkdir -p", path.Dir(to))
-			moves.add("cp -RT --", from, to)
+			moves = append(moves, t.copyFiles(f, from, pattern, staged(f.Text("dst")))...)
 		}
 	}
 	return inPlace, moves
+}
+
+// placeFunction finds the common directory during the build, because hooks may make some of the files.
+const placeFunction = `place() ( # copies files into $1, with their paths below their common directory
+  to=$1; shift
+  top=$(find "$@" ! -type d | sed 's,[^/]*$,,' | sed '$!{N; s,^\(.*/\).*\n\1.*,\n\1,; D}')
+  mkdir -p "$to"
+  find "$@" ! -type d | cut -b "$(printf %s. "$top" | wc -c)-" | (cd "$top" && xargs -d '\n' cp -P --parents -t "$to" --)
+)`
+
+// copyFiles returns the commands that copy one entry of files to the paths that goreleaser gives it below to.
+func (t *translator) copyFiles(f *node, from, pattern, to string) block {
+	var b block
+	switch {
+	case f.Text("strip_parent") == "true":
+		b.add("mkdir -p", to)
+		b.add("find ./"+pattern+" ! -type d -exec cp -Pt", to)
+		b.extend("{} +")
+	case f.Text("dst") == "":
+		b.add("cp -R --parents -- "+pattern, to)
+	case isPattern(from):
+		t.usesPlace = true
+		b.add("place", to)
+		b.extend("./" + pattern)
+	default:
+		b.add("mkdir -p", path.Dir(to))
+		b.add("cp -RT --", from, to)
+	}
+	return b
+}
+
+// fileMode returns the mode that the setting info gives to files, in octal digits, or "".
+func (t *translator) fileMode(info *node) string {
+	t.noteOthers(info, "archives.files.info", "mode mtime") // All files get the commit's time.
+	if info.Get("mode") == nil {
+		return ""
+	}
+	mode, err := strconv.ParseUint(info.Text("mode"), 0, 12)
+	if err != nil || mode != 0o644 && mode != 0o755 {
+		t.notef("left out: the mode %.20q in line %d; files of archives have the mode 644 or 755", info.Text("mode"), info.Get("mode").Line)
+	}
+	switch {
+	case err != nil, mode == 0:
+		return ""
+	case mode&0o100 != 0:
+		return "755"
+	}
+	return "644"
 }
 
 func isPattern(name string) bool { return strings.ContainsAny(name, "*?[{") }

@@ -33,7 +33,7 @@ type program struct{ build, name, path string }
 
 // programsFor returns the programs that belong into an archive or package.
 func (p *plan) programsFor(n *node) []program {
-	ids := n.get("ids", "builds").texts()
+	ids := n.Get("ids", "builds").Texts()
 	if !p.scope.t.spend(len(ids) * len(p.programs)) {
 		return nil
 	}
@@ -44,7 +44,7 @@ func (p *plan) programsFor(n *node) []program {
 func (p *plan) scopeFor(n *node, built program) scope {
 	f := p.fields()
 	for name, value := range f {
-		f[name] = cmp.Or(n.get("replacements").text(value), value)
+		f[name] = cmp.Or(n.Get("replacements").Text(value), value)
 	}
 	f["Binary"] = path.Base(built.name)
 	f["ArtifactName"] = built.name + p.ending()
@@ -58,13 +58,13 @@ const buildSettings = `id main binary dir env flags ldflags tags gcflags asmflag
 // builds returns those that make programs with go build.
 func (t *translator) builds(s scope) []*node {
 	var all []*node
-	for _, b := range cmp.Or(t.config.get("builds", "build"), &node{}).items() {
+	for _, b := range cmp.Or(t.config.Get("builds", "build"), &node{}).Items() {
 		switch {
-		case s.isTrue(b.get("skip")):
-		case cmp.Or(b.text("builder"), "go") != "go", cmp.Or(b.text("tool", "gobinary"), "go") != "go", cmp.Or(b.text("command"), "build") != "build":
-			t.notef("left out: the build in line %d, which does not run go build", b.line)
-		case strings.HasPrefix(b.text("buildmode"), "c-"), strings.HasSuffix(b.text("main"), "..."):
-			t.notef("left out: the build in line %d, which does not name one program", b.line)
+		case s.isTrue(b.Get("skip")):
+		case cmp.Or(b.Text("builder"), "go") != "go", cmp.Or(b.Text("tool", "gobinary"), "go") != "go", cmp.Or(b.Text("command"), "build") != "build":
+			t.notef("left out: the build in line %d, which does not run go build", b.Line)
+		case strings.HasPrefix(b.Text("buildmode"), "c-"), strings.HasSuffix(b.Text("main"), "..."):
+			t.notef("left out: the build in line %d, which does not name one program", b.Line)
 		default:
 			t.noteOthers(b, "builds", buildSettings)
 			all = append(all, b)
@@ -100,10 +100,10 @@ func (t *translator) planPrograms(s scope, builds []*node) []*plan {
 
 func (t *translator) planProgram(p *plan, build *node, platform []string) {
 	override := p.overrideIn(build)
-	s, env := p.scope.withEnv(build.get("env"), override.get("env"))
+	s, env := p.scope.withEnv(build.Get("env"), override.Get("env"))
 	if s.env["CGO_ENABLED"] == "1" || p.os == "ios" || p.os == "android" && p.arch != "arm64" {
 		if p.os != "linux" || p.arch != "amd64" || !slices.Contains([]string{"", "gcc", "x86_64-linux-gnu-gcc"}, s.env["CC"]) {
-			t.notef("left out: %s/%s of the build in line %d, which requires cgo and another C compiler", p.os, p.arch, build.line)
+			t.notef("left out: %s/%s of the build in line %d, which requires cgo and another C compiler", p.os, p.arch, build.Line)
 			return
 		}
 		t.notef("linux/amd64 is built with cgo; add the C libraries that it requires to packages")
@@ -114,27 +114,27 @@ func (t *translator) planProgram(p *plan, build *node, platform []string) {
 	built := t.addProgram(p, build, s)
 	s = s.with(fields{"Binary": path.Base(built.name), "Name": built.name + p.ending(), "Ext": p.ending(), "Path": built.path})
 	var args []string
-	if dir := path.Clean(s.textOr(build.get("dir"), ".")); dir != "." {
+	if dir := path.Clean(s.textOr(build.Get("dir"), ".")); dir != "." {
 		args = append(args, "-C", dir)
 		if sums := path.Join(dir, "go.sum"); t.exists(sums) {
 			appendNew(&t.Locks, sums)
 		}
 	}
 	args = append(args, "-o", built.path)
-	args = append(args, s.flags(func(key string) *node { return cmp.Or(override.get(key), build.get(key)) })...)
-	args = append(args, s.textOr(build.get("main"), "."))
+	args = append(args, s.flags(func(key string) *node { return cmp.Or(override.Get(key), build.Get(key)) })...)
+	args = append(args, s.textOr(build.Get("main"), "."))
 
 	var b block
-	t.addHooks(&b, s, build.get("hooks").get("pre"), env...)
+	t.addHooks(&b, s, build.Get("hooks").Get("pre"), env...)
 	b.add("env", slices.Concat(env, platform, []string{"go", "build"}, args)...)
-	t.addHooks(&b, s, build.get("hooks").get("post"), env...)
+	t.addHooks(&b, s, build.Get("hooks").Get("post"), env...)
 	p.add(compiling, b)
 }
 
 func (t *translator) addProgram(p *plan, build *node, s scope) program {
 	built := program{
-		build: cmp.Or(build.text("id"), s.fields["ProjectName"]),
-		name:  s.textOr(build.get("binary"), "{{.ProjectName}}"),
+		build: cmp.Or(build.Text("id"), s.fields["ProjectName"]),
+		name:  s.textOr(build.Get("binary"), "{{.ProjectName}}"),
 	}
 	dir := ""
 	if slices.ContainsFunc(p.programs, func(other program) bool { return other.name == built.name }) {
@@ -146,8 +146,8 @@ func (t *translator) addProgram(p *plan, build *node, s scope) program {
 }
 
 func (p target) overrideIn(build *node) *node {
-	for _, o := range build.get("overrides").items() {
-		if newTarget(o.text("goos"), o.text("goarch"), o.text(variants[p.arch].setting)) == p {
+	for _, o := range build.Get("overrides").Items() {
+		if newTarget(o.Text("goos"), o.Text("goarch"), o.Text(variants[p.arch].setting)) == p {
 			return o
 		}
 	}
@@ -158,7 +158,7 @@ func (p target) overrideIn(build *node) *node {
 func (s scope) flags(setting func(key string) *node) []string {
 	args := []string{"-trimpath"}
 	for _, flag := range s.texts(setting("flags")) {
-		if setting("flags").list == nil {
+		if setting("flags").List == nil {
 			args = append(args, strings.Fields(flag)...)
 		} else {
 			args = append(args, flag)
@@ -173,7 +173,7 @@ func (s scope) flags(setting func(key string) *node) []string {
 	if tags := s.texts(setting("tags")); tags != nil {
 		args = append(args, "-tags", strings.Join(strings.Fields(strings.Join(tags, " ")), ","))
 	}
-	return append(args, "-ldflags", s.linkerFlags(cmp.Or(setting("ldflags"), &node{scalar: defaultLinkerFlags})))
+	return append(args, "-ldflags", s.linkerFlags(cmp.Or(setting("ldflags"), &node{Scalar: defaultLinkerFlags})))
 }
 
 const defaultLinkerFlags = "-s -w -X main.version={{.Version}} -X main.commit={{.Commit}} -X main.date={{.Date}} -X main.builtBy=goreleaser"
@@ -183,10 +183,10 @@ var linkerFlag = regexp.MustCompile(`(-(X|extldflags)\s+)?("[^"]*"|'[^']*'|\S+)`
 // linkerFlags leaves out only those whose values are unknown, since one line often has the version too.
 func (s scope) linkerFlags(n *node) string {
 	var lines []string
-	for _, item := range n.items() {
-		text, ok := s.evaluate(item.scalar)
+	for _, item := range n.Items() {
+		text, ok := s.evaluate(item.Scalar)
 		if !ok || strings.TrimSpace(text) == s.t.unknown() {
-			s.noteUnknown(item, item.scalar)
+			s.noteUnknown(item, item.Scalar)
 			s.t.notef("the programs may lack their version; add it to -ldflags in the command")
 			continue
 		}

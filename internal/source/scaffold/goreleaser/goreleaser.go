@@ -12,6 +12,8 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+
+	"github.com/reprosign/reprosign/internal/source/scaffold/yamlnode"
 )
 
 // Out is the directory of the checkout in which the script leaves the files.
@@ -38,9 +40,14 @@ type Release struct {
 	Normalize []string
 	Checksums string
 	Toolchain string
+	// Copied has the steps of the workflow that the script runs.
+	Copied []string
 	// Notes say what is left out or different, and what the maintainer has to do.
 	Notes []string
 }
+
+// node is a setting of the configuration or of a workflow.
+type node = yamlnode.Node
 
 type translator struct {
 	Release
@@ -51,21 +58,22 @@ type translator struct {
 	hasHooks     bool            // so files may exist that the tree lacks
 	made         map[string]bool // names of files
 	preparations []*preparation
+	usesPlace    bool // see [placeFunction]
 	noted        map[string]bool
 	work         int // see [MaxWork]
 }
 
 // Translate returns nil for a configuration that skips all builds, as that of a library does.
 func Translate(text string, p Project) (*Release, error) {
-	config, err := parse(text)
+	config, err := yamlnode.Parse(text)
 	if err != nil {
 		return nil, err
 	}
-	if config.get("includes") != nil && config.get("builds") == nil {
+	if config.Get("includes") != nil && config.Get("builds") == nil {
 		return nil, errors.New("its builds are in included files, which are not read; copy them into this file")
 	}
 	t := &translator{Release: Release{Name: p.Name}, tree: p.Tree, config: config, made: map[string]bool{}, noted: map[string]bool{}}
-	top, env := t.projectScope(p).withEnv(config.get("env"))
+	top, env := t.projectScope(p).withEnv(config.Get("env"))
 	builds := t.builds(top)
 	if len(builds) == 0 && len(t.Notes) == 0 {
 		return nil, nil
@@ -73,7 +81,7 @@ func Translate(text string, p Project) (*Release, error) {
 	t.readPreparations(p.Workflows)
 	var start, hooks block
 	t.addSourceArchive(&start, top)
-	t.addHooks(&hooks, top, config.get("before").get("hooks"))
+	t.addHooks(&hooks, top, config.Get("before").Get("hooks"))
 	plans := t.planPrograms(top, builds)
 	t.nameAfterPackages(top)
 	for _, plan := range plans {
@@ -118,7 +126,7 @@ func (t *translator) notef(format string, args ...any) {
 
 // noteOthers names the settings of n that are not among the known ones, which spaces separate.
 func (t *translator) noteOthers(n *node, section, known string) {
-	for _, key := range n.keys() {
+	for _, key := range n.Keys() {
 		if !slices.Contains(strings.Fields(known), key) {
 			t.notef("left out: the setting %.40q of %s", key, section)
 		}

@@ -25,6 +25,7 @@ printf '%s\n' "$GOOS $GOARCH$GOARM$GOAMD64$said $a" >"$file"
 
 var tree = fstest.MapFS{
 	"LICENSE": {}, "README.md": {}, "@list": {}, "docs/a b.md": {}, "docs/man/hello.1": {},
+	"comp/bash/hello": {}, "comp/zsh/_hello": {}, "locale/de/a.po": {}, "locale/de_CH/a.po": {},
 	"go": {Data: []byte(standIn)},
 }
 
@@ -97,6 +98,28 @@ b-linux:linux arm64 -s ./b`},
 			"build: {targets: [linux_amd64], ldflags: -s}\narchives: [{files: [made.txt, '@list', docs/*.pdf]}]",
 			"tar -tf *; tar -xOf * made.txt", "\n@list\nhello\nmade.txt\nearly",
 		},
+		"paths below the common directory, and modes": {`
+build: {targets: [linux_amd64]}
+archives:
+- files:
+  - {src: 'comp/**/*', dst: completions}
+  - {src: 'locale/*/*.po', dst: po}
+  - {src: 'docs/*/*.1', dst: man}
+  - {src: 'docs/*.md', dst: man, info: {mode: 0755}}
+  - {src: LICENSE, info: {mode: 0o755}}
+`, `mkdir x; tar -xf *.gz -C x; cd x; find * -type f | sort; echo; find * -type f -perm -100 | sort`, `
+LICENSE
+completions/bash/hello
+completions/zsh/_hello
+hello
+man/a b.md
+man/hello.1
+po/de/a.po
+po/de_CH/a.po
+
+LICENSE
+hello
+man/a b.md`},
 		"text stays text": {
 			oneProgram +
 				"ldflags: a $(false) `false` %s \\ \"b\"\n  hooks:\n    pre: echo $HOME; 'a  b' {{.Os}}",
@@ -127,7 +150,6 @@ b-linux:linux arm64 -s ./b`},
 // notes maps configurations to a part of their notes, or of their error.
 var notes = map[string]string{
 	"dockers: [{}]":                                    "container images",
-	"version: 2":                                       `"npm run build", which the workflow runs first`,
 	"archives: [{files: [fetched.txt]}]":               "not in the tree",
 	"archives: [{files: [docs/*.pdf]}]":                "not in the tree",
 	"build: {targets: [linux_esac]}":                   "is no target",
@@ -143,6 +165,11 @@ var notes = map[string]string{
 	"includes: [a]":                                    "included files",
 	"a: &a [*a]":                                       "line 1: the alias",
 	"text":                                             "expected settings",
+
+	"archives: [{files: [{src: LICENSE, info: {owner: a}}]}]":      `"owner" of archives.files.info`,
+	"archives: [{files: [{src: LICENSE, info: {mode: 0600}}]}]":    `the mode "0600"`,
+	"nfpms: [{formats: [deb], description: reads $HOME}]":          "the $ in line 1",
+	"build: {targets: [linux_loong64]}\nnfpms: [{formats: [rpm]}]": "loongarch64",
 
 	oneProgram + `ldflags: -X a={{.PreviousTag}}`:             `"-X a=…"`,
 	oneProgram + `ldflags: -X a={{replace .Version "." "_"}}`: "line 4, which cannot be evaluated",

@@ -34,15 +34,15 @@ func (t *translator) installTools(command string) {
 
 // addHooks adds the commands of a list of hooks, which get the variables env.
 func (t *translator) addHooks(b *block, outer scope, hooks *node, env ...string) {
-	for _, hook := range hooks.items() {
-		s, own := outer.withEnv(hook.get("env"))
-		source := cmp.Or(hook.get("cmd"), hook)
+	for _, hook := range hooks.Items() {
+		s, own := outer.withEnv(hook.Get("env"))
+		source := cmp.Or(hook.Get("cmd"), hook)
 		command, _ := s.text(source)
 		if command == "" || idleHook.MatchString(command) {
 			continue
 		}
 		if !isLocal(command) {
-			t.notef("left out: the hook %.100q, which requires the network or another program", source.scalar)
+			t.notef("left out: the hook %.100q, which requires the network or another program", source.Scalar)
 			continue
 		}
 		t.noteOthers(hook, "hooks", "cmd env dir output")
@@ -50,7 +50,7 @@ func (t *translator) addHooks(b *block, outer scope, hooks *node, env ...string)
 		t.hasHooks = true
 		t.installTools(command)
 		options := slices.Concat(env, own)
-		if dir := s.textOr(hook.get("dir"), ""); dir != "" {
+		if dir := s.textOr(hook.Get("dir"), ""); dir != "" {
 			options = append([]string{"-C", dir}, options...)
 		}
 		if len(options) > 0 {

@@ -21,7 +21,7 @@ const (
 var packageEndings = map[string]string{"deb": "deb", "rpm": "rpm", "apk": "apk", "ipk": "ipk", "archlinux": "pkg.tar.zst"}
 
 func (s scope) packageName(n *node) string {
-	return s.textOr(n.get("package_name"), "{{.ProjectName}}")
+	return s.textOr(n.Get("package_name"), "{{.ProjectName}}")
 }
 
 func belongsTo(name, source string) bool {
@@ -31,7 +31,7 @@ func belongsTo(name, source string) bool {
 // nameAfterPackages renames the source if none of its packages could be released otherwise.
 func (t *translator) nameAfterPackages(s scope) {
 	var names []string
-	for _, n := range t.config.get("nfpms").items() {
+	for _, n := range t.config.Get("nfpms").Items() {
 		names = append(names, s.packageName(n))
 	}
 	if names != nil && !slices.ContainsFunc(names, func(name string) bool { return belongsTo(name, t.Name) }) {
@@ -40,9 +40,9 @@ func (t *translator) nameAfterPackages(s scope) {
 }
 
 func (t *translator) planPackages(p *plan) {
-	for _, n := range t.config.get("nfpms").items() {
+	for _, n := range t.config.Get("nfpms").Items() {
 		programs := p.programsFor(n)
-		if len(programs) == 0 || n.get("formats") == nil || p.arch == "amd64" && !slices.Contains(n.get("goamd64").texts(p.variant), p.variant) {
+		if len(programs) == 0 || n.Get("formats") == nil || p.arch == "amd64" && !slices.Contains(n.Get("goamd64").Texts(p.variant), p.variant) {
 			continue
 		}
 		name := p.scope.packageName(n)
@@ -50,12 +50,12 @@ func (t *translator) planPackages(p *plan) {
 		case p.os == "aix":
 			t.notef("left out: packages for aix")
 		case p.os != "linux":
-		case n.text("meta") == "true":
+		case n.Text("meta") == "true":
 			t.notef("left out: the package %.100q, which has no programs", name)
 		case !belongsTo(name, t.Name):
 			t.notef("left out: the package %.100q; the packages of this source must be named %q or %q", name, t.Name, t.Name+"-…")
 		default:
-			s := p.scopeFor(n, programs[0]).with(fields{"PackageName": name, "Release": n.text("release"), "Epoch": n.text("epoch")})
+			s := p.scopeFor(n, programs[0]).with(fields{"PackageName": name, "Release": n.Text("release"), "Epoch": n.Text("epoch")})
 			t.planPackage(p, s, n, programs)
 		}
 	}
@@ -67,10 +67,13 @@ func (t *translator) planPackage(p *plan, s scope, n *node, programs []program) 
 	}
 	appendNew(&t.Locks, nfpmSums)
 	arch := p.arch + p.fields()["Arm"]
+	if arch == "loong64" {
+		t.notef("nfpm 2.41.3 writes the architecture loong64 into rpm and apk packages, which expect loongarch64; lock a later nfpm for these")
+	}
 	var b block
 	b.add(`printf '%s\n' >"$work/nfpm.yaml"`, s.describePackage(n, arch, programs)...)
 	p.add(packaging, b)
-	for _, format := range n.get("formats").texts() {
+	for _, format := range n.Get("formats").Texts() {
 		var b block
 		command := `"$out/.nfpm" package -f "$work/nfpm.yaml" -p ` + format + " -t"
 		switch {
@@ -90,7 +93,7 @@ func (t *translator) planPackage(p *plan, s scope, n *node, programs []program) 
 func (s scope) packageFile(n *node, format, arch string) string {
 	const conventional = "/"
 	kind := packageEndings[format]
-	setting := cmp.Or(n.get("overrides").get(format).get("file_name_template"), n.get("file_name_template"))
+	setting := cmp.Or(n.Get("overrides").Get(format).Get("file_name_template"), n.Get("file_name_template"))
 	name := s.with(fields{"Format": format, "ConventionalFileName": conventional, "ConventionalExtension": "." + kind}).
 		textOr(setting, "{{.PackageName}}"+platformSuffix)
 	file := strings.TrimSuffix(name, "."+kind) + "." + kind

@@ -20,19 +20,19 @@ func (s scope) describePackage(n *node, arch string, programs []program) []strin
 		" id ids builds package_name file_name_template formats bindir contents dependencies overrides replacements mtime goamd64 meta")
 	lines := []string{"name: " + yamlText(s.fields["PackageName"]), "arch: " + arch, "version: $REPROSIGN_VERSION"}
 	for key := range strings.FieldsSeq(commonSettings) {
-		if value := cmp.Or(n.get(key), s.t.config.get("metadata").get(key)); value != nil {
+		if value := cmp.Or(n.Get(key), s.t.config.Get("metadata").Get(key)); value != nil {
 			lines = append(lines, key+": "+s.flow(value))
 		}
 	}
 	var installed []string
 	for _, built := range programs {
-		to := path.Join(s.textOr(n.get("bindir"), "/usr/bin"), built.name)
+		to := path.Join(s.textOr(n.Get("bindir"), "/usr/bin"), built.name)
 		installed = append(installed, "- {dst: "+yamlText(to)+", src: "+yamlText(built.path)+"}")
 	}
 	lines = append(lines, s.formatLines(n, "", installed)...)
 	var overrides []string
-	for _, format := range n.get("overrides").keys() {
-		o := n.get("overrides").get(format)
+	for _, format := range n.Get("overrides").Keys() {
+		o := n.Get("overrides").Get(format)
 		s.t.noteOthers(o, "nfpms.overrides", formatSettings+" file_name_template contents dependencies")
 		if own := s.formatLines(o, "    ", installed); own != nil && packageEndings[format] != "" {
 			overrides = append(append(overrides, "  "+format+":"), own...)
@@ -48,19 +48,19 @@ func (s scope) describePackage(n *node, arch string, programs []program) []strin
 func (s scope) formatLines(n *node, indent string, programs []string) []string {
 	var lines []string
 	for key := range strings.FieldsSeq(formatSettings + " dependencies") {
-		if value := n.get(key); value != nil {
+		if value := n.Get(key); value != nil {
 			lines = append(lines, indent+strings.Replace(key, "dependencies", "depends", 1)+": "+s.flow(value))
 		}
 	}
-	if indent != "" && n.get("contents") == nil {
+	if indent != "" && n.Get("contents") == nil {
 		return lines
 	}
 	lines = append(lines, indent+"contents:")
 	for _, line := range programs {
 		lines = append(lines, indent+line)
 	}
-	for _, entry := range n.get("contents").items() {
-		if from, ok := s.text(entry.get("src")); ok && (entry.text("type") == "symlink" || s.t.mayExist(from)) {
+	for _, entry := range n.Get("contents").Items() {
+		if from, ok := s.text(entry.Get("src")); ok && (entry.Text("type") == "symlink" || s.t.mayExist(from)) {
 			lines = append(lines, indent+"- "+s.flow(entry))
 		}
 	}
@@ -73,19 +73,23 @@ func (s scope) flow(n *node) string {
 	switch {
 	case !s.t.spend(0):
 		return ""
-	case n.list != nil:
-		for _, item := range n.list {
+	case n.List != nil:
+		for _, item := range n.List {
 			parts = append(parts, s.flow(item))
 		}
 		return "[" + strings.Join(parts, ", ") + "]"
-	case n.members == nil:
-		return yamlText(s.textOr(n, ""))
+	case n.Members == nil:
+		text := s.textOr(n, "")
+		if strings.Contains(text, "$") {
+			s.t.notef("nfpm may take the $ in line %d for a variable, which goreleaser does not; check that text in the package", n.Line)
+		}
+		return yamlText(text)
 	}
-	for _, key := range n.keys() {
+	for _, key := range n.Keys() {
 		if slices.Contains([]string{"signature", "lintian_overrides", "buildhost"}, key) {
 			s.t.notef("left out: the setting %q of nfpms", key)
 		} else if key != "mtime" && s.t.spend(len(key)) { // all files get the commit's time
-			parts = append(parts, yamlText(key)+": "+s.flow(n.get(key)))
+			parts = append(parts, yamlText(key)+": "+s.flow(n.Get(key)))
 		}
 	}
 	return "{" + strings.Join(parts, ", ") + "}"

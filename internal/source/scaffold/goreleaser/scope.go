@@ -26,7 +26,7 @@ func (t *translator) projectScope(p Project) scope {
 	date := t.placeholder("date", `$(date -ud "@$SOURCE_DATE_EPOCH" +%FT%TZ)`, "2001-02-03T04:05:06Z", "2011-12-13T14:15:16Z")
 	seconds := t.placeholder("SOURCE_DATE_EPOCH", "", "981173106", "1323785716")
 	return scope{t: t, env: fields{}, fields: fields{
-		"ProjectName": cmp.Or(t.config.text("project_name"), t.config.get("release").get("github", "gitlab", "gitea").text("name"), p.Name),
+		"ProjectName": cmp.Or(t.config.Text("project_name"), t.config.Get("release").Get("github", "gitlab", "gitea").Text("name"), p.Name),
 		"ModulePath":  p.Module,
 		"Version":     t.placeholder("REPROSIGN_VERSION", "", "1.2.3", "10.0.0-rc.1"),
 		"RawVersion":  t.placeholder("raw_version", numbers, "1.2.3", "10.0.0"),
@@ -58,14 +58,14 @@ func (s scope) withEnv(lists ...*node) (scope, []string) {
 	s.env = maps.Clone(s.env)
 	var set []string
 	for _, list := range lists {
-		for _, item := range list.items() {
+		for _, item := range list.Items() {
 			text, ok := s.text(item)
 			if !ok || !assignment.MatchString(text) {
 				continue
 			}
 			name, value, _ := strings.Cut(text, "=")
 			if os.Expand(value, func(string) string { return "" }) != value {
-				s.noteUnknown(item, item.scalar)
+				s.noteUnknown(item, item.Scalar)
 				continue
 			}
 			s.env[name] = value
@@ -85,16 +85,16 @@ func (s scope) text(n *node) (string, bool) {
 	if n == nil {
 		return "", true
 	}
-	text, ok := s.evaluate(n.scalar)
+	text, ok := s.evaluate(n.Scalar)
 	if !ok || strings.Contains(text, s.t.unknown()) {
-		s.noteUnknown(n, n.scalar)
+		s.noteUnknown(n, n.Scalar)
 		return "", false
 	}
 	return strings.TrimSpace(text), true
 }
 
 func (s scope) noteUnknown(n *node, what string) {
-	s.t.notef("left out: %.100q in line %d, which cannot be evaluated", what, n.line)
+	s.t.notef("left out: %.100q in line %d, which cannot be evaluated", what, n.Line)
 }
 
 // textOr evaluates a setting, or else goreleaser's default for it.
@@ -109,7 +109,7 @@ func (s scope) textOr(n *node, fallback string) string {
 // texts evaluates a list, without the items that are empty then.
 func (s scope) texts(n *node) []string {
 	var all []string
-	for _, item := range n.items() {
+	for _, item := range n.Items() {
 		if text, _ := s.text(item); text != "" {
 			all = append(all, text)
 		}

@@ -85,5 +85,8 @@ func (t *translator) script(start block, plans []*plan) []string {
 			lines = append(lines, v.name+"="+v.definition)
 		}
 	}
+	if t.usesPlace {
+		lines = append(lines, placeFunction)
+	}
 	return append(lines, main...)
 }

@@ -27,39 +27,39 @@ func (t *translator) noteSections() {
 	known := []string{handled}
 	for _, o := range omissions {
 		known = append(known, o.sections)
-		found := slices.DeleteFunc(strings.Fields(o.sections), func(key string) bool { return t.config.get(key) == nil })
+		found := slices.DeleteFunc(strings.Fields(o.sections), func(key string) bool { return t.config.Get(key) == nil })
 		if len(found) > 0 {
 			t.notef("left out: %s (%s)", o.what, strings.Join(found, ", "))
 		}
 	}
 	t.noteOthers(t.config, "goreleaser", strings.Join(known, " "))
-	if t.config.get("release").get("extra_files") != nil {
+	if t.config.Get("release").Get("extra_files") != nil {
 		t.notef("left out: release.extra_files; add those that the tree has to outputs")
 	}
-	if t.config.get("release").get("ids") != nil {
+	if t.config.Get("release").Get("ids") != nil {
 		t.notef("release.ids is not applied, so there may be more files than you publish")
 	}
-	if t.config.get("gomod").text("proxy") == "true" {
+	if t.config.Get("gomod").Text("proxy") == "true" {
 		t.notef("left out: gomod.proxy; the programs are built from the checkout")
 	}
 }
 
 func (t *translator) setChecksums(s scope) {
-	c := t.config.get("checksum")
-	if s.isTrue(c.get("disable")) {
+	c := t.config.Get("checksum")
+	if s.isTrue(c.Get("disable")) {
 		return
 	}
-	if cmp.Or(c.text("algorithm"), "sha256") != "sha256" {
+	if cmp.Or(c.Text("algorithm"), "sha256") != "sha256" {
 		t.notef("left out: the checksums; the setting checksums has only SHA-256")
 		return
 	}
 	t.noteOthers(c, "checksum", "disable algorithm split name_template")
-	if c.text("split") == "true" {
+	if c.Text("split") == "true" {
 		t.notef("each file gets a list NAME.sha256, in the format of sha256sum")
 		t.Checksums = "*.sha256"
 		return
 	}
-	name := s.with(fields{"Algorithm": "sha256"}).textOr(c.get("name_template"), "{{.ProjectName}}_{{.Version}}_checksums.txt")
+	name := s.with(fields{"Algorithm": "sha256"}).textOr(c.Get("name_template"), "{{.ProjectName}}_{{.Version}}_checksums.txt")
 	// The setting has no variable for the tag. That of a Go module begins with v.
 	name = strings.ReplaceAll(name, s.fields["Tag"], "v"+s.fields["Version"])
 	if strings.ContainsFunc(strings.ReplaceAll(name, s.fields["Version"], ""), isPlaceholder) {
@@ -70,14 +70,14 @@ func (t *translator) setChecksums(s scope) {
 }
 
 func (t *translator) addSourceArchive(b *block, s scope) {
-	c := t.config.get("source")
-	if c.text("enabled") != "true" {
+	c := t.config.Get("source")
+	if c.Text("enabled") != "true" {
 		return
 	}
 	t.noteOthers(c, "source", "enabled name_template format prefix_template rlcp")
-	name := s.textOr(c.get("name_template"), "{{.ProjectName}}-{{.Version}}") + "." + cmp.Or(c.text("format"), "tar.gz")
+	name := s.textOr(c.Get("name_template"), "{{.ProjectName}}-{{.Version}}") + "." + cmp.Or(c.Text("format"), "tar.gz")
 	args := []string{"-o", t.out(name), "HEAD"}
-	if prefix := s.textOr(c.get("prefix_template"), ""); prefix != "" {
+	if prefix := s.textOr(c.Get("prefix_template"), ""); prefix != "" {
 		args = append([]string{"--prefix", prefix}, args...)
 	}
 	if t.claim(name) {

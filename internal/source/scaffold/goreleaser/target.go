@@ -88,8 +88,8 @@ func (p target) fields() fields {
 // matches reports whether the target has all values that an entry of ignore names.
 func (p target) matches(entry *node) bool {
 	own := fields{"goos": p.os, "goarch": p.arch, variants[p.arch].setting: p.variant}
-	for key, value := range entry.members {
-		if value.scalar != "" && value.scalar != own[key] {
+	for key, value := range entry.Members {
+		if value.Scalar != "" && value.Scalar != own[key] {
 			return false
 		}
 	}
@@ -104,7 +104,7 @@ var targetName = regexp.MustCompile(`\A([a-z0-9]+)_([a-z0-9]+)(?:_([a-z0-9.,]+))
 
 // targetsOf returns the targets of a build. Their parts need no quoting.
 func (t *translator) targetsOf(build *node) []target {
-	names := build.get("targets").texts()
+	names := build.Get("targets").Texts()
 	if names == nil {
 		names = t.matrixOf(build)
 	}
@@ -127,10 +127,10 @@ func (t *translator) targetsOf(build *node) []target {
 
 func (t *translator) matrixOf(build *node) []string {
 	var names []string
-	ignored := build.get("ignore").items()
-	for _, os := range build.get("goos").texts("linux", "darwin", "windows") {
-		for _, arch := range build.get("goarch").texts("amd64", "arm64", "386") {
-			for _, variant := range build.get(variants[arch].setting).texts("") {
+	ignored := build.Get("ignore").Items()
+	for _, os := range build.Get("goos").Texts("linux", "darwin", "windows") {
+		for _, arch := range build.Get("goarch").Texts("amd64", "arm64", "386") {
+			for _, variant := range build.Get(variants[arch].setting).Texts("") {
 				if !t.spend(len(variant) + 16*len(ignored)) {
 					return nil
 				}

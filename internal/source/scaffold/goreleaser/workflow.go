@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/reprosign/reprosign/internal/source/scaffold/yamlnode"
 )
 
 // preparation is a script that a workflow of GitHub runs before goreleaser.
@@ -17,9 +19,7 @@ type preparation struct {
 var (
 	callsGoreleaser = regexp.MustCompile(`goreleaser-action|goreleaser (release|--)`)
 	trialRun        = regexp.MustCompile(`--snapshot|\Acheck\b`)
-	// buildsParts matches scripts that may make what the programs embed.
-	buildsParts = regexp.MustCompile(`\b(make|task|just|mage|npm|yarn|pnpm|bun|go (generate|run))\b|\w\.sh\b`)
-	plainScript = regexp.MustCompile(`\A[\w./ -]+\z`)
+	plainScript     = regexp.MustCompile(`\A[\w./ -]+\z`)
 )
 
 // stepsBeforeRelease returns the steps of the first job that releases with goreleaser, up to that call.
@@ -28,16 +28,15 @@ func (t *translator) stepsBeforeRelease(workflows []string) []*node {
 		if !callsGoreleaser.MatchString(text) {
 			continue
 		}
-		workflow, err := parse(text)
+		workflow, err := yamlnode.Parse(text)
 		if err != nil {
-			t.notef("a workflow that calls goreleaser was not read: %v", err)
-			continue
+			continue // The package scaffold names such a workflow, and all steps that are not copied.
 		}
-		for _, job := range workflow.get("jobs").keys() {
-			steps := workflow.get("jobs").get(job).get("steps").items()
+		for _, job := range workflow.Get("jobs").Keys() {
+			steps := workflow.Get("jobs").Get(job).Get("steps").Items()
 			for i, s := range steps {
-				call := s.get("with").text("args") + " " + s.text("uses", "run")
-				if t.spend(len(call)) && callsGoreleaser.MatchString(call) && !trialRun.MatchString(call) && s.get("with").text("install-only") != "true" {
+				call := s.Get("with").Text("args") + " " + s.Text("uses", "run")
+				if t.spend(len(call)) && callsGoreleaser.MatchString(call) && !trialRun.MatchString(call) && s.Get("with").Text("install-only") != "true" {
 					return steps[:i]
 				}
 			}
@@ -48,11 +47,11 @@ func (t *translator) stepsBeforeRelease(workflows []string) []*node {
 
 func (t *translator) readPreparations(workflows []string) {
 	for _, s := range t.stepsBeforeRelease(workflows) {
-		script := strings.TrimSpace(s.text("run"))
+		script := strings.TrimSpace(s.Text("run"))
 		if plainScript.MatchString(script) && idleHook.MatchString(script) {
 			continue
 		}
-		portable := isLocal(script) && s.get("if", "env", "working-directory") == nil && !strings.Contains(script, "${{") && !strings.Contains(script, "GITHUB_")
+		portable := isLocal(script) && s.Get("if", "env", "working-directory") == nil && !strings.Contains(script, "${{") && !strings.Contains(script, "GITHUB_")
 		t.preparations = append(t.preparations, &preparation{script: script, portable: portable})
 	}
 }
@@ -75,16 +74,15 @@ func (t *translator) prepare(file string) bool {
 
 func (t *translator) addPreparations(b *block) {
 	for _, p := range t.preparations {
-		switch {
-		case p.needed && plainScript.MatchString(p.script):
+		if !p.needed {
+			continue
+		}
+		if plainScript.MatchString(p.script) {
 			b.add("", strings.Fields(p.script)...)
-		case p.needed:
+		} else {
 			b.add("bash -ec", p.script)
-		case buildsParts.MatchString(p.script):
-			t.notef("left out: %.100q, which the workflow runs first; if the programs embed its files, add it to the command", p.script)
 		}
-		if p.needed {
-			t.installTools(p.script)
-		}
+		t.installTools(p.script)
+		t.Copied = append(t.Copied, p.script)
 	}
 }

@@ -1,0 +1,216 @@
+package scaffold
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/source/scaffold/yamlnode"
+)
+
+const gitLabFile = ".gitlab-ci.yml"
+
+var (
+	// publishes matches the commands and actions that publish a package.
+	publishes = regexp.MustCompile(upload.String() + `|\b(npm|yarn|pnpm|bun|lerna|changeset|cargo|uv|poetry|hatch|flit|pdm|maturin)( \S+){0,3} publish\b|` +
+		`(npm|pypi|clean)-publish|semantic-release|changesets/action|release-plz|twine upload|gem push|packages/generic`)
+	// mayRelease spares the parser the files that have no job for tags or releases.
+	mayRelease = regexp.MustCompile(`\b(tags|release|include|CI_COMMIT_TAG)\b`)
+	forTags    = regexp.MustCompile(`\Atags\z|CI_COMMIT_TAG|refs/tags/|ref_type == .tag`)
+	submits    = regexp.MustCompile(`\breprosign submit\b`)
+	handsOver  = regexp.MustCompile(`upload-artifact`)
+)
+
+// noteReleaseJobs names all that the project's release jobs do, unless the draft does the same or it
+// cannot change a released file.
+func (d *draft) noteReleaseJobs(t *tree) {
+	top := t
+	if t.subdirectory != "" {
+		top = &tree{Source: Source{Tree: t.top}}
+	}
+	for _, file := range append(top.list(".github/workflows", "*.y*ml"), gitLabFile) {
+		code := top.code(file)
+		if !publishes.MatchString(code) && !mayRelease.MatchString(code) {
+			continue
+		}
+		config, err := yamlnode.Parse(top.text(file))
+		if err != nil {
+			d.notef("%s was not read, so check yourself what it does for a release: %v", words.Plain(file), err)
+			continue
+		}
+		r := newJobReader(d, t.subdirectory)
+		if file == gitLabFile {
+			r.readGitLab(config)
+		} else {
+			r.readGitHub(config)
+		}
+		for _, line := range slices.Sorted(maps.Keys(r.unfollowed)) {
+			d.notef("not followed: %s:%d: %s", words.Plain(file), line, words.And(r.unfollowed[line]))
+		}
+		if len(r.unfollowed) > 0 {
+			d.notef("left out: parts of the release job in %s; if they change the released files, add them to command", words.Plain(file))
+		}
+	}
+	t.err = cmp.Or(t.err, top.err)
+}
+
+// jobReader reads the release jobs of one file of CI.
+type jobReader struct {
+	draft *draft
+	// dir is the project's directory in the repository, or "".
+	dir string
+	// unfollowed has the descriptions by their lines.
+	unfollowed map[int][]string
+
+	// YAML's aliases can lead to one node very often, so the reader remembers what it has found there.
+	mentioned map[search]bool
+	scripts   map[*yamlnode.Node]bool
+	visited   map[*yamlnode.Node]bool
+	named     map[string]bool
+}
+
+type search struct {
+	node    *yamlnode.Node
+	pattern *regexp.Regexp
+}
+
+func newJobReader(d *draft, dir string) *jobReader {
+	return &jobReader{
+		draft: d, dir: dir, unfollowed: map[int][]string{},
+		mentioned: map[search]bool{}, scripts: map[*yamlnode.Node]bool{}, visited: map[*yamlnode.Node]bool{}, named: map[string]bool{},
+	}
+}
+
+// name records something that the draft does not follow.
+func (r *jobReader) name(at *yamlnode.Node, kind, text string) {
+	what := fmt.Sprintf("the %s %.100q", kind, text)
+	if key := fmt.Sprint(at.Line, what); !r.named[key] {
+		r.named[key] = true
+		r.unfollowed[at.Line] = append(r.unfollowed[at.Line], what)
+	}
+}
+
+// firstVisit reports whether the node exists, and is read for the first time.
+func (r *jobReader) firstVisit(n *yamlnode.Node) bool {
+	first := n != nil && !r.visited[n]
+	r.visited[n] = true
+	return first
+}
+
+// mentions reports whether a pattern matches a text in or below a node.
+func (r *jobReader) mentions(n *yamlnode.Node, pattern *regexp.Regexp) bool {
+	found, known := r.mentioned[search{n, pattern}]
+	if known || n == nil {
+		return found
+	}
+	children := slices.AppendSeq(slices.Clone(n.List), maps.Values(n.Members))
+	found = pattern.MatchString(n.Scalar) || slices.ContainsFunc(children, func(child *yamlnode.Node) bool { return r.mentions(child, pattern) })
+	r.mentioned[search{n, pattern}] = found
+	return found
+}
+
+// nameOthers names the members of n that are not among the known ones, which spaces separate.
+func (r *jobReader) nameOthers(n *yamlnode.Node, kind, known string) {
+	for _, key := range n.Keys() {
+		if !slices.Contains(strings.Fields(known), key) {
+			r.name(n.Get(key), kind, key)
+		}
+	}
+}
+
+// releaseJobs returns the jobs that release, and all jobs whose files these jobs may get.
+func (r *jobReader) releaseJobs(jobs *yamlnode.Node, releases, providesFiles func(job *yamlnode.Node) bool) []*yamlnode.Node {
+	var found []*yamlnode.Node
+	anyReleases := false
+	for _, name := range jobs.Keys() {
+		job := jobs.Get(name)
+		switch {
+		case r.mentions(job, submits):
+		case releases(job):
+			anyReleases = true
+			found = append(found, job)
+		case providesFiles(job):
+			found = append(found, job)
+		}
+	}
+	if !anyReleases {
+		return nil
+	}
+	return found
+}
+
+func (r *jobReader) readGitHub(workflow *yamlnode.Node) {
+	push := workflow.Get("on").Get("push")
+	onRelease := workflow.Get("on").Get("release") != nil || slices.Contains(workflow.Get("on").Texts(), "release")
+	// A workflow that also runs for branches or pull requests is mostly tests.
+	onlyReleases := (onRelease || push.Get("tags") != nil) && push.Get("branches") == nil && workflow.Get("on").Get("pull_request") == nil
+	jobs := r.releaseJobs(workflow.Get("jobs"),
+		func(job *yamlnode.Node) bool {
+			return onlyReleases || r.mentions(job, publishes) || r.mentions(job.Get("if"), forTags)
+		},
+		func(job *yamlnode.Node) bool { return r.mentions(job, handsOver) || job.Get("uses") != nil })
+	for _, job := range jobs {
+		for _, level := range []*yamlnode.Node{workflow, job} {
+			r.readVariables(level.Get("env"))
+			r.readDirectory(level.Get("defaults").Get("run").Get("working-directory"))
+		}
+		r.nameOthers(job, "setting", "name if needs runs-on permissions environment concurrency timeout-minutes continue-on-error outputs secrets env defaults steps uses")
+		if called := job.Get("uses"); called != nil {
+			r.name(called, "workflow", called.Scalar)
+		}
+		for _, step := range job.Get("steps").Items() {
+			r.readStep(step)
+		}
+	}
+}
+
+func (r *jobReader) readStep(step *yamlnode.Node) {
+	if !r.firstVisit(step) {
+		return
+	}
+	if step.Get("uses") != nil {
+		r.readAction(step)
+	} else if !r.readScript(step.Get("run")) {
+		return // Its directory and variables cannot matter either.
+	}
+	r.readDirectory(step.Get("working-directory"))
+	r.readVariables(step.Get("env"))
+}
+
+func (r *jobReader) readGitLab(config *yamlnode.Node) {
+	if included := config.Get("include"); included != nil { // The release job may be there.
+		r.name(included, "setting", "include")
+	}
+	// Templates count as jobs, since extends is not resolved.
+	own := &yamlnode.Node{Members: map[string]*yamlnode.Node{}}
+	for _, name := range config.Keys() {
+		if job := config.Get(name); job.Get("script", "extends", "trigger", "release", "run") != nil && name != "variables" {
+			own.Members[name] = job
+		}
+	}
+	jobs := r.releaseJobs(own,
+		func(job *yamlnode.Node) bool {
+			return job.Get("release") != nil || r.mentions(job, publishes) || r.mentions(job.Get("rules", "only"), forTags)
+		},
+		func(job *yamlnode.Node) bool { return job.Get("artifacts").Get("paths") != nil })
+	for _, job := range jobs {
+		for _, level := range []*yamlnode.Node{config, config.Get("default"), job} {
+			r.readVariables(level.Get("variables"))
+			r.readScript(level.Get("before_script"))
+			r.readScript(level.Get("after_script"))
+			if image := level.Get("image"); image != nil {
+				r.name(image, "image", image.Scalar+image.Text("name"))
+			}
+		}
+		r.readScript(job.Get("script"))
+		for _, rule := range job.Get("rules").Items() {
+			r.readVariables(rule.Get("variables"))
+		}
+		r.nameOthers(job, "setting", "stage rules only except when needs dependencies tags cache artifacts environment id_tokens "+
+			"allow_failure interruptible resource_group retry timeout image variables before_script script after_script")
+	}
+}

@@ -1,0 +1,151 @@
+package scaffold
+
+import (
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/source/scaffold/yamlnode"
+)
+
+// This file lists what is known to be followed or harmless. A missing entry costs only a needless note.
+
+// anyInput stands for all inputs of an action.
+const anyInput = "*"
+
+// knownActions have the inputs that change no released file. An action with a kind is followed only by that template.
+var knownActions = map[string]struct{ kind, inputs string }{
+	"actions/checkout":                {"", "fetch-depth fetch-tags persist-credentials submodules token"},
+	"actions/cache":                   {"", anyInput},
+	"actions/upload-artifact":         {"", anyInput},
+	"actions/download-artifact":       {"", anyInput},
+	"actions/attest-build-provenance": {"", anyInput},
+	"actions/setup-go":                {"", anyInput},
+	"actions/setup-node":              {"", anyInput},
+	"actions/setup-python":            {"", anyInput},
+	"astral-sh/setup-uv":              {"", anyInput},
+	"dtolnay/rust-toolchain":          {"", "toolchain components"},
+	"pnpm/action-setup":               {"", "version"},
+	"step-security/harden-runner":     {"", anyInput},
+	"pypa/gh-action-pypi-publish":     {pythonKind, "user password repository-url skip-existing verbose print-hash attestations"},
+	"goreleaser/goreleaser-action":    {"goreleaser", "distribution version install-only args"},
+}
+
+var (
+	// harmlessVariable matches the names of credentials, and of settings for the log.
+	harmlessVariable = regexp.MustCompile(`(?i)\A((\w+_)?(TOKEN|PASSWORD|PASSPHRASE|USERNAME|COLOR)|CI|GH_REPO|GIT_DEPTH|DEBIAN_FRONTEND|NPM_CONFIG_PROVENANCE)\z`)
+	// harmlessCommand matches commands that only look, check or print. They must not redirect or call other commands.
+	harmlessCommand = regexp.MustCompile(`\A(set [-+]\w+|echo|ls|pwd|exit|\w+ --version|go version|(sudo )?apt(-get)? update|twine check|` +
+		`(npm|yarn|pnpm)( run)? (test|lint)|(go|cargo) (test|vet|clippy)|go mod (download|verify)|make (check|test|lint)\z|pytest)( [^>|&$(` + "`" + `]*(\$\{?\w[^>|&$(` + "`" + `]*)*)?\z`)
+	commandEnd = regexp.MustCompile(`\n|&&|;`)
+)
+
+// followedCommands are what each template does in its own way.
+var followedCommands = map[string]*regexp.Regexp{
+	"autotools":  regexp.MustCompile(`\A(autoreconf( -[fiv]+| --(force|install|verbose))*|make( -j\d*)?( dist(check)?)?)\z`),
+	"goreleaser": goreleaserRelease,
+	"Cargo":      regexp.MustCompile(`\Acargo (publish|package)( --(locked|no-verify|verbose|token \S+))*\z`),
+	"npm":        regexp.MustCompile(`\A(npm|yarn|pnpm) (ci|install)( --(ignore-scripts|frozen-lockfile|immutable|no-audit))*\z`),
+	pythonKind: regexp.MustCompile(`\A((python3? -m |pipx run )?(build( --sdist --wheel)?( \.)?|pip install( -U| --upgrade| pip| build| twine)+|twine upload dist/\*)|` +
+		`(uv|hatch|poetry|pdm) (build|publish))\z`),
+}
+
+var goreleaserRelease = regexp.MustCompile(`\Agoreleaser( release| --clean| --rm-dist)*\z`)
+
+// respellings turn a command into the form in which templates write it.
+var respellings = []struct {
+	from *regexp.Regexp
+	to   string
+}{
+	{regexp.MustCompile(`\s+#.*`), ""},
+	{regexp.MustCompile(`\A(NOCONFIGURE=1 )?((ba)?sh )?\./`), "./"},
+	{regexp.MustCompile(`\Anpm publish(.*?)( --provenance| --(access|tag)[ =]\w+)*\z`), "npm pack$1"},
+	{regexp.MustCompile(`\A(yarn|pnpm)( run)? `), "npm run "},
+}
+
+func respell(command string) string {
+	for _, r := range respellings {
+		command = r.from.ReplaceAllString(command, r.to)
+	}
+	return command
+}
+
+// follows reports whether the build does what a command does.
+func (d *draft) follows(command string) bool {
+	if known := followedCommands[d.kind]; known != nil && known.MatchString(command) {
+		return true
+	}
+	command = respell(command)
+	return slices.ContainsFunc(d.command, func(line string) bool { return respell(line) == command })
+}
+
+// readScript reads a script or a list of scripts, and reports whether it has a command that is not harmless.
+func (r *jobReader) readScript(script *yamlnode.Node) bool {
+	matters, known := r.scripts[script]
+	if known || script == nil {
+		return matters
+	}
+	for _, item := range script.List {
+		matters = r.readScript(item) || matters
+	}
+	copied := slices.Contains(r.draft.copied, strings.TrimSpace(script.Scalar))
+	for _, command := range commandEnd.Split(strings.ReplaceAll(script.Scalar, "\\\n", " "), -1) {
+		command = strings.Join(strings.Fields(command), " ")
+		if command == "" || command[0] == '#' || harmlessCommand.MatchString(command) {
+			continue
+		}
+		matters = true
+		if !copied && !r.draft.follows(command) {
+			r.nameScript(script, command)
+			break
+		}
+	}
+	r.scripts[script] = matters
+	return matters
+}
+
+// nameScript names a script by its first command that is not followed, since the rest may depend on that command.
+func (r *jobReader) nameScript(script *yamlnode.Node, command string) {
+	if commandEnd.MatchString(strings.TrimSpace(script.Scalar)) {
+		r.name(script, "script from the command", command)
+	} else {
+		r.name(script, "command", command)
+	}
+}
+
+func (r *jobReader) readAction(step *yamlnode.Node) {
+	name, _, _ := strings.Cut(step.Text("uses"), "@")
+	action, known := knownActions[name]
+	switch {
+	case !known, action.kind != "" && action.kind != r.draft.kind:
+		r.name(step.Get("uses"), "action", name)
+	case action.inputs != anyInput:
+		r.nameOthers(step.Get("with"), "input", action.inputs)
+	}
+	args := step.Get("with").Get("args")
+	if action.kind == "goreleaser" && args != nil && !goreleaserRelease.MatchString("goreleaser "+args.Scalar) {
+		r.name(args, "arguments", args.Scalar)
+	}
+}
+
+func (r *jobReader) readDirectory(dir *yamlnode.Node) {
+	if dir != nil && path.Clean(dir.Scalar) != path.Clean(r.dir) {
+		r.name(dir, "working directory", dir.Scalar)
+	}
+}
+
+// readVariables names no values, which may be secret.
+func (r *jobReader) readVariables(variables *yamlnode.Node) {
+	if !r.firstVisit(variables) {
+		return
+	}
+	if variables.Scalar != "" {
+		r.name(variables, "variables", variables.Scalar)
+	}
+	for _, name := range variables.Keys() {
+		if !harmlessVariable.MatchString(name) {
+			r.name(variables.Get(name), "variable", name)
+		}
+	}
+}
