@@ -95,5 +95,8 @@ jobs:
           if gh release view --json id -- "$GITHUB_REF_NAME" >/dev/null; then
             gh release upload --clobber -- "$GITHUB_REF_NAME" "$RUNNER_TEMP"/dist/*
           else
-            gh release create --verify-tag --generate-notes -- "$GITHUB_REF_NAME" "$RUNNER_TEMP"/dist/*
+            # GitHub would otherwise offer a tag such as v2.0.0-rc1 or v2.0b1 as the latest release.
+            prerelease=false
+            if [[ ${GITHUB_REF_NAME%%+*} =~ [0-9](-[A-Za-z]|[._]?(alpha|beta|dev|pre|rc)|[ab][0-9]) ]]; then prerelease=true; fi
+            gh release create --verify-tag --generate-notes --prerelease="$prerelease" -- "$GITHUB_REF_NAME" "$RUNNER_TEMP"/dist/*
           fi
