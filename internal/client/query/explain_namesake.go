@@ -2,6 +2,8 @@ package query
 
 import (
 	"context"
+	"io"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -10,13 +12,25 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/checksums"
 )
 
-// maxNamesakePages bounds the search among the signed releases of one source, newest first.
-const maxNamesakePages = 20
+const (
+	// maxNamesakePages bounds the search among the signed releases of one source, newest first.
+	maxNamesakePages = 20
+	// These bound what is taken from a list of checksums.
+	maxListedNames = 4
+	maxListBytes   = 64 << 10
+)
 
-// startOfVersion matches where the name of a source may end in the name of a file.
-var startOfVersion = regexp.MustCompile(`[-_]v?\d`)
+// These match where the name of a source may end in the name of a file.
+var (
+	startOfVersion = regexp.MustCompile(`[-_]v?\d`)
+	endOfWord      = regexp.MustCompile(`[-_.]|\z`)
+)
+
+// dottedNumber is what most versions look like.
+var dottedNumber = regexp.MustCompile(`\d\.\d`)
 
 // Namesake returns the release's file that has the name of a local file, or nil.
 func (d *Release) Namesake(path string) *Artifact {
@@ -27,22 +41,38 @@ func (d *Release) Namesake(path string) *Artifact {
 	return &d.Artifacts[i]
 }
 
+// clue says where to look for the release of a file.
+type clue struct {
+	source string
+	// version is the one that the metadata states. Otherwise the version is a part of fileName.
+	version, fileName string
+}
+
+// fits reports whether a release with this version may have the file.
+func (c clue) fits(version string) bool {
+	return c.fileName == "" || version == c.version || strings.Contains(c.fileName, strings.TrimPrefix(version, "v"))
+}
+
 // findNamesake returns the newest signed release that has a file with the name of a local file, or
 // nil. Coordinators cannot search for a file's name, so the source and the version come from the
-// file's metadata or from its name.
+// file's metadata, from its name, or from the names in it if it is a list of checksums.
 func findNamesake(ctx context.Context, conn *bus.Conn, path string, d packaging.Description) (*bus.ReleaseStatus, error) {
 	name := filepath.Base(path)
-	var sources []string
+	var clues []clue
 	if d.Source != "" {
-		sources = append(sources, d.Source)
+		clues = append(clues, clue{d.Source, d.SourceVersion, name})
 	}
-	for _, at := range startOfVersion.FindAllStringIndex(name, -1) {
-		if source := name[:at[0]]; source != "" && source != d.Source {
-			sources = append(sources, source)
+	// A list is often named like every other list, so its entries are the better clue.
+	for _, named := range append(listedNames(path), name) {
+		clues = append(clues, cluesIn(named)...)
+	}
+	tried := map[clue]bool{}
+	for _, c := range clues {
+		if tried[c] {
+			continue
 		}
-	}
-	for _, source := range sources {
-		status, err := findNamesakeOf(ctx, conn, source, name, d.SourceVersion)
+		tried[c] = true
+		status, err := findNamesakeOf(ctx, conn, c, name)
 		if bus.KindOf(err) == bus.KindInvalid { // no source can have this name
 			continue
 		}
@@ -53,8 +83,45 @@ func findNamesake(ctx context.Context, conn *bus.Conn, path string, d packaging.
 	return nil, nil
 }
 
-func findNamesakeOf(ctx context.Context, conn *bus.Conn, source, name, version string) (*bus.ReleaseStatus, error) {
-	page := bus.ListRequest{Source: source, State: "signed"}
+// cluesIn returns the sources that the name of a file may begin with.
+func cluesIn(name string) []clue {
+	var clues []clue
+	for _, at := range startOfVersion.FindAllStringIndex(name, -1) {
+		clues = append(clues, clue{source: name[:at[0]], fileName: name})
+	}
+	if !dottedNumber.MatchString(name) { // every version has a name such as hello-linux-x86_64
+		for _, at := range endOfWord.FindAllStringIndex(name, -1) {
+			clues = append(clues, clue{source: name[:at[0]]})
+		}
+	}
+	return slices.DeleteFunc(clues, func(c clue) bool { return c.source == "" })
+}
+
+// listedNames returns the first names in a list of checksums, and none for any other file. They
+// only guide a search, so a file that cannot be read has none either.
+func listedNames(path string) []string {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	var names []string
+	for entry, err := range checksums.Entries(filepath.Base(path), io.LimitReader(f, maxListBytes)) {
+		if err != nil || len(names) == maxListedNames {
+			break
+		}
+		if len(entry.Name) <= attest.MaxArtifactName {
+			names = append(names, entry.Name)
+		}
+	}
+	return names
+}
+
+func findNamesakeOf(ctx context.Context, conn *bus.Conn, c clue, name string) (*bus.ReleaseStatus, error) {
+	page := bus.ListRequest{Source: c.source, State: "signed"}
 	for range maxNamesakePages {
 		listed, err := conn.ListReleases(ctx, page)
 		if err != nil {
@@ -63,10 +130,7 @@ func findNamesakeOf(ctx context.Context, conn *bus.Conn, source, name, version s
 		for _, s := range listed {
 			page.Opened = s.Opened
 			page.Release = s.Release
-			if s.State != "signed" {
-				continue
-			}
-			if s.Version != version && !strings.Contains(name, strings.TrimPrefix(s.Version, "v")) {
+			if s.State != "signed" || !c.fits(s.Version) {
 				continue
 			}
 			status, err := Submitted(s.Release, attest.Digest{}).Find(ctx, conn) // a list has no files
@@ -77,7 +141,8 @@ func findNamesakeOf(ctx context.Context, conn *bus.Conn, source, name, version s
 				return status, nil
 			}
 		}
-		if len(listed) < bus.MaxList {
+		// Without a version, each release costs a request, and only the newest are likely to be meant.
+		if len(listed) < bus.MaxList || c.fileName == "" {
 			break
 		}
 	}

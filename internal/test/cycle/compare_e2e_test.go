@@ -8,6 +8,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -38,6 +39,39 @@ func tarballOf(t *testing.T, owner string, members ...string) harness.Built {
 	var b harness.Built
 	b.Files, b.Artifacts, b.States = append(b.Files, out.Bytes()), append(b.Artifacts, a), append(b.States, state)
 	return b
+}
+
+func TestE2EExplainFindsTheSignedFileOfANameWithoutAVersion(t *testing.T) {
+	t.Parallel()
+	u := newTagger(t)
+	release := u.submit(t, failure.OK, "is open", tagged(t, "name: xz").Dir)
+	b := harness.Build(t, "1.0", "", "xz@1.0@amd64@SHA256SUMS", "xz@1.0@amd64@xz-linux-x86_64")
+	for i := range b.Artifacts {
+		b.Artifacts[i].Kind = "file"
+	}
+	u.VoteAll(t, release, b)
+	u.AwaitState(t, release, coordinator.Signed)
+
+	for i, c := range []struct {
+		name, listed string
+		found        bool
+	}{
+		{"SHA256SUMS", xzTarball, true},
+		{"SHA256SUMS", "xz-linux-x86_64", true},
+		{"xz-linux-x86_64", "", true},
+		{"SHA256SUMS", "xz-2.0.tar", false},
+		{"SHA256SUMS", "other-1.0.tar", false},
+	} {
+		path := filepath.Join(strconv.Itoa(i), c.name)
+		u.shop.Write(t, path, strings.Repeat("a", 64)+"  "+c.listed+"\n")
+		t.Run(c.name+" with "+c.listed, func(t *testing.T) {
+			t.Parallel() // explain waits some seconds for a rebuilder to upload the signed file
+			said := u.shop.Run(t, failure.OK, "reprosign", "explain", path)
+			if got := strings.Contains(said, "differs from the signed file"); got != c.found {
+				t.Errorf("the signed file is found: %t, want %t\n%s", got, c.found, said)
+			}
+		})
+	}
 }
 
 func TestE2EAPlantedFileReadsDifferentlyFromOtherOwners(t *testing.T) {
