@@ -103,7 +103,7 @@ the queue and the quota, and rebuilders take the release next. It also works for
 	f.StringVar(&s.Statement.Architecture, "arch", "", "architecture, named as in the policy")
 	f.StringVar(&s.Name, "recipe", "", "file with the recipe, JSON or YAML; - is standard input")
 	f.StringVar(&s.Commit, "commit", "", "full id of the commit that the Git tag must name")
-	f.IntVar((*int)(&s.Rules), "rules", 0, "version of the built-in rules for a Git tag (default that of the commit's earlier release, or the newest)")
+	f.IntVar((*int)(&s.Rules), "rules", 0, "version of the built-in rules for a Git tag (default that of the commit's earlier release, or else the one that the project requires)")
 	debianFlags(cmd, &s.Debian, "default the directory of the .dsc")
 	archiveFlags(cmd, &s.Archives)
 	f.BoolVar(&s.NoEnvironment, "no-environment", false, "build a tag or a .dsc with what the rebuilders have installed")

@@ -17,8 +17,8 @@ import (
 )
 
 // planGit packs a tag below dir and makes its recipe. Unless the source names the rules, they are
-// those under which the commit was released before, or else the newest: other rules could give
-// other bytes for names that are taken.
+// those under which the commit was released before, or else those that the tree requires: other rules
+// could give other bytes for names that are taken.
 func (c *Client) planGit(ctx context.Context, s Source, suite *policy.Suite, t gitsource.Target, dir string) (*recipe.Git, error) {
 	packs, err := os.MkdirTemp(dir, "")
 	if err != nil {
@@ -29,7 +29,7 @@ func (c *Client) planGit(ctx context.Context, s Source, suite *policy.Suite, t g
 		return g, err
 	}
 	s.Rules, err = c.earlierRules(ctx, attest.Request{Suite: suite.Name, Source: g.Source, Version: g.Version, Recipe: g.Recipe})
-	if err == nil && s.Rules == project.NewestRules {
+	if err == nil && s.Rules == project.RulesOf(g.Recipe) {
 		return g, nil
 	}
 	if err := errors.Join(err, g.Close()); err != nil {
@@ -41,7 +41,7 @@ func (c *Client) planGit(ctx context.Context, s Source, suite *policy.Suite, t g
 }
 
 // earlierRules returns the rules of the last release of a commit that has taken its names or may
-// still do so, or else the newest. Architectures share files such as the sdist, so any counts.
+// still do so, or else those of q. Architectures share files such as the sdist, so any counts.
 func (c *Client) earlierRules(ctx context.Context, q attest.Request) (project.Rules, error) {
 	all, err := c.earlierReleases(ctx, q)
 	if err != nil {
@@ -53,7 +53,7 @@ func (c *Client) earlierRules(ctx context.Context, q attest.Request) (project.Ru
 			return rules, nil
 		}
 	}
-	return project.NewestRules, nil
+	return project.RulesOf(q.Recipe), nil
 }
 
 // checkOpenRules refuses a request while the publisher has the commit built under other rules. To continue

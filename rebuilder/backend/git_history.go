@@ -14,9 +14,14 @@ const oldFilesMarker = ".git-missed-objects"
 // missedOldFiles returns the failure of a build in which git required more than the history has,
 // else nil. Its status does not count: $(git log -1 -- FILE) would just be empty on all rebuilders.
 func missedOldFiles(site *Site) error {
-	if _, err := os.Lstat(filepath.Join(site.Build, oldFilesMarker)); err == nil {
-		return failure(attest.BuildFailed, "the build asked git for files of earlier commits (as git log -- PATH does), which builds do not have; "+
-			"remove that call, or write history: false in %s to show git only one commit", project.FileName)
+	_, err := os.Lstat(filepath.Join(site.Build, oldFilesMarker))
+	missed := err == nil
+	switch {
+	case !missed:
+		return nil
+	case site.checkout.FullHistory:
+		return failure(attest.BuildFailed, "the build asked git for files of earlier commits of a submodule, which history: full does not provide; remove that call")
 	}
-	return nil
+	return failure(attest.BuildFailed, "the build asked git for files of earlier commits (as git log --stat does), which requires history: full in %s; "+
+		"add that setting, or remove the call", project.FileName)
 }

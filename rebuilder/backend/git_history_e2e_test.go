@@ -38,7 +38,10 @@ func TestE2EABuildThatMissesEarlierFilesGetsNoVote(t *testing.T) {
 	r.Commit(nil)
 	r.Tag("v1.2")
 	g := planOf(t, r, "v1.2", project.Options{})
-	wantRefusal(t, newSite(t).run(g.backend(), g.job()), "files of earlier commits")
+	wantRefusal(t, newSite(t).run(g.backend(), g.job()), "requires history: full")
+	if rules := project.RulesOf(g.job().Recipe); rules != project.Rules2 {
+		t.Errorf("the recipe names rules %v, which older rebuilders lack", rules)
+	}
 
 	g = planOf(t, r, "v1.2", project.Options{Rules: project.Rules1})
 	wantPrinted(t, g, g.job(), "1\n")
@@ -46,6 +49,22 @@ func TestE2EABuildThatMissesEarlierFilesGetsNoVote(t *testing.T) {
 	r.Tag("v1.2")
 	g = planOf(t, r, "v1.2", project.Options{})
 	wantPrinted(t, g, g.job(), "1\n")
+}
+
+func TestE2EAFullHistoryRequiresRules3(t *testing.T) {
+	t.Parallel()
+	r := gitsourcetest.New(t, map[string]string{"README": "first\n"})
+	r.Commit(map[string]string{"README": "second\n"})
+	r.Commit(map[string]string{project.FileName: printing("git log --numstat --format= -- README") + "history: full"})
+	r.Tag("v1.2")
+	g := planOf(t, r, "v1.2", project.Options{})
+	job := g.job()
+	if rules := project.RulesOf(job.Recipe); rules != project.Rules3 {
+		t.Errorf("the recipe names rules %v", rules)
+	}
+	wantPrinted(t, g, job, "1\t1\tREADME\n1\t0\tREADME\n")
+	job.Recipe.Parameters[project.ParamRules] = project.Rules2.String()
+	wantRefusal(t, newSite(t).run(g.backend(), job), "full requires version 3")
 }
 
 func TestE2EWithTagKeysUnsignedTagsCarryNoText(t *testing.T) {

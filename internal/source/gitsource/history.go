@@ -12,21 +12,25 @@ import (
 type history struct {
 	pack *pack
 	tags []earlierTag // sorted by name
+	full bool         // it has the trees and files of all ancestors
 }
 
 // withoutHistory is the way out if a history cannot be packed.
 const withoutHistory = "if the build does not read the history, commit history: false in .reprosign.yaml"
 
+// withoutFullHistory is the way out if the files of earlier commits cannot be packed.
+const withoutFullHistory = "remove history: full from .reprosign.yaml, and change the build so that it does not ask git for earlier files, as git log --stat does"
+
 // loadHistories reads and checks the history of the repository and of each submodule.
-func (l *loader) loadHistories(ctx context.Context) error {
+func (l *loader) loadHistories(ctx context.Context, full bool) error {
 	if len(l.tree.packs) > maxHistories {
 		return malformed("the source has more than %d repositories with a history; %s", maxHistories, withoutHistory)
 	}
 	l.tree.hasHistory = true
-	b := newHistoryBudgets()
+	b := newHistoryBudgets(full)
 	for _, dir := range l.tree.repositories {
 		p := dir.repository
-		want := packRequest{commit: p.commit, path: dir.path(), historyOf: p}
+		want := packRequest{commit: p.commit, path: dir.path(), historyOf: p, full: full && dir == l.tree.top}
 		if want.path == "" && len(p.parents()) == 0 {
 			continue // nothing precedes a first commit, but a submodule has tags on its own
 		}
@@ -50,7 +54,7 @@ func (l *loader) loadHistory(ctx context.Context, want packRequest, b *budgets) 
 	if err != nil {
 		return err
 	}
-	h := &history{}
+	h := &history{full: want.full}
 	if h.pack, err = readPack(ctx, path, want.commit, b); err != nil {
 		return err
 	}
@@ -60,7 +64,11 @@ func (l *loader) loadHistory(ctx context.Context, want packRequest, b *budgets) 
 	if err != nil {
 		return err
 	}
-	if err := h.useParentTrees(own); err != nil {
+	withTrees := own.parents()
+	if h.full {
+		withTrees = ancestors
+	}
+	if err := h.useTrees(own, withTrees); err != nil {
 		return err
 	}
 	if err := l.readTags(h, newTagRules(want, l.tree.Tag, ancestors)); err != nil {
@@ -91,12 +99,17 @@ func (h *history) useAncestors(own *pack) ([]string, error) {
 	return ancestors, nil
 }
 
-// useParentTrees requires the tree objects of the parents, unless the commit has them too. Builds
-// often ask git show --no-patch for the date, and that compares the trees although it prints nothing of them.
-func (h *history) useParentTrees(own *pack) error {
+// useTrees requires the tree objects of some ancestors, and in a full history also their files, unless
+// the commit has them too. Every history has the trees of the parents: builds often ask git show --no-patch
+// for the date, and that compares the trees although it prints nothing of them.
+func (h *history) useTrees(own *pack, ancestors []string) error {
+	advice := withoutHistory
+	if h.full {
+		advice = withoutFullHistory
+	}
 	var queue []string
-	for _, parent := range own.parents() {
-		tree, _ := commitLinks(h.pack.byID[parent].data)
+	for _, ancestor := range ancestors {
+		tree, _ := commitLinks(h.pack.byID[ancestor].data)
 		queue = append(queue, tree)
 	}
 	for ; len(queue) > 0; queue = queue[1:] {
@@ -110,10 +123,16 @@ func (h *history) useParentTrees(own *pack) error {
 		for data := tree.data; len(data) > 0; {
 			var e entry
 			if e, data, err = readEntry(data, len(tree.id)/2); err != nil {
-				return malformed("tree %s of a parent: %w; %s", tree.id, err, withoutHistory)
+				return malformed("tree %s of an earlier commit: %w; %s", tree.id, err, advice)
 			}
-			if e.mode.IsDir() && !e.gitlink {
+			switch {
+			case e.gitlink:
+			case e.mode.IsDir():
 				queue = append(queue, e.id)
+			case h.full && !own.uses(e.id, kindBlob):
+				if _, err := h.pack.use(e.id, kindBlob); err != nil {
+					return err
+				}
 			}
 		}
 	}

@@ -70,6 +70,48 @@ func TestE2EGitSeesTheHistoryAsInTheRepository(t *testing.T) {
 	}
 }
 
+func TestE2EAFullHistoryHasTheEarlierFilesFromEveryKindOfClone(t *testing.T) {
+	t.Parallel()
+	fetchFull := func(target string) fetched {
+		f, err := tryFetch(t, target, gitsource.Options{Select: withFullHistory})
+		testkit.Check(t, err)
+		return f
+	}
+	r := threeReleases(t)
+	r.Git("config", "uploadpack.allowFilter", "true")
+	r.Git("mv", "README", "README.md")
+	r.Commit(nil)
+	r.Tag("v4")
+	want := fetchFull(r.Dir)
+	built := checkout(t, want.Tree)
+	for _, command := range []string{"log --stat", "blame README.md", "diff v1", "show v2:bin/more", "fsck --no-dangling"} {
+		if got, want := built.Git(strings.Fields(command)...), r.Git(strings.Fields(command)...); got != want {
+			t.Errorf("git %s printed %q, want %q", command, got, want)
+		}
+	}
+	targets := map[string]string{"download": "git+" + bare(t, r)}
+	for _, option := range []string{"--filter=blob:none", "--depth=1"} {
+		targets[option] = t.TempDir()
+		r.Git("clone", "--quiet", "--branch=v4", option, r.URL(), targets[option])
+	}
+	for kind, target := range targets {
+		if got := fetchFull(target + "@v4").Packs; !reflect.DeepEqual(got, want.Packs) {
+			t.Errorf("%s: packs %v, want %v", kind, got, want.Packs)
+		}
+	}
+
+	_, err := gitsource.Open(t.Context(), want.Commit, want.Tag, want.paths(), withHistory)
+	wantError(t, err, nil, "history.pack")
+	_, err = gitsource.Open(t.Context(), want.Commit, want.Tag, fetchHistory(t, r.Dir).paths(), withFullHistory)
+	wantError(t, err, gitsource.ErrContradiction, "lacks")
+
+	// Without earlier tags, their list is the same object as an empty file.
+	r = gitsourcetest.New(t, map[string]string{"README": ""})
+	r.Commit(map[string]string{"README": "filled"})
+	r.Tag("v1")
+	checkout(t, fetchFull(r.Dir).Tree).Git("show", "HEAD^:README")
+}
+
 func TestE2EOddTagsAreRepairedOrLeftOut(t *testing.T) {
 	t.Parallel()
 	r := threeReleases(t)

@@ -2,6 +2,7 @@ package gitsource
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -17,11 +18,15 @@ import (
 // writeHistory writes the pack with the history of a commit whose own pack was written.
 func (f *fetcher) writeHistory(ctx context.Context, want packRequest, release resolvedTag) (attest.Source, error) {
 	given := f.repositories[want.commit]
-	r, err := f.complete(ctx, given, want.commit)
+	r, err := f.complete(ctx, given, want)
 	if err != nil {
 		return attest.Source{}, err
 	}
-	ancestors, trees, err := r.listHistory(ctx, want.historyOf)
+	limits := newHistoryBudgets(want.full)
+	ancestors, contents, err := r.listHistory(ctx, want.historyOf, want.full)
+	if errors.Is(err, ErrMalformed) { // git has listed far more objects than are allowed
+		return attest.Source{}, limits.objects.exceeded()
+	}
 	if err != nil {
 		return attest.Source{}, given.adviseOnHistory(ctx, err)
 	}
@@ -36,7 +41,7 @@ func (f *fetcher) writeHistory(ctx context.Context, want packRequest, release re
 	if want.path == "" {
 		f.warnOfTags(r, release, tags)
 	}
-	content := packContent{name: want.name(), format: formatOf(want.commit), stored: slices.Concat(ancestors, trees), limits: newHistoryBudgets()}
+	content := packContent{name: want.name(), format: formatOf(want.commit), stored: slices.Concat(ancestors, contents), limits: limits}
 	var list []byte
 	for _, tag := range tags {
 		list = fmt.Appendf(list, "%s %s\n", tag.id(), tag.name)
@@ -48,14 +53,18 @@ func (f *fetcher) writeHistory(ctx context.Context, want packRequest, release re
 			content.made = append(content.made, tag.object)
 		}
 	}
-	content.made = append(content.made, newObject(content.format, kindBlob, list))
+	listed := newObject(content.format, kindBlob, list)
+	content.made = append(content.made, listed)
+	// An earlier file can be the same object as the list, for example if both are empty.
+	content.stored = slices.DeleteFunc(content.stored, func(id string) bool { return id == listed.id })
 	return r.writePack(ctx, f.dir, content)
 }
 
 // complete returns r if it has all history and tags. Otherwise it downloads them from r's origin
 // into a temporary repository, which also sees the objects of r.
-func (f *fetcher) complete(ctx context.Context, r *repository, commit string) (*repository, error) {
-	if !r.temporary && !r.isShallow(ctx) && !r.omitsTags(ctx) {
+func (f *fetcher) complete(ctx context.Context, r *repository, want packRequest) (*repository, error) {
+	lacksFiles := want.full && r.isPartial(ctx)
+	if !r.temporary && !r.isShallow(ctx) && !r.omitsTags(ctx) && !lacksFiles {
 		return r, nil
 	}
 	if r.url == r.dir {
@@ -66,11 +75,15 @@ func (f *fetcher) complete(ctx context.Context, r *repository, commit string) (*
 		url = fileURL(url) // git filters nothing for a path
 	}
 	f.announce("the history", url)
-	whole, err := f.newRepository(ctx, url, formatOf(commit), r.fetchEnv)
+	whole, err := f.newRepository(ctx, url, formatOf(want.commit), r.fetchEnv)
 	if err != nil {
 		return nil, err
 	}
-	if err := whole.fetch(ctx, "--filter=blob:none", "--", url, allBranches, allTags); err != nil {
+	filter := "--filter=blob:none"
+	if want.full {
+		filter = "--no-filter"
+	}
+	if err := whole.fetch(ctx, filter, "--", url, allBranches, allTags); err != nil {
 		return nil, r.adviseOnHistory(ctx, downloadError(url, err))
 	}
 	// Only now, or git would take the commits of r for complete.
@@ -83,6 +96,12 @@ func (f *fetcher) complete(ctx context.Context, r *repository, commit string) (*
 // isShallow is false if git fails. Then later commands fail too.
 func (r *repository) isShallow(ctx context.Context) bool {
 	answer, _ := r.output(ctx, "rev-parse", "--is-shallow-repository")
+	return answer == "true"
+}
+
+// isPartial reports whether r was cloned with --filter. Git would download its missing files one by one.
+func (r *repository) isPartial(ctx context.Context) bool {
+	answer, _ := r.output(ctx, "config", "--type=bool", "--get", "remote.origin.promisor")
 	return answer == "true"
 }
 
@@ -108,10 +127,10 @@ func (r *repository) adviseOnHistory(ctx context.Context, err error) error {
 	return failure.Advise(err, "to complete the checkout, run: %s", words.Shell(command...))
 }
 
-// listHistory returns the ancestors of a pack's commit, and the trees of its parents that the pack lacks.
-func (r *repository) listHistory(ctx context.Context, own *pack) (ancestors, trees []string, err error) {
-	parents := own.parents()
-	if len(parents) == 0 {
+// listHistory returns the ancestors of a pack's commit, and those of their objects that the pack lacks:
+// the trees of the parents, or for a full history the trees and files of all ancestors.
+func (r *repository) listHistory(ctx context.Context, own *pack, full bool) (ancestors, contents []string, err error) {
+	if len(own.parents()) == 0 {
 		return nil, nil, nil
 	}
 	// With the list of tags, that many are past the limit.
@@ -119,12 +138,18 @@ func (r *repository) listHistory(ctx context.Context, own *pack) (ancestors, tre
 	if err != nil {
 		return nil, nil, err
 	}
-	objects, err := r.output(ctx, "rev-list", "--objects", "--no-object-names", "--filter=blob:none", "--no-walk", own.commit+"^@", "--")
-	trees = slices.DeleteFunc(strings.Fields(objects), func(id string) bool {
-		_, isParent := slices.BinarySearch(parents, id)
-		return isParent || own.byID[id] != nil
+	ancestors = strings.Fields(commits)
+	slices.Sort(ancestors)
+	which := []string{"--filter=blob:none", "--no-walk"}
+	if full {
+		which = []string{"--max-count=" + strconv.Itoa(maxHistoryObjects)}
+	}
+	objects, err := r.output(ctx, slices.Concat([]string{"rev-list", "--objects", "--no-object-names"}, which, []string{own.commit + "^@", "--"})...)
+	contents = slices.DeleteFunc(strings.Fields(objects), func(id string) bool {
+		_, isAncestor := slices.BinarySearch(ancestors, id)
+		return isAncestor || own.byID[id] != nil
 	})
-	return strings.Fields(commits), trees, err
+	return ancestors, contents, err
 }
 
 // listTags adds all tags of r to a map. Their objects have only an id, unless r does not store them.

@@ -44,6 +44,9 @@ func (w *writer) addHistory(files map[string]io.Reader, h *history) (config stri
 		}
 	}
 	files["packed-refs"] = &refs
+	if h.full { // git lacks nothing, and finds renamed files as in a clone
+		return "", nil
+	}
 	if w.marker == "" {
 		return historyConfig, nil
 	}

@@ -70,10 +70,14 @@ func (r *tagRules) addName(name string) error {
 	return nil
 }
 
-// readTags reads the only blob of a history, which has a line "ID NAME" for each tag.
+// readTags reads the blob that has a line "ID NAME" for each tag. It is the only blob of a history,
+// or the last object of a full history.
 func (l *loader) readTags(h *history, rules *tagRules) error {
 	at := slices.IndexFunc(h.pack.objects, func(o *object) bool { return o.kind == kindBlob })
-	if at < 0 {
+	if h.full {
+		at = len(h.pack.objects) - 1
+	}
+	if at < 0 || h.pack.objects[at].kind != kindBlob {
 		return contradiction("%s lacks the list of tags", h.pack.name)
 	}
 	list := h.pack.objects[at]
@@ -81,7 +85,7 @@ func (l *loader) readTags(h *history, rules *tagRules) error {
 	if err := l.read(list); err != nil {
 		return err
 	}
-	if err := newHistoryBudgets().tags.spend(int64(bytes.Count(list.data, []byte("\n")))); err != nil {
+	if err := newHistoryBudgets(h.full).tags.spend(int64(bytes.Count(list.data, []byte("\n")))); err != nil {
 		return err
 	}
 	for line := range strings.Lines(string(list.data)) {

@@ -16,7 +16,10 @@ func selecting(s gitsource.Selection) gitsource.Selector {
 	return func(fs.FS) (gitsource.Selection, error) { return s, nil }
 }
 
-var withHistory = selecting(gitsource.Selection{History: true})
+var (
+	withHistory     = selecting(gitsource.Selection{History: true})
+	withFullHistory = selecting(gitsource.Selection{History: true, Full: true})
+)
 
 // forgedHistory is that of the third commit of a repository, with the tag v1.
 type forgedHistory struct {
@@ -91,6 +94,7 @@ func TestTheCommitDecidesWhetherThereIsAHistory(t *testing.T) {
 	wantError(t, err, gitsource.ErrContradiction, "the request lacks")
 	binary.BigEndian.PutUint32(body[8:], 250_001)
 	wantError(t, h.open(t, body, withHistory), gitsource.ErrMalformed, "history: false")
+	wantError(t, h.open(t, body, withFullHistory), gitsource.ErrMalformed, "remove history: full")
 }
 
 func FuzzEarlierTagsAreReadOrRefused(f *testing.F) {

@@ -21,7 +21,7 @@ const (
 	// maxMetadata limits the bytes of commits, trees, tags, paths and link targets.
 	maxMetadata = 64 << 20
 
-	// These count the histories apart from the rest. Their objects are kept in memory.
+	// These count the histories apart from the rest. Their objects are kept in memory, except for files.
 	maxHistoryObjects = 250_000
 	maxHistoryBytes   = 256 << 20
 	maxEarlierTags    = 20_000
@@ -40,10 +40,14 @@ type budget struct {
 
 func (b *budget) spend(n int64) error {
 	if n > b.limit-b.used {
-		return malformed("the source has more than %d %s", b.limit, b.what)
+		return b.exceeded()
 	}
 	b.used += n
 	return nil
+}
+
+func (b *budget) exceeded() error {
+	return malformed("the source has more than %d %s", b.limit, b.what)
 }
 
 // budgets are what reading one source may cost. Objects are counted before they are
@@ -64,13 +68,17 @@ func newBudgets() *budgets {
 }
 
 // newHistoryBudgets returns what reading the histories of one source may cost.
-func newHistoryBudgets() *budgets {
-	const where = " in its history; " + withoutHistory
+func newHistoryBudgets(full bool) *budgets {
+	where := " in its history; " + withoutHistory
+	tags := budget{what: "tags" + where, limit: maxEarlierTags}
+	if full {
+		where = " in its history, where every earlier version of a file counts in full; " + withoutFullHistory
+	}
 	size := budget{what: "bytes" + where, limit: maxHistoryBytes}
 	return &budgets{
 		objects:  budget{what: "commits and other objects" + where, limit: maxHistoryObjects},
 		inflated: size,
 		metadata: size,
-		tags:     budget{what: "tags" + where, limit: maxEarlierTags},
+		tags:     tags,
 	}
 }

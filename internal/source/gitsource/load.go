@@ -20,6 +20,8 @@ type packRequest struct {
 	parent, path string
 	// historyOf is the commit's own pack if that of its history is needed. Then path begins at the top.
 	historyOf *pack
+	// full asks for a history with the trees and files of all ancestors.
+	full bool
 }
 
 func (r packRequest) name() string {

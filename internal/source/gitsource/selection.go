@@ -10,6 +10,8 @@ import (
 type Selection struct {
 	// History asks for the ancestors and earlier tags of the commit and of its submodules.
 	History bool
+	// Full adds the trees and files of all ancestors to the history of the commit, but not of its submodules.
+	Full bool
 	// SkipSubmodules are paths from the top. They stay empty directories, and have no packs.
 	SkipSubmodules []string
 }
@@ -38,10 +40,10 @@ func (l *loader) selected(ctx context.Context, selector Selector) error {
 	switch again, err := selector(l.tree); {
 	case err != nil:
 		return malformed("%w", err)
-	case again.History != s.History || !slices.Equal(again.SkipSubmodules, s.SkipSubmodules):
+	case again.History != s.History || again.Full != s.Full || !slices.Equal(again.SkipSubmodules, s.SkipSubmodules):
 		return malformed("a build file in a submodule cannot have history or skip_submodules; move it into the repository itself")
 	case !s.History:
 		return nil
 	}
-	return l.loadHistories(ctx)
+	return l.loadHistories(ctx, s.Full)
 }

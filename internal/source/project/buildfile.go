@@ -46,6 +46,7 @@ type buildFile struct {
 	goOptions               gomodules.Options
 
 	history        *bool
+	fullHistory    bool
 	skipSubmodules []string
 	subdirectories map[string]string // by the normal name of the source
 }
@@ -115,10 +116,24 @@ func (f *buildFile) settings(rules Rules) map[string]reader {
 	known["checksums"] = text(&f.checksums, checkChecksums)
 	known["locks"] = list("locks", MaxEntries, scalar(f.addLock))
 	known["normalize"] = texts("normalize", &f.normalize, checkNormalizePattern)
-	known["history"] = boolean(&f.history)
+	known["history"] = func(n ast.Node) error { return f.readHistory(n, rules) }
 	known["skip_submodules"] = texts("skip_submodules", &f.skipSubmodules, checkRelative)
 	known["subdirectories"] = f.readSubdirectories
 	return known
+}
+
+func (f *buildFile) readHistory(n ast.Node, rules Rules) error {
+	if _, ok := n.(*ast.BoolNode); ok {
+		return boolean(&f.history)(n)
+	}
+	if word, ok := n.(*ast.StringNode); !ok || word.Value != "full" {
+		return unexpected(n, "true, false or full")
+	}
+	if rules < Rules3 {
+		return fmt.Errorf("full requires version %v of the built-in rules, not %v; leave out --rules", Rules3, rules)
+	}
+	f.fullHistory = true
+	return nil
 }
 
 func (f *buildFile) readInput(n ast.Node) error {

@@ -37,7 +37,7 @@ type Options struct {
 	Source, Version string
 	// Architecture is that of the machines that build; see [Architecture].
 	Architecture string
-	// Rules are the newest if zero.
+	// If Rules are zero, the recipe names the earliest version that builds the tree as the newest does.
 	Rules Rules
 	// Fetch downloads the inputs.
 	Fetch fetch.Client
@@ -63,6 +63,9 @@ func NewPlan(ctx context.Context, src *gitsource.Source, o Options) (*Plan, erro
 	p, err := ReadIn(ctx, src, src.Subdirectory, cmp.Or(o.Rules, NewestRules))
 	if err != nil {
 		return nil, cmp.Or(context.Cause(ctx), failure.New(failure.Usage, err))
+	}
+	if o.Rules == 0 {
+		p.Rules = p.sufficientRules(src)
 	}
 	plan := &Plan{
 		Source:       cmp.Or(o.Source, p.Name(), src.Name),

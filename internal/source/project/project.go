@@ -26,6 +26,8 @@ type Project struct {
 	Rules Rules
 	// Subdirectory is the path of the project in the repository, or empty for its top.
 	Subdirectory string
+	// FullHistory says that the build sees the files of earlier commits, except in submodules.
+	FullHistory bool
 	// Image is the container image to build in, as NAME@sha256:DIGEST, or empty.
 	Image  string
 	Inputs []Input
@@ -86,6 +88,7 @@ func read(top fs.FS, subdirectory string, rules Rules) (*Project, error) {
 	p := &Project{
 		Rules: rules, Subdirectory: subdirectory, Image: f.image, Inputs: f.inputs, name: f.name, namedIn: FileName, chosen: f.chooses(),
 		tarball: f.wants(f.tarball), command: f.command, outputs: f.outputs, checksums: f.checksums, normalize: f.normalize,
+		FullHistory: f.fullHistory,
 	}
 	if err := f.resolveLocks(subdirectory); err != nil {
 		return nil, err

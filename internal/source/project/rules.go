@@ -2,6 +2,7 @@ package project
 
 import (
 	"fmt"
+	"io/fs"
 	"strconv"
 
 	"github.com/reprosign/reprosign/attest"
@@ -17,7 +18,8 @@ type Rules int
 const (
 	Rules1 Rules = 1 + iota
 	Rules2
-	NewestRules = Rules2
+	Rules3
+	NewestRules = Rules3
 )
 
 // String returns the value of [ParamRules].
@@ -29,6 +31,17 @@ func (r Rules) Check() error {
 		return fmt.Errorf("version %v of the built-in rules is required, and this program has versions %v to %v", r, Rules1, NewestRules)
 	}
 	return nil
+}
+
+// sufficientRules returns the rules for a publisher who names none. Version 3 only accepts what
+// version 2 refuses, so other projects stay with version 2, which more rebuilders have.
+func (p *Project) sufficientRules(top fs.FS) Rules {
+	// For a signed tag, rebuilders also read the build file at the top, and report its faults.
+	atTop, _ := readBuildFile(top, NewestRules)
+	if p.FullHistory || atTop.fullHistory {
+		return Rules3
+	}
+	return Rules2
 }
 
 // RulesOf returns the version that a recipe names, or zero if it names none.

@@ -34,7 +34,7 @@ func SelectorOf(buildFile []byte, rules Rules, subdirectory string) gitsource.Se
 		if err != nil {
 			return gitsource.Selection{}, fmt.Errorf("%s: %w", path.Join(subdirectory, FileName), err)
 		}
-		s := gitsource.Selection{History: !isOff(f.history)}
+		s := gitsource.Selection{History: !isOff(f.history), Full: f.fullHistory}
 		for _, skipped := range f.skipSubmodules {
 			s.SkipSubmodules = append(s.SkipSubmodules, path.Join(subdirectory, skipped))
 		}

@@ -119,6 +119,7 @@ func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 	}
 	if err == nil {
 		d.noteReleaseJobs(t)
+		d.askForFullHistory(t)
 	}
 	if err = cmp.Or(t.err, err); err != nil {
 		return nil, failure.New(failure.Usage, err)

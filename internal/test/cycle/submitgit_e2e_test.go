@@ -238,7 +238,7 @@ func TestE2ESubmitOfATag(t *testing.T) {
 		u.submit(t, failure.Usage, "version 9 of the built-in rules", r.Dir, "--rules", "9")
 		u.fail(t, u.submit(t, failure.OK, "is open", r.Dir, "--rules", "1"))
 		release := u.submit(t, failure.OK, "requesting a new one", r.Dir)
-		if got := rulesOf(release); got != project.NewestRules {
+		if got := rulesOf(release); got != project.Rules2 {
 			t.Errorf("after a failed release, the rules are %v", got)
 		}
 		u.AwaitState(t, release, coordinator.Building)
