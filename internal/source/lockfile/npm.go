@@ -66,8 +66,13 @@ func (s *Set) readNPM(t *text) error {
 	switch {
 	case err != nil:
 		return r.place().refuse("a value is missing or has the wrong type; %s", lockAgain)
-	case version < 1 || version > 3:
-		return Place{t.name, 1}.refuse("lockfileVersion is not 1, 2 or 3; run npm install --package-lock-only --lockfile-version 3")
+	case version < 1 || version > 4:
+		return Place{t.name, 1}.refuse("lockfileVersion is not 1, 2, 3 or 4; run npm install --package-lock-only --lockfile-version 3")
+	case version == 4: // It adds patches, which are files of the tree.
+		if err := s.checkRules3(Place{t.name, 1}, "lockfileVersion 4"); err != nil {
+			return err
+		}
+		s.needNPM12 = true
 	case version == 1:
 		packages = dependencies
 	}
@@ -104,6 +109,7 @@ func (s *Set) addNPM(r npmRecord, version1 bool) error {
 	}
 	folders := strings.Split("/"+r.key, "/node_modules/")
 	name := cmp.Or(r.name, folders[len(folders)-1])
+	file, isFile := strings.CutPrefix(r.resolved, "file:")
 	switch {
 	case r.link && !r.place.inTree(r.resolved):
 		return r.place.refuse("%s is a directory outside the repository; %s", quote(name), usePublished)
@@ -111,6 +117,8 @@ func (s *Set) addNPM(r npmRecord, version1 bool) error {
 		return nil
 	case r.resolved == "" && r.integrity == "" && (r.bundled || r.extraneous): // in another package's file, or not installed
 		return nil
+	case isFile && r.place.isCommitted(file):
+		return s.checkRules3(r.place, committedFile)
 	case !npmNamePattern.MatchString(name), !versionPattern.MatchString(r.version) && (r.version != "" || r.resolved == ""):
 		return r.place.refuse("%s is not the name and version of a package; %s", quote(name+"@"+r.version), lockAgain)
 	}
@@ -129,6 +137,9 @@ func (s *Set) addNPM(r npmRecord, version1 bool) error {
 	if r.optional {
 		p.os = r.os
 		p.cpu = r.cpu
+	}
+	if r.resolved != "" && !strings.HasPrefix(r.resolved, npmRegistry) {
+		s.usesRules3 = true // see npm_config_allow_remote in [Set.Offline]
 	}
 	s.npm = append(s.npm, p)
 	return nil

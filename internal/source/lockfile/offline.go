@@ -8,6 +8,13 @@ import (
 const fillNPMCache = `cp -R "$1/` + npmDir + `" "$npm_config_cache"
 `
 
+// checkNPM12 stops an earlier npm, which would accept the lock file and silently leave out its patches.
+const checkNPM12 = `case $(npm --version 2>/dev/null) in [0-9].* | 1[01].*)
+	echo 'lockfileVersion 4 requires npm 12 or later; name an image that has it in the build file' >&2
+	exit 1
+esac
+`
+
 // unpackCrates makes $into a directory source of the crates whose sums it reads. Of each it unpacks only
 // its own directory, and it writes through no link that a crate has.
 const unpackCrates = `while read -r sum file; do
@@ -46,6 +53,13 @@ func (s *Set) Offline(downloads, scratch string) (env map[string]string, script 
 		env["npm_config_audit"] = "false"
 		env["npm_config_update_notifier"] = "false"
 		script += fillNPMCache
+	}
+	if s.npm != nil && !s.rules2 {
+		// npm 12 refuses the URLs of other registries, even if its cache has the verified files.
+		env["npm_config_allow_remote"] = "all"
+	}
+	if s.needNPM12 {
+		script += checkNPM12
 	}
 	if s.crates != nil {
 		// cargo also reads .cargo of each directory above, so a command may set another home.

@@ -26,6 +26,8 @@ type PythonPackage struct {
 	files   []pythonFile
 	digests []digest
 	indexes []string
+	// committed says that a file of the package is in the repository, and otherHash that a requirement has a hash besides SHA-256.
+	committed, otherHash bool
 }
 
 // pythonFile is a wheel or an sdist.
@@ -57,7 +59,14 @@ func (s *Set) readPylock(t *text) error {
 		if err := cmp.Or(err, s.checkRoom(locked.place)); err != nil {
 			return err
 		}
-		s.python = append(s.python, p)
+		if p.committed {
+			if err := s.checkRules3(locked.place, committedFile); err != nil {
+				return err
+			}
+		}
+		if p.files != nil {
+			s.python = append(s.python, p)
+		}
 	}
 	return nil
 }
@@ -81,7 +90,7 @@ func pylockPackage(t *table) (PythonPackage, error) {
 			return p, err
 		}
 	}
-	if p.files == nil {
+	if p.files == nil && !p.committed {
 		return p, t.place.refuse("%s has no wheel or sdist, as if from Git or a local path; %s", p.Name, usePublished)
 	}
 	return p, nil
@@ -89,6 +98,10 @@ func pylockPackage(t *table) (PythonPackage, error) {
 
 // addFile adds the file that the keys with a prefix describe.
 func (p *PythonPackage) addFile(t *table, prefix string) error {
+	if t.values[prefix+"url"] == "" && t.place.isCommitted(t.values[prefix+"path"]) {
+		p.committed = true
+		return nil
+	}
 	f := pythonFile{entry: p.entry()}
 	f.place = t.place
 	f.url, _, _ = strings.Cut(t.values[prefix+"url"], "#")

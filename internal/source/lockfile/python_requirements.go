@@ -13,12 +13,19 @@ import (
 // maxIndexes bounds the indexes that a file of requirements names.
 const maxIndexes = 8
 
-const withHashes = "write the file with pip-compile --generate-hashes --allow-unsafe"
+const (
+	withHashes     = "write the file with pip-compile --generate-hashes --allow-unsafe"
+	withoutProject = "remove the line, as uv export --no-emit-workspace does, and install the project itself in the command"
+)
 
 var (
 	comment = regexp.MustCompile(`(?:\A|\s)#.*`)
 	// exactRequirement is a name, its extras, one version and a marker.
 	exactRequirement = regexp.MustCompile(`\A([A-Za-z0-9][\w.-]*)\s*(?:\[[^\]]*\])?\s*===?\s*([\w.+!-]+)\s*(?:;\s*(.*))?\z`)
+	// fileRequirement is the path of a wheel or an sdist, its extras and a marker.
+	fileRequirement = regexp.MustCompile(`\A([^\s;]+\.(?:whl|tar\.(?:gz|bz2|xz)|tgz|zip))(?:\[[^\]]*\])?\s*(?:;.*)?\z`)
+	// longerHash is a value of --hash that pip accepts besides SHA-256.
+	longerHash = regexp.MustCompile(`\Asha(?:384:[[:xdigit:]]{96}|512:[[:xdigit:]]{128})\z`)
 	// firstOption ends a requirement, and option is one with its value.
 	firstOption = regexp.MustCompile(`(?:\A|\s)-`)
 	option      = regexp.MustCompile(`\A\s*(--[a-z-]+|-[A-Za-z])(?:=|\s*)([^\s-]\S*)?`)
@@ -81,15 +88,22 @@ func (r *requirementsReader) readLine(at Place, line string) error {
 		rest = rest[len(m[0]):]
 	}
 	m := exactRequirement.FindStringSubmatch(strings.TrimSpace(requirement))
+	file := fileRequirement.FindStringSubmatch(strings.TrimSpace(requirement))
 	switch {
-	case requirement == "" && p.digests != nil:
+	case requirement == "" && (p.digests != nil || p.otherHash):
 		return at.refuse("--hash belongs to no requirement; end the line before it with a backslash")
 	case requirement == "":
 		return nil
-	case m == nil && (strings.ContainsAny(requirement, "@/") || requirement[0] == '.'):
+	case m == nil && file != nil && at.isCommitted(file[1]):
+		return r.checkRules3(at, committedFile)
+	case m == nil && file == nil && requirement[0] == '.':
+		return at.refuse("a requirement is a local directory; %s", withoutProject)
+	case m == nil && strings.ContainsAny(requirement, "@/"):
 		return at.refuse("a requirement comes from Git, a URL or a local path; %s", usePublished)
 	case m == nil || !namePattern.MatchString(m[1]) || !versionPattern.MatchString(m[2]):
 		return at.refuse("%s is not NAME==VERSION; %s", quote(requirement), withHashes)
+	case p.digests == nil && p.otherHash:
+		return at.refuse("%s has no --hash with sha256; %s", m[1], withHashes)
 	case p.digests == nil:
 		return at.refuse("%s has no --hash; %s", m[1], withHashes)
 	}
@@ -106,6 +120,10 @@ func (r *requirementsReader) readLine(at Place, line string) error {
 func (r *requirementsReader) readOption(p *PythonPackage, name, value string) error {
 	switch at := p.Place; name {
 	case "--hash":
+		if longerHash.MatchString(value) { // Indexes list their files by SHA-256.
+			p.otherHash = true
+			return r.checkRules3(at, "a --hash other than sha256")
+		}
 		hexadecimal, isSHA256 := strings.CutPrefix(value, "sha256:")
 		d, ok := parseSHA256(hexadecimal)
 		if !ok || !isSHA256 {
@@ -124,8 +142,10 @@ func (r *requirementsReader) readOption(p *PythonPackage, name, value string) er
 		if !slices.Contains(r.names, path.Join(path.Dir(at.File), value)) {
 			return at.refuse("it includes a file that is not in locks; add that file")
 		}
-	case "-e", "--editable", "-f", "--find-links":
-		return at.refuse("%s names Git, a URL or a local path; remove the line, and install the project itself in the command", name)
+	case "-e", "--editable":
+		return at.refuse("%s names Git, a URL or a local path; %s", name, withoutProject)
+	case "-f", "--find-links":
+		return at.refuse("%s names Git, a URL or a local path; remove the line, and give the option to pip in the command", name)
 	}
 	return nil // the other options do not add files
 }

@@ -28,6 +28,10 @@ type Set struct {
 	npm    []npmPackage
 	crates []entry
 	python []PythonPackage
+
+	rules2     bool // see [ReadByRules2]
+	usesRules3 bool
+	needNPM12  bool // a lock file has version 4
 }
 
 // readerFor returns the reader for a file of this name, or nil.
@@ -50,10 +54,17 @@ func Known(name string) bool { return readerFor(name) != nil }
 
 // Read reads lock files of a tree. An error names the file, and is the fault of the source unless
 // the tree could not be read.
-func Read(tree fs.FS, names []string) (Set, error) {
-	s := Set{names: names}
+func Read(tree fs.FS, names []string) (Set, error) { return Set{names: names}.read(tree) }
+
+// ReadByRules2 is [Read] for version 2 of the built-in rules. It refuses what released rebuilders refuse,
+// and [Set.Offline] returns only the variables that they set.
+func ReadByRules2(tree fs.FS, names []string) (Set, error) {
+	return Set{names: names, rules2: true}.read(tree)
+}
+
+func (s Set) read(tree fs.FS) (Set, error) {
 	left := MaxText
-	for _, name := range names {
+	for _, name := range s.names {
 		read := readerFor(name)
 		if read == nil {
 			return Set{}, fmt.Errorf("%s: unknown kind of lock file", name)
@@ -106,6 +117,21 @@ func (s *Set) checkRoom(at Place) error {
 	return nil
 }
 
+// checkRules3 refuses an entry that came with version 3 of the built-in rules, if an earlier version applies.
+func (s *Set) checkRules3(at Place, what string) error {
+	if s.rules2 {
+		return at.refuse("%s requires version 3 of the built-in rules; leave out --rules", what)
+	}
+	s.usesRules3 = true
+	return nil
+}
+
+// UsesRules3 reports whether the lock files have an entry for which version 2 of the built-in rules may not be enough.
+func (s *Set) UsesRules3() bool { return s.usesRules3 }
+
+// committedFile describes a dependency that needs no download, since the checkout has it.
+const committedFile = "a dependency on a file of the repository"
+
 // Place is a line of a lock file.
 type Place struct {
 	File string
@@ -139,6 +165,12 @@ func quote(s string) string { return fmt.Sprintf("%.80q", strings.ReplaceAll(s, 
 // inTree reports whether a path, relative to the lock file, stays in the repository.
 func (p Place) inTree(relative string) bool {
 	return !path.IsAbs(relative) && fs.ValidPath(path.Join(path.Dir(p.File), relative))
+}
+
+// isCommitted reports whether a dependency's location is a path in the repository, and not a URL.
+// The tools take ~ for the home directory.
+func (p Place) isCommitted(location string) bool {
+	return location != "" && location[0] != '~' && !strings.Contains(location, ":") && p.inTree(location)
 }
 
 // text is a lock file that is being read.

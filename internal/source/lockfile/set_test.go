@@ -3,6 +3,7 @@ package lockfile_test
 import (
 	"fmt"
 	"maps"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -47,7 +48,7 @@ var badLocks = []struct{ name, content, want string }{
 	{"package-lock.json", npmLock("\n<<<<<<< HEAD"), "line 3: invalid JSON"},
 	{"package-lock.json", npmLock(someIntegrity + ",\n" + someIntegrity), "line 3: invalid JSON"},
 	{"package-lock.json", npmLock(`"integrity": 7`), "line 2: a value is missing or has the wrong type"},
-	{"package-lock.json", `{"lockfileVersion": 4}`, "line 1: lockfileVersion"},
+	{"package-lock.json", `{"lockfileVersion": 5}`, "line 1: lockfileVersion"},
 	{"npm-shrinkwrap.json", `{"lockfileVersion": 1, "dependencies": {"a": {"version": "github:a/a#1234"}}}`, "line 1: a comes from Git"},
 	{"Cargo.lock", crateStart + publicSource, "line 2: a has no valid checksum"},
 	{"Cargo.lock", crateStart + "source = 'git+https://example.org/a#1234'", "line 2: a comes from Git"},
@@ -59,7 +60,7 @@ var badLocks = []struct{ name, content, want string }{
 	{"pylock.toml", "lock-version = '2.0'", "line 1: lock-version"},
 	{"pylock.toml", pylockStart + "vcs = {url = 'https://example.org/a.git'}", "line 2: a has no wheel or sdist"},
 	{"pylock.toml", pylockStart + "directory.path = '../a'", "line 2: a has no wheel or sdist"},
-	{"pylock.toml", pylockStart + "[[packages.wheels]]\npath = 'a-1-py3-none-any.whl'", "line 4: a comes from Git or a local path"},
+	{"pylock.toml", pylockStart + "[[packages.wheels]]\npath = '../a-1-py3-none-any.whl'", "line 4: a comes from Git or a local path"},
 	{"pylock.toml", pylockStart + "wheels = [\n{url = 'https://example.org/a-1-py3-none-any.whl'}]", "line 5: a file of a has no valid sha256"},
 	{"pylock.toml", pylockStart + "sdist = {name = 'a-/../a.zip', url = 'https://example.org/a', hashes.sha256 = '" + someSHA256 + "'}", `line 2: "a-/../a.zip" is not`},
 	{"r.txt", "a==1 \\\n" + someHash + "\n# via b\nb==1", "line 4: b has no --hash"},
@@ -67,7 +68,13 @@ var badLocks = []struct{ name, content, want string }{
 	{"r.txt", "a==1 --hash=md5:" + someSHA256, "line 1: a --hash is not sha256"},
 	{"r.txt", "a==1" + someHash + "\n" + someHash, "line 2: --hash belongs to no requirement"},
 	{"r.txt", "a @ git+https://example.org/a" + someHash, "line 1: a requirement comes from Git"},
-	{"r.txt", "-e .", "line 1: -e names"},
+	{"r.txt", "-e .", "line 1: -e names Git, a URL or a local path; remove the line, as uv export --no-emit-workspace does"},
+	{"r.txt", "./member", "line 1: a requirement is a local directory; remove the line, as uv export --no-emit-workspace does"},
+	{"r.txt", "../a-1-py3-none-any.whl", "line 1: a requirement comes from Git, a URL or a local path"},
+	{"r.txt", "https://example.org/a-1-py3-none-any.whl", "line 1: a requirement comes from Git, a URL"},
+	{"r.txt", "a==1 --hash=sha512:" + someSHA256 + someSHA256, "line 1: a has no --hash with sha256"},
+	{"package-lock.json", npmLock(`"resolved": "file:../a.tgz", ` + someIntegrity), "line 2: a comes from Git or a local path"},
+	{"package-lock.json", npmLock(`"resolved": "file:~/a.tgz", ` + someIntegrity), "line 2: a comes from Git or a local path"},
 	{"r.txt", "-r other.txt", "line 1: it includes a file that is not in locks"},
 	{"r.txt", "-i file:///index", "line 1: the index comes from Git or a local path"},
 	{"r.txt", strings.Repeat("--extra-index-url https://example.org\n", 8), "line 8: more than 8 indexes"},
@@ -80,6 +87,49 @@ func TestBadEntriesAreRefusedWithFileAndLine(t *testing.T) {
 			if _, err := read(files{c.name: content}); !strings.HasPrefix(fmt.Sprint(err), c.name+": "+c.want) {
 				t.Errorf("%q: got %v, want %s", content, err, c.want)
 			}
+		}
+	}
+}
+
+func TestEntriesOfRules3AreRefusedByRules2(t *testing.T) {
+	for _, c := range []struct {
+		name, content string
+		downloads     bool
+	}{
+		{"package-lock.json", strings.Replace(npmLock(`"patched": {"path": "patches/a.patch"}, `+someIntegrity), ": 3", ": 4", 1), true},
+		{"package-lock.json", npmLock(`"resolved": "file:vendor/a-1.0.0.tgz", ` + someIntegrity), false},
+		{"web/package-lock.json", npmLock(`"resolved": "file:../a.tgz", ` + someIntegrity), false},
+		{"package-lock.json", `{"lockfileVersion": 1, "dependencies": {"a": {"version": "file:a.tgz", ` + someIntegrity + `}}}`, false},
+		{"pylock.toml", pylockStart + "[[packages.wheels]]\npath = 'vendor/a-1-py3-none-any.whl'", false},
+		{"pylock.toml", pylockStart + "archive.path = 'a-1.tar.gz'", false},
+		{"r.txt", "./vendor/a-1-py3-none-any.whl ; os_name == 'posix'" + someHash, false},
+		{"r.txt", "a==1 --hash=sha512:" + someSHA256 + someSHA256 + someHash, true},
+	} {
+		set, err := read(files{c.name: c.content})
+		if err != nil {
+			t.Errorf("%s: %v", c.content, err)
+		}
+		if got := !set.Empty(); got != c.downloads {
+			t.Errorf("%s: downloads something: got %t, want %t", c.content, got, c.downloads)
+		}
+		if !set.UsesRules3() {
+			t.Errorf("%s: rules 3 are not asked for", c.content)
+		}
+		_, err = lockfile.ReadByRules2(lockfiletest.Tree(files{c.name: c.content}), []string{c.name})
+		if !strings.Contains(fmt.Sprint(err), "requires version 3 of the built-in rules") {
+			t.Errorf("%s: got %v by rules 2, want a refusal", c.content, err)
+		}
+	}
+}
+
+func TestAnNPMThatWouldLeaveOutPatchesIsStopped(t *testing.T) {
+	set, err := read(files{"package-lock.json": `{"lockfileVersion": 4}`})
+	testkit.Check(t, err)
+	_, script := set.Offline("/in", "/scratch")
+	for version, want := range map[string]bool{"9.2.0": true, "11.19.1": true, "12.0.2": false, "20.0.0": false} {
+		err := exec.Command("sh", "-ec", "npm() { echo "+version+"; }\n"+script).Run()
+		if stopped := err != nil; stopped != want {
+			t.Errorf("npm %s is stopped: got %t, want %t", version, stopped, want)
 		}
 	}
 }

@@ -59,6 +59,7 @@ exec "$tool" "$@"
 `
 
 const npmWrapper = `export npm_config_registry=` + npmRegistry + ` npm_config_offline=true npm_config_audit=false npm_config_update_notifier=false
+export npm_config_allow_remote=all
 cache= previous=
 for argument; do
 	if [[ $argument == -- ]]; then break; fi

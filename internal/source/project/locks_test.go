@@ -28,3 +28,21 @@ func TestLocksMustBeKnownFilesOfTheCommit(t *testing.T) {
 		}
 	}
 }
+
+func TestNPMMayUseOtherRegistriesSinceRules3(t *testing.T) {
+	tree := lockfiletest.Tree(lockfiletest.Files{
+		project.FileName: "command: npm ci\noutputs: [a]\nlocks: [package-lock.json]",
+		"package-lock.json": `{"lockfileVersion": 3, "packages": {"node_modules/a":
+			{"version": "1.0.0", "resolved": "https://example.org/a.tgz", "integrity": "sha1-qUqP5cyxm6YcTAhz05Hph5gvu9M="}}}`,
+	})
+	for rules, want := range map[project.Rules]string{project.Rules2: "", project.Rules3: "all"} {
+		p, err := project.Read(t.Context(), tree, rules)
+		if err != nil {
+			t.Fatal(err)
+		}
+		env, _ := p.Locks.Offline("/in", "/scratch")
+		if got := env["npm_config_allow_remote"]; got != want {
+			t.Errorf("rules %v: got %q, want %q", rules, got, want)
+		}
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/gitsource/gitsourcetest"
 	"github.com/reprosign/reprosign/internal/source/project"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestAPublisherLearnsAtOnceWhatAgentsWouldRefuse(t *testing.T) {
@@ -47,6 +48,29 @@ func TestNobodyHasToNameAnArchitecture(t *testing.T) {
 	for machine, want := range map[string]string{"amd64": "x86_64", "arm64": "arm64", "riscv64": "arm64", "s390x": "arm64"} {
 		if got := project.Architecture(&p, &suite, machine); got != want {
 			t.Errorf("on %s: got %s, want %s", machine, got, want)
+		}
+	}
+}
+
+func TestOnlyLocksThatNeedRules3AskForThem(t *testing.T) {
+	t.Parallel()
+	for resolved, want := range map[string]project.Rules{
+		"https://registry.npmjs.org/a/-/a-1.0.0.tgz": project.Rules2,
+		"https://example.org/a.tgz":                  project.Rules3,
+		"file:a.tgz":                                 project.Rules3,
+	} {
+		r := gitsourcetest.New(t, files{
+			project.FileName: "name: hello\ncommand: npm ci\noutputs: [a]\nlocks: [package-lock.json]",
+			"package-lock.json": `{"lockfileVersion": 3, "packages": {"node_modules/a":
+				{"version": "1.0.0", "resolved": "` + resolved + `", "integrity": "sha1-qUqP5cyxm6YcTAhz05Hph5gvu9M="}}}`,
+		})
+		r.Tag("v1.2")
+		src, err := gitsource.Fetch(t.Context(), gitsource.Target{Dir: r.Dir, Tag: "v1.2"}, t.TempDir(), gitsource.Options{})
+		testkit.Check(t, err)
+		plan, err := project.NewPlan(t.Context(), src, project.Options{})
+		testkit.Check(t, err, src.Close())
+		if got := project.RulesOf(plan.Recipe); got != want {
+			t.Errorf("%s: got rules %v, want %v", resolved, got, want)
 		}
 	}
 }

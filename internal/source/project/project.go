@@ -93,7 +93,11 @@ func read(top fs.FS, subdirectory string, rules Rules) (*Project, error) {
 	if err := f.resolveLocks(subdirectory); err != nil {
 		return nil, err
 	}
-	if p.Locks, err = lockfile.Read(top, f.locks); err != nil {
+	readLocks := lockfile.Read
+	if rules < Rules3 {
+		readLocks = lockfile.ReadByRules2
+	}
+	if p.Locks, err = readLocks(top, f.locks); err != nil {
 		return nil, err
 	}
 	if err := p.addPython(tree, f); err != nil {

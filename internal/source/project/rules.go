@@ -33,12 +33,12 @@ func (r Rules) Check() error {
 	return nil
 }
 
-// sufficientRules returns the rules for a publisher who names none. Version 3 only accepts what
-// version 2 refuses, so other projects stay with version 2, which more rebuilders have.
+// sufficientRules returns the rules for a publisher who names none. Version 3 only builds what
+// fails under version 2, so other projects stay with version 2, which more rebuilders have.
 func (p *Project) sufficientRules(top fs.FS) Rules {
 	// For a signed tag, rebuilders also read the build file at the top, and report its faults.
 	atTop, _ := readBuildFile(top, NewestRules)
-	if p.FullHistory || atTop.fullHistory {
+	if p.FullHistory || atTop.fullHistory || p.Locks.UsesRules3() {
 		return Rules3
 	}
 	return Rules2
