@@ -187,6 +187,19 @@ BEGIN
 END
 $$;
 
+CREATE FUNCTION reprosign.late_vote_is_rated() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'reprosign', 'pg_temp'
+    AS $$
+BEGIN
+    INSERT INTO unranked SELECT id FROM openings WHERE id = NEW.id AND threshold = 1;
+    IF FOUND THEN
+        PERFORM pg_notify('reprosign', 'events');
+    END IF;
+    RETURN NULL;
+END
+$$;
+
 CREATE FUNCTION reprosign.listing_follows() RETURNS trigger
     LANGUAGE plpgsql
     SET search_path TO 'reprosign', 'pg_temp'
@@ -359,13 +372,32 @@ CREATE FUNCTION reprosign.standing_counts_follow() RETURNS trigger
 BEGIN
     IF TG_OP <> 'INSERT' THEN
         UPDATE standing_counts SET n = n - 1
-         WHERE (suite, day, result, signed, insecure) = (OLD.suite, (OLD.opened_at AT TIME ZONE 'UTC')::date, OLD.result, OLD.signed, OLD.insecure);
+         WHERE (suite, day, result, signed, insecure, rated) = (OLD.suite, (OLD.opened_at AT TIME ZONE 'UTC')::date, OLD.result, OLD.signed, OLD.insecure, OLD.rated);
     END IF;
     IF TG_OP <> 'DELETE' THEN
-        INSERT INTO standing_counts AS c VALUES (NEW.suite, (NEW.opened_at AT TIME ZONE 'UTC')::date, NEW.result, NEW.signed, NEW.insecure, 1)
-        ON CONFLICT (suite, day, result, signed, insecure) DO UPDATE SET n = c.n + 1;
+        INSERT INTO standing_counts AS c VALUES (NEW.suite, (NEW.opened_at AT TIME ZONE 'UTC')::date, NEW.result, NEW.signed, NEW.insecure, 1, NEW.rated)
+        ON CONFLICT (suite, day, result, signed, insecure, rated) DO UPDATE SET n = c.n + 1;
     END IF;
     RETURN NULL;
+END
+$$;
+
+CREATE FUNCTION reprosign.standing_is_rated() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'reprosign', 'pg_temp'
+    AS $$
+DECLARE
+    compared text[];
+BEGIN
+    IF NEW.result = 'equal' THEN
+        compared := ARRAY(SELECT (SELECT c.comparison FROM reproductions c WHERE c.release = id) FROM unnest(NEW.releases) id);
+    END IF;
+    NEW.rated := CASE WHEN NEW.result = 'differs' OR 'not-reproduced' = ANY (compared) THEN 'not-reproduced'
+                      WHEN NEW.result <> 'equal' THEN NEW.result
+                      WHEN 'reproduced' = ALL (compared) THEN 'reproduced'
+                      ELSE 'built-once'
+                 END;
+    RETURN NEW;
 END
 $$;
 
@@ -585,6 +617,7 @@ CREATE TRIGGER moved AFTER UPDATE ON reprosign.releases REFERENCING OLD TABLE AS
 CREATE TRIGGER moves_forward BEFORE UPDATE OF state ON reprosign.releases FOR EACH ROW WHEN (((new.state <> old.state) AND (((((((((((((((((((old.state <> 'building'::text) OR (new.state <> 'agreed'::text)) AND ((old.state <> 'building'::text) OR (new.state <> 'held'::text))) AND ((old.state <> 'building'::text) OR (new.state <> 'conflict'::text))) AND ((old.state <> 'building'::text) OR (new.state <> 'expired'::text))) AND ((old.state <> 'building'::text) OR (new.state <> 'withdrawn'::text))) AND ((old.state <> 'held'::text) OR (new.state <> 'building'::text))) AND ((old.state <> 'held'::text) OR (new.state <> 'conflict'::text))) AND ((old.state <> 'held'::text) OR (new.state <> 'expired'::text))) AND ((old.state <> 'held'::text) OR (new.state <> 'withdrawn'::text))) AND ((old.state <> 'agreed'::text) OR (new.state <> 'logged'::text))) AND ((old.state <> 'agreed'::text) OR (new.state <> 'expired'::text))) AND ((old.state <> 'agreed'::text) OR (new.state <> 'withdrawn'::text))) AND ((old.state <> 'logged'::text) OR (new.state <> 'signed'::text))) AND ((old.state <> 'logged'::text) OR (new.state <> 'expired'::text))) AND ((old.state <> 'logged'::text) OR (new.state <> 'withdrawn'::text))) AND ((old.state <> 'signed'::text) OR (new.state <> 'withdrawn'::text))) AND ((old.state <> 'conflict'::text) OR (new.state <> 'withdrawn'::text))) AND ((old.state <> 'expired'::text) OR (new.state <> 'withdrawn'::text))))) EXECUTE FUNCTION reprosign.no_way_for_release();
 CREATE TRIGGER opened AFTER INSERT ON reprosign.releases FOR EACH ROW EXECUTE FUNCTION reprosign.release_event();
 CREATE CONSTRAINT TRIGGER progress_is_told AFTER UPDATE OF reason, views ON reprosign.releases DEFERRABLE INITIALLY DEFERRED FOR EACH ROW WHEN (((old.state = new.state) AND ((old.reason <> new.reason) OR (regexp_replace((old.views)::text, 'agrees|differs|equivocated'::text, 'reported'::text, 'g'::text) IS DISTINCT FROM regexp_replace((new.views)::text, 'agrees|differs|equivocated'::text, 'reported'::text, 'g'::text))))) EXECUTE FUNCTION reprosign.progress_is_told();
+CREATE TRIGGER rate_late_vote AFTER UPDATE OF views ON reprosign.releases FOR EACH ROW WHEN (((old.state = ANY (ARRAY['logged'::text, 'signed'::text])) AND (old.views IS DISTINCT FROM new.views))) EXECUTE FUNCTION reprosign.late_vote_is_rated();
 CREATE TRIGGER stays BEFORE DELETE OR TRUNCATE ON reprosign.releases FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
 CREATE TRIGGER tell_dissent AFTER UPDATE OF state ON reprosign.releases FOR EACH ROW WHEN (((old.state = 'agreed'::text) AND (new.state = 'logged'::text))) EXECUTE FUNCTION reprosign.late_dissent_becomes_public();
 CREATE TRIGGER tell_standings AFTER UPDATE OF views ON reprosign.releases FOR EACH ROW WHEN (((old.state = ANY (ARRAY['conflict'::text, 'expired'::text])) AND (old.views IS DISTINCT FROM new.views))) EXECUTE FUNCTION reprosign.standings_are_due();
@@ -2125,6 +2158,84 @@ CREATE VIEW public_face.queue WITH (security_barrier='true') AS
    FROM in_suite;
 GRANT SELECT ON TABLE public_face.queue TO reprosign_dashboard;
 
+CREATE TABLE reprosign.rate_history (
+    at timestamp with time zone NOT NULL,
+    reproduced bigint NOT NULL,
+    packages bigint NOT NULL
+);
+ALTER TABLE ONLY reprosign.rate_history
+    ADD CONSTRAINT rate_history_pkey PRIMARY KEY (at);
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE reprosign.rate_history TO reprosign_coordinator;
+
+CREATE VIEW public_face.rate_history AS
+ SELECT rate_history.at,
+    rate_history.reproduced,
+    rate_history.packages
+   FROM reprosign.rate_history;
+GRANT SELECT ON TABLE public_face.rate_history TO reprosign_dashboard;
+
+CREATE TABLE reprosign.standing_counts (
+    suite text NOT NULL,
+    day date NOT NULL,
+    result text NOT NULL,
+    signed boolean NOT NULL,
+    insecure boolean NOT NULL,
+    n bigint NOT NULL,
+    rated text DEFAULT ''::text NOT NULL
+)
+WITH (fillfactor='70');
+ALTER TABLE ONLY reprosign.standing_counts
+    ADD CONSTRAINT standing_counts_pkey PRIMARY KEY (suite, day, result, signed, insecure, rated);
+GRANT SELECT,INSERT,UPDATE ON TABLE reprosign.standing_counts TO reprosign_coordinator;
+
+CREATE VIEW public_face.rated_counts AS
+ SELECT standing_counts.suite,
+    standing_counts.day,
+    standing_counts.result,
+    standing_counts.signed,
+    standing_counts.insecure,
+    standing_counts.rated,
+    standing_counts.n
+   FROM reprosign.standing_counts
+  WHERE (standing_counts.n <> 0);
+GRANT SELECT ON TABLE public_face.rated_counts TO reprosign_dashboard;
+
+CREATE TABLE reprosign.standings (
+    suite text NOT NULL,
+    source text NOT NULL,
+    architecture text NOT NULL,
+    version text NOT NULL,
+    result text NOT NULL,
+    release reprosign.sha256_digest NOT NULL,
+    opened_at timestamp with time zone NOT NULL,
+    releases bytea[] NOT NULL,
+    signed boolean NOT NULL,
+    insecure boolean NOT NULL,
+    rated text DEFAULT ''::text NOT NULL,
+    CONSTRAINT standings_result_check CHECK ((result = ANY (ARRAY['equal'::text, 'differs'::text, 'failed'::text, 'waiting'::text])))
+);
+ALTER TABLE ONLY reprosign.standings
+    ADD CONSTRAINT standings_pkey PRIMARY KEY (source, suite, architecture);
+CREATE INDEX standings_rated ON reprosign.standings USING btree (rated, opened_at DESC, release DESC, suite, architecture);
+CREATE INDEX standings_with_result ON reprosign.standings USING btree (result, opened_at DESC, release DESC, suite, architecture);
+CREATE TRIGGER count_standings AFTER INSERT OR DELETE OR UPDATE ON reprosign.standings FOR EACH ROW EXECUTE FUNCTION reprosign.standing_counts_follow();
+CREATE TRIGGER rate BEFORE INSERT OR UPDATE ON reprosign.standings FOR EACH ROW EXECUTE FUNCTION reprosign.standing_is_rated();
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE reprosign.standings TO reprosign_coordinator;
+
+CREATE VIEW public_face.rated_standings AS
+ SELECT s.release AS id,
+    s.suite,
+    s.source,
+    s.version,
+    s.architecture,
+    s.opened_at,
+    l.deadline,
+    l.state,
+    s.rated AS result
+   FROM (reprosign.standings s
+     JOIN reprosign.listing l ON (((l.id)::bytea = (s.release)::bytea)));
+GRANT SELECT ON TABLE public_face.rated_standings TO reprosign_dashboard;
+
 CREATE VIEW public_face.rebuilds AS
  SELECT p.id,
     p.release,
@@ -2357,6 +2468,72 @@ CREATE VIEW public_face.replaced_counts AS
    FROM reprosign.replaced_counts;
 GRANT SELECT ON TABLE public_face.replaced_counts TO reprosign_dashboard;
 
+CREATE TABLE reprosign.artifact_sets (
+    digest reprosign.sha256_digest NOT NULL,
+    list bytea NOT NULL,
+    states bytea NOT NULL,
+    CONSTRAINT digest_is_of_list CHECK (((digest)::bytea = sha256(list))),
+    CONSTRAINT states_are_whole CHECK (((octet_length(states) > 0) AND ((octet_length(states) % 204) = 0)))
+);
+ALTER TABLE ONLY reprosign.artifact_sets
+    ADD CONSTRAINT artifact_sets_pkey PRIMARY KEY (digest);
+CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.artifact_sets FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+GRANT SELECT,INSERT ON TABLE reprosign.artifact_sets TO reprosign_coordinator;
+
+CREATE VIEW reprosign.reproductions AS
+ SELECT r.id AS release,
+        CASE
+            WHEN later.contradicts THEN 'not-reproduced'::text
+            WHEN (own.by_operators OR (q.claimed AND (own.unclaimed = '{}'::text[]))) THEN 'reproduced'::text
+            WHEN (r.views && '{differs}'::text[]) THEN 'not-reproduced'::text
+            WHEN q.claimed THEN 'partly-compared'::text
+            ELSE 'built-once'::text
+        END AS comparison,
+    own.unclaimed
+   FROM ((((reprosign.releases r
+     JOIN reprosign.openings o ON (((o.id)::bytea = (r.id)::bytea)))
+     JOIN reprosign.requests q ON (((q.digest)::bytea = (o.request)::bytea)))
+     CROSS JOIN LATERAL ( SELECT ((o.threshold > 1) OR ( SELECT (count(DISTINCT v.operator) > 1)
+                   FROM UNNEST(o.operators, r.views) v(operator, class)
+                  WHERE (v.class = 'agrees'::text))) AS by_operators,
+                CASE
+                    WHEN (o.threshold > 1) THEN '{}'::text[]
+                    ELSE ARRAY( SELECT a.name
+                       FROM (reprosign.claims c
+                         JOIN reprosign.artifacts a ON (((a.release)::bytea = (r.id)::bytea)))
+                      WHERE (((c.request)::bytea = (o.request)::bytea) AND (c.files IS NOT NULL))
+                    EXCEPT
+                     SELECT (f.value ->> 'name'::text)
+                       FROM reprosign.claims c,
+                        LATERAL jsonb_array_elements((convert_from(c.files, 'UTF8'::name))::jsonb) f(value)
+                      WHERE ((c.request)::bytea = (o.request)::bytea))
+                END AS unclaimed
+         OFFSET 0) own)
+     CROSS JOIN LATERAL ( SELECT (EXISTS ( SELECT
+                   FROM ((((reprosign.listing l
+                     JOIN reprosign.releases lr ON (((lr.id)::bytea = (l.id)::bytea)))
+                     JOIN reprosign.openings lo ON (((lo.id)::bytea = (l.id)::bytea)))
+                     JOIN reprosign.requests lq ON (((lq.digest)::bytea = (lo.request)::bytea)))
+                     JOIN reprosign.request_progress lp ON (((lp.request)::bytea = (lo.request)::bytea)))
+                  WHERE (((l.source = q.source) AND (l.version = q.version) AND (l.suite = q.suite) AND (l.architecture = q.architecture)) AND (l.state = ANY (ARRAY['conflict'::text, 'expired'::text])) AND (lo.leaf > o.leaf) AND (lo.attempt = lp.attempts) AND (NOT lp.withdrawn) AND (lr.views && '{differs}'::text[]) AND ((lq.claimed AND (NOT (lr.views && '{agrees}'::text[]))) OR ((NOT own.by_operators) AND (NOT q.claimed))) AND ( SELECT e.over
+                           FROM reprosign.embargoes e
+                          WHERE ((e.release)::bytea = (l.id)::bytea)) AND (EXISTS ( SELECT
+                           FROM (((reprosign.statements s
+                             JOIN reprosign.artifact_sets built ON (((built.digest)::bytea = (s.set_digest)::bytea)))
+                             CROSS JOIN LATERAL jsonb_array_elements((convert_from(built.list, 'UTF8'::name))::jsonb) f(value))
+                             JOIN reprosign.artifacts a ON ((((a.release)::bytea = (r.id)::bytea) AND (a.name = (f.value ->> 'name'::text)))))
+                          WHERE ((s.release)::bytea = (l.id)::bytea)
+                         OFFSET 0))))) AS contradicts) later)
+  WHERE (r.logged_at IS NOT NULL);
+GRANT SELECT ON TABLE reprosign.reproductions TO reprosign_coordinator;
+
+CREATE VIEW public_face.reproductions WITH (security_barrier='true') AS
+ SELECT reproductions.release,
+    reproductions.comparison,
+    reproductions.unclaimed
+   FROM reprosign.reproductions;
+GRANT SELECT ON TABLE public_face.reproductions TO reprosign_dashboard;
+
 CREATE TABLE reprosign.revocations (
     digest bytea NOT NULL,
     signature bytea NOT NULL,
@@ -2395,18 +2572,6 @@ CREATE VIEW public_face.schema_version WITH (security_barrier='true') AS
    FROM reprosign.schema_version
   WHERE schema_version.is_applied;
 GRANT SELECT ON TABLE public_face.schema_version TO reprosign_dashboard;
-
-CREATE TABLE reprosign.artifact_sets (
-    digest reprosign.sha256_digest NOT NULL,
-    list bytea NOT NULL,
-    states bytea NOT NULL,
-    CONSTRAINT digest_is_of_list CHECK (((digest)::bytea = sha256(list))),
-    CONSTRAINT states_are_whole CHECK (((octet_length(states) > 0) AND ((octet_length(states) % 204) = 0)))
-);
-ALTER TABLE ONLY reprosign.artifact_sets
-    ADD CONSTRAINT artifact_sets_pkey PRIMARY KEY (digest);
-CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.artifact_sets FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
-GRANT SELECT,INSERT ON TABLE reprosign.artifact_sets TO reprosign_coordinator;
 
 CREATE VIEW public_face.sets WITH (security_barrier='true') AS
  SELECT DISTINCT s.release,
@@ -2447,19 +2612,6 @@ CREATE VIEW public_face.signatures WITH (security_barrier='false') AS
    FROM reprosign.signatures;
 GRANT SELECT ON TABLE public_face.signatures TO reprosign_dashboard;
 
-CREATE TABLE reprosign.standing_counts (
-    suite text NOT NULL,
-    day date NOT NULL,
-    result text NOT NULL,
-    signed boolean NOT NULL,
-    insecure boolean NOT NULL,
-    n bigint NOT NULL
-)
-WITH (fillfactor='70');
-ALTER TABLE ONLY reprosign.standing_counts
-    ADD CONSTRAINT standing_counts_pkey PRIMARY KEY (suite, day, result, signed, insecure);
-GRANT SELECT,INSERT,UPDATE ON TABLE reprosign.standing_counts TO reprosign_coordinator;
-
 CREATE VIEW public_face.standing_counts AS
  SELECT standing_counts.suite,
     standing_counts.day,
@@ -2470,25 +2622,6 @@ CREATE VIEW public_face.standing_counts AS
    FROM reprosign.standing_counts
   WHERE (standing_counts.n <> 0);
 GRANT SELECT ON TABLE public_face.standing_counts TO reprosign_dashboard;
-
-CREATE TABLE reprosign.standings (
-    suite text NOT NULL,
-    source text NOT NULL,
-    architecture text NOT NULL,
-    version text NOT NULL,
-    result text NOT NULL,
-    release reprosign.sha256_digest NOT NULL,
-    opened_at timestamp with time zone NOT NULL,
-    releases bytea[] NOT NULL,
-    signed boolean NOT NULL,
-    insecure boolean NOT NULL,
-    CONSTRAINT standings_result_check CHECK ((result = ANY (ARRAY['equal'::text, 'differs'::text, 'failed'::text, 'waiting'::text])))
-);
-ALTER TABLE ONLY reprosign.standings
-    ADD CONSTRAINT standings_pkey PRIMARY KEY (source, suite, architecture);
-CREATE INDEX standings_with_result ON reprosign.standings USING btree (result, opened_at DESC, release DESC, suite, architecture);
-CREATE TRIGGER count_standings AFTER INSERT OR DELETE OR UPDATE ON reprosign.standings FOR EACH ROW EXECUTE FUNCTION reprosign.standing_counts_follow();
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE reprosign.standings TO reprosign_coordinator;
 
 CREATE VIEW public_face.standings AS
  SELECT s.release AS id,

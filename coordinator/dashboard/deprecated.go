@@ -2,11 +2,13 @@ package dashboard
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
 // withoutIndexes makes an [IndexReader] of a Reader that was written before there
@@ -146,6 +148,26 @@ func (withoutStandings) Tries(context.Context, []attest.Digest) (map[attest.Dige
 func (r withoutStandings) LastTryCounts(ctx context.Context) (map[string]map[coordinator.State]int, error) {
 	return r.Counts(ctx)
 }
+
+// withoutRates stands in for a Reader that was written before single builds were told apart. Its
+// releases have no comparison, and its packages are rated by their result.
+type withoutRates struct{ standingReader }
+
+func (withoutRates) Reproductions(context.Context, []attest.Digest) (map[attest.Digest]standing.Compared, error) {
+	return map[attest.Digest]standing.Compared{}, nil
+}
+
+func (r withoutRates) RatedCounts(ctx context.Context, since time.Time) ([]standing.Count, error) {
+	counts, err := r.StandingCounts(ctx, since)
+	var all []standing.Count
+	for _, c := range counts {
+		rated := ratings[slices.Index(results, c.Result)]
+		all = append(all, standing.Count{Suite: c.Suite, Day: c.Day, Result: string(c.Result), Rated: string(rated), Signed: c.Signed, Insecure: c.Insecure, N: c.N})
+	}
+	return all, err
+}
+
+func (withoutRates) RateHistory(context.Context, int) ([]standing.Rate, error) { return nil, nil }
 
 // withoutApprovals stands in for a Reader that was written before there were signatures by approval.
 type withoutApprovals struct{}

@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
+	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
 const (
@@ -27,7 +28,7 @@ const (
 	// exportMemory is about how many bytes an export holds while it is sent.
 	exportMemory = 8 << 20
 	// exportForm is part of the ETag. Change it when the form of the answers changes.
-	exportForm = "2"
+	exportForm = "3"
 )
 
 // nothing is the fill of a route whose answer is made while it is sent.
@@ -42,10 +43,11 @@ func (b *Board) export(w http.ResponseWriter, r *http.Request, _ any) error {
 	if err != nil {
 		return err
 	}
-	return b.sendPackages(w, r, q, typeLines, func(ctx context.Context, part []coordinator.PackageView) (all []any, err error) {
-		all = make([]any, len(part))
-		for i := 0; i < len(part) && err == nil; i++ {
-			all[i], err = b.packageOf(ctx, part[i])
+	return b.sendPackages(w, r, q, typeLines, func(ctx context.Context, part []coordinator.PackageView) ([]any, error) {
+		packages, err := b.packagesOf(ctx, part)
+		all := make([]any, len(packages))
+		for i, p := range packages {
+			all[i] = p
 		}
 		return all, err
 	})
@@ -85,14 +87,20 @@ func (b *Board) verdicts(ctx context.Context, part []coordinator.PackageView) ([
 	if err != nil {
 		return nil, err
 	}
+	comparisons, err := b.compareFiles(ctx, part)
+	if err != nil {
+		return nil, err
+	}
 	var all []any
-	for _, p := range part {
+	for i, p := range part {
 		v := Verdict{Architecture: p.Architecture, BuildDate: int64(p.Opened), Package: p.Name, Release: p.Suite, Version: p.Version}
 		switch {
+		case comparisons[i] == standing.BuiltOnce:
+			continue
+		case p.Result == coordinator.ResultDiffers, comparisons[i] == standing.NotReproduced:
+			v.Status = "unreproducible"
 		case p.Result == coordinator.ResultEqual:
 			v.Status = "reproducible"
-		case p.Result == coordinator.ResultDiffers:
-			v.Status = "unreproducible"
 		case neverBuilt(votes[p.Release]):
 			v.Status = "FTBFS" // fails to build from source
 		default:

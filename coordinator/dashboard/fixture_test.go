@@ -180,7 +180,7 @@ func (h *house) attempt(request *attest.Envelope, claim *attest.Claim, attempt i
 	testkit.Check(h.t, err)
 	n := coordinator.NewRelease{
 		ID: e.Digest(), Opening: o, Envelope: e, Entry: h.entry(e, h.world.Coordinator), Suite: evidencetest.Suite,
-		Operators: rebuilders, Threshold: threshold, Retries: h.world.Policy.Suites[0].Retries,
+		Operators: rebuilders, Threshold: h.world.Policy.Suites[0].Threshold, Retries: h.world.Policy.Suites[0].Retries,
 	}
 	r, err := attest.ParseRequest(request.Payload)
 	testkit.Check(h.t, err)
@@ -301,7 +301,7 @@ func (h *house) decide() {
 		d := attest.Decision{
 			Signer: h.world.Signer.Name(), Release: u.Release, Request: u.RequestDigest, Policy: h.world.Version.Digest, PolicySerial: h.world.Version.Serial,
 			Decided: u.Terms.Opened + 5, Ground: attest.GroundQuorum, Set: set, Artifacts: attest.AgreedOf(u.Artifacts),
-			Threshold: threshold, Operators: rebuilders, Blind: true,
+			Threshold: h.world.Policy.Suites[0].Threshold, Operators: rebuilders, Blind: true,
 		}
 		for _, e := range u.Votes {
 			d.Votes = append(d.Votes, e.Digest())

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// mostCharts is how many suites have a chart on the first page. All have one on their own.
+	// mostCharts is how many suites have a chart in the JSON of the first page. All have one on their own page.
 	mostCharts = 4
 	// newestReleases is how many releases the first page lists.
 	newestReleases = 10
@@ -32,6 +32,8 @@ type Home struct {
 	Suites    []SuiteShare `json:"suites"`
 	Charts    []Chart      `json:"charts"` // of the first suites
 	Newest    []Summary    `json:"newest"`
+	Headline  string       `json:"headline"` // the rate and the rebuilders, in one sentence
+	History   rateHistory  `json:"history"`  // of the rate of all suites, oldest first
 }
 
 // home shows the first page. Links from before there was one show the list of releases.
@@ -46,6 +48,7 @@ func (b *Board) home(r *http.Request) (any, error) {
 	parts, ctx := errgroup.Group{}, r.Context()
 	parts.Go(func() (err error) { o, err = b.overview(ctx); return err })
 	parts.Go(func() (err error) { c, err = b.concerns(ctx); return err })
+	parts.Go(func() (err error) { h.History, err = b.rates.RateHistory(ctx, historySteps); return err })
 	counts, err := b.counts(ctx, now)
 	var unsigned []Notice
 	if err == nil {
@@ -63,6 +66,10 @@ func (b *Board) home(r *http.Request) (any, error) {
 		h.Insecure, h.Attention = o.policy.Insecure, append(attention(o, c, b.findings(ctx), attest.At(now)), unsigned...)
 	}
 	h.Suites = sharesOf(counts)
+	h.Headline = sayPackages(h.Suites)
+	if o != nil {
+		h.Headline += "; " + sayRebuilders(o, attest.At(now))
+	}
 	for _, s := range h.Suites[:min(mostCharts, len(h.Suites))] {
 		h.Charts = append(h.Charts, chartOfDays(counts, s.Name, now))
 	}

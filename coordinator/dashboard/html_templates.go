@@ -158,6 +158,11 @@ func (ts *templates) functions() template.FuncMap {
 		"join":     func(words []string) string { return strings.Join(words, ", ") },
 		"has":      slices.Contains[[]string],
 		"one":      func(words []string) bool { return len(words) == 1 },
+
+		"comparison":  lookOfComparison,
+		"unconfirmed": unconfirmed,
+		"tone":        toneOf,
+		"outcome":     wordsOf,
 	}
 }
 

@@ -28,7 +28,7 @@ type operation struct {
 
 // operations are all routes below /api/, and those elsewhere that answer with JSON.
 var operations = []operation{
-	{path: "/api/v1/home", summary: "What needs attention, and how many packages of each suite are equal", answer: Home{}},
+	{path: "/api/v1/home", summary: "What needs attention, and how many packages of each suite are reproduced", answer: Home{}},
 	{path: "/api/v1/releases", summary: "Releases, newest first, and how many are in each state", parameters: listParameters, answer: List{}},
 	{path: "/api/v1/releases/{id}", summary: "One release: its state, votes, files and decision", answer: Release{}},
 	{path: "/api/v1/releases/{id}/evidence", summary: "The evidence of a decided release, to be verified offline", parameters: evidenceParameters, answer: jsontext.Value{}},

@@ -85,8 +85,9 @@ func (h *house) fill(n int) {
 		        CASE WHEN state = 'signed' THEN 'equal' WHEN state = 'building' THEN 'waiting' WHEN g % 100 = 2 THEN 'failed' ELSE 'differs' END,
 		        id, opened_at, ARRAY[id], state = 'signed', false
 		   FROM of ORDER BY suite, source, architecture, g DESC`,
-		`INSERT INTO standing_counts (suite, day, result, signed, insecure, n)
-		 SELECT suite, (opened_at AT TIME ZONE 'UTC')::date, result, signed, insecure, count(*) FROM standings GROUP BY 1, 2, 3, 4, 5`,
+		`UPDATE standings SET rated = CASE result WHEN 'equal' THEN 'reproduced' WHEN 'differs' THEN 'not-reproduced' ELSE result END`,
+		`INSERT INTO standing_counts (suite, day, result, signed, insecure, rated, n)
+		 SELECT suite, (opened_at AT TIME ZONE 'UTC')::date, result, signed, insecure, rated, count(*) FROM standings GROUP BY 1, 2, 3, 4, 5, 6`,
 		`INSERT INTO invitations (rebuilder, opened_at, release) SELECT 'rebuilder-' || i, opened_at, id FROM of CROSS JOIN generate_series(1, 7) AS i`,
 		`INSERT INTO invitations (rebuilder, opened_at, release) SELECT 'arm', opened_at, id FROM of WHERE architecture = 'arm64'`,
 		`INSERT INTO invited_to SELECT DISTINCT rebuilder, suite, architecture FROM invitations JOIN listing ON id = release`,

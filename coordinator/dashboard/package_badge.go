@@ -11,9 +11,11 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
+	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
 const (
@@ -42,6 +44,17 @@ type badgeContent struct {
 	result   coordinator.Result
 	state    coordinator.State
 	insecure bool
+	compared standing.Comparison
+}
+
+// badness orders badges from the best to the worst.
+func (c badgeContent) badness() int {
+	results := []coordinator.Result{coordinator.ResultEqual, coordinator.ResultWaiting, coordinator.ResultFailed, coordinator.ResultDiffers}
+	comparisons := []standing.Comparison{"", standing.Reproduced, standing.PartlyCompared, standing.BuiltOnce}
+	if c.compared == standing.NotReproduced {
+		return len(results) * len(comparisons)
+	}
+	return slices.Index(results, c.result)*len(comparisons) + slices.Index(comparisons, c.compared)
 }
 
 // badge draws what is known of the newest version of a source or a binary package, for pages
@@ -67,9 +80,8 @@ func (b *Board) badge(r *http.Request) (any, error) {
 	}
 	var s badgeContent
 	if len(found) > 0 {
-		worse := []coordinator.Result{coordinator.ResultEqual, coordinator.ResultWaiting, coordinator.ResultFailed, coordinator.ResultDiffers}
 		s = slices.MaxFunc(found, func(a, b badgeContent) int {
-			return cmp.Or(packaging.CompareVersions(a.version, b.version), slices.Index(worse, a.result)-slices.Index(worse, b.result))
+			return cmp.Or(packaging.CompareVersions(a.version, b.version), a.badness()-b.badness())
 		})
 		if i := slices.IndexFunc(found, func(other badgeContent) bool { return other.state == coordinator.Stolen && other.version == s.version }); i >= 0 {
 			s = found[i]
@@ -86,9 +98,19 @@ func (b *Board) badgesOfSource(ctx context.Context, q query) ([]badgeContent, er
 	if low, changed := q.lower("suite", "source", "architecture"); err == nil && len(standings) == 0 && changed {
 		return b.badgesOfSource(ctx, low)
 	}
+	if err != nil {
+		return nil, err
+	}
+	var ids []attest.Digest
+	for _, s := range standings {
+		ids = append(ids, s.Releases...)
+	}
+	compared, err := b.rates.Reproductions(ctx, ids)
 	var found []badgeContent
 	for _, s := range standings {
-		found = append(found, badgeContent{s.Version, s.Result, s.State, s.Insecure})
+		for _, id := range s.Releases {
+			found = append(found, badgeContent{s.Version, s.Result, s.State, s.Insecure, compared[id].Comparison})
+		}
 	}
 	return found, err
 }
@@ -100,9 +122,13 @@ func (b *Board) badgesOfFiles(ctx context.Context, q query) ([]badgeContent, err
 	if err != nil {
 		return nil, err
 	}
+	comparisons, err := b.compareFiles(ctx, files)
+	if err != nil {
+		return nil, err
+	}
 	var found []badgeContent
-	for _, p := range files {
-		s := badgeContent{version: p.Version, result: p.Result, state: p.State}
+	for i, p := range files {
+		s := badgeContent{version: p.Version, result: p.Result, state: p.State, compared: comparisons[i]}
 		if p.Result == coordinator.ResultUnknown {
 			s.result = p.Counted
 		}
@@ -121,12 +147,14 @@ func (c badgeContent) words() (text, color string) {
 		return "withdrawn " + c.version, badgeNotice
 	case c.state == coordinator.Stolen:
 		return "stolen key: " + c.version, badgeNotice
+	case c.result == coordinator.ResultDiffers, c.compared == standing.NotReproduced:
+		return "does not reproduce yet", badgeCalm
+	case c.result == coordinator.ResultEqual && unconfirmed(c.state, c.compared):
+		return lookOfComparison(c.compared).Word + ": " + c.version, badgeCalm
 	case c.result == coordinator.ResultEqual && c.insecure:
 		return "reproducible: " + lookOfState(c.state).Word + " " + c.version, badgeNotice
 	case c.result == coordinator.ResultEqual:
 		return "reproducible: " + lookOfState(c.state).Word + " " + c.version, badgeGood
-	case c.result == coordinator.ResultDiffers:
-		return "does not reproduce yet", badgeCalm
 	case c.result == coordinator.ResultFailed:
 		return "rebuild failed: " + c.version, badgeCalm
 	case c.result == coordinator.ResultWaiting:

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
 // packageParameters are the filters of every list of packages.
@@ -53,14 +54,28 @@ type Package struct {
 	// Counted is the result with which the suite's share counts the source, if the release counts.
 	Counted  coordinator.Result `json:"counted,omitzero"`
 	Insecure bool               `json:"insecure"` // the policy of the release is marked so
+	// Comparison says whether two builds of the file agree, if its result is equal.
+	Comparison standing.Comparison `json:"comparison,omitzero"`
 }
 
-func (b *Board) packageOf(ctx context.Context, p coordinator.PackageView) (Package, error) {
-	insecure, err := b.marks.insecure(ctx, p.Policy)
-	return Package{
-		Name: p.Name, Version: p.Version, Architecture: p.Architecture, Kind: p.Kind, File: p.File, SHA256: p.SHA256, Suite: p.Suite, Source: p.Source,
-		Result: p.Result, Release: p.Release, State: p.State, Opened: p.Opened, Newest: p.Newest, Counted: p.Counted, Insecure: insecure,
-	}, err
+func (b *Board) packagesOf(ctx context.Context, files []coordinator.PackageView) ([]Package, error) {
+	comparisons, err := b.compareFiles(ctx, files)
+	if err != nil {
+		return nil, err
+	}
+	all := make([]Package, len(files))
+	for i, p := range files {
+		insecure, err := b.marks.insecure(ctx, p.Policy)
+		if err != nil {
+			return nil, err
+		}
+		all[i] = Package{
+			Name: p.Name, Version: p.Version, Architecture: p.Architecture, Kind: p.Kind, File: p.File, SHA256: p.SHA256, Suite: p.Suite, Source: p.Source,
+			Result: p.Result, Release: p.Release, State: p.State, Opened: p.Opened, Newest: p.Newest, Counted: p.Counted, Insecure: insecure,
+			Comparison: comparisons[i],
+		}
+	}
+	return all, nil
 }
 
 func (b *Board) packages(r *http.Request) (any, error) {
@@ -80,13 +95,9 @@ func (b *Board) packages(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := Packages{Schema: "reprosign.packages.v1", Packages: []Package{}}
-	for _, p := range found[:min(len(found), limit)] {
-		shown, err := b.packageOf(r.Context(), p)
-		if err != nil {
-			return nil, err
-		}
-		out.Packages = append(out.Packages, shown)
+	out := Packages{Schema: "reprosign.packages.v1"}
+	if out.Packages, err = b.packagesOf(r.Context(), found[:min(len(found), limit)]); err != nil {
+		return nil, err
 	}
 	if len(found) > limit {
 		last := found[limit-1]

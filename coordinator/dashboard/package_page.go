@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
 const (
@@ -36,12 +37,13 @@ type PackagePage struct {
 type Latest struct {
 	PackageBuild
 
-	Head     string        `json:"head"`     // the state in a few words, and the reason for it:
-	Sentence string        `json:"sentence"` // the same as on the page of the release
-	By       []string      `json:"by"`       // rebuilders that got the same files
-	Final    bool          `json:"final"`
-	Git      *evidence.Git `json:"git,omitzero"`
-	Differs  bool          `json:"-"` // whether there is a page that compares the builds
+	Head      string        `json:"head"`     // the state in a few words, and the reason for it:
+	Sentence  string        `json:"sentence"` // the same as on the page of the release
+	By        []string      `json:"by"`       // rebuilders that got the same files
+	Final     bool          `json:"final"`
+	Git       *evidence.Git `json:"git,omitzero"`
+	Differs   bool          `json:"-"` // whether there is a page that compares the builds
+	Operators []string      `json:"-"` // of the rebuilders in By
 }
 
 // PackageBuild is a release of a package.
@@ -55,6 +57,8 @@ type PackageBuild struct {
 	Opened       attest.Time       `json:"opened"`
 	Part         string            `json:"part,omitzero"` // any or all, if it builds only these packages of a Debian source
 	Insecure     bool              `json:"insecure"`      // its policy is marked so
+	// Comparison says whether two builds agree. On the page of a binary package it is about that file.
+	Comparison standing.Comparison `json:"comparison,omitzero"`
 }
 
 // Target names what the release builds for: the architecture, with the part if it has one.
@@ -82,18 +86,26 @@ func (b *Board) packagePage(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	compared, err := b.rates.Reproductions(r.Context(), idsOf(releases))
+	if err != nil {
+		return nil, err
+	}
 	for _, l := range releases {
 		insecure, err := b.marks.insecure(r.Context(), l.Policy)
 		if err != nil {
 			return nil, err
 		}
-		p.Releases = append(p.Releases, PackageBuild{l.Release, l.Suite, l.Source, l.Version, l.Architecture, l.State, l.Opened, parts[l.Release], insecure})
+		p.Releases = append(p.Releases, PackageBuild{l.Release, l.Suite, l.Source, l.Version, l.Architecture, l.State, l.Opened, parts[l.Release], insecure, compared[l.Release].Comparison})
 	}
 	files, err := b.filesOf(r.Context(), p.Name, len(releases) > 0)
 	if err != nil {
 		return nil, err
 	}
-	for _, f := range files {
+	comparisons, err := b.compareFiles(r.Context(), files)
+	if err != nil {
+		return nil, err
+	}
+	for i, f := range files {
 		if len(releases) > 0 {
 			p.Binaries = append(p.Binaries, f.Name)
 			continue
@@ -103,7 +115,7 @@ func (b *Board) packagePage(r *http.Request) (any, error) {
 			return nil, err
 		}
 		p.Sources = append(p.Sources, f.Source)
-		p.Releases = append(p.Releases, PackageBuild{f.Release, f.Suite, f.Source, f.Version, f.Architecture, f.State, f.Opened, "", insecure})
+		p.Releases = append(p.Releases, PackageBuild{f.Release, f.Suite, f.Source, f.Version, f.Architecture, f.State, f.Opened, "", insecure, comparisons[i]})
 	}
 	if len(p.Releases) == 0 {
 		return nil, errNoPackage
@@ -168,10 +180,17 @@ func (b *Board) countedBuilds(ctx context.Context, p *PackagePage) ([]PackageBui
 		})
 		ids = append(ids, s.Releases...)
 	}
+	compared, err := b.rates.Reproductions(ctx, ids)
+	if err != nil {
+		return nil, err
+	}
 	parts, err := b.reader.Parts(ctx, ids)
 	for _, s := range standings {
 		for _, id := range s.Releases {
-			builds = append(builds, PackageBuild{Release: id, Suite: s.Suite, Source: s.Source, Version: s.Version, Architecture: s.Architecture, Part: parts[id]})
+			builds = append(builds, PackageBuild{
+				Release: id, Suite: s.Suite, Source: s.Source, Version: s.Version, Architecture: s.Architecture, Part: parts[id],
+				Comparison: compared[id].Comparison,
+			})
 		}
 	}
 	slices.SortStableFunc(builds, func(a, b PackageBuild) int { return packaging.CompareVersions(b.Version, a.Version) })
@@ -213,6 +232,9 @@ func (b *Board) latest(ctx context.Context, p *PackagePage) error {
 			switch vote.View {
 			case policy.ViewAgrees:
 				l.By = append(l.By, vote.Rebuilder)
+				if !slices.Contains(l.Operators, vote.Operator) {
+					l.Operators = append(l.Operators, vote.Operator)
+				}
 			case policy.ViewDiffers, policy.ViewBuildFailed:
 				l.Differs = v.Disclosed
 			default: // nothing that could be compared

@@ -79,9 +79,9 @@ func TestThePageOfAPackageNamesWhoRebuiltIt(t *testing.T) {
 	h.signed("1.0", build(t, "content", "hello_1.0_amd64.deb", "libhello1_1.0_amd64.deb"), nil)
 	open := h.open("age", "1.1")
 	h.catalogue()
-	wantText(t, h.page("/packages/hello"), "Rebuilt identically by rebuilder-1", "libhello1", `>1.0</span></th>`)
+	wantText(t, h.page("/packages/hello"), "The same files were built by operator-1", "libhello1", `>1.0</span></th>`)
 	wantText(t, h.page("/packages/age"), "Waiting:", "waiting for operator-1, operator-2, operator-3, operator-4 until", open.ID.String())
-	wantText(t, h.page("/packages/libhello1"), "Rebuilt identically by rebuilder-1, rebuilder-2, rebuilder-3", "Built from the source", `href="/packages/hello"`)
+	wantText(t, h.page("/packages/libhello1"), "The same files were built by operator-1, operator-2, operator-3", "Built from the source", `href="/packages/hello"`)
 	if a := h.get("/packages/nothing"); a.status != http.StatusNotFound {
 		t.Errorf("an unknown package: status %d", a.status)
 	}
@@ -183,7 +183,7 @@ func TestTheFirstPageShowsWhatNeedsAttention(t *testing.T) {
 	h.evaluate()
 	h.publish()
 	h.catalogue()
-	wantText(t, h.page("/"), "does not reproduce yet", `href="/releases/`+split.ID.String(), `href="/suites/stable"`, "0 of 1 package", "Packages of stable by the day")
+	wantText(t, h.page("/"), "does not reproduce yet", `href="/releases/`+split.ID.String(), `href="/suites/stable"`, "0 of 1 package", "Share of reproducible packages over time")
 	wantText(t, h.page("/suites/stable"), "when 3 of 4 operators agree", `href="/policies/1"`, "Answers by cause")
 	wantText(t, h.page("/policies/1"), "This is the newest policy", "Rebuilder rebuilder-1 of operator")
 	for _, path := range []string{"/suites/none", "/policies/2"} {
@@ -249,12 +249,12 @@ func TestChartsLeaveOutEmptyDaysAndHaveAScaleAndLabels(t *testing.T) {
 	h.differing("world")
 	h.catalogue()
 	page := h.page("/suites/stable")
-	wantText(t, page, "<td>2 differ</td>")
+	wantText(t, page, "<td>2 not reproduced</td>")
 	refuseText(t, page, `class="bars"`)
 
 	_, err := h.owner.Exec(t.Context(), `
 		INSERT INTO reprosign.standing_counts
-		SELECT 'stable', day - ago, 'equal', true, false, 1 FROM reprosign.standing_counts, generate_series(1, 9) AS ago`)
+		SELECT 'stable', day - ago, 'equal', true, false, 1, 'reproduced' FROM reprosign.standing_counts, generate_series(1, 9) AS ago`)
 	testkit.Check(t, err)
 	page = h.page("/suites/stable")
 	ends := regexp.MustCompile(`(?s)class="scale"[^>]*>2</p>.*width="70".*<span>[\d-]{10}</span><span>[\d-]{10}</span>`)

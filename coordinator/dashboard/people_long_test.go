@@ -104,7 +104,7 @@ func TestLongAPackagerSeesWhatAPackageWaitsForAndWhyBuildsDiffer(t *testing.T) {
 	h.publish()
 	h.announce()
 	w.await("document.querySelector('main').textContent.includes('Signed:')")
-	w.reads("packager-signed", "Signed: ", "Rebuilt identically by rebuilder-1, rebuilder-2, rebuilder-3.")
+	w.reads("packager-signed", "Signed: ", "The same files were built by operator-1, operator-2, operator-3.")
 	if w.eval("window.first") != "true" {
 		t.Error("the page was loaded again")
 	}

@@ -134,6 +134,7 @@ type readers struct {
 	reader      ListReader
 	withdrawals WithdrawalReader
 	standings   standingReader
+	rates       rateReader
 	approved    approvedReader
 	names       nameExemptionReader
 	backlog     queueReader
@@ -151,10 +152,12 @@ type readers struct {
 func readersOf(r Reader) readers {
 	indexes := as[IndexReader](r, withoutIndexes{r})
 	lists := as[ListReader](r, withoutLists{indexes})
+	standings := as[standingReader](r, withoutStandings{lists})
 	return readers{
 		reader:      lists,
 		withdrawals: as[WithdrawalReader](r, withoutWithdrawals{r}),
-		standings:   as[standingReader](r, withoutStandings{lists}),
+		standings:   standings,
+		rates:       as[rateReader](r, withoutRates{standings}),
 		approved:    as[approvedReader](r, withoutApprovals{}),
 		names:       as[nameExemptionReader](r, withoutNameExemptions{}),
 		backlog:     as[queueReader](r, withoutQueue{}),

@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/rebuilderd"
+	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
 // queueFresh is how long all clients get the same queue. In a mass rebuild it is long.
@@ -60,6 +61,10 @@ func (s rebuilderdSource) Policy(ctx context.Context) (*policy.Policy, error) {
 
 func (s rebuilderdSource) Insecure(ctx context.Context, policy attest.Digest) (bool, error) {
 	return s.board.marks.insecure(ctx, policy)
+}
+
+func (s rebuilderdSource) Reproductions(ctx context.Context, releases []attest.Digest) (map[attest.Digest]standing.Compared, error) {
+	return s.board.rates.Reproductions(ctx, releases)
 }
 
 func (s rebuilderdSource) Rebuilders(ctx context.Context) (map[string]attest.Time, error) {

@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
 // maxAttempts bounds the other attempts that a page lists.
@@ -46,6 +47,8 @@ type Summary struct {
 	Part         string            `json:"part,omitzero"`  // any or all, if it builds only these packages of a Debian source
 	Try          int               `json:"try,omitzero"`   // its number among the tries of its package
 	Tries        int               `json:"tries,omitzero"` // attempts included
+	// Comparison says whether two builds agree, once the decision is public.
+	Comparison standing.Comparison `json:"comparison,omitzero"`
 	// Votes are in lists, if they are asked for. It is a pointer so that summaries stay comparable.
 	Votes *[]Vote `json:"votes,omitzero"`
 }

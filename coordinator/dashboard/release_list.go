@@ -23,7 +23,7 @@ var listParameters = parameters{
 	"architecture": "only releases for this architecture",
 	"rebuilder":    "only releases to which this rebuilder was invited",
 	"state":        "only releases in this state",
-	"result":       "only the release that counts for each package with this result: equal, differs, failed or waiting",
+	"result":       "only the release that counts for each package with this result: reproduced, not-reproduced, built-once, failed, waiting, equal or differs",
 	"tries":        "last leaves out the releases that another try replaced; all if absent",
 	"since":        "only releases that were opened since this day or time",
 	"until":        "only releases that were opened until the end of this day, or before this time",
@@ -128,8 +128,8 @@ func filterOf(q query) (f coordinator.Filter, err error) {
 		Suite: q["suite"], Source: q["source"], Version: q["version"], Architecture: q["architecture"],
 		State: coordinator.State(q["state"]), Rebuilder: q["rebuilder"], Result: coordinator.Result(q["result"]),
 	}
-	if f.Result != "" && !slices.Contains(results, f.Result) {
-		return f, badRequest("The parameter result must be equal, differs, failed or waiting.")
+	if f.Result != "" && !slices.Contains(results, f.Result) && !slices.Contains(ratings, f.Result) {
+		return f, badRequest("The parameter result must be reproduced, not-reproduced, built-once, failed, waiting, equal or differs.")
 	}
 	if !slices.Contains([]string{"", "all", "last"}, q["tries"]) {
 		return f, badRequest("The parameter tries must be all or last.")
@@ -194,6 +194,14 @@ func (l List) WithTries(which string) string { return l.asked.with("tries", whic
 
 // Newest returns the query part of the URL of the first page.
 func (l List) Newest() string { return l.asked.encode() }
+
+// ResultWords returns the result by which the list is filtered, as pages call it.
+func (l List) ResultWords() string {
+	if slices.Contains(ratings, l.Result) {
+		return lookOfResult(l.Result).Word
+	}
+	return string(l.Result)
+}
 
 // Filtered reports whether the list has a filter.
 func (l List) Filtered() bool {

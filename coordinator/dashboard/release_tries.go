@@ -29,8 +29,13 @@ func (b *Board) summaries(ctx context.Context, views []*coordinator.View) ([]Sum
 	if err != nil {
 		return nil, err
 	}
+	compared, err := b.rates.Reproductions(ctx, ids)
+	if err != nil {
+		return nil, err
+	}
 	for i, v := range views {
 		s := summarize(v)
+		s.Comparison = compared[v.Release].Comparison
 		s.Part = parts[v.Release]
 		s.Try = 1 + slices.Index(tries[v.Release], v.Release)
 		s.Tries = len(tries[v.Release])

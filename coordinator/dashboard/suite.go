@@ -27,6 +27,7 @@ type Suite struct {
 	Open   []Summary `json:"open"`   // releases that are not decided, newest first
 	Causes []Cause   `json:"causes"` // why builds of the newest releases do not count
 	Chart  Chart     `json:"chart"`
+	Drawn  Chart     `json:"-"` // the same packages, as the rate counts them
 	// ApprovalCertificates are the fingerprints of the certificates that sign by approval, and nothing else.
 	ApprovalCertificates []string   `json:"approvalCertificates,omitzero"`
 	Approvals            []Approved `json:"approvals,omitempty"` // the newest ones, newest first
@@ -88,6 +89,7 @@ func (b *Board) suite(r *http.Request) (any, error) {
 		s.Open = append(s.Open, open...)
 	}
 	s.Causes, s.Chart = causesOf(o, name), chartOfDays(counts, name, now)
+	s.Drawn = chartOfRatings(counts, name, now)
 	return s, nil
 }
 

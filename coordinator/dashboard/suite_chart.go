@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
 // The size of charts, in the units of their own.
@@ -154,22 +155,38 @@ func (c Chart) Bars() []Bar {
 	return bars
 }
 
-// chartOfDays shows the packages of a suite by the day on which the release that counts was
-// opened, up to today.
-func chartOfDays(counts []coordinator.StandingCount, suite string, today time.Time) Chart {
-	c := Chart{Title: "Packages of " + suite + " by the day of their last rebuild"}
+// chartOfDays counts the packages of a suite by their result, for JSON.
+func chartOfDays(counts []standing.Count, suite string, today time.Time) Chart {
+	var series []ChartSeries
 	for _, r := range results {
-		l := lookOfResult(r)
-		c.Series = append(c.Series, ChartSeries{l.Word, l.Tone})
+		series = append(series, ChartSeries{Name: string(r)})
 	}
+	return countByDay(counts, suite, today, series, func(n standing.Count) int { return slices.Index(results, coordinator.Result(n.Result)) })
+}
+
+// chartOfRatings counts the packages of a suite as the rate does, for its page.
+func chartOfRatings(counts []standing.Count, suite string, today time.Time) Chart {
+	var series []ChartSeries
+	for _, r := range ratings {
+		l := lookOfResult(r)
+		series = append(series, ChartSeries{l.Word, l.Tone})
+	}
+	series[len(series)-1].Tone = "dim" // failed packages are grey already
+	return countByDay(counts, suite, today, series, func(n standing.Count) int { return slices.Index(ratings, coordinator.Result(n.Rated)) })
+}
+
+// countByDay shows the packages of a suite by the day on which the release that counts was
+// opened, up to today.
+func countByDay(counts []standing.Count, suite string, today time.Time, series []ChartSeries, seriesOf func(standing.Count) int) Chart {
+	c := Chart{Title: "Packages of " + suite + " by the day of their last rebuild", Series: series}
 	const day = 24 * time.Hour
 	first := today.UTC().Truncate(day).AddDate(0, 0, 1-chartDays)
 	for i := range chartDays {
-		c.Columns = append(c.Columns, ChartColumn{first.AddDate(0, 0, i).Format(time.DateOnly), make([]int, len(results))})
+		c.Columns = append(c.Columns, ChartColumn{first.AddDate(0, 0, i).Format(time.DateOnly), make([]int, len(series))})
 	}
 	for _, n := range counts {
 		if n.Suite == suite && !n.Day.Before(first) {
-			c.Columns[min(int(n.Day.Sub(first)/day), chartDays-1)].Values[slices.Index(results, n.Result)] += n.N
+			c.Columns[min(int(n.Day.Sub(first)/day), chartDays-1)].Values[seriesOf(n)] += n.N
 		}
 	}
 	return c

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
 // standingReader is a [Reader] that also reads what became of packages, and their tries.
@@ -18,19 +19,23 @@ type standingReader interface {
 	LastTryCounts(ctx context.Context) (map[string]map[coordinator.State]int, error)
 }
 
-// results are those of a [coordinator.Standing], in the order in which pages show them.
+// results are those of a [coordinator.Standing]. Only JSON has them.
 var results = []coordinator.Result{coordinator.ResultEqual, coordinator.ResultDiffers, coordinator.ResultFailed, coordinator.ResultWaiting}
+
+// ratings are the ways in which the rate counts a package, in the order in which pages show them.
+var ratings = []coordinator.Result{
+	coordinator.Result(standing.Reproduced), coordinator.Result(standing.NotReproduced), coordinator.ResultFailed, coordinator.ResultWaiting,
+	coordinator.Result(standing.BuiltOnce),
+}
 
 func lookOfResult(r coordinator.Result) look {
 	switch r {
-	case coordinator.ResultEqual:
-		return look{"equal", "equal", "good"}
-	case coordinator.ResultDiffers:
-		return look{"unequal", "differs", "notice"}
 	case coordinator.ResultFailed:
 		return look{"gap", "failed", "calm"}
-	default:
+	case coordinator.ResultWaiting:
 		return look{"dots", "waiting", "near"}
+	default:
+		return lookOfComparison(standing.Comparison(r))
 	}
 }
 
@@ -47,16 +52,29 @@ type SuiteShare struct {
 	Signed int `json:"signed"` // those of the equal ones that are signed
 	Ended  int `json:"ended"`  // all that are not waiting
 	Open   int `json:"open"`   // the same as Waiting
+
+	// These three divide the equal and the differing packages by whether two builds agree.
+	Reproduced    int `json:"reproduced"`
+	NotReproduced int `json:"notReproduced"`
+	BuiltOnce     int `json:"builtOnce"` // or only partly compared
 }
 
 // Packages returns the number of all packages.
 func (s SuiteShare) Packages() int { return s.Ended + s.Open }
 
+// Rated returns the number of packages in the rate: all except those that were built once.
+func (s SuiteShare) Rated() int { return s.Packages() - s.BuiltOnce }
+
 // Percent returns the share of equal packages among all, also those that are waiting. It is
-// rounded down, so that only all are 100.
+// rounded down, so that only all are 100. Pages show [SuiteShare.Rate] instead.
 func (s SuiteShare) Percent() int {
 	const per = 100
 	return per * max(s.Equal, s.Signed) / max(1, s.Packages())
+}
+
+// Rate returns the percentage of the rated packages that were reproduced, rounded down.
+func (s SuiteShare) Rate() int {
+	return standing.Rate{Reproduced: s.Reproduced, Packages: s.Rated()}.Percent()
 }
 
 // ResultCount is the number of packages with a result.
@@ -68,22 +86,22 @@ type ResultCount struct {
 // Look returns how the result is shown.
 func (c ResultCount) Look() any { return lookOfResult(c.Result) }
 
-// Results returns the four counts.
+// Results returns the counts that pages show.
 func (s SuiteShare) Results() []ResultCount {
 	var all []ResultCount
-	for i, n := range []int{s.Equal, s.Differs, s.Failed, s.Waiting} {
-		all = append(all, ResultCount{results[i], n})
+	for i, n := range []int{s.Reproduced, s.NotReproduced, s.Failed, s.Waiting, s.BuiltOnce} {
+		all = append(all, ResultCount{ratings[i], n})
 	}
 	return all
 }
 
 // counts reads the numbers behind shares and charts.
-func (b *Board) counts(ctx context.Context, now time.Time) ([]coordinator.StandingCount, error) {
-	return b.standings.StandingCounts(ctx, now.UTC().AddDate(0, 0, -chartDays))
+func (b *Board) counts(ctx context.Context, now time.Time) ([]standing.Count, error) {
+	return b.rates.RatedCounts(ctx, now.UTC().AddDate(0, 0, -chartDays))
 }
 
 // sharesOf returns the share of each suite that has packages, the largest suite first.
-func sharesOf(counts []coordinator.StandingCount) []SuiteShare {
+func sharesOf(counts []standing.Count) []SuiteShare {
 	shares := []SuiteShare{}
 	for _, c := range counts {
 		i := slices.IndexFunc(shares, func(s SuiteShare) bool { return s.Name == c.Suite })
@@ -91,7 +109,15 @@ func sharesOf(counts []coordinator.StandingCount) []SuiteShare {
 			i, shares = len(shares), append(shares, SuiteShare{Name: c.Suite})
 		}
 		s := &shares[i]
-		switch c.Result {
+		switch standing.Comparison(c.Rated) {
+		case standing.Reproduced:
+			s.Reproduced += c.N
+		case standing.NotReproduced:
+			s.NotReproduced += c.N
+		case standing.BuiltOnce, standing.PartlyCompared:
+			s.BuiltOnce += c.N
+		}
+		switch coordinator.Result(c.Result) {
 		case coordinator.ResultEqual:
 			s.Equal += c.N
 		case coordinator.ResultDiffers:

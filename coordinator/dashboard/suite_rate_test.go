@@ -111,7 +111,7 @@ func TestWaitingPackagesLowerTheShareAndStuckOnesNeedAttention(t *testing.T) {
 		h.report(n.ID, 1, attest.FetchFailed)
 	}
 	h.catalogue()
-	wantText(t, h.page("/"), "<b>14 %</b> equal: 1 of 7 packages", "<b>Stuck</b>", "1 more release is stuck.")
+	wantText(t, h.page("/"), "<b>14 %</b> reproduced: 1 of 7 packages", "<b>Stuck</b>", "1 more release is stuck.")
 }
 
 func TestAPackageIsWaitingWhileAnotherAttemptFollows(t *testing.T) {

@@ -182,7 +182,19 @@ func (b *Board) feed(r *http.Request, title string, all []feedEvent) (any, error
 		ID: urn(installation, r.URL.Path), Title: title, Updated: attest.Time(0).String(), Author: "reprosign",
 		Links: []feedLink{{"self", r.URL.EscapedPath()}, {"alternate", "/"}},
 	}
-	for _, h := range all[:min(len(all), maxEntries)] {
+	all = all[:min(len(all), maxEntries)]
+	ids := make([]attest.Digest, len(all))
+	for i, h := range all {
+		ids[i] = h.of.Release
+	}
+	compared, err := b.rates.Reproductions(r.Context(), ids)
+	if err != nil {
+		return nil, err
+	}
+	for _, h := range all {
+		if h.by == "" {
+			h.word = wordsOf(h.of.State, compared[h.of.Release].Comparison)
+		}
 		insecure, err := b.marks.insecure(r.Context(), h.of.Policy)
 		if err != nil {
 			return nil, err

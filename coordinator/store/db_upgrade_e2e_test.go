@@ -4,6 +4,7 @@ package store_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -115,6 +116,37 @@ func TestE2EReleasesFromBeforeTheStandingsAreCounted(t *testing.T) {
 	counts, err := w.reader.LastTryCounts(t.Context())
 	if diff := cmp.Diff(map[coordinator.State]int{coordinator.Building: 3}, counts[suite]); err != nil || diff != "" {
 		t.Errorf("last tries by state: %v (-want +got):\n%s", err, diff)
+	}
+}
+
+func TestE2EStoredPackagesThatWereBuiltOnceLeaveTheRate(t *testing.T) {
+	t.Parallel()
+	const beforeRatings = 86
+	w := newPrivateWorld(t)
+	for source, voters := range map[string][]string{"once": {"alpha"}, "twice": {"alpha", "beta"}} {
+		r := w.open(source, "1.0", rules{invited: operators(voters...), threshold: len(voters)})
+		for _, voter := range voters {
+			w.ingest(w.vote(r.ID, voter, build(t, "content", source+".deb")))
+		}
+		_, err := w.writer.EvaluateDue(t.Context(), 10, judge(len(voters)))
+		testkit.Check(t, err)
+		w.decide(r.ID)
+	}
+	w.publish()
+	_, err := w.writer.Rank(t.Context(), 100)
+	testkit.Check(t, err)
+
+	testkit.Check(t, store.Unmigrate(t.Context(), w.dsn, beforeRatings))
+	testkit.Check(t, store.Migrate(t.Context(), w.dsn))
+	w.reader = openReader(t, w.dsn)
+	counts, err := w.reader.RatedCounts(t.Context(), time.Time{})
+	testkit.Check(t, err)
+	got := map[string]int{}
+	for _, c := range counts {
+		got[c.Rated] += c.N
+	}
+	if diff := cmp.Diff(map[string]int{"built-once": 1, "reproduced": 1}, got); diff != "" {
+		t.Errorf("packages (-want +got):\n%s", diff)
 	}
 }
 

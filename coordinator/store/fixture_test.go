@@ -314,7 +314,7 @@ func (w *world) decision(u coordinator.Undecided, certificates ...string) coordi
 	d := attest.Decision{
 		Signer: w.signer.Name(), Release: u.Release, Request: u.RequestDigest, Policy: w.policy, PolicySerial: 1,
 		Decided: attest.At(w.now()), Ground: attest.GroundQuorum, Set: set, Artifacts: attest.AgreedOf(u.Artifacts),
-		Threshold: 2, Operators: 3, Blind: true,
+		Threshold: min(2, len(u.Votes)), Operators: 3, Blind: true,
 	}
 	for _, e := range u.Votes {
 		d.Votes = append(d.Votes, e.Digest())

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/jackc/pgx/v5"
@@ -11,7 +12,12 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// ExemptButReproduced lists at most limit exempt packages whose newest version is signed. The package of an
+// fileIsReproduced is the condition that two builds agree on a row of packages. It takes the row's alias.
+const fileIsReproduced = `(
+	SELECT c.comparison = 'reproduced' OR c.comparison = 'partly-compared' AND %[1]s.file <> ALL (c.unclaimed)
+	  FROM reproductions c WHERE c.release = %[1]s.release)`
+
+// ExemptButReproduced lists at most limit exempt packages whose newest version is signed and reproduced. The package of an
 // exempt file is known only if it was submitted. Its release must be younger than the exemption, because the
 // admins also exempt reproduced files, to roll back.
 func (r *Reader) ExemptButReproduced(ctx context.Context, p *policy.Policy, limit int) (coordinator.ChangedPackages, error) {
@@ -31,6 +37,7 @@ func (r *Reader) ExemptButReproduced(ctx context.Context, p *policy.Policy, limi
 		  FROM (SELECT suite, package, min(since) AS since FROM exempt GROUP BY suite, package) e
 		 CROSS JOIN LATERAL (SELECT * FROM packages p WHERE p.newest AND (p.suite, p.package) = (e.suite, e.package) OFFSET 0) p
 		 WHERE p.result = 'equal' AND p.state = 'signed' AND p.opened_at >= date_trunc('second', e.since)
+		   AND `+fmt.Sprintf(fileIsReproduced, "p")+`
 		 ORDER BY p.opened_at DESC, p.id`, exempting, building)
 	type signed struct {
 		coordinator.ChangedPackage
@@ -68,7 +75,7 @@ func countedSuites(p *policy.Policy) (exempting, building []string) {
 }
 
 // NoLongerReproduced lists at most limit packages whose newest version differs, although an earlier
-// version was signed.
+// version was signed and reproduced.
 func (r *Reader) NoLongerReproduced(ctx context.Context, limit int) (coordinator.ChangedPackages, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT p.suite, p.package, p.architecture, p.version, p.release, p.opened_at, earlier.version, count(*) OVER ()
@@ -76,6 +83,7 @@ func (r *Reader) NoLongerReproduced(ctx context.Context, limit int) (coordinator
 		 CROSS JOIN LATERAL (
 		       SELECT e.version FROM packages e
 		        WHERE (e.suite, e.package, e.architecture) = (p.suite, p.package, p.architecture) AND e.result = 'equal' AND e.state = 'signed'
+		          AND `+fmt.Sprintf(fileIsReproduced, "e")+`
 		        ORDER BY e.opened_at DESC, e.id DESC LIMIT 1) earlier
 		 WHERE p.newest AND p.result = 'differs'
 		 ORDER BY p.opened_at DESC, p.id LIMIT $1`, limit)

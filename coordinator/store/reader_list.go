@@ -3,11 +3,13 @@ package store
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
 // MaxPage bounds the releases on one page.
@@ -62,6 +64,8 @@ func (r *Reader) Listing(ctx context.Context, f coordinator.Filter, limit int) (
 	narrowed := len(c.args) > 0
 	from := "listing"
 	switch {
+	case slices.Contains([]standing.Comparison{standing.Reproduced, standing.NotReproduced, standing.BuiltOnce}, standing.Comparison(f.Result)):
+		from = "rated_standings"
 	case f.Result != "":
 		from = "standings"
 	case !f.LastTries || f.State.Decided() || f.State == coordinator.Stolen:

@@ -19,6 +19,7 @@ type ranked struct {
 	changed  attest.Digest  // one of its releases
 	versions []string       // that may be the newest, in ascending order
 	counted  []standing.Try // of the last of them
+	rerated  bool           // only the way in which the rate counts it has changed
 }
 
 // Rank updates the standings of the packages of up to limit releases that have changed, and
@@ -141,16 +142,23 @@ func (w *Writer) writeStandings(ctx context.Context, tx pgx.Tx, packages []*rank
 			return err
 		}
 		write.Query(func(rows pgx.Rows) error {
-			if rows.Next() {
-				changed[p.suite] = p.changed
+			if !rows.Next() {
+				return nil
 			}
-			return nil
+			changed[p.suite] = p.changed
+			return rows.Scan(&p.rerated)
 		})
 	}
 	if err := send(ctx, tx, b); err != nil || len(changed) == 0 {
 		return err
 	}
 	b = &pgx.Batch{}
+	recordRate(b)
+	// The lists for rebuilderd's clients are kept until this time changes. Only a late vote or a
+	// later try changes the comparison of a file without changing its row among the packages.
+	exec(b, `
+		UPDATE package_list SET changed_at = GREATEST(date_trunc('second', clock_timestamp()), changed_at + interval '1 second')
+		 WHERE $1`, slices.ContainsFunc(packages, func(p *ranked) bool { return p.rerated }))
 	noteChanges(b, slices.Collect(maps.Values(changed)))
 	if err := send(ctx, tx, b); err != nil {
 		return err
@@ -158,13 +166,31 @@ func (w *Writer) writeStandings(ctx context.Context, tx pgx.Tx, packages []*rank
 	return notify(ctx, tx, topicStandings)
 }
 
+// recordRate adds the rate to its history if it has changed. Of a day that is long past, only the
+// last rate stays. The very first rate stays too, because the chart begins with it.
+func recordRate(b *pgx.Batch) {
+	exec(b, `
+		INSERT INTO rate_history
+		SELECT date_trunc('second', clock_timestamp()), reproduced, packages
+		  FROM (SELECT COALESCE(sum(n) FILTER (WHERE rated = 'reproduced'), 0)::bigint AS reproduced, COALESCE(sum(n), 0)::bigint AS packages
+		          FROM standing_counts WHERE rated <> 'built-once') rate
+		 WHERE ARRAY[reproduced, packages] <> COALESCE((SELECT ARRAY[reproduced, packages] FROM rate_history ORDER BY at DESC LIMIT 1), '{0,0}')
+		    ON CONFLICT (at) DO UPDATE SET reproduced = EXCLUDED.reproduced, packages = EXCLUDED.packages`)
+	exec(b, `
+		DELETE FROM rate_history WHERE at = ANY(ARRAY(
+		       SELECT at FROM (SELECT at, lag(at) OVER (ORDER BY at) AS previous, lead(at) OVER (ORDER BY at) AS next
+		                         FROM rate_history WHERE at < now() - interval '30 days') past
+		        WHERE previous IS NOT NULL AND (at AT TIME ZONE 'UTC')::date = (next AT TIME ZONE 'UTC')::date))`)
+}
+
 // topicStandings is for dashboards, which read again after any notification.
 const topicStandings coordinator.Topic = "standings"
 
 // queueStanding queues a statement that returns a row if it changes the standing of a package.
+// The row says whether the same releases are now rated differently.
 func (w *Writer) queueStanding(ctx context.Context, tx pgx.Tx, b *pgx.Batch, p *ranked) (*pgx.QueuedQuery, error) {
 	if len(p.counted) == 0 {
-		return b.Queue(`DELETE FROM standings WHERE (source, suite, architecture) = ($1, $2, $3) RETURNING true`, p.source, p.suite, p.architecture), nil
+		return b.Queue(`DELETE FROM standings WHERE (source, suite, architecture) = ($1, $2, $3) RETURNING false`, p.source, p.suite, p.architecture), nil
 	}
 	var releases []attest.Digest
 	signed, insecure := true, false
@@ -184,8 +210,10 @@ func (w *Writer) queueStanding(ctx context.Context, tx pgx.Tx, b *pgx.Batch, p *
 		ON CONFLICT (source, suite, architecture) DO UPDATE
 		   SET version = EXCLUDED.version, result = EXCLUDED.result, release = EXCLUDED.release, opened_at = EXCLUDED.opened_at,
 		       releases = EXCLUDED.releases, signed = EXCLUDED.signed, insecure = EXCLUDED.insecure
-		 WHERE (s.result, s.releases, s.signed) <> (EXCLUDED.result, EXCLUDED.releases, EXCLUDED.signed)
-		RETURNING true`,
+		 WHERE (s.result, s.releases, s.signed, s.rated) <> (EXCLUDED.result, EXCLUDED.releases, EXCLUDED.signed, EXCLUDED.rated)
+		RETURNING EXISTS (SELECT FROM standings old
+		                   WHERE (old.source, old.suite, old.architecture, old.releases, old.result) = (s.source, s.suite, s.architecture, s.releases, s.result)
+		                     AND old.rated <> s.rated)`,
 		p.source, p.suite, p.architecture, p.versions[len(p.versions)-1],
 		worst.Result.String(), worst.Release[:], worst.Opened.Time(), column(releases), signed, insecure), nil
 }

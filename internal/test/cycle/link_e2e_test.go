@@ -41,7 +41,7 @@ func TestE2EASignedPackageHasAnAttestationUntilItIsWithdrawn(t *testing.T) {
 		return true
 	}
 	testkit.Eventually(t, "the attestation", attested)
-	counted := func() bool { return strings.Contains(h.Page(t, "/"), "equal: 1 of 1 package") }
+	counted := func() bool { return strings.Contains(h.Page(t, "/"), "reproduced: 1 of 1 package") }
 	testkit.Eventually(t, "the package in the share", counted)
 	signature, err := link.Sign(key, b.Artifacts[1])
 	testkit.Check(t, err)

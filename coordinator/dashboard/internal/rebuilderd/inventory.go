@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
+	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
 // The statuses of packages and builds.
@@ -82,16 +83,22 @@ func (a *API) inventory(ctx context.Context) (*inventory, error) {
 		return nil, err
 	}
 	insecure := map[attest.Digest]bool{}
+	var releases []attest.Digest
 	for _, p := range packages {
+		releases = append(releases, p.Release)
 		if insecure[p.Policy], err = a.source.Insecure(ctx, p.Policy); err != nil {
 			return nil, err
 		}
 	}
-	a.newest = newInventory(packages, insecure, changed)
+	reproductions, err := a.source.Reproductions(ctx, releases)
+	if err != nil {
+		return nil, err
+	}
+	a.newest = newInventory(packages, insecure, reproductions, changed)
 	return a.newest, nil
 }
 
-func newInventory(packages []coordinator.Rebuild, insecure map[attest.Digest]bool, changed time.Time) *inventory {
+func newInventory(packages []coordinator.Rebuild, insecure map[attest.Digest]bool, reproductions map[attest.Digest]standing.Compared, changed time.Time) *inventory {
 	in := &inventory{changed: changed, lists: map[string]response.File{}}
 	builds := map[int32]*rebuild{}
 	for _, p := range packages {
@@ -108,7 +115,7 @@ func newInventory(packages []coordinator.Rebuild, insecure map[attest.Digest]boo
 			numbered: numbered{p.ID}, Name: p.Name, SourceName: p.Source, Version: p.Version, Distribution: distribution, Release: p.Suite,
 			Architecture: p.Architecture, URL: "/releases/" + p.Release.String(), Status: status, BuildID: p.Build, LastSeen: naiveTime(p.Opened),
 			ArtifactID: attested, AttestationLogID: attested, DiffoscopeLogID: compared, SeenInLastSync: true, Insecure: insecure[p.Policy],
-			builtAt: naiveTime(p.Built), releaseID: p.Release, comparison: p.Comparison,
+			builtAt: naiveTime(p.Built), releaseID: p.Release, comparison: p.Comparison, Reproduction: reproductions[p.Release].Comparison,
 		})
 		build := builds[p.Build]
 		if build == nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
 // Source reads public data. The first three methods are those of the dashboard's ListReader.
@@ -26,6 +27,8 @@ type Source interface {
 	Rebuilders(ctx context.Context) (map[string]attest.Time, error)
 	// Insecure reports whether a policy is marked as insecure.
 	Insecure(ctx context.Context, policy attest.Digest) (bool, error)
+	// Reproductions says of decided releases whether two builds agree.
+	Reproductions(ctx context.Context, releases []attest.Digest) (map[attest.Digest]standing.Compared, error)
 	// Queue returns a recent result of [Jobs].
 	Queue(ctx context.Context) ([]Job, error)
 	// Log returns what became of a release, and Comparison how two of its builds differ.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
+	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
 const (
@@ -43,18 +44,19 @@ func buildV0(in *inventory, r *http.Request) (binaryPackage, error) {
 
 // packageV0 is a binaryPackage in version 0.
 type packageV0 struct {
-	Name           string  `json:"name"`
-	Version        string  `json:"version"`
-	Status         string  `json:"status"`
-	Distro         string  `json:"distro"`
-	Suite          string  `json:"suite"`
-	Architecture   string  `json:"architecture"`
-	ArtifactURL    string  `json:"artifact_url"`
-	BuildID        int32   `json:"build_id"`
-	BuiltAt        *string `json:"built_at"`
-	HasDiffoscope  bool    `json:"has_diffoscope"`
-	HasAttestation bool    `json:"has_attestation"`
-	Insecure       bool    `json:"insecure,omitzero"`
+	Name           string              `json:"name"`
+	Version        string              `json:"version"`
+	Status         string              `json:"status"`
+	Distro         string              `json:"distro"`
+	Suite          string              `json:"suite"`
+	Architecture   string              `json:"architecture"`
+	ArtifactURL    string              `json:"artifact_url"`
+	BuildID        int32               `json:"build_id"`
+	BuiltAt        *string             `json:"built_at"`
+	HasDiffoscope  bool                `json:"has_diffoscope"`
+	HasAttestation bool                `json:"has_attestation"`
+	Insecure       bool                `json:"insecure,omitzero"`
+	Reproduction   standing.Comparison `json:"comparison,omitzero"` // of its release; GOOD alone does not say that two builds agree
 }
 
 // packageList answers with all packages, or those that the question is about.
@@ -89,7 +91,7 @@ func (in *inventory) list(r *http.Request, wanted url.Values) (response.File, er
 		packages = append(packages, packageV0{
 			Name: p.Name, Version: p.Version, Status: p.Status, Distro: p.Distribution, Suite: p.Release, Architecture: p.Architecture,
 			ArtifactURL: p.URL, BuildID: p.ID, BuiltAt: p.builtAt, HasDiffoscope: p.DiffoscopeLogID != nil, HasAttestation: p.AttestationLogID != nil,
-			Insecure: p.Insecure,
+			Insecure: p.Insecure, Reproduction: p.Reproduction,
 		})
 	}
 	data, err := json.Marshal(packages)

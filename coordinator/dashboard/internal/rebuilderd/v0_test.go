@@ -11,7 +11,7 @@ import (
 
 func TestQuestionsAboutNothingTakeNoMemory(t *testing.T) {
 	t.Parallel()
-	in := newInventory([]coordinator.Rebuild{{ID: 1, Build: 1, Suite: "stable", Kind: "deb", Name: "hello"}}, nil, time.Unix(1, 0))
+	in := newInventory([]coordinator.Rebuild{{ID: 1, Build: 1, Suite: "stable", Kind: "deb", Name: "hello"}}, nil, nil, time.Unix(1, 0))
 	r := httptest.NewRequestWithContext(t.Context(), "GET", "/api/v0/pkgs/list", nil)
 	for _, suite := range []string{"stable", "stable", "other-1", "other-2"} {
 		if _, err := in.list(r, url.Values{"release": {suite}}); err != nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
 // binaryPackage is a file that people install. It has an artifact id only if it has an
@@ -14,22 +15,23 @@ import (
 type binaryPackage struct {
 	numbered
 
-	Name             string  `json:"name"`
-	SourceName       string  `json:"source_name"`
-	Version          string  `json:"version"`
-	Distribution     string  `json:"distribution"`
-	Release          string  `json:"release"`
-	Component        *string `json:"component"`
-	Architecture     string  `json:"architecture"`
-	URL              string  `json:"url"`
-	Status           string  `json:"status"`
-	BuildID          int32   `json:"build_id"`
-	ArtifactID       *int32  `json:"artifact_id"`
-	DiffoscopeLogID  *int32  `json:"diffoscope_log_id"`
-	AttestationLogID *int32  `json:"attestation_log_id"`
-	LastSeen         *string `json:"last_seen"`
-	SeenInLastSync   bool    `json:"seen_in_last_sync"`
-	Insecure         bool    `json:"insecure,omitzero"` // not of rebuilderd; its clients ignore other members
+	Name             string              `json:"name"`
+	SourceName       string              `json:"source_name"`
+	Version          string              `json:"version"`
+	Distribution     string              `json:"distribution"`
+	Release          string              `json:"release"`
+	Component        *string             `json:"component"`
+	Architecture     string              `json:"architecture"`
+	URL              string              `json:"url"`
+	Status           string              `json:"status"`
+	BuildID          int32               `json:"build_id"`
+	ArtifactID       *int32              `json:"artifact_id"`
+	DiffoscopeLogID  *int32              `json:"diffoscope_log_id"`
+	AttestationLogID *int32              `json:"attestation_log_id"`
+	LastSeen         *string             `json:"last_seen"`
+	SeenInLastSync   bool                `json:"seen_in_last_sync"`
+	Insecure         bool                `json:"insecure,omitzero"`   // not of rebuilderd; its clients ignore other members
+	Reproduction     standing.Comparison `json:"comparison,omitzero"` // of its release; GOOD alone does not say that two builds agree
 
 	builtAt    *string
 	releaseID  attest.Digest

@@ -1,0 +1,131 @@
+package dashboard
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/status/standing"
+)
+
+const (
+	// historySteps is at how many times the chart of the rate looks it up.
+	historySteps = 120
+	// lastStep is the width that the chart leaves for the rate since its last change.
+	lastStep = 40
+)
+
+// sayPackages says how many packages of all suites are reproducible.
+func sayPackages(suites []SuiteShare) string {
+	var reproduced, rated, waiting, once int
+	for _, s := range suites {
+		reproduced += s.Reproduced
+		rated += s.Rated()
+		waiting += s.Waiting
+		once += s.BuiltOnce
+	}
+	switch {
+	case rated == 0 && once == 0:
+		return "There are no packages yet"
+	case rated == 0:
+		return plural(once, "package was", "packages were") + " built once, not compared"
+	}
+	verb := "are"
+	if reproduced == 1 || rated == 1 {
+		verb = "is"
+	}
+	said := fmt.Sprintf("%d of %s %s reproducible", reproduced, plural(rated, "package", "packages"), verb)
+	if waiting > 0 {
+		said += " (" + plural(waiting, "is", "are") + " waiting)"
+	}
+	if once > 0 {
+		said += ", and " + plural(once, "more was", "more were") + " built once, not compared"
+	}
+	return said
+}
+
+// sayRebuilders says how many rebuilders of the newest policy are online.
+func sayRebuilders(o *overview, now attest.Time) string {
+	var all, online int
+	for _, r := range o.rebuilders {
+		if r.Status == StatusLeft {
+			continue
+		}
+		all++
+		// The oldest versions send no heartbeats, so only an answer shows that they run.
+		answers := !r.sendsHeartbeats() && now < r.LastAnswer.Add(silentAfter)
+		if answers || o.work[r.Name].Online(now) {
+			online++
+		}
+	}
+	switch {
+	case online == 0:
+		return "no rebuilder is online"
+	case all == 1:
+		return "the only rebuilder is online"
+	case online == 1:
+		return fmt.Sprintf("1 of %d rebuilders is online", all)
+	case online < all:
+		return fmt.Sprintf("%d of %d rebuilders are online", online, all)
+	case all == 2:
+		return "both rebuilders are online"
+	}
+	return fmt.Sprintf("all %d rebuilders are online", all)
+}
+
+// rateHistory is the reproducibility rate over time, oldest first. Its methods need one rate at least.
+type rateHistory []standing.Rate
+
+// Last returns the newest rate.
+func (h rateHistory) Last() standing.Rate { return h[len(h)-1] }
+
+// Drawn reports whether any package ever counted, so that there is something to draw.
+func (h rateHistory) Drawn() bool { return len(h) > 0 && h.path(true) != "" }
+
+// Line returns the SVG path of the rate, in a box that is 100 high.
+func (h rateHistory) Line() string { return h.path(false) }
+
+// Area returns the SVG path of the area below the rate.
+func (h rateHistory) Area() string { return h.path(true) }
+
+// path draws each rate as a step that lasts until the next. It leaves a gap while no package counts.
+func (h rateHistory) path(filled bool) string {
+	const bottom = 100
+	var path strings.Builder
+	joined := false
+	for i, r := range h {
+		from, to, y := h.x(i), h.x(i+1), bottom-r.Percent()
+		switch {
+		case r.Packages == 0:
+		case filled:
+			fmt.Fprintf(&path, "M%d %dV%dH%dV%dz", from, bottom, y, to, bottom)
+		case joined:
+			fmt.Fprintf(&path, "V%dH%d", y, to)
+		default:
+			fmt.Fprintf(&path, "M%d %dH%d", from, y, to)
+		}
+		joined = r.Packages > 0
+	}
+	return path.String()
+}
+
+// x returns where the step of a rate begins. The axis fits the time from the first change to the last.
+func (h rateHistory) x(i int) int {
+	if i == len(h) {
+		return chartWidth
+	}
+	return int((h[i].At - h[0].At) * (chartWidth - lastStep) / max(1, h.Last().At-h[0].At))
+}
+
+// When writes a time as exactly as the length of the history needs.
+func (h rateHistory) When(t attest.Time) string {
+	const hour, week = 3600, 7 * 24 * 3600
+	span := h.Last().At - h[0].At
+	switch {
+	case span > week:
+		return t.Time().Format("2006-01-02")
+	case span > hour:
+		return t.Time().Format("2006-01-02 15:04 UTC")
+	}
+	return t.Time().Format("2006-01-02 15:04:05 UTC")
+}

@@ -1,0 +1,66 @@
+package dashboard
+
+import (
+	"context"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/status/standing"
+)
+
+// rateReader is a [Reader] that also reads whether two builds agree, and the rates that follow.
+type rateReader interface {
+	Reproductions(ctx context.Context, releases []attest.Digest) (map[attest.Digest]standing.Compared, error)
+	RatedCounts(ctx context.Context, since time.Time) ([]standing.Count, error)
+	RateHistory(ctx context.Context, steps int) ([]standing.Rate, error)
+}
+
+// compareFiles returns the comparison of each file, in the same order.
+func (b *Board) compareFiles(ctx context.Context, files []coordinator.PackageView) ([]standing.Comparison, error) {
+	ids := make([]attest.Digest, len(files))
+	for i, f := range files {
+		ids[i] = f.Release
+	}
+	compared, err := b.rates.Reproductions(ctx, ids)
+	all := make([]standing.Comparison, len(files))
+	for i, f := range files {
+		all[i] = compared[f.Release].OfFile(f.File)
+	}
+	return all, err
+}
+
+func lookOfComparison(c standing.Comparison) look {
+	switch c {
+	case standing.Reproduced:
+		return look{"equal", "reproduced", "good"}
+	case standing.NotReproduced:
+		return look{"unequal", "not reproduced", "notice"}
+	case standing.PartlyCompared:
+		return look{"gap", "partly compared", "calm"}
+	default:
+		return look{"gap", "built once, not compared", "calm"}
+	}
+}
+
+// unconfirmed reports whether a release in good standing must be marked, because not all its files
+// were reproduced. A withdrawal or a stolen key matters more.
+func unconfirmed(state coordinator.State, c standing.Comparison) bool {
+	return c != "" && c != standing.Reproduced && (state == coordinator.Logged || state == coordinator.Signed)
+}
+
+// toneOf returns the colour of a release. It is green only if the release was reproduced.
+func toneOf(state coordinator.State, c standing.Comparison) string {
+	if unconfirmed(state, c) {
+		return lookOfComparison(c).Tone
+	}
+	return lookOfState(state).Tone
+}
+
+// wordsOf returns the state of a release in words, with its comparison if that is a warning.
+func wordsOf(state coordinator.State, c standing.Comparison) string {
+	if unconfirmed(state, c) {
+		return lookOfState(state).Word + "; " + lookOfComparison(c).Word
+	}
+	return lookOfState(state).Word
+}

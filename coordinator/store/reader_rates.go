@@ -1,0 +1,65 @@
+package store
+
+import (
+	"context"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/status/standing"
+)
+
+// Reproductions returns the comparisons of those of some releases whose decision is public.
+func (r *Reader) Reproductions(ctx context.Context, releases []attest.Digest) (map[attest.Digest]standing.Compared, error) {
+	const doing = "reading whether releases were reproduced"
+	rows, err := r.pool.Query(ctx, `SELECT release, comparison, unclaimed FROM reproductions WHERE release = ANY($1)`, column(releases))
+	if err != nil {
+		return nil, wrap(doing, err)
+	}
+	all := make(map[attest.Digest]standing.Compared, len(releases))
+	var release attest.Digest
+	var c standing.Compared
+	_, err = pgx.ForEachRow(rows, []any{digest{&release}, &c.Comparison, &c.Unclaimed}, func() error {
+		all[release] = c
+		return nil
+	})
+	return all, wrap(doing, err)
+}
+
+// RatedCounts is [Reader.StandingCounts], and also says how the rate counts the packages.
+func (r *Reader) RatedCounts(ctx context.Context, since time.Time) ([]standing.Count, error) {
+	rows, err := r.pool.Query(ctx, `
+		SELECT suite, CASE WHEN day >= $1::date THEN day END, result, rated, signed, insecure, sum(n)::bigint
+		  FROM rated_counts GROUP BY 1, 2, 3, 4, 5, 6`, since)
+	found, err := collect(rows, err, func(row pgx.CollectableRow) (standing.Count, error) {
+		var c standing.Count
+		var day *time.Time
+		err := row.Scan(&c.Suite, &day, &c.Result, &c.Rated, &c.Signed, &c.Insecure, &c.N)
+		if day != nil {
+			c.Day = *day
+		}
+		return c, err
+	})
+	return found, wrap("counting packages", err)
+}
+
+// RateHistory returns the rates that held at even steps from the first change to the last, oldest
+// first. It reads one row for each step, however long the history is.
+func (r *Reader) RateHistory(ctx context.Context, steps int) ([]standing.Rate, error) {
+	rows, err := r.pool.Query(ctx, `
+		SELECT DISTINCT h.at, h.reproduced, h.packages
+		  FROM (SELECT min(at) AS first, max(at) AS last FROM rate_history) span
+		 CROSS JOIN generate_series(0, $1::int) AS step
+		 CROSS JOIN LATERAL (
+		       SELECT * FROM rate_history
+		        WHERE at <= span.first + make_interval(secs => extract(epoch FROM span.last - span.first) * step / $1::int)
+		        ORDER BY at DESC LIMIT 1) h
+		 ORDER BY h.at`, steps)
+	found, err := collect(rows, err, func(row pgx.CollectableRow) (standing.Rate, error) {
+		var rate standing.Rate
+		err := row.Scan(timestamp{&rate.At}, &rate.Reproduced, &rate.Packages)
+		return rate, err
+	})
+	return found, wrap("reading the history of the reproducibility rate", err)
+}
