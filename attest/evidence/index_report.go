@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/reproduced"
 )
 
 // IndexReport is what a verified index bundle says. Only [VerifyIndex] makes one.
@@ -41,6 +42,8 @@ type IndexReport struct {
 
 	otherIndexes, files bool // what a shared certificate signs too
 
+	notReproduced string // why the covered packages cannot be called reproduced
+
 	format    *indexformat.Format
 	unchecked []string
 	signers   []indexSigner
@@ -64,8 +67,14 @@ func (r *IndexReport) Fingerprints() []string {
 	return all
 }
 
-// IndexSummary returns what was decided about an index, as the end of a sentence.
-func IndexSummary(d attest.IndexDecision) string {
+// IndexSummary returns what was decided about an index, as the end of a sentence. A decision alone does
+// not show that packages were reproduced; [IndexReport.Summary] says so if they were.
+func IndexSummary(d attest.IndexDecision) string { return indexSummary(d, false) }
+
+// Summary is [IndexSummary] with all that the evidence shows.
+func (r *IndexReport) Summary() string { return indexSummary(r.Decision, r.Reproduced()) }
+
+func indexSummary(d attest.IndexDecision, isReproduced bool) string {
 	when := fmt.Sprintf("dated %v", d.Date)
 	if d.Date.IsZero() {
 		when = fmt.Sprintf("decided %v", d.Decided)
@@ -74,8 +83,8 @@ func IndexSummary(d attest.IndexDecision) string {
 	if n := d.Counts.Uncompared; n > 0 {
 		uncompared = " (relations of " + grouped(n) + " not compared)"
 	}
-	return fmt.Sprintf("index %s of suite %s, %s; %s of %s packages reproduced%s; rule: %s",
-		d.Index, d.Suite, when, grouped(d.Counts.Covered), grouped(d.Counts.Packages), uncompared, d.Rule)
+	return fmt.Sprintf("index %s of suite %s, %s; %s of %s packages %s%s; rule: %s",
+		d.Index, d.Suite, when, grouped(d.Counts.Covered), grouped(d.Counts.Packages), coveredAs(isReproduced), uncompared, d.Rule)
 }
 
 // grouped writes a number that is not negative with a comma before each three digits.
@@ -102,11 +111,14 @@ func (r *IndexReport) Caveats() []string {
 		c = append(c, filesAndIndexes)
 	}
 	n := r.Decision.Counts
+	if n.Covered > 0 && !r.Reproduced() {
+		c = append(c, "packages may be "+reproduced.BuiltOnce+": "+r.notReproduced+"; the evidence of each package tells")
+	}
 	for _, packages := range []struct {
 		what string
 		n    int
 	}{
-		{"reproduced without a vote on their relations, which the index may state differently", n.Uncompared},
+		{coveredAs(r.Reproduced()) + " without a vote on their relations, which the index may state differently", n.Uncompared},
 		{"exempted by the admins, not reproduced", n.Exempt},
 		{"kept from the index before, not reproduced", n.Kept},
 		{"new and not reproduced, as the rule permits", n.Packages - n.Covered - n.Exempt - n.Kept},

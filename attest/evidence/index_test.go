@@ -184,7 +184,7 @@ func TestSummaryAndCaveatsSayWhatWasNotReproduced(t *testing.T) {
 	report, err := evidence.VerifyIndex(x.Sign(t).Bundle(t), evidence.Trust{Policy: x.World.Envelope})
 	testkit.Check(t, err)
 	want := "index main of suite stable, dated 2027-01-16T08:02:20Z; 412 of 1,234,567 packages reproduced; rule: report"
-	if got := evidence.IndexSummary(report.Decision); got != want {
+	if got := report.Summary(); got != want {
 		t.Errorf("summary %q, want %q", got, want)
 	}
 	caveats := strings.Join(report.Caveats(), "\n")

@@ -125,7 +125,8 @@ func (v *indexVerifier) rule() (string, error) {
 	if err := indexformat.CheckCounts(d, v.rules); err != nil {
 		return "", err
 	}
-	detail := fmt.Sprintf("%s: %d of %d reproduced, %d exempt, %d kept", d.Rule, c.Covered, c.Packages, c.Exempt, c.Kept)
+	v.report.notReproduced = v.whyNotReproduced()
+	detail := fmt.Sprintf("%s: %d of %d %s, %d exempt, %d kept", d.Rule, c.Covered, c.Packages, coveredAs(v.report.Reproduced()), c.Exempt, c.Kept)
 	if v.report.Relations = v.rules.Relations; v.rules.Relations {
 		detail += fmt.Sprintf("; relations of %d compared", c.Covered-c.Uncompared)
 	}

@@ -35,7 +35,7 @@ func TestE2EIndependentVerifierReachesTheSameVerdictsOnIndexes(t *testing.T) {
 		if err == nil {
 			err = json.Unmarshal(answer, &verdict)
 		}
-		if want := evidence.IndexSummary(report.Decision); err != nil || verdict.Summary != want {
+		if want := report.Summary(); err != nil || verdict.Summary != want {
 			t.Errorf("%s: independently %q, %v, want %q", o.Index, verdict.Summary, err, want)
 		}
 		if got, want := caveatNames(verdict.Caveats), caveatNames(report.Caveats()); !slices.Equal(got, want) {

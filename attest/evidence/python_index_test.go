@@ -82,7 +82,7 @@ func TestBothVerifiersCountPackagesWhoseRelationsWereNotCompared(t *testing.T) {
 	var independent verdict
 	answer, err := startPython(t).verdict(t, question{What: "evidence", Data: encodeIndex(t, bundle), Trust: encodeTrust(t, trust), Name: "index", File: x.Content})
 	testkit.Check(t, errors.Join(err, json.Unmarshal(answer, &independent)))
-	for _, v := range []verdict{{evidence.IndexSummary(report.Decision), report.Caveats()}, independent} {
+	for _, v := range []verdict{{report.Summary(), report.Caveats()}, independent} {
 		if !strings.Contains(v.Summary, "412 of 1,893 packages reproduced (relations of 12 not compared);") ||
 			!slices.Contains(v.Caveats, "packages reproduced without a vote on their relations, which the index may state differently: 12") {
 			t.Errorf("got %+v", v)

@@ -52,6 +52,7 @@ type Report struct {
 
 	decision   attest.Digest
 	set        attest.Artifacts
+	claim      *attest.Claim
 	signing    []string // fingerprints, in the policy's order
 	signatures []signature
 }
@@ -98,6 +99,7 @@ func (r *Report) Caveats() []string {
 		c = append(c, "unsigned: nothing in this evidence is signed, and it vouches for no file; the release may be withdrawn, may have come too late, or may be signed later")
 	}
 	c = append(c, standing(r.Unwitnessed, r.Witnesses, r.Insecure)...)
+	c = append(c, r.builtOnce()...)
 	c = append(c, r.shared()...)
 	if !r.Decision.Blind {
 		c = append(c, "not blind: the artifacts were public before the votes, which could have been copied")

@@ -203,6 +203,7 @@ func (v *verifier) claim() (string, error) {
 		return "", errors.New("it is not the one that the request hides")
 	}
 	v.c.Claim = claim
+	v.report.claim = claim
 	if claim.Files != nil {
 		return fmt.Sprintf("it is the one that the request hides, about %d of the files", len(*claim.Files)), nil
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/cmd/internal/verifycmd"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/installcheck"
@@ -116,6 +117,7 @@ func (a *app) printExceptions(verdicts []installcheck.Verdict) int {
 // printRebuilt prints one line about all verified packages, with the least that holds for each.
 func (a *app) printRebuilt(verdicts []installcheck.Verdict) {
 	rebuilt := map[file]bool{}
+	builtOnce := map[file]bool{}
 	var operators []int
 	var from []string
 	var unwitnessed, insecure string
@@ -124,6 +126,9 @@ func (a *app) printRebuilt(verdicts []installcheck.Verdict) {
 			continue
 		}
 		rebuilt[fileOf(v)] = true
+		if !v.Rebuilt.Reproduced {
+			builtOnce[fileOf(v)] = true
+		}
 		operators = append(operators, v.Rebuilt.Operators)
 		if !slices.Contains(from, v.Repository) {
 			from = append(from, v.Repository)
@@ -135,8 +140,12 @@ func (a *app) printRebuilt(verdicts []installcheck.Verdict) {
 			insecure = "; insecure policy"
 		}
 	}
+	compared := "; reproduced"
+	if len(builtOnce) > 0 {
+		compared = verifycmd.BuiltOnce(len(builtOnce), len(rebuilt))
+	}
 	if operators != nil {
-		a.Printf("%s: verified%s: %s from %s, built by at least %s%s", installcheck.OwnPackage, unwitnessed,
-			words.Count(len(rebuilt), "package"), words.And(from), words.Count(slices.Min(operators), "operator"), insecure)
+		a.Printf("%s: verified%s: %s from %s, built by at least %s%s%s", installcheck.OwnPackage, unwitnessed,
+			words.Count(len(rebuilt), "package"), words.And(from), words.Count(slices.Min(operators), "operator"), compared, insecure)
 	}
 }

@@ -152,6 +152,7 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 		a.Printf("  %s", d.Reason)
 	}
 	a.printGit(d.Git)
+	a.printLimits(d)
 	pending := "no answer from"
 	if d.State == "building" || d.State == "held" {
 		pending = "waiting for"

@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/pure/reproduced"
 )
 
 // The end of the help of commands that take a release, and of those that change it.
@@ -125,6 +126,7 @@ func (a *app) printRelease(d *query.Release) {
 		a.Printf("  newest    %v", d.Newest)
 	}
 	a.printGit(d.Git)
+	a.printLimits(d)
 	a.Printf("  policy    %d, %d of %s", d.Policy.Serial, d.Policy.N, words.Count(d.Policy.M, "operator"))
 	a.Printf("  reason    %s", d.Reason)
 	a.printOutcome(d)
@@ -146,6 +148,19 @@ func (a *app) printRelease(d *query.Release) {
 		a.Printf("  log       entry %d in a tree of %d", d.Log.Index, d.Log.Size)
 	}
 	a.Hintf("%s", d.Advice())
+}
+
+// printLimits prints what a build uses besides its tag, and which files were compared with nothing.
+func (a *app) printLimits(d *query.Release) {
+	if o := d.Outside; o != nil {
+		a.Printf("  uses      %s", o.Dependencies)
+		if o.Files != "" {
+			a.Printf("            the build also uses %s", o.Files)
+		}
+	}
+	if d.BuiltOnce != nil {
+		a.Printf("  %s: %s", reproduced.BuiltOnce, strings.Join(d.BuiltOnce, ", "))
+	}
 }
 
 // printGit prints where a release from Git comes from, and nothing for nil. It may not be

@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/outsidetag"
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
@@ -108,6 +109,8 @@ type Release struct {
 	LogEnd       string   `json:"-"` // the last lines of its log
 
 	published attest.Artifacts // what a public claim names
+
+	Outside *outsidetag.Outside `json:"outsideTag,omitzero"` // with Git
 }
 
 // Vote is a rebuilder's row in the vote matrix.
@@ -189,6 +192,7 @@ func (b *Board) release(r *http.Request) (any, error) {
 		Schema: "reprosign.release.v1", Summary: own[0], Head: headOf(v), Sentence: sentenceOf(v), Reason: v.Reason, Disclosed: v.Disclosed, Blind: v.Blind, Claimed: v.Claimed,
 		Insecure: rules.Insecure, Unwitnessed: !rules.Witnessed(), Git: evidence.GitOf(rules, request),
 	}
+	out.Outside = outsidetag.Of(request.Recipe)
 	var sets map[attest.Digest]attest.Artifacts
 	if v.Disclosed {
 		if sets, err = b.reader.Sets(r.Context(), id); err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/outsidetag"
 )
 
 // ExplainReader is a [Reader] that also reads why builds differ. If the Reader of a board does
@@ -39,6 +40,8 @@ type Differences struct {
 	Git          *evidence.Git     `json:"git,omitzero"`
 	Insecure     bool              `json:"insecure"`          // its policy is marked so
 	NextStep     string            `json:"nextStep,omitzero"` // as in [Release]
+
+	Outside *outsidetag.Outside `json:"outsideTag,omitzero"` // with Git
 
 	bus.Differences
 }
@@ -132,6 +135,10 @@ func (b *Board) differences(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	request, err := b.requestOf(r.Context(), v)
+	if err != nil {
+		return nil, err
+	}
 	git, err := b.gitOf(r.Context(), v)
 	if err != nil {
 		return nil, err
@@ -139,6 +146,7 @@ func (b *Board) differences(r *http.Request) (any, error) {
 	return Differences{
 		Schema: "reprosign.differences.v1", Release: v.Release, Suite: v.Suite, Source: v.Source, Version: v.Version, Architecture: v.Architecture,
 		State: v.State, Reason: v.Reason, Git: git, Insecure: insecure, NextStep: nextStep(v, git != nil, found), Differences: *found,
+		Outside: outsidetag.Of(request.Recipe),
 	}, nil
 }
 

@@ -56,3 +56,15 @@ func TestPagesSayWhoChoseTheCommit(t *testing.T) {
 		wantText(t, h.page(path), "reprosign verify --dir dist", "gpg --verify "+source+"_1.2_amd64.deb.asc ")
 	}
 }
+
+func TestAReleasePageNamesInputsThatAreNotInTheTag(t *testing.T) {
+	t.Parallel()
+	h := newGitHouse(t)
+	recipe := evidencetest.GitRecipe(evidencetest.Git())
+	recipe.Sources = append(recipe.Sources, attest.Source{Name: "host.m4", SHA256: attest.Digest{1}, URLs: []string{"https://example.org/host.m4"}})
+	n := h.claim("hello", "1.2", nil, func(r *attest.Request) { r.Recipe = recipe })
+	h.publish()
+	page := h.page("/releases/" + n.ID.String())
+	wantText(t, page, "1 file that is not in the tag: host.m4 from https://example.org/host.m4")
+	refuseText(t, page, `href="https://example.org/host.m4`)
+}

@@ -52,10 +52,11 @@ def settled(suite: Object, opening: Object, finished: list[int]) -> int:
 
 def evaluate(
     policy: Policy, request: Object, opening: Object, release: str, claimed: set[str] | None, votes: list[Object], at: int, since: int,
-) -> tuple[str | None, int, int, list[str], bool]:
+) -> tuple[str | None, int, int, list[str], bool, set[str]]:
     """Applies rules 1 to 13 of "Evaluation". If the votes do not agree, it raises Refused.
     Otherwise it returns the agreed set, how many of how many operators must agree, the
-    accepted statements, and whether the decision must name SLSA_BUILD_REPRODUCED.
+    accepted statements, whether the decision must name SLSA_BUILD_REPRODUCED, and the operators
+    that agree.
 
     claimed is what claimed_sets returns. at is the time of the decision. since is the time
     from which on the keys must have been valid: the opening's time, or an earlier one by
@@ -116,4 +117,4 @@ def evaluate(
         if count[v["rebuilder"]] < 8 and not (v["rebuilder"] in lapsed and v["set"] == candidate):
             count[v["rebuilder"]] += 1
             listed.append(v["statement"])
-    return candidate, n, len(standing), sorted(listed), policy.slsa_properties and a >= 2
+    return candidate, n, len(standing), sorted(listed), policy.slsa_properties and a >= 2, agreeing

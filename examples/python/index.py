@@ -64,8 +64,21 @@ class IndexEvidence(Decided):
         allowed = {"report": c["packages"], "new": c["covered"] + c["exempt"] + c["kept"], "all": c["covered"] + c["exempt"] + outlasting}[d["rule"]]
         need(allowed == c["packages"], f"{c['packages'] - allowed} packages may not be listed by rule {d['rule']}")
         compared = f"; relations of {c['covered'] - uncompared} compared" if "relations" in rules else ""
-        self.step("rule", "{covered} of {packages} reproduced, {exempt} exempt, {kept} kept".format(**c) + compared)
+        self.covered_as = "built by a rebuilder" if self.why_not_reproduced() else "reproduced"
+        self.step("rule", f"{c['covered']} of {c['packages']} {self.covered_as}, {c['exempt']} exempt, {c['kept']} kept{compared}")
         self.dates(rules)
+
+    def why_not_reproduced(self) -> str:
+        """Says why the evidence does not show that two builds agree on each covered package, or returns ""."""
+        suites = [self.request["suite"], *self.rules.get("also", [])]
+        so_far = sorted((p for p in self.known.values() if p.serial <= self.policy.serial), key=lambda p: -p.serial)
+        for p in so_far:
+            for name, suite in p.suites.items():
+                if name in suites and suite["threshold"] < 2:
+                    return f"policy {p.serial} accepts a single build in suite {name}"
+        if len(so_far) < self.policy.serial:
+            return "the trust file lacks earlier policies, which may have accepted a single build"
+        return ""
 
     def dates(self, rules: Object) -> None:
         d = self.decision.value
@@ -139,7 +152,7 @@ class IndexEvidence(Decided):
         when = f"dated {stamp(d['date'])}" if d["date"] else f"decided {stamp(d['decided'])}"
         uncompared = f" (relations of {d['counts']['uncompared']:,} not compared)" if "uncompared" in d["counts"] else ""
         return (f"index {d['index']} of suite {d['suite']}, {when}; "
-                f"{d['counts']['covered']:,} of {d['counts']['packages']:,} packages reproduced{uncompared}; rule: {d['rule']}")
+                f"{d['counts']['covered']:,} of {d['counts']['packages']:,} packages {self.covered_as}{uncompared}; rule: {d['rule']}")
 
     def caveats(self) -> list[str]:
         c, found = self.decision.value["counts"], self.standing()
@@ -148,7 +161,9 @@ class IndexEvidence(Decided):
             found.append("shared certificate: it signs other indexes too, and clients cannot tell these indexes apart")
         if any(suites for _, suites, _ in uses):
             found.append(FILES_AND_INDEXES)
-        for what, n in (("reproduced without a vote on their relations, which the index may state differently", c.get("uncompared", 0)),
+        if c["covered"] and (why := self.why_not_reproduced()):
+            found.append(f"packages may be built once, not compared: {why}; the evidence of each package tells")
+        for what, n in ((f"{self.covered_as} without a vote on their relations, which the index may state differently", c.get("uncompared", 0)),
                         ("exempted by the admins, not reproduced", c["exempt"]), ("kept from the index before, not reproduced", c["kept"]),
                         ("new and not reproduced, as the rule permits", c["packages"] - c["covered"] - c["exempt"] - c["kept"])):
             if n:

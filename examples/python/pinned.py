@@ -47,12 +47,13 @@ class Decided(Bundle, ABC):
         else:
             self.step("ended policy", f"the decision satisfies the keys and rules of the pinned policy {self.pinned.serial} too")
 
-    def not_stolen(self) -> None:
+    def before_theft(self, key: Key) -> bool:
+        """Returns whether the decision was made before a key was stolen, if it ever was."""
         entry = self.decision.index if self.ended else MAX_INTEGER
+        return key.raw not in self.pinned.stolen or entry < self.pinned.stolen[key.raw]
 
-        def counts(key: Key) -> bool:
-            return key.raw not in self.pinned.stolen or entry < self.pinned.stolen[key.raw]
-
+    def not_stolen(self) -> None:
+        counts = self.before_theft
         witnesses = copy.copy(self.witnesses)
         if witnesses:
             witnesses.keys = [k for k in witnesses.keys if counts(k)]

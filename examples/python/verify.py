@@ -132,7 +132,7 @@ class Evidence(Decided):
         need(p.in_force(d["decided"]), "the policy was not in force when it was decided")
 
         case = (p, self.request, self.opening, self.release, claimed_sets(self.claim, b["artifacts"]), self.votes)
-        agreed, n, m, listed, reproduced = evaluate(*case, d["decided"], self.opening["opened"])
+        agreed, n, m, listed, reproduced, _ = evaluate(*case, d["decided"], self.opening["opened"])
         need((agreed, n, m) == (d["artifactSet"], d["threshold"], d["operators"]), "the votes agree on another set, or by another quorum")
         need(listed == d["votes"] == [v["statement"] for v in self.votes], "the decision lists other votes than the policy accepts, or than there are")
         need(reproduced == d["reproduced"], "the decision names SLSA_BUILD_REPRODUCED against the policy, or does not name it")
@@ -221,11 +221,23 @@ class Evidence(Decided):
             s.verify(file)
         self.step("file", f"{file_name} is what was decided, with {len(over)} OpenPGP signature(s) over it")
 
+    def built_once(self) -> list[str]:
+        """Returns the files on which no two builds agree: those of two operators, or one operator's and the publisher's."""
+        votes = [v for v in self.votes if self.before_theft(self.policy.party("rebuilder", v["rebuilder"]))]
+        case = (self.policy, self.request, self.opening, self.release, claimed_sets(self.claim, self.b["artifacts"]), votes)
+        *_, operators = evaluate(*case, self.decision.value["decided"], self.opening["opened"])
+        if len(operators) >= 2:
+            return []
+        claimed = {a["name"] for a in self.claim.get("files", self.files)} if self.claim else set()
+        return [tags.split_name(a["name"])[1] for a in self.files if a["name"] not in claimed]
+
     def caveats(self) -> list[str]:
         found = []
         if not self.b["signatures"]:
             found.append("unsigned: nothing in this evidence is signed, and it vouches for no file")
         found += self.standing()
+        if once := self.built_once():
+            found.append(f"built once, not compared: only one operator built {', '.join(once)}")
         signing = {s["certificate"] for s in self.b["signatures"]}
         if any(self.policy.uses(f, "artifacts") > 1 for f in signing):
             found.append("shared certificate: it signs the files of other suites too, and clients cannot tell by the key whose rules a file has met")

@@ -88,6 +88,11 @@ func (r *Release) open(tb testing.TB, attempt int) {
 	if n := w.Options.Claimed; n > 0 {
 		r.Claim = PartialClaim(tb, r.Artifacts[:n:n])
 	}
+	claim := r.Claim.Digest()
+	if w.Options.Unclaimed {
+		r.Claim = nil
+		claim = attest.Digest{}
+	}
 	recipe := w.Options.Recipe
 	if recipe.Backend == "" {
 		recipe = attest.Recipe{
@@ -101,7 +106,7 @@ func (r *Release) open(tb testing.TB, attempt int) {
 	}
 	r.Request = seal(tb, w.Publisher, attest.Request{
 		Publisher: w.Publisher.Name(), Suite: Suite, Source: Source, Version: Version, Architecture: Architecture,
-		Recipe: recipe, Claim: r.Claim.Digest(),
+		Recipe: recipe, Claim: claim,
 	})
 	opened := w.at(Opened) + attest.Time(attempt-1)*hour
 	r.opening = attest.Opening{

@@ -40,6 +40,8 @@ type Options struct {
 	// Claimed is how many of the artifacts the publisher claims, others being allowed
 	// beside them; by default it claims that these are all.
 	Claimed int
+	// Unclaimed leaves the claim out of each request.
+	Unclaimed bool
 	// Artifact returns the bytes of one, by number; by default they are some text.
 	Artifact func(i int) []byte
 	// Witnesses is how many cosign the log, each of an operator of its own; two of

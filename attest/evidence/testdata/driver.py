@@ -36,7 +36,7 @@ def evaluate(data, question):
     case = json.loads(data)
     raw = {member: base64.b64decode(case[member]) for member in ("policy", "request", "opening")}
     opening = envelope(raw["opening"])
-    agreed, n, m, listed, reproduced = agreement.evaluate(
+    agreed, n, m, listed, reproduced, _ = agreement.evaluate(
         policy.Policy(envelope(raw["policy"], keys.POLICY)), statements.read_request(envelope(raw["request"])),
         statements.read_opening(opening), opening.digest, agreement.claimed_sets(case.get("claim"), case["artifacts"]), case["votes"], case["at"], case["since"])
     return {"Set": agreed, "Threshold": n, "Operators": m, "Accepted": listed, "Reproduced": reproduced}

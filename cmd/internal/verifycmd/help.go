@@ -9,6 +9,9 @@ was decided, or the name that apt gives it. If yours has another name, give the 
 --signature compares a detached signature, binary or armored, with the one in the evidence. Without BUNDLE, the evidence
 is FILE.evidence.json, or the RELEASE.evidence.json that submit --out and fetch write beside the file.
 
+A file is reproduced if two operators built it, or one operator and the publisher. Otherwise the last line ends with
+"built once, not compared". For a release from Git, a note names the input files that are not in the tag.
+
 An EFI program or an rpm package also passes after reprosign attach, if all signatures in it are from the evidence.
 It then has no detached signature, and --dir refuses a NAME.asc beside it.
 
@@ -17,7 +20,8 @@ NAME.asc beside it, such a signature, or the evidence *.evidence.json of these a
 a hidden file or a link, and so does a directory without files. If a file of a release is missing, that is a warning.
 
 With the evidence of a repository index, the file is an InRelease or Release file of apt, or a pacman database. The
-last line then says how many of its packages were reproduced.
+last line then says how many of its packages a rebuilder has built. It calls them reproduced only if every policy so far
+required a second build.
 
 A file or a tag that was approved and not rebuilt is refused, unless you give --accept-approved. The last line then
 says how many approved it. --tag checks such a tag of the current Git repository against NAME.evidence.json, with _ for

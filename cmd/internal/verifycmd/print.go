@@ -6,6 +6,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/pure/reproduced"
 )
 
 // FileDocument is the result for a file or a tag, for programs.
@@ -78,7 +79,11 @@ func (p Program) printChecks(r *verify.Result, first bool) {
 	case r.Index != nil:
 		p.Printf("%s: %s%s", Verdict(r.Unwitnessed()), r.Index.Summary, under)
 	default:
-		p.Printf("%s: %s of %s %s %s (%s)%s", Verdict(r.Unwitnessed()), outputname.Short(r.Artifact.Name), r.Source, r.Version, r.Architecture, r.Suite, under)
+		once := ""
+		if r.Comparison == verify.BuiltOnce {
+			once = "; " + reproduced.BuiltOnce
+		}
+		p.Printf("%s: %s of %s %s %s (%s)%s%s", Verdict(r.Unwitnessed()), outputname.Short(r.Artifact.Name), r.Source, r.Version, r.Architecture, r.Suite, under, once)
 	}
 }
 
@@ -88,6 +93,17 @@ func Verdict(unwitnessed bool) string {
 		return "verified, unwitnessed"
 	}
 	return "verified"
+}
+
+// BuiltOnce ends a verdict on some files, n of which are not reproduced. It is empty if n is 0.
+func BuiltOnce(n, files int) string {
+	switch {
+	case n == 0:
+		return ""
+	case n < files:
+		return fmt.Sprintf("; %d of them %s", n, reproduced.BuiltOnce)
+	}
+	return "; " + reproduced.BuiltOnce
 }
 
 // ApprovedVerdict is [Verdict] for what was approved. No script takes the one for the other.

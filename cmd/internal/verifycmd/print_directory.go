@@ -50,10 +50,11 @@ func (p Program) printGateChecks(g *verify.Gate) {
 		printed[r.Release] = true
 		p.Printf("release %v: %s", r.Release, r.Title())
 		for _, s := range r.Steps {
-			if s.What == "verdict" || s.What == "commit" { // a directory may have many releases; JSON has all steps
+			if s.What == "verdict" || s.What == "commit" || s.What == "dependencies" { // a directory may have many releases; JSON has all steps
 				p.PrintStep("ok", s.What+": "+s.Detail)
 			}
 		}
+		builtOnce := 0
 		for _, f := range g.Files {
 			if f.Release == r.Release && f.Kind == verify.KindArtifact && f.Verified {
 				has := " has the decided bytes and a valid signature, SHA-256 "
@@ -62,13 +63,16 @@ func (p Program) printGateChecks(g *verify.Gate) {
 				}
 				p.PrintStep("ok", "file: "+f.Path+has+f.Artifact.SHA256.String())
 				p.PrintNotes(f.Caveats)
+				if f.Comparison == verify.BuiltOnce {
+					builtOnce++
+				}
 			}
 		}
 		p.PrintNotes(r.Caveats)
 		if len(r.Missing) > 0 {
 			p.Warnf("files of %s are missing from the directory: %s", r.Title(), strings.Join(r.Missing, ", "))
 		}
-		verdicts = append(verdicts, Verdict(r.Unwitnessed())+": "+words.Count(r.Present(), "file")+" of "+r.Title())
+		verdicts = append(verdicts, Verdict(r.Unwitnessed())+": "+words.Count(r.Present(), "file")+" of "+r.Title()+BuiltOnce(builtOnce, r.Present()))
 	}
 	for _, approval := range g.Approvals {
 		p.Printf("approval %v: %s, %s", approval.ID, approval.Title(), approval.Summary)

@@ -36,6 +36,7 @@ func (v *Verdict) Refused() bool { return v.Err != nil && !v.Warn }
 // Rebuilt is what the evidence of a package has shown.
 type Rebuilt struct {
 	Operators             int  // who built exactly this file
+	Reproduced            bool // two builds agree on it
 	Unwitnessed, Insecure bool // as in an evidence.Report
 }
 

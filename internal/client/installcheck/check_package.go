@@ -199,7 +199,8 @@ func (x *source) judgeRebuilt(c *claim, report *evidence.Report) (*Rebuilt, erro
 			return nil, x.owner.adviseOfTheft(err)
 		}
 	}
-	return &Rebuilt{len(report.Operators), report.Unwitnessed, report.Insecure}, nil
+	reproduced := report.Reproduced(decidedName(report, c.Package.SHA256))
+	return &Rebuilt{len(report.Operators), reproduced, report.Unwitnessed, report.Insecure}, nil
 }
 
 // hasVotedRelations reports whether the rebuilders voted for exactly the relations that the entry has.

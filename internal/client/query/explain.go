@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/outsidetag"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -193,16 +194,17 @@ func (d Dashboard) Explain(ctx context.Context, t Target) (Explanation, error) {
 		return x, failure.Usagef("a dashboard can only explain a release that is named by its id, by NAME=VERSION or by a package URL")
 	}
 	var shown struct {
-		Release      attest.Digest     `json:"release"`
-		Suite        string            `json:"suite"`
-		Source       string            `json:"source"`
-		Version      string            `json:"version"`
-		Architecture string            `json:"architecture"`
-		State        string            `json:"state"`
-		Reason       string            `json:"reason"`
-		Git          *attest.GitSource `json:"git"`
-		Insecure     bool              `json:"insecure"`
-		NextStep     string            `json:"nextStep"`
+		Release      attest.Digest      `json:"release"`
+		Suite        string             `json:"suite"`
+		Source       string             `json:"source"`
+		Version      string             `json:"version"`
+		Architecture string             `json:"architecture"`
+		State        string             `json:"state"`
+		Reason       string             `json:"reason"`
+		Git          *attest.GitSource  `json:"git"`
+		Outside      outsidetag.Outside `json:"outsideTag"`
+		Insecure     bool               `json:"insecure"`
+		NextStep     string             `json:"nextStep"`
 
 		bus.Differences
 	}
@@ -219,6 +221,9 @@ func (d Dashboard) Explain(ctx context.Context, t Target) (Explanation, error) {
 	x.notef("  %s", shown.Reason)
 	if g := shown.Git; g != nil {
 		x.notef("  commit %s, which the publisher names as tag %s of %s", g.Commit, g.Tag, g.Repository)
+		if shown.Outside.Files != "" {
+			x.notef("  the build also uses %s", shown.Outside.Files)
+		}
 		if g.Subdirectory != "" {
 			x.notef("  the project is the subdirectory %s", g.Subdirectory)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/outsidetag"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 	"github.com/reprosign/reprosign/internal/status/backlog"
 	"github.com/reprosign/reprosign/internal/status/reason"
@@ -21,28 +22,30 @@ import (
 // Release is the status of a release, as commands print it in JSON. It has artifacts only once it
 // is decided.
 type Release struct {
-	Schema       string        `json:"schema"`
-	Release      attest.Digest `json:"release"`
-	Request      attest.Digest `json:"request"`
-	Attempt      int           `json:"attempt"`
-	Newest       attest.Digest `json:"newest"`
-	Suite        string        `json:"suite"`
-	Source       string        `json:"source"`
-	Version      string        `json:"version"`
-	Architecture string        `json:"architecture"`
-	Build        string        `json:"build,omitzero"` // as in [Target]
-	Git          *evidence.Git `json:"git,omitzero"`   // only from commands that ask for the request too
-	Policy       Policy        `json:"policy"`
-	State        string        `json:"state"`
-	Final        bool          `json:"final"`
-	Ground       string        `json:"ground,omitzero"`
-	Insecure     bool          `json:"insecure,omitzero"` // the policy is marked insecure; only from commands that ask for it
-	Reason       string        `json:"reason"`
-	Opened       attest.Time   `json:"opened"`
-	Deadline     attest.Time   `json:"deadline"`
-	Votes        []Vote        `json:"votes"`
-	Artifacts    []Artifact    `json:"artifacts"`
-	Log          *Log          `json:"log,omitzero"`
+	Schema       string              `json:"schema"`
+	Release      attest.Digest       `json:"release"`
+	Request      attest.Digest       `json:"request"`
+	Attempt      int                 `json:"attempt"`
+	Newest       attest.Digest       `json:"newest"`
+	Suite        string              `json:"suite"`
+	Source       string              `json:"source"`
+	Version      string              `json:"version"`
+	Architecture string              `json:"architecture"`
+	Build        string              `json:"build,omitzero"`       // as in [Target]
+	Git          *evidence.Git       `json:"git,omitzero"`         // only from commands that ask for the request too
+	Outside      *outsidetag.Outside `json:"outside_tag,omitzero"` // with Git
+	Policy       Policy              `json:"policy"`
+	State        string              `json:"state"`
+	Final        bool                `json:"final"`
+	Ground       string              `json:"ground,omitzero"`
+	Insecure     bool                `json:"insecure,omitzero"` // the policy is marked insecure; only from commands that ask for it
+	Reason       string              `json:"reason"`
+	Opened       attest.Time         `json:"opened"`
+	Deadline     attest.Time         `json:"deadline"`
+	Votes        []Vote              `json:"votes"`
+	Artifacts    []Artifact          `json:"artifacts"`
+	BuiltOnce    []string            `json:"built_once,omitzero"` // artifacts that are not reproduced; only from commands that ask for the request too
+	Log          *Log                `json:"log,omitzero"`
 	// These are set only by commands that explain an outcome, and only if they are known.
 	Cause       string           `json:"cause,omitzero"` // the likely one, in a sentence, if files differ
 	Page        string           `json:"page,omitzero"`  // URL on the dashboard
@@ -205,8 +208,8 @@ func (e *NotSignedError) Error() string {
 	return e.Release.Title() + " will not be signed: " + state + strings.TrimPrefix(e.Release.Reason, state)
 }
 
-// DescribeFully is [Describe] with the mark of an insecure policy, and the tag and the commit of
-// a release from Git. Like the rest, they are the coordinator's word.
+// DescribeFully is [Describe] with the mark of an insecure policy, the files that were built once, and
+// the origin of a release from Git. Like the rest, they are the coordinator's word.
 func DescribeFully(ctx context.Context, conn *bus.Conn, status *bus.ReleaseStatus) (*Release, error) {
 	d := Describe(status)
 	rules, err := policyOf(ctx, conn, status)
@@ -229,7 +232,9 @@ func DescribeFully(ctx context.Context, conn *bus.Conn, status *bus.ReleaseStatu
 	}
 	if request.Recipe.Backend == attest.GitBackend {
 		d.Git = evidence.GitOf(rules, request)
+		d.Outside = outsidetag.Of(request.Recipe)
 	}
+	d.findBuiltOnce(ctx, conn, request)
 	return d, nil
 }
 

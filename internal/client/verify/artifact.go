@@ -30,10 +30,11 @@ func openRelease(path string, data []byte, trust evidence.Trust) (*Evidence, err
 	}
 	q := report.Request
 	d := report.Decision
+	steps, caveats := stepsAndCaveats(report)
 	return &Evidence{
 		Policies: bundle.Policies, Certificates: bundle.Certificates, Signatures: bundle.Signatures,
 		result: Result{
-			Steps: StepsOf(report.Steps), Caveats: report.Caveats(), Release: report.Release,
+			Steps: steps, Caveats: caveats, Release: report.Release,
 			Suite: q.Suite, Source: q.Source, Version: q.Version, Architecture: q.Architecture, Ground: string(d.Ground), Git: report.Git(),
 			Policy: &Policy{report.Policy.Serial, report.Policy.Digest, d.Threshold, d.Operators}, TrustedSerial: report.Pinned.Serial,
 			Log: &Entry{report.LogIndex, report.TreeSize}, Witnesses: WitnessesOf(report.Witnesses), unwitnessed: report.Unwitnessed,
@@ -79,6 +80,7 @@ func (r *Result) checkArtifact(report *evidence.Report, path, name string) error
 	}
 	r.Artifact = &file.Artifact
 	r.Attached = file.attached
+	r.addComparison(report)
 	r.addSignatures(file)
 	switch short := outputname.Short(r.Artifact.Name); {
 	case r.Attached != "":

@@ -62,7 +62,7 @@ func ContentsOf(b *evidence.Bundle, report *evidence.Report) (Contents, error) {
 	}
 	if report != nil {
 		c.Verified = true
-		c.Caveats = report.Caveats()
+		_, c.Caveats = stepsAndCaveats(report)
 		c.Witnesses = WitnessesOf(report.Witnesses)
 		c.Git = report.Git()
 	}

@@ -214,6 +214,7 @@ func (d *directory) checkArtifact(f *GateFile) error {
 		return err
 	}
 	f.Artifact = result.Artifact
+	f.Comparison = result.Comparison
 	f.Signatures = result.Signatures
 	f.Caveats = result.Caveats
 	if f.Attached = result.Attached; f.Attached != "" {

@@ -71,7 +71,8 @@ type GateFile struct {
 	Release    attest.Digest     `json:"release,omitzero"`
 	Approval   attest.Digest     `json:"approval,omitzero"`
 	Artifact   *attest.Artifact  `json:"artifact,omitzero"`
-	Attached   attest.Derivation `json:"attached,omitzero"` // as in [Result]
+	Comparison Comparison        `json:"comparison,omitzero"` // of Artifact
+	Attached   attest.Derivation `json:"attached,omitzero"`   // as in [Result]
 	Signatures []Signature       `json:"signatures,omitzero"`
 	Caveats    []string          `json:"caveats,omitzero"` // beyond those of its release
 
@@ -102,10 +103,11 @@ type GateRelease struct {
 
 func releaseOf(r *evidence.Report) *GateRelease {
 	q := r.Request
+	steps, caveats := stepsAndCaveats(r)
 	return &GateRelease{
 		Release: r.Release, Suite: q.Suite, Source: q.Source, Version: q.Version, Architecture: q.Architecture,
 		Policy: Policy{r.Policy.Serial, r.Policy.Digest, r.Decision.Threshold, r.Decision.Operators},
-		Steps:  StepsOf(r.Steps), Caveats: r.Caveats(), report: r,
+		Steps:  steps, Caveats: caveats, report: r,
 	}
 }
 

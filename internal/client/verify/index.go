@@ -25,10 +25,10 @@ func openIndex(path string, data []byte, trust evidence.Trust) (*Evidence, error
 			Log: &Entry{report.LogIndex, report.TreeSize}, Witnesses: WitnessesOf(report.Witnesses), unwitnessed: report.Unwitnessed,
 			TrustedSerial: report.Pinned.Serial,
 			Index: &Index{
-				Name: d.Index, Summary: evidence.IndexSummary(d), PolicySerial: d.PolicySerial, Rule: d.Rule,
+				Name: d.Index, Summary: report.Summary(), PolicySerial: d.PolicySerial, Rule: d.Rule,
 				SHA256: d.File.SHA256, Date: d.Date, ValidUntil: d.ValidUntil, Shared: report.Shared,
 				Packages: d.Counts.Packages, Reproduced: d.Counts.Covered, Exempt: d.Counts.Exempt, Kept: d.Counts.Kept,
-				Relations: report.Relations, Uncompared: d.Counts.Uncompared,
+				Relations: report.Relations, Uncompared: d.Counts.Uncompared, Compared: report.Reproduced(),
 			},
 		},
 		check: func(r *Result, file string, o Options) error {

@@ -30,8 +30,9 @@ type Result struct {
 	Ground        string            `json:"ground,omitzero"`
 	Log           *Entry            `json:"log,omitzero"`
 	Witnesses     []Witness         `json:"witnesses,omitzero"`
-	Artifact      *attest.Artifact  `json:"artifact,omitzero"` // nil for an index or an approval
-	Attached      attest.Derivation `json:"attached,omitzero"` // the file is Artifact with signatures over this value in it
+	Artifact      *attest.Artifact  `json:"artifact,omitzero"`   // nil for an index or an approval
+	Comparison    Comparison        `json:"comparison,omitzero"` // of Artifact
+	Attached      attest.Derivation `json:"attached,omitzero"`   // the file is Artifact with signatures over this value in it
 	Signatures    []Signature       `json:"signatures,omitzero"`
 	Index         *Index            `json:"index,omitzero"`    // nil for an artifact
 	Approval      *Approval         `json:"approval,omitzero"` // nil unless it was approved, not rebuilt
@@ -145,9 +146,10 @@ type Index struct {
 	Date         attest.Time      `json:"date,omitzero"`
 	ValidUntil   attest.Time      `json:"valid_until,omitzero"`
 	Packages     int              `json:"packages"`
-	Reproduced   int              `json:"reproduced"`
+	Reproduced   int              `json:"reproduced"`          // covered by a decision, also if built once
+	Compared     bool             `json:"builds_compared"`     // two builds agree on each covered package
 	Relations    bool             `json:"relations,omitzero"`  // the policy has them compared
-	Uncompared   int              `json:"uncompared,omitzero"` // reproduced before that
+	Uncompared   int              `json:"uncompared,omitzero"` // covered before that
 	Exempt       int              `json:"exempt"`
 	Kept         int              `json:"kept"`
 	Shared       bool             `json:"shared_certificate"`

@@ -28,7 +28,7 @@ echo "deb [signed-by=/etc/apt/example.gpg] $repository stable main" >/etc/apt/so
 cp trust/trust.json .`)
 	_, printed := g.Follow(t, "start/check-installs.md", func(*harness.Machine, string) {})
 	harness.Expect(t, printed,
-		"reprosign-verify: verified, unwitnessed: 1 package from example, built by at least 1 operator; insecure policy", "Setting up reprosign-sample (1.1)")
+		"reprosign-verify: verified, unwitnessed: 1 package from example, built by at least 1 operator; built once, not compared; insecure policy", "Setting up reprosign-sample (1.1)")
 	if left := user.Run(t, "ls /etc/apt/apt.conf.d"); left != "" {
 		t.Errorf("disable has left %s", left)
 	}

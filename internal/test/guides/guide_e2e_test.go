@@ -24,6 +24,7 @@ func TestE2EFirstPackageIsInstalledWithLessThanTenCommandsAndVerifies(t *testing
 	}
 	harness.Expect(t, printed, "ok: reprosign-sample 1.0 amd64 (stable): signed, verified", "Setting up reprosign-sample (1.0)")
 	harness.Expect(t, one.Run(t, "reprosign --config reprosign/config.toml status reprosign-sample=1.0"), "(stable): signed (insecure)")
+	harness.Expect(t, one.Run(t, "reprosign --config reprosign/config.toml explain reprosign-sample"), "built once, not compared: reprosign-sample_1.0_all.deb")
 	harness.Expect(t, one.Run(t, "reprosign init --dir reprosign"), "Nothing to do: everything is installed")
 	// What init wrote passes the programs' own checks.
 	one.Run(t, `reprosign policy check reprosign/policy.json
@@ -35,7 +36,8 @@ for p in coordinator signer dashboard rebuilder; do reprosign-$p --config repros
 	g.Machines = map[string]*harness.Machine{"user": one}
 	_, printed = g.Follow(t, "start/verify.md", func(*harness.Machine, string) {})
 	harness.Expect(t, printed,
-		"ok: OpenPGP signature: over the file, by ", "verified, unwitnessed: reprosign-sample_1.0_all.deb", "1 of 1 packages reproduced; rule: all", "insecure policy")
+		"ok: OpenPGP signature: over the file, by ", "verified, unwitnessed: reprosign-sample_1.0_all.deb", "(stable); built once, not compared",
+		"1 of 1 packages built by a rebuilder; rule: all", "insecure policy")
 }
 
 func TestE2EAnOperatorJoinsAsThePageSays(t *testing.T) {

@@ -177,7 +177,7 @@ func TestLongARepositoryMovesToTheRuleAllAsThePageSays(t *testing.T) {
 				}
 			})
 			verdict := m.Run(t, fmt.Sprintf("reprosign verify %s %[1]s.evidence.json", c.index))
-			if !strings.Contains(verdict, "1 of 2 packages reproduced; rule: all") || strings.Contains(verdict, "one key for files and indexes") != (tool == "pacman") {
+			if !strings.Contains(verdict, "1 of 2 packages built by a rebuilder; rule: all") || strings.Contains(verdict, "one key for files and indexes") != (tool == "pacman") {
 				t.Errorf("the published index: %s\n%s", verdict, printed)
 			}
 			if out, err := m.Command(c.uncovered).CombinedOutput(); err == nil || !strings.Contains(string(out), "driver") {

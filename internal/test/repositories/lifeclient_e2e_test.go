@@ -141,7 +141,7 @@ func (l *life) installChecked(programs string) {
 			t.Fatalf("upgrading to %v: %v\n%s", l.listed.sorted(), err, out)
 		}
 		// enable gets no --suite, because the policy has only one.
-		harness.Expect(t, string(out), "suite "+evidencetest.Suite, "built by at least 2 operators")
+		harness.Expect(t, string(out), "suite "+evidencetest.Suite, "built by at least 2 operators; reproduced")
 		if !checksumLine.Match(out) {
 			t.Errorf("enable printed no checksum:\n%s", out)
 		}

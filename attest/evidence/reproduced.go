@@ -1,0 +1,74 @@
+package evidence
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/pure/reproduced"
+)
+
+// Reproduced reports whether two builds agree on a file: the builds of two of [Report].Operators, or
+// one operator's build and the publisher's claim for this file. The name is the one in the decision.
+// A decided file that is not reproduced was built once, and compared with nothing.
+func (r *Report) Reproduced(name string) bool {
+	_, decided := r.set.Find(name)
+	return decided && reproduced.File(len(r.Operators), r.claim, name)
+}
+
+// builtOnce returns the caveat about the files that are not reproduced, if there are any.
+func (r *Report) builtOnce() []string {
+	var names []string
+	for _, a := range r.set.Files() {
+		if !r.Reproduced(a.Name) {
+			names = append(names, outputname.Short(a.Name))
+		}
+	}
+	if names == nil {
+		return nil
+	}
+	operator := strings.Join(r.Operators, ", ")
+	if r.claim == nil {
+		return []string{fmt.Sprintf("%s: only operator %s built this release, and the publisher claimed no build of its own", reproduced.BuiltOnce, operator)}
+	}
+	return []string{fmt.Sprintf("%s: only operator %s built %s; the publisher's claim covers only the other files", reproduced.BuiltOnce, operator, strings.Join(names, ", "))}
+}
+
+// Reproduced reports whether the evidence shows that two builds agree on every covered package. The
+// evidence of an index has no votes, and a package may have been decided under any earlier policy. So
+// all these policies must be known, and each must have required a second build.
+func (r *IndexReport) Reproduced() bool { return r.notReproduced == "" }
+
+// whyNotReproduced says why [IndexReport.Reproduced] is false. Otherwise the text is empty.
+func (v *indexVerifier) whyNotReproduced() string {
+	suites := append([]string{v.suite.Name}, v.rules.Also...)
+	var known uint64
+	for _, p := range slices.Backward(v.chain.Since(0)) {
+		if p.Serial > v.own.Serial {
+			continue
+		}
+		known++
+		for _, s := range p.Suites {
+			if slices.Contains(suites, s.Name) && !requiresSecondBuild(s) {
+				return fmt.Sprintf("policy %d accepts a single build in suite %s", p.Serial, s.Name)
+			}
+		}
+	}
+	if known < v.own.Serial {
+		return "the trust file lacks earlier policies, which may have accepted a single build"
+	}
+	return ""
+}
+
+// requiresSecondBuild reports whether every file that a suite signs is reproduced.
+func requiresSecondBuild(s policy.Suite) bool { return reproduced.ByOperators(s.Threshold) }
+
+// coveredAs returns what the evidence of an index shows about its covered packages.
+func coveredAs(isReproduced bool) string {
+	if isReproduced {
+		return "reproduced"
+	}
+	return "built by a rebuilder"
+}

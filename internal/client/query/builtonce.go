@@ -1,0 +1,52 @@
+package query
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/pure/reproduced"
+)
+
+// findBuiltOnce names the decided files on which no two builds agree. It verifies nothing, so its
+// result is only good for a warning: no command calls the other files reproduced.
+func (d *Release) findBuiltOnce(ctx context.Context, conn *bus.Conn, request attest.Request) {
+	operators := map[string]bool{}
+	for _, v := range d.Votes {
+		if policy.View(v.View) == policy.ViewAgrees {
+			operators[v.Operator] = true
+		}
+	}
+	if len(d.Artifacts) == 0 || len(operators) != 1 {
+		return
+	}
+	var claim *attest.Claim
+	if !request.Claim.IsZero() {
+		claim = claimOf(ctx, conn, d.Release)
+		if claim == nil {
+			return
+		}
+	}
+	for _, a := range d.Artifacts {
+		if !reproduced.File(len(operators), claim, cmp.Or(a.Qualified, a.Name)) {
+			d.BuiltOnce = append(d.BuiltOnce, a.Name)
+		}
+	}
+}
+
+// claimOf returns the claim in the evidence of a release, or nil if there is no readable evidence
+// yet. The request alone does not tell which files are claimed.
+func claimOf(ctx context.Context, conn *bus.Conn, release attest.Digest) *attest.Claim {
+	reply, err := conn.Status(ctx, bus.StatusRequest{Release: release, Evidence: true})
+	if err != nil {
+		return nil
+	}
+	bundle, err := evidence.Parse(reply.Evidence)
+	if err != nil {
+		return nil
+	}
+	return bundle.Claim
+}

@@ -1,0 +1,80 @@
+// Package outsidetag says what a build from Git uses besides the files of its tag. It reads only the
+// recipe, so that a dashboard needs no parser of Git.
+package outsidetag
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// packName matches the pack of a commit or of its history, as gitsource.IsPackName does. No input may have such a name.
+var packName = regexp.MustCompile(`\A([0-9a-f]{40}|[0-9a-f]{64})(\.history)?\.pack\z`)
+
+// Outside says, for people, what a build uses besides the files of its tag. The texts come from the
+// publisher, and have no control characters.
+type Outside struct {
+	// Files names the inputs of the build file, such as "1 file that is not in the tag: NAME from URL".
+	// It is empty if there are none. It names all of them, so that none can hide behind the others.
+	Files string `json:"files,omitzero"`
+	// Dependencies names the submodules, the build environment and the downloads of lock files.
+	Dependencies string `json:"dependencies"`
+}
+
+// Of reads a recipe. The result is nil for a recipe of another back-end. Rebuilders vote only
+// if the recipe has exactly the inputs that the tag's build file names.
+func Of(r attest.Recipe) *Outside {
+	from, ok := r.Git()
+	if !ok {
+		return nil
+	}
+	var files, used []string
+	submodules := 0
+	for _, s := range r.Sources {
+		switch {
+		case s.Name == buildenv.SourceName:
+			used = append(used, "a fixed list of distribution packages")
+		case !packName.MatchString(s.Name):
+			files = append(files, describeInput(s))
+		case isSubmodulePack(s.Name, from.Commit):
+			submodules++
+		}
+	}
+	switch {
+	case from.Image != "":
+		used = append(used, "a container image")
+	case used == nil:
+		used = append(used, "the tools on each rebuilder's machine")
+	}
+	if toolchain := r.Parameters["go"]; toolchain != "" {
+		used = append(used, "the toolchain "+toolchain)
+	}
+	if submodules > 0 {
+		used = append(used, words.Count(submodules, "submodule"))
+	}
+	// Only the tree shows whether there are lock files.
+	used = append(used, "any downloads that the tag's lock files list")
+	o := &Outside{Dependencies: words.Plain(words.And(used))}
+	switch {
+	case len(files) == 1:
+		o.Files = words.Plain("1 file that is not in the tag: " + files[0])
+	case len(files) > 1:
+		o.Files = words.Plain(words.Count(len(files), "file") + " that are not in the tag: " + strings.Join(files, ", "))
+	}
+	return o
+}
+
+func describeInput(s attest.Source) string {
+	if len(s.URLs) == 0 {
+		return s.Name
+	}
+	return s.Name + " from " + words.Or(s.URLs)
+}
+
+// isSubmodulePack reports whether a pack holds another commit than the tagged one, and no history.
+func isSubmodulePack(name, tagged string) bool {
+	return !strings.HasSuffix(name, ".history.pack") && name != tagged+".pack"
+}
