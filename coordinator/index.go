@@ -196,7 +196,7 @@ func (c *Coordinator) submitIndex(ctx context.Context, publisher string, q bus.I
 	if err := c.namesAll(ctx, rules, request.File, q.Files); err != nil {
 		return nil, err
 	}
-	out.Missing, err = c.store.RequestIndex(ctx, NewIndex{out.Request, q.Request, request, q.Files})
+	out.Missing, out.Ahead, err = c.requestIndex(ctx, NewIndex{out.Request, q.Request, request, q.Files}, q.Continues)
 	if errors.Is(err, ErrTooLate) {
 		err = bus.Errorf(bus.KindDenied, "this is an old version of index %s of %s, and a later one is signed; write the index again", request.Index, request.Suite)
 	}

@@ -192,7 +192,8 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 	case d.Git != nil:
 		a.Hintf("reprosign fetch %v downloads its files", d.Release)
 	default:
-		a.Hintf("an index may list it; to add it, use reprosign publish or the repository's own tool")
+		a.Hintf("an index may list it in suite %s; to add it, use reprosign publish or the repository's own tool", d.Suite)
+		a.Hintf("in another suite, it needs a release of that suite, or an index with `also: [%s]` (docs/guides/repositories.md#promote-a-package)", d.Suite)
 	}
 }
 

@@ -100,7 +100,8 @@ func (a *app) withHook(cmd *cobra.Command, call func(context.Context, *repohook.
 		}
 		defer signer.Close()
 		defer func() { stopWatching() }()
-		return call(ctx, &repohook.Hook{Signer: signer, Timeout: s.timeout, Stdout: a.Stdout, Stderr: a.Stderr, Warn: a.Warnf}, args)
+		hook := &repohook.Hook{Signer: signer, Timeout: s.timeout, Stdout: a.Stdout, Stderr: a.Stderr, Warn: a.Warnf, Unlisted: a.printUnlisted}
+		return call(ctx, hook, args)
 	})
 	s.flags(cmd)
 	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)

@@ -177,13 +177,15 @@ func (a *app) printIndex(r *publisher.IndexResult, output string) error {
 	a.printPackages("refused", d.Problems, d.Refused)
 	a.printPackages("uncovered", d.Uncovered, d.Packages-d.Covered-d.Exempt-d.Refused)
 	for _, file := range d.Unlisted {
-		a.PrintStep("unlisted", words.Plain(file))
+		a.printUnlisted(file)
 	}
 	for _, file := range d.Written {
 		a.PrintStep("ok", file)
 	}
 	return nil
 }
+
+func (a *app) printUnlisted(file string) { a.PrintStep("unlisted", words.Plain(file)) }
 
 func (a *app) printPackages(word string, lines []string, all int) {
 	for _, line := range lines {

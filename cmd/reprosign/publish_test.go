@@ -3,12 +3,14 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestPublishSwapsInWhatWasSigned(t *testing.T) {
@@ -131,4 +133,69 @@ func TestTheWordWaitingIsSaidOnce(t *testing.T) {
 	if got := said.String(); got != "waiting: for the signer's decision\n" {
 		t.Errorf("it says %q", got)
 	}
+}
+
+func TestPublishWarnsOfListedFilesThatAreMissing(t *testing.T) {
+	t.Parallel()
+	p := newPublisher(t, policy.IndexApt)
+	hello := p.deb(t, "hello")
+	p.run(t, failure.OK, "publish", p.dir, hello)
+	testkit.Check(t, os.Remove(filepath.Join(p.dir, "pool/stable", filepath.Base(hello))))
+	if out := p.run(t, failure.OK, "publish", p.dir, p.deb(t, "world")); !strings.Contains(out, "another size: pool/stable/"+filepath.Base(hello)) {
+		t.Errorf("it does not name the missing file:\n%s", out)
+	}
+	if out := p.run(t, failure.OK, "publish", p.dir, hello); strings.Contains(out, "another size") {
+		t.Errorf("the file is back, but it says:\n%s", out)
+	}
+}
+
+func TestPublishPrunesOnlyFilesThatNobodyNeeds(t *testing.T) {
+	t.Parallel()
+	p := newPublisher(t, policy.IndexApt)
+	pool := filepath.Join(p.dir, "pool/stable")
+	publish := func(version string) {
+		file := filepath.Join(t.TempDir(), "hello.deb")
+		write(t, file, debOf(t, "Package: hello\nVersion: "+version+"\nArchitecture: all\n"), nil)
+		p.run(t, failure.OK, "publish", p.dir, file)
+	}
+	wantPool := func(want string) {
+		t.Helper()
+		var names []string
+		for _, e := range testkit.Must(os.ReadDir(pool)) {
+			names = append(names, e.Name())
+		}
+		if got := strings.Join(names, " "); got != want {
+			t.Fatalf("the pool has %s, want %s", got, want)
+		}
+	}
+	publish("1")
+	// Another suite shares the pool, and lists version 1.
+	list := filepath.Join(p.dir, "dists/old/main/binary-all/Packages")
+	testkit.Check(t, os.MkdirAll(filepath.Dir(list), 0o755))
+	write(t, filepath.Join(p.dir, "dists/old/Release"), read(t, filepath.Join(p.dir, "dists/stable/Release")), nil)
+	lists := map[string][]byte{}
+	for _, ending := range []string{"", ".gz"} {
+		lists[list+ending] = read(t, filepath.Join(p.dir, "dists/stable/main/binary-all/Packages"+ending))
+	}
+	publish("2")
+	publish("3")
+	write(t, filepath.Join(pool, "README"), nil, nil)
+	const all = "README hello_1_all.deb hello_2_all.deb hello_3_all.deb"
+	if out := p.run(t, failure.Failed, "publish", p.dir, "--remove", "hello_2_all.deb"); !strings.Contains(out, "--prune") {
+		t.Errorf("removing a replaced file:\n%s", out)
+	}
+	p.run(t, failure.Failed, "publish", p.dir, "--prune", "0") // the other suite lacks its lists
+	wantPool(all)
+	for path, data := range lists {
+		write(t, path, data, nil)
+	}
+	p.run(t, failure.OK, "publish", p.dir, "--prune", "7d")
+	wantPool(all)
+
+	noted := filepath.Join(p.dir, "dists/.stable.unlisted.json")
+	write(t, noted, regexp.MustCompile(`"\d{4}-\d\d-\d\d`).ReplaceAll(read(t, noted), []byte(`"2001-01-01`)), nil)
+	p.run(t, failure.OK, "publish", p.dir)
+	wantPool(all)
+	p.run(t, failure.OK, "publish", p.dir, "--prune", "7d")
+	wantPool("README hello_1_all.deb hello_3_all.deb")
 }

@@ -16,13 +16,46 @@ import (
 
 // RequestIndex stores a request, unless files are missing, which it returns.
 func (w *Writer) RequestIndex(ctx context.Context, n coordinator.NewIndex) (missing []attest.Digest, err error) {
+	missing, _, err = w.requestIndex(ctx, n, nil)
+	return missing, err
+}
+
+// ContinueIndex is [Writer.RequestIndex], unless another request waits or another one than last was
+// signed last. It then stores nothing, and returns that request as ahead.
+func (w *Writer) ContinueIndex(ctx context.Context, n coordinator.NewIndex, last attest.Digest) (missing []attest.Digest, ahead attest.Digest, err error) {
+	return w.requestIndex(ctx, n, &last)
+}
+
+// LastSignedIndex returns the request of the last signed version of an index, or zero.
+func (w *Writer) LastSignedIndex(ctx context.Context, suite, index string) (request attest.Digest, err error) {
+	// Of the signed versions, only the last one keeps its files for the signer.
+	err = w.pool.QueryRow(ctx, `SELECT (SELECT request FROM index_progress WHERE suite = $1 AND index = $2 AND reads AND state = 'signed' LIMIT 1)`,
+		suite, index).Scan(digest{&request})
+	return request, wrap(fmt.Sprintf("reading the last signed index %s of %s", index, suite), err)
+}
+
+// requestAhead returns a request for the index that waits, or that was signed in place of last; else zero.
+// It uses one statement, so that it cannot miss a request that is being signed at this moment.
+func requestAhead(ctx context.Context, tx pgx.Tx, q attest.IndexRequest, last attest.Digest) (ahead attest.Digest, err error) {
+	err = tx.QueryRow(ctx, `
+		SELECT (SELECT request FROM index_progress
+		         WHERE suite = $1 AND index = $2 AND reads AND (state = 'waiting' OR state = 'signed' AND request <> $3::bytea)
+		         ORDER BY waits_since LIMIT 1)`, q.Suite, q.Index, last[:]).Scan(digest{&ahead})
+	return ahead, err
+}
+
+func (w *Writer) requestIndex(ctx context.Context, n coordinator.NewIndex, last *attest.Digest) (missing []attest.Digest, ahead attest.Digest, err error) {
 	encoded, err := n.Envelope.Encode()
 	if err != nil {
-		return nil, err
+		return nil, ahead, err
 	}
 	q := n.Request
 	err = w.tx(ctx, fmt.Sprintf("storing the request for index %s of %s", q.Index, q.Suite), func(tx pgx.Tx) error {
 		missing = nil
+		ahead = attest.Digest{}
+		if _, err := tx.Exec(ctx, `SELECT pg_advisory_xact_lock(hashtextextended($1, 0))`, "requests for "+q.Suite+" "+q.Index); err != nil {
+			return err
+		}
 		var state string
 		var replaced bool // the signer reads an index until a later one is signed
 		err := tx.QueryRow(ctx, `SELECT state, state = 'signed' AND NOT reads FROM index_progress WHERE request = $1 FOR NO KEY UPDATE`, n.Digest[:]).
@@ -35,6 +68,12 @@ func (w *Writer) RequestIndex(ctx context.Context, n coordinator.NewIndex) (miss
 		}
 		if err != nil && !errors.Is(err, pgx.ErrNoRows) {
 			return err
+		}
+		if last != nil {
+			ahead, err = requestAhead(ctx, tx, q, *last)
+			if err != nil || !ahead.IsZero() {
+				return err
+			}
 		}
 		if missing, err = missingFiles(ctx, tx, n.Files); err != nil || len(missing) > 0 {
 			return err
@@ -66,9 +105,9 @@ func (w *Writer) RequestIndex(ctx context.Context, n coordinator.NewIndex) (miss
 		return notify(ctx, tx, coordinator.TopicIndex)
 	})
 	if err != nil {
-		return nil, err
+		return nil, attest.Digest{}, err
 	}
-	return missing, nil
+	return missing, ahead, nil
 }
 
 // ClaimIndexes leases requests for the signer: of each index the one that has waited longest.

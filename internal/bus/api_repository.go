@@ -55,6 +55,20 @@ type IndexSubmission struct {
 	Files []RepositoryFile `json:"files"`
 	// Check asks for the verdict alone: nothing is stored, decided or signed.
 	Check bool `json:"check,omitzero"`
+	// Continues makes the request conditional: it is not stored while another request for the index
+	// waits, or if another index was signed last. Older coordinators refuse it, as [KindInvalid].
+	Continues *IndexBase `json:"continues,omitzero"`
+}
+
+// IndexBase names the index that the publisher takes for the last signed one.
+type IndexBase struct {
+	Request attest.Digest `json:"request,omitzero"` // zero if no index was signed
+}
+
+// IndexName names an index of the policy.
+type IndexName struct {
+	Suite string `json:"suite"`
+	Index string `json:"index"`
 }
 
 // IndexSubmitted answers an [IndexSubmission].
@@ -64,6 +78,8 @@ type IndexSubmitted struct {
 	// pieces and submit again; until then nothing happens.
 	Missing []attest.Digest `json:"missing,omitzero"`
 	Verdict *IndexVerdict   `json:"verdict,omitzero"` // if it was only to be checked
+	// Ahead is the other request because of which a submission with Continues was not stored.
+	Ahead attest.Digest `json:"ahead,omitzero"`
 }
 
 // IndexVerdict is what the signer makes of an index.

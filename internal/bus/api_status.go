@@ -40,6 +40,8 @@ func (q StatusRequest) Dispatch(ctx context.Context, api StatusAPI) (r StatusRep
 		r.Found, r.Error = dispatchSearch(ctx, api, q.Search)
 	case q.Listed != nil:
 		r.Listed, r.Error = q.Listed.dispatch(ctx, api)
+	case q.LastIndex != nil:
+		r.Index, r.Error = dispatchLastIndex(ctx, api, *q.LastIndex)
 	case q.List != nil:
 		r.List, r.Error = api.ListReleases(ctx, *q.List)
 	case !q.Approved.IsZero():
@@ -58,9 +60,9 @@ func (q StatusRequest) Dispatch(ctx context.Context, api StatusAPI) (r StatusRep
 // check reports why the request asks for nothing or for too much.
 func (q StatusRequest) check() *Error {
 	keys := countTrue(!q.Release.IsZero(), !q.Request.IsZero(), !q.Artifact.IsZero(), q.Source != "", !q.Index.IsZero(), !q.Approved.IsZero(),
-		q.List != nil, q.Search != "", q.Items != nil, q.Listed != nil, q.Health != nil, q.Proof != nil, q.Requested, q.UrgentFor != "", q.ExemptName != "")
+		q.List != nil, q.Search != "", q.Items != nil, q.Listed != nil, q.Health != nil, q.Proof != nil, q.Requested, q.UrgentFor != "", q.ExemptName != "", q.LastIndex != nil)
 	if keys != 1 {
-		return Errorf(KindInvalid, "status request names %d of release, request, artifact, source, index, approved, list, search, items, listed, health, proof, requested, urgentFor and exemptName, must name one", keys)
+		return Errorf(KindInvalid, "status request names %d of release, request, artifact, source, index, approved, list, search, items, listed, health, proof, requested, urgentFor, exemptName and lastIndex, must name one", keys)
 	}
 	if q.WaitSeconds < 0 || q.WaitSeconds > MaxWait {
 		return Errorf(KindInvalid, "status request waits %d seconds, at most %d allowed", q.WaitSeconds, MaxWait)
@@ -116,6 +118,25 @@ func (c *Conn) ListReleases(ctx context.Context, q ListRequest) ([]*ReleaseStatu
 func (c *Conn) IndexStatus(ctx context.Context, request attest.Digest, waitSeconds int) (IndexStatus, error) {
 	r, err := c.statusOnce(ctx, StatusRequest{Index: request, WaitSeconds: waitSeconds})
 	return required(r.Index, err, KindInternal, "the coordinator's answer has no status of the index")
+}
+
+// LastIndexAPI is the part of a [StatusAPI] that older coordinators lack.
+type LastIndexAPI interface {
+	LastIndex(ctx context.Context, name IndexName) (*IndexStatus, *Error)
+}
+
+func dispatchLastIndex(ctx context.Context, api StatusAPI, name IndexName) (*IndexStatus, *Error) {
+	last, ok := api.(LastIndexAPI)
+	if !ok {
+		return nil, Errorf(KindInvalid, "this coordinator does not tell which index was signed last")
+	}
+	return last.LastIndex(ctx, name)
+}
+
+// LastIndex returns the last signed version of an index, or nil if none was signed.
+func (c *Conn) LastIndex(ctx context.Context, name IndexName) (*IndexStatus, error) {
+	r, err := c.statusOnce(ctx, StatusRequest{LastIndex: &name})
+	return r.Index, err
 }
 
 // IndexEvidence returns the evidence bundle of an index, unverified; nil unless it is signed.

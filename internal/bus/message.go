@@ -207,6 +207,8 @@ type StatusRequest struct {
 	// ExemptName asks instead for the newest exemption of this package name in each suite, also if it
 	// has ended. Older coordinators refuse it, as [KindInvalid].
 	ExemptName string `json:"exemptName,omitzero"`
+	// LastIndex asks instead for the last signed version of an index. Older coordinators refuse it, as [KindInvalid].
+	LastIndex *IndexName `json:"lastIndex,omitzero"`
 	// Evidence asks for the bundle too, if there is one.
 	Evidence bool `json:"evidence,omitzero"`
 	// Task asks for the envelopes that the release was opened with. Older

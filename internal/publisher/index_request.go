@@ -24,8 +24,7 @@ type indexRequest struct {
 	digest     attest.Digest // by which its status is asked for
 	submission bus.IndexSubmission
 
-	// checkBase, if set, is called before each submission, because another run may have published in the meantime.
-	checkBase func(context.Context) error
+	base *base // what the index continues; nil if it may follow any index
 }
 
 func (c *Client) newIndexRequest(x *Index, as IndexName) (*indexRequest, error) {
@@ -86,12 +85,7 @@ func (q *indexRequest) status(ctx context.Context) (*bus.IndexStatus, error) {
 func (q *indexRequest) decide(ctx context.Context, awaitPackages bool) (*bus.IndexStatus, error) {
 	q.digest = q.submission.Request.Digest()
 	for {
-		if q.checkBase != nil {
-			if err := q.checkBase(ctx); err != nil {
-				return nil, err
-			}
-		}
-		if _, err := q.send(ctx, q.Conn.SubmitIndex); err != nil {
+		if err := q.submit(ctx); err != nil {
 			return nil, err
 		}
 		status, err := q.await(ctx)

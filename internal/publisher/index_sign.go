@@ -20,8 +20,9 @@ type IndexResult struct {
 	Left    []string          // package files that [Client.Publish] took out of the index
 }
 
-func (q *indexRequest) result(v *bus.IndexVerdict) *IndexResult {
+func (q *indexRequest) result(ctx context.Context, v *bus.IndexVerdict) *IndexResult {
 	if v != nil {
+		q.explainOtherSuites(ctx, v.Problems)
 		q.index.explainRelations(v.Problems)
 		q.index.explainRelations(v.Uncovered)
 	}
@@ -46,7 +47,7 @@ func (c *Client) CheckIndex(ctx context.Context, x *Index, t IndexTarget) (*Inde
 	if files != nil && files.index == nil {
 		c.Progress.Warnf("%s would not be signed, so pacman -Fy would fail: %v", files.path, files.unreadable)
 	}
-	return q.result(verdict), err
+	return q.result(ctx, verdict), err
 }
 
 // SignIndex has an index signed, verifies the evidence, and writes signatures and evidence beside the
@@ -88,7 +89,7 @@ func (c *Client) checkAndSign(ctx context.Context, x *Index, t IndexTarget) (*In
 	}
 	if status != nil && status.State == bus.IndexSigned {
 		if verdict, err := q.check(ctx); err != nil {
-			return q.result(verdict), err
+			return q.result(ctx, verdict), err
 		}
 	}
 	if result, err = q.signOrFind(ctx); err != nil {
@@ -110,7 +111,7 @@ func (c *Client) requestFor(ctx context.Context, x *Index, t IndexTarget) (*inde
 		err = q.checkRenewable(ctx, next)
 	}
 	if errors.Is(err, ErrRefused) {
-		return nil, q.result(nil), err
+		return nil, q.result(ctx, nil), err
 	}
 	return next, nil, err
 }
@@ -139,11 +140,11 @@ func (q *indexRequest) sign(ctx context.Context, decide func(*filesDatabase) (*b
 	status, err := decide(files)
 	switch {
 	case status == nil && errors.Is(err, ErrRefused):
-		return q.result(nil), err
+		return q.result(ctx, nil), err
 	case status == nil:
 		return nil, err
 	}
-	result := q.result(status.Verdict)
+	result := q.result(ctx, status.Verdict)
 	if err != nil {
 		return result, err
 	}

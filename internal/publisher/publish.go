@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/retry"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
@@ -37,6 +38,8 @@ type Publication struct {
 	Name        IndexName
 	Fields      []string // of a Release file, as NAME=VALUE
 	Supersede   bool     // continue the index in Dir even if a later one was signed
+	// Prune, if set, is how long a package file stays in Dir when no index lists it.
+	Prune *time.Duration
 }
 
 // Publish changes a repository, has its index signed, and shows it to clients. Before that it
@@ -45,6 +48,9 @@ type Publication struct {
 // refuses. It refuses a directory that lacks the last signed index.
 // After [ErrRefused] index and packages are as they were.
 func (c *Client) Publish(ctx context.Context, p Publication) (*IndexResult, error) {
+	if p.Prune != nil && *p.Prune < 0 {
+		return nil, failure.Usagef("--prune is negative; give how long unlisted files are to stay, such as 7d")
+	}
 	name, err := p.format()
 	if err != nil {
 		return nil, err
@@ -107,13 +113,17 @@ func (c *Client) publish(ctx context.Context, p Publication, fields []deb822.Fie
 	}
 	defer func() { err = errors.Join(err, r.Close()) }()
 	c.warnIfLost(ctx, format.EvidencePath(r.Current()))
-	checkBase := func(ctx context.Context) error { return c.checkBase(ctx, p.Dir, r.Base(), t.Name()) }
-	err = checkBase(ctx)
-	supersedes := p.Supersede && errors.Is(err, errStale)
-	if err != nil && !supersedes {
+	continued := &base{Client: c, dir: p.Dir, path: r.Base(), as: t.Name()}
+	supersedes, err := continued.check(ctx, p.Supersede)
+	if err != nil {
 		return nil, err
 	}
-	before := listedFiles(r.Base())
+	defer func() {
+		if err == nil { // only now is the published index the last signed one
+			err = c.prune(r, p, format)
+		}
+	}()
+	before := ReadListed(r.Base())
 	for again := false; ; again = true {
 		if supersedes {
 			r.Renew() // even without a change, this directory must get the last signed index
@@ -134,13 +144,10 @@ func (c *Client) publish(ctx context.Context, p Publication, fields []deb822.Fie
 		if err != nil {
 			return nil, err
 		}
-		if !p.Supersede {
-			q.checkBase = checkBase
-		}
+		q.base = continued
 		signed, err := q.finish(ctx, r, p.Dir, func(*filesDatabase) (*bus.IndexStatus, error) { return q.decide(ctx, c.AwaitPackages) })
 		if err == nil {
-			signed.Left = filesLeft(before, listedFiles(r.Current()))
-			c.warnOfUnknownRemovals(r.Current(), format, before)
+			signed.Left = before.Left(r.Current(), c.Progress.Warnf)
 		}
 		if again || !errors.Is(err, ErrRefused) || reason.OfError(err) != bus.CodeLaterDate {
 			return signed, err
@@ -180,13 +187,17 @@ func (p Publication) format() (policy.IndexFormat, error) {
 	var format policy.IndexFormat
 	formats := indexformat.All()
 	for _, file := range slices.Concat(p.Add, p.Remove) {
-		i := slices.IndexFunc(formats, func(f *indexformat.Format) bool { return strings.HasSuffix(file, f.PackageEnding) })
+		i := slices.IndexFunc(formats, func(f *indexformat.Format) bool { return repository.EndingOf(f, file) != "" })
+		if strings.HasSuffix(file, ".dsc") || strings.HasSuffix(file, ".src.tar.gz") {
+			return "", failure.Advise(failure.Usagef("%s is a source package, and publish writes no list of sources", file),
+				"publish the packages that reprosign submit builds from it; to serve sources too, use reprepro or aptly with its hook")
+		}
 		if i < 0 {
 			var endings []string
 			for _, f := range formats {
-				endings = append(endings, f.PackageEnding)
+				endings = append(endings, repository.Endings(f)...)
 			}
-			return "", failure.Usagef("%s is not a package that can be published: its name must end in %s", file, strings.Join(endings, " or "))
+			return "", failure.Usagef("%s is not a package that can be published: its name must end in one of %s", file, strings.Join(endings, ", "))
 		}
 		if own := formats[i].Name; format == "" {
 			format = own
@@ -216,6 +227,11 @@ func (c *Client) change(ctx context.Context, r *repository.Repository, p Publica
 		if err := r.Remove(file); err != nil {
 			return "", err
 		}
+	}
+	if missing := r.Missing(); len(missing) > 0 {
+		c.Progress.Warnf("the index lists %s that %s lacks or has with another size: %s. Clients cannot install such a file; "+
+			"delete what is left of it and publish it again, or take it out with --remove",
+			words.Count(len(missing), "file"), p.Dir, firstOf(missing))
 	}
 	if c.needsSignature(r.Current(), t, format) {
 		r.Renew()

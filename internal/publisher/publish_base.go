@@ -3,91 +3,123 @@ package publisher
 import (
 	"context"
 	"errors"
-	"slices"
-	"strings"
+	"fmt"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
-	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
-	"github.com/reprosign/reprosign/internal/status/reason"
-)
-
-// The base of a publication is the index that it continues.
-
-// Released servers have no code for these two refusals of an index that a later one has replaced.
-const (
-	coordinatorSaysReplaced = "and a later one is signed"
-	signerSaysReplaced      = "was signed before, and others followed it"
 )
 
 // errStale says that a directory lacks the last signed index.
 var errStale = errors.New("does not have the last signed index")
 
-// checkBase refuses to continue the index at a path if a later one was signed: the next index would
-// undo the changes of that one. A new repository has no base, and passes. So does a base that the
-// coordinators do not know, as after a restore.
-func (c *Client) checkBase(ctx context.Context, dir, base string, as IndexName) error {
-	if !osfile.Exists(base) {
-		return nil
-	}
-	x, err := ReadIndex(base)
-	if err != nil {
-		return err
-	}
-	replaced, err := c.isReplaced(ctx, x, as)
-	if err != nil || !replaced {
-		return err
-	}
-	return failure.Advise(refusedf("%s %w: another run has continued %v, and this run would undo its changes", dir, errStale, as),
-		"download the repository again when that run has uploaded it, and repeat this command; "+
-			"if that run's copy is lost, add its packages here and give --supersede")
+// base is the index that a publication continues.
+type base struct {
+	*Client
+
+	dir  string
+	path string // no file is there in a new repository
+	as   IndexName
+
+	// accepted is the last signed index that the publication may replace. It is nil before the
+	// first check, and with an older coordinator.
+	accepted *bus.IndexBase
 }
 
-// isReplaced reports whether another index was signed after this one.
-func (c *Client) isReplaced(ctx context.Context, x *Index, as IndexName) (bool, error) {
-	bundle, request, err := readEvidence(x.format.EvidencePath(x.path))
-	if err != nil || nameOf(request) != as {
-		return false, nil //nolint:nilerr // nothing shows that it was ever signed as this index
-	}
-	status, err := c.Conn.IndexStatus(ctx, bundle.Request.Digest(), 0)
-	if bus.KindOf(err) == bus.KindNotFound {
+// check refuses to continue the base if a later index was signed: the next index would undo the
+// changes of that index. A new repository, like supersede, replaces the index that the first check
+// finds, and none that is signed afterwards. check reports whether supersede was needed.
+func (b *base) check(ctx context.Context, supersede bool) (superseded bool, err error) {
+	last, err := b.Conn.LastIndex(ctx, bus.IndexName{Suite: b.as.Suite, Index: b.as.Index})
+	if bus.KindOf(err) == bus.KindInvalid {
 		return false, nil
 	}
 	if err != nil {
 		return false, AdviseRetry(err)
 	}
-	if status.State != bus.IndexSigned {
+	if last == nil {
+		b.accepted = &bus.IndexBase{}
 		return false, nil
 	}
-	if last := signedLast(x); last != nil {
-		q, err := c.newIndexRequest(last, as)
-		if err != nil {
-			return false, err
-		}
-		own, err := q.status(ctx)
-		if err != nil {
-			return false, err
-		}
-		if own != nil && own.State == bus.IndexSigned {
-			return q.isReplacedForCoordinator(ctx)
-		}
+	isNew := b.accepted == nil && !osfile.Exists(b.path)
+	isAccepted := b.accepted != nil && b.accepted.Request == last.Request
+	if !isNew && !isAccepted {
+		err = b.checkHas(ctx, last)
 	}
-	q, err := c.newIndexRequest(x, as)
-	if err != nil {
+	superseded = supersede && errors.Is(err, errStale)
+	if err != nil && !superseded {
 		return false, err
 	}
-	return q.isReplacedForSigner(ctx)
+	b.accepted = &bus.IndexBase{Request: last.Request}
+	return superseded, nil
 }
 
-// signedLast returns the file that is signed last when an index is published: the index itself, or
-// its files database. It returns nil if that file cannot be read.
-func signedLast(x *Index) *Index {
+// checkHas refuses the base unless it is the last signed index, or is known to have all its changes.
+func (b *base) checkHas(ctx context.Context, last *bus.IndexStatus) error {
+	continued := b.stalef("another run has continued %v, and this run would undo its changes", b.as)
+	if !osfile.Exists(b.path) {
+		return continued
+	}
+	x, err := ReadIndex(b.path)
+	if err != nil {
+		return err
+	}
+	files := filesDatabaseOf(x)
+	if x.stored.SHA256 == last.SHA256 || files != nil && files.stored.SHA256 == last.SHA256 {
+		return nil
+	}
+	request, decided, ok := b.signedAs(x)
+	if !ok {
+		return b.stalef("it has another version of %v, whose evidence is missing or damaged, so this run may undo the changes of another run", b.as)
+	}
+	status, err := b.Conn.IndexStatus(ctx, request, 0)
+	if err != nil && bus.KindOf(err) != bus.KindNotFound {
+		return AdviseRetry(err)
+	}
+	if status.State != bus.IndexSigned && last.Requested <= decided {
+		return nil // a restore has lost the base, and no run has published since
+	}
+	if status.State != bus.IndexSigned || !x.format.FilesDatabase || files != nil {
+		return continued
+	}
+	// The last signed file may be the files database that this copy lacks. The signer judges the
+	// packages of a signed database only if nothing else has followed it.
+	q, err := b.newIndexRequest(x, b.as)
+	if err != nil {
+		return err
+	}
+	verdict, err := q.check(ctx)
+	switch {
+	case verdict != nil:
+		return nil
+	case errors.Is(err, ErrRefused):
+		return continued
+	}
+	return err
+}
+
+func (b *base) stalef(format string, args ...any) error {
+	return failure.Advise(refusedf("%s %w: %s", b.dir, errStale, fmt.Sprintf(format, args...)),
+		"download the repository again when that run has uploaded it, and repeat this command; "+
+			"if that run's copy is lost, add its packages here and give --supersede")
+}
+
+// signedAs returns the request for an index and the time of its decision, if the evidence beside the
+// file is about this file and this index of the policy.
+func (b *base) signedAs(x *Index) (request attest.Digest, decided attest.Time, ok bool) {
+	bundle, asked, err := readEvidence(x.format.EvidencePath(x.path))
+	if err != nil || nameOf(asked) != b.as || asked.File.SHA256 != x.stored.SHA256 {
+		return request, 0, false
+	}
+	decision, err := attest.ParseIndexDecision(bundle.Decision.Envelope.Payload)
+	return bundle.Request.Digest(), decision.Decided, err == nil
+}
+
+// filesDatabaseOf returns the files database that is signed after a database, or nil if none can be read.
+func filesDatabaseOf(x *Index) *Index {
 	if !x.format.FilesDatabase {
-		return x
+		return nil
 	}
 	dir, name, ending := splitName(x.path, packagesKind)
 	files, err := ReadIndex(dir + name + filesKind + ending)
@@ -97,73 +129,47 @@ func signedLast(x *Index) *Index {
 	return files
 }
 
-// isReplacedForCoordinator repeats a request that is signed already. That changes nothing, and the
-// coordinator refuses it exactly if a later index is signed.
-func (q *indexRequest) isReplacedForCoordinator(ctx context.Context) (bool, error) {
-	_, err := q.send(ctx, q.Conn.SubmitIndex)
-	if errors.Is(err, ErrRefused) {
-		return strings.Contains(err.Error(), coordinatorSaysReplaced), nil
+// submit has the coordinators store the request. If the request has a base, they store it only while
+// no other request is ahead. submit then waits for that request, which may yet be refused.
+func (q *indexRequest) submit(ctx context.Context) error {
+	if q.base == nil {
+		_, err := q.send(ctx, q.Conn.SubmitIndex)
+		return err
 	}
-	return false, err
-}
-
-// isReplacedForSigner serves where this publisher has no request to repeat, for example because
-// another publisher made it. The signer also counts a later index that was decided and never signed.
-func (q *indexRequest) isReplacedForSigner(ctx context.Context) (bool, error) {
-	_, err := q.check(ctx)
-	if errors.Is(err, ErrRefused) {
-		return reason.OfError(err) == bus.CodeLaterDate || strings.Contains(err.Error(), signerSaysReplaced), nil
-	}
-	return false, err
-}
-
-// listedFiles returns the files that the index at a path lists, by the keys that decisions use.
-// It serves only for messages, so an index that is missing or damaged lists nothing.
-func listedFiles(path string) map[attest.Key]string {
-	files := map[attest.Key]string{}
-	x, err := ReadIndex(path)
-	if err != nil {
-		return files
-	}
-	_ = x.Packages(func(e repoindex.Entry) error {
-		files[attest.KeyOf(e.SHA256)] = e.File
-		return nil
-	})
-	return files
-}
-
-// filesLeft returns the files that were listed before and are not listed now, sorted.
-func filesLeft(before, now map[attest.Key]string) []string {
-	var left []string
-	for key, file := range before {
-		if _, stays := now[key]; !stays {
-			left = append(left, file)
+	for {
+		if _, err := q.base.check(ctx, false); err != nil {
+			return err
+		}
+		reply, err := q.send(ctx, q.submitContinuing)
+		if err != nil || reply.Ahead.IsZero() {
+			return err
+		}
+		err = q.poll(ctx, func() (string, error) {
+			ahead, err := q.Conn.IndexStatus(ctx, reply.Ahead, 1)
+			if err != nil || ahead.State != bus.IndexWaiting {
+				return "", AdviseRetry(err)
+			}
+			return fmt.Sprintf("another run has requested %v first: %s", q.as, ahead.Reason), nil
+		})
+		if err != nil {
+			return err
 		}
 	}
-	slices.Sort(left)
-	return left
 }
 
-// warnOfUnknownRemovals tells if the signer saw packages leave that the base never listed. That
-// happens in a new repository, with --supersede, and if two runs ask for a signature at the same time.
-// A decision leaves out a file that was removed once before, so the count can be too low.
-func (c *Client) warnOfUnknownRemovals(path string, format *indexformat.Format, base map[attest.Key]string) {
-	bundle, _, err := readEvidence(format.EvidencePath(path))
-	if err != nil {
-		return
-	}
-	decision, err := attest.ParseIndexDecision(bundle.Decision.Envelope.Payload)
-	if err != nil {
-		return
-	}
-	unknown := map[attest.Key]bool{}
-	for _, removed := range decision.Removed {
-		if _, known := base[removed.File]; !known {
-			unknown[removed.File] = true
+// submitContinuing is [bus.Conn.SubmitIndex] with the base of the request, if the coordinator accepts a base.
+func (q *indexRequest) submitContinuing(ctx context.Context, publisher string, s bus.IndexSubmission) (bus.IndexSubmitted, error) {
+	if q.base.accepted != nil {
+		s.Continues = q.base.accepted
+		reply, err := q.Conn.SubmitIndex(ctx, publisher, s)
+		if bus.KindOf(err) != bus.KindInvalid {
+			return reply, err
 		}
 	}
-	if len(unknown) > 0 {
-		c.Progress.Warnf("the new index lacks at least %s that another run had added; publish the packages of that run again if clients need them",
-			words.Count(len(unknown), "package"))
+	s.Continues = nil
+	reply, err := q.Conn.SubmitIndex(ctx, publisher, s)
+	if err == nil && len(reply.Missing) == 0 {
+		q.Progress.Warnf("the coordinator is older than this program, and does not check that %s has the last signed index", q.base.dir)
 	}
+	return reply, err
 }

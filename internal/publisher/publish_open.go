@@ -132,7 +132,7 @@ func (c *Client) finishEarlier(ctx context.Context, r *repository.Repository, di
 		return nil, err
 	}
 	q.digest = attest.SHA256(kept.Note) // another publisher may have made it
-	q.checkBase = func(ctx context.Context) error { return c.checkBase(ctx, dir, r.Base(), q.as) }
+	q.base = &base{Client: c, dir: dir, path: r.Base(), as: q.as}
 	result, err := q.finish(ctx, r, dir, func(*filesDatabase) (*bus.IndexStatus, error) { return q.resume(ctx) })
 	switch {
 	case errors.Is(err, ErrRefused):

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -39,12 +40,27 @@ func (a apt) pool() string { return "pool/" + a.suite }
 
 func (a apt) index() string { return "Release" }
 
-func (a apt) fileName(d packaging.Description) (stem, ending string) {
+func (a apt) neighbours(dir string) ([]string, error) {
+	entries, err := os.ReadDir(filepath.Join(dir, "dists"))
+	var paths []string
+	for _, e := range entries {
+		if !strings.HasPrefix(e.Name(), ".") && !e.Type().IsRegular() {
+			paths = append(paths, filepath.Join(dir, "dists", e.Name(), a.index()))
+		}
+	}
+	return paths, err
+}
+
+func (a apt) describe(f io.ReaderAt, size int64, _ string) (packaging.Description, deb822.Paragraph, error) {
+	return packaging.ReadFields(f, size, packaging.Deb)
+}
+
+func (a apt) stem(d packaging.Description) string {
 	_, version, epoch := strings.Cut(d.Version, ":")
 	if !epoch {
 		version = d.Version
 	}
-	return d.Name + "_" + version + "_" + d.Architecture, ".deb"
+	return d.Name + "_" + version + "_" + d.Architecture
 }
 
 func (a apt) links() map[string]string { return map[string]string{a.served(): ""} }
@@ -68,8 +84,8 @@ func (a apt) repair(dir string) error {
 	if err != nil {
 		return err
 	}
-	for _, architecture := range release.Architectures {
-		if err := a.collectLists(filepath.Join(dir, "main", "binary-"+filepath.Base(architecture), "by-hash", "SHA256")); err != nil {
+	for _, l := range release.Lists {
+		if err := a.collectLists(dir, path.Dir(l.Name)); err != nil {
 			return err
 		}
 	}
@@ -90,7 +106,8 @@ func (a apt) repair(dir string) error {
 }
 
 // collectLists moves the lists out of a directory that was a link to all lists, and restores the link.
-func (a apt) collectLists(byHash string) error {
+func (a apt) collectLists(index, place string) error {
+	byHash := filepath.Join(index, place, "by-hash", "SHA256")
 	if isLink(byHash) {
 		return nil
 	}
@@ -111,14 +128,16 @@ func (a apt) collectLists(byHash string) error {
 	if err := os.Remove(byHash); err != nil {
 		return err
 	}
-	return os.Symlink(listsFromByHash, byHash)
+	return os.Symlink(listsFromByHash(place), byHash)
 }
 
-// listsFromByHash leads from a directory by-hash of a numbered index to the lists.
-const listsFromByHash = "../../../../lists"
+// listsFromByHash leads from the directory by-hash in a place of a numbered index to the lists.
+func listsFromByHash(place string) string {
+	return "../../../" + strings.Repeat("../", strings.Count(place, "/")) + "lists"
+}
 
-func hasDigest(path string, want attest.Digest) bool {
-	got, _, err := osfile.Digest(path)
+func hasDigest(file string, want attest.Digest) bool {
+	got, _, err := osfile.Digest(file)
 	return err == nil && got == want
 }
 
@@ -177,7 +196,7 @@ func (a apt) read(dir string) (packages []indexEntry, date, until time.Time, err
 				return nil, date, until, fmt.Errorf("%s: %w", l.Name, err)
 			}
 			packages = append(packages, indexEntry{
-				name: p.Get("Package"), architecture: p.Get("Architecture"), version: p.Get("Version"), file: p.Get("Filename"), text: paragraph(p),
+				name: p.Get("Package"), architecture: p.Get("Architecture"), version: p.Get("Version"), file: p.Get("Filename"), size: p.Get("Size"), text: paragraph(p),
 			})
 		}
 	}
@@ -193,12 +212,36 @@ func readRelease(dir string) (*repoindex.Release, error) {
 	return repoindex.ParseRelease(text)
 }
 
-func (a apt) write(dir string, packages []indexEntry, fields deb822.Paragraph, date, until time.Time, _ func(string) string) error {
-	lists := map[string][]byte{packaging.Independent: nil} // by architecture
+// listsOf returns the sorted architectures, and the lists by their directories. Packages for Debian's
+// installer have lists of their own, because they would damage an installed system.
+func listsOf(packages []indexEntry) (architectures []string, lists map[string][]byte) {
+	const usual, installer = "main/binary-", "main/debian-installer/binary-"
+	architectures = []string{packaging.Independent}
+	lists = map[string][]byte{}
+	used := map[string]bool{usual: true}
 	for _, p := range packages {
-		lists[p.architecture] = append(lists[p.architecture], p.text...)
+		kind := usual
+		if strings.HasSuffix(p.file, installerEnding) {
+			kind = installer
+		}
+		used[kind] = true
+		architectures = append(architectures, p.architecture)
+		lists[kind+p.architecture] = append(lists[kind+p.architecture], p.text...)
 	}
-	architectures := slices.Sorted(maps.Keys(lists))
+	slices.Sort(architectures)
+	architectures = slices.Compact(architectures)
+	for kind := range used {
+		for _, architecture := range architectures {
+			if lists[kind+architecture] == nil { // clients ask for the list of each architecture
+				lists[kind+architecture] = []byte{}
+			}
+		}
+	}
+	return architectures, lists
+}
+
+func (a apt) write(dir string, packages []indexEntry, fields deb822.Paragraph, date, until time.Time, _ func(string) string) error {
+	architectures, lists := listsOf(packages)
 	var release bytes.Buffer
 	release.WriteString(strings.TrimSuffix(paragraph(fields), "\n"))
 	fmt.Fprintf(&release, "Suite: %s\nCodename: %[1]s\nDate: %s\n", a.suite, date.UTC().Format(releaseTime))
@@ -207,21 +250,20 @@ func (a apt) write(dir string, packages []indexEntry, fields deb822.Paragraph, d
 	}
 	fmt.Fprintf(&release, "Acquire-By-Hash: yes\nArchitectures: %s\nComponents: main\nSHA256:\n", strings.Join(architectures, " "))
 	var files []durable.File
-	for _, architecture := range architectures {
-		place := "main/binary-" + architecture + "/"
+	for _, place := range slices.Sorted(maps.Keys(lists)) {
 		byHash := filepath.Join(dir, place, "by-hash")
 		if err := os.MkdirAll(byHash, directoryMode); err != nil {
 			return err
 		}
-		if err := os.Symlink(listsFromByHash, filepath.Join(byHash, "SHA256")); err != nil {
+		if err := os.Symlink(listsFromByHash(place), filepath.Join(byHash, "SHA256")); err != nil {
 			return err
 		}
-		packed, err := gzipped(lists[architecture])
+		packed, err := gzipped(lists[place])
 		if err != nil {
 			return err
 		}
-		for _, f := range []durable.File{{Path: "Packages", Data: lists[architecture]}, {Path: "Packages.gz", Data: packed}} {
-			fmt.Fprintf(&release, " %x %d %s\n", sha256.Sum256(f.Data), len(f.Data), place+f.Path)
+		for _, f := range []durable.File{{Path: "Packages", Data: lists[place]}, {Path: "Packages.gz", Data: packed}} {
+			fmt.Fprintf(&release, " %x %d %s\n", sha256.Sum256(f.Data), len(f.Data), place+"/"+f.Path)
 			files = append(files, durable.File{Path: filepath.Join(dir, place, f.Path), Data: f.Data, Mode: fileMode})
 		}
 	}

@@ -173,7 +173,7 @@ func (r *Repository) publish() error {
 		}
 	}
 	r.replaced = gone
-	return nil
+	return r.forgetRelisted()
 }
 
 func (r *Repository) moveAdded() error {
@@ -271,10 +271,8 @@ func (r *Repository) removeOld() error {
 		}
 	}
 	for _, file := range r.change.Removed {
-		for _, ending := range []string{"", ".sig"} {
-			if err := os.Remove(filepath.Join(r.dir, filepath.FromSlash(file)) + ending); err != nil && !errors.Is(err, fs.ErrNotExist) {
-				return err
-			}
+		if err := r.deletePackage(file); err != nil {
+			return err
 		}
 	}
 	return nil

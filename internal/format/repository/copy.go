@@ -96,14 +96,15 @@ func (r *Repository) hasEvidence(dir string) bool {
 	return osfile.Exists(r.format.EvidencePath(filepath.Join(dir, r.writer.index())))
 }
 
-// servesOwn reports whether clients get an index that this package wrote and that was signed.
-func (r *Repository) servesOwn() bool { return r.hasEvidence(r.served()) && r.writer.wrote(r.served()) }
-
 // adoptServed makes the index that clients get the current one. It counts for more than the
 // directory of indexes, which an upload may have left out.
 func (r *Repository) adoptServed(copied []string) error {
-	if !r.servesOwn() {
+	if !r.writer.wrote(r.served()) {
 		return r.foreign(copied[0])
+	}
+	if !r.hasEvidence(r.served()) {
+		return failure.Advise(r.foreign(copied[0]), "if this is a copy of a published repository, it lacks %s; download it again instead, with all its files",
+			r.format.EvidencePath(filepath.Join(r.served(), r.writer.index())))
 	}
 	if err := r.writer.repair(r.served()); err != nil {
 		return failure.Advise(err, "download the repository again, with all its files")

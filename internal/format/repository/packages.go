@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -10,10 +11,12 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
@@ -53,12 +56,13 @@ func (r *Repository) describe(from string) (indexEntry, error) {
 	if err != nil {
 		return indexEntry{}, err
 	}
-	d, fields, err := packaging.ReadFields(f, size, r.format.PackageKind)
+	ending := cmp.Or(EndingOf(r.format, from), r.format.PackageEnding)
+	d, fields, err := r.writer.describe(f, size, ending)
 	if err != nil {
 		return indexEntry{}, err
 	}
 	name := filepath.Base(from)
-	stem, ending := r.writer.fileName(d)
+	stem := r.writer.stem(d)
 	_, fromTag := tagpackage.Package(d).FitsName(name) // a decision covers it only under this name
 	if !fromTag && !strings.HasPrefix(name, stem+".") || !plainName.MatchString(name) {
 		name = stem + ending
@@ -66,7 +70,9 @@ func (r *Repository) describe(from string) (indexEntry, error) {
 	if !plainName.MatchString(name) {
 		return indexEntry{}, fmt.Errorf("%.300q cannot be the name of a file in a repository; build the package with a shorter name and version, of ASCII letters, digits and +-.~", name)
 	}
-	return r.writer.list(path.Join(r.writer.pool(), name), size, digest, d, fields), nil
+	p := r.writer.list(path.Join(r.writer.pool(), name), size, digest, d, fields)
+	p.size = strconv.FormatInt(size, 10)
+	return p, nil
 }
 
 // replaces reports whether clients would take two packages for versions of the same one.
@@ -177,11 +183,20 @@ var epochInName = regexp.MustCompile(`_[0-9]+(%3[aA]|:)`)
 // file's name in the repository, with any directory, or the file as it was given to Add.
 func (r *Repository) Remove(file string) error {
 	name := filepath.Base(file)
-	if r.remove(name) || r.remove(epochInName.ReplaceAllString(name, "_")) {
-		return nil
+	names := []string{name, epochInName.ReplaceAllString(name, "_")}
+	if p, err := r.describe(file); err == nil {
+		names = append(names, path.Base(p.file))
 	}
-	if p, err := r.describe(file); err == nil && r.remove(path.Base(p.file)) {
-		return nil
+	for _, own := range names {
+		if r.remove(own) {
+			return nil
+		}
+	}
+	for _, own := range names {
+		if stored := r.Path(path.Join(r.writer.pool(), own)); osfile.Exists(stored) {
+			return failure.Advise(fmt.Errorf("removing %s: the file is in the repository, but the index does not list it any more", name),
+				"replaced files stay for clients with an older index; delete %s yourself, or all such files with --prune", stored)
+		}
 	}
 	return fmt.Errorf("removing %s: the repository does not list it", name)
 }

@@ -16,6 +16,8 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/klauspost/compress/zstd"
+
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/deb822"
 	"github.com/reprosign/reprosign/attest/packaging"
@@ -31,8 +33,72 @@ func (p pacman) pool() string { return "." }
 
 func (p pacman) index() string { return p.name + ".db" }
 
-func (p pacman) fileName(d packaging.Description) (stem, ending string) {
-	return d.Name + "-" + d.Version + "-" + d.Architecture, ".pkg.tar.zst"
+// databaseName matches the names under which this package and repo-add store a database.
+var databaseName = regexp.MustCompile(`^[^.].*\.db(\.tar(\.(gz|bz2|xz|zst|lz4|lz|lzo|lrz|Z))?)?$`)
+
+func (p pacman) neighbours(dir string) ([]string, error) {
+	entries, err := os.ReadDir(dir)
+	var paths []string
+	for _, e := range entries {
+		if databaseName.MatchString(e.Name()) {
+			paths = append(paths, filepath.Join(dir, e.Name()))
+		}
+	}
+	return paths, err
+}
+
+// describe hands the metadata of other packages to the rebuilders' reader in the only compression that it
+// knows. That reader must not learn others, because rebuilders of all versions have to vote alike.
+func (p pacman) describe(f io.ReaderAt, size int64, ending string) (packaging.Description, deb822.Paragraph, error) {
+	if ending == "."+packaging.Pacman {
+		return packaging.ReadFields(f, size, packaging.Pacman)
+	}
+	packed, err := metadataAsZstd(io.NewSectionReader(f, 0, size))
+	if err != nil {
+		return packaging.Description{}, nil, fmt.Errorf("reading the metadata of the package: %w", err)
+	}
+	return packaging.ReadFields(bytes.NewReader(packed), int64(len(packed)), packaging.Pacman)
+}
+
+// maxMetadata bounds the files .PKGINFO of a package together, in bytes.
+const maxMetadata = 16 << 20
+
+// metadataAsZstd returns a package that has only the file .PKGINFO of a package in any compression.
+func metadataAsZstd(pkg io.Reader) ([]byte, error) {
+	unpacked, err := repoindex.UnpackDatabase(pkg)
+	if err != nil {
+		return nil, err
+	}
+	var plain bytes.Buffer
+	members := tar.NewWriter(&plain)
+	err = eachMember(unpacked, func(h *tar.Header, member io.Reader) error {
+		if h.Name != ".PKGINFO" {
+			return nil
+		}
+		if h.Size > maxMetadata-int64(plain.Len()) {
+			return fmt.Errorf(".PKGINFO has more than %d MiB", maxMetadata>>20)
+		}
+		if err := members.WriteHeader(&tar.Header{Typeflag: h.Typeflag, Name: h.Name, Size: h.Size}); err != nil {
+			return err
+		}
+		_, err := io.CopyN(members, member, h.Size)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	if err := members.Close(); err != nil {
+		return nil, err
+	}
+	packer, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))
+	if err != nil {
+		return nil, err
+	}
+	return packer.EncodeAll(plain.Bytes(), nil), packer.Close()
+}
+
+func (p pacman) stem(d packaging.Description) string {
+	return d.Name + "-" + d.Version + "-" + d.Architecture
 }
 
 func (p pacman) prepare(string) error { return nil }
@@ -149,7 +215,7 @@ func (p pacman) read(dir string) (packages []indexEntry, date, until time.Time, 
 		date = h.ModTime.UTC()
 		data, err := io.ReadAll(member)
 		if text := string(data); h.Typeflag == tar.TypeReg {
-			l := indexEntry{name: field(text, "NAME"), version: field(text, "VERSION"), file: field(text, "FILENAME"), text: text}
+			l := indexEntry{name: field(text, "NAME"), version: field(text, "VERSION"), file: field(text, "FILENAME"), size: field(text, "CSIZE"), text: text}
 			l.contents = contents[l.directory()+"files"]
 			packages = append(packages, l)
 		}
@@ -249,7 +315,7 @@ func contentsOf(file string) (string, error) {
 		return "", err
 	}
 	defer f.Close()
-	unpacked, err := decompress.Files.Zstd(f)
+	unpacked, err := repoindex.UnpackDatabase(f) // packages have the same compressions
 	if err != nil {
 		return "", err
 	}

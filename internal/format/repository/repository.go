@@ -15,6 +15,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -73,6 +74,7 @@ type indexEntry struct {
 	version            string
 
 	file     string // its path in the repository
+	size     string // of the file, as the entry has it
 	text     string // the entry in the index
 	contents string // the entry in pacman's files database; empty if it is not known yet
 }
@@ -85,9 +87,12 @@ func compareEntries(a, b indexEntry) int {
 type writer interface {
 	// pool is the directory of the packages.
 	pool() string
-	// fileName returns the only name under which a decision can cover a package, without
-	// the ending, which begins with a dot.
-	fileName(d packaging.Description) (stem, ending string)
+	// neighbours returns the paths of all indexes of the format that clients can get from a directory.
+	neighbours(dir string) ([]string, error)
+	// describe reads the metadata of a package whose name has one of the format's [Endings].
+	describe(f io.ReaderAt, size int64, ending string) (packaging.Description, deb822.Paragraph, error)
+	// stem returns the only name under which a decision can cover a package, without the ending.
+	stem(d packaging.Description) string
 	// list returns the entry for a file of the repository.
 	list(file string, size int64, sha256 attest.Digest, d packaging.Description, fields deb822.Paragraph) indexEntry
 	// check reads an entry as the signer does.

@@ -56,7 +56,7 @@ func (h *Hook) Aptly(ctx context.Context, staging, published, distribution strin
 	if err := a.versions.restoreLinks(); err != nil {
 		return err
 	}
-	p := publication{h, a.published, a.versions, "Release", a.publish}
+	p := publication{h, a.published, a.versions, "Release", filepath.Join(a.served, "Release"), a.publish}
 	if err := p.resume(ctx); err != nil {
 		return err
 	}

@@ -53,6 +53,19 @@ type Hook struct {
 	Stdout, Stderr io.Writer
 	// Warn tells the operator of something that does not stop the hook.
 	Warn func(format string, args ...any)
+	// Unlisted, if set, gets each package file that leaves the index.
+	Unlisted func(file string)
+}
+
+// reportUnlisted tells which files of the served index the signed one lacks. Call it before the
+// signed index is published.
+func (h *Hook) reportUnlisted(served, signed string) {
+	if h.Unlisted == nil {
+		return
+	}
+	for _, file := range publisher.ReadListed(served).Left(signed, h.Warn) {
+		h.Unlisted(file)
+	}
 }
 
 // lock waits until no other hook holds the file. The kernel frees the lock of a hook that is

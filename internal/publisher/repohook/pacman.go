@@ -56,7 +56,7 @@ func (h *Hook) Pacman(ctx context.Context, command []string) (err error) {
 	if err := r.versions.restoreLinks(); err != nil {
 		return err
 	}
-	p := publication{h, filepath.Clean(r.dir), r.versions, r.file(packagesKind), r.publish}
+	p := publication{h, filepath.Clean(r.dir), r.versions, r.file(packagesKind), r.served(packagesKind), r.publish}
 	repeated := r.removes() && len(r.packages) > 0 && slices.Equal(readNote(r.versions.path(pending, removedNote)), r.packages)
 	interrupted, _ := os.Readlink(r.versions.path(pending))
 	if err := p.resume(ctx); err != nil {

@@ -43,6 +43,7 @@ func (h *Hook) signForReprepro(ctx context.Context, release, root string, output
 	if err := h.Signer.Sign(ctx, release, root); err != nil {
 		return err
 	}
+	h.reportUnlisted(dir+"Release", release)
 	signatures := []string{dir + inRelease + ending, dir + releaseGPG + ending}
 	if err := touch(date, release, signatures[0], signatures[1]); err != nil {
 		return err

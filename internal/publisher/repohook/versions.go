@@ -122,6 +122,7 @@ type publication struct {
 	root     string // of the repository that clients get
 	versions versions
 	index    string                 // name of the file that is signed
+	served   string                 // path of the index that clients get
 	publish  func(dir string) error // serves the signed version in dir; may be repeated after a crash
 }
 
@@ -173,6 +174,7 @@ func (p publication) settle(ctx context.Context, dir string, sign func(ctx conte
 	case err != nil:
 		return failure.Advise(err, "clients still get the old index; the next call of this hook finishes or cancels this change")
 	}
+	p.reportUnlisted(p.served, filepath.Join(dir, p.index))
 	if err := p.publish(dir); err != nil {
 		return failure.Advise(fmt.Errorf("publishing the signed index: %w", err), "fix this and run the hook again")
 	}

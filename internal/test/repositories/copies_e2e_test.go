@@ -3,6 +3,7 @@
 package repositories_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -13,8 +14,11 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/publisher/repohook"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/key"
@@ -102,8 +106,15 @@ func TestE2EPublishRefusesACopyThatLacksTheLastSignedIndex(t *testing.T) {
 	first, second := builtDeb(t, "first", "1"), builtDeb(t, "second", "1")
 	p.publish(t, nil, builtDeb(t, "hello", "1"))
 	stale := copyOf(t, p.dir, `cp -a "$0"/. "$1"`)
+	withoutEvidence := copyOf(t, p.dir, `cp -a "$0"/. "$1"; rm "$1"/dists/stable/InRelease.evidence.json`)
+	withDamagedEvidence := copyOf(t, p.dir, servedOnly+`; echo >"$1"/dists/stable/InRelease.evidence.json`)
 	p.publish(t, nil, first)
+	p.dir = copyOf(t, p.dir, servedOnly+`; echo >"$1"/dists/stable/InRelease.evidence.json`)
+	p.publish(t, nil) // the last signed index needs no evidence
 
+	for _, p.dir = range []string{withoutEvidence, withDamagedEvidence} {
+		p.wantStale(t, second)
+	}
 	p.dir = stale
 	p.wantStale(t, second)
 	p.wantStale(t) // an upload would take clients back
@@ -126,6 +137,71 @@ func TestE2EPublishRefusesACopyThatLacksTheLastSignedIndex(t *testing.T) {
 		return err
 	})
 	harness.Expect(t, fmt.Sprint(p.notices), "lacks at least 2 packages")
+}
+
+func TestE2EOnlyOneOfTwoSimultaneousJobsIsSigned(t *testing.T) {
+	t.Parallel()
+	a := harness.StartRepository(t, attest.IndexReport, harness.Options{})
+	first, second := newPublishing(t, a), newPublishing(t, a)
+	first.publish(t, nil, builtDeb(t, "hello", "1"))
+	second.dir = copyOf(t, first.dir, servedOnly)
+
+	// The request of the first job waits for the device while the second job begins.
+	a.IndexDevice.Fail(key.ErrUnavailable)
+	waiting := publisher.Publication{Dir: first.dir, Add: []string{builtDeb(t, "first", "1")}}
+	if _, err := first.client.Publish(first.interruptAt(t, key.Fault(key.ErrUnavailable)), waiting); err == nil {
+		t.Fatal("signed without the device")
+	}
+	second.onWait = func(reason string) {
+		if strings.Contains(reason, key.Fault(key.ErrUnavailable)) {
+			a.IndexDevice.Recover()
+		}
+	}
+	_, err := second.client.Publish(t.Context(), publisher.Publication{Dir: second.dir, Add: []string{builtDeb(t, "second", "1")}})
+	harness.Expect(t, fmt.Sprint(err), "does not have the last signed index")
+	wantListed(t, second.releaseFile(), "hello 1")
+	first.publish(t, nil)
+	wantListed(t, first.releaseFile(), "first 1", "hello 1")
+
+	// The coordinator also refuses a request that was checked before the other index was signed.
+	late := harness.WriteIndex(0, harness.PackageNamed("late"))
+	a.Upload(t, late.Release, late.List)
+	q := a.Submission(t, late)
+	q.Continues = &bus.IndexBase{Request: attest.SHA256([]byte("an earlier request"))}
+	if a.SubmitIndex(t, q).Ahead.IsZero() {
+		t.Error("the coordinator has stored a request that continues an old index")
+	}
+}
+
+func TestE2EPublishWorksWithACoordinatorThatCannotCheckTheCopy(t *testing.T) {
+	t.Parallel()
+	older := func(s coordinator.Store) coordinator.Store { return struct{ coordinator.Store }{s} }
+	p := newPublishing(t, harness.StartRepository(t, attest.IndexReport, harness.Options{Store: older}))
+	p.publish(t, nil, builtDeb(t, "hello", "1"))
+	harness.Expect(t, fmt.Sprint(p.notices), "does not check that")
+}
+
+func TestE2ERepoSignTellsWhatLeavesTheDatabase(t *testing.T) {
+	t.Parallel()
+	p, _, sesame, doc := newPacmanPublishing(t)
+	var unlisted, warnings []string
+	hook := repohook.Hook{
+		Timeout: testkit.Patience, Stdout: t.Output(), Stderr: t.Output(),
+		Warn:     func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) },
+		Unlisted: func(file string) { unlisted = append(unlisted, file) },
+		Signer: &repohook.PublisherSigner{
+			Connect: func(context.Context) (*publisher.Client, error) { return p.client, nil },
+			Report:  func(*publisher.IndexResult) error { return nil },
+		},
+	}
+	testkit.Check(t, hook.Pacman(t.Context(), []string{"repo-add", filepath.Join(p.dir, "core.db.tar.gz"), sesame}))
+	stale := copyOf(t, p.dir, followLinks)
+	testkit.Check(t, hook.Pacman(t.Context(), []string{"repo-add", filepath.Join(p.dir, "core.db.tar.gz"), doc}))
+	testkit.Check(t, hook.Pacman(t.Context(), []string{"repo-remove", filepath.Join(stale, "core.db.tar.gz"), "sesame"}))
+	if want := []string{filepath.Base(sesame)}; !slices.Equal(unlisted, want) {
+		t.Errorf("%q left the database, want %q", unlisted, want)
+	}
+	harness.Expect(t, fmt.Sprint(warnings), "lacks at least 1 package that another run had added")
 }
 
 func TestE2EPublishRefusesAStaleCopyForPacman(t *testing.T) {

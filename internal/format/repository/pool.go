@@ -1,0 +1,148 @@
+package repository
+
+import (
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/go-json-experiment/json"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+)
+
+// installerEnding is how the names of packages for Debian's installer end.
+const installerEnding = ".udeb"
+
+// otherEndings are the endings of package files besides the usual one of a format.
+var otherEndings = map[policy.IndexFormat][]string{
+	policy.IndexApt:    {".ddeb", installerEnding},
+	policy.IndexPacman: {".pkg.tar", ".pkg.tar.gz", ".pkg.tar.bz2", ".pkg.tar.xz", ".pkg.tar.lz4", ".pkg.tar.lz", ".pkg.tar.lzo", ".pkg.tar.Z"},
+}
+
+// Endings returns how the names of the packages that an index can list may end.
+func Endings(format *indexformat.Format) []string {
+	return append([]string{format.PackageEnding}, otherEndings[format.Name]...)
+}
+
+// EndingOf returns the ending by which a file is a package of a format, or "".
+func EndingOf(format *indexformat.Format, file string) string {
+	for _, ending := range Endings(format) {
+		if strings.HasSuffix(file, ending) {
+			return ending
+		}
+	}
+	return ""
+}
+
+// Missing returns the files of the next index that the repository lacks, or has with another size.
+func (r *Repository) Missing() []string {
+	var missing []string
+	for _, p := range r.packages {
+		info, err := os.Stat(r.Path(p.file))
+		if err != nil || strconv.FormatInt(info.Size(), 10) != p.size {
+			missing = append(missing, p.file)
+		}
+	}
+	return missing
+}
+
+// Neighbours returns the paths of all indexes that clients can get from the repository's directory,
+// also those of other tools. Each of them may list files of this pool.
+func (r *Repository) Neighbours() ([]string, error) { return r.writer.neighbours(r.dir) }
+
+// unlistedPath returns the file that says since when each file of the pool is unlisted. It is not in the
+// directory of indexes, which an upload may leave out. The files' own times do not survive an upload either.
+func (r *Repository) unlistedPath() string { return r.indexes + ".unlisted.json" }
+
+// readUnlisted returns nothing if the file is missing or damaged, so that all files wait anew.
+func (r *Repository) readUnlisted() map[string]time.Time {
+	var since map[string]time.Time
+	data, err := os.ReadFile(r.unlistedPath())
+	if err != nil || json.Unmarshal(data, &since) != nil {
+		return nil
+	}
+	return since
+}
+
+func (r *Repository) writeUnlisted(since map[string]time.Time) error {
+	if len(since) == 0 {
+		return osfile.IgnoreMissing(os.Remove(r.unlistedPath()))
+	}
+	data, err := json.Marshal(since, json.Deterministic(true))
+	if err != nil {
+		return err
+	}
+	return durable.Replace(r.unlistedPath(), data, fileMode)
+}
+
+// forgetRelisted lets a file that returns to the index wait anew when it leaves again.
+func (r *Repository) forgetRelisted() error {
+	since := r.readUnlisted()
+	before := len(since)
+	for _, p := range r.packages {
+		delete(since, p.file)
+	}
+	if len(since) == before {
+		return nil
+	}
+	return r.writeUnlisted(since)
+}
+
+// Prune deletes the packages of the pool, with their signatures, that a call found unlisted at least age
+// ago. It counts the other unlisted packages as waiting. listed has the files of [Repository.Neighbours].
+func (r *Repository) Prune(listed map[string]bool, now time.Time, age time.Duration) (deleted []string, waiting int, err error) {
+	needed := map[string]bool{}
+	for file := range listed {
+		needed[path.Clean(file)] = true
+	}
+	for _, p := range r.packages {
+		needed[p.file] = true
+	}
+	entries, err := os.ReadDir(r.Path(r.writer.pool()))
+	if osfile.IgnoreMissing(err) != nil {
+		return nil, 0, fmt.Errorf("pruning %s: %w", r.dir, err)
+	}
+	noted := r.readUnlisted()
+	stay := map[string]time.Time{}
+	for _, e := range entries {
+		file := path.Join(r.writer.pool(), e.Name())
+		if needed[file] || !r.isPackage(e) {
+			continue
+		}
+		since, known := noted[file]
+		if !known {
+			since = now.UTC()
+		}
+		if now.Sub(since) < age {
+			stay[file] = since
+			continue
+		}
+		if err := r.deletePackage(file); err != nil {
+			return deleted, 0, fmt.Errorf("pruning %s: %w", r.dir, err)
+		}
+		deleted = append(deleted, file)
+	}
+	return deleted, len(stay), r.writeUnlisted(stay)
+}
+
+// isPackage reports whether [Repository.Add] can have written a file of the pool.
+func (r *Repository) isPackage(e os.DirEntry) bool {
+	return e.Type().IsRegular() && plainName.MatchString(e.Name()) && EndingOf(r.format, e.Name()) != ""
+}
+
+// deletePackage deletes the signature first, because nothing would find it without its package.
+func (r *Repository) deletePackage(file string) error {
+	for _, ending := range []string{".sig", ""} {
+		if err := osfile.IgnoreMissing(os.Remove(filepath.Join(r.dir, filepath.FromSlash(file)) + ending)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,72 @@
+package publisher
+
+import (
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// Listed holds the files that an index lists, by the keys that decisions use.
+type Listed map[attest.Key]string
+
+// ReadListed returns the files that the index at a path lists. It serves only for messages, so an
+// index that is missing or damaged lists nothing.
+func ReadListed(path string) Listed {
+	x, err := ReadIndex(path)
+	if err != nil {
+		return nil
+	}
+	return x.listed()
+}
+
+func (x *Index) listed() Listed {
+	files := Listed{}
+	_ = x.Packages(func(e repoindex.Entry) error {
+		files[attest.KeyOf(e.SHA256)] = e.File
+		return nil
+	})
+	return files
+}
+
+// Left returns the files that the signed index at a path no longer lists, sorted. It warns if the
+// signer saw other files leave too, as it does after a stale copy, --supersede or a new repository.
+func (before Listed) Left(path string, warn func(format string, args ...any)) []string {
+	x, err := ReadIndex(path)
+	if err != nil {
+		return nil
+	}
+	if n := before.countUnknownRemovals(x); n > 0 {
+		warn("the new index lacks at least %s that another run had added; publish the packages of that run again if clients need them", words.Count(n, "package"))
+	}
+	now := x.listed()
+	var left []string
+	for key, file := range before {
+		if _, stays := now[key]; !stays {
+			left = append(left, file)
+		}
+	}
+	slices.Sort(left)
+	return left
+}
+
+// countUnknownRemovals counts the files that left a signed index according to its decision, and that
+// were not listed before. A decision leaves out a file that was removed once before, so the count can be too low.
+func (before Listed) countUnknownRemovals(x *Index) int {
+	bundle, _, err := readEvidence(x.format.EvidencePath(x.path))
+	if err != nil {
+		return 0
+	}
+	decision, err := attest.ParseIndexDecision(bundle.Decision.Envelope.Payload)
+	if err != nil {
+		return 0
+	}
+	unknown := map[attest.Key]bool{}
+	for _, removed := range decision.Removed {
+		if _, known := before[removed.File]; !known {
+			unknown[removed.File] = true
+		}
+	}
+	return len(unknown)
+}

@@ -1,0 +1,72 @@
+package publisher
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+)
+
+// firstOf joins the first names of a list, and counts the others.
+func firstOf(names []string) string {
+	const named = 20
+	if len(names) <= named {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:named], ", "), len(names)-named)
+}
+
+// prune deletes the package files that no index in the directory has listed for the time in p.Prune.
+func (c *Client) prune(r *repository.Repository, p Publication, format *indexformat.Format) error {
+	if p.Prune == nil {
+		return nil
+	}
+	listed, err := listedByAll(r, p.Dir, format)
+	if err != nil {
+		return failure.Advise(fmt.Errorf("the index is published, but no file was pruned: %w", err), "fix that, and run this command again")
+	}
+	deleted, waiting, err := r.Prune(listed, time.Now(), *p.Prune)
+	for _, file := range deleted {
+		c.Progress.Hintf("deleted %s, which no index lists", words.Plain(file))
+	}
+	if waiting > 0 {
+		c.Progress.Hintf("kept %s for clients with an older index; a later run with --prune deletes what has been unlisted for long enough", words.Count(waiting, "unlisted file"))
+	}
+	return err
+}
+
+// listedByAll returns the files that the indexes in a directory list, whichever tool wrote them.
+func listedByAll(r *repository.Repository, dir string, format *indexformat.Format) (map[string]bool, error) {
+	for _, found := range repository.Find(dir, format.Name) {
+		if found.Note != nil {
+			return nil, fmt.Errorf("a run that publishes %s has not finished, and may need any file", found.Name)
+		}
+	}
+	paths, err := r.Neighbours()
+	if err != nil {
+		return nil, err
+	}
+	listed := map[string]bool{}
+	for _, path := range paths {
+		x, err := ReadIndex(path)
+		if err != nil {
+			return nil, err
+		}
+		if _, err := x.read(); err != nil { // unlike Packages, read notices a list that is missing
+			return nil, fmt.Errorf("%s: %w", path, err)
+		}
+		err = x.Packages(func(e repoindex.Entry) error {
+			listed[e.File] = true
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return listed, nil
+}
