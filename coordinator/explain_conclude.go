@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/diffoscope"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 // conclude fills in the likely cause of a release's differences, and what helps.
@@ -22,7 +23,7 @@ func conclude(d *bus.Differences, comparisons []ComparisonView) {
 		d.CauseCode = cmp.Or(bus.Code(kind), bus.CodeOther)
 	} else if i := slices.IndexFunc(d.Files, func(f bus.DifferingFile) bool { return len(f.Versions) == 1 }); i >= 0 {
 		f := d.Files[i]
-		d.Cause = outputname.Short(f.Name) + " was not built by " + strings.Join(f.Absent, ", ") + "."
+		d.Cause = outputname.Short(f.Name) + " was not built by " + strings.Join(reason.OperatorsOf(d.Builds).Names(f.Absent), ", ") + "."
 	}
 	d.RetryUseless = retryUseless(d, kind)
 }

@@ -98,7 +98,7 @@ func TestSentencesSayWhoApproves(t *testing.T) {
 	t.Parallel()
 	p := approvingPolicy()
 	for _, expected := range []string{
-		"Approvers who are no admins: emil, dora.",
+		"These approvers are not admins: emil, dora.",
 		"  A file is signed without a rebuild when it is approved by 2 of 3 admins: ann, bob, cem.",
 		"  A Git tag is signed without a rebuild when it is approved by 2 of 3 approvers: ann, emil, dora.",
 		"  What is approved is signed with OpenPGP key " + approvedKey + ".",

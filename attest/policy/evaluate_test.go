@@ -210,12 +210,12 @@ func TestEvaluate(t *testing.T) {
 		},
 		"no hash can reach n": {
 			votes: votes(built("alpha", "x"), built("beta", "y"), built("gamma", "z")), want: policy.Conflict,
-			explain: "at most 1 of 3 operators can agree, 2 needed; alpha, beta, gamma differ from one another",
+			explain: "all 3 builds differ, but 2 must agree; alpha, beta, gamma differ from one another",
 		},
 		"conflict as soon as the outstanding cannot help": {
 			threshold: 3, operators: five, votes: votes(built("alpha", "x"), built("beta", "y"), built("gamma", "z"), report("delta", attest.BuildFailed)),
 			want:    policy.Conflict,
-			explain: "at most 2 of 5 operators can agree, 3 needed; alpha, beta, gamma differ from one another; delta failed to build; no answer from epsilon",
+			explain: "all 3 builds differ, but 3 must agree; alpha, beta, gamma differ from one another; delta failed to build; no answer from epsilon",
 		},
 		"no conflict while the outstanding can help": {
 			threshold: 3, operators: five, votes: votes(built("alpha", "x"), built("beta", "y"), built("gamma", "z")),
@@ -224,7 +224,7 @@ func TestEvaluate(t *testing.T) {
 		},
 		"a conflict stays one after the deadline": {
 			votes: votes(built("alpha", "x"), built("beta", "y"), built("gamma", "z")), after: deadline + grace + 1, want: policy.Conflict,
-			explain: "at most 1 of 3 operators can agree, 2 needed; alpha, beta, gamma differ from one another",
+			explain: "all 3 builds differ, but 2 must agree; alpha, beta, gamma differ from one another",
 		},
 		"all fail to build": {
 			votes: votes(report("alpha", attest.BuildFailed), report("beta", attest.BuildFailed)), want: policy.Conflict,
@@ -281,7 +281,7 @@ func TestEvaluate(t *testing.T) {
 		},
 		"errors do not hide a conflict": {
 			threshold: 3, votes: votes(built("alpha", "x"), built("beta", "y"), report("gamma", attest.InfraError)), want: policy.Conflict,
-			explain: "at most 1 of 3 operators can agree, 3 needed; alpha, beta differ from one another; gamma could not build: the machine had a fault",
+			explain: "the 2 builds differ, but 3 must agree; alpha, beta differ from one another; gamma could not build: the machine had a fault",
 		},
 		"n agree with the claim": {
 			change: claim("x"), votes: votes(built("alpha", "x"), built("beta", "x")), after: settle,
@@ -432,7 +432,7 @@ func TestEvaluate(t *testing.T) {
 			},
 			votes: votes(built("alpha", "x"), built("beta", "y"), report("gamma", attest.BuildFailed), report("delta", attest.InfraError)), after: 1,
 			want:    policy.Conflict,
-			explain: "at most 1 of 3 operators can agree, 2 needed; alpha, beta differ from one another; gamma failed to build",
+			explain: "the 2 builds differ, but 2 must agree; alpha, beta differ from one another; gamma failed to build",
 		},
 		"lapsed keys leave too few for this attempt": {
 			policy: func(p *policy.Policy) {

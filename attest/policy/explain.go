@@ -140,7 +140,7 @@ func (t *tally) head(v *Verdict, all bool) (string, ReasonKind) {
 		case v.Retry:
 			return "in this attempt " + reach, ReasonAttemptFailed
 		}
-		return reach, ReasonOutOfReach
+		return cmp.Or(t.split(v), reach), ReasonOutOfReach
 	case whyClock:
 		return "the clock is before the time of the opening", ReasonOther
 	case whyPolicy:
@@ -151,6 +151,31 @@ func (t *tally) head(v *Verdict, all bool) (string, ReasonKind) {
 	case whyCount, whyDissent, whySettle:
 	}
 	return t.have(v, all)
+}
+
+// split says how the builds differ, including those that came too late to count. It returns
+// nothing if the operators did not build different files.
+func (t *tally) split(v *Verdict) string {
+	builds, most := 0, 0
+	bySet := map[attest.Digest]int{}
+	for i := range t.operators {
+		o := &t.operators[i]
+		if o.set.IsZero() || o.equivocated {
+			continue
+		}
+		builds++
+		bySet[o.set]++
+		most = max(most, bySet[o.set])
+	}
+	switch {
+	case most == builds, most >= v.Threshold, len(t.differences()) == 0:
+		return ""
+	case most > 1:
+		return fmt.Sprintf("only %d of %d builds agree, but %d must agree", most, builds, v.Threshold)
+	case builds == 2:
+		return fmt.Sprintf("the 2 builds differ, but %d must agree", v.Threshold)
+	}
+	return fmt.Sprintf("all %d builds differ, but %d must agree", builds, v.Threshold)
 }
 
 // have says how many agree, and what the rules ask for if that is not enough.

@@ -18,7 +18,7 @@ func (p *Policy) Sentences() []string {
 	say("Programs must support policy format %d to use it.", p.Format())
 	say("A change takes %d of %s: %s.", p.Admins.Threshold, plural(len(p.Admins.Keys), "admin", "admins"), keyNames(p.Admins.Keys))
 	if p.Approvers != nil {
-		say("Approvers who are no admins: %s.", keyNames(p.Approvers))
+		say("These approvers are not admins: %s.", keyNames(p.Approvers))
 	}
 	say("Decisions are logged at %s%s.", p.Log.Origin, p.witnesses())
 	for _, w := range p.Witnesses.Keys {
@@ -31,7 +31,7 @@ func (p *Policy) Sentences() []string {
 		say("Signed files get attestations for repro-threshold, by key %v.", p.LinkKey)
 	}
 	if p.SLSAProperties {
-		say("Decisions on what two operators or more have built say SLSA_BUILD_REPRODUCED.")
+		say("If two or more operators built a release, its decision says SLSA_BUILD_REPRODUCED.")
 	}
 	for _, r := range p.Archives {
 		say("Archive %s is %s at %s, signed by %s.", r.Name, r.Release, strings.Join(r.URLs, ", "), strings.Join(r.Keys, ", "))
@@ -45,7 +45,7 @@ func (p *Policy) Sentences() []string {
 	}
 	for i := range p.Publishers {
 		b := &p.Publishers[i]
-		say("Publisher %s may request %s in %s, %d at one time.", b.Key.Name(), strings.Join(b.Sources, ", "), strings.Join(b.Suites, ", "), b.Quota)
+		say("Publisher %s may request releases of %s in %s, at most %d at a time.", b.Key.Name(), sourceNames(b.Sources), strings.Join(b.Suites, ", "), b.Quota)
 	}
 	for i := range p.Rebuilders {
 		r := &p.Rebuilders[i]
@@ -69,13 +69,10 @@ func (p *Policy) SuiteSentences(s *Suite) []string {
 	var all []string
 	say := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
 	say("Suite %s signs %s when %d of %s agree.", s.Name, strings.Join(s.Kinds, ", "), s.Threshold, plural(p.Operators(s), "operator", "operators"))
-	start := "the opening"
-	if s.SettleFromQuorum {
-		start = "then"
-	}
-	say("  At most %d may disagree. When enough agree, the others have %v from %s to answer. A release expires after %v, and is tried again %s.",
-		s.MaxDissent, s.Settle, start, s.Deadline, times(s.Retries))
-	say("  Builds with %s, isolated at least as %s, count. Recipes: %s.", strings.Join(s.Backends, ", "), s.MinIsolation, recipes(s))
+	say("  %s %s", dissentSentence(s), settleSentence(s))
+	say("  A release expires if it is not decided within %v. It is %s.", s.Deadline, triedAgain(s.Retries))
+	say("  Allowed build methods (back-ends): %s. %s", strings.Join(s.Backends, ", "), recipesSentence(s))
+	say("  %s (isolation level %s).", isolationRules[s.MinIsolation], s.MinIsolation)
 	if s.Archives != nil {
 		say("  Build environments are made from the archives %s.", strings.Join(s.Archives, ", "))
 	}
@@ -199,19 +196,50 @@ func partyNames(parties []Party) string {
 	return keyNames(keys)
 }
 
-func recipes(s *Suite) string {
-	if s.Recipes == nil {
-		return "any"
+func sourceNames(patterns []string) string {
+	if slices.Contains(patterns, "*") {
+		return "any source"
 	}
-	return fmt.Sprintf("%d, by digest", len(s.Recipes))
+	return strings.Join(patterns, ", ")
 }
 
-func times(n int) string {
-	switch n {
-	case 0:
-		return "never"
-	case 1:
-		return "once"
+var isolationRules = map[attest.Isolation]string{
+	attest.IsolationNone:   "Builds need not be separated from the rebuilder and its keys",
+	attest.IsolationUID:    "Each build must run as a separate user, or be isolated more strictly",
+	attest.IsolationUserns: "Each build must run in its own namespaces, or be isolated more strictly",
+	attest.IsolationBwrap:  "Each build must run in a bubblewrap sandbox",
+}
+
+func dissentSentence(s *Suite) string {
+	if s.MaxDissent == 0 {
+		return "No operator may disagree."
 	}
-	return fmt.Sprintf("%d times", n)
+	return fmt.Sprintf("At most %s may disagree.", plural(s.MaxDissent, "operator", "operators"))
+}
+
+func settleSentence(s *Suite) string {
+	switch {
+	case s.Settle == 0:
+		return "Once enough agree, a release does not wait for the other operators."
+	case s.SettleFromQuorum:
+		return fmt.Sprintf("Once enough agree, a release waits up to %v for the other operators.", s.Settle)
+	}
+	return fmt.Sprintf("Even if enough agree, a release waits for the other operators during its first %v.", s.Settle)
+}
+
+func recipesSentence(s *Suite) string {
+	if s.Recipes == nil {
+		return "Any recipe may be used."
+	}
+	return fmt.Sprintf("The policy lists %s by digest, and allows no others.", plural(len(s.Recipes), "recipe", "recipes"))
+}
+
+func triedAgain(retries int) string {
+	switch retries {
+	case 0:
+		return "not tried again"
+	case 1:
+		return "then tried once more"
+	}
+	return fmt.Sprintf("then tried up to %d more times", retries)
 }

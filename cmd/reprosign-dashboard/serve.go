@@ -46,6 +46,9 @@ func checkRequired(s settings.Dashboard) error {
 	if (s.Database.DSN == "") == (s.Database.DSNFile == "") {
 		return &program.UsageError{Err: errors.New("settings name no database, or two; set either database.dsn or database.dsn_file")}
 	}
+	if err := s.Owner.Check(); err != nil {
+		return &program.UsageError{Err: err}
+	}
 	return nil
 }
 
@@ -81,6 +84,9 @@ func run(ctx context.Context, s settings.Dashboard) error {
 		group, ctx := errgroup.WithContext(ctx)
 		board, err := dashboard.New(dashboard.Config{Reader: reader, Logger: p.Log, Changes: reader.Changes(ctx)})
 		if err != nil {
+			return err
+		}
+		if err := board.SetOwner(s.Owner.Name, s.Owner.URL); err != nil {
 			return err
 		}
 		p.Measure(board)

@@ -90,6 +90,7 @@ func (d *demo) startSigner(ctx context.Context) error {
 
 func (d *demo) startDashboard(ctx context.Context) error {
 	s := d.installation.DashboardSettings()
+	s.Owner.Name, s.Owner.URL = "Example Project", "https://example.org/"
 	if err := d.serve(ctx, dashboardName, "reprosign-dashboard", s.Metrics, s); err != nil {
 		return err
 	}

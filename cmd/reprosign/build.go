@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/scaffold"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 func (a *app) buildCommand() *cobra.Command {
@@ -179,7 +180,7 @@ func (a *app) printBuilds(r *localbuild.Result) error {
 			a.PrintStep("differs", d.Name)
 		}
 		if d.Cause != "" {
-			a.PrintStep("likely cause", d.Cause)
+			a.PrintStep(reason.CauseLabel(d.Cause), d.Cause)
 		}
 		advice = cmp.Or(advice, d.Advice)
 	}

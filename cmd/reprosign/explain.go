@@ -218,7 +218,7 @@ func (a *app) printVoters(what string, votes []query.Vote, views []policy.View) 
 
 func (a *app) printDifferences(d *bus.Differences) {
 	if d.Cause != "" {
-		a.Printf("  likely cause: %s", d.Cause)
+		a.Printf("  %s: %s", reason.CauseLabel(d.Cause), d.Cause)
 	}
 	for _, f := range d.Files {
 		a.Printf("  %s differs:", outputname.Short(f.Name))

@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 // retryAfter is what a pipeline is told after a time-out, in seconds.
@@ -189,6 +190,8 @@ func explainError(ctx context.Context, q query.Inquiry, err error) error {
 // printOutcome prints the likely cause and the page of a release, if they are known.
 func (a *app) printOutcome(d *query.Release) {
 	switch {
+	case !reason.NamesCause(d.Cause):
+		a.Printf("  cause     unknown. %s", d.Cause)
 	case d.Cause != "":
 		a.Printf("  cause     %s", d.Cause)
 	case d.Differences != nil && d.Differences.NotCompared != "":

@@ -223,6 +223,7 @@ func (b *Board) around(next http.Handler) http.Handler {
 		defer cancel()
 		r = r.WithContext(ctx)
 		secure(w.Header(), r.URL.Path)
+		linkOwner(w.Header(), b.looks.owner)
 		counted := &counter{ResponseWriter: w, status: http.StatusOK}
 		defer func() {
 			if p := recover(); p != nil {

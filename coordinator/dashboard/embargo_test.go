@@ -109,7 +109,7 @@ func TestNothingServedTellsWhatAnUndecidedReleaseHolds(t *testing.T) {
 		for path := range pages {
 			pages[path] = own.Replace(pages[path])
 		}
-		if found := holding(pages, []string{"differs", "agrees", "operators agree"}); len(found) > 0 {
+		if found := holding(pages, []string{"differs", "agrees", "operators agree", "same files</span>", "different files</span>", "builds differ, but", "builds agree"}); len(found) > 0 {
 			t.Errorf("%s: %q tell who agrees", when, found)
 		}
 		if got := decode[dashboard.FileReleases](h, "/api/v1/sha512/"+agreed.artifacts[0].SHA512.String()); len(got.Releases) > 0 {
@@ -167,6 +167,6 @@ func TestEndedAttemptStaysSilentWhileAnotherIsOpen(t *testing.T) {
 	h.expire(n.ID)
 	second := h.attempt(h.requestOf(n.ID), nil, 2)
 	page := h.page("/releases/" + n.ID.String())
-	refuseText(t, page, secrets(t, b)[0], "planted.deb", "agrees")
+	refuseText(t, page, secrets(t, b)[0], "planted.deb", "agrees", "same files</span>")
 	wantText(t, page, "in this attempt too few operators can agree any more", "attempt 2 followed", "Go to the newest attempt", `href="/releases/`+second.ID.String()+`"`)
 }

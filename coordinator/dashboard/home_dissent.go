@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/words"
 )
@@ -33,11 +34,11 @@ func (l lateDissent) names(release attest.Digest) bool {
 	return slices.ContainsFunc(l.newest, func(d coordinator.LateDissent) bool { return d.Release == release })
 }
 
-func (l lateDissent) notices() []Notice {
+func (l lateDissent) notices(rules *policy.Policy) []Notice {
 	const what = "Late dissent"
 	var notices []Notice
 	for _, d := range l.newest {
-		text := fmt.Sprintf("%s %s (%s) was agreed on, but %s built other files, too late to count.", d.Source, d.Version, d.Architecture, words.And(d.Rebuilders))
+		text := fmt.Sprintf("%s %s (%s) was accepted, but %s built different files, too late to count.", d.Source, d.Version, d.Architecture, words.And(operatorsIn(rules, d.Rebuilders)))
 		notices = append(notices, Notice{
 			What: what, Text: text, Link: "/releases/" + d.Release.String(),
 			Advice: "If the agreed files may be wrong, withdraw the release.",
@@ -47,4 +48,17 @@ func (l lateDissent) notices() []Notice {
 		notices = append(notices, Notice{What: what, Text: plural(more, "more release has late dissent.", "more releases have late dissent."), Link: "/releases"})
 	}
 	return notices
+}
+
+// operatorsIn returns the operators of some rebuilders, sorted. A rebuilder that has left the
+// policy keeps its own name.
+func operatorsIn(rules *policy.Policy, rebuilders []string) []string {
+	names := slices.Clone(rebuilders)
+	for _, r := range rules.Rebuilders {
+		if i := slices.Index(rebuilders, r.Key.Name()); i >= 0 {
+			names[i] = r.Operator
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }

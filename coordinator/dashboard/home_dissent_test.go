@@ -16,8 +16,8 @@ func TestLateDissentNeedsAttentionUntilTheReleaseIsWithdrawn(t *testing.T) {
 	h.vote(release.ID, threshold, build(t, "other", "hello_1.0_amd64.deb"))
 	h.reword()
 	first := h.page("/")
-	wantText(t, first, "Late dissent", "rebuilder-4 built other files, too late to count.")
-	refuseText(t, first, "rebuilder-4 built other files.")
+	wantText(t, first, "Late dissent", "operator-4 built different files, too late to count.")
+	refuseText(t, first, "operator-4 built different files.")
 
 	h.withdraw(release)
 	h.server = serve(t, h.reader, h.logged) // a board remembers its first page for a while

@@ -75,7 +75,7 @@ func (b *Board) unsigned(ctx context.Context, now attest.Time) ([]Notice, error)
 		result     coordinator.Result
 		what, text string
 	}{
-		{coordinator.ResultDiffers, "Builds differ", "does not reproduce yet"},
+		{coordinator.ResultDiffers, "Not reproduced", "has builds that differ"},
 		{coordinator.ResultFailed, "Rebuild failed", "was not built by enough rebuilders"},
 	} {
 		found, err := b.standings.Standings(ctx, coordinator.Filter{Result: kind.result}, mostNotices)
@@ -103,7 +103,7 @@ func attention(o *overview, c *concerns, findings []health.Finding, now attest.T
 			notices = append(notices, noticeOf(f, o.policy.Serial))
 		}
 	}
-	notices = append(notices, c.dissent.notices()...)
+	notices = append(notices, c.dissent.notices(o.policy)...)
 	notices = append(notices, stuckNotices(c.stuck)...)
 	for _, made := range c.complaints {
 		if made.At.Add(noticesLast) > now {
@@ -111,7 +111,7 @@ func attention(o *overview, c *concerns, findings []health.Finding, now attest.T
 			if i := slices.IndexFunc(o.releases, func(r coordinator.Listed) bool { return r.Release == made.Release }); i >= 0 {
 				about = o.releases[i].Source + " " + o.releases[i].Version
 			}
-			add("Complaint", "/releases/"+made.Release.String()+"#complaints", "%s of %s has proved that the decision on %s leaves out one of its statements.", made.Rebuilder, made.Operator, about)
+			add("Complaint", "/releases/"+made.Release.String()+"#complaints", "%s has proved that the decision on %s leaves out one of its answers.", made.Operator, about)
 		}
 	}
 	for _, r := range o.rebuilders {
@@ -138,7 +138,11 @@ func attention(o *overview, c *concerns, findings []health.Finding, now attest.T
 func stuckNotices(stuck coordinator.Stuck) []Notice {
 	var notices []Notice
 	for _, r := range stuck.Releases {
-		text := fmt.Sprintf("%s %s (%s): %s", r.Source, r.Version, r.Architecture, reason.Short(r.Why, r.Code))
+		why := reason.Short(r.Why, r.Code)
+		if strings.HasPrefix(why, "no process of ") { // the names that follow would be cut off
+			why = "too few rebuilders are running"
+		}
+		text := fmt.Sprintf("%s %s (%s): %s", r.Source, r.Version, r.Architecture, why)
 		notices = append(notices, Notice{What: "Stuck", Text: text, Link: "/releases/" + r.Release.String()})
 	}
 	if more := stuck.Count - len(stuck.Releases); more > 0 {
@@ -161,8 +165,8 @@ func dissent(o *overview, late lateDissent, now attest.Time) []Notice {
 		}
 		var others []string
 		for _, v := range o.votes[r.Release] {
-			if v.View == policy.ViewDiffers {
-				others = append(others, v.Rebuilder)
+			if v.View == policy.ViewDiffers && !slices.Contains(others, v.Operator) {
+				others = append(others, v.Operator)
 			}
 			// All rebuilders of the operator have this view, also one that built the agreed files or nothing.
 			if machine := "a machine of " + v.Operator; v.View == policy.ViewEquivocated && !slices.Contains(others, machine) {
@@ -170,7 +174,7 @@ func dissent(o *overview, late lateDissent, now attest.Time) []Notice {
 			}
 		}
 		if len(others) > 0 && !late.names(r.Release) && len(notices) < mostNotices {
-			text := fmt.Sprintf("%s %s (%s) was agreed on, but %s built other files.", r.Source, r.Version, r.Architecture, strings.Join(others, ", "))
+			text := fmt.Sprintf("%s %s (%s) was accepted, but %s built different files.", r.Source, r.Version, r.Architecture, strings.Join(others, ", "))
 			notices = append(notices, Notice{What: "Dissent", Text: text, Link: "/releases/" + r.Release.String()})
 		}
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
@@ -41,6 +42,7 @@ type templates struct {
 	pages  map[string]*template.Template
 	assets map[string]response.File // by file name with digest
 	paths  map[string]string
+	owner  settings.Owner
 }
 
 // sharedLooks parses the embedded pages once for all boards of a process.
@@ -143,7 +145,7 @@ func (ts *templates) functions() template.FuncMap {
 		"vote":     lookOfVoteIn,
 		"fileRows": fileRows,
 		"prose":    prose,
-		"cell":     lookOfCell,
+		"cell":     lookOfCellIn,
 		"version":  wholeVersion,
 		"output":   outputname.Short,
 		"quote":    words.Shell, // people copy commands with names of artifacts
@@ -158,6 +160,12 @@ func (ts *templates) functions() template.FuncMap {
 		"join":     func(words []string) string { return strings.Join(words, ", ") },
 		"has":      slices.Contains[[]string],
 		"one":      func(words []string) bool { return len(words) == 1 },
+
+		"owner":     func() settings.Owner { return ts.owner },
+		"voters":    operatorsOfVotes,
+		"builders":  reason.OperatorsOf,
+		"differing": filesByOperator,
+		"isCause":   reason.NamesCause,
 
 		"comparison":  lookOfComparison,
 		"unconfirmed": unconfirmed,
@@ -215,11 +223,11 @@ func lookOfView(v policy.View) look {
 	case coordinator.Reported:
 		return look{"box", "reported a build", "near"}
 	case policy.ViewAgrees:
-		return look{"equal", "agrees", "good"}
+		return look{"equal", "same files", "good"}
 	case policy.ViewDiffers:
-		return look{"unequal", "differs", "notice"}
+		return look{"unequal", "different files", "notice"}
 	case policy.ViewBuildFailed:
-		return look{"gap", "did not build", "calm"}
+		return look{"gap", "build failed", "calm"}
 	case policy.ViewInfraError:
 		return look{"gap", "could not build", "calm"}
 	case policy.ViewEquivocated:
@@ -232,7 +240,9 @@ func lookOfView(v policy.View) look {
 func lookOfCell(c Cell) look {
 	switch c.View {
 	case policy.ViewAgrees:
-		return look{"equal", "equal", "good"}
+		return look{"equal", "same", "good"}
+	case policy.ViewDiffers:
+		return look{"unequal", "different", "notice"}
 	case viewBuilt:
 		return look{"box", "not compared", "calm"}
 	case viewAbsent:

@@ -36,12 +36,12 @@ func TestEveryPageSaysWhatIsExemptAndWhatSoonEnds(t *testing.T) {
 	h.publish()
 	for _, path := range pages {
 		wantText(t, h.page(path), `The admins have exempted <a href="/indexes#exempt">1 file</a> from the rules of repositories.`)
-		refuseText(t, h.page(path), "This ends soon")
+		refuseText(t, h.page(path), "The exemption ends soon")
 	}
 	h.exempt("driver", 10*24*time.Hour)
 	h.publish()
 	for _, path := range pages {
-		wantText(t, h.page(path), `<a href="/indexes#exempt">2 files</a> from the rules of repositories. <b>This ends soon for 1 of them.</b>`)
+		wantText(t, h.page(path), `<a href="/indexes#exempt">2 files</a> from the rules of repositories. <b>The exemption ends soon for 1 of them.</b>`)
 	}
 }
 

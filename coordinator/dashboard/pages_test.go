@@ -66,7 +66,7 @@ func TestAFileThatIsNotTheAgreedOneIsMarkedSo(t *testing.T) {
 	b := build(t, "content", "hello_1.0_amd64.deb")
 	signed := h.signed("1.0", b, func(id attest.Digest) { h.vote(id, 3, other) })
 	page := "/releases/" + signed.ID.String() + "?file="
-	wantText(t, h.page(page+other.artifacts[0].SHA256.String()), "This is not the agreed file", "built only by rebuilder-4")
+	wantText(t, h.page(page+other.artifacts[0].SHA256.String()), "This is not the agreed file", "built only by operator-4")
 	wantText(t, h.page(page+b.artifacts[0].SHA256.String()), "is exactly what the rebuilders agreed on")
 	if a := h.get(page + "x"); a.status != http.StatusBadRequest {
 		t.Errorf("a file that is no digest: status %d", a.status)
@@ -183,7 +183,7 @@ func TestTheFirstPageShowsWhatNeedsAttention(t *testing.T) {
 	h.evaluate()
 	h.publish()
 	h.catalogue()
-	wantText(t, h.page("/"), "does not reproduce yet", `href="/releases/`+split.ID.String(), `href="/suites/stable"`, "0 of 1 package", "Share of reproducible packages over time")
+	wantText(t, h.page("/"), "has builds that differ", `href="/releases/`+split.ID.String(), `href="/suites/stable"`, "0 of 1 package", "Share of reproducible packages over time")
 	wantText(t, h.page("/suites/stable"), "when 3 of 4 operators agree", `href="/policies/1"`, "Answers by cause")
 	wantText(t, h.page("/policies/1"), "This is the newest policy", "Rebuilder rebuilder-1 of operator")
 	for _, path := range []string{"/suites/none", "/policies/2"} {
@@ -200,7 +200,7 @@ func TestDissentOnASignedReleaseNeedsAttention(t *testing.T) {
 	h.signed("0.9", build(t, "x", "old.deb"), func(id attest.Digest) { h.report(id, 3, attest.BuildFailed) })
 	h.signed("1.0", build(t, "x", "hello.deb"), func(id attest.Digest) { h.vote(id, 3, other) })
 	page := h.page("/")
-	wantText(t, page, "hello 1.0 (amd64) was agreed on, but rebuilder-4 built other files.")
+	wantText(t, page, "hello 1.0 (amd64) was accepted, but operator-4 built different files.")
 	refuseText(t, page, "0.9 (amd64) was agreed on")
 }
 
@@ -261,5 +261,5 @@ func TestChartsLeaveOutEmptyDaysAndHaveAScaleAndLabels(t *testing.T) {
 	if !ends.MatchString(page) {
 		t.Errorf("no largest value, bars of a tenth of the width, first and last day in:\n%s", page)
 	}
-	wantText(t, page, `<th scope="row">differs</th><td><svg`)
+	wantText(t, page, `<th scope="row">different files</th><td><svg`)
 }

@@ -114,12 +114,12 @@ func TestLongAPackagerSeesWhatAPackageWaitsForAndWhyBuildsDiffer(t *testing.T) {
 	w.reads("packager-differs", "operator-4 differs")
 	w.reach("Compare the builds and read their logs")
 	w.enter()
-	w.reads("packager-compares", "Version B", "what diffoscope says, run by rebuilder-4", "and more")
+	w.reads("packager-compares", "Version B", "what diffoscope says, run by operator-4", "and more")
 	w.reach("Whole output")
 	w.enter()
 	w.reads("packager-diffoscope", "and more")
 	w.open(server.URL + "/releases/" + differs.ID.String() + "/differences")
-	w.reach("Log of rebuilder-4")
+	w.reach("Log of operator-4")
 	w.enter()
 	w.reads("packager-log", "and more")
 }
@@ -152,7 +152,7 @@ func TestLongAUserLearnsWhetherAFileIsTheAgreedOne(t *testing.T) {
 
 	w.open(h.server.URL)
 	w.search(wrong + " *hello_1.0_amd64.deb")
-	w.reads("user-other", "This is not the agreed file: hello_1.0_amd64.deb with this SHA-256 was built only by rebuilder-4.")
+	w.reads("user-other", "This is not the agreed file: hello_1.0_amd64.deb with this SHA-256 was built only by operator-4.")
 
 	w.open(h.server.URL)
 	w.search(attest.SHA256([]byte("/usr/bin/hello")).String() + "  /usr/bin/hello")
@@ -188,6 +188,6 @@ func TestLongAnOperatorSeesWhatTheOwnRebuilderDoes(t *testing.T) {
 	w.reads("operator-all", "rebuilder-3 builds 1 release now, and has 1 in its queue", "rebuilder-4 silent was last seen 3.0 h ago")
 	w.reach("rebuilder-3")
 	w.enter()
-	w.reads("operator-own", "This rebuilder builds 1 release now, and has 1 in its queue.", "Waiting for it", "building now builds-now", "queued builds-next",
-		"Failed or different", "did not build broken", "differs split", "1 of 2 releases")
+	w.reads("operator-own", "This rebuilder builds 1 release now, and has 1 in its queue.", "Releases that wait for this rebuilder", "building now builds-now", "queued builds-next",
+		"Failed or different", "build failed broken", "different files split", "1 of 2 releases")
 }

@@ -71,8 +71,10 @@ const layoutFaults = `(() => {
   }
   for (const e of document.querySelectorAll('.cell')) {
     const [red, green] = getComputedStyle(e).backgroundColor.match(/\d+/g).map(Number);
-    if (e.textContent.endsWith('equal') && red >= green) faults.push('an equal file has the colour of a warning: ' + name(e));
+    if (e.textContent.endsWith('same') && red >= green) faults.push('an equal file has the colour of a warning: ' + name(e));
   }
+  const filters = document.querySelector('#filters'), results = document.querySelector('.listing .list');
+  if (filters && results && innerWidth < 700 && filters.offsetTop < results.offsetTop) faults.push('the filters come before the results');
   return faults.join('\n');
 })()`
 
@@ -186,7 +188,7 @@ func TestLongPagesAreReadableInABrowser(t *testing.T) {
 	}
 	w.finds(h.server.URL+"/releases/"+dissent.ID.String()+"/differences", `heading "Files that differ"`, `rowheader "kernel"`, `link "Whole output"`, `columnheader "Build log"`)
 	w.finds(h.server.URL+"/releases/"+signed.ID.String(),
-		`heading "hello `+longVersion+`"`, `table "`, `columnheader "Rebuilder"`, `rowheader "rebuilder-4"`, `link ".asc"`, `main`, `navigation "Pages"`)
+		`heading "hello `+longVersion+`"`, `table "`, `columnheader "Rebuilder"`, `rowheader "operator-4"`, `link ".asc"`, `main`, `navigation "Pages"`)
 	// The first key press reaches the link that skips the header, and it shows.
 	w.do(chromedp.KeyEvent(kb.Tab))
 	if got := w.eval("document.activeElement.textContent + ' ' + (document.activeElement.getBoundingClientRect().left >= 0)"); got != "Skip to the content true" {

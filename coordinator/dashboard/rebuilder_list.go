@@ -93,12 +93,16 @@ type Answer struct {
 	Compared     bool           `json:"-"`              // whether there is a page that compares the builds
 
 	ended bool // the release waits for nobody
+	alone bool // no other rebuilder built the same files
 }
 
 // Look returns how the answer is shown.
 func (a Answer) Look() look { //nolint:revive // only templates call it
 	if a.View == policy.ViewPending && a.ended {
 		return look{"gap", "no answer", "calm"}
+	}
+	if a.View == policy.ViewAgrees && a.alone {
+		return lookOfOnlyBuild
 	}
 	return lookOfVote(Vote{View: a.View, Cause: a.Cause, Now: a.Now})
 }
@@ -162,6 +166,7 @@ func (p *Rebuilder) fill(releases []coordinator.Listed, votes map[attest.Digest]
 			View: own.View, Cause: own.Cause, Opened: r.Opened, At: own.At, Compared: !own.Statement.IsZero(),
 		}
 		a.ended = r.State != coordinator.Building && r.State != coordinator.Held
+		a.alone = !slices.ContainsFunc(votes[r.Release], func(v coordinator.VoteView) bool { return v.Rebuilder != p.Name && v.Set == own.Set })
 		if !own.At.IsZero() {
 			a.Took = policy.Seconds(own.At - min(own.At, r.Opened))
 			day := own.At.Time().Format(time.DateOnly)
@@ -209,7 +214,7 @@ func (p *Rebuilder) chart(byDay map[string][]Answer, now time.Time) {
 	for i, tone := range []string{"good", "notice", "calm", "dim", "near"} {
 		p.Chart.Series = append(p.Chart.Series, ChartSeries{lookOfView(views[i]).Word, tone})
 	}
-	p.Times.Series = []ChartSeries{{"for half of the answers", "near"}, {"more for the slowest of 20", "calm"}}
+	p.Times.Series = []ChartSeries{{"median", "near"}, {"added by the 95th percentile", "calm"}}
 	const days = 30
 	for i := range days {
 		day := now.UTC().AddDate(0, 0, i+1-days).Format(time.DateOnly)
@@ -231,5 +236,5 @@ func (p *Rebuilder) chart(byDay map[string][]Answer, now time.Time) {
 }
 
 var errNoRebuilder = &problem{
-	http.StatusNotFound, "No such rebuilder", "No policy or release names this rebuilder. All of them are on the page Rebuilders.",
+	http.StatusNotFound, "No such rebuilder", "No policy or release names this rebuilder. The page Rebuilders lists all rebuilders.",
 }

@@ -188,7 +188,7 @@ func (s RebuilderSummary) title() string {
 	if s.Name == s.Operator {
 		return s.Name
 	}
-	return s.Name + " of " + s.Operator
+	return "Rebuilder " + s.Name + " of " + s.Operator
 }
 
 // Sentence says what a rebuilder does at the moment. Its subject, the rebuilder, is left out.
@@ -198,6 +198,8 @@ func (s RebuilderSummary) Sentence() string {
 		return "is not in the newest policy"
 	case s.Status == StatusSilent:
 		return s.silence()
+	case s.Waiting >= recentReleases: // older releases are not counted
+		return fmt.Sprintf("has at least %d releases in its queue", s.Waiting)
 	case s.Building > 0:
 		return fmt.Sprintf("builds %s now, and has %d in its queue", plural(s.Building, "release", "releases"), max(0, s.Waiting-s.Building))
 	case s.Waiting > 0:

@@ -54,7 +54,7 @@ func runClients(t *testing.T, root string) {
 	if list := run("rebuildctl", "pkgs", "ls", "--status", "BAD"); !strings.Contains(list, "age") || strings.Contains(list, "hello") {
 		t.Errorf("what differs: %s", list)
 	}
-	wantText(t, run("rebuildctl", "pkgs", "log", "--name", "age"), "age 2.0 for amd64", "differs")
+	wantText(t, run("rebuildctl", "pkgs", "log", "--name", "age"), "age 2.0 for amd64", "different files")
 	wantText(t, run("rebuildctl", "pkgs", "diffoscope", "--name", "age"), differenceOf(ageFile))
 	wantText(t, run("rebuildctl", "queue", "ls"), "world 3.0")
 }

@@ -79,8 +79,8 @@ func TestPackagesAreListedAsRebuilderdDoes(t *testing.T) {
 	if ids[1].Build == ids[2].Build || ids[0].Build == ids[1].Build || len(ids[0].BuiltAt) != len("2006-01-02T15:04:05") {
 		t.Errorf("builds and their times: %+v", ids)
 	}
-	wantText(t, h.page(fmt.Sprintf("/api/v0/builds/%d/log", ids[1].Build)), "hello 1:1.0-1 for amd64", "Signed:", "rebuilder-1 (operator-1): agrees", signed.ID.String())
-	wantText(t, h.page(fmt.Sprintf("/api/v1/builds/%d/log", h.binary("age").Build)), "age 2.0 for amd64", "differs", split.ID.String())
+	wantText(t, h.page(fmt.Sprintf("/api/v0/builds/%d/log", ids[1].Build)), "hello 1:1.0-1 for amd64", "Signed:", "rebuilder-1 (operator-1): same files", signed.ID.String())
+	wantText(t, h.page(fmt.Sprintf("/api/v1/builds/%d/log", h.binary("age").Build)), "age 2.0 for amd64", "different files", split.ID.String())
 	for _, path := range []string{"builds/0/log", "builds/x/log", "builds/1/attestation", "builds/1/diffoscope", "queue/list", "nothing"} {
 		if a := h.get("/api/v0/" + path); a.status != http.StatusNotFound || a.body != "Not found\n" {
 			t.Errorf("%s: status %d, %q", path, a.status, a.body)

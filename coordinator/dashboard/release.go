@@ -216,7 +216,7 @@ func (b *Board) release(r *http.Request) (any, error) {
 		showWork(id, out.Votes, work)
 		now := attest.At(time.Now())
 		out.Stuck, out.Absent = v.Stuck(work, now)
-		out.Absence = coordinator.Absence(out.Absent, work, now)
+		out.Absence = absenceOf(out, work, now)
 	}
 	if out.Asked, err = askedFile(r, v, sets, out.published); err != nil {
 		return nil, err

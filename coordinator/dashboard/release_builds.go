@@ -7,6 +7,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 // Build is a group of rebuilders that built exactly the same files.
@@ -100,7 +101,44 @@ func lookOfVoteIn(r Release, v Vote) look {
 	if v.View == policy.ViewPending && !r.Ended.IsZero() {
 		return look{"gap", "no answer", "calm"}
 	}
+	if v.View == policy.ViewAgrees && hasOneBuild(r) {
+		return lookOfOnlyBuild
+	}
 	return lookOfVote(v)
+}
+
+// lookOfOnlyBuild replaces "same files" if there is no second build.
+var lookOfOnlyBuild = look{"box", "built", "calm"}
+
+// lookOfCellIn returns how a built file is shown on the page of a release.
+func lookOfCellIn(r Release, c Cell) look {
+	if c.View == policy.ViewAgrees && hasOneBuild(r) {
+		c.View = viewBuilt
+	}
+	return lookOfCell(c)
+}
+
+// hasOneBuild reports whether one rebuilder built the release, and the publisher claimed no files.
+func hasOneBuild(r Release) bool {
+	return !r.Claimed && len(r.Builds) == 1 && len(r.Builds[0].Rebuilders) == 1
+}
+
+func operatorsOfVotes(votes []Vote) reason.Operators {
+	operators := reason.Operators{}
+	for _, v := range votes {
+		operators[v.Rebuilder] = v.Operator
+	}
+	return operators
+}
+
+// absenceOf is [coordinator.Absence] with the names of operators.
+func absenceOf(r Release, work map[string]coordinator.WorkView, now attest.Time) string {
+	operators := operatorsOfVotes(r.Votes)
+	byOperator := map[string]coordinator.WorkView{}
+	for _, rebuilder := range r.Absent {
+		byOperator[operators.Name(rebuilder)] = work[rebuilder]
+	}
+	return coordinator.Absence(operators.Names(r.Absent), byOperator, now)
 }
 
 // missing names the rebuilders that have not answered.

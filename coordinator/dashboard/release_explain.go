@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/outsidetag"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 // ExplainReader is a [Reader] that also reads why builds differ. If the Reader of a board does
@@ -69,6 +70,22 @@ type Environments struct {
 // Table returns rows in the form in which the page shows them.
 func (d Differences) Table(rows []bus.EnvironmentRow) Environments {
 	return Environments{d.Builds, rows}
+}
+
+// differingFile is a file that differs, with the names by which the page calls its builders.
+type differingFile struct {
+	bus.DifferingFile
+
+	Operators reason.Operators
+}
+
+func filesByOperator(files []bus.DifferingFile, builds []bus.BuildOf) []differingFile {
+	operators := reason.OperatorsOf(builds)
+	shown := make([]differingFile, len(files))
+	for i, f := range files {
+		shown[i] = differingFile{f, operators}
+	}
+	return shown
 }
 
 // explained returns the release that a URL names, if the reader can explain it.

@@ -110,7 +110,7 @@ func TestThePageSaysWhoBuiltWhatAndWhyBuildsDiffer(t *testing.T) {
 	h.explain(n.ID)
 
 	page := h.page(at + "/differences")
-	wantText(t, page, "why do builds differ?", "1 other file is the same", "what diffoscope says, run by "+last, "<script>alert(1)</script>", "and more",
+	wantText(t, page, "why do builds differ?", "1 other file is the same", "what diffoscope says, run by operator-4", "<script>alert(1)</script>", "and more",
 		`href="`+at+`/logs/`+last+`"`, `href="`+at+`/comparisons/1"`, "6.12", "3 facts without a difference")
 	refuseText(t, page, "<script>", "\x1b", "have only the digests")
 	if kernel, same := strings.Index(page, ">kernel<"), strings.Index(page, "<details>"); kernel < 0 || kernel > same {

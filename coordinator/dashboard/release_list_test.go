@@ -144,3 +144,12 @@ func TestAListHasTheVotesOnRequest(t *testing.T) {
 		t.Errorf("got %v, want %v", views, want)
 	}
 }
+
+func TestTheListLeavesOutCountersThatAreZero(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t)
+	h.open("hello", "1.0")
+	page := h.page("/releases")
+	wantText(t, page, "building</span> <b>1</b>")
+	refuseText(t, page, "<b>0</b>")
+}

@@ -107,7 +107,7 @@ func TestThePageOfAFailedBuildSaysSoAndShowsTheEndOfALog(t *testing.T) {
 	testkit.Check(t, err)
 	h.bring(1, file, log)
 	page := h.page(path)
-	wantText(t, page, "The end of the log of "+name, "and more")
+	wantText(t, page, "The end of the log of operator-2", "and more")
 	refuseText(t, page, "first line", "<script>", "\x1b")
 }
 

@@ -23,9 +23,9 @@ func TestPageOfASignedReleaseSaysSoFirst(t *testing.T) {
 	path := "/releases/" + n.ID.String()
 	page := h.page(path)
 	const sentence = "3 of 4 operators agree; operator-4 differs."
-	wantText(t, page, "<b>Signed:</b> "+sentence, b.artifacts[0].SHA256.String(), "not in this build", "differs", "agrees",
+	wantText(t, page, "<b>Signed:</b> "+sentence, b.artifacts[0].SHA256.String(), "not in this build", "different files", "same files",
 		"reprosign verify hello_1.0_amd64.deb hello_1.0_amd64.evidence.json --trust trust.json",
-		"gpg --verify hello_1.0_amd64.deb.sig hello_1.0_amd64.deb", "Unwitnessed", `<th scope="row">rebuilder-1</th>`,
+		"gpg --verify hello_1.0_amd64.deb.sig hello_1.0_amd64.deb", "Unwitnessed", `<th scope="row">operator-1</th>`,
 		`class="cell good"`, `class="cell notice"`)
 	if strings.Index(page, sentence) > strings.Index(page, "<table") {
 		t.Error("the sentence is not before the table")
@@ -122,7 +122,7 @@ func TestConflictShowsWhereBuildsDiffer(t *testing.T) {
 	}
 	h.evaluate()
 	page := h.page("/releases/" + n.ID.String())
-	wantText(t, page, "<b>Not signed:</b> at most 2 of 4 operators can agree, 3 needed; operator-1, operator-2, operator-3, operator-4 differ from one another.", one.artifacts[0].SHA256.Short(), two.artifacts[0].SHA256.Short())
+	wantText(t, page, "<b>Not signed:</b> only 2 of 4 builds agree, but 3 must agree; operator-1, operator-2, operator-3, operator-4 differ from one another.", one.artifacts[0].SHA256.Short(), two.artifacts[0].SHA256.Short())
 	r := decode[dashboard.Release](h, "/api/v1/releases/"+n.ID.String())
 	for _, v := range r.Votes {
 		if len(v.Artifacts) != 2 || v.Artifacts[0].Name != "a.deb" || v.Artifacts[0].View != policy.ViewDiffers || v.Artifacts[1].View != policy.ViewAgrees {
@@ -263,4 +263,17 @@ func TestAReleaseThatItsPolicyDoesNotAdmitEndsAndSaysWhy(t *testing.T) {
 	h.vote(n.ID, 1, build(t, "content", "hello.deb"))
 	h.reword()
 	wantText(t, h.page("/releases/"+n.ID.String()), "policy does not admit this release")
+}
+
+func TestFourDifferentBuildsAreCalledSoAlthoughTheLastCameLate(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t)
+	n := h.open("hello", "1.0")
+	for i, content := range []string{"a", "b", "c", "d"} {
+		h.vote(n.ID, i, build(t, content, "hello.deb"))
+		h.evaluate()
+	}
+	h.reword()
+	page := h.page("/releases/" + n.ID.String())
+	wantText(t, page, "<b>Not signed:</b> all 4 builds differ, but 3 must agree", "built by <b>operator-4</b>")
 }

@@ -48,7 +48,7 @@ func (s Suite) CausesChart() Chart {
 	return c
 }
 
-var errNoSuite = &problem{http.StatusNotFound, "No such suite", "No policy or release names this suite. The first page lists all of them."}
+var errNoSuite = &problem{http.StatusNotFound, "No such suite", "No policy or release names this suite. The home page lists all suites."}
 
 func (b *Board) suite(r *http.Request) (any, error) {
 	name := r.PathValue("suite")

@@ -78,7 +78,7 @@ func TestTheShareCountsTheNewestVersionOfEachPackage(t *testing.T) {
 	h.end(second, file, coordinator.ResultEqual)
 	h.end(h.open("hello", "1.9"), "hello_1.9_amd64.deb", coordinator.ResultDiffers)
 	h.wantShare("after it, and an older version", [4]int{1, 0, 0, 0})
-	refuseText(t, h.page("/"), "does not reproduce yet")
+	refuseText(t, h.page("/"), "has builds that differ")
 	wantText(t, h.page("/api/v1/export?version=1.10"), `"counted":"equal"`)
 
 	newer := h.open("hello", "2.0")

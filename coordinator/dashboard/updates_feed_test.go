@@ -82,8 +82,8 @@ func TestFeedsTellWhatBecameOfReleasesAndBuilds(t *testing.T) {
 		"/feeds/packages/hello.atom":                                  {"hello 1.0 amd64: signed"},
 		"/feeds/packages/hello-doc.atom":                              {"hello 1.0 amd64: signed"},
 		"/feeds/packages/world%3C&.atom":                              {"world<& 2.0 amd64: conflict"},
-		"/feeds/rebuilders/" + fourth + ".atom":                       {"hello 1.0 amd64: differs", "hello 1.1 amd64: did not build", "world<& 2.0 amd64: differs"},
-		"/feeds/rebuilders/" + h.world.Rebuilders[0].Name() + ".atom": {"world<& 2.0 amd64: differs"},
+		"/feeds/rebuilders/" + fourth + ".atom":                       {"hello 1.0 amd64: different files", "hello 1.1 amd64: build failed", "world<& 2.0 amd64: different files"},
+		"/feeds/rebuilders/" + h.world.Rebuilders[0].Name() + ".atom": {"world<& 2.0 amd64: different files"},
 	} {
 		got := h.feed(path)
 		wanted := map[string]string{}

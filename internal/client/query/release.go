@@ -185,7 +185,7 @@ func (d *Release) hints() []string {
 	var hints []string
 	switch {
 	case d.Cause != "":
-		hints = append(hints, "likely cause: "+d.Cause)
+		hints = append(hints, reason.CauseLabel(d.Cause)+": "+d.Cause)
 	case d.Differences != nil && d.Differences.NotCompared != "":
 		hints = append(hints, d.Differences.NotCompared)
 	}

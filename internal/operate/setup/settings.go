@@ -1,9 +1,11 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/reprosign/reprosign/internal/base/config"
@@ -129,7 +131,7 @@ func (in Installation) dashboard() part {
 
 // DashboardSettings returns what init writes to dashboard.toml.
 func (in Installation) DashboardSettings() settings.Dashboard {
-	s := settings.Dashboard{Listen: in.listenAt(in.Ports.Dashboard), Metrics: in.own(in.Ports.Pages)}
+	s := settings.Dashboard{Listen: in.listenAt(in.Ports.Dashboard), Metrics: in.own(in.Ports.Pages), Owner: in.owner()}
 	switch {
 	case !in.OwnDatabase():
 		s.Database.DSN = in.dsn(in.Database, dashboardName)
@@ -139,6 +141,20 @@ func (in Installation) DashboardSettings() settings.Dashboard {
 		s.Database.DSNFile = in.dashboardDSN()
 	}
 	return s
+}
+
+// owner returns the name and the mail address in the signing key's user id, which users see anyway.
+// A web address would be a guess: the domain of a mail address may belong to somebody else.
+func (a Answers) owner() settings.Owner {
+	name, address, _ := strings.Cut(a.UserID, "<")
+	address, _, _ = strings.Cut(address, ">")
+	name = cmp.Or(strings.TrimSpace(name), a.Operator())
+	for _, owner := range []settings.Owner{{Name: name, URL: "mailto:" + address}, {Name: name}} {
+		if owner.Check() == nil {
+			return owner
+		}
+	}
+	return settings.Owner{Name: a.Operator()}
 }
 
 // publisher is the settings of the person who submits packages.

@@ -36,6 +36,20 @@ var whoAsked = regexp.MustCompile(`^(asking [^:]+: )+`)
 // WithoutAskers returns the cause of a refusal, without who passed it on.
 func WithoutAskers(reason string) string { return whoAsked.ReplaceAllString(reason, "") }
 
+// noCause matches the sentences that only say which files differ or are missing.
+var noCause = regexp.MustCompile(`(^|: )(There are differences in |The comparison does not show )|^\S+ was not built by `)
+
+// NamesCause reports whether a sentence about differences says why the files differ.
+func NamesCause(sentence string) bool { return !noCause.MatchString(sentence) }
+
+// CauseLabel returns the words that a command prints before a sentence about differences.
+func CauseLabel(sentence string) string {
+	if NamesCause(sentence) {
+		return "likely cause"
+	}
+	return "comparison"
+}
+
 // DateDiffers reports whether the likely cause of the differences is a date.
 func DateDiffers(d *bus.Differences) bool {
 	if d.CauseCode != "" {

@@ -89,3 +89,27 @@ func TestMissingDownloadsAreExplainedUnlessAFileIsPublic(t *testing.T) {
 		t.Error("want an explanation only for files that are neither published nor stored")
 	}
 }
+
+func TestASentenceThatOnlyNamesFilesIsNoCause(t *testing.T) {
+	t.Parallel()
+	for sentence, want := range map[string]string{
+		"There are differences in xxhsum.":                           "comparison",
+		"a.deb, versions A and B: There are differences in control.": "comparison",
+		"The comparison does not show what differs.":                 "comparison",
+		"a.deb was not built by west.":                               "comparison",
+		"A date differs, in a. There are other differences in b.":    "likely cause",
+	} {
+		if got := reason.CauseLabel(sentence); got != want {
+			t.Errorf("%q: got %q, want %q", sentence, got, want)
+		}
+	}
+}
+
+func TestAnOperatorWithSeveralRebuildersIsNamedWithTheRebuilder(t *testing.T) {
+	t.Parallel()
+	operators := reason.Operators{"alpha": "north", "beta": "west", "gamma": "west"}
+	got := strings.Join(operators.Names([]string{"alpha", "beta", "unknown"}), ", ")
+	if want := "north, west (beta), unknown"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -1,0 +1,39 @@
+package dashboard_test
+
+import (
+	"net/http/httptest"
+	"testing"
+
+	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// own replaces the dashboard by one that has an owner.
+func (h *house) own(name, address string) {
+	h.t.Helper()
+	board, err := dashboard.New(dashboard.Config{Reader: h.reader})
+	testkit.Check(h.t, err)
+	testkit.Check(h.t, board.SetOwner(name, address))
+	h.server = httptest.NewServer(board.Handler())
+	h.t.Cleanup(h.server.Close)
+}
+
+func TestEveryPageAndTheExportNameTheOwner(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t)
+	release := "/releases/" + h.signed("1.0", build(t, "x", "hello_1.0_amd64.deb"), nil).ID.String()
+	wantText(t, h.page(release), "Get it from the admins, not from this site.")
+
+	h.own("Müller <b>", "https://example.org/keys")
+	const link = `<a href="https://example.org/keys" rel="author">Müller <b></a>`
+	for _, path := range []string{"/", "/releases", release, "/rebuilders", "/log", "/no-such-page"} {
+		page := h.get(path).body
+		wantText(t, page, " · Müller <b></title>", "This site belongs to "+link)
+		refuseText(t, page, "Müller <b>")
+	}
+	wantText(t, h.page(release), "Get it from "+link)
+	const want = `<https://example.org/keys>; rel="author"; title*=UTF-8''M%C3%BCller%20%3Cb%3E`
+	if got := h.get("/api/v1/export").header.Get("Link"); got != want {
+		t.Errorf("the export has the link %s, want %s", got, want)
+	}
+}
