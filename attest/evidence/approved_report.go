@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/pure/level"
 )
 
 // ApprovedReport is what verified evidence of an approval says. Only [VerifyApproved] makes one.
@@ -39,7 +40,10 @@ type ApprovedReport struct {
 // the report. They are to be shown wherever the verdict is.
 func (r *ApprovedReport) Caveats() []string {
 	c := []string{"not rebuilt: only the approvers vouch for these bytes, and nothing shows from which source they were made"}
-	c = append(c, standing(r.Unwitnessed, r.Witnesses, r.Insecure)...)
+	c = append(c, standing(r.Unwitnessed, r.Witnesses)...)
+	if r.Insecure {
+		c = append(c, insecureCaveat(level.Lacks(&r.Policy.Policy, r.Unwitnessed), r.Policy, r.Pinned))
+	}
 	if r.Policy.ApprovedUses(r.Decision.Certificate) > 1 {
 		c = append(c, "shared certificate: it signs what is approved for other suites too, and clients cannot tell by the key whose approvers have agreed")
 	}

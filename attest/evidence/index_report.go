@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/level"
 	"github.com/reprosign/reprosign/internal/pure/reproduced"
 )
 
@@ -103,7 +104,10 @@ func grouped(n int) string {
 // Caveats returns, in plain words, what a reader must know before relying on
 // the report. They are to be shown wherever the verdict is.
 func (r *IndexReport) Caveats() []string {
-	c := standing(r.Unwitnessed, r.Witnesses, r.Insecure)
+	c := standing(r.Unwitnessed, r.Witnesses)
+	if r.Insecure {
+		c = append(c, insecureCaveat(level.Lacks(&r.Policy.Policy, r.Unwitnessed), r.Policy, r.Pinned))
+	}
 	if r.otherIndexes {
 		c = append(c, "shared certificate: it signs other indexes too, and clients cannot tell these indexes apart")
 	}

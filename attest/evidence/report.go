@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/pure/level"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
@@ -98,7 +99,10 @@ func (r *Report) Caveats() []string {
 	if r.Unsigned() {
 		c = append(c, "unsigned: nothing in this evidence is signed, and it vouches for no file; the release may be withdrawn, may have come too late, or may be signed later")
 	}
-	c = append(c, standing(r.Unwitnessed, r.Witnesses, r.Insecure)...)
+	c = append(c, standing(r.Unwitnessed, r.Witnesses)...)
+	if r.Insecure {
+		c = append(c, insecureCaveat(level.OfSuite(&r.Policy.Policy, r.Request.Suite, r.Unwitnessed), r.Policy, r.Pinned))
+	}
 	c = append(c, r.builtOnce()...)
 	c = append(c, r.shared()...)
 	if !r.Decision.Blind {
@@ -133,18 +137,27 @@ func (r *Report) shared() (c []string) {
 	return c
 }
 
-// standing returns the caveats about log and policy, whatever the evidence is for.
-func standing(unwitnessed bool, by []translog.Cosignature, insecure bool) (c []string) {
+// standing returns the caveats about the log, whatever the evidence is for.
+func standing(unwitnessed bool, by []translog.Cosignature) (c []string) {
 	switch {
 	case unwitnessed && len(by) == 0:
 		c = append(c, "unwitnessed: only the log's own key vouches for the log, and only the signer's clock for the time")
 	case unwitnessed:
 		c = append(c, "unwitnessed: those who cosigned the log may all be its own operator and one other")
 	}
-	if insecure {
-		c = append(c, "insecure policy: it relaxes the rules that others rely on")
-	}
 	return c
+}
+
+// insecureCaveat returns the caveat of a report that is marked as insecure. l describes the report's
+// own policy. The mark may also come from another policy on which the report depends.
+func insecureCaveat(l level.Level, own, pinned *policy.Version) string {
+	switch {
+	case own.Insecure:
+		return level.Mark + l.String()
+	case pinned.Insecure:
+		return fmt.Sprintf("%spolicy %d of the trust file has this mark, policy %d of the evidence does not; %v", level.Mark, pinned.Serial, own.Serial, level.Lacks(&pinned.Policy, false))
+	}
+	return fmt.Sprintf("%sthe evidence depends on an earlier policy with this mark; its own policy %d does not have it", level.Mark, own.Serial)
 }
 
 // NamedByPublisher returns a caveat if nobody but the publisher says of which

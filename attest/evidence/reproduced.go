@@ -63,7 +63,9 @@ func (v *indexVerifier) whyNotReproduced() string {
 }
 
 // requiresSecondBuild reports whether every file that a suite signs is reproduced.
-func requiresSecondBuild(s policy.Suite) bool { return reproduced.ByOperators(s.Threshold) }
+func requiresSecondBuild(s policy.Suite) bool {
+	return reproduced.ByOperators(s.Threshold) || s.ConfirmedBuilds
+}
 
 // coveredAs returns what the evidence of an index shows about its covered packages.
 func coveredAs(isReproduced bool) string {

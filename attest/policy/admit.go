@@ -78,6 +78,9 @@ func (p *Policy) checkRequest(r *attest.Request) (*Suite, error) {
 	if !slices.Contains(suite.Backends, backend) {
 		return nil, fmt.Errorf("suite %q does not build with back-end %q; the policy lists its back-ends", suite.Name, clip(backend))
 	}
+	if err := suite.checkClaims(r); err != nil {
+		return nil, err
+	}
 	if err := suite.checkGitRequest(r); err != nil {
 		return nil, err
 	}

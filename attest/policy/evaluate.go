@@ -25,7 +25,8 @@ import (
 //     that is no longer valid agrees with nothing, but its dissent stands.
 //  3. The candidate is the claim's set if there is a claim about all files, else
 //     the set that most operators stand for; if several lead, there is none. If the
-//     claim is about some files, only sets that hold them can lead. A is the number
+//     claim is about some files, only sets that hold them can lead, and in a suite
+//     of confirmed builds only sets that hold no other file. A is the number
 //     of operators that stand for the candidate, or for each leading set. D, the
 //     dissent, is the number that stand for another set or equivocated. O is
 //     the number outstanding: without vote, and with a rebuilder whose key is

@@ -251,7 +251,7 @@ func (t *tally) nominate() {
 		}
 		size := countStandingFor(t.operators, o.set)
 		switch {
-		case !t.c.fitsClaim(o.set):
+		case !t.fitsClaim(o.set):
 			t.other = max(t.other, size)
 		case size > t.agree:
 			t.agree = size
@@ -271,12 +271,16 @@ func (t *tally) nominate() {
 
 // fitsClaim reports whether a set is the claimed one, or holds the claimed files if others
 // may be built too. Without a claim every set may lead.
-func (c *Case) fitsClaim(set attest.Digest) bool {
+func (t *tally) fitsClaim(set attest.Digest) bool {
+	c := t.c
 	if c.Claim == nil || c.Claim.Set == set {
 		return true
 	}
 	list, known := c.Lists[set]
-	return known && c.Claim.Files != nil && len(c.Claim.Contradicted(list)) == 0
+	if !known || c.Claim.Files == nil {
+		return false
+	}
+	return len(c.Claim.Contradicted(list)) == 0 && len(t.suite.unclaimed(c.Claim, list)) == 0
 }
 
 // mayAgree reports whether the operator's vote can count towards the threshold.

@@ -102,7 +102,13 @@ func (t *tally) difference(set attest.Digest) string {
 	switch {
 	case claim != nil && (claim.Files == nil || !known && t.candidate.IsZero()):
 		return " from the claim"
-	case claim != nil && known && !t.c.fitsClaim(set):
+	case t.onlyUnclaimed(set):
+		var files []string
+		for _, name := range t.suite.unclaimed(claim, built) {
+			files = append(files, outputname.Short(name))
+		}
+		return " from the claim, which lacks " + list(files)
+	case claim != nil && known && !t.fitsClaim(set):
 		var files []string
 		for _, f := range claim.Contradicted(built) {
 			if !slices.ContainsFunc(built, func(a attest.Artifact) bool { return a.Name == f.Name }) {
@@ -117,11 +123,21 @@ func (t *tally) difference(set attest.Digest) string {
 	return ""
 }
 
+// onlyUnclaimed reports whether a set has all claimed files, and fails only because it has others too.
+func (t *tally) onlyUnclaimed(set attest.Digest) bool {
+	built := t.c.Lists[set]
+	return len(t.suite.unclaimed(t.c.Claim, built)) > 0 && len(t.c.Claim.Contradicted(built)) == 0
+}
+
 func (t *tally) head(v *Verdict, all bool) (string, ReasonKind) {
 	switch t.why {
 	case whyWithdrawn:
 		return headWithdrawn, ReasonOther
 	case whyClaim:
+		contradicts := func(o operator) bool { return o.mayAgree() && !t.fitsClaim(o.set) && !t.onlyUnclaimed(o.set) }
+		if !slices.ContainsFunc(t.operators, contradicts) {
+			return fmt.Sprintf("suite %q signs only confirmed builds, so every built file must be claimed", t.suite.Name), ReasonSuiteRefuses
+		}
 		head := headClaim
 		kind := ReasonClaimDiffers
 		if t.c.Request.ClaimPublic {

@@ -69,6 +69,9 @@ func (p *Policy) SuiteSentences(s *Suite) []string {
 	var all []string
 	say := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
 	say("Suite %s signs %s when %d of %s agree.", s.Name, strings.Join(s.Kinds, ", "), s.Threshold, plural(p.Operators(s), "operator", "operators"))
+	if s.ConfirmedBuilds {
+		say("  It signs only confirmed builds: the publisher must have built the same files.")
+	}
 	say("  %s %s", dissentSentence(s), settleSentence(s))
 	say("  A release expires if it is not decided within %v. It is %s.", s.Deadline, triedAgain(s.Retries))
 	say("  Allowed build methods (back-ends): %s. %s", strings.Join(s.Backends, ", "), recipesSentence(s))

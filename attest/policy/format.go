@@ -33,9 +33,10 @@ var later = []func(*Policy) bool{
 	func(p *Policy) bool {
 		return slices.ContainsFunc(p.Suites, func(s Suite) bool { return s.SignedTagsOnly }) || p.incomplete() || p.Monitors != nil || p.CheckpointInterval != 0
 	},
-	// 5: a settle time that counts from the quorum; indexes that keep exempted files; exemptions by name.
+	// 5: a settle time that counts from the quorum; indexes that keep exempted files; exemptions by name; confirmed builds.
 	func(p *Policy) bool {
-		return slices.ContainsFunc(p.Suites, func(s Suite) bool { return s.SettleFromQuorum }) || p.keepsExempted() || p.usesExemptNames()
+		return slices.ContainsFunc(p.Suites, func(s Suite) bool { return s.SettleFromQuorum }) || p.keepsExempted() || p.usesExemptNames() ||
+			p.usesConfirmedBuilds()
 	},
 }
 

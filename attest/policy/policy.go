@@ -112,6 +112,7 @@ type Suite struct {
 	Archives         []string         `json:"archives,omitzero"`  // names of those that its packages may be built with
 	Backends         []string         `json:"backends"`
 	Certificates     []Certificate    `json:"certificates"`
+	ConfirmedBuilds  bool             `json:"confirmedBuilds,omitzero"` // every signed file must be in the publisher's claim
 	Deadline         Seconds          `json:"deadline"`
 	Images           []string         `json:"images,omitzero"`           // container images that the back-end git may build in, as NAME@sha256:DIGEST
 	Indexes          []Index          `json:"indexes,omitzero"`          // repository indexes that are signed too

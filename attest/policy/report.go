@@ -64,7 +64,7 @@ func (t *tally) hearLate() {
 	reference := t.candidate
 	if t.agree == 0 && reference.IsZero() {
 		// No operator agreed in time, so the late votes are compared with one another.
-		reference = t.c.lowestLateSet()
+		reference = t.lowestLateSet()
 	}
 	for i := range t.c.Late {
 		t.hear(&t.c.Late[i], reference)
@@ -73,10 +73,10 @@ func (t *tally) hearLate() {
 
 // lowestLateSet returns the lowest digest among the late votes' sets that fit the claim, or zero.
 // Choosing the lowest makes the result independent of the votes' order.
-func (c *Case) lowestLateSet() attest.Digest {
+func (t *tally) lowestLateSet() attest.Digest {
 	var lowest attest.Digest
-	for _, v := range c.Late {
-		if v.Set.IsZero() || !c.fitsClaim(v.Set) {
+	for _, v := range t.c.Late {
+		if v.Set.IsZero() || !t.fitsClaim(v.Set) {
 			continue
 		}
 		if lowest.IsZero() || bytes.Compare(v.Set[:], lowest[:]) < 0 {

@@ -13,7 +13,7 @@ import (
 func (p Policy) checkSuites() error {
 	names := map[string]bool{}
 	fingerprints := map[string]Certificate{}
-	checks := []func(*Suite) error{p.checkRules, (*Suite).checkGit, (*Suite).checkTimes, p.checkQuorum, p.checkIndexes, p.checkApprovals, p.checkBuildsWith, p.checkSecureBoot}
+	checks := []func(*Suite) error{p.checkRules, (*Suite).checkGit, (*Suite).checkTimes, p.checkQuorum, p.checkIndexes, p.checkApprovals, p.checkBuildsWith, p.checkSecureBoot, p.checkConfirmed}
 	for i := range p.Suites {
 		s := &p.Suites[i]
 		if err := attest.CheckName(s.Name); err != nil {

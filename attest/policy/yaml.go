@@ -72,6 +72,7 @@ type suiteDocument struct {
 	Mode             Mode               `json:"mode"`
 	Threshold        int                `json:"threshold"`
 	Rebuilders       []string           `json:"rebuilders"`
+	ConfirmedBuilds  bool               `json:"confirmed_builds,omitzero"`
 	MaxDissent       int                `json:"max_dissent"`
 	Settle           *duration          `json:"settle"` // what has no safe default is required
 	SettleFromQuorum bool               `json:"settle_from_quorum,omitzero"`
@@ -101,7 +102,7 @@ func (d *suiteDocument) suite() (Suite, error) {
 	suite := Suite{
 		Archives: d.Archives, Backends: d.Backends, Certificates: d.Certificates, Deadline: Seconds(d.Deadline),
 		Images: d.Images, KeepPackages: Seconds(d.KeepPackages), Kinds: d.Kinds, RPMHeaders: d.RPMHeaders, SecureBoot: d.SecureBoot,
-		SignedTagsOnly: d.SignedTagsOnly, SettleFromQuorum: d.SettleFromQuorum,
+		SignedTagsOnly: d.SignedTagsOnly, SettleFromQuorum: d.SettleFromQuorum, ConfirmedBuilds: d.ConfirmedBuilds,
 		MaxDissent: d.MaxDissent, MinIsolation: d.MinIsolation, Mode: d.Mode, Name: d.Name, Rebuilders: d.Rebuilders,
 		Recipes: d.Recipes, Retries: d.Retries, Settle: Seconds(*d.Settle), Threshold: d.Threshold,
 	}
@@ -300,7 +301,7 @@ func (p Policy) YAML() ([]byte, error) {
 			Settle: &settle, Deadline: duration(s.Deadline), Retries: s.Retries, MinIsolation: s.MinIsolation,
 			Backends: s.Backends, Recipes: s.Recipes, Kinds: s.Kinds, Certificates: s.Certificates,
 			Archives: s.Archives, KeepPackages: duration(s.KeepPackages), Images: s.Images, RPMHeaders: s.RPMHeaders, SecureBoot: s.SecureBoot,
-			SignedTagsOnly: s.SignedTagsOnly, SettleFromQuorum: s.SettleFromQuorum,
+			SignedTagsOnly: s.SignedTagsOnly, SettleFromQuorum: s.SettleFromQuorum, ConfirmedBuilds: s.ConfirmedBuilds,
 		}
 		if age != 0 {
 			suite.MaxCheckpointAge = &age

@@ -32,6 +32,9 @@ With --repository the installation also signs the index of an apt or pacman repo
 of your repository's tool. The first rule is report, which accepts a repository as it is. --import-key uses the key that
 your users trust already: for apt it signs the index, for pacman index and packages, and without a repository the files.
 
+With --confirmed-builds your CI builds each release, this machine rebuilds it, and only identical files are signed
+(docs/start/adopt.md).
+
 With --holder and --threshold, the NetHSM's unlock, backup and administrator passphrases are generated and sealed, so that
 only several people together can use them (docs/operate/hsm.md). To continue after an interruption, add their --share.
 
@@ -97,6 +100,7 @@ a signing key, flags can correct its address and TLS fingerprint, and the user i
 	flags.StringVar(&o.Answers.Repository, "repository", "", "sign the index of a repository too: "+setup.RepositoryChoices()+" (default none)")
 	flags.StringVar(&o.Answers.Rule, "rule", "", ruleHelp)
 	flags.StringVar(&o.Answers.PublishedAs, "published-as", "", publishedAsHelp+" (default for pacman the suite's name)")
+	flags.BoolVar(&o.Answers.ConfirmedBuilds, "confirmed-builds", false, "sign only files that both the publisher and the rebuilder have built")
 	serviceFlags(cmd, &o.Answers.Services, " (default debian)")
 	flags.StringVar(&o.Dir, "dir", "", "directory for everything (default /etc/reprosign and systemd services for root, otherwise ./reprosign)")
 	flags.BoolVar(&o.DryRun, "dry-run", false, "show what would be created, and create nothing")

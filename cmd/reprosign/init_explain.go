@@ -1,6 +1,7 @@
 package main
 
 import (
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
@@ -41,7 +42,16 @@ func (a *app) explainInstallation(in setup.Installation, o setup.Outcome, adminF
 		a.Printf("  reprosign run %s", shellPath(in.Dir))
 		a.Printf("In a second terminal, sign the sample package, and see it at %s:", in.PagesURL())
 	}
-	a.Printf("  %s submit %s --suite %s --wait --out dist", command, shellPath(in.SampleFile()), in.Suite)
+	claim := ""
+	if in.ConfirmedBuilds {
+		tools := "--suite " + in.Suite
+		if len(in.Archives) == 0 {
+			tools = "--no-environment"
+		}
+		a.Printf("  %s build %s %s --out built", command, shellPath(in.SampleFile()), tools)
+		claim = " --claim built"
+	}
+	a.Printf("  %s submit %s --suite %s%s --wait --out dist", command, shellPath(in.SampleFile()), in.Suite, claim)
 	return nil
 }
 
@@ -53,7 +63,14 @@ func (a *app) warnOfSoftHSM(in setup.Installation) {
 
 func (a *app) warnOfOneMachine(in setup.Installation) {
 	a.warnOfSoftHSM(in)
-	a.Warnf("you are the only operator, so nobody checks your builds, and every result says insecure; see docs/start/add-operators.md")
+	if in.ConfirmedBuilds {
+		a.Warnf("you are the only operator, so whoever controls this machine can sign anything, and every result says insecure; see docs/start/adopt.md")
+	} else {
+		a.Warnf("you are the only operator, so nobody checks your builds, and every result says insecure; see docs/start/adopt.md")
+	}
+	if in.ConfirmedBuilds && in.Repository != "" && in.Index().Rule == attest.IndexReport {
+		a.Warnf("under the rule report, the index can list packages that nobody confirmed; reprosign index rule new ends that")
+	}
 	a.Warnf("your admin key is on the same machine as the signer: move %s to a separate machine", shellPath(in.AdminKey()))
 	a.Warnf("the log has no witnesses, so nobody would notice if it were rewritten")
 	if !in.Debian && len(in.Archives) == 0 && in.Go == "" {

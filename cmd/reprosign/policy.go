@@ -107,7 +107,7 @@ placeholder in capital letters. reprosign policy check refuses a policy that sti
 	flags.StringSliceVar(&t.Backends, "backend", []string{"debian"}, "back-ends allowed")
 	flags.StringSliceVar(&t.Kinds, "kind", []string{"deb"}, "artifact kinds to sign")
 	flags.StringVar(&t.Certificate, "certificate", "", "fingerprint of the OpenPGP signing key")
-	flags.BoolVar(&t.Insecure, "insecure", false, "relax the rules, for a trial; all results are marked as insecure")
+	flags.BoolVar(&t.Insecure, "insecure", false, "allow a single operator or admin; all results are marked as insecure")
 	return cmd
 }
 

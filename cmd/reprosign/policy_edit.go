@@ -28,18 +28,20 @@ type editFlags struct {
 	approvals policyedit.Approvals
 	services  setup.DebianServices
 	derived   policyedit.Derived
+	confirmed policyedit.Confirmation
 }
 
 func (e editFlags) isZero() bool {
 	return !e.renew && e.operators.IsZero() && e.theft.Keys == nil && e.rotation.IsZero() && e.git.IsZero() && e.approvals.IsZero() && e.services.IsZero() &&
-		e.derived.IsZero()
+		e.derived.IsZero() && e.confirmed.Required == nil
 }
 
 // shareSuite gives --suite to all changes that take it.
 func (e *editFlags) shareSuite() error {
 	e.approvals.Suite, e.derived.Suite = e.git.Suite, e.git.Suite
-	if e.git.Suite != "" && e.git.IsZero() && e.approvals.IsZero() && e.derived.IsZero() {
-		return failure.Usagef("--suite is only for the flags that change tag keys, images, the Debian release, rules for approvals, indexes and rpm headers")
+	e.confirmed.Suite = e.git.Suite
+	if e.git.Suite != "" && e.git.IsZero() && e.approvals.IsZero() && e.derived.IsZero() && e.confirmed.Required == nil {
+		return failure.Usagef("--suite is only for the flags that change tag keys, images, the Debian release, rules for approvals, indexes, rpm headers and confirmed builds")
 	}
 	if e.derived.Index != "" && !e.derived.ChangesIndexes() {
 		return failure.Usagef("--index is only for --relations, --keep-exempted and --exempt-names")
@@ -93,6 +95,12 @@ If there are no settings, those of the directory in which reprosign init or repr
 
 When operators or witnesses are added or removed, more than half of them must agree from then on. A policy stays marked as
 insecure only as long as its rules require it. A new publisher may request every source and index of all suites.
+
+--admin-threshold 2 lets two operators with two admins drop the mark. If one admin then loses the key, the policy
+cannot be renewed, so add a third admin soon.
+
+--confirmed-builds on signs a file only if the publisher has built it too, and has named it with submit --claim. It
+applies to all suites, unless --suite names one. It requires policy format 5, so upgrade all parties and verifiers first.
 
 --settle-from-quorum on gives the slower operators the whole settle time to dissent, however long the build takes.
 It requires policy format 5, so upgrade all parties and verifiers first. New installations have it on.
@@ -213,6 +221,8 @@ func (e *editFlags) define(cmd *cobra.Command) {
 	e.git.define(cmd)
 	f.StringVar(&e.git.Suite, "suite", "", "suite whose tag keys, images, Debian release, rules for approvals, indexes or rpm headers change (default the only one that can have them; for indexes all)")
 	f.StringVar(&e.derived.Index, "index", "", "index that --relations, --keep-exempted and --exempt-names apply to (default all)")
+	f.Func("confirmed-builds", "`on|off`: sign only files that the publisher has built too", onOrOff(&e.confirmed.Required))
+	f.IntVar(&o.AdminThreshold, "admin-threshold", 0, "number of admins who must sign a policy")
 	f.Func("relations", "`on|off`: compare the entries of indexes with the relations in their packages", onOrOff(&e.derived.Relations))
 	f.Func("keep-exempted", "`on|off`: let listed files stay when their exemptions end", onOrOff(&e.derived.KeepExempted))
 	f.Func("exempt-names", "`on|off`: let indexes list packages that the admins exempt by name", onOrOff(&e.derived.ExemptNames))
@@ -235,7 +245,7 @@ func (a *app) changeOf(ctx context.Context, e editFlags, next policyedit.Proposa
 		a.Printf("A stolen key still counts for all entries of the log before entry %d, also for those that are not written yet.", e.theft.Since)
 	}
 	known, err := next.Known()
-	return policyedit.All(e.theft.Change(e.operators, known), e.approvals.Apply, e.rotation.Apply, e.git.Apply, e.services.Apply, e.derived.Apply), err
+	return policyedit.All(e.theft.Change(e.operators, known), e.approvals.Apply, e.rotation.Apply, e.git.Apply, e.services.Apply, e.derived.Apply, e.confirmed.Apply), err
 }
 
 // showRequest names the role, because the sender of a request chooses it.

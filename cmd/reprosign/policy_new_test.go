@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/operate/policyedit"
+	"github.com/reprosign/reprosign/internal/pure/level"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -52,8 +52,8 @@ func TestNewPolicyWithAllKeysIsValid(t *testing.T) {
 		testkit.Check(t, err)
 		suite, err := p.Suite("testing")
 		testkit.Check(t, err)
-		if why := policyedit.WhyInsecure(p); insecure && !strings.HasPrefix(why, `suite "testing": minimum isolation`) {
-			t.Errorf("the policy is insecure because of %q, want the isolation", why)
+		if l := level.Of(&p); l.Unisolated != insecure {
+			t.Errorf("with insecure %t, the policy is described as %q", insecure, l)
 		}
 		if !suite.SettleFromQuorum {
 			t.Error("the template counts the settle time from the opening")

@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
+	"github.com/reprosign/reprosign/internal/pure/level"
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
@@ -31,11 +32,14 @@ func (a *app) explainChanges(w io.Writer, before, after policy.Policy) {
 	}
 	switch {
 	case before.Insecure && after.Insecure:
-		a.Warnf("the policy stays insecure: %s", policyedit.WhyInsecure(after))
+		fmt.Fprintf(w, "The policy keeps the mark insecure: %v.\n", level.Of(&after))
+		if after.Admins.Threshold == 1 && len(after.Admins.Keys) == 2 {
+			a.Hintf("--admin-threshold 2 requires both admins; if one of them then loses the key, the policy cannot be renewed")
+		}
 	case before.Insecure:
 		fmt.Fprintln(w, "The policy is not insecure any more.")
 	case after.Insecure:
-		a.Warnf("the policy becomes insecure: all results under it are marked as insecure")
+		a.Warnf("the policy becomes insecure, and all results under it say so: %v", level.Of(&after))
 	}
 }
 

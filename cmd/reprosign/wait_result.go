@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/pure/level"
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
@@ -94,7 +95,11 @@ func (a *app) printWait(doc waitDocument) {
 		for _, path := range r.Files {
 			a.PrintStep("ok", path+": stored with its signature")
 		}
-		for _, c := range r.Caveats {
+		for _, c := range level.Shorten(r.Caveats) {
+			if level.Describes(c) {
+				a.PrintStep("note", c)
+				continue
+			}
 			a.Warnf("%s", c)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
+	"github.com/reprosign/reprosign/internal/pure/level"
 )
 
 // approvedReader is a [Reader] that also reads what is signed by approval. Only the pages about
@@ -67,8 +68,9 @@ type ApprovalPage struct {
 	Schema string `json:"schema"`
 	Approved
 
-	PolicySerial uint64 `json:"policySerial"`
-	Unwitnessed  bool   `json:"unwitnessed"` // by the policy of the decision
+	PolicySerial uint64       `json:"policySerial"`
+	Unwitnessed  bool         `json:"unwitnessed"`    // by the policy of the decision
+	Level        *level.Level `json:"level,omitzero"` // what the policy signs and lacks, if it is marked as insecure
 	// Release is one in which the same bytes were built or published.
 	Release attest.Digest `json:"release,omitzero"`
 }
@@ -181,6 +183,7 @@ func (b *Board) approval(r *http.Request) (any, error) {
 		return nil, err
 	}
 	page := ApprovalPage{Schema: "reprosign.approval.v1", Approved: a, PolicySerial: p.Serial, Unwitnessed: !p.Witnessed()}
+	page.Level = ifInsecure(p, level.Lacks(p, page.Unwitnessed))
 	page.Release, err = b.releaseWith(r.Context(), a.SHA256)
 	return page, err
 }

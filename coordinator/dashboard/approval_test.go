@@ -171,7 +171,7 @@ func TestAnApprovalIsShownFromItsPublishedDecisionOnWithItsReason(t *testing.T) 
 
 	h.publish()
 	testkit.Check(t, h.writer.RetryApproved(t.Context(), h.claimApproval(), "the HSM is locked", time.Unix(1, 0), false))
-	wantText(t, h.page(a.path()), "Not signed yet:</b> the HSM is locked", "It can be signed until", "policy 1 is marked as insecure")
+	wantText(t, h.page(a.path()), "Not signed yet:</b> the HSM is locked", "It can be signed until", "The policy has the mark <i>insecure</i>")
 	wantText(t, h.page("/approvals"), "the HSM is locked", "insecure")
 
 	testkit.Check(t, h.writer.RefuseApproved(t.Context(), h.claimApproval(), "the approval has ended"))

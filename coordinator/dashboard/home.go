@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/pure/level"
 )
 
 const (
@@ -27,8 +28,9 @@ const (
 // Home holds the contents of the first page.
 type Home struct {
 	Schema    string       `json:"schema"`
-	Insecure  bool         `json:"insecure"`  // the newest policy is marked so
-	Attention []Notice     `json:"attention"` // what somebody should look at
+	Insecure  bool         `json:"insecure"`       // the newest policy is marked so
+	Level     *level.Level `json:"level,omitzero"` // what the policy signs and lacks, if it is marked as insecure
+	Attention []Notice     `json:"attention"`      // what somebody should look at
 	Suites    []SuiteShare `json:"suites"`
 	Charts    []Chart      `json:"charts"` // of the first suites
 	Newest    []Summary    `json:"newest"`
@@ -63,6 +65,7 @@ func (b *Board) home(r *http.Request) (any, error) {
 	case err != nil:
 		return nil, err
 	default:
+		h.Level = ifInsecure(o.policy, level.Of(o.policy))
 		h.Insecure, h.Attention = o.policy.Insecure, append(attention(o, c, b.findings(ctx), attest.At(now)), unsigned...)
 	}
 	h.Suites = sharesOf(counts)

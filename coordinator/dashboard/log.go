@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
+	"github.com/reprosign/reprosign/internal/pure/level"
 )
 
 // Log holds the contents of the page about the log.
@@ -29,6 +30,7 @@ type Log struct {
 	Checkpoint string             `json:"checkpoint"` // the signed note
 	Policy     uint64             `json:"policy"`     // serial of the policy that names the key
 	Insecure   bool               `json:"insecure"`
+	Level      *level.Level       `json:"level,omitzero"` // what the policy signs and lacks, if it is marked as insecure
 	// Witnesses are the witnesses in the policy. Quorum is how many of them must cosign.
 	Witnesses   []LogWitness `json:"witnesses"`
 	Quorum      int          `json:"quorum"`
@@ -92,7 +94,7 @@ func (b *Board) logPage(r *http.Request) (any, error) {
 	return Log{
 		Records: records, Newest: entries, Chart: chart,
 		Schema: "reprosign.log.v1", Origin: c.Origin, Key: newest.Log.Key, Size: c.Size, Root: c.Root,
-		Checkpoint: string(signed), Policy: newest.Serial, Insecure: newest.Insecure,
+		Checkpoint: string(signed), Policy: newest.Serial, Insecure: newest.Insecure, Level: ifInsecure(newest, level.Of(newest)),
 		Witnesses: witnesses, Quorum: newest.Witnesses.Quorum, Unwitnessed: !newest.Witnessed(),
 	}, nil
 }

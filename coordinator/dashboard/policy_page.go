@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/pure/level"
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
@@ -18,6 +19,7 @@ type PolicyPage struct {
 	Issued    attest.Time   `json:"issued"`
 	Expires   attest.Time   `json:"expires"`
 	Insecure  bool          `json:"insecure"`
+	Level     *level.Level  `json:"level,omitzero"` // what the policy signs and lacks, if it is marked as insecure
 	Sentences []string      `json:"sentences"`
 	// Changes are all members that differ from the policy before, if that is stored.
 	Changes []policydiff.Change `json:"changes,omitzero"`
@@ -58,6 +60,7 @@ func (b *Board) policy(r *http.Request) (any, error) {
 	page.Issued = found.Issued
 	page.Expires = found.Expires
 	page.Insecure = found.Insecure
+	page.Level = ifInsecure(found, level.Of(found))
 	page.Sentences = found.Sentences()
 	if before != nil {
 		page.Changes = policydiff.Compare(before, found)

@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/outsidetag"
+	"github.com/reprosign/reprosign/internal/pure/level"
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
@@ -74,6 +75,7 @@ type Release struct {
 	Blind       bool          `json:"blind"`
 	Claimed     bool          `json:"claimed"`
 	Insecure    bool          `json:"insecure"`
+	Level       *level.Level  `json:"level,omitzero"` // what the policy signs and lacks, if it is marked as insecure
 	Unwitnessed bool          `json:"unwitnessed"`
 	Missing     []string      `json:"missing,omitzero"` // rebuilders that have not answered, while the release is open
 	Builds      []Build       `json:"builds,omitzero"`  // groups of equal builds, once that may be told
@@ -191,6 +193,7 @@ func (b *Board) release(r *http.Request) (any, error) {
 	out := Release{
 		Schema: "reprosign.release.v1", Summary: own[0], Head: headOf(v), Sentence: sentenceOf(v), Reason: v.Reason, Disclosed: v.Disclosed, Blind: v.Blind, Claimed: v.Claimed,
 		Insecure: rules.Insecure, Unwitnessed: !rules.Witnessed(), Git: evidence.GitOf(rules, request),
+		Level: ifInsecure(rules, level.OfSuite(rules, v.Suite, !rules.Witnessed())),
 	}
 	out.Outside = outsidetag.Of(request.Recipe)
 	var sets map[attest.Digest]attest.Artifacts

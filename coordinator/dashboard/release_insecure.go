@@ -6,7 +6,9 @@ import (
 	"sync"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/pure/level"
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
@@ -46,4 +48,12 @@ func markOf(insecure bool) string {
 		return " (insecure)"
 	}
 	return ""
+}
+
+// ifInsecure returns the description of a policy if pages show it, and otherwise nil.
+func ifInsecure(p *policy.Policy, l level.Level) *level.Level {
+	if !p.Insecure {
+		return nil
+	}
+	return &l
 }

@@ -3,6 +3,9 @@
 #
 # The environment "rebuilder" has the secrets ATTESTATION_KEY and NATS_SEED. Allow it only for
 # the default branch: whoever can change this file can vote.
+#
+# Set runs-on to a runner of your own: GitHub's terms limit hosted runners to the repository's own
+# project. On the free plan, a private repository has no environments, so the job would get no keys.
 name: Rebuilder
 
 on:

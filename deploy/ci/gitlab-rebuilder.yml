@@ -5,6 +5,8 @@
 # "rebuilder". Whoever can change this file on a protected branch can vote.
 #
 # The sandbox requires a privileged container, as the hosted runners of GitLab.com provide.
+# The 400 minutes a month of the free plan are too few for an hourly schedule. Use a runner of your
+# own, or a daily schedule with EVERY set to 24h.
 rebuild:
   image: debian:13
   environment: rebuilder

@@ -134,5 +134,6 @@ class Bundle:
         if self.unwitnessed:
             found.append("unwitnessed: no witnesses of two other operators than the log's own vouch for log and time")
         if self.insecure:
-            found.append("insecure policy: it relaxes the rules that others rely on")
+            lacking = self.policy.missing() or self.pinned.missing()
+            found.append("insecure policy: " + ("missing: " + ", ".join(lacking) if lacking else "a policy on which the evidence depends has this mark"))
         return found

@@ -74,7 +74,7 @@ class IndexEvidence(Decided):
         so_far = sorted((p for p in self.known.values() if p.serial <= self.policy.serial), key=lambda p: -p.serial)
         for p in so_far:
             for name, suite in p.suites.items():
-                if name in suites and suite["threshold"] < 2:
+                if name in suites and suite["threshold"] < 2 and "confirmedBuilds" not in suite:
                     return f"policy {p.serial} accepts a single build in suite {name}"
         if len(so_far) < self.policy.serial:
             return "the trust file lacks earlier policies, which may have accepted a single build"

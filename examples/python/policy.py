@@ -110,6 +110,8 @@ class Policy:
             self.suite(s, fingerprints)
         for s in self.suites.values():
             need({x for i in s.get("indexes", []) for x in i.get("also", [])} <= set(self.suites) - {s["name"]}, "index: also an unknown suite")
+            others = [self.suites[x] for i in s.get("indexes", []) for x in i.get("also", [])]
+            need("confirmedBuilds" not in s or all("confirmedBuilds" in other for other in others), "index: also a suite without confirmed builds")
         need(v.get("format", 1) == self.lowest_format(v), "policy: format")
         for p in self.publishers.values():
             number(p["quota"], "quota", 1, 1_000_000)
@@ -118,7 +120,7 @@ class Policy:
 
     def lowest_format(self, v: Object) -> int:
         suites = self.suites.values()
-        if any("settleFromQuorum" in s for s in suites):
+        if any({"confirmedBuilds", "settleFromQuorum"} & set(s) for s in suites):
             return 5
         if any({"exemptNames", "keepExempted"} & set(x) for s in suites for x in s.get("indexes", [])):
             return 5
@@ -165,7 +167,7 @@ class Policy:
     def suite(self, s: JSON, fingerprints: dict[str, Object]) -> None:
         shape(s, "suite", [
             "backends", "certificates", "deadline", "kinds", "maxDissent", "minIsolation", "mode", "name", "rebuilders", "retries", "settle", "threshold",
-        ], ["approvals", "archives", "images", "indexes", "keepPackages", "maxCheckpointAge", "recipes", "rpmHeaders", "secureBoot",
+        ], ["approvals", "archives", "confirmedBuilds", "images", "indexes", "keepPackages", "maxCheckpointAge", "recipes", "rpmHeaders", "secureBoot",
             "settleFromQuorum", "signedTagsOnly", "tags"])
         need(name(s["name"]) not in self.suites, "two suites of one name")
         need(s["mode"] == "enforce", "suite: mode")
@@ -173,6 +175,7 @@ class Policy:
         words(s["kinds"], "kinds", text)
         words(s.get("recipes", ["0" * 63 + "1"]), "recipes", digest)
         tags.check(s)
+        need(s.get("confirmedBuilds", True) is True, "suite: confirmedBuilds")
         need(s.get("rpmHeaders", True) is True, "suite: rpmHeaders")
         if "secureBoot" in s:
             own = words(items(s["secureBoot"], "secureBoot", 1, 2), "secureBoot", lambda f, what: string(f, r"[0-9A-F]{64}", what))
@@ -291,6 +294,19 @@ class Policy:
     def invited(self, suite: Object, architecture: str) -> list[Object]:
         return [r for who, r in self.rebuilders.items() if who in suite["rebuilders"] and architecture in r["architectures"]]
 
+    def missing(self) -> list[str]:
+        """Returns the protections that only an insecure policy may lack."""
+        suites = self.suites.values()
+        quorums = [(s["threshold"], len({self.rebuilders[r]["operator"] for r in s["rebuilders"]})) for s in suites]
+        lacks = {
+            "isolation of builds": any(s["minIsolation"] == "none" for s in suites),
+            "a second operator": any(m == 1 for _, m in quorums),
+            "agreement of most operators": any(2 * n <= m for n, m in quorums),
+            "a second admin's signature": self.k == 1,
+            "a second approver": any(r.get("threshold") == 1 for s in suites for r in s.get("approvals", [])),
+        }
+        return [protection for protection, lacking in lacks.items() if lacking]
+
     def admit(self, request: Object) -> Object:
         """Checks that the policy allows a request ("Admission"), except for the number of
         operators. Returns the suite."""
@@ -302,6 +318,7 @@ class Policy:
              "the publisher may not request releases of the source")
         recipe = request["recipe"]
         need(recipe["backend"] in s["backends"], "the suite does not build with the back-end")
+        need("confirmedBuilds" not in s or "claim" in request, "the suite signs only confirmed builds, and the request claims no files")
         tags.admit(s, request)
         derived.admit(s, self.suites.values(), recipe)
         if recipe["backend"] == "command" and "recipes" in s:

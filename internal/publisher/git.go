@@ -156,6 +156,7 @@ func (c *Client) admitGit(ctx context.Context, q attest.Request, suite *policy.S
 	if warning := g.ToolchainWarning(); warning != "" {
 		c.Progress.Warnf("%s", warning)
 	}
+	q.Claim = attest.Digest{1} // the claim is added later, and SubmitSource has checked whether the suite requires one
 	if err := c.Policy.Admit(q); err != nil {
 		return failure.Advise(failure.New(failure.Denied, err), "nothing was requested; only the admins can change the policy, with reprosign policy edit")
 	}

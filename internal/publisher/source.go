@@ -179,6 +179,9 @@ func (c *Client) SubmitSource(ctx context.Context, p *Prepared) (Batch, error) {
 	if p.published != nil {
 		return c.submitPublished(ctx, p.source, *p.published)
 	}
+	if err := c.requireClaim(p.source); err != nil {
+		return Batch{}, err
+	}
 	if p.tag != nil {
 		submitted, err := c.submitGit(ctx, p.source, *p.tag)
 		return Batch{Releases: []Submitted{submitted}}, err

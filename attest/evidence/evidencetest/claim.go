@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 )
 
 // Claim returns the claim that files are all that is built.
@@ -38,3 +39,6 @@ func Lists(tb testing.TB, lists ...attest.Artifacts) map[attest.Digest]attest.Ar
 	}
 	return by
 }
+
+// confirmed makes the suite require confirmed builds.
+func confirmed(p *policy.Policy) { p.Suites[0].ConfirmedBuilds = true }

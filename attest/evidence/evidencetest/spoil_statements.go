@@ -98,6 +98,22 @@ func spoiledStatements() []Spoil {
 			b.Claim = &attest.Claim{Salt: b.Claim.Salt, Set: b.Claim.Set}
 		}},
 		{
+			Name: "an unclaimed file beside a confirmed build", World: Options{Artifacts: 2, Claimed: 2, Change: confirmed}, Step: "agreement", Why: "which lacks unclaimed.deb",
+			Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
+				extra := attest.Artifact{Name: "unclaimed.deb", Kind: "deb", Size: 1, SHA256: attest.Digest{1}, SHA512: b.Artifacts[0].SHA512}
+				b.Claim, b.Artifacts = r.Claim, append(slices.Clone(b.Artifacts), extra)
+				d := r.Decided()
+				d.Set, d.Artifacts, d.Votes, b.Votes = Claim(tb, b.Artifacts).Set, attest.AgreedOf(b.Artifacts), nil, nil
+				for _, key := range r.World.Rebuilders {
+					vote := r.Vote(tb, key, b.Artifacts)
+					b.Votes, d.Votes = append(b.Votes, vote), append(d.Votes, vote.Digest())
+				}
+				sortVotes(b)
+				attest.SortDigests(d.Votes)
+				redecide(tb, r, b, r.World.Signer, d)
+			},
+		},
+		{
 			Name: "a claimed file that all built differently", World: Options{Claimed: 1}, Step: "agreement", Why: "differ from the claim in hello-0000_",
 			Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
 				b.Artifacts = slices.Clone(b.Artifacts)

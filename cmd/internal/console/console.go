@@ -14,6 +14,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/pure/level"
 )
 
 // Console prints results on standard output, and all else on standard error.
@@ -62,7 +63,7 @@ func (c *Console) PrintStep(word, text string) {
 
 // PrintNotes writes the caveats of a result.
 func (c *Console) PrintNotes(caveats []string) {
-	for _, caveat := range caveats {
+	for _, caveat := range level.Shorten(caveats) {
 		c.PrintStep("note", caveat)
 	}
 }

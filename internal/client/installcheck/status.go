@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/pure/level"
 )
 
 // Status describes an enabled repository. Its JSON is part of the command's output.
@@ -54,7 +55,7 @@ func (r *repository) status(ctx context.Context, enabled []*repository) *Status 
 		}
 	}
 	if newest.Insecure {
-		s.warnf("insecure policy: it relaxes the rules that others rely on")
+		s.warnf("%s%v", level.Mark, level.Of(&newest.Policy))
 	}
 	if attest.At(r.machine.Now()) >= newest.Expires {
 		s.warnf("policy %d expired at %v, and the repository has served no later one; the mirror may be holding back updates", newest.Serial, newest.Expires)

@@ -77,7 +77,7 @@ func (a Approvals) Apply(p *policy.Policy) error {
 		if err := a.change(p); err != nil {
 			return err
 		}
-		tighten(p)
+		tighten(p, 0)
 	}
 	for s, rule := range approvalRules(p) {
 		if e := eligible(p, s, rule); len(e.Keys) < e.Threshold {

@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/pure/level"
 )
 
 // renewal is how long before a policy expires its admins are reminded.
@@ -105,7 +106,7 @@ func warnings(p policy.Policy, now attest.Time) []string {
 	var w []string
 	add := func(format string, args ...any) { w = append(w, fmt.Sprintf(format, args...)) }
 	if p.Insecure {
-		add("the policy is insecure: all results under it are marked as insecure")
+		add("%s%v", level.Mark, level.Of(&p))
 	}
 	switch {
 	case now >= p.Expires:
@@ -137,7 +138,7 @@ func warnings(p policy.Policy, now attest.Time) []string {
 func ChangeWarnings(before, after policy.Policy) []string {
 	all := slices.Concat(endingKeys(after), tagWarnings(&after, after.Issued), approvalWarnings(&after), changedUses(&before, &after))
 	all = slices.Concat(all, secureBootWarnings(&after), secureBootChanges(&before, &after), raisedThresholds(&before, &after), doublingWarnings(&after))
-	all = slices.Concat(all, shortArchitectures(&before, &after), ignoredNames(&before, &after))
+	all = slices.Concat(all, shortArchitectures(&before, &after), ignoredNames(&before, &after), unconfirmedIndexes(&before, &after))
 	if reflect.DeepEqual(before.Witnesses, after.Witnesses) {
 		return all
 	}
@@ -222,14 +223,4 @@ func endingKeys(p policy.Policy) (warnings []string) {
 		}
 	}
 	return warnings
-}
-
-// WhyInsecure says which rule a policy that is marked as insecure breaks.
-func WhyInsecure(p policy.Policy) string {
-	p.Insecure = false
-	if err := p.Check(); err != nil {
-		// The policy itself is well-formed; only this copy is not.
-		return strings.Replace(strings.TrimPrefix(err.Error(), "policy: "), attest.ErrMalformed.Error()+": ", "", 1)
-	}
-	return "it is marked so, but meets all rules; remove the line insecure"
 }

@@ -1,6 +1,7 @@
 package policyedit
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -23,6 +24,8 @@ type Operators struct {
 	// Threshold is the number of operators that must agree, in every suite. If it is 0, a suite
 	// that required a simple majority still does. WitnessQuorum is the same for the witnesses.
 	Threshold, WitnessQuorum int
+	// AdminThreshold is the number of admins who must sign a policy, unless it is 0.
+	AdminThreshold int
 	// LogOperator is who runs the log. If it is empty and the first witness needs one, it follows
 	// from the log's name.
 	LogOperator string
@@ -65,7 +68,7 @@ func (o Operators) steps() []step {
 // IsZero reports whether nothing is to be changed.
 func (o Operators) IsZero() bool {
 	return !slices.ContainsFunc(o.steps(), func(s step) bool { return len(s.args) > 0 }) && o.Threshold == 0 && o.WitnessQuorum == 0 && o.LogOperator == "" &&
-		o.CheckpointInterval == nil && o.Settle == nil && o.SettleFromQuorum == nil
+		o.AdminThreshold == 0 && o.CheckpointInterval == nil && o.Settle == nil && o.SettleFromQuorum == nil
 }
 
 // Apply is a [Change]. It also adjusts the thresholds, and removes the mark insecure if the
@@ -111,7 +114,7 @@ func (o Operators) Apply(p *policy.Policy) error {
 	if o.CheckpointInterval != nil {
 		p.CheckpointInterval = *o.CheckpointInterval
 	}
-	tighten(p)
+	tighten(p, o.AdminThreshold)
 	return nil
 }
 
@@ -119,12 +122,13 @@ func (o Operators) Apply(p *policy.Policy) error {
 func majority(n int) int { return n/2 + 1 }
 
 // tighten lets an insecure policy require a majority of its admins if it can spare one, and
-// removes its mark if its rules do not need it.
-func tighten(p *policy.Policy) {
+// removes its mark if its rules do not need it. A threshold of the admins other than 0 takes precedence.
+func tighten(p *policy.Policy, threshold int) {
 	const enough = 3 // of whom one may lose the key
 	if n := len(p.Admins.Keys); p.Admins.Threshold > n || p.Insecure && n >= enough {
 		p.Admins.Threshold = min(n, majority(n))
 	}
+	p.Admins.Threshold = cmp.Or(threshold, p.Admins.Threshold)
 	secure := *p
 	secure.Insecure = false
 	if p.Insecure && secure.Check() == nil {

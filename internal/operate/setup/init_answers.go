@@ -36,6 +36,8 @@ type Answers struct {
 	Imported    bool   `toml:"imported,omitempty"`     // a key that users trust already is used
 	Shared      bool   `toml:"shared,omitempty"`       // one key signs files and index
 
+	ConfirmedBuilds bool `toml:"confirmed_builds,omitempty"` // the suite signs only files that the publisher has built too
+
 	KeyType KeyType `toml:"key_type,omitempty"` // of the keys that the HSM creates
 
 	Rebuilder bool `toml:"rebuilder,omitempty"` // it has stayed when the signer moved away

@@ -90,6 +90,9 @@ func (a Answers) checkFlags(given Answers) error {
 	if given.Address != "" && given.Address != a.Address {
 		return failure.Advise(failure.Usagef("--address is %q, but this installation has %q", given.Address, a.Address), "reprosign address changes it")
 	}
+	if given.ConfirmedBuilds && !a.ConfirmedBuilds {
+		return failure.Advise(failure.Usagef("this installation was created without --confirmed-builds"), "use reprosign policy edit --confirmed-builds on")
+	}
 	if !given.Services.IsZero() && !slices.Equal(given.Services.orDebian().URLs(), a.Services.URLs()) {
 		return failure.Advise(failure.Usagef("--snapshots or --buildinfo differs from what this installation was created with"),
 			"give the flags to reprosign policy edit")

@@ -55,7 +55,7 @@ func (in Installation) rules(now attest.Time) (policy.Policy, error) {
 		Archives: in.Archives,
 	}
 	suite := policy.Suite{
-		Name: in.Suite, Mode: policy.ModeEnforce, Threshold: 1,
+		Name: in.Suite, Mode: policy.ModeEnforce, Threshold: 1, ConfirmedBuilds: in.ConfirmedBuilds,
 		Settle: settle, SettleFromQuorum: true, Deadline: deadline, Retries: retries, MinIsolation: attest.IsolationUID,
 		// A choice, not a list of all back-ends. Other operators may have tools that this machine lacks.
 		Backends: []string{"debian", "golang"}, Kinds: []string{packaging.Deb, packaging.Executable},

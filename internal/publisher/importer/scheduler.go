@@ -150,6 +150,9 @@ func (r *scheduler) mayRequest(p archive.Plan) error {
 	if err != nil {
 		return err
 	}
+	if len(p.Published) > 0 {
+		statement.Claim = attest.Digest{1} // it stands for the claim on the published files, which are downloaded later
+	}
 	return r.client.Policy.Admit(statement)
 }
 

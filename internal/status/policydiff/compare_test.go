@@ -108,7 +108,7 @@ func directions() map[string][2]bool {
 		{false, false}: `Serial Previous Issued Expires CheckpointInterval SLSAProperties Suites[].KeepPackages Witnesses.Keys[].URL`,
 		{false, true}: `Admins.Threshold Stolen Witnesses.Quorum Rebuilders[].ValidFrom
 			Suites[].Approvals[].Threshold Suites[].Tags Suites[].Threshold Suites[].Settle Suites[].MinIsolation Suites[].Indexes[].Rule
-			Suites[].Indexes[].Relations Suites[].SignedTagsOnly Suites[].SettleFromQuorum`,
+			Suites[].Indexes[].Relations Suites[].SignedTagsOnly Suites[].SettleFromQuorum Suites[].ConfirmedBuilds`,
 		{true, false}: `Insecure Suites[].Indexes[].KeepExempted Suites[].Indexes[].ExemptNames Stolen[].Since Admins.Keys Coordinators Signers Witnesses.Keys
 			Archives Archives[].Components Archives[].Keys Archives[].URLs Archives[].With Archives[].BuiltIn Archives[].SnapshotKeys
 			Publishers Publishers[].Quota Publishers[].Sources Publishers[].Suites Rebuilders Rebuilders[].Architectures Rebuilders[].ValidUntil

@@ -68,7 +68,7 @@ func (e edit) loosens() bool {
 		return slices.Index(rules, attest.IndexRule(e.after.String())) < slices.Index(rules, attest.IndexRule(e.before.String()))
 	case "Policy.Insecure", "Policy.LinkKey", "Certificate.Shared", "Archive.Snapshots", "Archive.Buildinfo", "Suite.RPMHeaders", "Index.KeepExempted", "Index.ExemptNames":
 		return !e.after.IsZero()
-	case "Log.Operator", "Index.PublishedAs", "Index.Architecture", "Index.Relations", "Suite.SignedTagsOnly", "Suite.SettleFromQuorum":
+	case "Log.Operator", "Index.PublishedAs", "Index.Architecture", "Index.Relations", "Suite.SignedTagsOnly", "Suite.SettleFromQuorum", "Suite.ConfirmedBuilds":
 		return !e.before.IsZero()
 	case "Policy.Approvers", "Policy.Archives", "Policy.Coordinators", "Policy.Publishers", "Policy.Rebuilders", "Policy.Signers", "Policy.Suites",
 		"Admins.Keys", "Publisher.Suites", "Rebuilder.Architectures",

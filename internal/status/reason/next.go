@@ -35,6 +35,8 @@ func (e Ended) NextStep() string {
 		return "do what the reason says; if the source stays the same, then submit it with `--again`, or use " + e.retry()
 	case code.Kind == policy.ReasonFileBlocked && strings.Contains(e.Reason, " was withdrawn by "):
 		return "build another file; or have the admins run `reprosign withdraw lift` with that file, and then submit it with `--again`"
+	case code.Kind == policy.ReasonSuiteRefuses && strings.Contains(e.Reason, "every built file must be claimed"):
+		return "submit it again, and give `--claim` all files of your own build, including those that the reason names"
 	case code.Kind == policy.ReasonSuiteRefuses, code.Kind == policy.ReasonFileBlocked:
 		return "these files cannot be signed in this suite; change what the reason names, and submit that"
 	case code.Kind == policy.ReasonClaimDiffers:

@@ -1,0 +1,57 @@
+//go:build long
+
+package guides_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/test/harness"
+)
+
+// builtInCI is the vendor's usual build of three versions. From 1.2 on, the source makes a second package.
+const builtInCI = `build() {
+	mkdir -p hello-$1/debian/source
+	cd hello-$1
+	echo '3.0 (native)' >debian/source/format
+	printf 'hello (%s) trixie; urgency=medium\n\n  * New.\n\n -- A <a@example.org>  Thu, 01 Jan 2026 12:00:00 +0000\n' $1 >debian/changelog
+	printf 'Source: hello\nSection: misc\nPriority: optional\nMaintainer: A <a@example.org>\nRules-Requires-Root: no\n' >debian/control
+	printf '#!/usr/bin/make -f\nbuild build-arch build-indep binary-arch:\nclean:\n\trm -rf debian/tmp debian/files\nbinary binary-indep:\n' >debian/rules
+	for p in $2; do
+		printf '\nPackage: %s\nArchitecture: all\nDescription: greets\n' $p >>debian/control
+		printf '\tinstall -d -m 755 debian/tmp/DEBIAN\n\tdpkg-gencontrol -p%s\n\tdpkg-deb --root-owner-group --build debian/tmp ..\n' $p >>debian/rules
+	done
+	chmod +x debian/rules
+	dpkg-buildpackage -us -uc
+	cd ..
+}
+build 1.0 hello; build 1.1 hello; build 1.2 'hello hello-doc'
+`
+
+// plantedInCI adds a file to a package after the build, as a compromised build machine would.
+const plantedInCI = `dpkg-deb --raw-extract hello_1.2_all.deb unpacked && echo backdoor >unpacked/planted
+mkdir planted && cp hello-doc_1.2_all.deb planted && dpkg-deb --root-owner-group --build unpacked planted
+`
+
+func TestLongAVendorReachesConfirmedBuildsAsThePageSays(t *testing.T) {
+	t.Parallel()
+	g := harness.NewGuide(t, "one", "ci")
+	ci := g.Machines["ci"]
+	ci.Run(t, theOldKey+builtInCI+plantedInCI)
+	_, printed := g.Follow(t, "start/adopt.md", func(m *harness.Machine, text string) {
+		if strings.Contains(text, "export REPROSIGN_CONFIG=$PWD/ci") { // the bus loads a policy a moment after it is in force
+			m.Run(t, `timeout 120 sh -c 'until reprosign --config ci/config.toml list; do sleep 0.2; done'`)
+		}
+	})
+	harness.Expect(t, printed, "both builds made the same 1 file", "same: hello_1.0_all.deb", "policy 2 is accepted", "hello 1.1 amd64 (stable): signed, verified", "ok: ./apt",
+		"note: insecure policy: signs the publisher's build, confirmed by 1 rebuilder; missing: a second operator, a second admin, independent witnesses")
+	ci.Run(t, "gpgv --keyring /srv/users.pgp apt/dists/trixie/InRelease")
+
+	const submit = "reprosign submit hello_1.2.dsc --suite stable --wait "
+	harness.Expect(t, ci.Run(t, "! "+submit), "suite stable signs only confirmed builds", "--claim built")
+	harness.Expect(t, ci.Run(t, "! "+submit+"--claim hello_1.2_all.deb"), "which lacks hello-doc_1.2_all.deb", "all files of your own build")
+	harness.Expect(t, ci.Run(t, "! "+submit+"--claim planted"), "differs from the claim in hello_1.2_all.deb")
+	harness.Expect(t, ci.Run(t, "! reprosign publish ./apt planted/hello_1.2_all.deb"), "hello_1.2_all.deb")
+	ci.Run(t, "reprosign build hello_1.2.dsc --no-environment --out built")
+	harness.Expect(t, ci.Run(t, submit+"--claim built"), "hello 1.2 amd64 (stable): signed, verified")
+}
