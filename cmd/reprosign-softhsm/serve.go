@@ -96,9 +96,9 @@ func serve(ctx context.Context, o options, stdout, stderr io.Writer) error {
 		url, trust = "https://"+listener.Addr().String(), "sha256:"+nethsmtest.Pin(certificate)
 		listener = tls.NewListener(listener, &tls.Config{Certificates: []tls.Certificate{certificate}, MinVersion: tls.VersionTLS12})
 	}
-	fmt.Fprintf(stderr, "warning: this is an HSM in software at %s (%s): it protects nothing\n", url, trust)
+	fmt.Fprintf(stderr, "note: this is an HSM in software at %s (%s): it protects nothing\n", url, trust)
 	if o.state != "" {
-		fmt.Fprintf(stderr, "warning: %s contains its private keys, unencrypted\n", o.state)
+		fmt.Fprintf(stderr, "note: %s contains its private keys, unencrypted\n", o.state)
 	}
 	if _, err := fmt.Fprintf(stdout, "listening %s %s\n", url, trust); err != nil {
 		return errors.Join(fmt.Errorf("printing the address: %w", err), listener.Close())

@@ -2,9 +2,11 @@ package main
 
 import (
 	"context"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
@@ -14,7 +16,10 @@ func (a *app) runCommand() *cobra.Command {
 		Use:   "run DIRECTORY [PROCESS...]",
 		Short: "Run the processes of an installation in a directory",
 		Long: `Run the processes of an installation that reprosign init or reprosign join created in a directory. The command
-restarts them if they exit, and writes their logs to standard output. Ctrl-C stops all of them in order.
+starts them in order, and restarts them if they exit. Ctrl-C stops all of them.
+
+At a terminal it shows only their warnings and errors, and keeps their whole logs in DIRECTORY/state/run/PROCESS.log.
+Otherwise, for example under systemd or in a pipe, it writes the whole logs to standard output.
 
 To restart one process, such as the signer after a change of its settings, end it with kill PID. Its log line
 "program started" has the PID.
@@ -36,6 +41,12 @@ The file processes.toml in the directory lists the processes. Name some of them 
 				return err
 			}
 			a.Hintf("starting %s; Ctrl-C stops all of them", words.Count(len(programs), "process"))
+			if console.IsTerminal(a.Stdout) {
+				a.Hintf("their logs are in %s", filepath.Dir(string(setup.LogFile(args[0], programs[0].Name))))
+				for i, p := range programs {
+					programs[i].Log = setup.LogFile(args[0], p.Name)
+				}
+			}
 			return a.supervise(ctx, programs)
 		}),
 	}

@@ -97,15 +97,21 @@ func (a *app) printFinding(word string, f health.Finding) {
 // supervise runs programs until ctx ends. It says when all are ready, and what is wrong if they are not.
 func (a *app) supervise(ctx context.Context, programs []process.Kept) error {
 	ready := func() { a.PrintStep("ok", "all processes are ready") }
-	stop := doctor.Watch(ctx, programs, ready, func(f health.Finding) {
+	report := func(f health.Finding) {
 		if f.Level == health.Stopped || f.Topic == health.Process {
 			a.printFinding("error", f)
 		} else {
 			a.printWarning(f)
 		}
+	}
+	stopWatching := func() {}
+	defer func() { stopWatching() }()
+	return process.Keep(ctx, a.Stdout, programs, func(i int) {
+		a.Say("progress", fmt.Sprintf("starting %s (%d of %d)", programs[i].Name, i+1, len(programs)))
+		if i == len(programs)-1 { // a process that waits for its turn is not late
+			stopWatching = doctor.Watch(ctx, programs, ready, report)
+		}
 	})
-	defer stop()
-	return process.Keep(ctx, a.Stdout, programs)
 }
 
 // progress remembers what a person was told of the work, so that it is not repeated.

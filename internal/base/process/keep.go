@@ -8,8 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/reprosign/reprosign/internal/base/retry"
@@ -23,6 +25,9 @@ const (
 	firstPause   = time.Second
 	longestPause = time.Minute
 	resetAfter   = time.Minute
+	// Later programs wait at most turnTimeout for a program to serve. They ask every turnPause.
+	turnTimeout = time.Minute
+	turnPause   = 50 * time.Millisecond
 )
 
 // Kept is a program that [Keep] keeps running.
@@ -33,12 +38,17 @@ type Kept struct {
 	Env     []string // added to the environment
 	// Health is the address of its health checks, if it has any. Keep does not use it.
 	Health string
+	// Serves, if set, reports whether later programs can use this program. They start when they
+	// can, or when this program has a problem: it may be waiting for one of them.
+	Serves func(context.Context) bool
+	// Log, if set, gets all that the program prints. Its routine lines then go nowhere else.
+	Log io.Writer
 }
 
-// Keep runs programs until ctx ends, and then ends them in the reverse order. It starts those
-// again that end by themselves. All that they print goes to out, each line with the program's
-// name before it.
-func Keep(ctx context.Context, out io.Writer, programs []Kept) error {
+// Keep starts programs in order, runs them until ctx ends, and then ends them in the reverse order.
+// It starts those again that end by themselves. What they print goes to out, each line with the
+// program's name before it. It calls starting with the index of a program before its first start.
+func Keep(ctx context.Context, out io.Writer, programs []Kept, starting func(i int)) error {
 	lines := &lineWriter{out: out}
 	width := 0
 	for _, k := range programs {
@@ -46,14 +56,20 @@ func Keep(ctx context.Context, out io.Writer, programs []Kept) error {
 	}
 	// Each program has a context of its own, so that they can end one after the other.
 	stops := make([]func(), 0, len(programs))
-	for _, k := range programs {
+	for i, k := range programs {
+		if ctx.Err() != nil {
+			break
+		}
+		starting(i)
+		log := &prefixWriter{to: lines, prefix: fmt.Sprintf("%-*s | ", width, k.Name), full: k.Log}
 		own, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		ended := make(chan struct{})
 		go func() {
 			defer close(ended)
-			k.keep(own, lines.of(fmt.Sprintf("%-*s | ", width, k.Name)))
+			k.keep(own, log)
 		}()
 		stops = append(stops, func() { cancel(); <-ended })
+		k.awaitServing(ctx, log)
 	}
 	<-ctx.Done()
 	for _, stop := range slices.Backward(stops) {
@@ -63,6 +79,17 @@ func Keep(ctx context.Context, out io.Writer, programs []Kept) error {
 		return nil
 	}
 	return context.Cause(ctx)
+}
+
+// awaitServing returns when later programs may start.
+func (k Kept) awaitServing(ctx context.Context, log *prefixWriter) {
+	ctx, cancel := context.WithTimeout(ctx, turnTimeout)
+	defer cancel()
+	for k.Serves != nil && !log.troubled.Load() && !k.Serves(ctx) {
+		if retry.Sleep(ctx, turnPause) != nil {
+			return
+		}
+	}
 }
 
 // keep runs one program until ctx ends.
@@ -110,12 +137,17 @@ type lineWriter struct {
 	out io.Writer
 }
 
-func (l *lineWriter) of(prefix string) *prefixWriter { return &prefixWriter{to: l, prefix: prefix} }
+// routine matches the lines that report no problem: the levels below warning in both formats of a
+// log, and what the soft HSM prints at its start.
+var routine = regexp.MustCompile(`^(time=\S+ level=(DEBUG|INFO) |\{"time":"[^"]+","level":"(DEBUG|INFO)"|note: |listening )`)
 
 // prefixWriter writes lines with a prefix. What has no end yet waits for it.
 type prefixWriter struct {
 	to     *lineWriter
 	prefix string
+	full   io.Writer // see [Kept].Log
+
+	troubled atomic.Bool // there was a line that is not routine
 
 	mu   sync.Mutex
 	rest []byte
@@ -134,7 +166,7 @@ func (p *prefixWriter) Write(data []byte) (int, error) {
 		if i < 0 {
 			i = maxLine - 1
 		}
-		p.to.write(p.prefix, bytes.TrimSuffix(p.rest[:i+1], []byte("\n")))
+		p.writeLine(bytes.TrimSuffix(p.rest[:i+1], []byte("\n")))
 		p.rest = p.rest[i+1:]
 	}
 }
@@ -144,9 +176,23 @@ func (p *prefixWriter) flush() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.rest) > 0 {
-		p.to.write(p.prefix, p.rest)
+		p.writeLine(p.rest)
 		p.rest = nil
 	}
+}
+
+func (p *prefixWriter) writeLine(line []byte) {
+	isRoutine := routine.Match(line)
+	if !isRoutine {
+		p.troubled.Store(true)
+	}
+	if p.full != nil {
+		_, err := fmt.Fprintf(p.full, "%s\n", line)
+		if err == nil && isRoutine {
+			return
+		}
+	}
+	p.to.write(p.prefix, line)
 }
 
 func (l *lineWriter) write(prefix string, line []byte) {

@@ -26,7 +26,7 @@ func keep(t *testing.T, programs []Kept) (said *bufio.Scanner, stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() {
-		ended <- Keep(ctx, w, programs)
+		ended <- Keep(ctx, w, programs, func(int) {})
 		w.Close()
 	}()
 	t.Cleanup(func() {
@@ -85,5 +85,39 @@ func TestAProgramIsFoundBesideTheRunningOneOrNamed(t *testing.T) {
 	}
 	if _, err := Beside("reprosign-nothing"); err == nil || !strings.Contains(err.Error(), "install all programs") {
 		t.Errorf("a missing program: %v", err)
+	}
+}
+
+func TestLaterProcessesStartWhenAnEarlierOneHasAProblem(t *testing.T) {
+	first := Kept{Name: "a", Program: "/bin/sh", Args: []string{"-c", "echo time=now level=WARN msg=waiting; exec sleep 600"}}
+	first.Serves = func(context.Context) bool { return false }
+	said, _ := keep(t, []Kept{first, daemon(t, "b")})
+	if got, want := next(t, said, 2), []string{"a | time=now level=WARN msg=waiting", "b | running"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestALogFileGetsAllLinesAndTheTerminalOnlyProblems(t *testing.T) {
+	const routine, problem = "time=now level=INFO msg=fine", `time=now level=ERROR msg="no level=INFO here"`
+	file := filepath.Join(t.TempDir(), "a.log")
+	script := fmt.Sprintf("echo '%s'; echo '%s'; exec sleep 600", routine, problem)
+	said, _ := keep(t, []Kept{{Name: "a", Program: "/bin/sh", Args: []string{"-c", script}, Log: LogFile(file)}})
+	if got := next(t, said, 1)[0]; got != "a | "+problem {
+		t.Errorf("the first line is %q", got)
+	}
+	if got, _ := os.ReadFile(file); string(got) != routine+"\n"+problem+"\n" {
+		t.Errorf("the file has %q", got)
+	}
+}
+
+func TestAFullLogFileBeginsAnew(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "a.log")
+	for _, data := range [][]byte{make([]byte, maxLogFile), []byte("new")} {
+		if _, err := LogFile(file).Write(data); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, _ := os.ReadFile(file); string(got) != "new" {
+		t.Errorf("the file has %d bytes", len(got))
 	}
 }

@@ -15,7 +15,7 @@ const (
 	firstPause   = 50 * time.Millisecond
 	longestPause = 2 * time.Second
 	// A finding is reported when it has lasted for findingGrace, and a process that is not ready
-	// for startGrace: processes start in any order, and a database takes some seconds.
+	// for startGrace: a process needs some seconds on a busy machine.
 	findingGrace = 3 * time.Second
 	startGrace   = 20 * time.Second
 )

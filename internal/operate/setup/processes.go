@@ -21,6 +21,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/process"
 	"github.com/reprosign/reprosign/internal/base/proxy"
+	"github.com/reprosign/reprosign/internal/service/observe"
 )
 
 // ProcessesFile is the name of the file that says what `reprosign run` starts.
@@ -158,17 +159,44 @@ func Programs(ctx context.Context, dir string, names []string) ([]process.Kept, 
 		if err != nil {
 			return nil, err
 		}
-		programs = append(programs, process.Kept{Name: p.Name, Program: path, Args: p.Args, Env: env, Health: p.Health})
+		programs = append(programs, process.Kept{Name: p.Name, Program: path, Args: p.Args, Env: env, Health: p.Health, Serves: p.serves()})
 	}
 	return programs, nil
+}
+
+// serves returns the check that later processes wait for, or nil if no process connects to this one.
+func (p Process) serves() func(context.Context) bool {
+	listen := slices.Index(p.Args, "--listen") + 1
+	switch {
+	case p.Program == softHSMProgram && listen > 0 && listen < len(p.Args):
+		return func(ctx context.Context) bool { return listens(ctx, p.Args[listen]) }
+	case p.Program == "reprosign-coordinator" && p.Health != "":
+		return func(ctx context.Context) bool {
+			state, err := observe.Ask(ctx, p.Health)
+			return err == nil && state.Started
+		}
+	}
+	return nil
+}
+
+// LogFile returns where reprosign run keeps the log of a process when it runs at a terminal.
+func LogFile(dir, name string) process.LogFile {
+	return process.LogFile(filepath.Join(lockDir(dir), url.PathEscape(name)+".log"))
+}
+
+func listens(ctx context.Context, address string) bool {
+	dialer := net.Dialer{Timeout: time.Second}
+	conn, err := dialer.DialContext(ctx, "tcp", address)
+	if err == nil {
+		_ = conn.Close()
+	}
+	return err == nil
 }
 
 // checkStopped fails if a server listens at the address of the process. A second process could
 // not start, and the health checks of the first would report it as ready.
 func (p Process) checkStopped(ctx context.Context, dir string) error {
-	dialer := net.Dialer{Timeout: time.Second}
-	if conn, err := dialer.DialContext(ctx, "tcp", p.Health); err == nil {
-		_ = conn.Close()
+	if listens(ctx, p.Health) {
 		return failure.Advise(fmt.Errorf("starting %s: %s: address already in use", p.Name, p.Health),
 			"another installation or program has the port, ss -ltnp shows which; nothing was started; to use another port, replace %s in %s and in %s",
 			p.Health, cmp.Or(p.settings(), "its settings"), filepath.Join(dir, ProcessesFile))

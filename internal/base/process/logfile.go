@@ -1,0 +1,29 @@
+package process
+
+import (
+	"errors"
+	"os"
+)
+
+// maxLogFile is the size in bytes at which a [LogFile] begins anew.
+const maxLogFile = 16 << 20
+
+// LogFile is the path of a log that only its owner can read. A full log is renamed to PATH.1, which
+// replaces the log before it.
+type LogFile string
+
+// Write implements io.Writer. It opens the file each time, so an operator may move or delete it.
+func (l LogFile) Write(data []byte) (int, error) {
+	path := string(l)
+	if info, err := os.Stat(path); err == nil && info.Size() >= maxLogFile {
+		if err := os.Rename(path, path+".1"); err != nil {
+			return 0, err
+		}
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	if err != nil {
+		return 0, err
+	}
+	n, err := f.Write(data)
+	return n, errors.Join(err, f.Close())
+}
