@@ -102,10 +102,6 @@ func DifferencesOf(ctx context.Context, r BuildReader, release attest.Digest) (*
 	if err != nil {
 		return nil, err
 	}
-	comparisons, err := r.Comparisons(ctx, release)
-	if err != nil {
-		return nil, err
-	}
 	published, err := r.Published(ctx, release)
 	if err != nil {
 		return nil, err
@@ -115,6 +111,12 @@ func DifferencesOf(ctx context.Context, r BuildReader, release attest.Digest) (*
 		if explained, err = files.Explained(ctx, release); err != nil {
 			return nil, err
 		}
+	}
+	// The comparisons are read last. If the coordinator lists them in between, they would
+	// otherwise seem to be left out of a complete list.
+	comparisons, err := r.Comparisons(ctx, release)
+	if err != nil {
+		return nil, err
 	}
 	out := &bus.Differences{Builds: []bus.BuildOf{}, Environment: environmentRows(builds), Packages: explained.text(bus.FilePackages, "")}
 	for _, b := range builds {

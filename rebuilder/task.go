@@ -56,7 +56,7 @@ func (a *Agent) take(ctx context.Context, m bus.TaskMessage, turn turn) (again t
 			return longPause
 		}
 		return firstPause
-	case errors.Is(err, errOtherArchitecture):
+	case errors.Is(err, errForOthers):
 		log.InfoContext(ctx, "task passed over", slog.Any("reason", err))
 		return 0
 	case err != nil:

@@ -1,6 +1,7 @@
 package rebuilder_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -36,6 +37,33 @@ func TestANewKeyDoesNotBuildAReleaseThatWasOpenedBeforeItsTime(t *testing.T) {
 	})
 	testkit.Eventually(t, "refusal", func() bool { return p.log.has("task refused", o.release.String(), "was opened before") })
 	if p.quick.count(o) != 0 {
+		t.Error("the release was built")
+	}
+}
+
+func TestANewRebuilderPassesOverTheTasksFromBeforeItWasAdded(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t, nil) // the bus takes its parties from this first policy
+	without := h.successor(t, func(p *policy.Policy) {
+		p.Rebuilders = p.Rebuilders[1:]
+		p.Suites = slices.Clone(p.Suites)
+		for i := range p.Suites {
+			p.Suites[i].Rebuilders = slices.DeleteFunc(slices.Clone(p.Suites[i].Rebuilders), func(r string) bool { return r == name })
+		}
+	})
+	h.serve(without, h.successor(t, func(p *policy.Policy) { p.Serial, p.Previous = 3, without.Digest() }))
+	p := h.party(t).start(t)
+	old := h.sent(t, func(o *order) { o.opening.Policy, o.opening.PolicySerial = without.Digest(), 2 })
+	testkit.Eventually(t, "the task", func() bool { return p.log.has("task passed over", old.release.String(), "has no rebuilder") })
+}
+
+func TestATaskOfAnotherSuiteIsPassedOverWithoutAWarning(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t, func(p *policy.Policy) { p.Suites[0].Rebuilders = p.Suites[0].Rebuilders[1:] })
+	p := h.party(t).start(t)
+	foreign := h.sent(t)
+	testkit.Eventually(t, "the task", func() bool { return p.log.has("task passed over", foreign.release.String(), "does not vote on amd64") })
+	if p.quick.count(foreign) != 0 {
 		t.Error("the release was built")
 	}
 }

@@ -107,8 +107,8 @@ func (a *Agent) verify(ctx context.Context, t bus.Task) (*job, error) {
 	return j, err
 }
 
-// errOtherArchitecture marks a task that is good, but for other rebuilders. The bus gives every task to all.
-var errOtherArchitecture = errors.New("the release is for another architecture")
+// errForOthers marks a task that is good, but for other rebuilders. The bus gives every task to all.
+var errForOthers = errors.New("the release is for other rebuilders")
 
 // invited reports why a vote of this agent would not count.
 func (a *Agent) invited(p *policy.Version, s *policy.Suite, j *job, at attest.Time) error {
@@ -129,10 +129,7 @@ func (a *Agent) invited(p *policy.Version, s *policy.Suite, j *job, at attest.Ti
 		}
 		return nil
 	}
-	if slices.Contains(s.Rebuilders, a.Name) {
-		return fmt.Errorf("%w, %s", errOtherArchitecture, architecture)
-	}
-	return fmt.Errorf("rebuilder %s does not vote on %s in suite %s", a.Name, architecture, s.Name)
+	return fmt.Errorf("%w: rebuilder %s does not vote on %s in suite %s", errForOthers, a.Name, architecture, s.Name)
 }
 
 // policyOf returns the policy of a task, which must be the newest: a release is
@@ -150,6 +147,10 @@ func (a *Agent) policyOf(ctx context.Context, digest attest.Digest) (*policy.Ver
 	v, ok := a.Trust.ByDigest(digest)
 	if !ok {
 		return nil, fmt.Errorf("policy %s does not follow from the pinned one; check that the setting policy names a policy of this installation", digest.Short())
+	}
+	if !slices.ContainsFunc(v.Rebuilders, func(r policy.Rebuilder) bool { return r.Key.Name() == a.Name }) {
+		// A new rebuilder finds the tasks from before it was added.
+		return nil, fmt.Errorf("%w: its policy %d has no rebuilder %s", errForOthers, v.Serial, a.Name)
 	}
 	if newest := a.Trust.Newest(); newest.Digest != digest {
 		return nil, fmt.Errorf("policy %d of the opening is superseded by policy %d", v.Serial, newest.Serial)

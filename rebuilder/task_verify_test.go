@@ -17,14 +17,12 @@ import (
 func TestTasksThatCouldNeverBeDecidedAreRefusedAndNothingIsBuilt(t *testing.T) {
 	t.Parallel()
 	h := newHouse(t, func(p *policy.Policy) {
-		// Two suites more: one without this rebuilder, one that the publisher may not use.
-		closed, foreign := p.Suites[0], p.Suites[0]
-		closed.Name, foreign.Name = "closed", "foreign"
-		closed.Rebuilders = []string{"rebuilder-2", "rebuilder-3"}
-		closed.Certificates = []policy.Certificate{{Fingerprint: evidencetest.Certify(t, "closed").Fingerprint(), Use: policy.UseArtifacts}}
+		// The publisher may not use this further suite.
+		foreign := p.Suites[0]
+		foreign.Name = "foreign"
 		foreign.Certificates = []policy.Certificate{{Fingerprint: evidencetest.Certify(t, "foreign").Fingerprint(), Use: policy.UseArtifacts}}
-		p.Suites = append([]policy.Suite{closed, foreign}, p.Suites...)
-		p.Publishers[0].Suites = []string{"closed", evidencetest.Suite}
+		p.Suites = append([]policy.Suite{foreign}, p.Suites...)
+		p.Publishers[0].Suites = []string{evidencetest.Suite}
 	})
 	other := evidencetest.P256Key(t, "coordinator", "other")
 	impostor := evidencetest.P256Key(t, "impostor", h.Coordinator.Name())
@@ -49,10 +47,9 @@ func TestTasksThatCouldNeverBeDecidedAreRefusedAndNothingIsBuilt(t *testing.T) {
 		"policy that does not follow": {func(o *order) {
 			o.opening.Policy = attest.SHA256([]byte("policy"))
 		}, "does not follow from the pinned one"},
-		"back-end not admitted":      {func(o *order) { o.request.Recipe.Backend = "debian" }, "does not build with back-end"},
-		"suite not the publisher's":  {func(o *order) { o.request.Suite = "foreign" }, "may not request releases of suite"},
-		"suite not this rebuilder's": {func(o *order) { o.request.Suite = "closed" }, "does not vote on amd64 in suite closed"},
-		"architecture of nobody":     {func(o *order) { o.request.Architecture = "s390x" }, "s390x"},
+		"back-end not admitted":     {func(o *order) { o.request.Recipe.Backend = "debian" }, "does not build with back-end"},
+		"suite not the publisher's": {func(o *order) { o.request.Suite = "foreign" }, "may not request releases of suite"},
+		"architecture of nobody":    {func(o *order) { o.request.Architecture = "s390x" }, "s390x"},
 		"deadline passed": {func(o *order) {
 			o.opening.Opened, o.opening.Deadline = o.opening.Opened-100, o.opening.Opened-1
 		}, "has passed"},

@@ -75,6 +75,7 @@ func newWaiting(changes <-chan struct{}) *longPoll {
 func (b *Board) Run(ctx context.Context) {
 	defer close(b.waiting.ended)
 	defer b.kept.stop()
+	failing := false
 	for again := time.After(0); ctx.Err() == nil; {
 		select {
 		case <-ctx.Done():
@@ -88,10 +89,17 @@ func (b *Board) Run(ctx context.Context) {
 		case <-again:
 		}
 		again = nil
-		if err := b.updates.look(ctx); err != nil && ctx.Err() == nil {
-			b.log.WarnContext(ctx, "reading updates of releases failed, retrying", slog.Any("reason", err))
+		err := b.updates.look(ctx)
+		if err != nil && ctx.Err() == nil {
+			if !failing { // one warning is enough for an outage of the database
+				b.log.WarnContext(ctx, "reading updates of releases failed, retrying", slog.Any("reason", err))
+			}
 			again = time.After(lookAgain)
 		}
+		if err == nil && failing {
+			b.log.InfoContext(ctx, "reading updates of releases works again")
+		}
+		failing = err != nil
 		_ = retry.Sleep(ctx, calm) // the loop ends with ctx
 	}
 }

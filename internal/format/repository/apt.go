@@ -230,6 +230,10 @@ func listsOf(packages []indexEntry) (architectures []string, lists map[string][]
 	}
 	slices.Sort(architectures)
 	architectures = slices.Compact(architectures)
+	if len(architectures) == 1 {
+		// Without an empty list, apt says that the repository "doesn't support" its architecture.
+		architectures = append(architectures, "amd64", "arm64")
+	}
 	for kind := range used {
 		for _, architecture := range architectures {
 			if lists[kind+architecture] == nil { // clients ask for the list of each architecture

@@ -145,10 +145,14 @@ func (a *apt) run(t *testing.T, args ...string) (string, error) {
 // offers returns the packages that the client knows, with their versions.
 func (a *apt) offers(t *testing.T) []string {
 	t.Helper()
-	if out, err := a.run(t, "update"); err != nil {
+	out, err := a.run(t, "update", "--option", "quiet=0") // without a terminal, apt hides its notices
+	if err != nil {
 		t.Fatalf("%v:\n%s", err, out)
 	}
-	out, err := run(t, a.dir, "apt-cache", "--config-file", "apt.conf", "dumpavail")
+	if strings.Contains(out, "doesn't support architecture") {
+		t.Errorf("apt has a notice:\n%s", out)
+	}
+	out, err = run(t, a.dir, "apt-cache", "--config-file", "apt.conf", "dumpavail")
 	if err != nil {
 		t.Fatal(out)
 	}
