@@ -92,6 +92,8 @@ func classifyRoot(err error) error {
 		return &Failure{Outcome: attest.BuildFailed, Err: fmt.Errorf("recipe: %w", err)}
 	case errors.Is(err, sandbox.ErrNoShell):
 		return refuse("%w; name an image that has a shell", err)
+	case errors.Is(err, sandbox.ErrNoTool):
+		return refuse("%w; add util-linux and coreutils to its packages", err)
 	case errors.As(err, &registry):
 		remedy := registry.Reason + ": check the image's name and digest, and that this rebuilder can download it"
 		return &Failure{Outcome: attest.FetchFailed, Err: &explained{err, because(attest.CauseDownload, remedy)}}

@@ -22,6 +22,9 @@ import (
 // ErrNoShell means that a container image cannot run any command.
 var ErrNoShell = errors.New("the image has no /bin/sh that runs on this architecture")
 
+// ErrNoTool means that the packages of a build environment lack a program that starts each command.
+var ErrNoTool = errors.New("the build environment lacks a required program")
+
 // Image says that the root directory of a command is a container image, which [PrepareImage] has prepared. Nobody vouches
 // for its programs, so none of them runs before all privileges are gone. It needs only /bin/sh.
 type Image struct {
@@ -164,6 +167,14 @@ func completeImage(dir string) error {
 // startFailure explains why a command did not start, from the status of the programs before it and the symptom in their log.
 func startFailure(spec Spec, status int, heard attest.Cause) error {
 	const notExecutable, notFound = 126, 127
+	if spec.Install && heard == "" {
+		// The root directory was just unpacked, so no damage on this machine explains the lack.
+		for _, tool := range []string{rootTools.prlimit, rootTools.env, rootTools.setpriv} {
+			if _, err := os.Lstat(filepath.Join(spec.Root, tool)); errors.Is(err, os.ErrNotExist) {
+				return fmt.Errorf("%w: %s", ErrNoTool, tool)
+			}
+		}
+	}
 	if spec.Image == nil || heard != "" || status != notExecutable && status != notFound {
 		return fmt.Errorf("setting up the sandbox ended with status %d before the command started; see the build log", status)
 	}

@@ -163,3 +163,15 @@ func (w writer) Write(p []byte) (int, error) {
 	w(p)
 	return len(p), nil
 }
+
+func TestAnEnvironmentWithoutPrlimitIsNoFaultOfTheMachine(t *testing.T) {
+	t.Parallel()
+	atEachLevelWithRoots(t, func(t *testing.T, s *site, root string) {
+		spec := s.inRoot(root, "rm /usr/bin/prlimit")
+		spec.Install, spec.Mounts = true, nil
+		s.run(t.Context(), spec)
+		if _, err := s.slot.Run(t.Context(), spec); !errors.Is(err, sandbox.ErrNoTool) {
+			t.Errorf("got %v, want %v", err, sandbox.ErrNoTool)
+		}
+	})
+}

@@ -37,7 +37,7 @@ type child struct {
 
 // Run runs one command and returns when all its processes are dead, whether it ended, ran out of time or ctx ended. An
 // error means that the agent could not do its part (infra-error): the sandbox could not be set up, the log could not be
-// stored, ctx ended, or a process survived. Only [ErrNoShell] is no fault of the agent.
+// stored, ctx ended, or a process survived. Only [ErrNoShell] and [ErrNoTool] are no fault of the agent.
 func (s *Slot) Run(ctx context.Context, spec Spec) (Result, error) {
 	spec = spec.withDefaults()
 	if err := spec.validate(); err != nil {

@@ -37,6 +37,17 @@ type programs struct {
 	major                  int
 }
 
+// CheckClusterPrograms returns an [ErrNoPostgres] that says what to install, if no programs can run the
+// cluster in a directory. It returns another error if this user cannot read the cluster.
+func CheckClusterPrograms(ctx context.Context, dir string) error {
+	major, err := dataMajor(filepath.Join(dir, "data"))
+	if err != nil {
+		return err
+	}
+	_, _, err = findPrograms(ctx, major)
+	return err
+}
+
 // findPrograms returns the programs for data of a major version, or for new data
 // if that is 0. Best are those that new data would get, in the order of
 // programDirs: if they are newer, the data can move to them.

@@ -2,7 +2,9 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -10,7 +12,9 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/operate/box"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/service/health"
 )
@@ -91,13 +95,36 @@ func (in installation) examine(ctx context.Context, o Options) []health.Finding 
 		in, findings = in.withoutSigner(findings)
 	}
 	now := time.Now()
-	findings = slices.Concat(in.examineDevice(ctx, now), findings, in.examineFiles(findings, now))
+	findings = slices.Concat(in.examineDevice(ctx, now), in.examinePostgres(ctx, answers), findings, in.examineFiles(findings, now))
 	// A signer that does not get onto the bus cannot know whether there are others.
 	cutOff := len(others) > 0 && !reports(others, health.Coordinator)
 	if health.ReplicaWorks(findings, health.RoleSigner) || cutOff {
 		health.Tolerate(findings, health.RoleSigner)
 	}
 	return health.Merge(findings)
+}
+
+// examinePostgres finds out whether a coordinator cannot start for lack of PostgreSQL's programs.
+// Such a coordinator exits at once, so it cannot be asked.
+func (in installation) examinePostgres(ctx context.Context, answers []answer) []health.Finding {
+	p, here := in.find(coordinator)
+	started := slices.ContainsFunc(answers, func(a answer) bool { return a.name == p.name && a.state.Started })
+	if !here || started || p.coordinator.State == "" || p.coordinator.Database.DSN != "" {
+		return nil
+	}
+	dir := filepath.Join(p.coordinator.State, "postgresql")
+	// Without a cluster, the coordinator may use another server, whose address is in a file.
+	if !osfile.NameExists(filepath.Join(dir, "data")) {
+		return nil
+	}
+	err := box.CheckClusterPrograms(ctx, dir)
+	if !errors.Is(err, box.ErrNoPostgres) {
+		return nil
+	}
+	return []health.Finding{{
+		Level: health.Stopped, Topic: health.Database, Name: "programs", Text: "the private database cannot start",
+		Advice: strings.Join(strings.Fields(strings.ReplaceAll(err.Error(), "\n", "; ")), " "),
+	}}
 }
 
 // stops reports whether a process of a role cannot work.
