@@ -152,6 +152,20 @@ func TestImportPassesOverAPKGBUILDThatRebuildersCannotBuild(t *testing.T) {
 	p.want(t, "2.5-1", "", "import", "pkg:alpm/arch/sesame")
 }
 
+func TestAMalformedPackageDoesNotFailEveryLaterImport(t *testing.T) {
+	t.Parallel()
+	p := newPacmanUser(t)
+	p.want(t, "2.0-1", "", "import", "core")
+	if printed := p.want(t, "", "", "import", "core"); !strings.Contains(printed, "gcc 15.1-1 was not requested") {
+		t.Errorf("the package without .BUILDINFO is not tried again:\n%s", printed)
+	}
+	for range 2 {
+		if status, printed := p.run(t, "", "import", "pkg:alpm/arch/sesam"); status == failure.OK {
+			t.Errorf("a mistyped name is no error:\n%s", printed)
+		}
+	}
+}
+
 func TestSubmitOnlyWarnsOfAPKGBUILDThatSeemsToDownload(t *testing.T) {
 	t.Parallel()
 	p := newPacmanUser(t)

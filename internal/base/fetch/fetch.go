@@ -177,6 +177,12 @@ func All(err, target error) bool {
 	return ok && !slices.ContainsFunc(f.errs, func(err error) bool { return !errors.Is(err, target) })
 }
 
+// Temporary reports whether an error is a fault of the network or of a server, which may pass.
+func Temporary(err error) bool {
+	_, ok := errors.AsType[*temporaryError](err)
+	return ok
+}
+
 // temporaryError is a fault of the network or of a server, after which a retry may succeed.
 type temporaryError struct {
 	error

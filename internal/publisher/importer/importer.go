@@ -114,7 +114,8 @@ func (r *Result) Tries() (n int) {
 // Run requests the sources that no earlier run has requested, and the next try of each earlier
 // release that has ended in conflict. It waits while too many releases are open, but not for the
 // last ones to end. A source that cannot be requested is a warning; it is an error only if
-// nothing else was requested. With an error there may be a result too. The client needs its policy.
+// nothing else was requested, and a malformed source only in one run.
+// With an error there may be a result too. The client needs its policy.
 func Run(ctx context.Context, c *publisher.Client, o Options) (*Result, error) {
 	if err := o.Check(); err != nil {
 		return nil, err

@@ -5,17 +5,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/fetch"
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/source/archive/apt"
 )
 
 // pollInterval is the pause between two looks at the open releases.
@@ -31,6 +35,8 @@ type scheduler struct {
 
 	open      []publisher.Submitted // releases of this run and earlier ones that may still be open
 	postponed []publisher.Submitted // conflicts whose next try could not be requested
+	faulty    []source              // sources that have failed because of their own files
+	excused   int                   // how many of the faulty sources an earlier run has reported
 	done, all int                   // sources
 }
 
@@ -44,12 +50,15 @@ func (r *scheduler) run(ctx context.Context, sources []source) (*Result, error) 
 	if err = r.poll(ctx); err == nil {
 		err = r.requestAll(ctx, sources, result)
 	}
+	if err == nil {
+		err = r.state.addFaulty(r.faulty)
+	}
 	result.Releases = r.requested
 	switch {
 	case len(result.Releases) > 0:
 	case err != nil:
 		return nil, err
-	case result.Failed > 0:
+	case result.Failed > r.excused:
 		err = errors.New("none of the sources could be requested")
 	}
 	return result, err
@@ -75,10 +84,27 @@ func (r *scheduler) requestAll(ctx context.Context, sources []source, result *Re
 			}
 		default: // of this source alone
 			result.Failed++
+			r.noteFailure(s, err)
 			r.client.Progress.Warnf("%s was not requested, the next run retries it: %v", strings.TrimSpace(s.Name+" "+s.Version), err)
 		}
 	}
 	return nil
+}
+
+// noteFailure keeps a malformed package from failing every later run. A mistyped name, an outage
+// and a fault of this machine are errors each time, because the user can repair them.
+func (r *scheduler) noteFailure(s source, err error) {
+	_, ofSystem := errors.AsType[syscall.Errno](err)
+	ofMachine := ofSystem && !errors.Is(err, fs.ErrNotExist)
+	outage := fetch.Temporary(err) || errors.Is(err, apt.ErrUnavailable)
+	unlisted := s.Archive == ""
+	if unlisted || ofMachine || outage {
+		return
+	}
+	r.faulty = append(r.faulty, s)
+	if r.state.seen[markFaulty+stateKey(s)] {
+		r.excused++
+	}
 }
 
 // passOver records a source that rebuilders cannot build. A release of it would show everybody a

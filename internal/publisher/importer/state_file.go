@@ -30,6 +30,8 @@ type stateFile struct {
 
 const (
 	markTorn = " # incomplete" // ends a line that a crash has cut off
+	// markFaulty precedes a source that could not be requested. Later runs still try it.
+	markFaulty = "# failed: "
 	// These two are around the lines of [stateFile.start].
 	markStarting = "# published before the first run:"
 	markStarted  = "# requested since:"
@@ -95,6 +97,20 @@ func (sf *stateFile) write(line string) error {
 	sf.seen[line] = true
 	_, err := sf.file.WriteString(line + "\n")
 	return err
+}
+
+// addFaulty remembers that sources have failed. An empty file stays empty, so that the next run is
+// still the first one for [Options.Changed].
+func (sf *stateFile) addFaulty(sources []source) error {
+	if len(sf.seen) == 0 {
+		return nil
+	}
+	for _, s := range sources {
+		if err := sf.write(markFaulty + stateKey(s)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func stateKey(s source) string { return s.Name + " " + s.Version + s.Rebuild }
