@@ -168,6 +168,8 @@ private/revocations when it creates a key.`,
 		}),
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "superseded, retired, compromised or unspecified")
+	reasons := cobra.FixedCompletions([]string{"superseded", "retired", "compromised", "unspecified"}, cobra.ShellCompDirectiveNoFileComp)
+	_ = cmd.RegisterFlagCompletionFunc("reason", reasons) // the flag exists, and has no other completion
 	cmd.Flags().StringVar(&r.Stored, "revocation", "", "file with a revocation that was made before, or by gpg")
 	cmd.Flags().BoolVar(&list, "list", false, "only list what the key signed, and say whether the log has its revocation")
 	cmd.Flags().StringVar(&r.Out, "out", "revoked.asc", "new file for the revoked certificate")

@@ -46,6 +46,7 @@ func (e *ExitError) Unwrap() error { return e.Err }
 func Main(cmd *cobra.Command) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	addHelp(cmd)
 	about.Prepare(cmd, os.Args[1:])
 	context.AfterFunc(ctx, stop)
 	begun := false

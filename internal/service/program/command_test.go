@@ -124,3 +124,21 @@ func TestACheckupGoesOnAfterAFailure(t *testing.T) {
 		}
 	}
 }
+
+func TestACommandWithSettingsHasAnExampleAndCompletesChoices(t *testing.T) {
+	for want, args := range map[string][]string{
+		"reprosign-test check --config test.toml": {"check", "--help"},
+		"text\njson\n": {"__complete", "check", "--output", ""},
+	} {
+		cmd := program.Command(nil, "reprosign-test", "Test", options{}, func(context.Context, options) error { return nil })
+		cmd.AddCommand(program.CheckCommand(nil, "Check", options{}, func(context.Context, *program.Checkup, options) {}))
+		var said bytes.Buffer
+		cmd.SetOut(&said)
+		cmd.SetErr(&said)
+		cmd.SetArgs(args)
+		program.Main(cmd)
+		if !strings.Contains(said.String(), want) {
+			t.Errorf("%q printed %q, want %q", args, &said, want)
+		}
+	}
+}

@@ -1,0 +1,33 @@
+package program
+
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// choices are the values that the shell offers for the flags of long-running programs.
+var choices = map[string][]string{
+	"log-format":    {"text", "json"},
+	"log-level":     {"debug", "info", "warn", "error"},
+	"nethsm-boot":   {"attended", "unattended"},
+	"output":        {"text", "json"},
+	"sandbox-level": {"auto", "bwrap", "userns", "uid", "none"},
+}
+
+// addHelp gives an example and completions to each command that was made by [Command].
+func addHelp(cmd *cobra.Command) {
+	for _, below := range cmd.Commands() {
+		addHelp(below)
+	}
+	if cmd.Flags().Lookup("print-config") == nil {
+		return
+	}
+	if cmd.Example == "" {
+		cmd.Example = "  " + cmd.CommandPath() + " --config " + strings.TrimPrefix(cmd.Root().Name(), "reprosign-") + ".toml"
+	}
+	for flag, values := range choices {
+		// This fails only if the command lacks the flag, or has its own completion for it.
+		_ = cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
+	}
+}
