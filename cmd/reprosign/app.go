@@ -124,7 +124,7 @@ setting url in the table [nats], for example, is the variable REPROSIGN_NATS_URL
 // before it is a matter of usage.
 func (a *app) do(action func(ctx context.Context, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
-		a.newConfig = a.createsConfig(cmd)
+		a.newConfig = a.typed(cmd).CreatesConfig(systemConfig)
 		if err := a.loadSettings(); err != nil {
 			return err
 		}
@@ -135,7 +135,7 @@ func (a *app) do(action func(ctx context.Context, args []string) error) func(*co
 		if err := console.CheckOutput(cmd); err != nil {
 			return err
 		}
-		if err := checkTextArgument(cmd, args); err != nil {
+		if err := a.typed(cmd).CheckFirstArgument(); err != nil {
 			return err
 		}
 		return action(cmd.Context(), args)

@@ -86,6 +86,6 @@ func (a *app) completeSuite(cmd *cobra.Command, _ []string, _ string) ([]string,
 	if a.loadSettings() != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	_, suites := a.knownSuites(cmd)
+	_, suites := a.typed(cmd).Suites()
 	return suites, cobra.ShellCompDirectiveNoFileComp
 }

@@ -133,7 +133,7 @@ func (a *app) printExplanation(x query.Explanation) {
 	case len(x.Exemptions) > 0:
 		a.Hintf("have it rebuilt with reprosign submit, or ask the admins to renew the exemption: reprosign index exempt")
 	default:
-		a.Hintf("no release of it was requested: reprosign submit")
+		a.Hintf("no release of it was requested: reprosign submit; if the name may be mistyped, see reprosign list")
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/internal/operate/mistake"
 	"github.com/reprosign/reprosign/internal/service/program/about"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -55,7 +56,7 @@ func TestHelpBeginsWithPurposeUsageAndUnchangedExamples(t *testing.T) {
 func TestTextArgumentsBelongToCommandsThatExist(t *testing.T) {
 	t.Parallel()
 	all := allCommands(t)
-	for path := range textArguments {
+	for _, path := range mistake.CommandsWithTextArgument() {
 		if all[path] == nil {
 			t.Errorf("there is no command %s", path)
 		}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
@@ -128,6 +129,10 @@ func (a *app) explainRepository(in setup.Installation, command string) error {
 	}
 	for _, line := range r.HookUsage {
 		a.Printf("  %s", line)
+	}
+	if !osfile.NameExists("/usr/lib/reprosign") {
+		a.Printf("  The hooks are not installed yet. Install the package, or run as root in reprosign's source:")
+		a.Printf("    install -D -t /usr/lib/reprosign deploy/hooks/*")
 	}
 	a.explainClients(r)
 	if in.OneKey() {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/operate/admin"
+	"github.com/reprosign/reprosign/internal/operate/mistake"
 )
 
 // releaseStates are the states that docs/design/states.md describes.
@@ -122,10 +124,21 @@ func (a *app) listFrom(ctx context.Context, list query.Lister, filter query.Filt
 	if err := a.printList(releases, output); err != nil {
 		return err
 	}
+	if len(releases) == 0 && filter.Suite != "" {
+		a.hintAtSuites(filter.Suite)
+	}
 	if output == "text" && (filter.State == "" || filter.State == "building") {
 		a.hintAtQueue(ctx, list, filter)
 	}
 	return nil
+}
+
+// hintAtSuites names the suites if the trust file lacks the suite that was asked for.
+func (a *app) hintAtSuites(suite string) {
+	serial, suites := mistake.Command{Trust: a.settings.Trust}.Suites()
+	if len(suites) > 0 && !slices.Contains(suites, suite) {
+		a.Hintf("policy %d has these suites: %s", serial, strings.Join(suites, ", "))
+	}
 }
 
 // hintAtQueue says how many requests wait. An older server has no queue, so an error is not reported.
@@ -159,6 +172,9 @@ func (a *app) printList(releases []query.Listed, output string) error {
 		if r.State == bus.StateQueued {
 			position, _, _ := strings.Cut(r.Reason, ";")
 			mark += ", " + position
+		}
+		if !r.Newest.IsZero() && r.Newest != r.Release {
+			mark += ", superseded by attempt " + r.Newest.Short()
 		}
 		if r.Release == r.Request && r.Final {
 			mark += ", never opened"

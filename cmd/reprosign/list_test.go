@@ -12,9 +12,12 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/internal/test/wiretest"
 )
 
@@ -32,6 +35,17 @@ func (c *coordinator) list(q bus.ListRequest) bus.StatusReply {
 		})
 	}
 	return reply
+}
+
+func TestListNamesTheAttemptThatSupersedesAnExpiredOne(t *testing.T) {
+	t.Parallel()
+	var printed bytes.Buffer
+	a := &app{Console: console.Console{Stdout: &printed}}
+	next := attest.Digest{2}
+	testkit.Check(t, a.printList([]query.Listed{{Release: attest.Digest{1}, Newest: next, State: "expired"}}, "text"))
+	if !strings.Contains(printed.String(), "superseded by attempt "+next.Short()) {
+		t.Errorf("printed %q", &printed)
+	}
 }
 
 func TestListUnderstandsTheDashboard(t *testing.T) {

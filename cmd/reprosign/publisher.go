@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/operate/mistake"
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
@@ -24,7 +25,7 @@ func (a *app) newPublisher() (*publisher.Client, error) {
 		return nil, failure.Usagef("role is %q; only publishers submit", a.settings.Role)
 	}
 	if a.settings.Key == "" && a.unconfigured() {
-		return nil, noConfiguration("no publisher key", "--key FILE and the flags of the bus")
+		return nil, mistake.NoConfiguration("no publisher key", "--key FILE and the flags of the bus")
 	}
 	if a.settings.Key == "" {
 		return nil, failure.Usagef("no publisher key; give --key FILE or put it into the configuration file")

@@ -20,6 +20,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/proxy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/operate/mistake"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
@@ -116,7 +117,7 @@ func (a *app) getenv(name string) string {
 func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 	s := a.settings
 	if a.unconfigured() {
-		return nil, noConfiguration("no bus to connect to", "--name, --nats-url and --nats-seed")
+		return nil, mistake.NoConfiguration("no bus to connect to", "--name, --nats-url and --nats-seed")
 	}
 	var missing []error
 	for _, setting := range [][2]string{{"name", s.Name}, {"nats-url", s.NATS.URL}, {"nats-seed", s.NATS.Seed}} {

@@ -125,7 +125,7 @@ func (c *Client) send(ctx context.Context, q bus.SubmitRequest) (bus.SubmitReply
 func submitFailed(err error) error {
 	switch bus.KindOf(err) {
 	case bus.KindDenied:
-		return failure.Advise(err, "nothing was opened; the policy says what this publisher may request: reprosign policy check")
+		return failure.Advise(err, "nothing was opened; the policy says what this publisher may request: reprosign policy check TRUST-FILE")
 	case bus.KindUnavailable:
 		return failure.Advise(err, "it is safe to submit the same request again: it is the same release")
 	default:

@@ -1,0 +1,202 @@
+package mistake
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// textArgument describes the first argument of a command, which is a text if it is a file.
+type textArgument struct{ what, advice string }
+
+var (
+	policyArgument   = textArgument{"a policy", "name a policy or a trust file, such as trust.json"}
+	evidenceArgument = textArgument{"evidence", "name the file's evidence, which ends in .evidence.json; reprosign verify FILE checks the file itself"}
+
+	// textArguments has the commands to which people give a package by mistake.
+	textArguments = map[string]textArgument{
+		"reprosign submit": {"a source", "submit the .dsc, Git tag or recipe that it was built from, and name your build with --claim FILE"},
+		"reprosign sign": {
+			"an approval",
+			"to have a package rebuilt and signed, give its source to reprosign submit; a file that cannot be rebuilt needs reprosign approve first",
+		},
+		"reprosign evidence show":    evidenceArgument,
+		"reprosign evidence extract": evidenceArgument,
+		"reprosign policy show":      policyArgument,
+		"reprosign policy check":     policyArgument,
+		"reprosign policy sign":      policyArgument,
+		"reprosign trust new":        policyArgument,
+		"reprosign nats-config":      policyArgument,
+	}
+)
+
+// CommandsWithTextArgument returns the commands that expect a text as their first argument.
+func CommandsWithTextArgument() []string { return slices.Collect(maps.Keys(textArguments)) }
+
+// CheckFirstArgument refuses a package in place of a repository or a text, before the command
+// complains about something else.
+func (c Command) CheckFirstArgument() error {
+	if c.Path == "reprosign publish" && len(c.Args) > 0 && isRegular(c.Args[0]) {
+		err := failure.Usagef("%s is a file, but the first argument is the directory of the repository", c.Args[0])
+		return failure.Advise(err, "run: reprosign publish DIRECTORY %s", words.Shell(c.Args[0]))
+	}
+	want, ok := textArguments[c.Path]
+	if !ok || len(c.Args) == 0 || !isBinary(c.Args[0]) {
+		return nil
+	}
+	return failure.Advise(failure.Usagef("%s is a package or another binary file, not %s", c.Args[0], want.what), "%s", want.advice)
+}
+
+// explainTextArgument says which file is expected in place of a directory or another kind of text.
+func (c Command) explainTextArgument(err error) error {
+	want := textArguments[c.Path]
+	if want != policyArgument && want != evidenceArgument || len(c.Args) == 0 || len(failure.Advice(err)) > 0 {
+		return nil
+	}
+	file := c.Args[0]
+	otherText := want == policyArgument && strings.HasSuffix(file, ".toml") ||
+		want == evidenceArgument && says(err, "parsing evidence bundle") && !strings.HasSuffix(file, evidenceEnding)
+	if !isDir(file) && !otherText {
+		return nil
+	}
+	return failure.Advise(err, "%s", want.advice)
+}
+
+const evidenceEnding = ".evidence.json"
+
+// explainMissingFile says where a file of the command line was looked for.
+func (c Command) explainMissingFile(err error) error {
+	missing, ok := errors.AsType[*fs.PathError](err)
+	if !ok || !errors.Is(missing, fs.ErrNotExist) || filepath.IsAbs(missing.Path) {
+		return nil
+	}
+	// An argument without an ending may be a mistyped release or package, which has its own advice.
+	if filepath.Ext(missing.Path) == "" {
+		return nil
+	}
+	dir, dirErr := os.Getwd()
+	if dirErr != nil {
+		return nil
+	}
+	return failure.Advise(err, "check the name %s; it is relative to the current directory, %s", missing.Path, dir)
+}
+
+// explainKey recognizes a certificate, or the key of another role, in place of the required key.
+func (c Command) explainKey(err error) error {
+	switch {
+	case c.Key == "":
+		return nil
+	case says(err, c.Key+" has mode") && startsWith(c.Key, "-----BEGIN PGP PUBLIC KEY"):
+		err = replace(err, "%s is an OpenPGP certificate, not your key", c.Key)
+		return failure.Advise(err, "give --key the .pem file that reprosign init, join or keygen created for you")
+	case says(err, "opening release request: signature does not verify"):
+		return failure.Advise(err, "%s is not this publisher's key in the policy; give --key the file private/publisher/publisher.pem of your installation", c.Key)
+	case says(err, "belongs to no admin"):
+		return failure.Advise(err, "give --key an admin's key; reprosign init puts the first one into private/admin")
+	}
+	return nil
+}
+
+// explainSubmit recognizes the directory of a source package in place of its .dsc.
+func (c Command) explainSubmit(err error) error {
+	if c.Path != "reprosign submit" || len(c.Args) == 0 || !says(err, "is a directory, but") {
+		return nil
+	}
+	sources, _ := filepath.Glob(filepath.Join(c.Args[0], "*.dsc")) // a name that is no pattern matches nothing
+	if len(sources) == 0 {
+		return failure.Advise(err, "name a .dsc, the top directory of a checkout, or git+URL@TAG")
+	}
+	return failure.Advise(err, "name the source package in it: %s", words.Shell(sources[0]))
+}
+
+// explainPublish recognizes what is given in place of a package.
+func (c Command) explainPublish(err error) error {
+	if c.Path != "reprosign publish" || len(c.Args) == 0 {
+		return nil
+	}
+	for _, file := range c.Args[1:] {
+		switch {
+		case !strings.HasPrefix(err.Error(), file+" is not a package"):
+		case isDir(file):
+			return failure.Advise(err, "name the packages in this directory, for example %s/*.deb", words.Shell(filepath.Clean(file)))
+		case strings.HasSuffix(file, ".dsc"):
+			return failure.Advise(err, "have it built first, and publish the result: reprosign submit %s --suite SUITE --wait --out dist", words.Shell(file))
+		case !osfile.NameExists(file):
+			return failure.Advise(err, "no file has the name %s; check the name and the current directory", file)
+		}
+	}
+	return nil
+}
+
+// explainVerify recognizes a directory without --dir, and arguments in the wrong order.
+func (c Command) explainVerify(err error) error {
+	switch {
+	case c.Path != "reprosign verify":
+		return nil
+	case len(c.Args) == 1 && isDir(c.Args[0]) && says(err, "name a file and its evidence"):
+		err = replace(err, "%s is a directory", c.Args[0])
+		return failure.Advise(err, "to verify all its files, run: reprosign verify --dir %s", words.Shell(c.Args[0]))
+	case len(c.Args) == 2 && strings.HasSuffix(c.Args[0], evidenceEnding) && says(err, "not an evidence bundle"):
+		err = replace(err, "nothing was verified: the file comes first, and then its evidence")
+		return failure.Advise(err, "run: reprosign verify %s %s", words.Shell(c.Args[1]), words.Shell(c.Args[0]))
+	}
+	return nil
+}
+
+// explainRestore recognizes a file that is no backup, before its user looks for a key to it.
+func (c Command) explainRestore(err error) error {
+	if c.Path != "reprosign restore" || len(c.Args) == 0 || !says(err, "the backup is encrypted") {
+		return nil
+	}
+	file := c.Args[0]
+	if !isRegular(file) || startsWith(file, "age-encryption.org/") || startsWith(file, "-----BEGIN AGE") {
+		return nil
+	}
+	return failure.Advise(replace(err, "%s is not a backup", file), "name the file that reprosign backup wrote")
+}
+
+func isRegular(file string) bool {
+	info, err := os.Stat(file)
+	return err == nil && info.Mode().IsRegular()
+}
+
+func isDir(file string) bool {
+	info, err := os.Stat(file)
+	return err == nil && info.IsDir()
+}
+
+// binaryProbe is the number of bytes at the start of a file in which isBinary looks for a zero.
+const binaryProbe = 4096
+
+// isBinary reports whether a regular file is no text. The parsers have their own message for UTF-16.
+func isBinary(file string) bool {
+	start := readStart(file, binaryProbe)
+	utf16 := bytes.HasPrefix(start, []byte("\xff\xfe")) || bytes.HasPrefix(start, []byte("\xfe\xff"))
+	return !utf16 && bytes.IndexByte(start, 0) >= 0
+}
+
+func startsWith(file, text string) bool { return string(readStart(file, len(text))) == text }
+
+// readStart returns at most n bytes of a regular file, and nothing of any other.
+func readStart(file string, n int) []byte {
+	if !isRegular(file) {
+		return nil
+	}
+	f, err := os.Open(file)
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	start, _ := io.ReadAll(io.LimitReader(f, int64(n))) // the command itself reports a file that cannot be read
+	return start
+}

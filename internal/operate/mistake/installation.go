@@ -1,0 +1,121 @@
+package mistake
+
+import (
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/operate/setup"
+)
+
+const (
+	configName = "config.toml"
+	// usualDir is the directory that init creates for a user who gives no --dir.
+	usualDir = "reprosign"
+)
+
+// NoConfiguration is the error of a command that lacks a setting because no file was found.
+func NoConfiguration(lack, flags string) error {
+	err := failure.Usagef("no configuration found, so there is %s", lack)
+	err = failure.Advise(err, "without a configuration file, give %s", flags)
+	for _, dir := range []string{usualDir, "."} {
+		path, absErr := filepath.Abs(filepath.Join(dir, configName))
+		if absErr == nil && setup.DirOfSettings(path) != "" && osfile.NameExists(path) {
+			return failure.Advise(err, "to use the installation that is here, run: export %s=%s", config.FileVariable, words.Shell(path))
+		}
+	}
+	return failure.Advise(err, "set %s to the config.toml of your installation, or put that file at ~/.config/reprosign/config.toml", config.FileVariable)
+}
+
+// CreatesConfig reports whether the command is about to create the configuration file that was
+// named. Without --dir, it may create the file systemConfig.
+func (c Command) CreatesConfig(systemConfig string) bool {
+	installs := slices.Contains([]string{"reprosign init", "reprosign join", "reprosign restore"}, c.Path)
+	if !installs || osfile.NameExists(c.Config) {
+		return false
+	}
+	created := []string{filepath.Join(usualDir, configName), systemConfig}
+	if dir := c.Flags["dir"]; dir != "" {
+		created = []string{filepath.Join(dir, configName)}
+	}
+	return slices.ContainsFunc(created, func(file string) bool { return samePath(file, c.Config) })
+}
+
+// samePath compares the names of files that need not exist.
+func samePath(first, second string) bool {
+	first, firstErr := filepath.Abs(first)
+	second, secondErr := filepath.Abs(second)
+	return firstErr == nil && secondErr == nil && first == second
+}
+
+// StoppedInstallation returns the directory of the installation that a configuration file belongs
+// to, if none of its processes runs. Otherwise it returns "".
+func StoppedInstallation(configFile string) string {
+	dir := setup.DirOfSettings(configFile)
+	if dir == "" {
+		return ""
+	}
+	processes, err := setup.ReadProcesses(dir)
+	// The soft HSM has neither health checks nor a settings file, so MayRun cannot tell.
+	mayRun := func(p setup.Process) bool { return p.Health != "" && p.MayRun(dir) }
+	if err != nil || slices.ContainsFunc(processes, mayRun) {
+		return ""
+	}
+	return dir
+}
+
+// explainConfig recognizes an installation's directory, or the settings of one of its processes,
+// in place of its config.toml.
+func (c Command) explainConfig(err error) error {
+	if c.Config == "" || !says(err, "reading the configuration") {
+		return nil
+	}
+	dir := c.Config
+	if !isDir(dir) {
+		if !says(err, "no such setting") || setup.DirOfSettings(c.Config) == "" {
+			return nil
+		}
+		dir = filepath.Dir(dir)
+	}
+	file := filepath.Join(dir, configName)
+	if !isRegular(file) || samePath(file, c.Config) {
+		return nil
+	}
+	return failure.Advise(err, "most commands read %s; name this file with --config or %s", words.Shell(file), config.FileVariable)
+}
+
+// explainDirectory looks for the installation near the directory that run or doctor was given.
+func (c Command) explainDirectory(err error) error {
+	if c.Path != "reprosign run" && c.Path != "reprosign doctor" {
+		return nil
+	}
+	if !says(err, "contains no installation") && !says(err, "not a directory") {
+		return nil
+	}
+	given := c.Flags["dir"]
+	if given == "" && len(c.Args) > 0 {
+		given = c.Args[0]
+	}
+	for _, dir := range []string{filepath.Dir(given), filepath.Join(given, usualDir), usualDir} {
+		if isRegular(filepath.Join(dir, setup.ProcessesFile)) {
+			err = replace(err, "%s contains no installation", given)
+			return failure.Advise(err, "there is an installation nearby; run: %s %s", c.Path, words.Shell(dir))
+		}
+	}
+	return failure.Advise(err, "name the directory that you gave to reprosign init or reprosign join as --dir")
+}
+
+// explainPermission adds a next step to a file that this user may not open.
+func (c Command) explainPermission(err error) error {
+	denied, ok := errors.AsType[*fs.PathError](err)
+	if !ok || !errors.Is(denied, fs.ErrPermission) || len(failure.Advice(err)) > 0 {
+		return nil
+	}
+	return failure.Advise(err, "run the command as a user who has access, such as the user who created the installation; "+
+		"this shows the owners: namei -l %s", words.Shell(denied.Path))
+}

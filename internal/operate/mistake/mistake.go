@@ -1,0 +1,116 @@
+// Package mistake turns the ordinary mistakes of a command line into messages that name the cause
+// and the next step. It decides nothing: a command that works is not affected.
+//
+// Some causes are recognized by an error's text, because the error may come from a coordinator.
+package mistake
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+)
+
+// Command is what a person typed.
+type Command struct {
+	Path  string // such as "reprosign policy show"
+	Args  []string
+	Flags map[string]string // the values of all flags, by name
+
+	Config, Trust, Key string         // the files that flags or settings name; each may be empty
+	Downloaded         *policy.Policy // the coordinator's newest policy, if the command has asked for it
+}
+
+// explanations each return nil unless they recognize the mistake. The first match counts.
+var explanations = []func(Command, error) error{
+	Command.explainSuite, Command.explainArchitecture, Command.explainPermission, Command.explainKey,
+	Command.explainConfig, Command.explainDirectory,
+	Command.explainSubmit, Command.explainPublish, Command.explainVerify, Command.explainRestore,
+	Command.explainMissingFile, Command.explainTextArgument,
+}
+
+// Explain improves the error of a command, and keeps its exit status.
+func (c Command) Explain(err error) error {
+	for _, explain := range explanations {
+		if explained := explain(c, err); explained != nil {
+			return explained
+		}
+	}
+	return err
+}
+
+// says reports whether an error contains a text.
+func says(err error, text string) bool { return strings.Contains(err.Error(), text) }
+
+// replace returns another error with the status of an error whose text would mislead.
+func replace(err error, format string, args ...any) error {
+	return failure.Newf(failure.StatusOf(err), format, args...)
+}
+
+// explainSuite names the suites if --suite is unknown or missing.
+func (c Command) explainSuite(err error) error {
+	suite := c.Flags["suite"]
+	unknown := says(err, fmt.Sprintf("suite %q: %v", suite, policy.ErrUnknown))
+	if !unknown && !strings.HasPrefix(err.Error(), "--suite is required") {
+		return nil
+	}
+	serial, suites := c.Suites()
+	if len(suites) == 0 || slices.Contains(suites, suite) {
+		return failure.Advise(err, "reprosign policy show lists the suites; give it the admins' newest trust file")
+	}
+	return failure.Advise(err, "policy %d has these suites: %s", serial, strings.Join(suites, ", "))
+}
+
+// explainArchitecture names the architectures if no rebuilder has the value of --arch.
+func (c Command) explainArchitecture(err error) error {
+	if !says(err, fmt.Sprintf("for architecture %q", c.Flags["arch"])) {
+		return nil
+	}
+	p := c.policy()
+	if p == nil {
+		return nil
+	}
+	var known []string
+	for _, r := range p.Rebuilders {
+		known = append(known, r.Architectures...)
+	}
+	if len(known) == 0 || slices.Contains(known, c.Flags["arch"]) {
+		return nil
+	}
+	slices.Sort(known)
+	return failure.Advise(err, "give --arch as policy %d spells it: %s", p.Serial, strings.Join(slices.Compact(known), ", "))
+}
+
+// Suites returns the serial and the suites of the policy that the command has downloaded, or else
+// of the policy in its --policy or its trust file. Signatures of files are not verified.
+func (c Command) Suites() (serial uint64, suites []string) {
+	p := c.policy()
+	if p == nil {
+		return 0, nil
+	}
+	for _, s := range p.Suites {
+		suites = append(suites, words.Plain(s.Name))
+	}
+	return p.Serial, suites
+}
+
+// policy returns nil if the command knows no policy.
+func (c Command) policy() *policy.Policy {
+	if c.Downloaded != nil {
+		return c.Downloaded
+	}
+	file := cmp.Or(c.Flags["policy"], c.Trust)
+	if !isRegular(file) { // a pipe cannot be read twice
+		return nil
+	}
+	draft, err := policyedit.Read(file)
+	if err != nil {
+		return nil
+	}
+	return &draft.Policy
+}

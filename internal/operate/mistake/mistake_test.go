@@ -1,0 +1,35 @@
+package mistake_test
+
+import (
+	"errors"
+	"io/fs"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/operate/mistake"
+)
+
+// The scripts mistakes.txtar of cmd/reprosign have the mistakes that need neither a real
+// coordinator nor a second user.
+func TestAMistakeGetsANextStepAndKeepsItsStatus(t *testing.T) {
+	t.Parallel()
+	c := mistake.Command{
+		Path: "reprosign submit", Flags: map[string]string{"arch": "x86_64"}, Key: "admin.pem",
+		Downloaded: &policy.Policy{Serial: 1, Rebuilders: []policy.Rebuilder{{Architectures: []string{"arm64", "amd64"}}}},
+	}
+	for want, cause := range map[string]error{
+		"give --arch as policy 1 spells it: amd64, arm64": errors.New(`0 operators rebuild suite "stable" for architecture "x86_64", 1 needed to agree`),
+		"admin.pem is not this publisher's key":           errors.New(`opening release request: signature does not verify under the key of "publisher"`),
+		"namei -l private/nats.seed":                      &fs.PathError{Op: "open", Path: "private/nats.seed", Err: fs.ErrPermission},
+	} {
+		err := c.Explain(failure.New(failure.Denied, cause))
+		if advice := strings.Join(failure.Advice(err), "\n"); !strings.Contains(advice, want) {
+			t.Errorf("%v: the advice is %q, want %q", cause, advice, want)
+		}
+		if status := failure.StatusOf(err); status != failure.Denied {
+			t.Errorf("%v: the status is %d", cause, status)
+		}
+	}
+}
