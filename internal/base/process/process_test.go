@@ -2,6 +2,7 @@ package process
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -97,27 +98,15 @@ func TestLaterProcessesStartWhenAnEarlierOneHasAProblem(t *testing.T) {
 	}
 }
 
-func TestALogFileGetsAllLinesAndTheTerminalOnlyProblems(t *testing.T) {
+func TestALogGetsAllLinesAndTheTerminalOnlyProblems(t *testing.T) {
 	const routine, problem = "time=now level=INFO msg=fine", `time=now level=ERROR msg="no level=INFO here"`
-	file := filepath.Join(t.TempDir(), "a.log")
+	var full bytes.Buffer // each line is written here before it is shown
 	script := fmt.Sprintf("echo '%s'; echo '%s'; exec sleep 600", routine, problem)
-	said, _ := keep(t, []Kept{{Name: "a", Program: "/bin/sh", Args: []string{"-c", script}, Log: LogFile(file)}})
+	said, _ := keep(t, []Kept{{Name: "a", Program: "/bin/sh", Args: []string{"-c", script}, Log: &full}})
 	if got := next(t, said, 1)[0]; got != "a | "+problem {
 		t.Errorf("the first line is %q", got)
 	}
-	if got, _ := os.ReadFile(file); string(got) != routine+"\n"+problem+"\n" {
-		t.Errorf("the file has %q", got)
-	}
-}
-
-func TestAFullLogFileBeginsAnew(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "a.log")
-	for _, data := range [][]byte{make([]byte, maxLogFile), []byte("new")} {
-		if _, err := LogFile(file).Write(data); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if got, _ := os.ReadFile(file); string(got) != "new" {
-		t.Errorf("the file has %d bytes", len(got))
+	if got := full.String(); got != routine+"\n"+problem+"\n" {
+		t.Errorf("the log has %q", got)
 	}
 }

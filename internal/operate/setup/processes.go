@@ -179,11 +179,6 @@ func (p Process) serves() func(context.Context) bool {
 	return nil
 }
 
-// LogFile returns where reprosign run keeps the log of a process when it runs at a terminal.
-func LogFile(dir, name string) process.LogFile {
-	return process.LogFile(filepath.Join(lockDir(dir), url.PathEscape(name)+".log"))
-}
-
 func listens(ctx context.Context, address string) bool {
 	dialer := net.Dialer{Timeout: time.Second}
 	conn, err := dialer.DialContext(ctx, "tcp", address)

@@ -1,8 +1,12 @@
-package process
+package setup
 
 import (
 	"errors"
+	"net/url"
 	"os"
+	"path/filepath"
+
+	"github.com/reprosign/reprosign/internal/base/durable"
 )
 
 // maxLogFile is the size in bytes at which a [LogFile] begins anew.
@@ -12,6 +16,11 @@ const maxLogFile = 16 << 20
 // replaces the log before it.
 type LogFile string
 
+// LogOf returns where reprosign run keeps the log of a process when it runs at a terminal.
+func LogOf(dir, name string) LogFile {
+	return LogFile(filepath.Join(lockDir(dir), url.PathEscape(name)+".log"))
+}
+
 // Write implements io.Writer. It opens the file each time, so an operator may move or delete it.
 func (l LogFile) Write(data []byte) (int, error) {
 	path := string(l)
@@ -20,7 +29,7 @@ func (l LogFile) Write(data []byte) (int, error) {
 			return 0, err
 		}
 	}
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	f, err := durable.TryLock(path, private)
 	if err != nil {
 		return 0, err
 	}
