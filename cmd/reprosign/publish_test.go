@@ -170,13 +170,15 @@ func TestPublishPrunesOnlyFilesThatNobodyNeeds(t *testing.T) {
 	}
 	publish("1")
 	// Another suite shares the pool, and lists version 1.
-	list := filepath.Join(p.dir, "dists/old/main/binary-all/Packages")
-	testkit.Check(t, os.MkdirAll(filepath.Dir(list), 0o755))
-	write(t, filepath.Join(p.dir, "dists/old/Release"), read(t, filepath.Join(p.dir, "dists/stable/Release")), nil)
 	lists := map[string][]byte{}
-	for _, ending := range []string{"", ".gz"} {
-		lists[list+ending] = read(t, filepath.Join(p.dir, "dists/stable/main/binary-all/Packages"+ending))
+	for _, architecture := range []string{"all", "amd64", "arm64"} {
+		dir := "main/binary-" + architecture
+		testkit.Check(t, os.MkdirAll(filepath.Join(p.dir, "dists/old", dir), 0o755))
+		for _, name := range []string{"Packages", "Packages.gz"} {
+			lists[filepath.Join(p.dir, "dists/old", dir, name)] = read(t, filepath.Join(p.dir, "dists/stable", dir, name))
+		}
 	}
+	write(t, filepath.Join(p.dir, "dists/old/Release"), read(t, filepath.Join(p.dir, "dists/stable/Release")), nil)
 	publish("2")
 	publish("3")
 	write(t, filepath.Join(pool, "README"), nil, nil)

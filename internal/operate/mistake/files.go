@@ -129,8 +129,6 @@ func (c Command) explainPublish(err error) error {
 		case !strings.HasPrefix(err.Error(), file+" is not a package"):
 		case isDir(file):
 			return failure.Advise(err, "name the packages in this directory, for example %s/*.deb", words.Shell(filepath.Clean(file)))
-		case strings.HasSuffix(file, ".dsc"):
-			return failure.Advise(err, "have it built first, and publish the result: reprosign submit %s --suite SUITE --wait --out dist", words.Shell(file))
 		case !osfile.NameExists(file):
 			return failure.Advise(err, "no file has the name %s; check the name and the current directory", file)
 		}
