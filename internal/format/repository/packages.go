@@ -187,10 +187,8 @@ func (r *Repository) Remove(file string) error {
 	if p, err := r.describe(file); err == nil {
 		names = append(names, path.Base(p.file))
 	}
-	for _, own := range names {
-		if r.remove(own) {
-			return nil
-		}
+	if slices.ContainsFunc(names, r.remove) {
+		return nil
 	}
 	for _, own := range names {
 		if stored := r.Path(path.Join(r.writer.pool(), own)); osfile.Exists(stored) {
