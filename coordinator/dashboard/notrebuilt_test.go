@@ -67,7 +67,7 @@ func TestAnApprovedFileIsNotReproducibleInABadge(t *testing.T) {
 	t.Parallel()
 	badge := func(name string) string { return "/api/v1/packages/" + name + "/badge.svg" }
 	h := expectUnchangedByApprovals(t, badge("fix"), badge("hello"), badge("age"), badge(urgentFix))
-	for name, text := range map[string]string{"fix": "not rebuilt", "hello": "reproducible: signed 1.0", "age": "does not reproduce yet"} {
+	for name, text := range map[string]string{"fix": "not rebuilt", "hello": "reproducible: signed 1.0", "age": "not reproduced"} {
 		wantText(t, h.page(badge(name)), "<title>"+text+"</title>")
 	}
 }

@@ -148,7 +148,7 @@ func (c badgeContent) words() (text, color string) {
 	case c.state == coordinator.Stolen:
 		return "stolen key: " + c.version, badgeNotice
 	case c.result == coordinator.ResultDiffers, c.compared == standing.NotReproduced:
-		return "does not reproduce yet", badgeCalm
+		return "not reproduced", badgeCalm
 	case c.result == coordinator.ResultEqual && unconfirmed(c.state, c.compared):
 		return lookOfComparison(c.compared).Word + ": " + c.version, badgeCalm
 	case c.result == coordinator.ResultEqual && c.insecure:

@@ -77,7 +77,7 @@ func TestBadgesSayWhatIsKnownOfTheNewestVersion(t *testing.T) {
 	for path, want := range map[string]string{
 		"hello.deb/badge.svg?suite=stable":             "reproducible: signed 1.2-3<&",
 		"hello.deb/badge.svg?architecture=arm64":       "not rebuilt",
-		"World/badge.svg?architecture=AMD64":           "does not reproduce yet",
+		"World/badge.svg?architecture=AMD64":           "not reproduced",
 		"%3Cscript%3Ealert()%3C%2Fscript%3E/badge.svg": "not rebuilt",
 	} {
 		a := h.get("/api/v1/packages/" + path)
@@ -105,6 +105,6 @@ func TestABadgeDoesNotHideAnArchitectureThatDiffers(t *testing.T) {
 	first := h.open("hello", "1.0")
 	later := h.open("hello-cross", "1.0")
 	h.signedAndConflict(later.ID, first.ID, "hello_1.0_arm64.deb", "hello_1.0_amd64.deb")
-	wantText(t, h.page("/api/v1/packages/hello/badge.svg"), "does not reproduce yet")
+	wantText(t, h.page("/api/v1/packages/hello/badge.svg"), "not reproduced")
 	wantText(t, h.page("/api/v1/packages/hello/badge.svg?architecture=arm64"), "reproducible: signed")
 }

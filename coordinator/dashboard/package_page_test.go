@@ -36,7 +36,7 @@ func TestASignedPartOfASourceDoesNotHideAConflictOfTheOther(t *testing.T) {
 	verdicts, table, _ := strings.Cut(h.page("/packages/hello"), "<table")
 	wantText(t, verdicts, "Signed:", "Not signed:", "for amd64 (build any)", "for amd64 (build all)")
 	wantText(t, table, dependent.String(), independent.String())
-	wantText(t, h.page("/api/v1/packages/hello/badge.svg"), "does not reproduce yet")
+	wantText(t, h.page("/api/v1/packages/hello/badge.svg"), "not reproduced")
 	wantText(t, h.page("/reproducible.json"), `"unreproducible"`, `"reproducible"`)
 	wantText(t, h.page("/"), "0 of 1 package<")
 
