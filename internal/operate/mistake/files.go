@@ -86,7 +86,7 @@ func (c Command) explainMissingFile(err error) error {
 	}
 	dir, dirErr := os.Getwd()
 	if dirErr != nil {
-		return nil
+		return failure.Advise(err, "check the name %s, and whether the current directory still exists", missing.Path)
 	}
 	return failure.Advise(err, "check the name %s; it is relative to the current directory, %s", missing.Path, dir)
 }
