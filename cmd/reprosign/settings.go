@@ -152,6 +152,9 @@ func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 		c.Once = false
 		conn, err = bus.Connect(within, c)
 	}
+	if errors.Is(err, bus.ErrNotAdded) && c.Identity.Role == bus.RolePublisher {
+		conn, err = a.awaitAdmission(ctx, c, err)
+	}
 	if bus.KindOf(err) == bus.KindUnavailable {
 		return nil, failure.Advise(err, "nothing was changed; %s", cmp.Or(a.startAdvice(), "check that the bus is running at "+s.NATS.URL))
 	}
@@ -160,4 +163,24 @@ func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 	}
 	conn.RepeatUntil(a.deadline)
 	return conn, nil
+}
+
+// awaitAdmission connects again for a few seconds, because the bus loads a policy a moment after
+// policy edit has returned. If the bus does not admit the publisher by then, the refusal stands.
+func (a *app) awaitAdmission(ctx context.Context, c bus.Config, refusal error) (*bus.Conn, error) {
+	patience := 7 * time.Second
+	if !a.deadline.IsZero() {
+		patience = min(patience, time.Until(a.deadline))
+	}
+	within, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	c.Once = false
+	c.Connecting = func(error) {
+		a.waitingFor(fmt.Sprintf("the bus does not know the key of %s; if the admins have just added it, that takes a few seconds", c.Identity))
+	}
+	conn, err := bus.Connect(within, c)
+	if err != nil && ctx.Err() == nil {
+		return nil, refusal
+	}
+	return conn, err
 }
