@@ -53,5 +53,5 @@ func (a *app) printShipped(r *localbuild.Result) error {
 	}
 	err := failure.Newf(failure.Refused, "the build does not reproduce %s of --compare", words.Count(r.ShippedDiffer(), "file"))
 	err = failure.Advise(err, "the built files are in %s", r.Dir)
-	return failure.Advise(err, "find out where each added or changed member comes from; then correct the build file, or ship the built files")
+	return failure.Advise(err, "find out where each difference comes from; then correct your build, or ship the built files")
 }

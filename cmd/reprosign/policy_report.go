@@ -37,7 +37,7 @@ func (a *app) explainChanges(w io.Writer, before, after policy.Policy) {
 			a.Hintf("--admin-threshold 2 requires both admins; if one of them then loses the key, the policy cannot be renewed")
 		}
 	case before.Insecure:
-		fmt.Fprintln(w, "The policy is not insecure any more.")
+		fmt.Fprintln(w, "Once this policy is in force, the mark insecure is gone.")
 	case after.Insecure:
 		a.Warnf("the policy becomes insecure, and all results under it say so: %v", level.Of(&after))
 	}

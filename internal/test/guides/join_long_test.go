@@ -42,7 +42,7 @@ func TestLongOperatorsJoinWithOneCommandOnEachSide(t *testing.T) {
 	}
 	edit := "reprosign --config " + dir + "/config.toml policy edit --key " + dir + "/private/admin/example.pem "
 	said := one.Run(t, edit+"--add gamma.txt --add delta.txt")
-	harness.Expect(t, said, "The policy is not insecure any more", "Policy 2 needs 1 more signature from its own admins: ")
+	harness.Expect(t, said, "the mark insecure is gone", "Policy 2 needs 1 more signature from its own admins: ")
 	// The new admin signs before the bus admits him.
 	harness.Expect(t, two.Run(t, printedCommand(t, joined[two], "policy edit policy-2.json")), "policy-2.json has enough signatures")
 	one.Run(t, printedCommand(t, said, `policy edit policy-2.json$`))
