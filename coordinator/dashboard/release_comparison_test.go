@@ -48,7 +48,7 @@ func (h *house) wantComparison(n coordinator.NewRelease, want string) {
 	texts := map[string]struct{ banner, badge, headline, feed, shared string }{
 		"reproduced":     {"<b>Reproduced:", "reproducible: signed", "1 of 1 package is reproducible;", ": signed (", `"status":"reproducible"`},
 		"built-once":     {"<b>Built once, not compared:", "built once, not compared", "1 package was built once, not compared;", "signed; built once", "[]"},
-		"not-reproduced": {"<b>Not reproduced:", "does not reproduce", "0 of 1 package is reproducible;", "signed; not reproduced", `"unreproducible"`},
+		"not-reproduced": {"<b>Not reproduced:", "not reproduced", "0 of 1 package is reproducible;", "signed; not reproduced", `"unreproducible"`},
 	}[want]
 	for _, path := range []string{"/releases/" + n.ID.String(), "/packages/hello", "/packages/libhello"} {
 		wantText(h.t, h.page(path), texts.banner)
@@ -126,7 +126,7 @@ func TestNoComparisonIsShownUnderTheEmbargo(t *testing.T) {
 	wantText(t, h.badge("hello"), "reproducible")
 	_, err := h.owner.Exec(t.Context(), `UPDATE reprosign.request_progress SET wanted = false, open = false`)
 	testkit.Check(t, err)
-	wantText(t, h.badge("hello"), "does not reproduce")
+	wantText(t, h.badge("hello"), "not reproduced")
 }
 
 func TestTheHomePageDrawsTheRateOverAnySpan(t *testing.T) {
