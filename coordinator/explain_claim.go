@@ -12,8 +12,6 @@ import (
 // Only the publisher has a claimed file. So the coordinators get the rebuilt file from a
 // rebuilder, and the publisher compares the two.
 
-var _ bus.RebuiltAPI = api{}
-
 // RebuiltFiles tells the publisher of a release which rebuilt files contradict its claim.
 func (c api) RebuiltFiles(ctx context.Context, publisher string, id attest.Digest) ([]bus.RebuiltFile, *bus.Error) {
 	files, err := c.rebuiltFiles(ctx, publisher, id)

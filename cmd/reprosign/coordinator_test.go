@@ -414,3 +414,13 @@ func namesFile(file attest.Digest) func(*attest.Envelope) bool {
 func (*coordinator) LostAbout(context.Context, attest.Digest, attest.Digest) (attest.Lost, *bus.Error) {
 	return attest.Lost{}, nil
 }
+
+// LastIndex implements bus.Coordinator. It answers as an older coordinator does.
+func (*coordinator) LastIndex(context.Context, bus.IndexName) (*bus.IndexStatus, *bus.Error) {
+	return nil, bus.Errorf(bus.KindInvalid, "unknown member")
+}
+
+// RebuiltFiles implements bus.Coordinator. It answers as an older coordinator does.
+func (*coordinator) RebuiltFiles(context.Context, string, attest.Digest) ([]bus.RebuiltFile, *bus.Error) {
+	return nil, bus.Errorf(bus.KindInvalid, "unknown member")
+}

@@ -38,6 +38,7 @@ type API interface {
 }
 
 // Coordinator is all that a coordinator answers, for [Conn.ServeAPI] and [Conn.ServeLog].
+// The program wraps this interface, so it does not serve a function that is missing here.
 type Coordinator interface {
 	API
 	ApprovedAPI
@@ -49,6 +50,8 @@ type Coordinator interface {
 	LostAPI
 	SearchAPI
 	RevocationAPI
+	LastIndexAPI
+	RebuiltAPI
 }
 
 // ServeAPI answers requests until ctx ends; coordinators share them. If api is an [ExplainAPI]
