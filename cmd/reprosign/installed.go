@@ -10,6 +10,8 @@ import (
 	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/installed"
+	"github.com/reprosign/reprosign/internal/pure/reproduced"
+	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
 type installedDocument struct {
@@ -36,6 +38,9 @@ func (a *app) installedCommand() *cobra.Command {
 
 The packages that are not signed are listed with links to their releases. Those that differ or were withdrawn come
 last, followed by the totals. The mark insecure says that the policy of a release is marked so.
+
+Signed does not always mean reproduced. The mark "built once, not compared" says that no second build exists. The mark
+"not reproduced" says that another build gave different files; such a package is listed although it is signed.
 
 With arguments, only their packages are considered, and signed ones are listed too. PACKAGE is NAME[:ARCH][=VERSION]
 or a package URL. NAME may be a shell pattern, or name a source. PATH has a slash, and stands for the package that
@@ -125,12 +130,24 @@ func (a *app) printInstalled(r installed.Report, output string) error {
 			totals = append(totals, fmt.Sprintf("%d %s", n, word))
 		}
 	}
-	a.Printf("%s installed: %s", words.Count(r.Installed, "package"), strings.Join(totals, ", "))
+	line := words.Count(r.Installed, "package") + " installed: " + strings.Join(totals, ", ")
+	for _, c := range []standing.Comparison{standing.BuiltOnce, standing.NotReproduced} {
+		if n := r.Comparisons[c]; n > 0 {
+			line += fmt.Sprintf("; %d %s", n, comparisonMarks[c])
+		}
+	}
+	a.Printf("%s", line)
 	return nil
 }
 
+// comparisonMarks has the words for a signed or decided package on which no two builds agree.
+var comparisonMarks = map[standing.Comparison]string{standing.BuiltOnce: reproduced.BuiltOnce, standing.NotReproduced: "not reproduced"}
+
 func installedLine(p installed.Package) string {
 	line := fmt.Sprintf("%-11s  %s %s %s", p.Status, p.Name, p.Version, p.Architecture)
+	if mark, ok := comparisonMarks[p.Comparison]; ok {
+		line += "  (" + mark + ")"
+	}
 	if p.Insecure {
 		line += "  (insecure)"
 	}

@@ -261,3 +261,25 @@ func TestInstalledPrintsAnApprovedPackageAsNotRebuilt(t *testing.T) {
 		t.Errorf("got\n%s%sexpected\n%s", out, errs, expected)
 	}
 }
+
+func TestInstalledMarksASignedPackageOnWhichNoTwoBuildsAgree(t *testing.T) {
+	t.Parallel()
+	const totals = "1 package installed: 1 signed, 0 not rebuilt, 0 differ"
+	status := filepath.Join(t.TempDir(), "status")
+	testkit.Check(t, os.WriteFile(status, []byte("Package: bash\nStatus: install ok installed\nVersion: 1\nArchitecture: all\n"), 0o600))
+	for _, c := range []struct{ comparisons, flag, want string }{
+		{"built-once", "--all", "signed       bash 1 all  (built once, not compared)\n" + totals + "; 1 built once, not compared\n"},
+		{"built-once", "--all=false", totals + "; 1 built once, not compared\n"},
+		{"built-once reproduced built-once", "--all", "signed       bash 1 all\n" + totals + "\n"},
+		{"reproduced not-reproduced", "--all=false", "signed       bash 1 all  (not reproduced)\n" + totals + "; 1 not reproduced\n"},
+	} {
+		var export strings.Builder
+		for comparison := range strings.FieldsSeq(c.comparisons) {
+			fmt.Fprintf(&export, `{"name":"bash","version":"1","architecture":"all","kind":"deb","result":"equal","state":"signed","comparison":%q}`+"\n", comparison)
+		}
+		url, _ := serveExport(t, export.String())
+		if _, out, errs := runInstalled(t, "--dpkg-status", status, "--dashboard", url, c.flag); out != c.want {
+			t.Errorf("%s with %s: got\n%s%sexpected\n%s", c.comparisons, c.flag, out, errs, c.want)
+		}
+	}
+}

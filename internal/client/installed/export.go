@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/url"
+	"slices"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -17,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/pure/decompress"
+	"github.com/reprosign/reprosign/internal/status/standing"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -82,6 +84,8 @@ type exported struct {
 	Release      attest.Digest `json:"release"`
 	Newest       bool          `json:"newest"`
 	Insecure     bool          `json:"insecure"`
+
+	Comparison standing.Comparison `json:"comparison"` // older dashboards have none
 }
 
 func (e exported) status() Status {
@@ -98,6 +102,15 @@ func (e exported) status() Status {
 		return Stolen
 	}
 	return Decided
+}
+
+// comparison says whether two builds agree on a package that is signed or will be signed.
+func (e exported) comparison() standing.Comparison {
+	inForce := e.status() == Signed || e.status() == Decided
+	if !inForce || !slices.Contains(comparisons, e.Comparison) {
+		return ""
+	}
+	return e.Comparison
 }
 
 // each calls visit with all packages of the export.

@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
 // Status is what is known about a version of a package.
@@ -35,6 +36,8 @@ var (
 	Statuses = []Status{Signed, Decided, NotRebuilt, Approved, Differs, Stolen, Withdrawn}
 	// precedence decides for a version that is in several suites: the later status wins.
 	precedence = []Status{NotRebuilt, Approved, Differs, Stolen, Decided, Signed, Withdrawn}
+	// comparisons decides among releases of the same status: the later comparison wins.
+	comparisons = []standing.Comparison{standing.BuiltOnce, standing.Reproduced, standing.NotReproduced}
 )
 
 // StatusWords returns [Statuses] without spaces, for a command line.
@@ -63,6 +66,8 @@ type Package struct {
 	Insecure     bool          `json:"insecure,omitzero"` // the policy of the release is marked so
 	Release      attest.Digest `json:"release,omitzero"`  // for NotRebuilt: one that ended without a result
 	URL          string        `json:"url,omitzero"`      // of the page of the release, or else of the approval
+	// Comparison says whether two builds agree, for Signed and Decided. Older dashboards do not tell.
+	Comparison standing.Comparison `json:"comparison,omitzero"`
 	// Approval is the id of an approval of a file of this version, whatever the status. Ground says how
 	// many approved it, such as "approved by 2 of 3, not rebuilt".
 	Approval attest.Digest `json:"approval,omitzero"`
@@ -84,6 +89,8 @@ type Report struct {
 	Counts    map[Status]int `json:"counts"`             // Decided, Approved, Stolen and Withdrawn only if they occur
 	Insecure  map[Status]int `json:"insecure,omitempty"` // how many of these are marked insecure
 	Packages  []Package      `json:"packages"`           // those that need attention first
+	// Comparisons counts the signed and decided packages by their comparison.
+	Comparisons map[standing.Comparison]int `json:"comparisons,omitempty"`
 	// Unrelated says that the export has no result for any version of any installed package.
 	Unrelated bool `json:"-"`
 }
@@ -95,11 +102,11 @@ type Options struct {
 	Only  []Status // if there are any, list just the packages that have one of them
 }
 
-func (o Options) lists(s Status) bool {
+func (o Options) lists(p Package) bool {
 	if len(o.Only) > 0 {
-		return slices.Contains(o.Only, s)
+		return slices.Contains(o.Only, p.Status)
 	}
-	return o.All || s != Signed
+	return o.All || p.Status != Signed || p.Comparison == standing.NotReproduced
 }
 
 // Compare looks up packages in an export. It is a usage error if the export has packages, but none
@@ -146,9 +153,13 @@ func (p *Package) learn(e exported) {
 		}
 		return
 	}
-	order := cmp.Compare(slices.Index(precedence, status), slices.Index(precedence, p.Status))
+	order := cmp.Or(
+		cmp.Compare(slices.Index(precedence, status), slices.Index(precedence, p.Status)),
+		cmp.Compare(slices.Index(comparisons, e.comparison()), slices.Index(comparisons, p.Comparison)),
+	)
 	if order > 0 || order == 0 && (p.Release.IsZero() || p.Insecure && !e.Insecure) {
 		p.Status = status
+		p.Comparison = e.comparison()
 		p.Release = e.Release
 		p.Insecure = e.Insecure && status != NotRebuilt
 	}
@@ -156,8 +167,12 @@ func (p *Package) learn(e exported) {
 
 func report(packages []Package, export Export, o Options) Report {
 	r := Report{Installed: len(packages), Counts: map[Status]int{Signed: 0, Differs: 0, NotRebuilt: 0}, Insecure: map[Status]int{}, Unrelated: true}
+	r.Comparisons = map[standing.Comparison]int{}
 	for _, p := range packages {
 		r.Counts[p.Status]++
+		if p.Comparison != "" {
+			r.Comparisons[p.Comparison]++
+		}
 		if p.Insecure {
 			r.Insecure[p.Status]++
 		}
@@ -169,7 +184,7 @@ func report(packages []Package, export Export, o Options) Report {
 			p.OtherStatus = ""
 			p.OtherInsecure = false
 		}
-		if o.lists(p.Status) {
+		if o.lists(p) {
 			p.Name = words.Plain(p.Name)
 			p.Version = words.Plain(p.Version)
 			p.Architecture = words.Plain(p.Architecture)
