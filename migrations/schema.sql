@@ -2501,7 +2501,7 @@ CREATE VIEW reprosign.reproductions AS
                     ELSE ARRAY( SELECT a.name
                        FROM (reprosign.claims c
                          JOIN reprosign.artifacts a ON (((a.release)::bytea = (r.id)::bytea)))
-                      WHERE (((c.request)::bytea = (o.request)::bytea) AND (c.files IS NOT NULL))
+                      WHERE (((c.request)::bytea = (o.request)::bytea) AND (c.files IS NOT NULL) AND (a.name !~~ '%/%'::text))
                     EXCEPT
                      SELECT (f.value ->> 'name'::text)
                        FROM reprosign.claims c,

@@ -387,6 +387,9 @@ func (h *house) sign() {
 			Job: j, Signatures: map[string][]byte{}, Certificate: h.world.Certificate.Binary(), Evidence: []byte(`{"evidence":"of ` + j.Release.String() + `"}`),
 		}
 		for _, a := range j.Artifacts {
+			if attest.IsDerived(a.Name) {
+				continue
+			}
 			made.Signatures[a.Name] = signatureOf(a)
 			s.Signatures = append(s.Signatures, attest.ArtifactSignature{Artifact: a.Name, SHA512: a.SHA512, Signature: attest.SHA256(signatureOf(a))})
 		}

@@ -1,6 +1,7 @@
 package dashboard_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
@@ -90,6 +91,21 @@ func TestAClaimReproducesOnlyTheFilesThatItNames(t *testing.T) {
 	wantText(t, h.badge("tools"), "built once, not compared")
 	wantText(t, h.badge("hello"), "partly compared")
 	refuseText(t, h.page("/"), "%</b>")
+}
+
+func TestAClaimOfAllFilesNeedsNoDerivedValues(t *testing.T) {
+	t.Parallel()
+	b := build(t, "same", helloFile)
+	value, state, err := attest.DeriveRelations.Hash(strings.NewReader("Package: libhello\n"), helloFile)
+	testkit.Check(t, err)
+	b.artifacts = append(b.artifacts, value)
+	b.states = append(b.states, state)
+	b.set, err = b.artifacts.SetDigest()
+	testkit.Check(t, err)
+
+	h := newTrialHouse(t)
+	n := h.claim("hello", "1.0", claimOfFiles(build(t, "same", helloFile)))
+	h.wantComparison(h.settle(n, b, 0), "reproduced")
 }
 
 func TestALaterConflictWithAClaimCountsUntilItIsWithdrawn(t *testing.T) {
