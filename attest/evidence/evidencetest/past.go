@@ -53,7 +53,8 @@ type past struct {
 // There are three witnesses, unless the policy is changed.
 func newPast(tb testing.TB, o Options, steps ...step) *past {
 	tb.Helper()
-	o.Witnesses, o.Artifacts = 3, 1
+	o.Witnesses = 3
+	o.Artifacts = o.Claimed + 1 // a partial claim leaves one file out
 	p := &past{World: New(tb, o)}
 	p.first, p.firstLog = *p.World, *p.Log
 	p.record(tb, p.Coordinator)

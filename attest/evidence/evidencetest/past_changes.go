@@ -129,7 +129,7 @@ func releaseChanges() []change {
 			p.Insecure = false
 		})},
 		{name: "confirmed builds, and all files were claimed", step: rules(func(p *policy.Policy, _ *policy.Suite) { confirmed(p) })},
-		{name: "confirmed builds, and a file was not claimed", world: Options{Claimed: 1}, step: rules(func(p *policy.Policy, _ *policy.Suite) { confirmed(p) }), proof: "confirmed builds"},
+		{name: "confirmed builds, and a file was not claimed", world: Options{Claimed: 1}, step: rules(func(p *policy.Policy, _ *policy.Suite) { confirmed(p) }), proof: few},
 		{name: "the publisher's key", step: replace(publisherKey), proof: "key of publisher"},
 		{name: "the coordinator's key", step: replace(coordinatorKey), proof: "key of coordinator"},
 		{name: "the signer's key", step: replace(signerKey), proof: "key of signer"},
