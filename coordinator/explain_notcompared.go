@@ -23,11 +23,8 @@ const (
 
 const (
 	valueNotCompared = "The files are equal, but the derived value %s is not. A rebuilder is faulty or was changed; tell the operators."
-	claimNotCompared = "The builds differ from the publisher's files. There is no comparison, because the coordinators have only the digests of these files. " +
-		"reprosign submit --wait compares them for their publisher. " +
-		"Read the build logs on the dashboard, or run diffoscope on the publisher's file and a rebuilt one. " +
-		"For a release from Git, reprosign build git+URL@TAG --suite SUITE --out DIR builds it as the rebuilders do. " +
-		"Otherwise an operator finds it in the rebuilder's spool, for up to a week."
+	claimNotCompared = "The builds differ from the publisher's files, of which the coordinators have only the digests. " +
+		"The publisher can compare the files: reprosign submit --wait lists the members that differ, and reprosign build --compare does so without a server."
 	agentsUpload = "Rebuilders ask every ten minutes what to upload, if they run a current version with the setting explain. " +
 		"They keep a build for a week after its deadline; after that, request the release again."
 	nobodyCompares = "The files that differ are stored, but no rebuilder compares files. Install the package diffoscope-minimal on a rebuilder's machine. " +
