@@ -23,6 +23,7 @@ func (a *app) shareDecryptCommand() *cobra.Command {
 	var (
 		key identityFlags
 		out secretOutput
+		to  string
 	)
 	cmd := &cobra.Command{
 		Use:   "decrypt SEALED",
@@ -31,9 +32,13 @@ func (a *app) shareDecryptCommand() *cobra.Command {
 line of text. Give it only to the person who opens the file, and only over an encrypted connection. It stays valid until the
 shares are replaced.
 
+With --to, the share is encrypted again, so that only the machine with that key can read it. The console of the signer's image
+shows such a key.
+
 The command says which file the share opens. Compare the fingerprint with the one you were given.`,
 		Example: `  reprosign share decrypt primary.sealed --identity ~/.ssh/id_ed25519 --out first.share
-  reprosign share decrypt primary.sealed --identity key.txt --out -`,
+  reprosign share decrypt primary.sealed --identity key.txt --out -
+  reprosign share decrypt var.sealed --identity key.txt --to age1... --out medium/shares/first.share`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
 			if err := a.checkSecretOutput(out); err != nil {
@@ -49,9 +54,17 @@ The command says which file the share opens. Compare the fingerprint with the on
 			}
 			defer clear(line)
 			a.Say("ok", describeShare(holder, f))
-			return a.writeSecret(out, line)
+			if !out.cmd.Flags().Changed("to") {
+				return a.writeSecret(out, line)
+			}
+			encrypted, err := sealed.EncryptTo(to, line)
+			if err != nil {
+				return failure.Usagef("--to: %w", err)
+			}
+			return a.writeSecret(out, encrypted)
 		}),
 	}
+	cmd.Flags().StringVar(&to, "to", "", "public `key` of age or SSH to which the share is encrypted")
 	key.define(cmd)
 	out.define(cmd)
 	program.Require(cmd, "identity")

@@ -73,6 +73,15 @@ func (h Holder) Encrypt(plain []byte) ([]byte, error) {
 	return encrypt(plain, recipients...)
 }
 
+// EncryptTo returns an armored age file for one public key, as a person has typed it. Errors never quote the key.
+func EncryptTo(key string, plain []byte) ([]byte, error) {
+	keys, _, err := parseKeys(key)
+	if err != nil {
+		return nil, err
+	}
+	return Holder{Keys: keys}.Encrypt(plain)
+}
+
 func isPrivate(text string) bool {
 	return slices.ContainsFunc([]string{"AGE-SECRET-KEY-", "AGE-PLUGIN-", "PRIVATE KEY", "PuTTY-User-Key-File"},
 		func(mark string) bool { return strings.Contains(text, mark) })
