@@ -147,6 +147,9 @@ func (a *app) explainJoined(j setup.Joined) {
 		a.Printf("")
 		a.Printf("Send %s to an admin. It is this line:", shellPath(j.RequestFile))
 		a.Printf("%s", j.Line)
+		if hsm := j.Request.HSM; hsm.URL != "" {
+			a.Printf("It names the HSM at %s, which the signer recognizes by %s.", hsm.URL, hsm.Trust)
+		}
 		a.Printf("Its checksum is %s.", j.Checksum)
 	}
 	a.explainStart(j)

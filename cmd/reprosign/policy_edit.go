@@ -260,6 +260,10 @@ func (a *app) showRequest(r policydiff.JoinRequest, checksum string) {
 		sender = r.Operator
 	}
 	a.Printf("Request of %s as %s, checksum %s. Confirm role and checksum with %s over another channel, such as a phone call.", r.Party(), role, checksum, sender)
+	if r.HSM.URL != "" {
+		a.Printf("The signer uses the HSM at %q, and recognizes it by %q. Confirm that both belong to your device: whoever has answered there knows its passphrases.",
+			r.HSM.URL, r.HSM.Trust)
+	}
 }
 
 // editor returns the person's text editor.

@@ -70,9 +70,13 @@ func (g guest) planFirstSigner(ctx context.Context, s *Signer) (member, error) {
 	}})
 	m.request = func() (policydiff.JoinRequest, error) {
 		r, err := g.signerRequest()
-		if err == nil {
-			r.Certificates, err = in.certificates()
+		if err != nil {
+			return r, err
 		}
+		if in.Kind() == NetHSM && in.HSM != SoftwareHSM {
+			r.HSM = policydiff.RequestedHSM{URL: s.NetHSM.URL, Trust: s.NetHSM.Trust}
+		}
+		r.Certificates, err = in.certificates()
 		return r, err
 	}
 	return m, nil

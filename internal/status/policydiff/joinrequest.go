@@ -21,6 +21,8 @@ type JoinRequest struct {
 	Architectures []string            `json:"architectures,omitzero"`
 	// Certificates are those that the first signer has created, for the first suite and its index.
 	Certificates []policy.Certificate `json:"certificates,omitzero"`
+	// HSM is the NetHSM to which the first signer has given its passphrases.
+	HSM RequestedHSM `json:"hsm,omitzero"`
 	// Installation is [InstallationOf] the policy in the invitation. Older requests lack it.
 	Installation []string           `json:"installation,omitzero"`
 	Key          attest.VerifierKey `json:"key,omitzero"`  // of the party, with its name
@@ -32,6 +34,13 @@ type JoinRequest struct {
 	Schema string `json:"schema"`
 	// URL is where coordinators reach a witness, which has no admin, architectures or nkey.
 	URL string `json:"url,omitzero"`
+}
+
+// RequestedHSM says how a signer reaches and recognizes its NetHSM. A relay in place of the device would
+// have seen all passphrases, so the admins confirm both values.
+type RequestedHSM struct {
+	Trust string `json:"trust"`
+	URL   string `json:"url"`
 }
 
 // The roles that a request can ask for.
@@ -70,10 +79,13 @@ func InstallationOf(p *policy.Policy) []string {
 	return keys
 }
 
-// To returns the request for the installation that has a policy. It names that installation
-// unless its admins may have a program that refuses the member.
+// To returns the request for the installation that has a policy. It names that installation and
+// the HSM, unless the admins may have a program that refuses these members.
 func (r JoinRequest) To(p *policy.Policy) JoinRequest {
-	const knowsInstallation = 4 // the format of policies that came with the member
+	const knowsInstallation, knowsHSM = 4, 5 // the formats of policies that came with the members
+	if p.Format() < knowsHSM {
+		r.HSM = RequestedHSM{}
+	}
 	if r.Role != "" || p.Format() >= knowsInstallation {
 		r.Installation = InstallationOf(p)
 	}
@@ -87,7 +99,8 @@ func (r JoinRequest) IsFor(p *policy.Policy) bool {
 
 // fitsRole reports whether the request has the members of its role, and no others.
 func (r JoinRequest) fitsRole() bool {
-	if r.Certificates != nil && r.Role != RoleSigner {
+	ofSigner := r.Certificates != nil || r.HSM != RequestedHSM{}
+	if ofSigner && r.Role != RoleSigner {
 		return false
 	}
 	ofRebuilder := r.Admin != nil || r.Architectures != nil
@@ -135,14 +148,25 @@ func ParseJoinRequest(data []byte) (JoinRequest, error) {
 	return r, nil
 }
 
-// Checksum returns 20 digits in groups, which two people can compare on the telephone.
+// Checksum returns 20 digits in groups, which two people can compare on the telephone. If the request
+// names an HSM, 20 more digits follow for the HSM.
 func (r JoinRequest) Checksum() (string, error) {
-	r.Installation = nil // further admins compute the checksum from the policy, which does not keep this
+	// Further admins compute the first digits from the policy, which keeps neither of these members.
+	hsm := r.HSM
+	r.HSM = RequestedHSM{}
+	r.Installation = nil
 	data, err := r.Encode()
 	if err != nil {
 		return "", err
 	}
-	return checksum(data), nil
+	if hsm == (RequestedHSM{}) {
+		return checksum(data), nil
+	}
+	device, err := attest.MarshalCanonical(hsm)
+	if err != nil {
+		return "", err
+	}
+	return checksum(data) + " and " + checksum(device), nil
 }
 
 // KeyChecksum is like [JoinRequest.Checksum], for one public key as it stands in a policy.

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestARequestArrivesAsItWasSentOrIsRefused(t *testing.T) {
@@ -42,6 +43,38 @@ func TestARebuilderNamesTheInstallationOnlyIfItsAdminsCanReadThat(t *testing.T) 
 	p.Suites[0].SignedTagsOnly = true
 	if later := (JoinRequest{}).To(&p); released.Installation != nil || later.Installation == nil {
 		t.Errorf("%q before format 4, %q with it", released.Installation, later.Installation)
+	}
+}
+
+func TestTheChecksumOfASignerCoversItsHSM(t *testing.T) {
+	r := JoinRequest{Role: RoleSigner, Key: evidencetest.Ed25519Key(t, "signer", "signer1").VerifierKey, NATS: "U"}
+	fromPolicy := testkit.Must(r.Checksum())
+	seen := map[string]bool{fromPolicy: true}
+	for _, r.HSM = range []RequestedHSM{
+		{URL: "https://hsm.example.org", Trust: "sha256:01"},
+		{URL: "https://hsm.example.org", Trust: "sha256:02"},
+		{URL: "https://relay.example.org", Trust: "sha256:01"},
+	} {
+		checksum := testkit.Must(r.Checksum())
+		if seen[checksum] {
+			t.Errorf("%+v does not change the checksum %s", r.HSM, checksum)
+		}
+		if !strings.HasPrefix(checksum, fromPolicy) {
+			t.Errorf("%s does not begin with %s, which further admins see", checksum, fromPolicy)
+		}
+		seen[checksum] = true
+	}
+}
+
+func TestASignerNamesItsHSMOnlyIfItsAdminsCanReadThat(t *testing.T) {
+	p := evidencetest.New(t, evidencetest.Options{}).Version.Policy
+	r := JoinRequest{Role: RoleSigner, HSM: RequestedHSM{URL: "https://hsm.example.org", Trust: "system"}}
+	if got := r.To(&p).HSM; got != (RequestedHSM{}) {
+		t.Errorf("before format 5, the request names %+v", got)
+	}
+	p.Suites[0].SettleFromQuorum = true
+	if got := r.To(&p).HSM; got != r.HSM {
+		t.Errorf("with format 5, the request names %+v", got)
 	}
 }
 
