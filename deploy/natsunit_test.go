@@ -13,7 +13,7 @@ func TestSystemdAcceptsTheUnitOfTheBus(t *testing.T) {
 	if said := analyze(t, "verify", "--man=no", "--recursive-errors=no", path); said != "" {
 		t.Errorf("systemd-analyze verify:\n%s", said)
 	}
-	analyze(t, "security", "--offline=yes", "--no-pager", "--threshold=15", path)
+	analyze(t, "security", "--offline=yes", "--no-pager", "--threshold=18", path)
 }
 
 const natsServer = "reprosign-nats.service"
@@ -34,6 +34,8 @@ func TestUnitOfTheBusFitsItsConfiguration(t *testing.T) {
 		"Service.ExecStart":      "/usr/bin/nats-server --config /etc/nats/nats-server.conf",
 		"Service.StateDirectory": "nats",
 		"Service.User":           "nats",
+		// The configuration offers port 443.
+		"Service.AmbientCapabilities": "CAP_NET_BIND_SERVICE",
 	} {
 		if !slices.Equal(u[setting], []string{want}) {
 			t.Errorf("%s is %q, want %q", setting, u[setting], want)
