@@ -47,9 +47,14 @@ dist: ## Build packages, tarballs and a container image into dist/, for amd64 an
 	@GO="$(GO)" .ci/dist dist
 
 .PHONY: image
-image: ## As root: build the system for the signer's host into image/: make image KEY=FILE CERTIFICATE=FILE
+image: ## As root: build the system for the signer's host into image/, without signing it
 	@.ci/setup image
-	@GO="$(GO)" .ci/image image
+	@GO="$(GO)" .ci/image build image
+
+.PHONY: sign-image
+sign-image: ## As root: check and sign that system: make sign-image ROOT_HASH=HASH KEY=FILE CERTIFICATE=FILE
+	@.ci/setup image
+	@.ci/image sign image
 
 .PHONY: check
 check: ## Check formatting, lint, and look for dead code and changed exported names
