@@ -29,19 +29,32 @@ ip tuntap add tap mode tap
 for link in eth0 tap; do ip link set $link master bridge up; done
 ip link set bridge up`
 
-// qemu starts the computer in the directory $board. swtpm ends with it.
+// qemu starts the computer in the directory $board. swtpm ends with it. Secure Boot requires system
+// management mode, which not every KVM offers.
 const qemu = `mkdir -p $board
 cp -n /usr/share/OVMF/OVMF_VARS_4M.fd $board/firmware
 swtpm_setup --tpm2 --tpmstate $board --not-overwrite --pcr-banks sha256 >/dev/null
 swtpm socket --tpm2 --daemon --terminate --tpmstate dir=$board --ctrl type=unixio,path=$board/tpm
-exec qemu-system-x86_64 -machine q35,smm=on,accel=kvm:tcg -m 2G -nodefaults -display none -serial stdio \
+accel=tcg
+if echo quit | qemu-system-x86_64 -machine q35,smm=on,accel=kvm -nodefaults -display none -S -monitor stdio >/dev/null 2>&1; then accel=kvm; fi
+exec qemu-system-x86_64 -machine q35,smm=on,accel=$accel -m 2G -nodefaults -display none -serial stdio \
 	-global driver=cfi.pflash01,property=secure,value=on \
 	-drive if=pflash,format=raw,readonly=on,file=/usr/share/OVMF/OVMF_CODE_4M.secboot.fd \
 	-drive if=pflash,format=raw,file=$board/firmware \
 	-chardev socket,id=tpm,path=$board/tpm -tpmdev emulator,id=tpm,chardev=tpm -device tpm-crb,tpmdev=tpm \
-	-netdev tap,id=net,ifname=tap,script=no,downscript=no -device virtio-net,netdev=net,romfile= -device virtio-rng \
-	-drive if=none,id=disk,format=raw,cache=unsafe,file=$disk -device virtio-blk,drive=disk,bootindex=0 \
-	-drive if=virtio,format=raw,cache=unsafe,file=medium.raw `
+	-netdev tap,id=net,ifname=tap,script=no,downscript=no -device virtio-rng \
+	-drive if=none,id=disk,format=raw,cache=unsafe,file=$disk \
+	-drive if=none,id=medium,format=raw,cache=unsafe,file.locking=off,file=medium.raw `
+
+// The devices of a guest. The page chooses the network card by its address.
+const (
+	virtio = `-device virtio-net,netdev=net,romfile=,mac=02:00:00:00:00:20 -device virtio-blk,drive=disk,bootindex=0 -device virtio-blk,drive=medium `
+	// A server has an Intel card, and a second link. That link leads only to a DHCP server inside QEMU.
+	server = `-netdev user,id=unused,restrict=on -device e1000e,netdev=unused,romfile= -device e1000e,netdev=net,romfile=,mac=02:00:00:00:00:20 ` +
+		`-device qemu-xhci -device usb-storage,drive=medium `
+	nvme    = `-device nvme,serial=signer,drive=disk,logical_block_size=4096,physical_block_size=4096,bootindex=0 `
+	usbDisk = `-device usb-storage,drive=disk,bootindex=0 `
+)
 
 // guest is a running virtual machine with its serial console.
 type guest struct {
@@ -55,13 +68,13 @@ type guest struct {
 
 // powerOn boots a disk on a board, which has its own TPM and firmware settings. The medium gets the
 // files of the directory medium.
-func powerOn(t *testing.T, host *harness.Machine, board, disk, options string) *guest {
+func powerOn(t *testing.T, host *harness.Machine, board, disk, devices string) *guest {
 	t.Helper()
 	host.Run(t, "rm -f medium.raw\nmformat -C -F -T 2097152 -v REPROSIGN -i medium.raw\nmcopy -s -i medium.raw medium/* ::")
 	screen, output, err := os.Pipe()
 	testkit.Check(t, err)
 	defer output.Close()
-	g := &guest{t: t, screen: screen, process: host.Command("board=/home/" + board + "\ndisk=" + disk + "\n" + qemu + options)}
+	g := &guest{t: t, screen: screen, process: host.Command("board=/home/" + board + "\ndisk=" + disk + "\n" + qemu + devices)}
 	g.keyboard = testkit.Must(g.process.StdinPipe())
 	g.process.Stdout = output
 	g.process.Stderr = output
@@ -115,13 +128,19 @@ func (g *guest) press(keys string) {
 	testkit.Must(io.WriteString(g.keyboard, keys))
 }
 
-// administer chooses an entry by its place in the boot menu, and goes on until it reads the shares.
+// administer chooses an entry by its place in the boot menu.
 func (g *guest) administer(place string) {
 	g.t.Helper()
 	g.expect(`Boot in \d`)
 	g.press(place + "\r")
-	g.expect(`press Enter\. `)
-	g.press("\n")
+}
+
+var ageKey = regexp.MustCompile(`age1\w+`)
+
+// consoleKey waits until the console asks for the medium, and returns the key that it shows.
+func (g *guest) consoleKey() string {
+	g.t.Helper()
+	return ageKey.FindString(g.expect(`shares to the key age1\w+\n.*press Enter\. `))
 }
 
 // run types each line of a script at the prompt, and wants it to succeed.
