@@ -52,6 +52,7 @@ func signedImages(t *testing.T) string {
 		"ROOT_HASH=$(cat image/1/roothash)",
 		harness.Block(t, first, "checker"),
 		harness.Block(t, first, "signing"),
+		"for holder in first second third; do " + harness.Block(t, first, "holder") + "done",
 		"export EXTRA_PACKAGES='ethtool pciutils'",
 		harness.Block(t, update, "builder"),
 		"ROOT_HASH=$(cat image/2/roothash)",

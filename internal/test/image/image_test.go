@@ -165,6 +165,7 @@ func (s *site) open(t *testing.T, place, section string) *guest {
 	g.administer(place)
 	s.bringShares(t, g.consoleKey(), section, "first third")
 	g.press("\n")
+	g.confirmFingerprint()
 	return g
 }
 
@@ -279,6 +280,7 @@ func (s *site) otherMachine(t *testing.T) {
 	g.expect(`first.share' is not encrypted to the key above`)
 	g.expect(`Share 2 of 2 .*Enter to stop`)
 	g.press(s.host.Run(t, "reprosign share decrypt var.sealed --identity third.key 2>/dev/null"))
+	g.confirmFingerprint()
 	g.run(`cp /run/var.key /tmp/old
 mv /media/holders/third.pub /media/holders/successor.pub
 sed -i 's/^threshold.*/threshold = 3/' /media/host.conf

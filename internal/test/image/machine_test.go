@@ -143,6 +143,12 @@ func (g *guest) consoleKey() string {
 	return ageKey.FindString(g.expect(`shares to the key age1\w+\n.*press Enter\. `))
 }
 
+func (g *guest) confirmFingerprint() {
+	g.t.Helper()
+	g.expect(`fingerprint [0-9a-f]{32}(?s:.*)Type yes: `)
+	g.press("yes\n")
+}
+
 // run types each line of a script at the prompt, and wants it to succeed.
 func (g *guest) run(script string) string {
 	g.t.Helper()
