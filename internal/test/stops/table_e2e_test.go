@@ -56,7 +56,7 @@ func TestE2EEveryEventStopsWhatTheThreatModelSays(t *testing.T) {
 // readTable returns the cells by kind and event. A family stands for the kinds that the page lists for it.
 func readTable(t *testing.T, all []kind) map[[2]string][]string {
 	t.Helper()
-	_, section, _ := strings.Cut(string(testkit.Must(os.ReadFile(testkit.Path("docs/design/threat-model.md")))), "\n## What stops a signature\n")
+	_, section, _ := strings.Cut(string(testkit.Must(os.ReadFile(testkit.Path("docs/design/threats/stops.md")))), "\n## What stops a signature\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	table := map[[2]string][]string{}
 	for line := range strings.Lines(section) {
