@@ -25,8 +25,7 @@ const signTag = `tag() (
 func TestLongAKeyForApprovalsLivesAsThePageSays(t *testing.T) {
 	g := harness.NewGuide(t, "approvals")
 	one := g.Machines["approvals"]
-	one.Run(t, `reprosign init --name log.example.org --user-id 'Example <packages@example.org>' --hsm software --snapshots none --dir ./reprosign
-cp reprosign/private/admin/example.pem alice.pem`)
+	one.Run(t, `reprosign init --name log.example.org --user-id 'Example <packages@example.org>' --hsm software --snapshots none --dir ./reprosign`)
 	one.Env = []string{"REPROSIGN_CONFIG=/home/reprosign/config.toml"}
 	one.Start(t, "reprosign run ./reprosign")
 	one.Ready(t)

@@ -12,15 +12,23 @@ import (
 	"github.com/reprosign/reprosign/internal/test/harness"
 )
 
-// beforeTheGuide makes what the guide for approvals takes for granted: the admins example, alice and
-// bob, of whom two must agree, two files, and the checkout hello.
-const beforeTheGuide = `for name in alice bob; do reprosign keygen --role admin --name $name --out $name.pem >$name.pub; done
+const (
+	secondAdmin = "gamma/private/admin/gamma.pem"
+	twoAdmins   = "--key " + firstAdmin + " --key " + secondAdmin
+)
+
+// beforeTheGuide makes what the guide for approvals takes for granted: the admins example, gamma and
+// delta, of whom two must agree, two files, and the checkout hello.
+const beforeTheGuide = `for name in gamma delta; do
+	mkdir -p $name/private/admin
+	reprosign keygen --role admin --name $name --out $name/private/admin/$name.pem >$name.pub
+done
 cat >editor <<'END'
 #!/bin/sh
-sed -i -e "/^admins:/,/threshold:/ { s/threshold: 1/threshold: 2/; s|^\( *- \).*|&\n\1$(cat alice.pub)\n\1$(cat bob.pub)|; }" "$1"
+sed -i -e "/^admins:/,/threshold:/ { s/threshold: 1/threshold: 2/; s|^\( *- \).*|&\n\1$(cat gamma.pub)\n\1$(cat delta.pub)|; }" "$1"
 END
 chmod +x editor
-VISUAL=./editor reprosign policy edit --key ` + firstAdmin + ` --key alice.pem
+VISUAL=./editor reprosign policy edit --key ` + firstAdmin + ` --key ` + secondAdmin + `
 head -c 3000000 /dev/urandom >image.iso
 echo fixed | gzip >hello-1.1.1.tar.gz
 mkdir -m 700 .gnupg /srv/www
@@ -48,7 +56,7 @@ func TestLongFilesAndTagsAreSignedByApprovalAsTheGuideSays(t *testing.T) {
 
 	g.Others = []string{"admin"} // the last subtest disables approvals
 	_, printed := g.Follow(t, "guides/approve.md", func(*harness.Machine, string) {})
-	harness.Expect(t, printed, "it needs 1 more signature from", "file image.iso: signed, verified; approved by 2 of 3, not rebuilt (alice, bob)",
+	harness.Expect(t, printed, "it needs 1 more signature from", "file image.iso: signed, verified; approved by 2 of 3, not rebuilt (example, gamma)",
 		"| tag v1.2\n", `has the subject "Greet the world"`, "tag v1.2 of hello: signed, verified; approved by 2 of 2, not rebuilt (carol, dave)",
 		"the tag is signed by", "the file hello-1.1.1.tar.gz is withdrawn")
 	if good := strings.Count(printed, "gpg: Good signature"); good != 2 || strings.Contains(printed, "publisher chose") {
@@ -61,7 +69,7 @@ func TestLongFilesAndTagsAreSignedByApprovalAsTheGuideSays(t *testing.T) {
 cp image.iso again
 reprosign sign a.json again/image.iso
 cmp image.iso.asc again/image.iso.asc
-reprosign approve image.iso --suite stable --reason again --key bob.pem --key `+firstAdmin+` --out again.json
+reprosign approve image.iso --suite stable --reason again --key `+secondAdmin+` --key delta/private/admin/delta.pem --out again.json
 reprosign sign again.json again/image.iso
 cmp image.iso.asc again/image.iso.asc
 git clone -q --bare --no-tags hello again/hello.git
@@ -73,11 +81,11 @@ test $(git rev-parse v1.2) = $(git -C ~/hello rev-parse v1.2)`)
 	})
 	t.Run("bad input is refused with its cause", func(t *testing.T) { refuseBadApprovals(t, one) })
 	t.Run("a withdrawal can be lifted", func(t *testing.T) {
-		one.Run(t, `reprosign withdraw lift hello-1.1.1.tar.gz.evidence.json --reason "a false alarm" --key alice.pem --key bob.pem
+		one.Run(t, `reprosign withdraw lift hello-1.1.1.tar.gz.evidence.json --reason "a false alarm" `+twoAdmins+`
 reprosign sign fix.json hello-1.1.1.tar.gz`)
 	})
 	t.Run("disabling stops what is approved already", func(t *testing.T) {
-		one.Run(t, "echo late >late.iso\nreprosign approve late.iso --suite stable --reason late --key alice.pem --key bob.pem --out late.json")
+		one.Run(t, "echo late >late.iso\nreprosign approve late.iso --suite stable --reason late "+twoAdmins+" --out late.json")
 		g.Machines["admin"] = one
 		g.Follow(t, "guides/approve.md#disable", func(*harness.Machine, string) {})
 		harness.Expect(t, one.Run(t, "! reprosign sign late.json late.iso"), "no rule for approvals of files")
@@ -98,7 +106,7 @@ func refuseBadApprovals(t *testing.T, one *harness.Machine) {
 echo old >old.iso
 git clone -q --no-tags hello clone
 git -C clone commit -q --allow-empty -m Later
-reprosign approvals enable --suite releases --files --key alice.pem --key bob.pem`)
+reprosign approvals enable --suite releases --files `+twoAdmins)
 	// Nothing is signed without a decision in the log.
 	const signed = "reprosign log verify http://127.0.0.1:8080 -o json | grep '\"approved\":'; ls *.asc; git -C clone tag"
 	before := one.Run(t, signed)
@@ -107,27 +115,27 @@ reprosign approvals enable --suite releases --files --key alice.pem --key bob.pe
 		status                 int
 		cause                  string
 	}{
-		{"too few", file + " --key alice.pem", sign, failure.Refused, "too few"},
-		{"a repeated key", "", "reprosign approve bad.json new.iso --key alice.pem", failure.Denied, "repeated"},
+		{"too few", file + " --key " + firstAdmin, sign, failure.Refused, "too few"},
+		{"a repeated key", "", "reprosign approve bad.json new.iso --key " + firstAdmin, failure.Denied, "repeated"},
 		{"a key of another team", "", "reprosign approve bad.json new.iso --key carol.pem", failure.Denied, "may not approve files"},
-		{"a copy that differs", "", "reprosign approve bad.json old.iso --key bob.pem", failure.Refused, "differs from the approved file"},
-		{"a repeated signature", `sed -i 's/\[\(.*\)\]/[\1,\1]/' bad.json`, sign, failure.Refused, "alice signed more than once"},
+		{"a copy that differs", "", "reprosign approve bad.json old.iso --key " + secondAdmin, failure.Refused, "differs from the approved file"},
+		{"a repeated signature", `sed -i 's/\[\(.*\)\]/[\1,\1]/' bad.json`, sign, failure.Refused, "example signed more than once"},
 		{"another file", "", "reprosign sign a.json new.iso", failure.Refused, "differs from the approved file"},
-		{"another suite", file + " --key alice.pem --key bob.pem\n" + edit + "s/stable/releases/", sign, failure.Refused, "made for another approval"},
+		{"another suite", file + " " + twoAdmins + "\n" + edit + "s/stable/releases/", sign, failure.Refused, "made for another approval"},
 		{
-			"an end that has passed", file + ` --key alice.pem --key bob.pem --valid-for 1s -o json >result
+			"an end that has passed", file + " " + twoAdmins + ` --valid-for 1s -o json >result
 until [ $(date +%s) -ge $(date +%s -d $(grep until result | cut -d'"' -f4)) ]; do :; done`, sign, failure.Refused, "ended",
 		},
 		{"a withdrawal", "", "reprosign sign fix.json hello-1.1.1.tar.gz", failure.Refused, "the fix is wrong"},
 		{
 			"a Git object", "git -C hello cat-file commit HEAD >object",
-			strings.Replace(file, "new.iso", "object", 1) + " --key alice.pem", failure.Refused, "Git would read it",
+			strings.Replace(file, "new.iso", "object", 1) + " --key " + firstAdmin, failure.Refused, "Git would read it",
 		},
 		{"a tag name in the repository", "", "cd hello; " + tag + " --tag v1.2 --message other", failure.Refused, "with other content"},
 		{"a tag name in the log", "cd clone; " + tag + " --tag v1.2 --source hello", "cd clone; reprosign sign ../bad.json", failure.Refused, "signed with other content"},
 		{
 			"a removed approver", "(cd clone; " + tag + ` --tag v1.3)
-reprosign approvals enable --suite releases --tags --approver carol --approver alice --threshold 2 --key alice.pem --key bob.pem`,
+reprosign approvals enable --suite releases --tags --approver carol --approver example --threshold 2 ` + twoAdmins,
 			"cd clone; reprosign sign ../bad.json", failure.Refused, `"dave" may not approve`,
 		},
 		{
