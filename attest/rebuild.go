@@ -8,8 +8,8 @@ import (
 	"github.com/reprosign/reprosign/attest/canonical"
 )
 
-// Outcome is how a build ended. A [Rebuild] with the outcome Built is a vote, with any
-// other outcome it is a report.
+// Outcome is how a build ended. A [Rebuild] with the outcome Built is a vote. With any other outcome, it is a
+// report.
 type Outcome string
 
 // The outcomes.
@@ -38,11 +38,11 @@ const (
 
 var isolationOrder = []Isolation{IsolationNone, IsolationUID, IsolationUserns, IsolationBwrap}
 
-// AtLeast reports whether i is as strong as least or stronger. It is false if one of them
-// is not a known level.
+// AtLeast reports whether i is as strong as least, or stronger. It returns false if either level is unknown.
 func (i Isolation) AtLeast(least Isolation) bool {
-	at, bar := slices.Index(isolationOrder, i), slices.Index(isolationOrder, least)
-	return bar >= 0 && at >= bar
+	rank := slices.Index(isolationOrder, i)
+	required := slices.Index(isolationOrder, least)
+	return required >= 0 && rank >= required
 }
 
 // Valid reports whether i is one of the known levels.
@@ -93,7 +93,7 @@ func (r Rebuild) Check() error {
 	if r.Release.IsZero() {
 		return fmt.Errorf("rebuild: %w", malformed("release missing"))
 	}
-	if built := r.Outcome == Built; built == r.Set.IsZero() || built != r.Source.IsZero() {
+	if !r.hasSubjectOfOutcome() {
 		return fmt.Errorf("rebuild: %w", malformed("%s must name the artifact set, any other outcome the source", Built))
 	}
 	if !r.Isolation.Valid() {
@@ -116,7 +116,16 @@ func (r Rebuild) Check() error {
 	return nil
 }
 
-// Encode returns the statement in canonical JSON: the payload of its envelope. It fails if [Rebuild.Check] does.
+// hasSubjectOfOutcome reports whether a vote names only the artifact set, or a report only the source.
+func (r Rebuild) hasSubjectOfOutcome() bool {
+	if r.Outcome == Built {
+		return !r.Set.IsZero() && r.Source.IsZero()
+	}
+	return r.Set.IsZero() && !r.Source.IsZero()
+}
+
+// Encode returns the statement in canonical JSON, which is the payload of its envelope. It fails if
+// [Rebuild.Check] fails.
 func (r Rebuild) Encode() ([]byte, error) {
 	if err := r.Check(); err != nil {
 		return nil, err
@@ -124,6 +133,8 @@ func (r Rebuild) Encode() ([]byte, error) {
 	return writeStatement(r.walk)
 }
 
+// walk describes the statement's canonical JSON, field by field. Encoding and parsing both use this function,
+// so they cannot disagree about the format.
 func (r *Rebuild) walk(w *canonical.Walk) {
 	w.Hex(beginStatement+`{"buildDefinition":{"buildType":"`+RebuildBuildType+`","externalParameters":{"release":`, r.Release[:])
 	w.Words(`},"internalParameters":{"environment":`, &r.Environment)
@@ -149,7 +160,7 @@ func (r Rebuild) Seal(key SigningKey) (*Envelope, error) {
 	return seal("rebuild", r.Rebuilder, key, r.Encode)
 }
 
-// ParseRebuild reads a payload and verifies no signature; [OpenRebuild] does both.
+// ParseRebuild parses a payload without verifying any signature. [OpenRebuild] does both.
 func ParseRebuild(payload []byte) (Rebuild, error) { return parse[Rebuild]("rebuild", payload) }
 
 // OpenRebuild verifies the signature with the key of the rebuilder that the

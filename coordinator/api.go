@@ -207,7 +207,7 @@ const policyBytes = bus.MaxMessage / 2
 // Policies answers with the signed policies after a serial, as many as fit.
 func (c *Coordinator) Policies(ctx context.Context, r bus.PolicyRequest) bus.PolicyReply {
 	policies, err := c.store.Policies(ctx, r.After)
-	fit := fitting(policies, encodedEnvelope, policyBytes)
+	fit := countFitting(policies, envelopeSize, policyBytes)
 	return bus.PolicyReply{Policies: policies[:fit], More: fit < len(policies), Error: answer(err)}
 }
 

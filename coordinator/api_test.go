@@ -14,7 +14,7 @@ func TestPoliciesFillAnAnswerAndNoMore(t *testing.T) {
 	}
 	answers := 0
 	for left := policies; len(left) > 0; answers++ {
-		n := fitting(left, encodedEnvelope, policyBytes)
+		n := countFitting(left, envelopeSize, policyBytes)
 		if n != min(2, len(left)) { // base64 makes three of them too many
 			t.Errorf("answer %d has %d policies of %d", answers+1, n, len(left))
 		}
@@ -23,10 +23,10 @@ func TestPoliciesFillAnAnswerAndNoMore(t *testing.T) {
 	if answers != 5 {
 		t.Errorf("%d answers, want 5", answers)
 	}
-	if n := fitting([]*attest.Envelope{{Payload: make([]byte, 2*policyBytes)}}, encodedEnvelope, policyBytes); n != 1 {
+	if n := countFitting([]*attest.Envelope{{Payload: make([]byte, 2*policyBytes)}}, envelopeSize, policyBytes); n != 1 {
 		t.Errorf("a policy larger than all is answered with %d policies", n)
 	}
-	if n := fitting(nil, encodedEnvelope, policyBytes); n != 0 {
+	if n := countFitting(nil, envelopeSize, policyBytes); n != 0 {
 		t.Errorf("%d policies out of none", n)
 	}
 }

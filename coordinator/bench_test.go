@@ -25,7 +25,7 @@ func BenchmarkCheckVote(b *testing.B) {
 	}
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
-		if out := check(w.Version, messages[i%many]); out.refusal != nil {
+		if out := checkMessage(w.Version, messages[i%many]); out.refusal != nil {
 			b.Fatal(out.refusal)
 		}
 	}
@@ -48,7 +48,7 @@ func BenchmarkAcceptDecision(b *testing.B) {
 	}
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
-		if _, err := c.accept(cases[i%many], bus.DecideResult{Decision: releases[i%many].Decision}); err != nil {
+		if _, err := c.verifyDecision(cases[i%many], bus.DecideResult{Decision: releases[i%many].Decision}); err != nil {
 			b.Fatal(err)
 		}
 	}

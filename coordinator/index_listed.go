@@ -39,13 +39,13 @@ func (c api) ChangedFiles(ctx context.Context, suites []string, since int64) (bu
 // Notices implements [bus.ListedAPI].
 func (c api) Notices(ctx context.Context, suites []string, after int64) ([]bus.Notice, *bus.Error) {
 	notices, err := askListed(c.store, func(s listedStore) ([]bus.Notice, error) { return s.Notices(ctx, suites, after) })
-	return notices[:fitting(notices, encodedNotice, bus.MaxMessage/2)], err
+	return notices[:countFitting(notices, encodedNotice, bus.MaxMessage/2)], err
 }
 
 func encodedNotice(n bus.Notice) (size int) {
 	for _, e := range slices.Concat(n.Decisions, []*attest.Envelope{n.Approval, n.Withdrawal, n.Opening}) {
 		if e != nil {
-			size += encodedEnvelope(e)
+			size += envelopeSize(e)
 		}
 	}
 	return size

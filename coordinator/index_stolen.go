@@ -86,7 +86,7 @@ func (c *Coordinator) stolenPackages(ctx context.Context, sealed *attest.Envelop
 	if !ok {
 		return nil, nil
 	}
-	if err := c.signerCanKnow(ctx); err != nil { // until then, a decision before the newest policy may not be logged
+	if err := c.checkSignerIsInformed(ctx); err != nil { // until then, a decision before the newest policy may not be logged
 		return nil, err
 	}
 	newest := c.trust.Newest()

@@ -152,7 +152,7 @@ func TestAReleaseThatTheSignerKeepsRefusingToDecideEndsBeforeItsDeadline(t *test
 	} {
 		c, store := newLeasing(t)
 		for range refusedAttempts {
-			testkit.Check(t, c.undecide(t.Context(), Undecided{Terms: attest.Opening{Deadline: evidencetest.Opened + 1}}, why))
+			testkit.Check(t, c.postponeOrRefuse(t.Context(), Undecided{Terms: attest.Opening{Deadline: evidencetest.Opened + 1}}, why))
 		}
 		if !strings.HasSuffix(store.waits, why.Error()) || strings.HasSuffix(store.refused, why.Error()) != ends {
 			t.Errorf("%v: waited with %q, ended with %q", why, store.waits, store.refused)

@@ -15,7 +15,7 @@ import (
 
 // askSigner makes a call that the signer answers under the newest policy.
 func (c *Coordinator) askSigner(ctx context.Context, about string, patience time.Duration, call func(context.Context) (bus.SignReply, error)) (bus.SignReply, error) {
-	if err := c.signerCanKnow(ctx); err != nil {
+	if err := c.checkSignerIsInformed(ctx); err != nil {
 		return bus.SignReply{}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
@@ -30,9 +30,9 @@ func (c *Coordinator) askSigner(ctx context.Context, about string, patience time
 	return reply, nil
 }
 
-// signerCanKnow returns an error while the published log, which is all that the signer reads,
+// checkSignerIsInformed returns an error while the published log, which is all that the signer reads,
 // lacks what admins have said. The signer would sign what they have stopped, or refuse what they allow.
-func (c *Coordinator) signerCanKnow(ctx context.Context) error {
+func (c *Coordinator) checkSignerIsInformed(ctx context.Context) error {
 	switch serial, err := c.store.UnpublishedPolicy(ctx); {
 	case err != nil:
 		return err
@@ -65,7 +65,7 @@ func (c *Coordinator) decisionEntry(ctx context.Context, sealed *attest.Envelope
 	if err != nil {
 		return Entry{}, err
 	}
-	if err := fromTheFuture(decided, now); err != nil {
+	if err := checkDecisionTime(decided, now); err != nil {
 		return Entry{}, err
 	}
 	key, err := under.SignerKey(signer)

@@ -17,10 +17,10 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-// Bounds of the talk with the signer.
+// These limit the requests for decisions, and set the pauses before the coordinator tries again.
 const (
 	decideBatch = 256
-	// decideTimeout is for one message.
+	// decideTimeout limits the wait for the answer to one request.
 	decideTimeout = 20 * time.Second
 	// decideBytes keeps a request for decisions well below bus.MaxMessage.
 	decideBytes = bus.MaxMessage / 2
@@ -37,8 +37,11 @@ func (c *Coordinator) decide(ctx context.Context) error {
 	}
 	for {
 		claimed, err := c.store.ClaimUndecided(ctx, decideBatch, leaseTime)
-		if err != nil || len(claimed) == 0 {
+		if err != nil {
 			return err
+		}
+		if len(claimed) == 0 {
+			return nil
 		}
 		if err := c.decideClaimed(ctx, claimed); err != nil {
 			return err
@@ -46,24 +49,26 @@ func (c *Coordinator) decide(ctx context.Context) error {
 	}
 }
 
+// decideClaimed sends the cases that this replica has leased to the signer, in as many requests as their size
+// requires, and stores the answers.
 func (c *Coordinator) decideClaimed(ctx context.Context, claimed []Undecided) error {
 	claimed, err := c.dropSuperseded(ctx, claimed)
 	if err != nil {
 		return err
 	}
 	for len(claimed) > 0 {
-		n := fitting(claimed, encodedSize, decideBytes)
-		held, release := c.holdLease(ctx, func(ctx context.Context, until time.Time) error { return c.extendUndecided(ctx, claimed, until) })
-		results, err := c.askDecisions(held, claimed[:n])
-		release()
+		n := countFitting(claimed, encodedSize, decideBytes)
+		held, stopHolding := c.holdLease(ctx, func(ctx context.Context, until time.Time) error { return c.extendLeases(ctx, claimed, until) })
+		results, err := c.requestDecisions(held, claimed[:n])
+		stopHolding()
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		if err != nil {
-			// The other batches would only wait as long, one after the other.
-			return c.undecideAll(ctx, claimed, err)
+			// The remaining cases are postponed too, because each further request would wait just as long.
+			return c.postponeOrExpire(ctx, claimed, err)
 		}
-		if err := c.conclude(ctx, claimed[:n], results); err != nil {
+		if err := c.storeDecisions(ctx, claimed[:n], results); err != nil {
 			return err
 		}
 		claimed = claimed[n:]
@@ -71,36 +76,39 @@ func (c *Coordinator) decideClaimed(ctx context.Context, claimed []Undecided) er
 	return nil
 }
 
-// extendUndecided extends the leases of cases. One that is lost does not concern the others.
-func (c *Coordinator) extendUndecided(ctx context.Context, cases []Undecided, until time.Time) error {
+// extendLeases extends the leases of cases. If one lease is lost, it still extends the others.
+func (c *Coordinator) extendLeases(ctx context.Context, cases []Undecided, until time.Time) error {
 	for _, u := range cases {
-		if err := c.unlessFenced(c.store.Postpone(ctx, u.Release, u.Fence, "", until)); err != nil {
+		err := c.store.Postpone(ctx, u.Release, u.Fence, "", until)
+		if err := c.ignoreLostLease(err); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// dropSuperseded ends cases of older policies and returns the others. A policy
-// that is not known here is newer: another replica stored it.
+// dropSuperseded expires the cases that were opened under an older policy, and returns the other cases. A
+// policy that this replica does not know must be newer, because another replica has stored it.
 func (c *Coordinator) dropSuperseded(ctx context.Context, cases []Undecided) ([]Undecided, error) {
 	newest := c.trust.Newest()
-	var left []Undecided
+	var current []Undecided
 	for _, u := range cases {
 		version, known := c.trust.ByDigest(u.Terms.Policy)
 		if !known || version.Digest == newest.Digest {
-			left = append(left, u)
+			current = append(current, u)
 			continue
 		}
-		if err := c.unlessFenced(c.store.Expire(ctx, u.Release, u.Fence, superseded(version, newest), policy.ReasonOther, true)); err != nil {
+		err := c.store.Expire(ctx, u.Release, u.Fence, superseded(version, newest), policy.ReasonOther, true)
+		if err := c.ignoreLostLease(err); err != nil {
 			return nil, err
 		}
 	}
-	return left, nil
+	return current, nil
 }
 
-// fitting returns how many of the first items fit into a message of limit bytes, at least one.
-func fitting[T any](items []T, size func(T) int, limit int) int {
+// countFitting returns how many of the first items fit into a message of limit bytes. The first item always
+// counts, even if it is too large.
+func countFitting[T any](items []T, size func(T) int, limit int) int {
 	bytes := 0
 	for i, item := range items {
 		bytes += size(item)
@@ -111,8 +119,8 @@ func fitting[T any](items []T, size func(T) int, limit int) int {
 	return len(items)
 }
 
-// encodedSize estimates a case on the wire: an artifact in a list has at most
-// about 500 bytes.
+// encodedSize estimates the size of a case in a message, in bytes. An artifact in a list takes at most about
+// 500 bytes.
 func encodedSize(u Undecided) int {
 	const perArtifact = 500
 	size := perArtifact * len(u.Artifacts)
@@ -120,21 +128,21 @@ func encodedSize(u Undecided) int {
 		size += perArtifact * len(*claim.Files)
 	}
 	for _, e := range append([]*attest.Envelope{u.Opening, u.Request}, u.Votes...) {
-		size += encodedEnvelope(e)
+		size += envelopeSize(e)
 	}
 	return size
 }
 
-// encodedEnvelope estimates an envelope on the wire: base64 grows the payload by a
-// third, and around it and each signature there is no more than as many bytes.
-func encodedEnvelope(e *attest.Envelope) int {
+// envelopeSize estimates the size of an envelope in a message, in bytes. Base64 makes the payload a third
+// larger, and the constants are upper limits for the rest.
+func envelopeSize(e *attest.Envelope) int {
 	const around, perSignature = 200, 200
 	return len(e.Payload)*4/3 + around + perSignature*len(e.Signatures)
 }
 
-// askDecisions returns the signer's answer to each case. The error is about
-// the signer, not about a case.
-func (c *Coordinator) askDecisions(ctx context.Context, cases []Undecided) ([]bus.DecideResult, error) {
+// requestDecisions returns the signer's answer to each case. An error means that the whole request failed. The
+// refusal of a single case is part of that case's answer.
+func (c *Coordinator) requestDecisions(ctx context.Context, cases []Undecided) ([]bus.DecideResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, decideTimeout)
 	defer cancel()
 	req := bus.DecideRequest{Cases: make([]bus.DecideCase, len(cases))}
@@ -144,26 +152,29 @@ func (c *Coordinator) askDecisions(ctx context.Context, cases []Undecided) ([]bu
 		}
 	}
 	reply, err := c.bus.Decide(ctx, req)
-	if err == nil && len(reply.Results) != len(cases) {
-		err = fmt.Errorf("signer answered %d of %d cases", len(reply.Results), len(cases))
+	if err != nil {
+		return reply.Results, err
 	}
-	return reply.Results, err
+	if len(reply.Results) != len(cases) {
+		return reply.Results, fmt.Errorf("signer answered %d of %d cases", len(reply.Results), len(cases))
+	}
+	return reply.Results, nil
 }
 
-// conclude stores the decisions among the answers and puts the other cases back.
-func (c *Coordinator) conclude(ctx context.Context, cases []Undecided, results []bus.DecideResult) error {
+// storeDecisions stores the valid decisions among the signer's answers. It postpones or ends the other cases.
+func (c *Coordinator) storeDecisions(ctx context.Context, cases []Undecided, results []bus.DecideResult) error {
 	now, err := c.store.Now(ctx)
 	if err != nil {
 		return err
 	}
 	decided := make([]Decision, 0, len(cases))
 	for i, u := range cases {
-		d, err := c.accept(u, results[i])
+		d, err := c.verifyDecision(u, results[i])
 		if err == nil {
-			err = fromTheFuture(d.Decision.Decided, now)
+			err = checkDecisionTime(d.Decision.Decided, now)
 		}
 		if err != nil {
-			if err := c.undecide(ctx, u, err); err != nil {
+			if err := c.postponeOrRefuse(ctx, u, err); err != nil {
 				return err
 			}
 			continue
@@ -173,12 +184,12 @@ func (c *Coordinator) conclude(ctx context.Context, cases []Undecided, results [
 	if len(decided) == 0 {
 		return nil
 	}
-	left, err := c.store.Decide(ctx, decided)
+	notStored, err := c.store.Decide(ctx, decided)
 	if err != nil {
 		return err
 	}
-	c.metrics.decided.Add(float64(len(decided) - len(left)))
-	for _, release := range left {
+	c.metrics.decided.Add(float64(len(decided) - len(notStored)))
+	for _, release := range notStored {
 		c.log.WarnContext(ctx, "decision not stored: lease lost, withdrawn, or its policy ended meanwhile", slog.Any("release", release))
 	}
 	return nil
@@ -187,18 +198,19 @@ func (c *Coordinator) conclude(ctx context.Context, cases []Undecided, results [
 // maxAhead is how far the time of a decision may lie ahead of the database's clock.
 const maxAhead = 5 * time.Minute
 
-// fromTheFuture refuses a decision that must not be logged because of its time. Clients would
-// refuse its signatures until then, and no earlier decision could follow one about an index.
-func fromTheFuture(decided attest.Time, now time.Time) error {
+// checkDecisionTime refuses a decision that is dated too far in the future. Clients would refuse its
+// signatures until that time. After such a decision about an index, no decision with an earlier time could
+// follow.
+func checkDecisionTime(decided attest.Time, now time.Time) error {
 	if decided > attest.At(now).Add(maxAhead) {
 		return bus.Errorf(bus.KindNotReady, "the signer's clock is more than %v ahead of the database's; fix the clock that is wrong", maxAhead)
 	}
 	return nil
 }
 
-// accept checks the signer's answer: the coordinator stores no decision that
-// it could not defend itself.
-func (c *Coordinator) accept(u Undecided, r bus.DecideResult) (Decision, error) {
+// verifyDecision checks the signer's answer to a case. The coordinator stores only a decision that it has
+// verified itself.
+func (c *Coordinator) verifyDecision(u Undecided, r bus.DecideResult) (Decision, error) {
 	if r.Error != nil {
 		return Decision{}, r.Error
 	}
@@ -227,7 +239,7 @@ func (c *Coordinator) accept(u Undecided, r bus.DecideResult) (Decision, error) 
 	if err := d.Decides(u.Artifacts); err != nil {
 		return Decision{}, err
 	}
-	if err := leavesOut(u, version, d); err != nil {
+	if err := checkNoVoteOmitted(u, version, d); err != nil {
 		return Decision{}, err
 	}
 	suite, err := version.Suite(u.Suite)
@@ -240,10 +252,10 @@ func (c *Coordinator) accept(u Undecided, r bus.DecideResult) (Decision, error) 
 	}, nil
 }
 
-// leavesOut reports a statement that the signer was sent and did not list, though
-// it counts at the decision's own time. Those that count for nothing are few: only
-// for them the case is judged again.
-func leavesOut(u Undecided, version *policy.Version, d attest.Decision) error {
+// checkNoVoteOmitted returns an error if the decision omits a statement that the signer was sent and that
+// counts at the time of the decision. The signer may omit statements that do not count. Those are rare, so the
+// case is evaluated again only if a statement is missing.
+func checkNoVoteOmitted(u Undecided, version *policy.Version, d attest.Decision) error {
 	unlisted := func(e *attest.Envelope) bool { return !slices.Contains(d.Votes, e.Digest()) }
 	if !slices.ContainsFunc(u.Votes, unlisted) {
 		return nil
@@ -253,7 +265,8 @@ func leavesOut(u Undecided, version *policy.Version, d attest.Decision) error {
 		Lists: map[attest.Digest]attest.Artifacts{d.Set: u.Artifacts},
 	}
 	var err error
-	if k.Request, err = attest.ParseRequest(u.Request.Payload); err != nil {
+	k.Request, err = attest.ParseRequest(u.Request.Payload)
+	if err != nil {
 		return err
 	}
 	for _, e := range u.Votes {
@@ -276,22 +289,24 @@ func leavesOut(u Undecided, version *policy.Version, d attest.Decision) error {
 // notSigned begins the reason of a release on which the operators agreed, and that the signer refuses.
 const notSigned = "the signer does not sign it: "
 
-// undecide puts back a case that the signer has answered without a usable decision, or ends it if
-// the signer refuses it for good. Whether a deadline has passed is left to the database's clock.
-func (c *Coordinator) undecide(ctx context.Context, u Undecided, why error) error {
-	refused := isRefusal(why) && reason.OfError(why) != bus.CodeExpired && c.signerCanKnow(ctx) == nil
-	if !c.decisions.refusedForGood(u.Release, refused) {
-		return c.undecideAll(ctx, []Undecided{u}, why)
+// postponeOrRefuse handles a case that the signer has answered without a usable decision. It ends the release
+// if the signer has refused it several times in a row, and otherwise postpones it. The signer's claim that the
+// deadline has passed does not count as a refusal, because the database's clock decides that.
+func (c *Coordinator) postponeOrRefuse(ctx context.Context, u Undecided, why error) error {
+	refused := isRefusal(why) && reason.OfError(why) != bus.CodeExpired && c.checkSignerIsInformed(ctx) == nil
+	isFinal := c.decisions.refusedForGood(u.Release, refused)
+	if !isFinal {
+		return c.postponeOrExpire(ctx, []Undecided{u}, why)
 	}
 	c.log.WarnContext(ctx, "release refused", slog.Any("release", u.Release), slog.Any("reason", why))
-	said := notSigned + withoutSecrets(why.Error(), u.Artifacts)
+	message := notSigned + withoutSecrets(why.Error(), u.Artifacts)
 	reopen := u.Terms.Policy != c.trust.Newest().Digest
-	return c.unlessFenced(c.store.Expire(ctx, u.Release, u.Fence, said, policy.ReasonSignerRefuses, reopen))
+	return c.ignoreLostLease(c.store.Expire(ctx, u.Release, u.Fence, message, policy.ReasonSignerRefuses, reopen))
 }
 
-// undecideAll puts cases back, with the reason shown to everybody who waits,
-// or ends them when no decision can come any more.
-func (c *Coordinator) undecideAll(ctx context.Context, cases []Undecided, why error) error {
+// postponeOrExpire schedules cases for another try, and stores the reason, which the release's status shows.
+// It expires a case whose deadline and grace period have passed, because no decision can come any more.
+func (c *Coordinator) postponeOrExpire(ctx context.Context, cases []Undecided, why error) error {
 	now, err := c.store.Now(ctx)
 	if err != nil {
 		return err
@@ -305,29 +320,29 @@ func (c *Coordinator) undecideAll(ctx context.Context, cases []Undecided, why er
 		c.metrics.undecided.WithLabelValues(string(kind)).Inc()
 		c.log.WarnContext(ctx, "release not decided", slog.Any("release", u.Release), slog.Any("kind", kind), slog.Any("reason", why))
 		expire := attest.At(now) > u.Terms.Deadline.Add(policy.Grace)
-		said := "the vote set is closed, but the signer has not decided"
+		message := "the vote set is closed, but the signer has not decided"
 		if expire {
-			said = fmt.Sprintf("the deadline of %v passed before the signer decided", u.Terms.Deadline)
+			message = fmt.Sprintf("the deadline of %v passed before the signer decided", u.Terms.Deadline)
 		}
-		said += ": " + withoutSecrets(attest.CleanReason(why.Error()), u.Artifacts)
+		message += ": " + withoutSecrets(attest.CleanReason(why.Error()), u.Artifacts)
 		if kind == bus.KindNotReady {
-			said = c.withDelay(said)
+			message = c.withDelay(message)
 		}
 		if expire {
-			err = c.store.Expire(ctx, u.Release, u.Fence, said, policy.ReasonDeadline, true)
+			err = c.store.Expire(ctx, u.Release, u.Fence, message, policy.ReasonDeadline, true)
 		} else {
-			err = c.store.Postpone(ctx, u.Release, u.Fence, said, now.Add(retry.Jitter(2*pause)))
+			err = c.store.Postpone(ctx, u.Release, u.Fence, message, now.Add(retry.Jitter(2*pause)))
 		}
-		if err := c.unlessFenced(err); err != nil {
+		if err := c.ignoreLostLease(err); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// unlessFenced passes on an error that is not about a lost lease: whoever has
-// the lease now does what is left to do.
-func (c *Coordinator) unlessFenced(err error) error {
+// ignoreLostLease returns nil if err only says that the lease was lost, and otherwise err. The worker that now
+// has the lease finishes the work.
+func (c *Coordinator) ignoreLostLease(err error) error {
 	if errors.Is(err, ErrFenced) {
 		c.log.Info("lease lost to another worker", slog.Any("reason", err))
 		return nil
@@ -335,11 +350,11 @@ func (c *Coordinator) unlessFenced(err error) error {
 	return err
 }
 
-// hexRun is what a digest looks like, shortened ones included.
+// hexRun matches a digest, even if it is shortened.
 var hexRun = regexp.MustCompile(`[0-9a-fA-F]{12,}`)
 
-// withoutSecrets keeps the embargo in a sentence of another process, which may
-// name the files of a release, and digests.
+// withoutSecrets removes file names and digests from a message of another process. They are under embargo:
+// they stay secret until the decision, so that no rebuilder can copy another's result.
 func withoutSecrets(s string, files attest.Artifacts) string {
 	for _, a := range files {
 		s = strings.ReplaceAll(s, a.Name, "…")

@@ -24,11 +24,11 @@ func TestAVoteWhoseKeyLapsedMayBeLeftOutBesideAClaimAboutSomeFiles(t *testing.T)
 		Release: r.ID, RequestDigest: r.Request.Digest(), Suite: evidencetest.Suite, Terms: terms, Claim: r.Claim,
 		Opening: r.Opening, Request: r.Request, Votes: r.Votes, Artifacts: r.Artifacts,
 	}
-	if err := leavesOut(u, r.World.Version, d); err != nil {
+	if err := checkNoVoteOmitted(u, r.World.Version, d); err != nil {
 		t.Error(err)
 	}
 	d.Votes = d.Votes[1:]
-	if err := leavesOut(u, r.World.Version, d); err == nil {
+	if err := checkNoVoteOmitted(u, r.World.Version, d); err == nil {
 		t.Error("a vote that counts may be left out")
 	}
 }

@@ -12,26 +12,29 @@ import (
 // evaluateBatch bounds the releases that one transaction judges.
 const evaluateBatch = 256
 
-// evaluate judges every release that is due: whose votes may decide it, whose
-// settle time or deadline has passed.
+// evaluate judges every release that is due. A release is due when new votes may decide it, or when its settle
+// time or its deadline has passed.
 func (c *Coordinator) evaluate(ctx context.Context) error {
 	if err := c.refresh(ctx); err != nil {
 		return err
 	}
 	for {
 		n, err := c.store.EvaluateDue(ctx, evaluateBatch, c.judge)
-		if err != nil || n < evaluateBatch {
+		if err != nil {
 			return err
+		}
+		if n < evaluateBatch {
+			return nil
 		}
 	}
 }
 
-// judge turns the verdict on a case into what the store does with it. It is
-// called under the release's lock, so nothing can be counted beside it.
+// judge returns the next state of a release. The store calls it while it holds the release's lock, so no vote
+// can be counted at the same time.
 func (c *Coordinator) judge(k Case, at attest.Time) Transition {
 	version, known := c.trust.ByDigest(k.Opening.Policy)
 	if !known {
-		// Stored by another replica a moment ago; its notification loads it.
+		// Another replica has just stored this policy. This replica loads it when the notification arrives.
 		return Transition{State: Building, Reason: "waiting for the coordinator to load the policy", Due: at.Add(policyLag)}
 	}
 	t := Judge(version, k, at)
@@ -43,21 +46,23 @@ func (c *Coordinator) judge(k Case, at attest.Time) Transition {
 	}
 	t.PolicyEnded = at >= version.Expires
 	if t.Close {
-		if err := c.acceptable(version, k, t.Set); err != nil {
+		if err := c.checkAgreedSet(version, k, t.Set); err != nil {
 			return Transition{State: Conflict, Reason: err.Error(), ReasonCode: policy.ReasonCode{Kind: policy.ReasonSuiteRefuses}, Views: t.Views}
 		}
 	}
+	// An attempt that expired before its deadline is retried only after a pause.
 	if t.State == Expired && at <= min(k.Opening.Deadline, version.Expires-1) {
 		t.Again = at.Add(pauseAfter(k.Opening.Attempt, c.retryAfter))
 	}
 	return t
 }
 
-// Judge turns the verdict on a case into a transition. All that anybody is told of
-// a release's votes comes from here.
+// Judge applies the policy to a case, and turns the verdict into a transition. Everything that the coordinator
+// tells anybody about a release's votes comes from this function.
 func Judge(version *policy.Version, k Case, at attest.Time) Transition {
 	k.Policy = version
-	// Reports of builds that the deadline ended are waited for: until then it is not over.
+	// Rebuilders cancel their builds at the deadline, and their reports arrive a moment later. So the release
+	// is judged as of its deadline until ReportTime has passed.
 	if deadline := k.Opening.Deadline; at > deadline && at <= deadline.Add(ReportTime) {
 		at = deadline
 	}
@@ -94,25 +99,28 @@ func Judge(version *policy.Version, k Case, at attest.Time) Transition {
 	return t
 }
 
-// Bounds of the pause after an attempt that faults of machines ended before its deadline.
+// These limit the pause before the next attempt, if faults of the rebuilders' machines ended an attempt before
+// its deadline.
 const (
 	// RetryAfter is the pause after the first attempt.
 	RetryAfter = time.Minute
-	// longestPause is the pause after a late attempt.
+	// longestPause is the limit up to which the pause grows.
 	longestPause = time.Hour
 )
 
-// pauseAfter grows fourfold with each attempt: what nobody has mended in a minute
-// takes a person, who may be asleep.
+// pauseAfter returns the pause after an attempt. It grows fourfold with each attempt, because a fault that
+// lasts longer than a minute usually needs a person, who may be asleep.
 func pauseAfter(attempt int, first time.Duration) time.Duration {
-	for ; attempt > 1 && first < longestPause; attempt-- {
-		first *= 4
+	pause := first
+	for ; attempt > 1 && pause < longestPause; attempt-- {
+		pause *= 4
 	}
-	return min(first, longestPause)
+	return min(pause, longestPause)
 }
 
-// acceptable refuses an agreed set that the signer would refuse.
-func (c *Coordinator) acceptable(version *policy.Version, k Case, set attest.Digest) error {
+// checkAgreedSet checks the agreed artifacts against the suite's rules, so that the coordinator does not ask
+// for a decision that the signer would refuse.
+func (c *Coordinator) checkAgreedSet(version *policy.Version, k Case, set attest.Digest) error {
 	suite, err := version.Suite(k.Suite)
 	if err != nil {
 		return err

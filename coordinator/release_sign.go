@@ -20,10 +20,10 @@ import (
 
 // Bounds of the signing jobs.
 const (
-	// signAtOnce is as many requests as a signer handles at one time.
+	// signAtOnce is the number of requests that a signer handles at one time.
 	signAtOnce = 4
-	// signTimeout and perSignature bound the wait for a signer that no other can relieve.
-	// The slowest device makes an RSA signature in well under perSignature.
+	// signTimeout and perSignature limit the wait for a signer when no other signer can take over. The slowest
+	// device makes an RSA signature in well under perSignature.
 	signTimeout  = 20 * time.Second
 	perSignature = time.Second
 )
@@ -33,6 +33,7 @@ func (c *Coordinator) sign(ctx context.Context) error {
 	return workOff(ctx, c.releases, c.store.ClaimJobs, func(j Job) { c.runLeased(ctx, c.releases, c.releaseJob(j)) })
 }
 
+// releaseJob describes how to sign a release with one certificate, and how to record a retry or a refusal.
 func (c *Coordinator) releaseJob(j Job) job {
 	return job{
 		id:          j.Release,
@@ -53,7 +54,7 @@ func (c *Coordinator) releaseJob(j Job) job {
 
 // signRelease gets the signatures of one certificate, and stores them with the evidence.
 func (c *Coordinator) signRelease(ctx context.Context, j Job) error {
-	made, err := c.make(ctx, j)
+	made, err := c.makeSignatures(ctx, j)
 	if err != nil {
 		return err
 	}
@@ -65,51 +66,54 @@ func (c *Coordinator) signRelease(ctx context.Context, j Job) error {
 	return nil
 }
 
-// make asks the signer for the missing signatures and builds the evidence.
-func (c *Coordinator) make(ctx context.Context, j Job) (Made, error) {
+// makeSignatures asks the signer for the missing signatures, and builds the evidence.
+func (c *Coordinator) makeSignatures(ctx context.Context, j Job) (Made, error) {
 	parts, err := c.store.Parts(ctx, j.Release)
 	if err != nil {
 		return Made{}, err
 	}
 	made := Made{Job: j, Signatures: map[string][]byte{}, Certificate: parts.Certificates[j.Certificate]}
-	proven, err := c.prove(ctx, j.Decision, j.LogIndex, parts.OpeningIndex)
+	proofs, err := c.proveLogged(ctx, j.Decision, j.LogIndex, parts.OpeningIndex)
 	if err != nil {
 		return Made{}, err
 	}
 	if len(j.Missing) > 0 {
-		if err := c.ask(ctx, &made, parts, proven); err != nil {
+		if err := c.requestSignatures(ctx, &made, parts, proofs); err != nil {
 			return Made{}, err
 		}
 	}
-	made.Evidence, err = c.bundle(ctx, made, proven, parts)
+	made.Evidence, err = c.buildEvidence(ctx, made, proofs, parts)
 	return made, err
 }
 
-// proven is a decision's policy, with proofs of opening and decision under
-// checkpoints that those who trust this policy accept.
-type proven struct {
+// logProofs has the policy of a decision, and the proofs that the opening and the decision are in the log. The
+// proofs use checkpoints that a client accepts if it trusts this policy.
+type logProofs struct {
 	under             *policy.Version
 	opening, decision translog.Proof
 }
 
-// prove proves that a decision and its opening are in the log.
-func (c *Coordinator) prove(ctx context.Context, envelope *attest.Envelope, index, opening int64) (p proven, err error) {
+// proveLogged returns the proofs that a decision and its opening are in the log. index and opening are their
+// positions in the log.
+func (c *Coordinator) proveLogged(ctx context.Context, envelope *attest.Envelope, index, opening int64) (p logProofs, err error) {
 	decision, err := attest.ParseDecision(envelope.Payload)
 	if err != nil {
 		return p, err
 	}
-	if p.under, err = c.decidedUnder(ctx, decision.Policy, decision.PolicySerial); err != nil {
+	p.under, err = c.decidedUnder(ctx, decision.Policy, decision.PolicySerial)
+	if err != nil {
 		return p, err
 	}
-	if p.decision, err = c.proveDecision(ctx, index, p.under); err != nil {
+	p.decision, err = c.proveDecision(ctx, index, p.under)
+	if err != nil {
 		return p, err
 	}
 	p.opening, err = c.prover.Proof(ctx, opening, p.under)
 	return p, err
 }
 
-// shown is a proof in the terms of the bus.
-func shown(p translog.Proof) bus.LogProof {
+// busProof converts a proof to the type that is sent over the bus.
+func busProof(p translog.Proof) bus.LogProof {
 	out := bus.LogProof{Index: p.Index, Checkpoint: p.Checkpoint}
 	for _, h := range p.Hashes {
 		out.Hashes = append(out.Hashes, attest.Digest(h))
@@ -117,17 +121,17 @@ func shown(p translog.Proof) bus.LogProof {
 	return out
 }
 
-// ask gets the missing signatures from the signer and checks that its
-// statement is about exactly them.
-func (c *Coordinator) ask(ctx context.Context, made *Made, parts *Parts, p proven) error {
+// requestSignatures gets the missing signatures from the signer, and adds them to made. The signer also
+// returns a signed statement for the log, which must list exactly these signatures.
+func (c *Coordinator) requestSignatures(ctx context.Context, made *Made, parts *Parts, p logProofs) error {
 	j := made.Job
 	req := bus.SignRequest{
 		Decision: j.Decision, Opening: j.Opening, Request: j.Request, Artifacts: j.Artifacts, States: j.States,
 		Claim: parts.Claim.Beside(j.Artifacts), Votes: parts.Votes, Certificate: j.Certificate, Only: j.Missing,
-		Proof: shown(p.decision), OpeningProof: shown(p.opening),
+		Proof: busProof(p.decision), OpeningProof: busProof(p.opening),
 	}
-	patience := min(signTimeout+time.Duration(len(req.Only))*perSignature, bus.MaxSignerTime)
-	reply, err := c.askSigner(ctx, "the release", patience, func(ctx context.Context) (bus.SignReply, error) { return c.bus.Sign(ctx, req) })
+	timeout := min(signTimeout+time.Duration(len(req.Only))*perSignature, bus.MaxSignerTime)
+	reply, err := c.askSigner(ctx, "the release", timeout, func(ctx context.Context) (bus.SignReply, error) { return c.bus.Sign(ctx, req) })
 	if err != nil {
 		return err
 	}
@@ -135,8 +139,9 @@ func (c *Coordinator) ask(ctx context.Context, made *Made, parts *Parts, p prove
 	if err != nil {
 		return err
 	}
-	if statement.Decision != j.Decision.Digest() || statement.Certificate != j.Certificate ||
-		len(statement.Signatures) != len(j.Missing) || len(reply.Signatures) != len(j.Missing) {
+	sameJob := statement.Decision == j.Decision.Digest() && statement.Certificate == j.Certificate
+	sameCount := len(statement.Signatures) == len(j.Missing) && len(reply.Signatures) == len(j.Missing)
+	if !sameJob || !sameCount {
 		return errors.New("signer's statement is not about the signatures that were asked for")
 	}
 	for i, s := range statement.Signatures {
@@ -156,18 +161,21 @@ func (c *Coordinator) ask(ctx context.Context, made *Made, parts *Parts, p prove
 func linksOf(j Job, key attest.VerifierKey, signatures [][]byte) (map[attest.Digest][]byte, error) {
 	links := map[attest.Digest][]byte{}
 	for _, a := range j.Artifacts.Files() {
-		if i := slices.Index(j.Missing, a.Name); i >= 0 && i < len(signatures) {
-			var err error
-			if links[a.SHA256], err = link.Encode(key, a, signatures[i]); err != nil {
-				return nil, err
-			}
+		i := slices.Index(j.Missing, a.Name)
+		if i < 0 || i >= len(signatures) {
+			continue
 		}
+		encoded, err := link.Encode(key, a, signatures[i])
+		if err != nil {
+			return nil, err
+		}
+		links[a.SHA256] = encoded
 	}
 	return links, nil
 }
 
-// bundle builds the release's evidence with all signatures known so far.
-func (c *Coordinator) bundle(ctx context.Context, made Made, p proven, parts *Parts) ([]byte, error) {
+// buildEvidence builds the release's evidence with all signatures known so far.
+func (c *Coordinator) buildEvidence(ctx context.Context, made Made, p logProofs, parts *Parts) ([]byte, error) {
 	j := made.Job
 	in := evidence.Parts{
 		Request: j.Request, Opening: j.Opening, OpeningProof: p.opening,
@@ -184,12 +192,13 @@ func (c *Coordinator) bundle(ctx context.Context, made Made, p proven, parts *Pa
 			Artifact: name, Certificate: j.Certificate, Kind: attest.SignatureKindOf(j.Certificate), Signature: signature,
 		})
 	}
-	under, err := c.earlier(ctx, &in, p.under)
+	earlierPolicies, err := c.addEarlierDecisions(ctx, &in, p.under)
 	if err != nil {
 		return nil, err
 	}
-	in.Policies = c.trust.To(p.under.Digest, under...)
-	if in.Certificates, err = certificates(made, parts, in.Signatures); err != nil {
+	in.Policies = c.trust.To(p.under.Digest, earlierPolicies...)
+	in.Certificates, err = usedCertificates(made, parts, in.Signatures)
+	if err != nil {
 		return nil, err
 	}
 	b, err := evidence.Build(in)
@@ -199,11 +208,13 @@ func (c *Coordinator) bundle(ctx context.Context, made Made, p proven, parts *Pa
 	return b.Encode()
 }
 
-// earlier adds the decisions of other releases that signatures name: of several
-// about the same bytes the first in the log counts. It returns their policies.
-func (c *Coordinator) earlier(ctx context.Context, in *evidence.Parts, version *policy.Version) ([]attest.Digest, error) {
+// addEarlierDecisions adds the decisions of other releases to the evidence, if a signature names them. That
+// happens when several releases contain the same bytes, because the signature names the first of their
+// decisions in the log. It returns the policies of the added decisions.
+func (c *Coordinator) addEarlierDecisions(ctx context.Context, in *evidence.Parts, version *policy.Version) ([]attest.Digest, error) {
 	own := in.Decision.Envelope.Digest()
-	known, under := map[attest.Digest]bool{own: true}, []attest.Digest{}
+	known := map[attest.Digest]bool{own: true}
+	policies := []attest.Digest{}
 	for _, s := range in.Signatures {
 		named, err := s.Decision()
 		if err != nil {
@@ -225,24 +236,29 @@ func (c *Coordinator) earlier(ctx context.Context, in *evidence.Parts, version *
 		if err != nil {
 			return nil, err
 		}
-		in.Earlier, under = append(in.Earlier, evidence.Logged{Envelope: first.Envelope, Proof: proof}), append(under, d.Policy)
+		in.Earlier = append(in.Earlier, evidence.Logged{Envelope: first.Envelope, Proof: proof})
+		policies = append(policies, d.Policy)
 	}
-	return under, nil
+	return policies, nil
 }
 
-// certificates parses those that the bundle's signatures verify under, and no
-// others: of several that sign in a suite, some may be known and yet to sign.
-func certificates(made Made, parts *Parts, signatures []evidence.Signature) ([]*openpgp.Certificate, error) {
+// usedCertificates parses the certificates that the given signatures were made with. It leaves out the suite's
+// other certificates, which the store may know although they have not signed yet.
+func usedCertificates(made Made, parts *Parts, signatures []evidence.Signature) ([]*openpgp.Certificate, error) {
 	all := map[string][]byte{}
 	maps.Copy(all, parts.Certificates)
 	all[made.Job.Certificate] = made.Certificate
 	var out []*openpgp.Certificate
-	taken := map[string]bool{}
+	seen := map[string]bool{}
 	for _, s := range signatures {
-		if taken[s.Certificate] || s.Kind == attest.Authenticode { // that kind contains its certificate
+		if seen[s.Certificate] {
 			continue
 		}
-		taken[s.Certificate] = true
+		// An Authenticode signature contains its own certificate.
+		if s.Kind == attest.Authenticode {
+			continue
+		}
+		seen[s.Certificate] = true
 		certificate, err := openpgp.ParseCertificate(all[s.Certificate])
 		if err != nil {
 			return nil, fmt.Errorf("certificate %s: %w", s.Certificate, err)

@@ -77,7 +77,7 @@ func (c *Coordinator) showOne(ctx context.Context, u Unsigned) error {
 	if err != nil {
 		return err
 	}
-	proven, err := c.prove(ctx, u.Decision, u.LogIndex, parts.OpeningIndex)
+	proven, err := c.proveLogged(ctx, u.Decision, u.LogIndex, parts.OpeningIndex)
 	if err != nil {
 		return err
 	}

@@ -14,47 +14,45 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// ingestBatch bounds the votes that one transaction commits, unless set
-// otherwise. Each batch locks and reads its releases once, however many of their
-// votes it holds.
+// ingestBatch is the default limit for the votes that one transaction commits. A batch locks and reads each
+// release once, however many votes it has for that release.
 const ingestBatch = 1000
 
-// checked is a message after verification: a statement to store or the reason
-// why not.
-type checked struct {
-	rebuilder string // whose subject it came on
+// checkedMessage is the result of verifying a message: either a statement to store, or the reason to reject
+// it.
+type checkedMessage struct {
+	rebuilder string // the rebuilder on whose subject the message arrived
 	subject   string
 	size      int
 	incoming  Incoming
-	statement attest.Digest // of the statement, or of the message if it holds none
+	statement attest.Digest // the digest of the statement, or of the message if it contains no statement
 	refusal   error
 }
 
-// refused is a reason to reject, with its class.
-type refused struct {
+// rejectionError is a reason to reject a statement, with the code that the rebuilder is sent.
+type rejectionError struct {
 	code attest.RejectionCode
 	err  error
 }
 
-func (r *refused) Error() string { return r.err.Error() }
-func (r *refused) Unwrap() error { return r.err }
+func (r *rejectionError) Error() string { return r.err.Error() }
+func (r *rejectionError) Unwrap() error { return r.err }
 
-func refuse(code attest.RejectionCode, format string, args ...any) error {
-	return &refused{code, fmt.Errorf(format, args...)}
+func rejectionf(code attest.RejectionCode, format string, args ...any) error {
+	return &rejectionError{code, fmt.Errorf(format, args...)}
 }
 
-// ingest verifies a batch of messages in parallel, commits it in one
-// transaction, and then tells each rebuilder what became of its messages.
-// An error means that nothing was committed and the batch comes again; bad
-// input is no error but a recorded rejection.
+// ingest verifies a batch of messages in parallel, stores the statements in one transaction, and then sends
+// each rebuilder its receipts and rejections. After an error, the bus passes the same batch again. An invalid
+// message is not an error: the coordinator records a rejection for it.
 func (c *Coordinator) ingest(ctx context.Context, messages []bus.Message) error {
-	results := checkAll(c.trust.Newest(), messages)
+	results := checkMessages(c.trust.Newest(), messages)
 	batch := make([]Incoming, 0, len(results))
-	at := make([]int, 0, len(results))
+	positions := make([]int, 0, len(results)) // the index in results of each statement of batch
 	for i := range results {
 		if results[i].refusal == nil {
 			batch = append(batch, results[i].incoming)
-			at = append(at, i)
+			positions = append(positions, i)
 		}
 	}
 	dispositions, err := c.store.Ingest(ctx, batch)
@@ -66,29 +64,29 @@ func (c *Coordinator) ingest(ctx context.Context, messages []bus.Message) error 
 	}
 	answers := map[string]*attest.Receipt{}
 	for i, d := range dispositions {
-		results[at[i]].refusal = c.dispose(&results[at[i]], d, answers)
+		result := &results[positions[i]]
+		result.refusal = c.addToReceipt(result, d, answers)
 	}
 	now, err := c.store.Now(ctx)
 	if err != nil {
 		return err
 	}
-	if err := c.reject(ctx, results, attest.At(now)); err != nil {
+	if err := c.storeAndSendRejections(ctx, results, attest.At(now)); err != nil {
 		return err
 	}
 	c.sendReceipts(ctx, answers, attest.At(now))
 	return nil
 }
 
-// unstorable is the disposition of a statement that the store does not take,
-// for a reason that no check foresaw.
+// unstorable is the disposition of a statement that passed all checks, but that the store refused.
 const unstorable Disposition = "unstorable"
 
-// errUnstorable makes a dead letter: without a rejection the agent keeps its
-// statement and sends it again when the fault is mended.
+// errUnstorable makes the coordinator record a message without sending a rejection. The agent then keeps its
+// statement and resends it, so the vote is stored once the fault is fixed.
 var errUnstorable = errors.New("statement could not be stored; the coordinator's log has the reason")
 
-// ingestSingly finds the statement for which a batch was refused, so that one
-// unforeseen statement does not stop all that come behind it.
+// ingestSingly stores the statements of a failed batch one by one, so that a single statement that the store
+// refuses does not block all others.
 func (c *Coordinator) ingestSingly(ctx context.Context, batch []Incoming, why error) ([]Disposition, error) {
 	c.log.ErrorContext(ctx, "storing a batch of statements failed, trying one by one", slog.Any("statements", len(batch)), slog.Any("reason", why))
 	dispositions := make([]Disposition, len(batch))
@@ -107,35 +105,36 @@ func (c *Coordinator) ingestSingly(ctx context.Context, batch []Incoming, why er
 	return dispositions, nil
 }
 
-// checkAll verifies messages in parallel, each by itself, against the newest
-// policy: releases of an older one are not decided any more.
-func checkAll(version *policy.Version, messages []bus.Message) []checked {
-	results := make([]checked, len(messages))
+// checkMessages verifies messages in parallel. It uses only the newest policy, because releases under an older
+// policy are no longer decided.
+func checkMessages(version *policy.Version, messages []bus.Message) []checkedMessage {
+	results := make([]checkedMessage, len(messages))
 	group := errgroup.Group{}
 	group.SetLimit(runtime.GOMAXPROCS(0))
 	for i, m := range messages {
 		group.Go(func() error {
-			results[i] = check(version, m)
+			results[i] = checkMessage(version, m)
 			return nil
 		})
 	}
-	_ = group.Wait() // its functions return nil
+	_ = group.Wait() // the functions above always return nil
 	return results
 }
 
-// check verifies a message, which must be on the subject of a rebuilder.
-func check(version *policy.Version, m bus.Message) checked {
-	out := checked{rebuilder: m.Rebuilder, subject: m.Subject, size: len(m.Data)}
+// checkMessage verifies a statement's signature and artifact list. The message must have arrived on the
+// subject of the rebuilder that signed the statement.
+func checkMessage(version *policy.Version, m bus.Message) checkedMessage {
+	out := checkedMessage{rebuilder: m.Rebuilder, subject: m.Subject, size: len(m.Data)}
 	vote, err := bus.DecodeVote(m.Data)
 	if err != nil {
 		out.statement = attest.SHA256(m.Data)
-		out.refusal = refuse(attest.RejectedMalformed, "%w", err)
+		out.refusal = rejectionf(attest.RejectedMalformed, "%w", err)
 		return out
 	}
 	out.statement = vote.Envelope.Digest()
 	rules, err := version.Rebuilder(m.Rebuilder)
 	if err != nil {
-		out.refusal = refuse(attest.RejectedUnknown, "%w", err)
+		out.refusal = rejectionf(attest.RejectedUnknown, "%w", err)
 		return out
 	}
 	out.incoming = Incoming{
@@ -143,41 +142,43 @@ func check(version *policy.Version, m bus.Message) checked {
 		Artifacts: vote.Artifacts, States: vote.States,
 	}
 	r, err := attest.OpenRebuild(vote.Envelope, version.RebuilderKey)
-	switch {
-	case err != nil:
-		out.refusal = refuse(codeOf(err), "%w", err)
-	case r.Rebuilder != m.Rebuilder:
-		out.refusal = refuse(attest.RejectedNotAllowed, "statement of %q came on the subject of %q", r.Rebuilder, m.Rebuilder)
-	default:
-		out.incoming.Rebuild = r
-		out.refusal = checkList(out.incoming)
+	if err != nil {
+		out.refusal = rejectionf(rejectionCodeOf(err), "%w", err)
+		return out
 	}
+	if r.Rebuilder != m.Rebuilder {
+		out.refusal = rejectionf(attest.RejectedNotAllowed, "statement of %q came on the subject of %q", r.Rebuilder, m.Rebuilder)
+		return out
+	}
+	out.incoming.Rebuild = r
+	out.refusal = checkArtifactList(out.incoming)
 	return out
 }
 
-// checkList checks what travels beside a statement.
-func checkList(in Incoming) error {
+// checkArtifactList checks the artifact list and the hash states that are sent with a statement. They are not
+// signed themselves, so the list must match the digest in the statement, and the states must match the list.
+func checkArtifactList(in Incoming) error {
 	r := in.Rebuild
 	if r.Outcome != attest.Built {
 		if len(in.Artifacts) > 0 || len(in.States) > 0 {
-			return refuse(attest.RejectedInconsistent, "outcome %s came with an artifact list", r.Outcome)
+			return rejectionf(attest.RejectedInconsistent, "outcome %s came with an artifact list", r.Outcome)
 		}
 		return nil
 	}
 	set, err := in.Artifacts.SetDigest()
 	if err != nil {
-		return refuse(attest.RejectedMalformed, "%w", err)
+		return rejectionf(attest.RejectedMalformed, "%w", err)
 	}
 	if set != r.Set {
-		return refuse(attest.RejectedInconsistent, "the artifact list is not the one that the statement names")
+		return rejectionf(attest.RejectedInconsistent, "the artifact list is not the one that the statement names")
 	}
 	if err := attest.CheckStates(in.Artifacts, in.States); err != nil {
-		return refuse(attest.RejectedInconsistent, "%w", err)
+		return rejectionf(attest.RejectedInconsistent, "%w", err)
 	}
 	return nil
 }
 
-func codeOf(err error) attest.RejectionCode {
+func rejectionCodeOf(err error) attest.RejectionCode {
 	switch {
 	case errors.Is(err, attest.ErrBadSignature):
 		return attest.RejectedSignature
@@ -187,9 +188,9 @@ func codeOf(err error) attest.RejectionCode {
 	return attest.RejectedMalformed
 }
 
-// dispose notes an accepted statement for its rebuilder's receipt, or returns
-// why it was refused after all.
-func (c *Coordinator) dispose(r *checked, d Disposition, answers map[string]*attest.Receipt) error {
+// addToReceipt adds a stored statement to its rebuilder's receipt. If the store did not accept the statement,
+// it returns the reason instead.
+func (c *Coordinator) addToReceipt(r *checkedMessage, d Disposition, answers map[string]*attest.Receipt) error {
 	receipt := answers[r.rebuilder]
 	if receipt == nil {
 		receipt = &attest.Receipt{Coordinator: c.key.Name(), Rebuilder: r.rebuilder}
@@ -205,25 +206,24 @@ func (c *Coordinator) dispose(r *checked, d Disposition, answers map[string]*att
 		}
 		receipt.Late = append(receipt.Late, r.statement)
 	case AfterDeadline:
-		return refuse(attest.RejectedLate, "release %s: its deadline has passed", r.incoming.Rebuild.Release.Short())
+		return rejectionf(attest.RejectedLate, "release %s: its deadline has passed", r.incoming.Rebuild.Release.Short())
 	case NotInvited:
-		return refuse(attest.RejectedNotAllowed, "release %s: not a rebuilder of this suite and architecture", r.incoming.Rebuild.Release.Short())
+		return rejectionf(attest.RejectedNotAllowed, "release %s: not a rebuilder of this suite and architecture", r.incoming.Rebuild.Release.Short())
 	case TooMany:
-		return refuse(attest.RejectedNotAllowed, "release %s: this rebuilder has sent too many statements about it", r.incoming.Rebuild.Release.Short())
+		return rejectionf(attest.RejectedNotAllowed, "release %s: this rebuilder has sent too many statements about it", r.incoming.Rebuild.Release.Short())
 	case unstorable:
 		return errUnstorable
 	case UnknownRelease:
-		return refuse(attest.RejectedUnknown, "release %s is unknown", r.incoming.Rebuild.Release.Short())
+		return rejectionf(attest.RejectedUnknown, "release %s is unknown", r.incoming.Rebuild.Release.Short())
 	default:
 		return fmt.Errorf("unknown disposition %q", d)
 	}
 	return nil
 }
 
-// reject seals, stores and sends the rejections of a batch. A message on the
-// subject of somebody who is no rebuilder has nobody to answer: it is kept as
-// a dead letter.
-func (c *Coordinator) reject(ctx context.Context, results []checked, at attest.Time) error {
+// storeAndSendRejections signs, stores and sends the rejections of a batch. If the sender of a message is not
+// a rebuilder of the policy, there is nobody to answer, so the message is only recorded.
+func (c *Coordinator) storeAndSendRejections(ctx context.Context, results []checkedMessage, at attest.Time) error {
 	var rejections []Rejected
 	for _, r := range results {
 		if r.refusal == nil {
@@ -233,11 +233,13 @@ func (c *Coordinator) reject(ctx context.Context, results []checked, at attest.T
 			Subject: r.subject, Rebuilder: r.rebuilder, Statement: r.statement, Size: r.size,
 			Code: attest.RejectedMalformed, Reason: attest.CleanReason(r.refusal.Error()),
 		}
-		var why *refused
+		var why *rejectionError
 		if errors.As(r.refusal, &why) {
 			j.Code = why.code
 		}
-		if _, err := c.trust.Newest().Rebuilder(r.rebuilder); err == nil && !errors.Is(r.refusal, errUnstorable) {
+		_, err := c.trust.Newest().Rebuilder(r.rebuilder)
+		isRebuilder := err == nil
+		if isRebuilder && !errors.Is(r.refusal, errUnstorable) {
 			j.Envelope, err = attest.Rejection{
 				Coordinator: c.key.Name(), Rebuilder: r.rebuilder, Issued: at,
 				Statement: r.statement, Code: j.Code, Reason: j.Reason,
@@ -263,11 +265,12 @@ func (c *Coordinator) reject(ctx context.Context, results []checked, at attest.T
 		}
 	}
 	for rebuilder, sealed := range answers {
-		c.send(ctx, rebuilder, sealed...)
+		c.sendAnswers(ctx, rebuilder, sealed...)
 	}
 	return nil
 }
 
+// sendReceipts signs and sends each receipt that lists at least one statement.
 func (c *Coordinator) sendReceipts(ctx context.Context, answers map[string]*attest.Receipt, at attest.Time) {
 	for rebuilder, receipt := range answers {
 		if len(receipt.Counted)+len(receipt.Late) == 0 {
@@ -279,12 +282,13 @@ func (c *Coordinator) sendReceipts(ctx context.Context, answers map[string]*atte
 			c.log.ErrorContext(ctx, "sealing a receipt failed", slog.Any("rebuilder", rebuilder), slog.Any("reason", err))
 			continue
 		}
-		c.send(ctx, rebuilder, sealed)
+		c.sendAnswers(ctx, rebuilder, sealed)
 	}
 }
 
-// send pushes receipts or rejections. What gets lost here the agent asks for.
-func (c *Coordinator) send(ctx context.Context, rebuilder string, sealed ...*attest.Envelope) {
+// sendAnswers sends receipts or rejections to a rebuilder. It only logs a failure, because the agent asks for
+// any answer that it does not get.
+func (c *Coordinator) sendAnswers(ctx context.Context, rebuilder string, sealed ...*attest.Envelope) {
 	if err := c.bus.PublishReceipt(ctx, rebuilder, sealed...); err != nil && ctx.Err() == nil {
 		c.log.WarnContext(ctx, "sending a receipt failed, the agent will request it", slog.Any("rebuilder", rebuilder), slog.Any("reason", err))
 	}

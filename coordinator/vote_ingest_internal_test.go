@@ -48,18 +48,18 @@ func TestAMessageIsCheckedAsIfItCameAlone(t *testing.T) {
 		{message(2, func(v *bus.Vote) { v.States = nil }), attest.RejectedInconsistent},
 	}
 	var messages []bus.Message
-	var want []checked
+	var want []checkedMessage
 	for _, k := range kinds {
-		alone := check(w.Version, k.message)
-		var why *refused
+		alone := checkMessage(w.Version, k.message)
+		var why *rejectionError
 		if errors.As(alone.refusal, &why) != (k.code != "") || why != nil && why.code != k.code {
 			t.Fatalf("refused with %v, want %q", alone.refusal, k.code)
 		}
 		messages, want = append(messages, k.message), append(want, alone)
 	}
-	got := checkAll(w.Version, messages)
+	got := checkMessages(w.Version, messages)
 	text := cmp.Transformer("text", func(e error) string { return fmt.Sprint(e) })
-	if diff := cmp.Diff(want, got, cmp.AllowUnexported(checked{}), text); diff != "" {
+	if diff := cmp.Diff(want, got, cmp.AllowUnexported(checkedMessage{}), text); diff != "" {
 		t.Errorf("(-alone +together):\n%s", diff)
 	}
 }

@@ -127,11 +127,11 @@ const DefaultExplainPause = 10 * time.Minute
 
 // Pauses between the agent's own rounds.
 const (
-	cleanPause   = time.Hour
-	firstPause   = time.Second
-	claimedPause = 5 * time.Second
-	longPause    = 30 * time.Second
-	extendPause  = bus.AckWait / 6
+	cleanPause    = time.Hour
+	firstPause    = time.Second
+	reservedPause = 5 * time.Second
+	longPause     = 30 * time.Second
+	extendPause   = bus.AckWait / 6
 )
 
 // Agent is one process of a rebuilder.
@@ -145,7 +145,7 @@ type Agent struct {
 	statusPause time.Duration // shorter in tests
 
 	mu   sync.Mutex
-	busy map[attest.Digest]*claimed // by request
+	busy map[attest.Digest]*reservation // by request
 
 	changed chan struct{} // busy has
 
@@ -186,7 +186,7 @@ func New(c Config) (*Agent, error) {
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	a := &Agent{
 		Config: c, backends: map[string]backend.Backend{}, metrics: newMetrics(), resubscribe: retry.Pauses{First: firstPause, Longest: longPause},
-		busy: map[attest.Digest]*claimed{}, changed: make(chan struct{}, 1), wronged: make(chan struct{}, 1), disclosed: make(chan struct{}, 1),
+		busy: map[attest.Digest]*reservation{}, changed: make(chan struct{}, 1), wronged: make(chan struct{}, 1), disclosed: make(chan struct{}, 1),
 		halted: halt{now: make(chan struct{})}, statusPause: statusPause,
 	}
 	if recalled != nil {
@@ -232,7 +232,7 @@ func (a *Agent) serve(ctx context.Context) error {
 	})
 	group.Go(func() error { return a.takeTasks(ctx, builds) })
 	group.Go(func() error { return a.untilHalted(ctx, stop) })
-	group.Go(func() error { return a.chase(ctx) })
+	group.Go(func() error { return a.resendLoop(ctx) })
 	group.Go(func() error { return a.carryResults(ctx) })
 	group.Go(func() error {
 		return a.repeating(ctx, "log", func() error { return a.watch(ctx) })

@@ -13,45 +13,46 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
-// Builds end a little before their release's deadline, so that the report that
-// they took too long is there in time: after that it would count for nothing.
+// The agent cancels a build shortly before the release's deadline, so that its report of the timeout arrives
+// in time. The coordinator would not count a later report. The margin is the smaller of these two.
 const (
-	deadlineShare  = 20 // of the time from the opening to the deadline
+	deadlineShare  = 20 // one twentieth of the time from the opening to the deadline
 	deadlineMargin = time.Minute
 )
 
-// cutOff is when a build of a release is ended.
-func cutOff(o attest.Opening) time.Time {
+// buildDeadline returns the time at which the agent cancels a build of a release.
+func buildDeadline(o attest.Opening) time.Time {
 	end := o.Deadline.Time()
 	return end.Add(-min(end.Sub(o.Opened.Time())/deadlineShare, deadlineMargin))
 }
 
-// errTooLate is why a build was cut off that would not end in time.
+// errTooLate is the cause with which the agent cancels a build that does not finish before the deadline.
 var errTooLate = &backend.Failure{Outcome: attest.TimedOut, Err: errors.New("the release's deadline is near")}
 
-// lateness returns why a build is cut off at the deadline. A build that has had less than half of
-// an attempt's time was begun too late, which says nothing about the source.
-func lateness(o attest.Opening, ran time.Duration) error {
+// deadlineCause returns the cause with which the agent cancels a build at the deadline. If the build has run
+// for less than half of the attempt's time, the agent began it too late. That says nothing about the source,
+// so it is not reported as a timeout.
+func deadlineCause(o attest.Opening, ran time.Duration) error {
 	if ran < o.Deadline.Time().Sub(o.Opened.Time())/2 {
 		return errNoTime
 	}
 	return errTooLate
 }
 
-// run does what a build needs around it.
-func (a *Agent) run(ctx context.Context, j *job) backend.Report {
-	// First of all: a fault is recorded in the directory that this creates.
+// runBackend prepares the spool, a sandbox and the build log, and runs the job's back-end in the sandbox.
+func (a *Agent) runBackend(ctx context.Context, j *job) backend.Report {
+	// This must come first, because the agent records any later fault in the directory that Start creates.
 	if err := a.Spool.Start(j.id, j.task); err != nil {
-		return a.fault(err)
+		return a.faultReport(err)
 	}
 	name := j.request.Recipe.Backend
 	b, ok := a.backends[name]
 	if !ok {
-		return a.fault(backend.Fault(attest.CauseConfiguration, "configure the back-end "+name, fmt.Errorf("back-end %q is not configured on this rebuilder", name)))
+		return a.faultReport(backend.Fault(attest.CauseConfiguration, "configure the back-end "+name, fmt.Errorf("back-end %q is not configured on this rebuilder", name)))
 	}
 	slot, err := a.Sandbox.Acquire(ctx)
 	if err != nil {
-		return a.fault(fmt.Errorf("preparing a sandbox: %w", err))
+		return a.faultReport(fmt.Errorf("preparing a sandbox: %w", err))
 	}
 	defer func() {
 		if err := slot.Close(); err != nil {
@@ -61,35 +62,40 @@ func (a *Agent) run(ctx context.Context, j *job) backend.Report {
 	}()
 	logFile, err := a.Spool.Log(j.id)
 	if err != nil {
-		return a.fault(err)
+		return a.faultReport(err)
 	}
-	kept := newBuildLog(logFile)
+	buildOutput := newBuildLog(logFile)
 	work := backend.JobOf(j.request)
 	work.Opened = j.opening.Opened.Time()
-	work.Archives, work.KeepPackages = j.archives, j.suite.PackagesKept()
-	work.TagKeys, work.CheckFileName = j.suite.TagKeys(work.Source), j.checkFileName
+	work.Archives = j.archives
+	work.KeepPackages = j.suite.PackagesKept()
+	work.TagKeys = j.suite.TagKeys(work.Source)
+	work.CheckFileName = j.checkFileName
 	report := backend.Run(ctx, b, work, slot, backend.Options{
-		Log: kept, LogLimit: math.MaxInt64, Keep: a.Spool.Outputs(j.id), KeepEvidence: a.Spool.Evidence(j.id), Timeout: a.Timeout, Roots: a.Roots,
+		Log: buildOutput, LogLimit: math.MaxInt64, Keep: a.Spool.Outputs(j.id), KeepEvidence: a.Spool.Evidence(j.id), Timeout: a.Timeout, Roots: a.Roots,
 	})
-	// The statement names what is kept: also the messages of what made the build environment.
-	digest, cut, err := kept.finish()
-	if kept.wrote > 0 || !report.Log.IsZero() {
-		report.Log, report.LogTruncated = digest, cut
+	// The statement must have the digest of the log as it is stored, which also contains the messages from
+	// setting up the build environment.
+	digest, truncated, err := buildOutput.finish()
+	if buildOutput.wrote > 0 || !report.Log.IsZero() {
+		report.Log = digest
+		report.LogTruncated = truncated
 	}
-	if err := errors.Join(err, a.Spool.PutInputs(j.id, report.Inputs)); err != nil {
+	inputsErr := a.Spool.PutInputs(j.id, report.Inputs)
+	if err := errors.Join(err, inputsErr); err != nil {
 		return report.Explain(fmt.Errorf("storing the build log and input manifest: %w", err))
 	}
 	return report
 }
 
-// fault is the report on a build that this agent did not begin or not finish.
-func (a *Agent) fault(err error) backend.Report {
+// faultReport returns the report about a build that this agent could not begin or finish.
+func (a *Agent) faultReport(err error) backend.Report {
 	now := time.Now()
 	return backend.Report{Isolation: a.Sandbox.Level(), Started: now, Finished: now}.Explain(err)
 }
 
-// sign makes the statement about what a build gave.
-func (a *Agent) sign(j *job, report backend.Report) (bus.EncodedVote, error) {
+// signReport turns the report of a build into a signed statement.
+func (a *Agent) signReport(j *job, report backend.Report) (bus.EncodedVote, error) {
 	res, err := a.resultOf(j, report)
 	if err != nil {
 		return bus.EncodedVote{}, err
@@ -97,8 +103,9 @@ func (a *Agent) sign(j *job, report backend.Report) (bus.EncodedVote, error) {
 	return a.signResult(j, res)
 }
 
-// signResult makes the statement of a result for a job's release. Its times are those of the build,
-// also if that was before the opening. An agent that has halted makes no statement.
+// signResult signs a build's result as the statement about the job's release. The statement has the times of
+// the build, even if the build ran for an earlier attempt, before this release was opened. An agent that has
+// halted signs nothing.
 func (a *Agent) signResult(j *job, res result) (bus.EncodedVote, error) {
 	if err := a.Ready(context.Background()); err != nil {
 		return bus.EncodedVote{}, err

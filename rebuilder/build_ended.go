@@ -94,7 +94,7 @@ func (a *Agent) nextAttempt(ctx context.Context, s *bus.ReleaseStatus) (*job, er
 	if hasEnded(s) || task == nil {
 		return nil, nil
 	}
-	next, err := a.verify(ctx, *task)
+	next, err := a.verifyTask(ctx, *task)
 	if _, later := errors.AsType[*retryLaterError](err); later {
 		return nil, nil
 	}
@@ -119,17 +119,17 @@ type course struct {
 // lastMoment returns when a build for a job is cut off. The build may go on in further attempts.
 func (a *Agent) lastMoment(j *job) time.Time {
 	if _, follows := a.Bus.(statusBus); !follows {
-		return cutOff(j.opening)
+		return buildDeadline(j.opening)
 	}
 	further := max(j.suite.Retries+1-j.opening.Attempt, 0)
-	return cutOff(j.opening).Add(time.Duration(further) * j.suite.Deadline.Duration())
+	return buildDeadline(j.opening).Add(time.Duration(further) * j.suite.Deadline.Duration())
 }
 
 // follow asks what has become of the current attempt. It returns an error if the build is of no use any more.
 func (c *course) follow(ctx context.Context) error {
 	status := c.status(ctx, c.current.id)
 	if isDecided(status) && status.Final {
-		c.limit.Reset(time.Until(cutOff(c.current.opening)))
+		c.limit.Reset(time.Until(buildDeadline(c.current.opening)))
 	}
 	if !hasEnded(status) {
 		return nil
@@ -150,7 +150,7 @@ func (c *course) follow(ctx context.Context) error {
 	c.Log.InfoContext(ctx, "the build continues for the next attempt", slog.Any("release", next.id), slog.Any("earlier", c.current.id))
 	c.current = next
 	c.limit.Reset(time.Until(c.lastMoment(next)))
-	c.workOn(next)
+	c.moveReservation(next)
 	return nil
 }
 
@@ -164,7 +164,7 @@ func (a *Agent) buildUnlessEnded(ctx context.Context, j *job) (_ backend.Report,
 	}
 	build, cancel := context.WithCancelCause(ctx)
 	c := &course{Agent: a, built: j, current: j}
-	c.limit = time.AfterFunc(time.Until(a.lastMoment(j)), func() { cancel(lateness(j.opening, time.Since(begun))) })
+	c.limit = time.AfterFunc(time.Until(a.lastMoment(j)), func() { cancel(deadlineCause(j.opening, time.Since(begun))) })
 	var watch sync.WaitGroup
 	watch.Go(func() {
 		for retry.Sleep(build, retry.Jitter(a.statusPause)) == nil {
@@ -182,7 +182,7 @@ func (a *Agent) buildUnlessEnded(ctx context.Context, j *job) (_ backend.Report,
 		return report, false, cause
 	}
 	outlived = c.expired || a.ended(context.WithoutCancel(ctx), j.id)
-	if outlived && !lasting(report.Outcome) {
+	if outlived && !isFinal(report.Outcome) {
 		return report, false, errEnded
 	}
 	return report, outlived, nil
@@ -192,7 +192,7 @@ func (a *Agent) buildUnlessEnded(ctx context.Context, j *job) (_ backend.Report,
 func isBlameless(cause error) bool { return errors.Is(cause, errEnded) || errors.Is(cause, errNoTime) }
 
 // drop ends the work on a release that gets no statement. A result stays for the next attempt. The
-// caller has claimed the request.
+// caller has reserved the request.
 func (a *Agent) drop(ctx context.Context, release attest.Digest, why error) error {
 	a.metrics.tasks.WithLabelValues("dropped").Inc()
 	a.Log.InfoContext(ctx, "task dropped", slog.Any("release", release), slog.Any("reason", why))
@@ -218,9 +218,9 @@ func (a *Agent) dropReport(ctx context.Context, release attest.Digest) bool {
 		return false
 	}
 	request := task.Request.Digest()
-	if !a.claim(request, release) {
+	if !a.reserveRequest(request, release) {
 		return true // the next round drops the report, unless its task has done so
 	}
-	defer a.disclaim(request)
+	defer a.freeRequest(request)
 	return a.drop(ctx, release, errEnded) == nil
 }

@@ -24,14 +24,14 @@ const (
 	maxReports = 3
 )
 
-// putOff notes that a fault of this machine kept a release from being built,
-// and returns when to try again: later each time, and zero when it is of no use
-// any more. What is returned with it is to be published, if it holds anything:
-// the first fault, another cause or finding than before, and that the agent gives up.
+// scheduleRetry records that a fault of this machine prevented a build, and returns how long to wait before
+// the next try. The pause grows with each fault, and is zero if the agent gives up. If v is not empty, the
+// caller must publish it. The agent reports the first fault, a change of the cause or finding, and that it
+// gives up.
 //
-// A source can pretend a fault, to be built for ever. So no try begins when
-// those before it took as long as a build may take.
-func (a *Agent) putOff(ctx context.Context, j *job, report backend.Report) (v bus.EncodedVote, again time.Duration) {
+// A malicious source can fake a fault in order to be built for ever. So the agent also gives up once all tries
+// together have taken as long as one build may take.
+func (a *Agent) scheduleRetry(ctx context.Context, j *job, report backend.Report) (v bus.EncodedVote, again time.Duration) {
 	log := a.Log.With(slog.Any("release", j.id))
 	t, err := a.Spool.tries(j.id)
 	if err != nil {
@@ -43,7 +43,7 @@ func (a *Agent) putOff(ctx context.Context, j *job, report backend.Report) (v bu
 	t.Running = false
 	t.Next = attest.At(next)
 	t.Took += int64(report.Finished.Sub(report.Started))
-	if !next.Before(cutOff(j.opening)) || time.Duration(t.Took) >= a.Timeout {
+	if !next.Before(buildDeadline(j.opening)) || time.Duration(t.Took) >= a.Timeout {
 		again, t.Next = 0, 0
 	}
 	cause := attest.Cause(report.Environment[attest.EnvironmentCause])
@@ -86,12 +86,12 @@ func (a *Agent) report(ctx context.Context, j *job, report backend.Report, next 
 	if !next.IsZero() {
 		report.Environment[attest.EnvironmentAgain] = next.String()
 	}
-	v, err := a.sign(j, report)
+	v, err := a.signReport(j, report)
 	if err != nil { // too much is said of the toolchain
 		maps.DeleteFunc(report.Environment, func(name, _ string) bool {
 			return !slices.Contains([]string{attest.EnvironmentCause, attest.EnvironmentFound, attest.EnvironmentRemedy, attest.EnvironmentAgain}, name)
 		})
-		v, err = a.sign(j, report)
+		v, err = a.signReport(j, report)
 	}
 	if err == nil {
 		err = a.Spool.Put(j.id, v)
@@ -126,7 +126,7 @@ func (a *Agent) settleInterrupted(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		a.putOff(ctx, j, a.fault(errRestarted)) // chase sends the report
+		a.scheduleRetry(ctx, j, a.faultReport(errRestarted)) // resendLoop sends the report
 	}
 	return nil
 }

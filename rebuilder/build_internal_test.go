@@ -17,7 +17,7 @@ func TestABuildLeavesTimeForItsReport(t *testing.T) {
 		7 * 24 * time.Hour: time.Minute,
 	} {
 		deadline := opened.Add(lasts)
-		if got := deadline.Time().Sub(cutOff(attest.Opening{Opened: opened, Deadline: deadline})); got != want {
+		if got := deadline.Time().Sub(buildDeadline(attest.Opening{Opened: opened, Deadline: deadline})); got != want {
 			t.Errorf("release that lasts %v: ended %v before its deadline, want %v", lasts, got, want)
 		}
 	}

@@ -33,7 +33,7 @@ func (a *Agent) produce(ctx context.Context, j *job) (result, error) {
 	if err != nil {
 		return result{}, err
 	}
-	if !lasting(report.Outcome) {
+	if !isFinal(report.Outcome) {
 		return result{}, &faultError{report}
 	}
 	res, err = a.resultOf(j, report)
@@ -41,7 +41,7 @@ func (a *Agent) produce(ctx context.Context, j *job) (result, error) {
 		err = a.Spool.putResult(j, res)
 	}
 	if err != nil {
-		return result{}, a.unstated(ctx, j, err)
+		return result{}, a.statementFault(ctx, j, err)
 	}
 	if outlived {
 		return result{}, errOutlived
@@ -231,7 +231,7 @@ func (a *Agent) carryDue(ctx context.Context) error {
 
 // carry takes one result as far as it can now.
 func (a *Agent) carry(ctx context.Context, k keptResult) error {
-	if a.isClaimed(k.opening.Request) {
+	if a.isReserved(k.opening.Request) {
 		return nil
 	}
 	reply, err := a.ask(ctx, bus.StatusRequest{Release: k.release})
@@ -247,10 +247,10 @@ func (a *Agent) carry(ctx context.Context, k keptResult) error {
 			return nil
 		}
 	}
-	if !a.claim(k.opening.Request, k.release) {
+	if !a.reserveRequest(k.opening.Request, k.release) {
 		return nil
 	}
-	defer a.disclaim(k.opening.Request)
+	defer a.freeRequest(k.opening.Request)
 	if now, _ := a.Spool.resultFor(k.opening.Request); now != k {
 		return nil // a slot was faster
 	}
@@ -284,7 +284,7 @@ func (a *Agent) stateStored(ctx context.Context, release attest.Digest) error {
 	}
 	if said { // a disk has failed just when the statement had got its name
 		a.Spool.noteStated(j)
-		return a.publishLastWord(ctx, release)
+		return a.publishFinalStatement(ctx, release)
 	}
 	res, err := a.Spool.result(release)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -293,12 +293,12 @@ func (a *Agent) stateStored(ctx context.Context, release attest.Digest) error {
 	if err != nil {
 		return err
 	}
-	_, err = a.state(ctx, j, res, time.Now(), a.depositing(ctx, depositTimeout))
+	_, err = a.signAndDeposit(ctx, j, res, time.Now(), a.depositor(ctx, depositTimeout))
 	if errors.Is(err, errAnswered) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	return a.publishLastWord(ctx, release)
+	return a.publishFinalStatement(ctx, release)
 }

@@ -26,7 +26,7 @@ func (a *Agent) CheckKey(ctx context.Context) error {
 	// A new key may be in a policy that no task has brought yet.
 	ctx, cancel := context.WithTimeout(ctx, keyCheckTime)
 	defer cancel()
-	if err := a.refresh(ctx); err != nil {
+	if err := a.refreshPolicies(ctx); err != nil {
 		a.Log.DebugContext(ctx, "asking for newer policies failed", slog.Any("reason", err))
 	}
 	return a.wrongKey(a.Trust.Newest())

@@ -116,7 +116,7 @@ func (r *run) prepare(ctx context.Context, every time.Duration) error {
 	if err != nil {
 		return fmt.Errorf("reaching the coordinator: %w", err)
 	}
-	if err := r.refresh(ctx); err != nil {
+	if err := r.refreshPolicies(ctx); err != nil {
 		return err
 	}
 	newest := r.Trust.Newest()

@@ -77,7 +77,7 @@ func (q *queue) nextUnsorted(ctx context.Context) (*heldTask, error) {
 		}
 		if m != nil {
 			q.held.Add(1)
-			task := heldTask{*m, extend(*m)}
+			task := heldTask{*m, keepTaskAlive(*m)}
 			if !m.Redelivered {
 				return &task, nil
 			}

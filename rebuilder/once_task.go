@@ -22,7 +22,7 @@ func (j *job) String() string {
 // answer takes one task as far as this run can. ended says that no later run is to get it. An
 // error ends the run. ctx ends only the build: what is known then is still delivered.
 func (r *run) answer(ctx context.Context, task bus.Task) (ended bool, err error) {
-	j, err := r.verify(ctx, task)
+	j, err := r.verifyTask(ctx, task)
 	if _, later := errors.AsType[*retryLaterError](err); later {
 		return false, err
 	}
@@ -30,8 +30,8 @@ func (r *run) answer(ctx context.Context, task bus.Task) (ended bool, err error)
 		r.note(&r.summary.Skipped, "release "+task.Opening.Digest().Short(), "skipped: %v", err)
 		return true, nil
 	}
-	r.awaitClaim(j) // another slot may build an earlier attempt, whose result this one can use
-	defer r.disclaim(j.opening.Request)
+	r.awaitReservation(j) // another slot may build an earlier attempt, whose result this one can use
+	defer r.freeRequest(j.opening.Request)
 	ended, err = r.conclude(ctx, j)
 	switch {
 	case errors.Is(err, errEnded):
@@ -81,8 +81,8 @@ func (r *run) conclude(builds context.Context, j *job) (ended bool, err error) {
 		return false, fmt.Errorf("asking for an earlier statement: %w", err)
 	}
 	own := false
-	if isTaken(stored) {
-		err = r.adopt(j, stored)
+	if hasFinalStatement(stored) {
+		err = r.adoptDeposit(j, stored)
 	} else {
 		own, err = r.produceAndState(builds, j, deposit)
 	}
@@ -109,7 +109,7 @@ func (r *run) produceAndState(ctx context.Context, j *job, deposit depositFunc) 
 	if err != nil {
 		return false, err
 	}
-	return r.state(ctx, j, res, time.Now().Add(r.Patience), deposit)
+	return r.signAndDeposit(ctx, j, res, time.Now().Add(r.Patience), deposit)
 }
 
 // finish delivers the final statement in the spool, and reports it with the coordinator's answer.
@@ -157,7 +157,7 @@ func (r *run) leave(ctx context.Context, j *job, report backend.Report, reported
 		return r.send(ctx, j.id)
 	}
 	if len(v.Data()) > 0 { // the disk may be full
-		r.publish(ctx, j.id, v)
+		r.publishStatement(ctx, j.id, v)
 	}
 	return nil
 }

@@ -33,7 +33,7 @@ import (
 //	policies/                   the policies that the agent knows
 //	agent                       the agent's name in heartbeats
 //
-// The statement in vote.json is final (the agent's last word) if it is a vote, or says
+// The statement in vote.json is final if it is a vote, or says
 // that the source does not build or takes too long. A final statement is never replaced,
 // and its release is never built again. A vote is sent only after it is stored here. So an
 // agent cannot send votes for two sets of one release. A statement about a fault of the
@@ -45,8 +45,8 @@ type Spool struct {
 	dir  string
 	lock *durable.Locked
 
-	learning sync.Mutex // of policies, one at a time
-	stating  sync.Mutex // changes of a release's statement or its receipt, which belong together
+	learning    sync.Mutex // of policies, one at a time
+	statementMu sync.Mutex // changes of a release's statement or its receipt, which belong together
 
 	mu       sync.Mutex
 	pending  map[attest.Digest]pending       // by statement, without receipt
@@ -107,7 +107,7 @@ func makePrivate(dir string) error {
 // Close releases the spool for other processes.
 func (s *Spool) Close() error { return s.lock.Close() }
 
-// load reads what a release still owes.
+// load reads the unfinished work of a release: its complaint, its result, and a statement without a receipt.
 func (s *Spool) load(release attest.Digest) error {
 	if err := s.loadComplaint(release); err != nil {
 		return err
@@ -126,7 +126,7 @@ func (s *Spool) load(release attest.Digest) error {
 	if err != nil {
 		return err
 	}
-	s.await(release, v, time.Time{})
+	s.markPending(release, v, time.Time{})
 	return nil
 }
 
@@ -142,7 +142,7 @@ func (s *Spool) Replay() error {
 		if err != nil {
 			return err
 		}
-		s.await(release, v, time.Time{})
+		s.markPending(release, v, time.Time{})
 		return nil
 	})
 }
@@ -151,7 +151,7 @@ func (s *Spool) Replay() error {
 func (s *Spool) Begun(release attest.Digest) (bool, error) { return s.has(release, taskFile) }
 
 // Start makes durable that a release is being built, and removes what an
-// earlier try left. It refuses a release that has its last word.
+// earlier try left. It refuses a release that has a final statement.
 func (s *Spool) Start(release attest.Digest, task bus.Task) error {
 	if _, said, err := s.LastWord(release); err != nil {
 		return err

@@ -100,7 +100,7 @@ func (s *Spool) removeHalves() error {
 
 // remove removes all of a release, or nothing, whatever crashes.
 func (s *Spool) remove(release attest.Digest) error {
-	s.forget(release)
+	s.clearPending(release)
 	s.settle(release)
 	doomed := filepath.Join(s.dir, removedPrefix+release.String())
 	if err := os.Rename(s.path(release), doomed); err != nil {

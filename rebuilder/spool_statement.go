@@ -13,15 +13,16 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// pending is a statement without receipt.
+// pending is a statement for which the spool has no receipt yet. The agent resends it until a receipt or a
+// rejection arrives.
 type pending struct {
 	release attest.Digest
 	message attest.Digest
-	since   time.Time // zero for those of an earlier run
+	since   time.Time // zero for a statement from an earlier run of the agent
 }
 
-// await notes that a statement has no receipt.
-func (s *Spool) await(release attest.Digest, v bus.EncodedVote, since time.Time) {
+// markPending records that a statement is waiting for its receipt.
+func (s *Spool) markPending(release attest.Digest, v bus.EncodedVote, since time.Time) {
 	statement, message := v.Statement(), attest.SHA256(v.Data())
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -32,8 +33,8 @@ func (s *Spool) await(release attest.Digest, v bus.EncodedVote, since time.Time)
 	}
 }
 
-// forget ends the duty to send what a release's statement was.
-func (s *Spool) forget(release attest.Digest) {
+// clearPending stops the resending of a release's statement.
+func (s *Spool) clearPending(release attest.Digest) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.pending, func(_ attest.Digest, p pending) bool {
@@ -44,17 +45,20 @@ func (s *Spool) forget(release attest.Digest) {
 	})
 }
 
-// Put makes a sealed statement durable, as it is sent, in the place of an
-// earlier one. It refuses to replace a last word.
+// Put stores a signed statement durably, in the form in which it is sent. It replaces an earlier report of a
+// fault, but refuses to replace a final statement.
 func (s *Spool) Put(release attest.Digest, v bus.EncodedVote) error {
-	s.stating.Lock()
-	defer s.stating.Unlock()
-	if _, said, err := s.LastWord(release); err != nil {
+	s.statementMu.Lock()
+	defer s.statementMu.Unlock()
+	_, final, err := s.LastWord(release)
+	if err != nil {
 		return err
-	} else if said {
+	}
+	if final {
 		return fmt.Errorf("release %s already has a final statement", release)
 	}
-	// The receipt of an earlier statement must never be taken for this one's.
+	// The receipt of an earlier statement is removed first, so that the agent never mistakes it for the
+	// receipt of the new statement.
 	answered, err := s.has(release, receiptFile)
 	if answered && err == nil {
 		err = errors.Join(os.Remove(s.path(release, receiptFile)), durable.SyncDirectory(s.path(release)))
@@ -62,17 +66,17 @@ func (s *Spool) Put(release attest.Digest, v bus.EncodedVote) error {
 	if err != nil {
 		return fmt.Errorf("replacing the statement on release %s: %w", release, err)
 	}
-	s.forget(release)
+	s.clearPending(release)
 	if err := s.write(release, voteFile, v.Data()); err != nil {
 		return err
 	}
-	s.await(release, v, time.Now())
+	s.markPending(release, v, time.Now())
 	return nil
 }
 
-// adopt stores the final statement of another run. What a build left here is removed, since the
-// statement does not name it.
-func (s *Spool) adopt(release attest.Digest, task bus.Task, v bus.EncodedVote) error {
+// adoptStatement stores a final statement that another run of an agent has made. It removes the files of any
+// local build, because the statement does not describe them.
+func (s *Spool) adoptStatement(release attest.Digest, task bus.Task, v bus.EncodedVote) error {
 	if err := s.Start(release, task); err != nil {
 		return err
 	}
@@ -82,33 +86,39 @@ func (s *Spool) adopt(release attest.Digest, task bus.Task, v bus.EncodedVote) e
 	return s.Put(release, v)
 }
 
-// abandon removes a release that will get no final statement here, if it was started.
+// abandon removes a release for which this agent will make no final statement. It does nothing if the release
+// was never started here, or already has a final statement.
 func (s *Spool) abandon(release attest.Digest) error {
-	if begun, err := s.Begun(release); !begun {
+	begun, err := s.Begun(release)
+	if !begun {
 		return err
 	}
-	if _, said, err := s.LastWord(release); said || err != nil {
+	_, final, err := s.LastWord(release)
+	if err != nil {
 		return err
+	}
+	if final {
+		return nil
 	}
 	return s.remove(release)
 }
 
-// owe reports whether a release's last word lacks its receipt, and sees that it is
-// sent until it has one: a disk may have failed just when the statement had got its
-// name, and then [Spool.Put] took it for unwritten.
-func (s *Spool) owe(release attest.Digest, v bus.EncodedVote) (bool, error) {
-	s.stating.Lock()
-	defer s.stating.Unlock()
+// markPendingIfUnanswered reports whether a release's final statement has no receipt yet, and if so marks it
+// as pending. [Spool.Put] normally does that. But if the disk failed just after the file was renamed into
+// place, Put returned an error although the statement is stored.
+func (s *Spool) markPendingIfUnanswered(release attest.Digest, v bus.EncodedVote) (bool, error) {
+	s.statementMu.Lock()
+	defer s.statementMu.Unlock()
 	answered, err := s.has(release, receiptFile)
 	if answered || err != nil {
 		return false, err
 	}
-	s.await(release, v, time.Now())
+	s.markPending(release, v, time.Now())
 	return true, nil
 }
 
-// LastWord returns the statement that the agent stands by whatever happens, if
-// there is one: then the release is not to be built again.
+// LastWord returns the final statement about a release, and whether the spool has one. The agent never
+// replaces a final statement, and never builds its release again.
 func (s *Spool) LastWord(release attest.Digest) (v bus.EncodedVote, said bool, err error) {
 	vote, err := s.Vote(release)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -118,21 +128,25 @@ func (s *Spool) LastWord(release attest.Digest) (v bus.EncodedVote, said bool, e
 		return v, false, err
 	}
 	r, err := attest.ParseRebuild(vote.Envelope.Payload)
-	if err != nil || !lasting(r.Outcome) {
+	if err != nil {
 		return v, false, err
+	}
+	if !isFinal(r.Outcome) {
+		return v, false, nil
 	}
 	v, err = s.Message(release)
 	return v, err == nil, err
 }
 
-// lasting tells outcomes that are an agent's last word from faults of its machine.
-func lasting(o attest.Outcome) bool {
+// isFinal reports whether a statement with this outcome is final. The other outcomes are faults of the
+// machine, after which the agent may try again.
+func isFinal(o attest.Outcome) bool {
 	return o == attest.Built || o == attest.BuildFailed || o == attest.TimedOut
 }
 
-// Message returns the statement of a release as it is sent, fs.ErrNotExist if
-// there is none. It is durable then, also if an agent was killed, or a disk
-// failed, just when it had got its name.
+// Message returns the statement about a release in the form in which it is sent, or fs.ErrNotExist if there is
+// none. It syncs the directory first. So the statement is durable even if the agent was killed, or the disk
+// failed, just after the file was renamed into place.
 func (s *Spool) Message(release attest.Digest) (bus.EncodedVote, error) {
 	v, err := s.Vote(release)
 	if err != nil {
@@ -144,7 +158,7 @@ func (s *Spool) Message(release attest.Digest) (bus.EncodedVote, error) {
 	return bus.EncodeVote(v)
 }
 
-// Vote returns the statement of a release, fs.ErrNotExist if there is none.
+// Vote returns the statement about a release, or fs.ErrNotExist if there is none.
 func (s *Spool) Vote(release attest.Digest) (bus.Vote, error) {
 	return read(s, release, voteFile, func(data []byte) (bus.Vote, error) {
 		v, err := bus.DecodeVote(data)
@@ -152,15 +166,18 @@ func (s *Spool) Vote(release attest.Digest) (bus.Vote, error) {
 			return v, err
 		}
 		r, err := attest.ParseRebuild(v.Envelope.Payload)
-		if err == nil && r.Release != release {
-			err = errors.New("it holds the statement on another release")
+		if err != nil {
+			return v, err
 		}
-		return v, err
+		if r.Release != release {
+			return v, errors.New("it holds the statement on another release")
+		}
+		return v, nil
 	})
 }
 
-// Pending returns the statements that have waited for a receipt for at least
-// quiet, those of an earlier run included, and their releases.
+// Pending returns the statements that have waited for a receipt for at least the duration quiet. Statements
+// from an earlier run of the agent are always included. The result maps each statement to its release.
 func (s *Spool) Pending(quiet time.Duration) map[attest.Digest]attest.Digest {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -181,13 +198,13 @@ func (s *Spool) Waiting(statement attest.Digest) bool {
 	return ok
 }
 
-// Acknowledge keeps the receipt or rejection that ends the duty to send a
-// statement, which it names by its digest or, if the coordinator could not
-// read it, by that of the message. It reports whether one of this spool's was
-// waiting for it. After a replay the first receipt is kept.
+// Acknowledge stores a receipt or rejection, after which the agent no longer resends the statement. what is
+// the digest of the statement, or the digest of the whole message if the coordinator could not read it.
+// Acknowledge reports whether a statement of this spool was waiting for the answer. After [Spool.Replay], the
+// spool keeps the first receipt.
 func (s *Spool) Acknowledge(what attest.Digest, receipt *attest.Envelope) (bool, error) {
-	s.stating.Lock()
-	defer s.stating.Unlock()
+	s.statementMu.Lock()
+	defer s.statementMu.Unlock()
 	s.mu.Lock()
 	if statement, ok := s.messages[what]; ok {
 		what = statement
@@ -197,11 +214,11 @@ func (s *Spool) Acknowledge(what attest.Digest, receipt *attest.Envelope) (bool,
 	if !ok {
 		return false, nil
 	}
-	kept, err := s.has(p.release, receiptFile)
+	hasReceipt, err := s.has(p.release, receiptFile)
 	if err != nil {
 		return true, err
 	}
-	if !kept {
+	if !hasReceipt {
 		data, err := receipt.Encode()
 		if err != nil {
 			return true, err

@@ -60,8 +60,8 @@ func (s *Spool) keepTries(release attest.Digest, t tries) error {
 // giveUp notes that a release will not be built here again. It is removed, unless the coordinator
 // has a statement about it or will get a final one: then its log may still be requested.
 func (s *Spool) giveUp(release attest.Digest) error {
-	s.stating.Lock()
-	defer s.stating.Unlock()
+	s.statementMu.Lock()
+	defer s.statementMu.Unlock()
 	answered, err := s.has(release, receiptFile)
 	if err != nil {
 		return err

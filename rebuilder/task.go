@@ -13,11 +13,13 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
-// handle takes one task to its end and tells the bus. What it began goes on in
-// the context builds when ctx, the subscription's, ends.
-func (a *Agent) handle(ctx, builds context.Context, m bus.TaskMessage) {
+// handleTask processes one task, and tells the bus whether to deliver it again. ctx belongs to the
+// subscription. The work runs in the context builds, so that a running build can finish after the subscription
+// has ended.
+func (a *Agent) handleTask(ctx, builds context.Context, m bus.TaskMessage) {
 	if ctx.Err() != nil {
-		m.Later(firstPause) // stopping; another agent may be there
+		// This agent is stopping. Another agent of the rebuilder may take the task.
+		m.Later(firstPause)
 		return
 	}
 	if a.yieldsToUrgent(ctx, m.Task.Opening.Digest()) {
@@ -25,8 +27,9 @@ func (a *Agent) handle(ctx, builds context.Context, m bus.TaskMessage) {
 		return
 	}
 	again := func() time.Duration {
-		defer extend(m)()
-		return a.take(builds, m, firstTurn)
+		stop := keepTaskAlive(m)
+		defer stop()
+		return a.processTask(builds, m, mayDefer)
 	}()
 	if again > 0 {
 		m.Later(again)
@@ -35,40 +38,45 @@ func (a *Agent) handle(ctx, builds context.Context, m bus.TaskMessage) {
 	m.Done()
 }
 
-// turn says whether a task may still be put behind those of open releases.
-type turn int
+// queueing says whether the agent may defer the task of a decided release, so that it builds open releases
+// first.
+type queueing int
 
 const (
-	firstTurn turn = iota
-	lastTurn
+	mayDefer queueing = iota
+	mustBuild
 )
 
-// take returns zero when nothing more is to be done about the task, else when it
-// is to be delivered again.
-func (a *Agent) take(ctx context.Context, m bus.TaskMessage, turn turn) (again time.Duration) {
+// processTask verifies a task and works on it. It returns how long to wait before the task is delivered again,
+// or zero if the agent is finished with the task.
+func (a *Agent) processTask(ctx context.Context, m bus.TaskMessage, mode queueing) (again time.Duration) {
 	log := a.Log.With(slog.Any("release", m.Task.Opening.Digest()))
-	j, err := a.verify(ctx, m.Task)
+	j, err := a.verifyTask(ctx, m.Task)
 	var later *retryLaterError
-	switch {
-	case errors.As(err, &later):
+	if errors.As(err, &later) {
 		log.InfoContext(ctx, "task postponed", slog.Any("reason", err))
 		if m.Redelivered {
 			return longPause
 		}
 		return firstPause
-	case errors.Is(err, errForOthers):
+	}
+	if errors.Is(err, errForOthers) {
 		log.InfoContext(ctx, "task passed over", slog.Any("reason", err))
 		return 0
-	case err != nil:
+	}
+	if err != nil {
 		a.metrics.tasks.WithLabelValues("refused").Inc()
 		log.WarnContext(ctx, "task refused", slog.Any("reason", err))
 		return 0
-	case !a.claim(j.opening.Request, j.id):
-		// The request is being built here, perhaps for an earlier attempt and about to be cut off.
-		return claimedPause
 	}
-	defer a.disclaim(j.opening.Request)
-	again, err = a.work(ctx, j, turn)
+	reserved := a.reserveRequest(j.opening.Request, j.id)
+	if !reserved {
+		// This process is already building the request. That build may belong to an earlier attempt and be
+		// cancelled soon, so the task must come again.
+		return reservedPause
+	}
+	defer a.freeRequest(j.opening.Request)
+	again, err = a.runJob(ctx, j, mode)
 	if err != nil {
 		a.metrics.failures.WithLabelValues("statement").Inc()
 		log.ErrorContext(ctx, "task failed without a statement, retrying", slog.Any("reason", err))
@@ -77,27 +85,29 @@ func (a *Agent) take(ctx context.Context, m bus.TaskMessage, turn turn) (again t
 	return again
 }
 
-// claimed is the work of this process on one request.
-type claimed struct {
+// reservation records that this process is working on a request. A request can have several attempts, each of
+// which is a release, but the process works on only one attempt at a time.
+type reservation struct {
 	release attest.Digest // the attempt that heartbeats name
-	ended   chan struct{}
+	ended   chan struct{} // closed when the request is free again
 }
 
-// claim reserves a request for the caller, unless this process works on any attempt at it.
-func (a *Agent) claim(request, release attest.Digest) bool {
+// reserveRequest reserves a request for the caller. It returns false if this process is already working on any
+// attempt of the request.
+func (a *Agent) reserveRequest(request, release attest.Digest) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.busy[request] != nil {
 		return false
 	}
-	a.busy[request] = &claimed{release, make(chan struct{})}
+	a.busy[request] = &reservation{release, make(chan struct{})}
 	a.workChanged()
 	return true
 }
 
-// awaitClaim reserves the request of a job as soon as it is free.
-func (a *Agent) awaitClaim(j *job) {
-	for !a.claim(j.opening.Request, j.id) {
+// awaitReservation waits until the job's request is free, and reserves it.
+func (a *Agent) awaitReservation(j *job) {
+	for !a.reserveRequest(j.opening.Request, j.id) {
 		a.mu.Lock()
 		other := a.busy[j.opening.Request]
 		a.mu.Unlock()
@@ -107,21 +117,22 @@ func (a *Agent) awaitClaim(j *job) {
 	}
 }
 
-func (a *Agent) isClaimed(request attest.Digest) bool {
+func (a *Agent) isReserved(request attest.Digest) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.busy[request] != nil
 }
 
-// workOn notes that the work on a claimed request now serves another attempt.
-func (a *Agent) workOn(j *job) {
+// moveReservation records that the work on a reserved request now belongs to another attempt.
+func (a *Agent) moveReservation(j *job) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.busy[j.opening.Request].release = j.id
 	a.workChanged()
 }
 
-func (a *Agent) disclaim(request attest.Digest) {
+// freeRequest ends a reservation, and wakes the callers that wait for the request.
+func (a *Agent) freeRequest(request attest.Digest) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	close(a.busy[request].ended)
@@ -129,8 +140,9 @@ func (a *Agent) disclaim(request attest.Digest) {
 	a.workChanged()
 }
 
-// extend tells the bus that a task is being worked on, until the returned function is called.
-func extend(m bus.TaskMessage) (stop func()) {
+// keepTaskAlive regularly tells the bus that the agent is still working on a task, so that the bus does not
+// deliver it again. The caller ends this by calling stop.
+func keepTaskAlive(m bus.TaskMessage) (stop func()) {
 	done := make(chan struct{})
 	ended := make(chan struct{})
 	go func() {
@@ -146,98 +158,112 @@ func extend(m bus.TaskMessage) (stop func()) {
 			}
 		}
 	}()
-	return func() { close(done); <-ended }
+	return func() {
+		close(done)
+		<-ended
+	}
 }
 
-// work takes a release to the agent's last word, or to a fault of its machine.
-// Then the task is to be delivered again, to this agent or to another one.
-func (a *Agent) work(ctx context.Context, j *job, turn turn) (again time.Duration, err error) {
-	_, said, err := a.Spool.LastWord(j.id)
+// runJob builds a release if necessary, and publishes the agent's final statement about it. After a fault of
+// this machine, it returns how long to wait before the task is delivered again, to this agent or to another
+// agent of the rebuilder.
+func (a *Agent) runJob(ctx context.Context, j *job, mode queueing) (again time.Duration, err error) {
+	_, hasFinal, err := a.Spool.LastWord(j.id)
 	if err != nil {
 		return 0, err
 	}
-	if said {
-		return 0, a.publishLastWord(ctx, j.id)
+	if hasFinal {
+		return 0, a.publishFinalStatement(ctx, j.id)
 	}
 	status := a.status(ctx, j.id)
 	if hasEnded(status) {
 		return 0, a.drop(ctx, j.id, errEnded)
 	}
-	if turn == firstTurn && isDecided(status) && a.putLast(ctx, j) {
-		return 0, nil
+	if mode == mayDefer && isDecided(status) {
+		deferred := a.deferTask(ctx, j)
+		if deferred {
+			return 0, nil
+		}
 	}
 	t, err := a.Spool.tries(j.id)
 	if err != nil {
 		return 0, err
 	}
-	if early := time.Until(t.Next.Time()); early > 0 { // as after a crash
-		return early, nil
+	// The bus can deliver a task before its next try is due, for example after a crash.
+	if wait := time.Until(t.Next.Time()); wait > 0 {
+		return wait, nil
 	}
-	err = a.reachLastWord(ctx, j)
+	err = a.makeFinalStatement(ctx, j)
 	fault, isFault := errors.AsType[*faultError](err)
 	switch {
 	case err == nil:
-		return 0, a.publishLastWord(ctx, j.id)
+		return 0, a.publishFinalStatement(ctx, j.id)
 	case isFault:
-		v, again := a.putOff(ctx, j, fault.report)
+		v, again := a.scheduleRetry(ctx, j, fault.report)
 		if len(v.Data()) > 0 {
-			a.publish(ctx, j.id, v)
+			a.publishStatement(ctx, j.id, v)
 		}
 		return again, nil
 	case isBlameless(err), errors.Is(err, errOutlived), errors.Is(err, errAnswered):
 		return 0, a.drop(ctx, j.id, err)
 	}
 	if kept, _ := a.Spool.has(j.id, resultFile); kept {
-		// The task ends, or every machine of the rebuilder would build it while the coordinator is away.
+		// The agent acknowledges the task in spite of the error. Otherwise every machine of the rebuilder
+		// would build the release while the coordinator is unavailable.
 		a.Log.WarnContext(ctx, "the result stays in the spool until it can be deposited", slog.Any("release", j.id), slog.Any("reason", err))
 		return 0, nil
 	}
 	return 0, err
 }
 
-// reachLastWord puts the rebuilder's one final statement about a release into the spool.
-func (a *Agent) reachLastWord(ctx context.Context, j *job) error {
-	// This question only saves a build. Without an answer, the deposit after the build decides.
-	stored, err := a.depositing(ctx, statusTimeout)(bus.Deposit{Release: j.id})
-	if err == nil && isTaken(stored) {
-		return a.adopt(j, stored)
+// makeFinalStatement stores the rebuilder's final statement about a release in the spool. It builds the
+// release unless another agent of the rebuilder has already made that statement.
+func (a *Agent) makeFinalStatement(ctx context.Context, j *job) error {
+	// The agent asks first only to save a build. If it gets no answer, the deposit after the build still
+	// ensures that the rebuilder makes only one statement.
+	lookUp := a.depositor(ctx, statusTimeout)
+	stored, err := lookUp(bus.Deposit{Release: j.id})
+	if err == nil && hasFinalStatement(stored) {
+		return a.adoptDeposit(j, stored)
 	}
 	res, err := a.produce(ctx, j)
 	if err != nil {
 		return err
 	}
-	_, err = a.state(ctx, j, res, j.opening.Deadline.Time(), a.depositing(ctx, depositTimeout))
+	_, err = a.signAndDeposit(ctx, j, res, j.opening.Deadline.Time(), a.depositor(ctx, depositTimeout))
 	return err
 }
 
-// publishLastWord sends the final statement in the spool, unless the coordinator has answered it.
-func (a *Agent) publishLastWord(ctx context.Context, release attest.Digest) error {
+// publishFinalStatement sends the final statement from the spool, unless the spool already has the
+// coordinator's receipt or rejection for it.
+func (a *Agent) publishFinalStatement(ctx context.Context, release attest.Digest) error {
 	v, err := a.Spool.Message(release)
 	if err != nil {
 		return err
 	}
-	owed, err := a.Spool.owe(release, v)
-	if owed {
-		a.publish(ctx, release, v)
+	unanswered, err := a.Spool.markPendingIfUnanswered(release, v)
+	if unanswered {
+		a.publishStatement(ctx, release, v)
 	}
 	return err
 }
 
-// publish sends a statement. Also an agent that is told to stop says what it knows.
-func (a *Agent) publish(ctx context.Context, release attest.Digest, v bus.EncodedVote) {
+// publishStatement sends a statement to the coordinator. It ignores the cancellation of ctx, so that an agent
+// that is stopping still delivers its result.
+func (a *Agent) publishStatement(ctx context.Context, release attest.Digest, v bus.EncodedVote) {
 	if err := a.Bus.PublishVote(context.WithoutCancel(ctx), a.Name, v); err != nil {
-		// chase sends it as soon as the bus is back.
+		// resendLoop sends the statement as soon as the bus is available again.
 		a.Log.WarnContext(ctx, "publishing failed, the statement stays in the spool", slog.Any("release", release), slog.Any("reason", err))
 	}
 }
 
-// build builds a release, and keeps metrics and log.
+// build builds a release, and records the build in the metrics and in the agent's log.
 func (a *Agent) build(ctx context.Context, j *job) backend.Report {
 	log := a.Log.With(slog.Any("release", j.id), slog.String("source", j.request.Source), slog.String("version", j.request.Version))
 	log.InfoContext(ctx, "building", slog.String("backend", j.request.Recipe.Backend), slog.Any("isolation", a.Sandbox.Level()))
 	busy := prometheus.Labels{"release": j.id.Short(), "source": j.request.Source, "version": j.request.Version}
 	a.metrics.building.With(busy).SetToCurrentTime()
-	report := a.run(ctx, j)
+	report := a.runBackend(ctx, j)
 	a.metrics.building.Delete(busy)
 	if report.Outcome != attest.Built && isBlameless(context.Cause(ctx)) {
 		return report

@@ -71,7 +71,7 @@ func (a *Agent) takeTasks(ctx, builds context.Context) error {
 	subscribe := func(slots int) error {
 		return a.repeating(ctx, "tasks", func() error {
 			return a.Bus.Tasks(ctx, a.Name, slots, func(ctx context.Context, m bus.TaskMessage) {
-				a.handle(ctx, builds, m)
+				a.handleTask(ctx, builds, m)
 				a.catchUp(ctx, builds)
 			})
 		})
@@ -89,9 +89,9 @@ func (a *Agent) takeTasks(ctx, builds context.Context) error {
 	return subscribe(1)
 }
 
-// putLast moves the task of a decided release from the bus to the spool. If it returns false, the
+// deferTask moves the task of a decided release from the bus to the spool. If it returns false, the
 // task is built at once.
-func (a *Agent) putLast(ctx context.Context, j *job) bool {
+func (a *Agent) deferTask(ctx context.Context, j *job) bool {
 	if _, ok := a.Bus.(takingBus); !ok {
 		return false
 	}
@@ -114,7 +114,7 @@ func (a *Agent) catchUp(ctx, builds context.Context) {
 			a.Log.DebugContext(ctx, "asking for a task failed", slog.Any("reason", err))
 		}
 		if m != nil {
-			a.handle(ctx, builds, *m)
+			a.handleTask(ctx, builds, *m)
 		} else if ctx.Err() != nil || !a.buildLate(builds) {
 			_ = retry.Sleep(ctx, firstPause) // the loop ends with ctx
 		}
@@ -132,7 +132,7 @@ func (a *Agent) buildLate(ctx context.Context) bool {
 		return true // the bus has delivered the task twice
 	}
 	if err == nil {
-		if again := a.take(ctx, bus.TaskMessage{Task: task, Redelivered: true}, lastTurn); again > 0 {
+		if again := a.processTask(ctx, bus.TaskMessage{Task: task, Redelivered: true}, mustBuild); again > 0 {
 			a.late.add(release, time.Now().Add(again))
 			return true
 		}

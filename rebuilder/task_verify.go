@@ -21,16 +21,16 @@ type job struct {
 	request attest.Request
 	opening attest.Opening
 	source  attest.Digest
-	// What the policy says of build environments, tags and file names.
+	// archives and suite are the policy's rules for build environments, tags and file names.
 	archives []policy.Archive
 	suite    *policy.Suite
 
-	checking     sync.Mutex // a build checks several outputs at once
+	checking     sync.Mutex // guards checkedNames, because a build checks several outputs at once
 	checkedNames []string
 }
 
-// checkFileName applies the suite's tag rules to a name, and notes the name: the rules of a later
-// attempt must permit it too.
+// checkFileName checks the name of an output against the suite's tag rules. It also records the name, because
+// a later attempt may reuse the result only if its own rules permit the name too.
 func (j *job) checkFileName(source, name string) error {
 	j.checking.Lock()
 	defer j.checking.Unlock()
@@ -38,45 +38,51 @@ func (j *job) checkFileName(source, name string) error {
 	return j.suite.CheckFileName(source, name)
 }
 
-// jobOf reads a task that was verified before, when its build began.
+// jobOf parses a task from the spool. It verifies no signature, because the agent verified the task before it
+// began the build.
 func jobOf(t bus.Task) (*job, error) {
 	j := &job{id: t.Opening.Digest(), task: t}
 	var err error
-	if j.opening, err = attest.ParseOpening(t.Opening.Payload); err != nil {
+	j.opening, err = attest.ParseOpening(t.Opening.Payload)
+	if err != nil {
 		return nil, fmt.Errorf("release %s: %w", j.id, err)
 	}
-	if j.request, err = attest.ParseRequest(t.Request.Payload); err != nil {
+	j.request, err = attest.ParseRequest(t.Request.Payload)
+	if err != nil {
 		return nil, fmt.Errorf("release %s: %w", j.id, err)
 	}
-	if j.source, err = j.request.Recipe.SourceDigest(); err != nil {
+	j.source, err = j.request.Recipe.SourceDigest()
+	if err != nil {
 		return nil, fmt.Errorf("release %s: %w", j.id, err)
 	}
 	return j, nil
 }
 
-// retryLaterError is the reason to put a task back: it may be good in a moment.
+// retryLaterError means that the agent returns a task to the bus, because the task may be accepted later.
 type retryLaterError struct{ err error }
 
 func (e *retryLaterError) Error() string { return e.err.Error() }
 func (e *retryLaterError) Unwrap() error { return e.err }
 
-// verify checks opening and request against the agent's own policy, before
-// anything of the task is run. It refuses what could never be decided: the
-// agent's time would be the attacker's.
-func (a *Agent) verify(ctx context.Context, t bus.Task) (*job, error) {
-	claimed, err := attest.ParseOpening(t.Opening.Payload)
+// verifyTask checks a task's opening and request against the agent's own copy of the policy. The agent runs
+// nothing from the task before this has passed. It refuses a release that could never be decided, because an
+// attacker could otherwise keep the agent busy with useless builds.
+func (a *Agent) verifyTask(ctx context.Context, t bus.Task) (*job, error) {
+	unverified, err := attest.ParseOpening(t.Opening.Payload)
 	if err != nil {
 		return nil, err
 	}
-	p, err := a.policyOf(ctx, claimed.Policy)
+	p, err := a.policyOf(ctx, unverified.Policy)
 	if err != nil {
 		return nil, err
 	}
 	j := &job{id: t.Opening.Digest(), task: t}
-	if j.opening, err = attest.OpenOpening(t.Opening, p.CoordinatorKey); err != nil {
+	j.opening, err = attest.OpenOpening(t.Opening, p.CoordinatorKey)
+	if err != nil {
 		return nil, err
 	}
-	if j.request, err = attest.OpenRequest(t.Request, p.PublisherKey); err != nil {
+	j.request, err = attest.OpenRequest(t.Request, p.PublisherKey)
+	if err != nil {
 		return nil, err
 	}
 	if j.opening.Request != t.Request.Digest() {
@@ -99,27 +105,30 @@ func (a *Agent) verify(ctx context.Context, t bus.Task) (*job, error) {
 	if !now.Before(j.opening.Deadline.Time()) {
 		return nil, fmt.Errorf("deadline %v has passed", j.opening.Deadline)
 	}
-	if err := a.invited(p, suite, j, attest.At(now)); err != nil {
+	if err := a.checkInvited(p, suite, j, attest.At(now)); err != nil {
 		return nil, err
 	}
-	j.suite, j.archives = suite, p.SuiteArchives(suite)
+	j.suite = suite
+	j.archives = p.SuiteArchives(suite)
 	j.source, err = j.request.Recipe.SourceDigest()
 	return j, err
 }
 
-// errForOthers marks a task that is good, but for other rebuilders. The bus gives every task to all.
+// errForOthers marks a valid task that is meant for other rebuilders. This is normal, because the bus delivers
+// every task to all rebuilders.
 var errForOthers = errors.New("the release is for other rebuilders")
 
-// invited reports why a vote of this agent would not count.
-func (a *Agent) invited(p *policy.Version, s *policy.Suite, j *job, at attest.Time) error {
+// checkInvited returns an error if the policy would not count this agent's vote on a job.
+func (a *Agent) checkInvited(p *policy.Version, s *policy.Suite, j *job, at attest.Time) error {
 	architecture := j.request.Architecture
 	for _, r := range p.Invited(s, architecture) {
 		switch {
 		case r.Key.Name() != a.Name:
 			continue
 		case r.Key.String() != a.Key.VerifierKey.String():
-			a.workChanged() // the next heartbeat says so
-			// The task is good: it is for this agent after a restart with the right key, or for another one.
+			// The next heartbeat reports the wrong key. The task itself is valid, so it stays on the bus for
+			// another agent, or for this agent after a restart with the right key.
+			a.workChanged()
 			return &retryLaterError{a.wrongKey(p)}
 		case at < r.ValidFrom || at >= r.ValidUntil:
 			return fmt.Errorf("policy %d lets rebuilder %s vote from %v until %v only", p.Serial, a.Name, r.ValidFrom, r.ValidUntil)
@@ -132,15 +141,14 @@ func (a *Agent) invited(p *policy.Version, s *policy.Suite, j *job, at attest.Ti
 	return fmt.Errorf("%w: rebuilder %s does not vote on %s in suite %s", errForOthers, a.Name, architecture, s.Name)
 }
 
-// policyOf returns the policy of a task, which must be the newest: a release is
-// decided under no other, and a key that the newest policy has
-// dropped may be in anybody's hands.
+// policyOf returns the policy that a task names, which must be the newest policy. No release is decided under
+// an older policy, and an attacker may have a key that the newest policy has removed.
 func (a *Agent) policyOf(ctx context.Context, digest attest.Digest) (*policy.Version, error) {
 	if err := a.Ready(ctx); err != nil {
 		return nil, &retryLaterError{err}
 	}
 	if _, ok := a.Trust.ByDigest(digest); !ok {
-		if err := a.refresh(ctx); err != nil {
+		if err := a.refreshPolicies(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -149,7 +157,7 @@ func (a *Agent) policyOf(ctx context.Context, digest attest.Digest) (*policy.Ver
 		return nil, fmt.Errorf("policy %s does not follow from the pinned one; check that the setting policy names a policy of this installation", digest.Short())
 	}
 	if !slices.ContainsFunc(v.Rebuilders, func(r policy.Rebuilder) bool { return r.Key.Name() == a.Name }) {
-		// A new rebuilder finds the tasks from before it was added.
+		// This is no error of the task: the bus also gives a new rebuilder the tasks from before it was added.
 		return nil, fmt.Errorf("%w: its policy %d has no rebuilder %s", errForOthers, v.Serial, a.Name)
 	}
 	if newest := a.Trust.Newest(); newest.Digest != digest {
@@ -158,16 +166,17 @@ func (a *Agent) policyOf(ctx context.Context, digest attest.Digest) (*policy.Ver
 	return v, nil
 }
 
-// refresh asks the coordinator for the signed policies after the newest one
-// known here. If the admins signed one that this program cannot read, the agent halts.
-func (a *Agent) refresh(ctx context.Context) error {
+// refreshPolicies asks the coordinator for the signed policies that follow the newest policy that the agent
+// knows. If the admins have signed a policy that this version of the program cannot read, the agent halts.
+func (a *Agent) refreshPolicies(ctx context.Context) error {
 	known := a.Trust.Newest().Serial
 	if !complete(a.Trust) {
 		reply, err := a.Bus.Policies(ctx, bus.PolicyRequest{})
 		if err == nil {
 			err = a.Spool.trace(a.Trust, reply.Policies)
 		}
-		if err != nil { // the newer ones matter more
+		if err != nil {
+			// The agent continues, because the newer policies matter more than the earlier policies.
 			a.Log.WarnContext(ctx, "getting the policies before the pinned one failed", slog.Any("reason", err))
 		}
 	}
@@ -182,7 +191,8 @@ func (a *Agent) refresh(ctx context.Context) error {
 			return &retryLaterError{err}
 		}
 		if err != nil && a.Trust.Check(e) == nil {
-			return &retryLaterError{err} // the policy is valid, and the fault is this machine's
+			// The policy is valid, so the error is a fault of this machine.
+			return &retryLaterError{err}
 		}
 		if err != nil {
 			return fmt.Errorf("policies after %d: %w", known, err)

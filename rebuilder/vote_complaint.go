@@ -37,7 +37,7 @@ func (a *Agent) decided(ctx context.Context, e *attest.Envelope) error {
 	}
 	version, known := a.Trust.ByDigest(claimed.Policy)
 	if !known {
-		if err := a.refresh(ctx); err != nil {
+		if err := a.refreshPolicies(ctx); err != nil {
 			return err
 		}
 		version, known = a.Trust.ByDigest(claimed.Policy)

@@ -55,24 +55,24 @@ func (a *Agent) receive(e *attest.Envelope) error {
 	return nil
 }
 
-// chase learns of new policies, asks what became of statements without receipt
-// and sends again what the coordinator does not know: at start, and then after
-// each [Agent.rest].
-func (a *Agent) chase(ctx context.Context) error {
-	quiet := time.Duration(0) // what is owed at the start is owed now
+// resendLoop fetches new policies, asks the coordinator for missing receipts, and resends the statements that
+// the coordinator does not have. It does this at the start, and again whenever [Agent.waitUntilOverdue]
+// returns.
+func (a *Agent) resendLoop(ctx context.Context) error {
+	quiet := time.Duration(0) // the first round includes every pending statement
 	pauses := retry.Pauses{First: a.receiptDue(), Longest: a.Patience}
 	for {
 		// First the policy: it may name a new coordinator, whose receipts count.
-		if err := a.refresh(ctx); err != nil && ctx.Err() == nil {
+		if err := a.refreshPolicies(ctx); err != nil && ctx.Err() == nil {
 			a.metrics.failures.WithLabelValues("policies").Inc()
 			a.Log.WarnContext(ctx, "refreshing policies failed, retrying", slog.Any("reason", err))
 		}
-		if err := a.chaseOnce(ctx, quiet); err != nil && ctx.Err() == nil {
+		if err := a.resendPending(ctx, quiet); err != nil && ctx.Err() == nil {
 			a.metrics.failures.WithLabelValues("chase").Inc()
 			a.Log.WarnContext(ctx, "requesting receipts or resending statements failed, retrying", slog.Any("reason", err))
 		}
 		a.metrics.unacknowledged.Set(float64(len(a.Spool.Pending(0))))
-		if err := a.rest(ctx, &pauses); err != nil {
+		if err := a.waitUntilOverdue(ctx, &pauses); err != nil {
 			return err
 		}
 		quiet = pauses.First
@@ -86,9 +86,9 @@ func (a *Agent) receiptDue() time.Duration {
 	return min(a.Patience, usual*max(1, a.Patience/DefaultPatience))
 }
 
-// rest waits until a receipt is overdue, or patience ends. The pauses grow as long as one is
+// waitUntilOverdue waits until a receipt is overdue, or patience ends. The pauses grow as long as one is
 // overdue, so that a coordinator that is only behind does not get everything many times.
-func (a *Agent) rest(ctx context.Context, pauses *retry.Pauses) error {
+func (a *Agent) waitUntilOverdue(ctx context.Context, pauses *retry.Pauses) error {
 	for begun := time.Now(); time.Since(begun) < a.Patience; pauses.Reset() {
 		if err := pauses.Wait(ctx); err != nil || len(a.Spool.Pending(pauses.First)) > 0 {
 			return err
@@ -97,8 +97,9 @@ func (a *Agent) rest(ctx context.Context, pauses *retry.Pauses) error {
 	return ctx.Err()
 }
 
-// chaseOnce is one round over the statements that have waited for at least quiet.
-func (a *Agent) chaseOnce(ctx context.Context, quiet time.Duration) error {
+// resendPending asks for the receipts of the statements that have waited for at least the duration quiet, and
+// resends the statements that still have none.
+func (a *Agent) resendPending(ctx context.Context, quiet time.Duration) error {
 	asked := a.Spool.Pending(quiet)
 	if err := a.askReceipts(ctx, slices.Collect(maps.Keys(asked))); err != nil {
 		return err

@@ -312,7 +312,7 @@ func TestAfterARestoreTheStatementsAreReplayed(t *testing.T) {
 	receipt := string(p.file(t, o, "receipt.json"))
 	p.stop()
 
-	p = h.partyOf(t, spool).start(t) // an ordinary restart owes nothing
+	p = h.partyOf(t, spool).start(t) // an ordinary restart resends nothing
 	if n := len(p.Spool.Pending(0)); n != 0 {
 		t.Errorf("%d statements pending after a receipt", n)
 	}

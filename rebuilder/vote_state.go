@@ -12,37 +12,43 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
-// depositTimeout bounds the wait of a permanent agent for the answer to a deposit.
+// depositTimeout limits how long a permanent agent waits for the answer to a deposit.
 const depositTimeout = 10 * time.Second
 
-// depositBus is a [Bus] with which the agents of a rebuilder agree on one final statement.
+// depositBus is a [Bus] that supports deposits. A rebuilder can run several agents, but must make only one
+// final statement about a release. So each agent deposits its statement with the coordinator before it
+// publishes anything, and all agents use the statement that was deposited first.
 type depositBus interface {
 	Deposit(ctx context.Context, rebuilder string, d bus.Deposit) (bus.Deposited, error)
 }
 
 var _ depositBus = (*bus.Conn)(nil)
 
-// depositFunc makes a deposit, or only asks for the first one if d has no statement.
+// depositFunc makes a deposit, and returns the first deposit for the release. If d has no statement, it only
+// looks up the first deposit.
 type depositFunc func(d bus.Deposit) (bus.Deposited, error)
 
-// errAnswered is why an agent publishes nothing about a release.
+// errAnswered means that this agent publishes nothing about a release, because the coordinator already has the
+// rebuilder's final statement.
 var errAnswered = errors.New("another process of this rebuilder has answered")
 
-// faultError is a fault of the machine that kept a release from its final statement.
+// faultError is a fault of this machine that prevented the final statement about a release.
 type faultError struct{ report backend.Report }
 
 func (e *faultError) Error() string { return e.report.Err.Error() }
 
-// depositing returns how a permanent agent deposits. Where no deposit can be stored, the agent's own
-// statement counts as the first: an older coordinator must get the vote, and a coordinator that
-// does not know the release answers the vote with a signed rejection.
-func (a *Agent) depositing(ctx context.Context, timeout time.Duration) depositFunc {
+// depositor returns the function with which a permanent agent makes deposits.
+//
+// If the coordinator cannot store a deposit, the function treats the agent's own statement as the first, so
+// that the agent publishes it. An older coordinator without deposits must still get the vote. A coordinator
+// that does not know the release answers the vote with a signed rejection.
+func (a *Agent) depositor(ctx context.Context, timeout time.Duration) depositFunc {
 	return func(d bus.Deposit) (bus.Deposited, error) {
 		conn, ok := a.Bus.(depositBus)
 		if !ok {
 			return bus.Deposited{Sealed: d.Sealed}, nil
 		}
-		// An agent that is told to stop still says what it knows.
+		// An agent that is stopping must still deliver its result.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 		defer cancel()
 		stored, err := conn.Deposit(ctx, a.Name, d)
@@ -54,49 +60,53 @@ func (a *Agent) depositing(ctx context.Context, timeout time.Duration) depositFu
 	}
 }
 
-// state gives a release its final statement in the spool, to be published. That is the signed
-// result, unless another process of the rebuilder has deposited its statement first. It waits for a
-// key in ssh-agent until a time.
-func (a *Agent) state(ctx context.Context, j *job, res result, until time.Time, deposit depositFunc) (own bool, err error) {
+// signAndDeposit signs a build's result, deposits it, and stores the rebuilder's final statement in the spool.
+// The caller publishes it. If another agent of the rebuilder made its deposit first, that agent's statement is
+// stored instead, and own is false. If the key in ssh-agent is unavailable, signAndDeposit waits for it, at
+// most until the given time.
+func (a *Agent) signAndDeposit(ctx context.Context, j *job, res result, until time.Time, deposit depositFunc) (own bool, err error) {
 	var v bus.EncodedVote
 	var sealed []byte
 	err = a.withKey(ctx, j, until, func() (err error) {
 		v, err = a.signResult(j, res)
-		if err == nil {
-			sealed, err = sealDeposit(a.Key, j.id, v)
+		if err != nil {
+			return err
 		}
+		sealed, err = sealDeposit(a.Key, j.id, v)
 		return err
 	})
 	if err != nil {
-		return false, a.unstated(ctx, j, err)
+		return false, a.statementFault(ctx, j, err)
 	}
-	// Until this succeeds the statement exists only in memory, so nobody can publish it by mistake.
+	// Until the deposit succeeds, the statement exists only in memory, so the agent cannot publish it by
+	// mistake.
 	stored, err := deposit(bus.Deposit{Release: j.id, Sealed: sealed})
 	if err != nil {
 		return false, fmt.Errorf("depositing the statement: %w", err)
 	}
 	if !bytes.Equal(stored.Sealed, sealed) {
-		return false, a.adopt(j, stored)
+		return false, a.adoptDeposit(j, stored)
 	}
 	if err := a.Spool.Put(j.id, v); err != nil {
-		return false, a.unstated(ctx, j, err)
+		return false, a.statementFault(ctx, j, err)
 	}
 	a.Spool.noteStated(j)
 	return true, nil
 }
 
-// unstated logs why an outcome got no statement, and returns that as a fault of the machine.
-func (a *Agent) unstated(ctx context.Context, j *job, err error) error {
+// statementFault logs why a result could not be signed or stored, and returns the reason as a [faultError].
+func (a *Agent) statementFault(ctx context.Context, j *job, err error) error {
 	a.Log.ErrorContext(ctx, "outcome cannot be signed or stored", slog.Any("release", j.id), slog.Any("reason", err))
-	return &faultError{a.fault(err)}
+	return &faultError{a.faultReport(err)}
 }
 
-// isTaken reports whether the rebuilder has made its final statement already.
-func isTaken(stored bus.Deposited) bool { return stored.Answered || stored.Sealed != nil }
+// hasFinalStatement reports whether the answer to a deposit shows that the rebuilder has already made its
+// final statement.
+func hasFinalStatement(stored bus.Deposited) bool { return stored.Answered || stored.Sealed != nil }
 
-// adopt puts the statement that was deposited first into the spool. It returns errAnswered if the
-// coordinator has that statement already.
-func (a *Agent) adopt(j *job, stored bus.Deposited) error {
+// adoptDeposit stores the statement that was deposited first in the spool. It returns errAnswered if the
+// coordinator already has that statement.
+func (a *Agent) adoptDeposit(j *job, stored bus.Deposited) error {
 	if stored.Answered {
 		if err := a.Spool.dropResult(keptResult{release: j.id, opening: j.opening}); err != nil {
 			return err
@@ -107,19 +117,22 @@ func (a *Agent) adopt(j *job, stored bus.Deposited) error {
 	if err != nil {
 		return err
 	}
-	// The deposit is this spool's own if the answer to it was lost. Its outputs must stay then.
+	// The deposit can be this agent's own, if the coordinator's answer to it was lost. In that case the
+	// outputs in the spool belong to the statement, and must not be removed.
 	if a.isSignedResult(j, v) {
 		err = a.Spool.Put(j.id, v)
 	} else {
-		err = a.Spool.adopt(j.id, j.task, v)
+		err = a.Spool.adoptStatement(j.id, j.task, v)
 	}
-	if err == nil {
-		a.Spool.noteStated(j)
+	if err != nil {
+		return err
 	}
-	return err
+	a.Spool.noteStated(j)
+	return nil
 }
 
-// isSignedResult reports whether a statement is about the build that the spool has for a job.
+// isSignedResult reports whether v is the statement that this agent gets by signing the result that the spool
+// has for a job.
 func (a *Agent) isSignedResult(j *job, v bus.EncodedVote) bool {
 	res, err := a.Spool.result(j.id)
 	if err != nil {

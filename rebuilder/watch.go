@@ -182,7 +182,7 @@ func (r *reading) open(ctx context.Context, note []byte) (translog.Checkpoint, e
 	if err == nil {
 		return c, nil
 	}
-	if err := r.agent.refresh(ctx); err != nil {
+	if err := r.agent.refreshPolicies(ctx); err != nil {
 		return c, err
 	}
 	return verify()

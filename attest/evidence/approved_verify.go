@@ -32,8 +32,8 @@ func verifyApproved(b *ApprovedBundle, p path) (*ApprovedReport, error) {
 	}
 	r := &ApprovedReport{}
 	v := &approvedVerifier{path: p, bundle: b, report: r}
-	steps, err := walk([]step{
-		{"pinned policy", v.pin},
+	steps, err := runSteps([]step{
+		{"pinned policy", v.checkPinnedPolicy},
 		{"policy chain", v.extend},
 		{"decision in the log", v.decision},
 		{"policy in force", func() (string, error) { return v.inForceAt(r.Decision.Decided, r.Seen) }},
@@ -44,7 +44,7 @@ func verifyApproved(b *ApprovedBundle, p path) (*ApprovedReport, error) {
 	if err != nil {
 		return nil, err
 	}
-	more, err := v.againstPinned(v)
+	more, err := v.checkAgainstPinned(v)
 	if err != nil {
 		return nil, err
 	}

@@ -42,7 +42,7 @@ func Build(in Parts) (*Bundle, error) {
 	if err != nil {
 		return nil, fmt.Errorf("building evidence bundle: %w", err)
 	}
-	v := &verifier{path: asSigner(b.Policies), bundle: b, orTooLate: true, report: &Report{set: b.Artifacts}}
+	v := &verifier{path: asSigner(b.Policies), bundle: b, allowTooLate: true, report: &Report{set: b.Artifacts}}
 	if _, err := v.verify(); err != nil {
 		return nil, fmt.Errorf("building evidence bundle: %w", err)
 	}

@@ -19,8 +19,8 @@ type decided struct {
 	used   bool   // by a signature
 }
 
-// decision verifies who decided, about what, and that the log holds it.
-func (v *verifier) decision() (string, error) {
+// checkDecisionLogged verifies who decided, about what, and that the log holds it.
+func (v *verifier) checkDecisionLogged() (string, error) {
 	p := v.c.Policy
 	d, proof, err := v.bundle.Decision.Open(p.SignerKey, p.Log.Key)
 	if err != nil {
@@ -48,16 +48,16 @@ func (v *verifier) decision() (string, error) {
 		d.Signer, d.Decided, proof.Index, v.report.Origin, v.report.TreeSize, cosigners(v.report.Witnesses)), nil
 }
 
-func (v *verifier) inForce() (string, error) {
+func (v *verifier) checkPolicyInForce() (string, error) {
 	if err := v.c.Policy.InForce(v.decided.Decided); err != nil {
 		return "", err
 	}
 	return fmt.Sprintf("policy %d was in force when it was decided", v.c.Policy.Serial), nil
 }
 
-// agreement judges the case again, as the signer did. That the decision says
+// checkAgreement judges the case again, as the signer did. That the decision says
 // otherwise is for the next step to tell.
-func (v *verifier) agreement() (string, error) {
+func (v *verifier) checkAgreement() (string, error) {
 	verdict, err := policy.Follows(v.c, v.decided.Decision)
 	if verdict.Outcome != policy.Agreed {
 		return "", err
@@ -66,8 +66,8 @@ func (v *verifier) agreement() (string, error) {
 	return verdict.Explanation, nil
 }
 
-// verdict compares what the signer decided with what it had to decide.
-func (v *verifier) verdict() (string, error) {
+// checkVerdict compares what the signer decided with what it had to decide.
+func (v *verifier) checkVerdict() (string, error) {
 	d := v.decided.Decision
 	if len(v.bundle.Votes) != len(d.Votes) {
 		return "", fmt.Errorf("the decision lists %d votes and reports, the bundle contains %d", len(d.Votes), len(v.bundle.Votes))
@@ -82,11 +82,11 @@ func (v *verifier) verdict() (string, error) {
 	return fmt.Sprintf("the decision lists exactly these votes; %s", blind), nil
 }
 
-// earlierDecisions verifies decisions from before, about whose artifacts
+// checkEarlierDecisions verifies decisions from before, about whose artifacts
 // signatures existed. They are judged by the keys of their own policy if the
 // chain holds it, else by the release's. The log may have got another origin
 // since; the tree went on, so they are proven in it as it is now.
-func (v *verifier) earlierDecisions() (string, error) {
+func (v *verifier) checkEarlierDecisions() (string, error) {
 	var older strings.Builder
 	for i, s := range v.bundle.Earlier {
 		if s.Envelope == nil {

@@ -34,8 +34,8 @@ func (v *indexVerifier) verify() (*IndexReport, error) {
 		return nil, notVerified("bundle", err)
 	}
 	var err error
-	v.report.Steps, err = walk([]step{
-		{"pinned policy", v.pin},
+	v.report.Steps, err = runSteps([]step{
+		{"pinned policy", v.checkPinnedPolicy},
 		{"policy chain", v.extend},
 		{"request", v.request},
 		{"decision in the log", v.decision},
@@ -48,7 +48,7 @@ func (v *indexVerifier) verify() (*IndexReport, error) {
 	if err != nil {
 		return nil, err
 	}
-	more, err := v.againstPinned(v)
+	more, err := v.checkAgainstPinned(v)
 	if err != nil {
 		return nil, err
 	}

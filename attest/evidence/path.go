@@ -46,7 +46,7 @@ type under struct {
 	what, done string
 }
 
-func (p *path) pin() (string, error) {
+func (p *path) checkPinnedPolicy() (string, error) {
 	if p.trust.Policy == nil {
 		return "", errors.New("no policy is pinned; name a trust file")
 	}
@@ -67,7 +67,7 @@ func (p *path) pin() (string, error) {
 }
 
 // ended reports whether the evidence is from under a policy before the pinned one. It then
-// counts only after [path.againstPinned].
+// counts only after [path.checkAgainstPinned].
 func (p *path) ended() bool { return p.own.Serial < p.pinned.Serial }
 
 // follow finds the policy that is claimed, which must be the last one: forwards from the

@@ -37,8 +37,8 @@ type author struct {
 	key        func(p *policy.Policy, name string) (attest.VerifierKey, error)
 }
 
-// againstPinned takes the steps that follow those under a decision's own policy.
-func (p *path) againstPinned(c decidedCase) ([]Step, error) {
+// checkAgainstPinned takes the steps that follow those under a decision's own policy.
+func (p *path) checkAgainstPinned(c decidedCase) ([]Step, error) {
 	var steps []step
 	if p.pinned.Stolen != nil {
 		// First, so that nobody is sent for a proof that cannot help.
@@ -47,7 +47,7 @@ func (p *path) againstPinned(c decidedCase) ([]Step, error) {
 	if p.ended() {
 		steps = append(steps, step{"ended policy", func() (string, error) { return p.stillCounts(c) }})
 	}
-	return walk(steps)
+	return runSteps(steps)
 }
 
 // notStolen verifies that the decision holds without the keys that were stolen at its entry.

@@ -19,53 +19,55 @@ func notVerified(step string, err error) error {
 	return fmt.Errorf("%w: %s: %w", ErrNotVerified, step, err)
 }
 
-// step is one step of a verification. Its detail is for the report.
+// step is one step of a verification. The detail that check returns is shown in the report.
 type step struct {
 	what  string
 	check func() (detail string, err error)
 }
 
-// walk takes steps up to the first that fails.
-func walk(steps []step) ([]Step, error) {
-	taken := make([]Step, 0, len(steps))
+// runSteps runs the steps in order, and stops at the first step that fails.
+func runSteps(steps []step) ([]Step, error) {
+	passed := make([]Step, 0, len(steps))
 	for _, s := range steps {
 		detail, err := s.check()
 		if err != nil {
 			return nil, notVerified(s.what, err)
 		}
-		taken = append(taken, Step{s.what, detail})
+		passed = append(passed, Step{s.what, detail})
 	}
-	return taken, nil
+	return passed, nil
 }
 
-// Verify checks a bundle, starting from the policy in the trust. Call [Report.CheckFile]
-// next, to check a file. Errors wrap [ErrNotVerified]; [ErrOtherInstallation], [ErrStolen] and
-// [ErrNeedsProof] tell some causes apart.
+// Verify checks a bundle, starting from the trusted policy in t. To check a file, call [Report.CheckFile]
+// next. Errors wrap [ErrNotVerified]. Some also wrap [ErrOtherInstallation], [ErrStolen] or [ErrNeedsProof],
+// which name the cause.
 func Verify(b *Bundle, t Trust) (*Report, error) {
 	v := &verifier{path: path{trust: t, proof: b.Proof}, bundle: b, report: &Report{set: b.Artifacts}}
 	return v.verify()
 }
 
+// verify runs all steps. Their order matters, because each step relies on the fields that the earlier steps
+// have verified and set.
 func (v *verifier) verify() (*Report, error) {
 	if err := v.bundle.check(); err != nil {
 		return nil, notVerified("bundle", err)
 	}
 	var err error
-	v.report.Steps, err = walk([]step{
-		{"pinned policy", v.pin},
-		{"policy chain", v.extend},
-		{"request", v.request},
-		{"opening", v.opening},
-		{"opening in the log", v.openingLogged},
-		{"claim", v.claim},
-		{"votes", v.votes},
-		{"artifacts", v.artifacts},
-		{"decision in the log", v.decision},
-		{"policy in force", v.inForce},
-		{"agreement", v.agreement},
-		{"verdict", v.verdict},
-		{"witness time", v.witnessTime},
-		{"earlier decisions", v.earlierDecisions},
+	v.report.Steps, err = runSteps([]step{
+		{"pinned policy", v.checkPinnedPolicy},
+		{"policy chain", v.checkPolicyChain},
+		{"request", v.checkRequest},
+		{"opening", v.checkOpening},
+		{"opening in the log", v.checkOpeningLogged},
+		{"claim", v.checkClaim},
+		{"votes", v.checkVotes},
+		{"artifacts", v.checkArtifacts},
+		{"decision in the log", v.checkDecisionLogged},
+		{"policy in force", v.checkPolicyInForce},
+		{"agreement", v.checkAgreement},
+		{"verdict", v.checkVerdict},
+		{"witness time", v.checkWitnessTime},
+		{"earlier decisions", v.checkEarlierDecisions},
 		{"certificates", v.openCertificates},
 		{"signatures", v.openSignatures},
 	})
@@ -75,11 +77,11 @@ func (v *verifier) verify() (*Report, error) {
 	if git := v.report.Git(); git != nil {
 		v.report.Steps = append(v.report.Steps, Step{"commit", git.checked()})
 	}
-	more, err := v.againstPinned(v)
+	pinnedSteps, err := v.checkAgainstPinned(v)
 	if err != nil {
 		return nil, err
 	}
-	v.report.Steps = append(v.report.Steps, more...)
+	v.report.Steps = append(v.report.Steps, pinnedSteps...)
 	v.report.Operators = v.operators()
 	return v.report, nil
 }
@@ -89,33 +91,33 @@ func (v *verifier) verify() (*Report, error) {
 // log's witnesses may have seen the decision too late. [Report.TooLate] then says so. The
 // signer could not know that when it decided, but it must not sign afterwards.
 func Reevaluate(b *Bundle, t Trust) (*Report, error) {
-	v := &verifier{path: path{trust: t, proof: b.Proof}, bundle: b, orTooLate: true, report: &Report{set: b.Artifacts}}
+	v := &verifier{path: path{trust: t, proof: b.Proof}, bundle: b, allowTooLate: true, report: &Report{set: b.Artifacts}}
 	return v.verify()
 }
 
-// verifier is a verification under way: each step leaves what the next ones
-// stand on.
+// verifier is the state of one verification. Each step stores what it has verified here, for the later steps.
 type verifier struct {
 	path
 
 	bundle *Bundle
 	report *Report
-	// orTooLate lets a decision without signatures pass that the witnesses saw too late.
-	orTooLate bool
-	batch     *Batch // may be nil
+	// allowTooLate accepts a decision that the witnesses saw too late, if the bundle has no signatures.
+	allowTooLate bool
+	batch        *Batch // may be nil
 
 	suite *policy.Suite
-	c     policy.Case // as it grows
+	c     policy.Case // the steps fill it in
 
 	openingIndex  int64
 	decided       decided
-	contradiction error // between decision and votes that agree
+	contradiction error // how the decision differs from what the votes agree on
 	earlier       []decided
 	certificates  []certificate
 }
 
-// extend walks from the pinned policy to the release's, and back to those before it.
-func (v *verifier) extend() (string, error) {
+// checkPolicyChain checks that the bundle's policies link the pinned policy with the release's policy, which
+// may be newer or older.
+func (v *verifier) checkPolicyChain() (string, error) {
 	claimed, err := attest.ParseOpening(v.bundle.Opening.Payload)
 	if err != nil {
 		return "", err
@@ -133,7 +135,8 @@ func (v *verifier) extend() (string, error) {
 	return detail, nil
 }
 
-func (v *verifier) request() (string, error) {
+// checkRequest checks that a publisher signed the request, and that the policy permits it.
+func (v *verifier) checkRequest() (string, error) {
 	p := v.c.Policy
 	r, err := attest.OpenRequest(v.bundle.Request, p.PublisherKey)
 	if err != nil {
@@ -142,7 +145,8 @@ func (v *verifier) request() (string, error) {
 	if err := p.Admit(r); err != nil {
 		return "", err
 	}
-	if v.suite, err = p.Suite(r.Suite); err != nil {
+	v.suite, err = p.Suite(r.Suite)
+	if err != nil {
 		return "", err
 	}
 	v.c.Request = r
@@ -151,7 +155,8 @@ func (v *verifier) request() (string, error) {
 	return fmt.Sprintf("publisher %s asked for %s %s (%s) in suite %s, as the policy allows", r.Publisher, r.Source, r.Version, r.Architecture, r.Suite), nil
 }
 
-func (v *verifier) opening() (string, error) {
+// checkOpening checks that a coordinator signed the opening, and that the opening names the request.
+func (v *verifier) checkOpening() (string, error) {
 	o, err := attest.OpenOpening(v.bundle.Opening, v.c.Policy.CoordinatorKey)
 	if err != nil {
 		return "", err
@@ -165,13 +170,14 @@ func (v *verifier) opening() (string, error) {
 	return fmt.Sprintf("coordinator %s opened attempt %d at %v, until %v", o.Coordinator, o.Attempt, o.Opened, o.Deadline), nil
 }
 
-func (v *verifier) openingLogged() (string, error) {
+// checkOpeningLogged checks that the opening is in the log, and records when the witnesses saw it.
+func (v *verifier) checkOpeningLogged() (string, error) {
 	p := v.c.Policy
 	key, err := p.CoordinatorKey(v.c.Opening.Coordinator)
 	if err != nil {
 		return "", err
 	}
-	leaf := translog.OwnLeaf(v.bundle.Opening, key) // the step before has verified it
+	leaf := translog.OwnLeaf(v.bundle.Opening, key) // checkOpening has verified the signature
 	proof, err := translog.ParseTLogProof([]byte(v.bundle.OpeningProof))
 	if err != nil {
 		return "", err
@@ -190,7 +196,10 @@ func (v *verifier) openingLogged() (string, error) {
 	return fmt.Sprintf("entry %d of %s, in a tree of %d%s", proof.Index, checkpoint.Origin, checkpoint.Size, cosigners(by)), nil
 }
 
-func (v *verifier) claim() (string, error) {
+// checkClaim checks the publisher's claim, which says what the publisher's own build produced. The request
+// contains only a salted digest of the claim, so that rebuilders cannot copy the result. The bundle must
+// contain the matching claim, or no claim if the request has none.
+func (v *verifier) checkClaim() (string, error) {
 	salted, claim := v.c.Request.Claim, v.bundle.Claim
 	switch {
 	case salted.IsZero() && claim == nil:
@@ -210,7 +219,9 @@ func (v *verifier) claim() (string, error) {
 	return "it is the one that the request hides, about all files", nil
 }
 
-func (v *verifier) votes() (string, error) {
+// checkVotes checks that a rebuilder of the policy signed each vote, and that the vote is about this release.
+// [verifier.checkAgreement] counts the votes later.
+func (v *verifier) checkVotes() (string, error) {
 	var names []string
 	for i, e := range v.bundle.Votes {
 		if i > 0 && compareEnvelopes(v.bundle.Votes[i-1], e) >= 0 {
@@ -230,7 +241,8 @@ func (v *verifier) votes() (string, error) {
 	return "signed by " + strings.Join(names, ", "), nil
 }
 
-func (v *verifier) artifacts() (string, error) {
+// checkArtifacts checks that the suite permits the release's artifacts.
+func (v *verifier) checkArtifacts() (string, error) {
 	if err := v.suite.CheckRelease(v.c.Request.Source, v.bundle.Artifacts); err != nil {
 		return "", err
 	}

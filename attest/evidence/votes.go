@@ -83,7 +83,7 @@ func (v *Votes) Verify(t Trust) ([]Vote, error) {
 		return nil, err
 	}
 	p := path{trust: t}
-	if _, err := p.pin(); err != nil {
+	if _, err := p.checkPinnedPolicy(); err != nil {
 		return nil, err
 	}
 	claimed, err := attest.ParseOpening(v.Opening.Payload)

@@ -21,13 +21,13 @@ func cosigners(by []translog.Cosignature) string {
 	return ", cosigned by " + strings.Join(names, " and ")
 }
 
-// witnessTime judges the decision once more by the witnesses' time.
-func (v *verifier) witnessTime() (string, error) {
+// checkWitnessTime judges the decision once more by the witnesses' time.
+func (v *verifier) checkWitnessTime() (string, error) {
 	if v.witnesses.IsZero() {
 		return "there are no witnesses: only coordinator and signer vouch for the time", nil
 	}
 	err := policy.Confirm(v.c, v.decided.Decision, v.report.Seen)
-	if v.orTooLate && len(v.bundle.Signatures) == 0 && errors.Is(err, policy.ErrTooLate) {
+	if v.allowTooLate && len(v.bundle.Signatures) == 0 && errors.Is(err, policy.ErrTooLate) {
 		v.report.TooLate = err
 		return fmt.Sprintf("the decision permits no signature, and the bundle has none: %v", err), nil
 	}

@@ -28,8 +28,8 @@ func (s *Sequencer) Findings() []health.Finding {
 	return findings
 }
 
-// examine notes how a round ended.
-func (s *Sequencer) examine(err error) {
+// updateFindings notes how a round ended.
+func (s *Sequencer) updateFindings(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	findings := append(s.examineWitnesses(), s.examineLog(err))

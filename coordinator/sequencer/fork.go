@@ -26,11 +26,11 @@ func (f *fork) Error() string {
 
 func (f *fork) Unwrap() error { return coordinator.ErrForked }
 
-// vouched asks the witnesses how large the log was that they cosigned, before
+// checkSizeWithWitnesses asks the witnesses how large the log was that they cosigned, before
 // this process signs for the first time, and again after every fault of the
 // database: behind the same address may now be an older copy of it. So many
 // must know of nothing larger that one of them was in every quorum there was.
-func (s *Sequencer) vouched(ctx context.Context, r rule) error {
+func (s *Sequencer) checkSizeWithWitnesses(ctx context.Context, r rule) error {
 	if s.checked || !r.witnessed() {
 		return nil
 	}
@@ -170,9 +170,9 @@ func (s *Sequencer) recallDisproof(ctx context.Context) error {
 	return err
 }
 
-// stillDisproved repeats the comparison that failed: the newest database may have been connected
+// recheckDisproof repeats the comparison that failed: the newest database may have been connected
 // since, or the next log begun.
-func (s *Sequencer) stillDisproved(ctx context.Context, r rule) error {
+func (s *Sequencer) recheckDisproof(ctx context.Context, r rule) error {
 	if err := s.recallDisproof(ctx); err != nil {
 		return err
 	}

@@ -157,9 +157,9 @@ func (s *Sequencer) round(ctx context.Context, r rule, what string, needed int, 
 	return lines, err
 }
 
-// cosigned has a signed checkpoint cosigned by a quorum of the witnesses and
+// collectCosignatures has a signed checkpoint cosigned by a quorum of the witnesses and
 // returns it with their lines, and when the quorum had cosigned.
-func (s *Sequencer) cosigned(ctx context.Context, r rule, tree coordinator.Tree, signed []byte) ([]byte, attest.Time, error) {
+func (s *Sequencer) collectCosignatures(ctx context.Context, r rule, tree coordinator.Tree, signed []byte) ([]byte, attest.Time, error) {
 	if err := s.takeTurn(ctx, r); err != nil {
 		return nil, 0, err
 	}
@@ -231,14 +231,14 @@ func (s *Sequencer) renew(ctx context.Context, r rule, tree coordinator.Tree) er
 	if at, _, err := r.set.Time(note); err == nil && otherKey == nil && time.Since(at.Time()) < stale/renewals {
 		return s.recheck(ctx, r, tree)
 	}
-	if err := s.vouched(ctx, r); err != nil {
+	if err := s.checkSizeWithWitnesses(ctx, r); err != nil {
 		return err
 	}
 	signed, err := translog.Checkpoint{Origin: r.key.Name(), Size: tree.Size, Root: tree.Root}.Sign(r.key)
 	if err != nil {
 		return err
 	}
-	note, at, err := s.cosigned(ctx, r, tree, signed)
+	note, at, err := s.collectCosignatures(ctx, r, tree, signed)
 	if err != nil {
 		return err
 	}

@@ -26,22 +26,23 @@ import (
 )
 
 const (
-	// batch bounds the leaves of one integration, and so how long the state row is held.
-	batch = 1024
+	// batchSize limits the entries that one transaction adds to the tree, and so how long it locks the log's
+	// state row.
+	batchSize = 1024
 
-	// patience is how long an entry waits at most whose notification got lost
-	// with the replica that was about to integrate it.
-	patience = 5 * time.Second
-	// secondLook follows a notification sooner: the replica that has integrated the entry may be
-	// cut off from the witnesses.
-	secondLook = time.Second
+	// pollInterval is how often the sequencer looks for entries without a notification. A notification is lost
+	// if the replica that was about to integrate the entry fails.
+	pollInterval = 5 * time.Second
+	// recheckInterval replaces pollInterval after a notification, because the replica that has integrated the
+	// entry may be unable to reach the witnesses.
+	recheckInterval = time.Second
 
 	firstPause = 100 * time.Millisecond
 	longPause  = 10 * time.Second
 
-	// batches bounds what comes under one checkpoint when witnesses are asked,
-	// so that a log under constant load publishes nevertheless.
-	batches = 100
+	// maxBatches limits the batches under one checkpoint when the log has witnesses, so that a log under
+	// constant load still publishes checkpoints.
+	maxBatches = 100
 
 	// idleTimeout is how long connections to witnesses are kept for the next checkpoint.
 	idleTimeout = 5 * time.Minute
@@ -50,7 +51,7 @@ const (
 // Store is what the sequencer needs of the database.
 type Store interface {
 	coordinator.LogStore
-	// Listen tells when entries wait, and once after each (re)connection.
+	// Listen notifies the sequencer when entries are waiting, and once after each connection or reconnection.
 	Listen(ctx context.Context) (<-chan coordinator.Topic, error)
 	// Policies returns the policies with a serial above after, oldest first.
 	Policies(ctx context.Context, after uint64) ([]*attest.Envelope, error)
@@ -59,24 +60,24 @@ type Store interface {
 // Config is what a sequencer needs.
 type Config struct {
 	Store Store
-	// Key is the log's, an Ed25519 key whose name is the log's origin.
+	// Key is the log's key. It must be an Ed25519 key, and its name is the log's origin.
 	Key attest.SigningKey
-	// Trust are the policies, whose newest one names the log's key and its
-	// witnesses; nil means that the log is under no policy, and unwitnessed.
+	// Trust has the policies. The newest policy names the log's key and its witnesses. If Trust is nil, the
+	// log has no policy and no witnesses.
 	Trust *policy.Chain
-	// KeyOf finds the private half of the log key that a newer policy names;
-	// nil means that there is none but Key.
+	// KeyOf returns the private key for a log key that a newer policy names. If KeyOf is nil, the sequencer
+	// has only Key.
 	KeyOf func(attest.VerifierKey) (attest.SigningKey, error)
-	// Witnesses are where the policy's witnesses can be reached. Those that no
-	// policy names are never asked.
+	// Witnesses are the addresses of the policy's witnesses. The sequencer never contacts a witness that no
+	// policy names.
 	Witnesses []Endpoint
 	// Timeout bounds one exchange with a witness; zero means DefaultTimeout.
 	Timeout time.Duration
 	Log     *slog.Logger // nil discards
 }
 
-// Sequencer integrates, signs and proves. Any number may run over one store,
-// with the same log key. It is safe for concurrent use.
+// Sequencer adds entries to the log's tree (it integrates them), signs checkpoints, and makes proofs. Any
+// number of sequencers may use one store, if they have the same log key. It is safe for concurrent use.
 type Sequencer struct {
 	store     Store
 	trust     *policy.Chain
@@ -93,19 +94,19 @@ type Sequencer struct {
 	findings  atomic.Pointer[[]health.Finding] // of the last round
 	disproof  atomic.Pointer[disproof]         // see Compare
 
-	mu        sync.Mutex // held over reading the committed tree, signing and storing
+	mu        sync.Mutex // held while the sequencer reads the committed tree, signs it, and stores the checkpoint
 	key       attest.SigningKey
 	lastRule  rule
 	signed    coordinator.Tree
-	loaded    bool                // signed holds the last tree that was signed, by whomever
-	checked   bool                // witnesses vouch for the size of the database
-	recalled  bool                // a stored disproof was looked at
+	loaded    bool                // signed is the last tree that any replica has signed
+	checked   bool                // the witnesses have confirmed that they know no larger tree than the database's
+	recalled  bool                // the sequencer has checked for a stored disproof
 	witnesses map[string]*witness // by verifier key
-	asked     time.Time           // when the last round of requests to them ended
-	failure   error               // of that round, until any replica has published
+	asked     time.Time           // when the last round of requests to the witnesses ended
+	failure   error               // why that round failed; cleared when any replica has published
 }
 
-// New returns the sequencer of a log under no policy, which nobody witnesses.
+// New returns a sequencer for a log that has no policy and no witnesses.
 func New(store Store, key attest.SigningKey, logger *slog.Logger) (*Sequencer, error) {
 	return Open(Config{Store: store, Key: key, Log: logger})
 }
@@ -122,8 +123,7 @@ func Open(c Config) (*Sequencer, error) {
 		http: httpclient.New(httpclient.Options{Proxy: true, HandshakeTimeout: DefaultTimeout, IdleTimeout: idleTimeout, MaxIdleConns: 1}),
 	}
 	for _, e := range c.Witnesses {
-		u, err := url.Parse(e.URL)
-		if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.RawQuery != "" || u.Fragment != "" || u.User != nil {
+		if !isWitnessURL(e.URL) {
 			return nil, fmt.Errorf("address of witness %s is not of the form https://host/path", e.Name)
 		}
 		if _, twice := s.endpoints[e.Name]; twice || e.Name == "" {
@@ -132,6 +132,19 @@ func Open(c Config) (*Sequencer, error) {
 		s.endpoints[e.Name] = strings.TrimSuffix(e.URL, "/")
 	}
 	return s, nil
+}
+
+// isWitnessURL reports whether an address is an HTTP or HTTPS URL with a host, and without a query, a fragment
+// or credentials.
+func isWitnessURL(address string) bool {
+	u, err := url.Parse(address)
+	if err != nil {
+		return false
+	}
+	if u.Scheme != "https" && u.Scheme != "http" {
+		return false
+	}
+	return u.Host != "" && u.RawQuery == "" && u.Fragment == "" && u.User == nil
 }
 
 func checkKey(key attest.SigningKey) error {
@@ -144,13 +157,12 @@ func checkKey(key attest.SigningKey) error {
 	return nil
 }
 
-// Alive reports whether the sequencer's work goes on, or fails, and does not hang.
+// Alive returns an error if the sequencer hangs. A sequencer whose rounds fail is still alive.
 func (s *Sequencer) Alive(ctx context.Context) error { return s.rounds.Check(ctx) }
 
-// Run integrates and publishes whenever entries wait, until ctx ends. Errors
-// are logged and the work is repeated. While the log is forked nothing is
-// signed, and from time to time the database is looked at again: somebody may
-// have connected the newest copy of it.
+// Run integrates entries and publishes checkpoints whenever entries are waiting, until ctx ends. It logs
+// errors and retries. While the log is forked, it signs nothing but keeps checking the database, because an
+// operator may have connected the newest copy of the database.
 func (s *Sequencer) Run(ctx context.Context) error {
 	topics, err := s.store.Listen(ctx)
 	if err != nil {
@@ -162,7 +174,7 @@ func (s *Sequencer) Run(ctx context.Context) error {
 	defer timer.Stop()
 	pauses := retry.Pauses{First: firstPause, Longest: longPause}
 	for {
-		rest := patience
+		interval := pollInterval
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -171,9 +183,9 @@ func (s *Sequencer) Run(ctx context.Context) error {
 				continue
 			}
 			if !open {
-				topics = nil // closed because ctx ends
+				topics = nil // the store closes the channel when ctx ends
 			}
-			rest = secondLook
+			interval = recheckInterval
 		case <-timer.C:
 		}
 		err := s.Drain(ctx)
@@ -182,38 +194,38 @@ func (s *Sequencer) Run(ctx context.Context) error {
 		}
 		if err == nil {
 			pauses.Reset()
-			timer.Reset(rest)
+			timer.Reset(interval)
 			continue
 		}
 		if early, ok := errors.AsType[*earlyError](err); ok {
-			timer.Reset(min(early.wait, patience))
+			timer.Reset(min(early.wait, pollInterval))
 			continue
 		}
 		pause := pauses.Next()
-		s.report(ctx, err, pause)
+		s.logFailure(ctx, err, pause)
 		timer.Reset(pause)
 	}
 }
 
-// report logs why a round ended early.
-func (s *Sequencer) report(ctx context.Context, err error, pause time.Duration) {
+// logFailure logs why a round ended early.
+func (s *Sequencer) logFailure(ctx context.Context, err error, pause time.Duration) {
 	if f, ok := errors.AsType[*fork](err); ok && f.note != nil {
 		s.log.ErrorContext(ctx, "checkpoint of another history", slog.String("checkpoint", string(f.note)))
 	}
-	var lacks *missingError
+	var missing *missingError
 	switch {
 	case errors.Is(err, coordinator.ErrForked):
 		s.log.ErrorContext(ctx, "log forked, nothing is signed any more", slog.Any("reason", err))
-	case errors.As(err, &lacks):
+	case errors.As(err, &missing):
 		s.log.WarnContext(ctx, "checkpoint not published", slog.Duration("pause", pause), slog.Any("reason", err))
 	default:
 		s.log.WarnContext(ctx, "sequencing interrupted", slog.Duration("pause", pause), slog.Any("reason", err))
 	}
 }
 
-// Drain integrates all entries that wait and publishes checkpoints over them:
-// one a batch, or, if witnesses have to be asked, one for up to a hundred.
-// It fails if the policy's interval between checkpoints has not passed.
+// Drain integrates all waiting entries, and publishes checkpoints that cover them. It publishes one checkpoint
+// for each batch, or one for up to a hundred batches if the log has witnesses. It fails if the policy's
+// interval between checkpoints has not passed.
 func (s *Sequencer) Drain(ctx context.Context) error {
 	for {
 		n, err := s.integrate(ctx)
@@ -224,30 +236,34 @@ func (s *Sequencer) Drain(ctx context.Context) error {
 			continue
 		}
 		s.metrics.drained(err)
-		s.examine(err)
-		// What came since there were fewer than a batch is notified.
-		if err != nil || n < batch {
+		s.updateFindings(err)
+		if err != nil {
 			return err
+		}
+		// The queue was empty after the last batch. Any entry that came later has its own notification.
+		if n < batchSize {
+			return nil
 		}
 	}
 }
 
-// integrate moves one batch into the tree, or, if publishing takes its time,
-// as many as there are.
+// integrate adds one batch of entries to the tree, and returns the number of entries. If the log has
+// witnesses, publishing is slow, so it adds up to maxBatches batches.
 func (s *Sequencer) integrate(ctx context.Context) (int, error) {
-	most := 1
+	limit := 1
 	if s.trust != nil && !s.trust.Newest().Witnesses.IsZero() {
-		most = batches
+		limit = maxBatches
 	}
 	total := 0
-	for range most {
+	for range limit {
 		end := s.rounds.Begin("adding entries to the log")
-		n, err := s.store.Integrate(ctx, batch, grow)
+		n, err := s.store.Integrate(ctx, batchSize, grow)
 		end()
 		if err != nil {
 			return total, err
 		}
-		if total += n; n < batch {
+		total += n
+		if n < batchSize {
 			break
 		}
 	}
@@ -265,7 +281,8 @@ const halted = "halted: log forked, the database does not continue what was sign
 // Halted reports whether the last round has found the log forked.
 func (s *Sequencer) Halted() bool { return s.Delay() == halted }
 
-// publish signs the committed tree and stores the checkpoint, unless that is done.
+// publish signs the committed tree and stores the checkpoint, unless a replica has already done so. It records
+// the reason for a delay, which the status of each decided release shows.
 func (s *Sequencer) publish(ctx context.Context) error {
 	defer s.rounds.Begin("publishing a checkpoint")()
 	s.mu.Lock()
@@ -281,40 +298,47 @@ func (s *Sequencer) publish(ctx context.Context) error {
 		return nil
 	case errors.As(err, new(*missingError)), errors.As(err, new(*earlyError)):
 		s.delay.Store(err.Error())
-		return cmp.Or(s.store.Await(ctx, "decided, "+err.Error()), err)
+		if storeErr := s.store.Await(ctx, "decided, "+err.Error()); storeErr != nil {
+			return storeErr
+		}
+		return err
 	case errors.Is(err, coordinator.ErrForked):
 		s.delay.Store(halted)
 		err = errors.Join(err, s.store.Await(ctx, "decided, but the log is "+halted))
 	}
-	// Whatever answers next may be an older copy of the database.
+	// The next connection may reach an older copy of the database, so the witnesses must confirm the size
+	// again.
 	s.checked = false
 	return err
 }
 
+// publishLocked checks that the database continues everything that the log has signed, and only then signs a
+// checkpoint. Two checkpoints that contradict each other would fork the log. The caller holds s.mu.
 func (s *Sequencer) publishLocked(ctx context.Context) error {
 	r, err := s.rule(ctx)
 	if err != nil {
 		return err
 	}
 	s.lastRule = r
-	if err := s.load(ctx); err != nil {
+	if err := s.loadLastSigned(ctx); err != nil {
 		return err
 	}
 	tree, published, err := s.store.Committed(ctx)
 	if err != nil {
 		return err
 	}
-	if err := s.extends(ctx, tree); err != nil {
+	if err := s.checkExtendsSigned(ctx, tree); err != nil {
 		return err
 	}
-	if err := s.stillDisproved(ctx, r); err != nil {
+	if err := s.recheckDisproof(ctx, r); err != nil {
 		return err
 	}
 	if published {
 		s.signed = tree
 	}
-	// Also if there is nothing to sign: an old copy of the database should not look ready.
-	if err := s.vouched(ctx, r); err != nil {
+	// The sequencer asks even if it has nothing to sign, so that an old copy of the database does not look
+	// ready.
+	if err := s.checkSizeWithWitnesses(ctx, r); err != nil {
 		return err
 	}
 	if published {
@@ -328,9 +352,11 @@ func (s *Sequencer) publishLocked(ctx context.Context) error {
 		err = s.store.Publish(ctx, tree, note)
 	} else {
 		var at attest.Time
-		if note, at, err = s.cosigned(ctx, r, tree, note); err == nil {
-			err = s.store.PublishSeen(ctx, tree, note, s.seen(note, at))
+		note, at, err = s.collectCosignatures(ctx, r, tree, note)
+		if err != nil {
+			return err
 		}
+		err = s.store.PublishSeen(ctx, tree, note, s.seen(note, at))
 	}
 	if err != nil {
 		return err
@@ -341,14 +367,15 @@ func (s *Sequencer) publishLocked(ctx context.Context) error {
 	return nil
 }
 
-// load learns at the start what was signed last.
-func (s *Sequencer) load(ctx context.Context) error {
+// loadLastSigned reads and verifies the newest stored checkpoint, once after the start.
+func (s *Sequencer) loadLastSigned(ctx context.Context) error {
 	if s.loaded {
 		return nil
 	}
 	stored, note, err := s.store.Checkpoint(ctx)
 	if errors.Is(err, coordinator.ErrNotFound) {
-		s.signed, s.loaded = coordinator.Tree{Root: tlog.Hash(attest.SHA256(nil))}, true
+		s.signed = coordinator.Tree{Root: tlog.Hash(attest.SHA256(nil))}
+		s.loaded = true
 		return nil
 	}
 	if err != nil {
@@ -361,13 +388,14 @@ func (s *Sequencer) load(ctx context.Context) error {
 	if c.Size != stored.Size || c.Root != stored.Root {
 		return fmt.Errorf("%w: checkpoint of size %d is stored under size %d", coordinator.ErrForked, c.Size, stored.Size)
 	}
-	s.signed, s.loaded = stored, true
+	s.signed = stored
+	s.loaded = true
 	return nil
 }
 
-// extends checks that tree is a continuation of the last tree that was signed:
-// a database that was put back, or changed by hand, must not be signed.
-func (s *Sequencer) extends(ctx context.Context, tree coordinator.Tree) error {
+// checkExtendsSigned checks that tree continues the last tree that was signed. The sequencer must not sign the
+// tree of a database that was restored from an older backup, or changed by hand.
+func (s *Sequencer) checkExtendsSigned(ctx context.Context, tree coordinator.Tree) error {
 	old := s.signed
 	switch {
 	case tree.Size < old.Size:

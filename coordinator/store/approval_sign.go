@@ -175,7 +175,7 @@ func logApprovedSignature(ctx context.Context, tx pgx.Tx, s coordinator.SignedAp
 		return err
 	}
 	b := &pgx.Batch{}
-	keepCertificate(b, certificate, s.Certificate)
+	queueCertificate(b, certificate, s.Certificate)
 	exec(b, `
 		INSERT INTO approved_signatures (decision, sha512, certificate, signature, leaf, evidence) VALUES ($1::bytea, $2::bytea, $3, $4, $5, $6)`,
 		s.Decision[:], sha512, certificate, s.Signature, leaf, s.Evidence)

@@ -255,7 +255,7 @@ func logSigner(ctx context.Context, tx pgx.Tx, b *pgx.Batch, s *coordinator.Sign
 	if err != nil {
 		return indexSigner{}, err
 	}
-	keepCertificate(b, s.Fingerprint, s.Certificate)
+	queueCertificate(b, s.Fingerprint, s.Certificate)
 	return indexSigner{&s.Fingerprint, s.Signatures, &leaf}, nil
 }
 

@@ -13,8 +13,8 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// ClaimUndecided leases closed releases for the signer, the longest waiting
-// first. Until the lease ends nobody else gets them.
+// ClaimUndecided leases releases whose set of votes is closed, so that the caller can ask the signer to decide
+// them. It takes the releases that have waited longest. No other worker gets a release until its lease ends.
 func (w *Writer) ClaimUndecided(ctx context.Context, limit int, lease time.Duration) ([]coordinator.Undecided, error) {
 	var out []coordinator.Undecided
 	err := w.confirmed(ctx, "leasing undecided releases", func(tx pgx.Tx) (bool, error) {
@@ -27,11 +27,15 @@ func (w *Writer) ClaimUndecided(ctx context.Context, limit int, lease time.Durat
 			  FROM u WHERE r.id = u.id
 			RETURNING r.id`, limit, lease)
 		ids, err := collect(rows, err, scanDigest)
-		if err != nil || len(ids) == 0 {
+		if err != nil {
 			return false, err
 		}
+		if len(ids) == 0 {
+			return false, nil
+		}
 		attest.SortDigests(ids)
-		if out, err = loadUndecided(ctx, tx, ids); err == nil {
+		out, err = loadUndecided(ctx, tx, ids)
+		if err == nil {
 			out, err = endBlocked(ctx, tx, out)
 		}
 		return len(out) > 0, err
@@ -42,17 +46,17 @@ func (w *Writer) ClaimUndecided(ctx context.Context, limit int, lease time.Durat
 	return out, nil
 }
 
-// verdict is a decision with what the store knows of its release.
-type verdict struct {
+// pendingDecision is a decision that is about to be stored, with the details of its release.
+type pendingDecision struct {
 	coordinator.Decision
 
 	suite, source string
 	artifacts     attest.Artifacts
 }
 
-// Decide stores decisions, their log entries and the intent to sign. A
-// decision that is stored already is left as it is and not refused. One whose
-// policy has ended is refused, and its release is opened again under the next policy.
+// Decide stores decisions, their log entries and the intent to sign. It returns the releases whose decisions
+// it refused. A decision that is already stored stays unchanged, and does not count as refused. If a
+// decision's policy has ended, the decision is refused, and its release is opened again under the next policy.
 func (w *Writer) Decide(ctx context.Context, decisions []coordinator.Decision) ([]attest.Digest, error) {
 	var refused []attest.Digest
 	err := w.tx(ctx, "storing decisions", func(tx pgx.Tx) error {
@@ -61,19 +65,19 @@ func (w *Writer) Decide(ctx context.Context, decisions []coordinator.Decision) (
 		if err != nil {
 			return err
 		}
-		due, left, err := dueDecisions(ctx, tx, decisions)
+		due, late, err := lockDecidable(ctx, tx, decisions)
 		if err != nil {
 			return err
 		}
-		due, ended, err := underPolicy(ctx, tx, held, due)
+		due, ended, err := expireIfPolicyEnded(ctx, tx, held, due)
 		if err != nil {
 			return err
 		}
-		due, unnamed, err := bindNames(ctx, tx, due)
+		due, conflicting, err := bindNames(ctx, tx, due)
 		if err != nil {
 			return err
 		}
-		refused = slices.Concat(left, ended, unnamed)
+		refused = slices.Concat(late, ended, conflicting)
 		return storeDecisions(ctx, tx, due)
 	})
 	if err != nil {
@@ -82,15 +86,15 @@ func (w *Writer) Decide(ctx context.Context, decisions []coordinator.Decision) (
 	return refused, nil
 }
 
-// dueDecisions locks the releases and sorts out the decisions that come too
-// late: the lease was lost, or the release withdrawn or ended.
-func dueDecisions(ctx context.Context, tx pgx.Tx, decisions []coordinator.Decision) (due []verdict, refused []attest.Digest, err error) {
+// lockDecidable locks the releases, and returns the decisions that can still be stored. It refuses a decision
+// that comes too late, because the lease was lost or the release was withdrawn or has ended.
+func lockDecidable(ctx context.Context, tx pgx.Tx, decisions []coordinator.Decision) (due []pendingDecision, refused []attest.Digest, err error) {
 	ids, sets := make([]attest.Digest, len(decisions)), make([]attest.Digest, len(decisions))
 	for i, d := range decisions {
 		ids[i], sets[i] = d.Release, d.Decision.Set
 	}
 	type row struct {
-		verdict
+		pendingDecision
 
 		fence int64
 		waits bool
@@ -124,18 +128,19 @@ func dueDecisions(ctx context.Context, tx pgx.Tx, decisions []coordinator.Decisi
 			late = append(late, d)
 			continue
 		}
-		r.Decision, r.artifacts = d, lists[r.set]
+		r.Decision = d
+		r.artifacts = lists[r.set]
 		if r.artifacts == nil {
 			return nil, nil, errMissing("artifact list", r.set)
 		}
-		due = append(due, r.verdict)
+		due = append(due, r.pendingDecision)
 	}
-	refused, err = notStored(ctx, tx, late)
+	refused, err = releasesWithUnstoredDecision(ctx, tx, late)
 	return due, refused, err
 }
 
-// underPolicy ends the releases whose policy has ended, and returns the other decisions.
-func underPolicy(ctx context.Context, tx pgx.Tx, held heldPolicy, due []verdict) (timely []verdict, refused []attest.Digest, err error) {
+// expireIfPolicyEnded expires the releases whose policy has ended, and returns the other decisions.
+func expireIfPolicyEnded(ctx context.Context, tx pgx.Tx, held heldPolicy, due []pendingDecision) (timely []pendingDecision, refused []attest.Digest, err error) {
 	var ended transitions
 	for _, v := range due {
 		reason := held.ended(v.Decision.Decision.PolicySerial, v.Expires)
@@ -151,8 +156,8 @@ func underPolicy(ctx context.Context, tx pgx.Tx, held heldPolicy, due []verdict)
 	return timely, refused, ended.apply(ctx, tx)
 }
 
-// notStored returns the releases of decisions that are not stored already.
-func notStored(ctx context.Context, tx pgx.Tx, decisions []coordinator.Decision) ([]attest.Digest, error) {
+// releasesWithUnstoredDecision returns the releases of the decisions that the database does not contain.
+func releasesWithUnstoredDecision(ctx context.Context, tx pgx.Tx, decisions []coordinator.Decision) ([]attest.Digest, error) {
 	if len(decisions) == 0 {
 		return nil, nil
 	}
@@ -174,9 +179,9 @@ func notStored(ctx context.Context, tx pgx.Tx, decisions []coordinator.Decision)
 	return releases, nil
 }
 
-// bindNames binds the decided file names for good. A release whose reservation
-// was lost to other content can never be decided and goes to conflict.
-func bindNames(ctx context.Context, tx pgx.Tx, due []verdict) (bound []verdict, refused []attest.Digest, err error) {
+// bindNames permanently assigns each decided file name to its content. If a release has lost the reservation
+// of a name to other content, it can never be decided, so its state becomes conflict.
+func bindNames(ctx context.Context, tx pgx.Tx, due []pendingDecision) (bound []pendingDecision, refused []attest.Digest, err error) {
 	r := &reservation{}
 	for _, v := range due {
 		r.add(v.Release, v.suite, v.source, attest.Recipe{}, v.artifacts)
@@ -208,9 +213,9 @@ func bindNames(ctx context.Context, tx pgx.Tx, due []verdict) (bound []verdict, 
 	return bound, refused, lost.apply(ctx, tx)
 }
 
-// storeDecisions writes decisions whose releases are locked and whose names are
-// bound, set by set.
-func storeDecisions(ctx context.Context, tx pgx.Tx, due []verdict) error {
+// storeDecisions writes decisions, their log entries and their artifacts. The caller has locked the releases
+// and bound their file names.
+func storeDecisions(ctx context.Context, tx pgx.Tx, due []pendingDecision) error {
 	if len(due) == 0 {
 		return nil
 	}
@@ -225,7 +230,7 @@ func storeDecisions(ctx context.Context, tx pgx.Tx, due []verdict) error {
 	releases, rows := make([][]byte, len(due)), make([][]any, len(due))
 	for i, v := range due {
 		d, body := v.Envelope.Digest(), translog.BodyDigest(v.Envelope)
-		certificates := append([]string{}, v.Certificates...) // none is no null
+		certificates := append([]string{}, v.Certificates...) // a nil slice would be stored as NULL
 		releases[i] = v.Release[:]
 		rows[i] = []any{v.Release[:], d[:], v.Decision.Decision.Set[:], body[:], leaves[i], certificates}
 	}
@@ -247,7 +252,7 @@ func storeDecisions(ctx context.Context, tx pgx.Tx, due []verdict) error {
 	return notify(ctx, tx, coordinator.TopicOutbox)
 }
 
-func queueArtifacts(b *pgx.Batch, due []verdict) {
+func queueArtifacts(b *pgx.Batch, due []pendingDecision) {
 	var releases, sha256s, sha512s [][]byte
 	var positions []int16
 	var suites, sources, names, kinds []string
@@ -273,10 +278,11 @@ func queueArtifacts(b *pgx.Batch, due []verdict) {
 		releases, positions, suites, sources, names, kinds, sizes, sha256s, sha512s)
 }
 
-// isSuperseded holds if there is a newer policy than that of release $1.
+// isSuperseded is an SQL condition that is true if there is a newer policy than the policy of release $1.
 const isSuperseded = `EXISTS (SELECT FROM openings o JOIN policies p ON p.serial > o.policy_serial WHERE o.id = $1)`
 
-// Postpone moves the end of a lease. An empty reason keeps the last one. ErrFenced if it was lost before.
+// Postpone moves the end of a lease to the time again. If reason is empty, the release keeps its previous
+// reason. It returns ErrFenced if the lease is already lost.
 func (w *Writer) Postpone(ctx context.Context, release attest.Digest, fence int64, reason string, again time.Time) error {
 	if reason != "" {
 		reason = attest.CleanReason(reason)
@@ -289,7 +295,7 @@ func (w *Writer) Postpone(ctx context.Context, release attest.Digest, fence int6
 	})
 }
 
-// Expire ends a leased release without a decision. ErrFenced if the lease was lost before.
+// Expire ends a leased release without a decision. It returns ErrFenced if the lease is already lost.
 func (w *Writer) Expire(ctx context.Context, release attest.Digest, fence int64, reason string, kind policy.ReasonKind, retry bool) error {
 	return w.mark(ctx, "ending the lease of release "+release.Short(), func(tx pgx.Tx) error {
 		var superseded bool

@@ -12,13 +12,16 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// FinishJob stores what the signer answered to a job. Storing it again after
-// an uncertain answer changes nothing.
+// FinishJob stores the signer's answer to a job. If the caller does not know whether a call succeeded, it can
+// safely repeat the call.
 func (w *Writer) FinishJob(ctx context.Context, m coordinator.Made) error {
 	return w.tx(ctx, "storing signatures of release "+m.Job.Release.Short(), func(tx pgx.Tx) error {
 		done, err := lockJob(ctx, tx, m.Job)
-		if err != nil || done {
+		if err != nil {
 			return err
+		}
+		if done {
+			return nil
 		}
 		if err := insertSignatures(ctx, tx, m); err != nil {
 			return err
@@ -30,7 +33,8 @@ func (w *Writer) FinishJob(ctx context.Context, m coordinator.Made) error {
 	})
 }
 
-// lockJob locks a job's release, and ends its lease unless it is finished already.
+// lockJob locks a job's release, and reports whether the job is already done. If it is not, lockJob ends the
+// job's lease.
 func lockJob(ctx context.Context, tx pgx.Tx, j coordinator.Job) (done bool, err error) {
 	var release coordinator.State
 	b := &pgx.Batch{}
@@ -38,8 +42,11 @@ func lockJob(ctx context.Context, tx pgx.Tx, j coordinator.Job) (done bool, err 
 		QueryRow(func(row pgx.Row) error { return row.Scan(&release) })
 	b.Queue(`SELECT state = 'done' FROM signing_jobs WHERE release = $1 AND certificate = $2`, j.Release[:], j.Certificate).
 		QueryRow(func(row pgx.Row) error { return row.Scan(&done) })
-	if err := send(ctx, tx, b); err != nil || done {
+	if err := send(ctx, tx, b); err != nil {
 		return done, err
+	}
+	if done {
+		return true, nil
 	}
 	if release != coordinator.Logged {
 		return false, coordinator.ErrTooLate
@@ -47,14 +54,18 @@ func lockJob(ctx context.Context, tx pgx.Tx, j coordinator.Job) (done bool, err 
 	return false, releaseLease(j).end(ctx, tx)
 }
 
+// insertSignatures stores a job's signatures. It fails if an artifact already has a different signature by the
+// same certificate, or would be left without a signature.
 func insertSignatures(ctx context.Context, tx pgx.Tx, m coordinator.Made) error {
 	kind := attest.SignatureKindOf(m.Job.Certificate)
 	var names []string
 	var signatures [][]byte
 	for name, s := range m.Signatures {
-		names, signatures = append(names, name), append(signatures, s)
+		names = append(names, name)
+		signatures = append(signatures, s)
 	}
-	// Ordered, as two releases of the same bytes may finish at the same time.
+	// Two releases with the same bytes may finish at the same time. Both insert in the same order, so that
+	// they cannot deadlock.
 	if _, err := tx.Exec(ctx, `
 		INSERT INTO signatures (sha512, certificate, kind, signature, release)
 		SELECT a.sha512, $2, $3, u.signature, a.release
@@ -85,6 +96,8 @@ func insertSignatures(ctx context.Context, tx pgx.Tx, m coordinator.Made) error 
 	return nil
 }
 
+// insertStatementOfSignatures stores the signer's statement about the signatures, and queues it for the log.
+// There is no statement if the job needed no new signature.
 func insertStatementOfSignatures(ctx context.Context, tx pgx.Tx, m coordinator.Made) error {
 	if m.Envelope == nil {
 		return nil
@@ -109,14 +122,16 @@ func insertStatementOfSignatures(ctx context.Context, tx pgx.Tx, m coordinator.M
 	return notify(ctx, tx, coordinator.TopicOutbox)
 }
 
+// finishJob stores the certificate, the links and the evidence, and marks the job as done. The release becomes
+// signed when its last job is done.
 func finishJob(ctx context.Context, tx pgx.Tx, m coordinator.Made) error {
 	release := m.Job.Release[:]
 	b := &pgx.Batch{}
 	if len(m.Certificate) > 0 {
-		keepCertificate(b, m.Job.Certificate, m.Certificate)
+		queueCertificate(b, m.Job.Certificate, m.Certificate)
 	}
 	if len(m.Links) > 0 {
-		keepLinks(b, m.Job.Release, m.Links)
+		queueLinks(b, m.Job.Release, m.Links)
 	}
 	if len(m.Evidence) > 0 {
 		exec(b, `
@@ -132,15 +147,17 @@ func finishJob(ctx context.Context, tx pgx.Tx, m coordinator.Made) error {
 	if err := send(ctx, tx, b); err != nil {
 		return err
 	}
-	// Other certificates, and other releases of the same bytes, may follow now.
+	// The jobs of other certificates, and of other releases with the same bytes, may be able to run now.
 	return notify(ctx, tx, coordinator.TopicSign)
 }
 
-// keepLinks stores links, and has their release listed again so that dashboards notice them.
-func keepLinks(b *pgx.Batch, release attest.Digest, links map[attest.Digest][]byte) {
+// queueLinks queues the SQL that stores links. It also marks their release to be catalogued again, so that
+// dashboards notice the links.
+func queueLinks(b *pgx.Batch, release attest.Digest, links map[attest.Digest][]byte) {
 	var files, documents [][]byte
 	for file, document := range links {
-		files, documents = append(files, file[:]), append(documents, document)
+		files = append(files, file[:])
+		documents = append(documents, document)
 	}
 	exec(b, `
 		INSERT INTO links (sha256, release, link)
@@ -149,16 +166,16 @@ func keepLinks(b *pgx.Batch, release attest.Digest, links map[attest.Digest][]by
 	exec(b, `INSERT INTO uncatalogued (release) VALUES ($1::bytea) ON CONFLICT (release) DO UPDATE SET release = EXCLUDED.release`, release[:])
 }
 
-// keepCertificate stores a certificate as the signer sent it last.
-func keepCertificate(b *pgx.Batch, fingerprint string, certificate []byte) {
+// queueCertificate queues the SQL that stores a certificate, replacing the version that the signer sent
+// before.
+func queueCertificate(b *pgx.Batch, fingerprint string, certificate []byte) {
 	exec(b, `
 		INSERT INTO certificates AS c (fingerprint, certificate) VALUES ($1, $2)
 		ON CONFLICT (fingerprint) DO UPDATE SET certificate = excluded.certificate, stored_at = now()
 		 WHERE c.certificate <> excluded.certificate`, fingerprint, certificate)
 }
 
-// Parts returns what a decided release's evidence bundle is made of, beside
-// what its job holds.
+// Parts returns the parts of a decided release's evidence that its job does not already contain.
 func (w *Writer) Parts(ctx context.Context, release attest.Digest) (*coordinator.Parts, error) {
 	p := &coordinator.Parts{Certificates: map[string][]byte{}}
 	err := w.mark(ctx, "reading the evidence of release "+release.Short(), func(tx pgx.Tx) error {
@@ -176,13 +193,16 @@ func (w *Writer) Parts(ctx context.Context, release attest.Digest) (*coordinator
 			return err
 		}
 		var err error
-		if p.Claim, err = claim.read(); err != nil {
+		p.Claim, err = claim.read()
+		if err != nil {
 			return err
 		}
-		if p.Votes, err = envelopesOf(ctx, tx, decision.Votes); err != nil {
+		p.Votes, err = envelopesOf(ctx, tx, decision.Votes)
+		if err != nil {
 			return err
 		}
-		if p.Signatures, err = priorSignatures(ctx, tx, release); err != nil {
+		p.Signatures, err = priorSignatures(ctx, tx, release)
+		if err != nil {
 			return err
 		}
 		return readCertificates(ctx, tx, release, p.Certificates)
@@ -193,9 +213,9 @@ func (w *Writer) Parts(ctx context.Context, release attest.Digest) (*coordinator
 	return p, nil
 }
 
-// priorSignatures reads the signatures over the release's artifacts by the
-// certificates that sign them in its suite. Others may have signed the same bytes
-// for another suite, or under an older policy: that is no evidence for this release.
+// priorSignatures reads the stored signatures of the release's artifacts, but only from the certificates that
+// sign this release. Another certificate may have signed the same bytes for another suite or under an older
+// policy, and its signature is no evidence for this release.
 func priorSignatures(ctx context.Context, tx pgx.Tx, release attest.Digest) ([]coordinator.PriorSignature, error) {
 	rows, err := tx.Query(ctx, `
 		SELECT a.name, s.certificate, s.kind, s.signature
@@ -203,7 +223,8 @@ func priorSignatures(ctx context.Context, tx pgx.Tx, release attest.Digest) ([]c
 		 WHERE a.release = $1 AND s.certificate IN (SELECT unnest(certificates) FROM decisions WHERE release = $1)
 		 ORDER BY a.position, s.certificate, s.kind`, release[:])
 	all, err := collect(rows, err, pgx.RowToStructByPos[coordinator.PriorSignature])
-	// A build can make a file with the bytes of a derived value. Neither gets the other's signature.
+	// A build can produce a file that has the same bytes as a derived value. The file must not get the value's
+	// signature, nor the value the file's.
 	return slices.DeleteFunc(all, func(s coordinator.PriorSignature) bool { return !s.Kind.Signs(s.Artifact) }), err
 }
 
@@ -220,8 +241,8 @@ func (w *Writer) DecisionByDigest(ctx context.Context, d attest.Digest) (coordin
 	return out, wrap("reading decision "+d.Short(), err)
 }
 
-// readCertificates reads those that signed the release or will, as far as the
-// signer has sent them.
+// readCertificates reads the certificates that have signed or will sign the release. It leaves out a
+// certificate that the signer has not sent yet.
 func readCertificates(ctx context.Context, tx pgx.Tx, release attest.Digest, into map[string][]byte) error {
 	rows, err := tx.Query(ctx, `
 		SELECT fingerprint, certificate FROM certificates

@@ -11,15 +11,15 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// Ingest stores statements and answers each, in one transaction of three steps:
+// Ingest stores statements, and returns the disposition of each. It uses one transaction with three steps:
 //
-//  1. lock the releases they speak of, in the order of their ids;
-//  2. in later statements, and so with a snapshot that sees every vote
-//     committed before the lock was got, read what is known of them;
-//  3. decide here what each statement is, and write all in one go.
+//  1. Lock the releases that the statements are about, in the order of their ids.
+//  2. Read the stored votes of these releases. This is a separate SQL statement, so its snapshot
+//     contains every vote that was committed before the locks were acquired.
+//  3. Decide the disposition of each statement, and write all rows together.
 //
-// Reading before the lock is had, or in the same statement, would lose quorums:
-// the last two voters would not see each other.
+// If the transaction read the votes before it had the locks, or in the same SQL statement, it could miss a
+// quorum: the transactions of the last two voters would not see each other's votes.
 func (w *Writer) Ingest(ctx context.Context, batch []coordinator.Incoming) ([]coordinator.Disposition, error) {
 	if len(batch) == 0 {
 		return nil, nil
@@ -27,16 +27,16 @@ func (w *Writer) Ingest(ctx context.Context, batch []coordinator.Incoming) ([]co
 	ids := releasesOf(batch)
 	var dispositions []coordinator.Disposition
 	err := w.tx(ctx, "storing statements", func(tx pgx.Tx) error {
-		known, now, err := lockBallots(ctx, tx, ids)
+		ballots, now, err := lockBallots(ctx, tx, ids)
 		if err != nil {
 			return err
 		}
 		writes := newIngestWrites(now)
 		dispositions = make([]coordinator.Disposition, len(batch))
 		for i, in := range batch {
-			dispositions[i] = writes.take(known[in.Rebuild.Release], in)
+			dispositions[i] = writes.addStatement(ballots[in.Rebuild.Release], in)
 		}
-		writes.conclude(known)
+		writes.scheduleEvaluations(ballots)
 		return writes.write(ctx, tx)
 	})
 	if err != nil {
@@ -55,9 +55,8 @@ func releasesOf(batch []coordinator.Incoming) []attest.Digest {
 	return slices.Compact(ids)
 }
 
-// lockBallots locks releases and reads them with all statements on them. What
-// the lock returns of a release is as current as the lock. Unknown releases are
-// missing in the result.
+// lockBallots locks releases, and reads each release with all statements about it. The result is current as of
+// the time of the lock. It has no entry for an unknown release. lockBallots also returns the database's time.
 func lockBallots(ctx context.Context, tx pgx.Tx, ids []attest.Digest) (map[attest.Digest]*ballot, time.Time, error) {
 	var now time.Time
 	ballots := make(map[attest.Digest]*ballot, len(ids))
@@ -76,7 +75,7 @@ func lockBallots(ctx context.Context, tx pgx.Tx, ids []attest.Digest) (map[attes
 		return rows.Err()
 	})
 	b.Queue(`SELECT clock_timestamp()`).QueryRow(func(row pgx.Row) error { return row.Scan(&now) })
-	// In no order, which the database would take more time for than for reading.
+	// The query has no ORDER BY, because sorting would take the database longer than reading.
 	b.Queue(`
 		SELECT release, digest, rebuilder, operator, set_digest, disposition, vote
 		  FROM statements WHERE release = ANY($1)`, column(ids)).Query(func(rows pgx.Rows) error {
@@ -96,7 +95,8 @@ func lockBallots(ctx context.Context, tx pgx.Tx, ids []attest.Digest) (map[attes
 	return ballots, now, send(ctx, tx, b)
 }
 
-// statementColumns are those of a row of statements, in the order in which they are copied.
+// statementColumns are the columns of the table statements, in the order in which [ingestWrites.write] copies
+// them.
 var statementColumns = []string{
 	"digest", "release", "rebuilder", "operator", "outcome", "set_digest", "isolation", "disposition", "received_at", "vote",
 	"payload", "keyid", "signature",
@@ -108,7 +108,7 @@ type ingestWrites struct {
 
 	statements [][]any // rows of statementColumns
 
-	lists map[attest.Digest]list
+	lists map[attest.Digest]artifactList
 
 	equivocationReleases, firsts, seconds        [][]byte
 	equivocationOperators, equivocationRebuilder []string
@@ -116,18 +116,19 @@ type ingestWrites struct {
 	due map[attest.Digest]time.Time // when open releases are to be evaluated
 }
 
-// list is an artifact list with its states.
-type list struct {
+// artifactList is an artifact list with its states.
+type artifactList struct {
 	artifacts attest.Artifacts
 	states    []attest.State
 }
 
 func newIngestWrites(now time.Time) *ingestWrites {
-	return &ingestWrites{now: now, lists: map[attest.Digest]list{}, due: map[attest.Digest]time.Time{}}
+	return &ingestWrites{now: now, lists: map[attest.Digest]artifactList{}, due: map[attest.Digest]time.Time{}}
 }
 
-// take decides what a statement is and notes what it writes.
-func (w *ingestWrites) take(k *ballot, in coordinator.Incoming) coordinator.Disposition {
+// addStatement decides the disposition of a statement, and collects the rows to write for it. k is nil if the
+// release is unknown.
+func (w *ingestWrites) addStatement(k *ballot, in coordinator.Incoming) coordinator.Disposition {
 	if k == nil {
 		return coordinator.UnknownRelease
 	}
@@ -135,7 +136,7 @@ func (w *ingestWrites) take(k *ballot, in coordinator.Incoming) coordinator.Disp
 		digest: in.Statement, rebuilder: in.Rebuild.Rebuilder, set: in.Rebuild.Set,
 	}
 	known, contradicted := k.place(&s, w.now)
-	if known || !kept(s.disposition) {
+	if known || !isStored(s.disposition) {
 		return s.disposition
 	}
 	w.statements = append(w.statements, []any{
@@ -144,32 +145,33 @@ func (w *ingestWrites) take(k *ballot, in coordinator.Incoming) coordinator.Disp
 		in.Envelope.Payload, in.Envelope.Signatures[0].KeyID, in.Envelope.Signatures[0].Sig,
 	})
 	if !s.set.IsZero() {
-		w.lists[s.set] = list{in.Artifacts, in.States}
+		w.lists[s.set] = artifactList{in.Artifacts, in.States}
 	}
 	if !contradicted.IsZero() {
 		w.equivocationReleases = append(w.equivocationReleases, k.release[:])
 		w.equivocationOperators = append(w.equivocationOperators, s.operator)
 		w.equivocationRebuilder = append(w.equivocationRebuilder, s.rebuilder)
-		w.firsts, w.seconds = append(w.firsts, contradicted[:]), append(w.seconds, s.digest[:])
+		w.firsts = append(w.firsts, contradicted[:])
+		w.seconds = append(w.seconds, s.digest[:])
 	}
 	if k.open {
-		w.due[k.release] = w.now.Add(gathering)
+		w.due[k.release] = w.now.Add(evaluationDelay)
 	}
 	return s.disposition
 }
 
-// kept reports whether a statement of that disposition is stored.
-func kept(d coordinator.Disposition) bool {
+// isStored reports whether the store keeps a statement with this disposition.
+func isStored(d coordinator.Disposition) bool {
 	return d == coordinator.Counted || d == coordinator.Late || d == coordinator.Contradicts
 }
 
-// gathering is how long statements that decide nothing wait for others, to be
-// evaluated together.
-const gathering = 500 * time.Millisecond
+// evaluationDelay is how long the evaluation waits after a statement that cannot decide its release, so that
+// several statements are evaluated together.
+const evaluationDelay = 500 * time.Millisecond
 
-// conclude counts: those of the open releases that may be decided now are
-// evaluated at once.
-func (w *ingestWrites) conclude(ballots map[attest.Digest]*ballot) {
+// scheduleEvaluations makes a release due at once if enough operators have answered. It never postpones an
+// evaluation that is already scheduled.
+func (w *ingestWrites) scheduleEvaluations(ballots map[attest.Digest]*ballot) {
 	for id, at := range w.due {
 		k := ballots[id]
 		if k.enoughAnswered() {
@@ -182,6 +184,7 @@ func (w *ingestWrites) conclude(ballots map[attest.Digest]*ballot) {
 	}
 }
 
+// write stores everything that the batch has collected.
 func (w *ingestWrites) write(ctx context.Context, tx pgx.Tx) error {
 	if len(w.statements) == 0 {
 		return nil
@@ -198,15 +201,16 @@ func (w *ingestWrites) write(ctx context.Context, tx pgx.Tx) error {
 			INSERT INTO equivocations (release, operator, rebuilder, first, second)
 			SELECT * FROM unnest($1::bytea[], $2::text[], $3::text[], $4::bytea[], $5::bytea[])`,
 			w.equivocationReleases, w.equivocationOperators, w.equivocationRebuilder, w.firsts, w.seconds)
-		// No state changes with it, but it is to be logged once the embargo is over.
+		// An equivocation changes no release's state, so it needs its own notification. The coordinator must
+		// log it once the embargo has ended.
 		exec(b, `SELECT pg_notify($1, $2)`, channel, string(coordinator.TopicEvents))
 	}
 	w.writeDue(b)
 	return send(ctx, tx, b)
 }
 
-// writeLists stores the artifact lists that no vote brought before, in the order of
-// their digests, so that two writers with the same lists cannot deadlock.
+// writeLists stores the artifact lists that are not stored yet. It inserts them in the order of their digests,
+// so that two writers with the same lists cannot deadlock.
 func (w *ingestWrites) writeLists(b *pgx.Batch) error {
 	if len(w.lists) == 0 {
 		return nil
@@ -220,7 +224,8 @@ func (w *ingestWrites) writeLists(b *pgx.Batch) error {
 	for i, set := range sets {
 		l := w.lists[set]
 		var err error
-		if encoded[i], err = l.artifacts.Encode(); err != nil {
+		encoded[i], err = l.artifacts.Encode()
+		if err != nil {
 			return err
 		}
 		for _, s := range l.states {
@@ -233,7 +238,8 @@ func (w *ingestWrites) writeLists(b *pgx.Batch) error {
 	return nil
 }
 
-// writeDue brings evaluations forward. Late statements are told by a trigger.
+// writeDue moves the evaluations of releases to an earlier time. It need not announce late statements, because
+// a trigger does that.
 func (w *ingestWrites) writeDue(b *pgx.Batch) {
 	if len(w.due) == 0 {
 		return
@@ -241,7 +247,8 @@ func (w *ingestWrites) writeDue(b *pgx.Batch) {
 	var ids [][]byte
 	var at []time.Time
 	for id, due := range w.due {
-		ids, at = append(ids, id[:]), append(at, due)
+		ids = append(ids, id[:])
+		at = append(at, due)
 	}
 	exec(b, `
 		UPDATE releases r SET due_at = u.at FROM unnest($1::bytea[], $2::timestamptz[]) AS u (id, at) WHERE r.id = u.id`, ids, at)
@@ -269,15 +276,16 @@ func envelopesOf(ctx context.Context, q querier, digests []attest.Digest) ([]*at
 	}
 	out := make([]*attest.Envelope, len(digests))
 	for i, d := range digests {
-		if out[i] = found[d]; out[i] == nil {
+		out[i] = found[d]
+		if out[i] == nil {
 			return nil, errMissing("statement", d)
 		}
 	}
 	return out, nil
 }
 
-// scanStatement rebuilds an envelope, byte for byte as it came, from its digest,
-// payload, keyid and signature.
+// scanStatement reads a row with digest, payload, keyid and signature. It returns the envelope exactly as the
+// rebuilder sent it, and stores the digest in d.
 func scanStatement(row pgx.Row, d *attest.Digest) (*attest.Envelope, error) {
 	e := newStatement()
 	if err := row.Scan(digest{d}, &e.Payload, &e.Signatures[0].KeyID, &e.Signatures[0].Sig); err != nil {

@@ -20,7 +20,7 @@ const MaxLogGuests = maxLogGuests
 const QuestionWait = pollSeconds
 
 // Collect is how a batch is filled.
-var Collect = collect
+var Collect = collectBatch
 
 // PermissionTable is the table of docs/spec/bus.md, for parties with
 // placeholders as names.

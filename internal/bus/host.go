@@ -62,7 +62,7 @@ func (c *Conn) Reload(ctx context.Context) error {
 func (c *Conn) AskHosts(ctx context.Context, after uint64) (*attest.Envelope, error) {
 	ctx, cancel := context.WithTimeout(ctx, hostsTimeout)
 	defer cancel()
-	q, err := message(subjectHosts, PolicyRequest{After: after}, MaxMessage)
+	q, err := encodeMessage(subjectHosts, PolicyRequest{After: after}, MaxMessage)
 	if err != nil {
 		return nil, err
 	}

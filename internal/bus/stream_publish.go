@@ -11,28 +11,28 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// PublishTask sends tasks of a suite to all rebuilders and returns when the bus
-// has them. A task sent twice within two minutes is there once; later, agents
-// recognise it by its release.
+// PublishTask sends tasks of a suite to all rebuilders, and returns when the bus has stored them. The bus
+// drops a task that is sent again within two minutes. Agents recognise a later duplicate by its release.
 func (c *Conn) PublishTask(ctx context.Context, suite string, tasks ...Task) error {
 	messages := make([]*nats.Msg, len(tasks))
 	for i, t := range tasks {
 		if t.Opening == nil || t.Request == nil {
 			return Errorf(KindInvalid, "task holds no opening or no request")
 		}
-		m, err := message(taskSubject(everyone, suite), t, MaxMessage)
+		m, err := encodeMessage(taskSubject(everyone, suite), t, MaxMessage)
 		if err != nil {
 			return fmt.Errorf("publishing a task of suite %s: %w", suite, err)
 		}
-		// Safe here, unlike for votes: coordinators alone publish tasks.
+		// The bus drops a message whose ID it has already seen. An ID is safe here, unlike for votes, because
+		// only coordinators can publish tasks.
 		m.Header = nats.Header{jetstream.MsgIDHeader: {t.Opening.Digest().String()}}
 		messages[i] = m
 	}
 	return c.publish(ctx, "task.", messages)
 }
 
-// PublishVote sends a rebuilder's statements and returns when the bus has them.
-// Only a receipt says that the coordinator has them too.
+// PublishVote sends a rebuilder's statements, and returns when the bus has stored them. The rebuilder knows
+// that the coordinator has them too only when it gets a receipt.
 func (c *Conn) PublishVote(ctx context.Context, rebuilder string, votes ...EncodedVote) error {
 	messages := make([]*nats.Msg, len(votes))
 	for i, v := range votes {
@@ -48,7 +48,7 @@ func (c *Conn) PublishVote(ctx context.Context, rebuilder string, votes ...Encod
 func (c *Conn) PublishReceipt(ctx context.Context, rebuilder string, envelopes ...*attest.Envelope) error {
 	messages := make([]*nats.Msg, len(envelopes))
 	for i, e := range envelopes {
-		m, err := message(receiptSubject(rebuilder), e, attest.MaxEnvelope)
+		m, err := encodeMessage(receiptSubject(rebuilder), e, attest.MaxEnvelope)
 		if err != nil {
 			return fmt.Errorf("publishing a receipt for %s: %w", rebuilder, err)
 		}
@@ -57,12 +57,13 @@ func (c *Conn) PublishReceipt(ctx context.Context, rebuilder string, envelopes .
 	return c.publish(ctx, receiptSubject(rebuilder), messages)
 }
 
-// PublishEvent sends events to whoever listens. A server loses their stream when it restarts,
-// since that is in memory. If this connection called [Conn.EnsureStreams], it creates it again.
+// PublishEvent sends events to all listeners. The stream of events is kept in memory, so a NATS server loses
+// it at a restart. If this connection has called [Conn.EnsureStreams], PublishEvent then creates the stream
+// again and retries.
 func (c *Conn) PublishEvent(ctx context.Context, events ...Event) error {
 	messages := make([]*nats.Msg, len(events))
 	for i, e := range events {
-		m, err := message(eventSubject(e.Suite, e.State), e, MaxMessage)
+		m, err := encodeMessage(eventSubject(e.Suite, e.State), e, MaxMessage)
 		if err != nil {
 			return fmt.Errorf("publishing an event of suite %s: %w", e.Suite, err)
 		}
@@ -70,13 +71,19 @@ func (c *Conn) PublishEvent(ctx context.Context, events ...Event) error {
 	}
 	err := c.publish(ctx, "event.", messages)
 	stream := c.events.Load()
-	if KindOf(err) != KindUnavailable || stream == nil || c.ensureStream(ctx, *stream) != nil {
+	if KindOf(err) != KindUnavailable {
+		return err
+	}
+	if stream == nil {
+		return err
+	}
+	if ensureErr := c.ensureStream(ctx, *stream); ensureErr != nil {
 		return err
 	}
 	return c.publish(ctx, "event.", messages)
 }
 
-func message(subject string, v any, limit int) (*nats.Msg, error) {
+func encodeMessage(subject string, v any, limit int) (*nats.Msg, error) {
 	data, err := encode(v, limit)
 	if err != nil {
 		return nil, err
@@ -84,21 +91,21 @@ func message(subject string, v any, limit int) (*nats.Msg, error) {
 	return &nats.Msg{Subject: subject, Data: data}, nil
 }
 
-// publish sends messages without waiting in between and returns when JetStream
-// has acknowledged all of them. After an error any of them may have arrived:
-// the caller sends them again.
+// publish sends messages, and returns when JetStream has acknowledged all of them. After an error, any of the
+// messages may have arrived, and the caller must send all of them again.
 func (c *Conn) publish(ctx context.Context, prefix string, messages []*nats.Msg) error {
 	ctx, done := c.guard(ctx, publishing, prefix)
 	defer done()
 	for batch := range slices.Chunk(messages, maxAsync) {
-		if err := c.publishSome(ctx, batch); err != nil {
+		if err := c.publishBatch(ctx, batch); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (c *Conn) publishSome(ctx context.Context, messages []*nats.Msg) error {
+// publishBatch sends all messages first, and only then waits for their acknowledgements.
+func (c *Conn) publishBatch(ctx context.Context, messages []*nats.Msg) error {
 	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
 	futures := make([]jetstream.PubAckFuture, 0, len(messages))

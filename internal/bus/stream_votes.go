@@ -13,15 +13,16 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
-// maxBatchBytes bounds the votes in hand, and once more those on their way: a
-// batch of full votes would be half a gigabyte.
+// maxBatchBytes limits the size of the votes that a coordinator has queued or is storing. The same limit
+// applies separately to the votes that it has requested from the server. Without it, a batch of the largest
+// votes would take half a gigabyte.
 const maxBatchBytes = 8 << 20
 
 // awaitVotesTimeout bounds [Conn.AwaitVotes], so that its caller can answer within requestTimeout.
 const awaitVotesTimeout = 10 * time.Second
 
-// Message is a vote as it came. The NATS server has checked that Rebuilder
-// sent it; nobody has checked anything else.
+// Message is a vote as the bus delivered it. The NATS server has checked that Rebuilder sent it. Nothing else
+// has been checked.
 type Message struct {
 	Subject   string
 	Rebuilder string // the last token of Subject
@@ -29,18 +30,18 @@ type Message struct {
 	Delivered int    // 1 the first time
 }
 
-// Votes hands votes to handle in batches until ctx ends, and acknowledges a
-// batch when handle returns nil. Batches are greedy: the first vote is waited
-// for, then come those that are there already, up to batch. So a lone vote is
-// not delayed, and a flood fills the batches. All coordinators share the votes.
+// Votes passes votes to handle in batches until ctx ends, and acknowledges a batch when handle returns nil. It
+// waits for the first vote of a batch, and then adds only the votes that have already arrived, up to the
+// number batch. So a single vote is not delayed, and under load the batches are full. Each vote goes to one of
+// the coordinators.
 //
-// An error of handle means that nothing can be stored now: the same batch is
-// handed over again, in order, after a growing pause, until it is stored.
-// Deferring each vote instead would have all of them go round in the server as
-// long as the database is away. A bad vote is no error: handle must record it
-// and go on.
+// An error from handle means that nothing can be stored at the moment. Votes then passes the same batch again,
+// in the same order and after a growing pause, until it is stored. If it returned each vote to the server
+// instead, the server would keep redelivering all votes while the database is unavailable. An invalid vote is
+// not an error: handle must record it and continue.
 //
-// While this replica cannot work ([Conn.WatchAbility]), the votes are left to the others, or wait.
+// While this replica cannot work (see [Conn.WatchAbility]), the votes go to the other replicas or wait on the
+// bus.
 func (c *Conn) Votes(ctx context.Context, batch int, handle func(context.Context, []Message) error) error {
 	return c.whileAble(ctx, func(ctx context.Context) error { return c.consumeVotes(ctx, batch, handle) })
 }
@@ -52,29 +53,29 @@ func (c *Conn) consumeVotes(ctx context.Context, batch int, handle func(context.
 			return err
 		}
 		queue := make(chan jetstream.Msg, batch)
-		room := semaphore.NewWeighted(maxBatchBytes)
-		broken := make(chan error, 1)
+		capacity := semaphore.NewWeighted(maxBatchBytes)
+		fillErr := make(chan error, 1)
 		ctx, stop := context.WithCancel(ctx)
-		tidy := newSweeper()
+		cleaner := newSweeper()
 		var sweeping sync.WaitGroup
-		sweeping.Go(func() { tidy.sweep(ctx, c, consumer) })
+		sweeping.Go(func() { cleaner.run(ctx, c, consumer) })
 		defer sweeping.Wait()
 		defer stop()
 		go func() {
 			defer close(queue)
-			broken <- pump(ctx, votes, queue, room)
+			fillErr <- fillQueue(ctx, votes, queue, capacity)
 		}()
 		for first := range queue {
-			votes := collect(first, queue, batch)
-			c.storeVotes(ctx, votes, handle)
-			tidy.note(len(votes))
-			for _, m := range votes {
-				room.Release(weight(m))
+			messages := collectBatch(first, queue, batch)
+			c.storeVotes(ctx, messages, handle)
+			cleaner.addStored(len(messages))
+			for _, m := range messages {
+				capacity.Release(queuedSize(m))
 			}
 		}
 		stop()
 		votes.Stop()
-		return <-broken
+		return <-fillErr
 	})
 }
 
@@ -91,13 +92,19 @@ func (c *Conn) AwaitVotes(ctx context.Context) error {
 		return c.classify(ctx, err, doing)
 	}
 	last := stream.CachedInfo().State.LastSeq
-	for pauses := (retry.Pauses{First: 10 * time.Millisecond, Longest: time.Second}); ; {
+	pauses := retry.Pauses{First: 10 * time.Millisecond, Longest: time.Second}
+	for {
 		consumer, err := c.lookup(ctx, StreamVotes, votesConsumer)
 		if err != nil {
 			return c.classify(ctx, err, doing)
 		}
-		// The floor does not move past votes that have aged out.
-		if info := consumer.CachedInfo(); info.AckFloor.Stream >= last || info.NumPending == 0 && info.NumAckPending == 0 {
+		info := consumer.CachedInfo()
+		if info.AckFloor.Stream >= last {
+			return nil
+		}
+		// The server does not move AckFloor past votes that have expired, so it is also enough that no vote is
+		// left to store.
+		if info.NumPending == 0 && info.NumAckPending == 0 {
 			return nil
 		}
 		if err := pauses.Wait(ctx); err != nil {
@@ -106,15 +113,15 @@ func (c *Conn) AwaitVotes(ctx context.Context) error {
 	}
 }
 
-// pump moves messages into the queue, where they can be taken without waiting,
-// as long as there is room for their bytes.
-func pump(ctx context.Context, from jetstream.MessagesContext, queue chan<- jetstream.Msg, room *semaphore.Weighted) error {
+// fillQueue moves messages from the server into the queue, from which [collectBatch] takes them without
+// waiting. It pauses while the messages in use have reached maxBatchBytes.
+func fillQueue(ctx context.Context, from jetstream.MessagesContext, queue chan<- jetstream.Msg, capacity *semaphore.Weighted) error {
 	for {
 		m, err := from.Next(jetstream.NextContext(ctx))
 		if err != nil {
 			return err
 		}
-		if err := room.Acquire(ctx, weight(m)); err != nil {
+		if err := capacity.Acquire(ctx, queuedSize(m)); err != nil {
 			return err
 		}
 		select {
@@ -125,13 +132,14 @@ func pump(ctx context.Context, from jetstream.MessagesContext, queue chan<- jets
 	}
 }
 
-// weight is the room that a message takes; more than all of it can never be had.
-func weight(m jetstream.Msg) int64 { return int64(min(len(m.Data()), maxBatchBytes)) }
+// queuedSize returns how many bytes of the queue's capacity a message uses. The result is at most the whole
+// capacity, because [fillQueue] would wait for ever for more.
+func queuedSize(m jetstream.Msg) int64 { return int64(min(len(m.Data()), maxBatchBytes)) }
 
-// collect adds to the first message those that are there already.
-func collect(first jetstream.Msg, queue <-chan jetstream.Msg, most int) []jetstream.Msg {
+// collectBatch returns the first message and the messages that are already in the queue, up to limit in all.
+func collectBatch(first jetstream.Msg, queue <-chan jetstream.Msg, limit int) []jetstream.Msg {
 	all := []jetstream.Msg{first}
-	for len(all) < most {
+	for len(all) < limit {
 		select {
 		case m, open := <-queue:
 			if !open {
@@ -145,7 +153,7 @@ func collect(first jetstream.Msg, queue <-chan jetstream.Msg, most int) []jetstr
 	return all
 }
 
-// storeVotes has a batch handled, as often as it takes, and acknowledges it.
+// storeVotes calls handle until it has stored a batch, and then acknowledges the votes.
 func (c *Conn) storeVotes(ctx context.Context, votes []jetstream.Msg, handle func(context.Context, []Message) error) {
 	messages := make([]Message, len(votes))
 	for i, m := range votes {
@@ -158,10 +166,11 @@ func (c *Conn) storeVotes(ctx context.Context, votes []jetstream.Msg, handle fun
 			break
 		}
 		if ctx.Err() != nil {
-			return // not acknowledged: they come again after voteAckWait
+			// The votes are not acknowledged, so the server delivers them again after voteAckWait.
+			return
 		}
 		c.log.WarnContext(ctx, "storing votes failed, retrying", slog.Int("votes", len(votes)), slog.Any("error", err))
-		if pauses.Wait(ctx) != nil {
+		if err := pauses.Wait(ctx); err != nil {
 			return
 		}
 		for _, m := range votes {
@@ -174,51 +183,50 @@ func (c *Conn) storeVotes(ctx context.Context, votes []jetstream.Msg, handle fun
 }
 
 const (
-	// sweepEvery is how many stored votes are removed from the stream at one
-	// time, and sweepPause the longest that fewer wait for it.
+	// The sweeper runs as soon as sweepEvery votes have been stored. Fewer votes wait for at most sweepPause.
 	sweepEvery = 1024
 	sweepPause = 5 * time.Second
 	// sweepTimeout bounds one removal.
 	sweepTimeout = 10 * time.Second
 )
 
-// sweeper removes from the stream of votes what the coordinators have stored. A
-// stream that forgets a message when it is acknowledged (a work queue) would do
-// the same at twice the time and 40 % more processor time: with every write
-// synced, it syncs every acknowledgement (nats-server 2.15.2).
+// sweeper removes the votes that the coordinators have stored from the stream. A work-queue stream would
+// remove each message when it is acknowledged. But a server that syncs every write then also syncs every
+// acknowledgement, which takes twice as long and 40 % more processor time (nats-server 2.15.2).
 type sweeper struct {
-	stored atomic.Int64  // since the last removal
-	enough chan struct{} // holds one sign that it is time
+	stored atomic.Int64  // the number of votes stored since the last removal
+	wake   chan struct{} // signals that sweepEvery is reached
 }
 
-// newSweeper returns a sweeper that has work to do: what a coordinator stored
-// before it crashed.
+// newSweeper returns a sweeper that runs once at the start, because a coordinator may have crashed before it
+// removed the votes that it had stored.
 func newSweeper() *sweeper {
-	b := &sweeper{enough: make(chan struct{}, 1)}
-	b.note(sweepEvery)
+	b := &sweeper{wake: make(chan struct{}, 1)}
+	b.addStored(sweepEvery)
 	return b
 }
 
-// note tells that votes have been stored.
-func (s *sweeper) note(votes int) {
-	if s.stored.Add(int64(votes)) < sweepEvery {
+// addStored counts stored votes, and wakes the sweeper when there are enough.
+func (s *sweeper) addStored(votes int) {
+	total := s.stored.Add(int64(votes))
+	if total < sweepEvery {
 		return
 	}
 	select {
-	case s.enough <- struct{}{}:
+	case s.wake <- struct{}{}:
 	default:
 	}
 }
 
-// sweep removes until ctx ends.
-func (s *sweeper) sweep(ctx context.Context, c *Conn, consumer jetstream.Consumer) {
+// run removes stored votes from the stream until ctx ends.
+func (s *sweeper) run(ctx context.Context, c *Conn, consumer jetstream.Consumer) {
 	ticker := time.NewTicker(sweepPause)
 	defer ticker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-s.enough:
+		case <-s.wake:
 		case <-ticker.C:
 		}
 		votes := s.stored.Swap(0)
@@ -232,8 +240,7 @@ func (s *sweeper) sweep(ctx context.Context, c *Conn, consumer jetstream.Consume
 	}
 }
 
-// removeStored removes the votes before the first that some coordinator has not
-// acknowledged yet.
+// removeStored removes all votes up to the first vote that no coordinator has acknowledged yet.
 func (c *Conn) removeStored(ctx context.Context, consumer jetstream.Consumer) error {
 	ctx, cancel := context.WithTimeout(ctx, sweepTimeout)
 	defer cancel()
