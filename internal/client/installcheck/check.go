@@ -1,7 +1,6 @@
 package installcheck
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,12 +21,12 @@ type Verdict struct {
 	// Exactly one of these four is set.
 	Rebuilt *Rebuilt
 	Exempt  *repoevidence.Exemption
-	Allowed bool  // by the user
+	Allowed bool  // the user has allowed this file
 	Err     error // why the package does not verify, with advice
 
 	Warn bool // the package is installed in spite of Err
 
-	final bool // Err stands even if another source has the file
+	final bool // the package is refused even if another source has the file
 }
 
 // Refused reports whether the package must not be installed.
@@ -35,7 +34,7 @@ func (v *Verdict) Refused() bool { return v.Err != nil && !v.Warn }
 
 // Rebuilt is what the evidence of a package has shown.
 type Rebuilt struct {
-	Operators             int  // who built exactly this file
+	Operators             int  // how many operators built exactly this file
 	Reproduced            bool // two builds agree on it
 	Unwitnessed, Insecure bool // as in an evidence.Report
 }
@@ -50,12 +49,12 @@ type RefusedIndexes []error
 // Error implements error.
 func (r RefusedIndexes) Error() string { return errors.Join(r...).Error() }
 
-// errNotJudged is the verdict until there is another, so that a package that is overlooked is refused.
+// errNotJudged is the initial verdict on every package, so that a package that the code overlooks is refused.
 var errNotJudged = errors.New("it was not checked")
 
-// Check reads the input of a hook, and judges each package that is about to be installed. It returns no
-// verdict on the user's own files, or on packages of other sources. The transaction must stop if a package
-// is refused, or after an error.
+// Check reads the input of a hook, and returns a verdict on each package that is about to be installed. It
+// returns no verdict on the user's own files, or on packages from other sources. The caller must stop the
+// transaction if a package is refused, or if Check returns an error that does not wrap [ErrOnlyWarn].
 func (m *Machine) Check(ctx context.Context, manager policy.IndexFormat, input io.Reader) ([]Verdict, error) {
 	all, err := m.repositories()
 	if err != nil {
@@ -74,8 +73,11 @@ func (m *Machine) Check(ctx context.Context, manager policy.IndexFormat, input i
 
 func (m *Machine) check(ctx context.Context, enabled []*repository, input io.Reader) ([]Verdict, error) {
 	t, err := m.Managers[enabled[0].Manager].Begin(ctx, input)
-	if err != nil || t == nil {
+	if err != nil {
 		return nil, err
+	}
+	if t == nil {
+		return nil, nil // the transaction has nothing to check
 	}
 	locked, err := m.lock(ctx)
 	if err != nil {
@@ -86,9 +88,10 @@ func (m *Machine) check(ctx context.Context, enabled []*repository, input io.Rea
 		return nil, err
 	}
 
-	// A forged index can steer a transaction that takes no file from it, so all indexes must verify.
+	// All indexes must verify, because a forged index can influence a transaction that takes no file from it.
 	s := newSurvey(t, enabled)
-	if refusals := s.verifyIndexes(ctx); len(refusals) > 0 {
+	refusals := s.verifyIndexes(ctx)
+	if len(refusals) > 0 {
 		return nil, RefusedIndexes(refusals)
 	}
 	sources := s.sources()
@@ -97,12 +100,13 @@ func (m *Machine) check(ctx context.Context, enabled []*repository, input io.Rea
 		return nil, err
 	}
 	verdicts := s.judge(ctx, packages)
-	verdicts = reconsider(ctx, t, sources, verdicts)
+	verdicts = dropOtherSources(ctx, t, sources, verdicts)
 	s.prepareNewIndexes(ctx)
 	return verdicts, nil
 }
 
-// errNoSettings is for a hook whose state is gone. The checks must not end without anybody noticing.
+// errNoSettings returns the error for a hook that finds no enabled repository. The hook fails in that case,
+// because otherwise a lost state directory would end the checks without anybody noticing.
 func (m *Machine) errNoSettings(ctx context.Context, manager policy.IndexFormat) error {
 	hooks, err := m.hooks(ctx, manager)
 	if err != nil {
@@ -116,50 +120,51 @@ func (m *Machine) errNoSettings(ctx context.Context, manager policy.IndexFormat)
 		"enable the repository again, or delete %s", words.And(paths))
 }
 
-// claim is one listing of a package, and the verdict on it.
-type claim struct {
+// listingVerdict is the entry of a package in one index, with the verdict on that entry.
+type listingVerdict struct {
 	Listing
 	Verdict
 }
 
 // judge returns one verdict for each package.
 func (s *survey) judge(ctx context.Context, packages []*Package) []Verdict {
-	byIndex := map[*Index][]*claim{}
-	byPackage := map[*Package][]*claim{}
+	byIndex := map[*Index][]*listingVerdict{}
+	byPackage := map[*Package][]*listingVerdict{}
 	for _, p := range packages {
 		for _, l := range p.Listings {
-			c := &claim{Listing: l, Verdict: Verdict{Package: p, Err: errNotJudged}}
+			c := &listingVerdict{Listing: l, Verdict: Verdict{Package: p, Err: errNotJudged}}
 			byPackage[p] = append(byPackage[p], c)
-			if s.allowing(p) == nil {
+			if s.allowedBy(p) == nil {
 				byIndex[l.Index] = append(byIndex[l.Index], c)
 			}
 		}
 	}
 	for _, x := range s.checked {
-		if claims := byIndex[x.verified]; len(claims) > 0 {
-			x.judge(ctx, claims)
+		if listings := byIndex[x.verified]; len(listings) > 0 {
+			x.judge(ctx, listings)
 		}
 	}
-	// A later mirror may have had the evidence that an unavailable mirror owed.
+	// If a mirror was unavailable, another mirror may have supplied the same evidence since. So the listings
+	// that failed for that reason are judged again.
 	for _, x := range s.checked {
-		if claims := slices.DeleteFunc(byIndex[x.verified], x.isSettled); len(claims) > 0 {
-			x.judge(ctx, claims)
+		if listings := slices.DeleteFunc(byIndex[x.verified], x.isSettled); len(listings) > 0 {
+			x.judge(ctx, listings)
 		}
 	}
 	verdicts := make([]Verdict, len(packages))
 	for i, p := range packages {
-		verdicts[i] = s.conclude(p, byPackage[p])
+		verdicts[i] = s.worstVerdict(p, byPackage[p])
 	}
 	return verdicts
 }
 
-// isSettled reports whether judging a claim again would change nothing.
-func (x *source) isSettled(c *claim) bool {
+// isSettled reports whether judging a listing again would change nothing.
+func (x *source) isSettled(c *listingVerdict) bool {
 	return failure.StatusOf(c.Err) != failure.Unavailable || x.needsServer(c.Package.SHA256)
 }
 
-// allowing returns a repository for which the user has allowed a package, or nil.
-func (s *survey) allowing(p *Package) *repository {
+// allowedBy returns a repository for which the user has allowed a package, or nil.
+func (s *survey) allowedBy(p *Package) *repository {
 	for _, r := range s.enabled {
 		if r.allows(p.SHA256) {
 			return r
@@ -168,17 +173,22 @@ func (s *survey) allowing(p *Package) *repository {
 	return nil
 }
 
-// conclude gives a package the worst verdict of its claims.
-func (s *survey) conclude(p *Package, claims []*claim) Verdict {
-	if r := s.allowing(p); r != nil {
+// worstVerdict returns the worst verdict among the listings of a package.
+func (s *survey) worstVerdict(p *Package, listings []*listingVerdict) Verdict {
+	if r := s.allowedBy(p); r != nil {
 		return Verdict{Package: p, Repository: r.name, Allowed: true}
 	}
-	if len(claims) == 0 {
-		// A repository that only warns must not cover for another.
-		return Verdict{Package: p, Err: cmp.Or(p.Err, errNotJudged), Warn: onlyWarn(s.enabled)}
+	if len(listings) == 0 {
+		err := p.Err
+		if err == nil {
+			err = errNotJudged
+		}
+		// The package may be from any enabled repository, so it passes with a warning only if all of them are
+		// set to warn.
+		return Verdict{Package: p, Err: err, Warn: onlyWarn(s.enabled)}
 	}
-	worst := claims[0]
-	for _, c := range claims {
+	worst := listings[0]
+	for _, c := range listings {
 		if c.severity() > worst.severity() {
 			worst = c
 		}
@@ -186,7 +196,8 @@ func (s *survey) conclude(p *Package, claims []*claim) Verdict {
 	return worst.Verdict
 }
 
-// severity orders verdicts from those that pass to those that nothing can change.
+// severity ranks a verdict: 0 passes, 1 passes with a warning, 2 is refused unless another source has the
+// file, and 3 is always refused.
 func (v *Verdict) severity() int {
 	switch {
 	case v.Err == nil:
@@ -199,8 +210,9 @@ func (v *Verdict) severity() int {
 	return 3
 }
 
-// reconsider leaves out the packages that do not verify, but come from another source.
-func reconsider(ctx context.Context, t Transaction, sources Sources, verdicts []Verdict) []Verdict {
+// dropOtherSources removes the verdicts on packages that do not verify, but turn out to come from a source
+// that is not checked.
+func dropOtherSources(ctx context.Context, t Transaction, sources Sources, verdicts []Verdict) []Verdict {
 	reasons := map[*Package]error{}
 	for _, v := range verdicts {
 		if v.Err != nil && !v.final {
@@ -211,7 +223,7 @@ func reconsider(ctx context.Context, t Transaction, sources Sources, verdicts []
 		return verdicts
 	}
 	t.Reconsider(ctx, sources, reasons)
-	var left []Verdict
+	var remaining []Verdict
 	for _, v := range verdicts {
 		if v.Err != nil && !v.final {
 			v.Err = reasons[v.Package]
@@ -219,7 +231,7 @@ func reconsider(ctx context.Context, t Transaction, sources Sources, verdicts []
 				continue
 			}
 		}
-		left = append(left, v)
+		remaining = append(remaining, v)
 	}
-	return left
+	return remaining
 }

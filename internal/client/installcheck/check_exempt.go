@@ -14,15 +14,18 @@ type RefuseExempt string
 
 // The exemptions that a user can refuse.
 const (
-	RefuseNames RefuseExempt = "names" // those by name; the admins have then signed for the bytes of each exempt file
+	RefuseNames RefuseExempt = "names" // refuses exemptions by name, so the admins must have signed the digest of each exempt file
 	RefuseAll   RefuseExempt = "all"
 )
 
-// exemptionOf returns the exemption of a claim's file, or else of the name in its entry. For the
-// second, the caller must still compare the entry with the package.
-func (x *source) exemptionOf(c *claim) (repoevidence.Exemption, error) {
+// exemptionOf returns the exemption for a listing's file, or else the exemption for the name in its entry. For
+// an exemption by name, the caller must still compare the entry with the package.
+func (x *source) exemptionOf(c *listingVerdict) (repoevidence.Exemption, error) {
 	ofFile, fileErr := x.exemption(c.Package.SHA256)
-	if fileErr == nil || !x.rules.ExemptNames || c.Entry.Irregular != "" {
+	if fileErr == nil {
+		return ofFile, nil
+	}
+	if !x.rules.ExemptNames || c.Entry.Irregular != "" {
 		return ofFile, fileErr
 	}
 	r := x.owner
@@ -33,8 +36,9 @@ func (x *source) exemptionOf(c *claim) (repoevidence.Exemption, error) {
 	return ofName, err
 }
 
-// checkExempt refuses an exempt package that is not what its entry says, or that the user does not want.
-func (x *source) checkExempt(c *claim, e repoevidence.Exemption) error {
+// checkExempt refuses an exempt package if it differs from its entry, or if the user refuses this kind of
+// exemption.
+func (x *source) checkExempt(c *listingVerdict, e repoevidence.Exemption) error {
 	r := x.owner
 	var err error
 	if e.ByName {

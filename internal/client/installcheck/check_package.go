@@ -23,23 +23,24 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// offlinePatience is how long the hook waits for the newest withdrawals if it needs nothing else from the server.
-const offlinePatience = 15 * time.Second
+// offlineTimeout is how long the hook waits for the newest withdrawals if it needs nothing else from the server.
+const offlineTimeout = 15 * time.Second
 
 var (
-	errNoAnswer       = fmt.Errorf("the repository did not answer within %v", offlinePatience)
+	errNoAnswer       = fmt.Errorf("the repository did not answer within %v", offlineTimeout)
 	errOtherRelations = errors.New(coverage.OtherRelations)
 )
 
-// judge gives its verdict on each claim of a verified index.
-func (x *source) judge(ctx context.Context, claims []*claim) {
-	x.judgeByEvidence(ctx, claims)
+// judge sets the verdict of each listing in a verified index.
+func (x *source) judge(ctx context.Context, listings []*listingVerdict) {
+	x.judgeByEvidence(ctx, listings)
 	if x.rules.Rule != attest.IndexAll || !x.rules.Relations {
 		return
 	}
-	// A refused file may still pass as another source's. But the package manager may have followed this
-	// index's entry for the file, and under these rules an honest entry has the relations of its file.
-	for _, c := range claims {
+	// A refused file can still pass later if another source has it. But the package manager may have followed
+	// the relations in this index's entry for the file. Under these rules, an honest entry has the same
+	// relations as its file, so a difference makes the refusal final.
+	for _, c := range listings {
 		if c.Err == nil || c.Package.Err != nil {
 			continue
 		}
@@ -50,10 +51,12 @@ func (x *source) judge(ctx context.Context, claims []*claim) {
 	}
 }
 
-func (x *source) judgeByEvidence(ctx context.Context, claims []*claim) {
+// judgeByEvidence sets the verdict of each listing from the evidence of its file. If the file has no valid
+// evidence, it looks for an exemption.
+func (x *source) judgeByEvidence(ctx context.Context, listings []*listingVerdict) {
 	r := x.owner
-	byFile := map[attest.Digest][]*claim{}
-	for _, c := range claims {
+	byFile := map[attest.Digest][]*listingVerdict{}
+	for _, c := range listings {
 		c.Repository = r.name
 		c.Warn = onlyWarn(x.candidates)
 		if c.Package.Err != nil {
@@ -63,8 +66,8 @@ func (x *source) judgeByEvidence(ctx context.Context, claims []*claim) {
 		byFile[c.Package.SHA256] = append(byFile[c.Package.SHA256], c)
 	}
 	files := slices.Collect(maps.Keys(byFile))
-	if err := x.catchUp(ctx, files); err != nil {
-		for _, c := range claims {
+	if err := x.updateTrust(ctx, files); err != nil {
+		for _, c := range listings {
 			c.Err = err
 		}
 		return
@@ -86,17 +89,17 @@ func (x *source) judgeByEvidence(ctx context.Context, claims []*claim) {
 	}
 }
 
-// catchUp gets the newest trust file and withdrawals before some files are installed. It returns an
-// error if no package of the index may be installed.
-func (x *source) catchUp(ctx context.Context, files []attest.Digest) error {
+// updateTrust downloads the newest trust file and withdrawals before files are installed. It returns an error
+// if no package of the index may be installed.
+func (x *source) updateTrust(ctx context.Context, files []attest.Digest) error {
 	r := x.owner
-	within := ctx
+	updateCtx := ctx
 	if !slices.ContainsFunc(files, x.needsServer) {
 		var cancel context.CancelFunc
-		within, cancel = context.WithTimeoutCause(ctx, offlinePatience, errNoAnswer)
+		updateCtx, cancel = context.WithTimeoutCause(ctx, offlineTimeout, errNoAnswer)
 		defer cancel()
 	}
-	err := r.update(within, x.Location, x.Mirror)
+	err := r.update(updateCtx, x.Location, x.Mirror)
 	if isConflict(err) {
 		return err
 	}
@@ -106,7 +109,7 @@ func (x *source) catchUp(ctx context.Context, files []attest.Digest) error {
 	return x.verifyAgain(ctx)
 }
 
-// needsServer reports whether a file can only pass with something that the machine has not stored.
+// needsServer reports whether the machine has stored neither evidence nor an exemption for a file.
 func (x *source) needsServer(file attest.Digest) bool {
 	if osfile.Exists(x.owner.evidencePath(file)) {
 		return false
@@ -115,6 +118,7 @@ func (x *source) needsServer(file attest.Digest) bool {
 	return err != nil
 }
 
+// exemption returns the admins' exemption for a file, which lets the file pass without evidence.
 func (x *source) exemption(file attest.Digest) (repoevidence.Exemption, error) {
 	r := x.owner
 	if x.rules.KeepExempted {
@@ -123,13 +127,15 @@ func (x *source) exemption(file attest.Digest) (repoevidence.Exemption, error) {
 	return r.seen.Notices.Exemption(file, r.chain.Newest().Admins, attest.At(r.machine.Now()))
 }
 
+// warnOfStaleTrust warns, once per command, that the trust file and the withdrawals could not be updated.
 func (r *repository) warnOfStaleTrust(reason error) {
 	if r.warned {
 		return
 	}
 	r.warned = true
 	if failure.StatusOf(reason) == failure.Unavailable {
-		reason = errors.New(reason.Error()) // the user need not follow the advice to retry
+		// This drops the advice to retry, because the hook continues anyway.
+		reason = errors.New(reason.Error())
 	}
 	r.machine.Warning(fmt.Errorf("%s: this machine may not know the newest withdrawals: %w", r.name, reason))
 }
@@ -148,7 +154,7 @@ func (x *source) verifyPackageEvidence(file attest.Digest, data []byte) (*eviden
 	if err != nil {
 		return nil, err
 	}
-	// The OpenPGP signature over the file is not checked: it shows nothing if the key is stolen.
+	// The hook does not check the file's OpenPGP signature, because that proves nothing if the key is stolen.
 	if decidedName(report, file) == "" {
 		return nil, fmt.Errorf("its evidence is about another file, of %s %s", report.Request.Source, report.Request.Version)
 	}
@@ -165,7 +171,8 @@ func (x *source) verifyPackageEvidence(file attest.Digest, data []byte) (*eviden
 	return report, nil
 }
 
-// decidedName returns the name under which a release has a file, or "".
+// decidedName returns the name of a file in the release's decision, or "" if the decision does not list the
+// file.
 func decidedName(report *evidence.Report, file attest.Digest) string {
 	for _, decided := range report.Decision.Files() {
 		if decided.SHA256 == file {
@@ -177,7 +184,7 @@ func decidedName(report *evidence.Report, file attest.Digest) string {
 
 // checkThreshold refuses a release that was decided under an earlier policy with a lower threshold.
 func (r *repository) checkThreshold(report *evidence.Report) error {
-	newest := later(report.Pinned, report.Policy)
+	newest := newerPolicy(report.Pinned, report.Policy)
 	required := repoevidence.RequiredOperators(&newest.Policy, r.Suite, report.Request.Suite)
 	if len(report.Operators) >= required {
 		return nil
@@ -189,11 +196,12 @@ func (r *repository) checkThreshold(report *evidence.Report) error {
 }
 
 // judgeRebuilt gives the verdict on a package whose evidence verifies.
-func (x *source) judgeRebuilt(c *claim, report *evidence.Report) (*Rebuilt, error) {
+func (x *source) judgeRebuilt(c *listingVerdict, report *evidence.Report) (*Rebuilt, error) {
 	if err := x.owner.checkNotWithdrawn(c.Package.SHA256, report.Request.Publisher); err != nil {
 		return nil, err
 	}
-	// Relations have name, version and architecture too. With a vote on them, the package need not be read.
+	// The relations include name, version and architecture. If the rebuilders voted for the entry's relations,
+	// the hook need not read the package.
 	if !c.hasVotedRelations(report) {
 		if err := c.compareEntry(x.rules.Format, x.rules.Relations); err != nil {
 			return nil, x.owner.adviseOfTheft(err)
@@ -204,13 +212,14 @@ func (x *source) judgeRebuilt(c *claim, report *evidence.Report) (*Rebuilt, erro
 }
 
 // hasVotedRelations reports whether the rebuilders voted for exactly the relations that the entry has.
-func (c *claim) hasVotedRelations(report *evidence.Report) bool {
+func (c *listingVerdict) hasVotedRelations(report *evidence.Report) bool {
 	name := attest.DeriveRelations.NameFor(decidedName(report, c.Package.SHA256))
 	listed := attest.SHA256([]byte(c.Entry.Relations))
 	return slices.ContainsFunc(report.Decision.Artifacts, func(a attest.Agreed) bool { return a.Name == name && a.SHA256 == listed })
 }
 
-// checkNotWithdrawn takes the publisher that the evidence of the file names, or "".
+// checkNotWithdrawn returns an error if a file has been withdrawn. publisher is the publisher that the file's
+// evidence names, or "" if there is no valid evidence.
 func (r *repository) checkNotWithdrawn(file attest.Digest, publisher string) error {
 	w, withdrawn := r.seen.Notices.Withdrawal(file, publisher)
 	if !withdrawn {
@@ -220,7 +229,7 @@ func (r *repository) checkNotWithdrawn(file attest.Digest, publisher string) err
 }
 
 // judgeUnverified returns the exemption of a package without valid evidence, or else the reason to refuse it.
-func (x *source) judgeUnverified(c *claim, unverified error) (*repoevidence.Exemption, error) {
+func (x *source) judgeUnverified(c *listingVerdict, unverified error) (*repoevidence.Exemption, error) {
 	r := x.owner
 	file := c.Package.SHA256
 	if err := r.checkNotWithdrawn(file, ""); err != nil {
@@ -239,7 +248,8 @@ func (x *source) judgeUnverified(c *claim, unverified error) (*repoevidence.Exem
 	return &e, nil
 }
 
-// adviseOnPackage suggests the command allow only where an honest repository lists packages without evidence.
+// adviseOnPackage adds advice to the reason why a package does not verify. It suggests the command allow only
+// if the index's rule lets an honest repository list packages without evidence.
 func (x *source) adviseOnPackage(file attest.Digest, unverified error) error {
 	r := x.owner
 	switch {
@@ -256,10 +266,10 @@ func (x *source) adviseOnPackage(file attest.Digest, unverified error) error {
 	return failure.Advise(unverified, "under its rule %s, the repository may list packages that were not rebuilt, and nobody can tell them from forgeries", x.rules.Rule)
 }
 
-// compareEntry compares the index with the package itself. The signer has done so too, but whoever
-// has its key could offer a genuine package under another name or a higher version, or make it
+// compareEntry compares the index's entry with the package itself. The signer has done so too. But an attacker
+// with the signer's key could offer a genuine package under another name or a higher version, or make it
 // remove other packages.
-func (c *claim) compareEntry(manager policy.IndexFormat, relations bool) error {
+func (c *listingVerdict) compareEntry(manager policy.IndexFormat, relations bool) error {
 	if manager == policy.IndexPacman && !relations {
 		return nil // pacman has compared name and version
 	}
@@ -267,7 +277,7 @@ func (c *claim) compareEntry(manager policy.IndexFormat, relations bool) error {
 }
 
 // compareWithPackage reads the package, and compares its name, version and architecture with the entry.
-func (c *claim) compareWithPackage(manager policy.IndexFormat, relations bool) error {
+func (c *listingVerdict) compareWithPackage(manager policy.IndexFormat, relations bool) error {
 	format, err := indexformat.Lookup(manager)
 	if err != nil {
 		return err

@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Disable ends the checks of a repository, and forgets all about it, even if its files are
-// damaged. With the last repository of a package manager, it removes the hooks.
+// Disable ends the checks of a repository and deletes its state, even if its files are damaged. If it was the
+// last repository of its package manager, Disable also removes the hooks.
 func (m *Machine) Disable(ctx context.Context, name string) error {
 	if err := m.checkEnabled(name); err != nil {
 		return err
@@ -27,6 +27,7 @@ func (m *Machine) Disable(ctx context.Context, name string) error {
 	}
 	others := slices.DeleteFunc(names, func(other string) bool { return other == name })
 	for manager := range m.Managers {
+		// A repository whose settings are unreadable may belong to any package manager.
 		mayUse := func(name string) bool {
 			r, err := m.repository(name)
 			return err != nil || r.Manager == manager

@@ -1,11 +1,12 @@
 // Package installcheck verifies the evidence of packages on a user's machine, before apt or pacman
 // unpacks them. It does the work of reprosign-verify enable, and of the hooks that this installs.
 //
-// Whoever has the repository's signing key writes its index and all that the repository serves. So
-// nothing from there counts unless it follows from the trust file that the user gave. The hook takes
-// three steps, see [Machine.Check]:
+// An attacker who has the repository's signing key can write its index and every file that it serves. So
+// the hook trusts nothing from the repository unless it can verify it with the trust file that the user
+// gave. The hook takes three steps, see [Machine.Check]:
 //
-//  1. It sorts the stored indexes into those that the holder of the key can have written, and the others.
+//  1. It sorts the stored indexes into two kinds: indexes that the holder of the key may have written,
+//     and all others.
 //  2. It verifies each index of the first kind. If an index fails, the transaction stops, and the last
 //     index that verified takes its place.
 //  3. It passes a file only if the file has valid evidence, if the user named it, or if it comes from

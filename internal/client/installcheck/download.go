@@ -10,10 +10,10 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// quietFor is how long downloads may take before the user is told of them.
-const quietFor = 10 * time.Second
+// slowDownload is how long a download may take before the user is told what the hook is waiting for.
+const slowDownload = 10 * time.Second
 
-// maxDownload is in bytes. Each parser has its own limit too.
+// maxDownload limits the size of a downloaded file, in bytes. Each parser also has its own limit.
 const maxDownload = max(evidence.MaxBundle, evidence.MaxTrust, repoevidence.MaxNotices)
 
 // download is a file of the repository, with its content or the reason why there is none.
@@ -39,17 +39,17 @@ func (r *repository) download(ctx context.Context, mirror Mirror, files ...*down
 	})
 }
 
-// fetch is [Mirror.Fetch], and tells the user if that takes long.
+// fetch calls [Mirror.Fetch], and tells the user if the download is slow.
 func (r *repository) fetch(ctx context.Context, mirror Mirror, paths []string, each func(string, []byte, error)) {
 	if len(paths) == 0 {
 		return
 	}
-	slow := time.AfterFunc(quietFor, func() { r.machine.Waiting("downloading evidence from " + r.Location) })
+	slow := time.AfterFunc(slowDownload, func() { r.machine.Waiting("downloading evidence from " + r.Location) })
 	defer slow.Stop()
 	mirror.Fetch(ctx, paths, maxDownload, each)
 }
 
-// explainFetch adds to an error of a mirror what the file is for. It returns nil for nil.
+// explainFetch adds the purpose of a file to the error from downloading it. It returns nil if err is nil.
 func explainFetch(what string, err error) error {
 	switch {
 	case err == nil:

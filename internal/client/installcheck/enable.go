@@ -14,19 +14,19 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// Enable has the packages of a repository checked from now on. It changes nothing if the repository
-// serves no evidence, unless the settings only warn, or if its policy can never meet them. The settings
-// need no suite if only one fits.
+// Enable turns on the checks for a repository's packages. It fails without changing anything if the
+// repository's policy can never meet the settings. It also fails if the repository serves no evidence, unless
+// the settings only warn. The settings may omit the suite if only one suite fits.
 //
-// For a name that is enabled, it replaces the settings, and with them the allowed files. What the
-// machine has learnt stays, so an older trust file does not take it back.
+// If the name is already enabled, Enable replaces its settings, including the allowed files. The machine keeps
+// the policies and notices that it has, so passing an older trust file does not roll them back.
 func (m *Machine) Enable(ctx context.Context, name string, s Settings, trust evidence.Trust) (*Status, error) {
 	if attest.CheckName(name) != nil {
 		return nil, failure.Usagef("%.80q cannot name a repository; choose a short name of lower-case letters, digits and hyphens", name)
 	}
 	r := m.newRepository(name)
 	r.Settings = s
-	if err := r.complete(ctx, trust); err != nil {
+	if err := r.completeSettings(ctx, trust); err != nil {
 		return nil, err
 	}
 	if err := durable.InstallDirectory(m.State, 0o755); err != nil {
@@ -41,7 +41,7 @@ func (m *Machine) Enable(ctx context.Context, name string, s Settings, trust evi
 	if err != nil {
 		return nil, err
 	}
-	if err := r.begin(all, trust); err != nil {
+	if err := r.initTrust(all, trust); err != nil {
 		return nil, err
 	}
 	store, err := m.Managers[r.Manager].Open(ctx)
@@ -52,25 +52,25 @@ func (m *Machine) Enable(ctx context.Context, name string, s Settings, trust evi
 	if err != nil {
 		return nil, err
 	}
-	if err := r.install(ctx); err != nil {
+	if err := r.installSettingsAndHooks(ctx); err != nil {
 		return nil, err
 	}
-	r.endAlarm()
+	r.clearAlarm()
 	warnings = append(warnings, r.keepStoredIndexes(ctx, store)...)
 	status := r.status(ctx, all)
 	status.Warnings = append(warnings, status.Warnings...)
 	return status, nil
 }
 
-// complete finds the suite if the user gave none, and gives the location its stored form.
-func (r *repository) complete(ctx context.Context, trust evidence.Trust) (err error) {
+// completeSettings chooses the suite if the user gave none, and converts the location to its stored form.
+func (r *repository) completeSettings(ctx context.Context, trust evidence.Trust) (err error) {
 	if r.Suite == "" {
 		r.Suite, err = onlySuite(trust, r.Manager)
 		if err != nil {
 			return err
 		}
 	}
-	// The suite becomes part of a path.
+	// The name must be checked, because it becomes part of a path.
 	if err := attest.CheckName(r.Suite); err != nil {
 		return failure.Usagef("the suite: %w", err)
 	}
@@ -78,7 +78,8 @@ func (r *repository) complete(ctx context.Context, trust evidence.Trust) (err er
 	return err
 }
 
-// onlySuite asks the user's trust file alone. A server that could choose would choose the weakest suite.
+// onlySuite returns the only suite that has an index for the package manager. It reads only the user's trust
+// file, because a malicious server would choose the weakest suite.
 func onlySuite(trust evidence.Trust, manager policy.IndexFormat) (string, error) {
 	pinned, _, err := trust.Pinned()
 	if err != nil {
@@ -103,9 +104,9 @@ func suitesWithIndex(p *policy.Version, manager policy.IndexFormat) (suites []st
 	return suites
 }
 
-// keepStoredIndexes verifies the indexes that the package manager has at the repository's location, so that
-// the machine has an index to go back to. It returns warnings, and raises no alarm, because these indexes
-// may be from before the repository used reprosign.
+// keepStoredIndexes verifies and copies the indexes that the package manager already has from the repository,
+// so that the hook has a version to roll back to. A failure is only a warning and raises no alarm, because
+// these indexes may be from before the repository used reprosign.
 func (r *repository) keepStoredIndexes(ctx context.Context, store Store) (warnings []string) {
 	s := newSurvey(store, []*repository{r})
 	for _, x := range s.checked {
@@ -120,8 +121,9 @@ func (r *repository) keepStoredIndexes(ctx context.Context, store Store) (warnin
 	return warnings
 }
 
-// begin sets the trust to the later one of the user's, and of what is stored under the same name.
-func (r *repository) begin(enabled []*repository, given evidence.Trust) error {
+// initTrust sets the repository's trust from the user's trust file. If the name is already enabled, it keeps
+// the newer of the given and the stored policy.
+func (r *repository) initTrust(enabled []*repository, given evidence.Trust) error {
 	var before *repository
 	for _, other := range enabled {
 		switch {
@@ -145,7 +147,7 @@ func (r *repository) begin(enabled []*repository, given evidence.Trust) error {
 		r.seen.Serial = 0 // each suite serves its own trust file
 	}
 	r.trust.Witnesses = given.Witnesses
-	if err := r.follow(given); err != nil {
+	if err := r.advanceTrust(given); err != nil {
 		return failure.Advise(failure.Newf(failure.Unverified, "the trust file does not follow from the one that %s has: %w", r.name, err),
 			"if you are sure that its admins made it, run %s first", disable)
 	}
@@ -156,25 +158,26 @@ func (r *repository) sameLocation(other *repository) bool {
 	return r.Manager == other.Manager && r.Location == other.Location
 }
 
-// probe finds now what would otherwise refuse every package later.
+// probe downloads the trust file and the notices, and checks the settings against the policy. So the user
+// learns of a mistake now, and not when the hook refuses every package.
 func (r *repository) probe(ctx context.Context, store Store) (warnings []string, err error) {
 	mirror, err := store.Mirror(r.Location)
 	if err != nil {
 		return nil, err
 	}
-	unlearnt := r.learn(ctx, r.Location, mirror)
-	r.updated[r.Location] = unlearnt
-	// A wrong suite is the likely reason for missing files, so the policy comes first.
-	if err := r.checkPolicy(); err != nil && (unlearnt == nil || errors.Is(unlearnt, ErrMissing)) {
+	fetchErr := r.fetchTrustAndNotices(ctx, r.Location, mirror)
+	r.updated[r.Location] = fetchErr
+	// If files are missing, the likely cause is a wrong suite. So an error about the policy is reported first.
+	if err := r.checkPolicy(); err != nil && (fetchErr == nil || errors.Is(fetchErr, ErrMissing)) {
 		return nil, failure.New(failure.Usage, err)
 	}
-	if unlearnt != nil && r.Warn {
-		return []string{failure.InlineAdvice(unlearnt).Error()}, nil
+	if fetchErr != nil && r.Warn {
+		return []string{failure.InlineAdvice(fetchErr).Error()}, nil
 	}
-	return nil, unlearnt
+	return nil, fetchErr
 }
 
-// checkPolicy says why no new package can meet the settings under the newest policy.
+// checkPolicy returns an error if no new package can meet the settings under the newest policy.
 func (r *repository) checkPolicy() error {
 	newest, witnesses, err := r.trust.Pinned()
 	if err != nil {
@@ -195,8 +198,9 @@ func (r *repository) checkPolicy() error {
 	return nil
 }
 
-// install writes the hooks last, because they refuse to run without settings.
-func (r *repository) install(ctx context.Context) error {
+// installSettingsAndHooks writes the trust file, the settings and the hooks. The hooks come last, because they
+// fail if there are no settings.
+func (r *repository) installSettingsAndHooks(ctx context.Context) error {
 	hooks, err := r.machine.hooks(ctx, r.Manager)
 	if err != nil {
 		return err
@@ -208,7 +212,7 @@ func (r *repository) install(ctx context.Context) error {
 		return err
 	}
 	for _, h := range hooks {
-		if err := install(h.Path, h.Content); err != nil {
+		if err := installFile(h.Path, h.Content); err != nil {
 			return fmt.Errorf("installing the hook: %w", err)
 		}
 	}

@@ -19,8 +19,8 @@ import (
 // without the network. The hook verifies it again at each use.
 const evidenceDir = "evidence"
 
-// verifier returns why data is not valid evidence of a file.
-type verifier func(file attest.Digest, data []byte) error
+// evidenceCheck returns an error if data is not valid evidence for a file.
+type evidenceCheck func(file attest.Digest, data []byte) error
 
 func evidenceName(file attest.Digest) string { return file.String() + ".json" }
 
@@ -28,13 +28,15 @@ func (r *repository) evidencePath(file attest.Digest) string {
 	return r.path(filepath.Join(evidenceDir, evidenceName(file)))
 }
 
-// readEvidence returns the stored evidence of a file, and notes that it is still needed.
+// readEvidence returns the stored evidence of a file. It marks the evidence as needed, so that [survey.prune]
+// keeps it.
 func (r *repository) readEvidence(file attest.Digest) ([]byte, error) {
 	r.needed[evidenceName(file)] = true
 	return userfile.ReadFile(r.evidencePath(file), evidence.MaxBundle)
 }
 
-// storeEvidence does not wait for the disk. Evidence that a crash has damaged is downloaded again.
+// storeEvidence writes the evidence of a file without syncing it to disk. If a crash damages the evidence, the
+// hook downloads it again.
 func (r *repository) storeEvidence(file attest.Digest, data []byte) error {
 	if err := durable.InstallDirectory(r.path(evidenceDir), 0o755); err != nil {
 		return err
@@ -44,22 +46,23 @@ func (r *repository) storeEvidence(file attest.Digest, data []byte) error {
 
 // obtainEvidence verifies the stored evidence of some files, and downloads the evidence that is missing or
 // no longer verifies. It returns the reason for each file that is left without valid evidence.
-func (r *repository) obtainEvidence(ctx context.Context, x *Index, files []attest.Digest, verify verifier) map[attest.Digest]error {
-	var lacking []attest.Digest
+func (r *repository) obtainEvidence(ctx context.Context, x *Index, files []attest.Digest, verify evidenceCheck) map[attest.Digest]error {
+	var toDownload []attest.Digest
 	outdated := map[attest.Digest]error{}
 	for _, file := range files {
 		data, err := r.readEvidence(file)
 		if err != nil {
-			lacking = append(lacking, file)
+			toDownload = append(toDownload, file)
 			continue
 		}
 		if err := verify(file, data); err != nil {
-			lacking = append(lacking, file)
+			toDownload = append(toDownload, file)
 			outdated[file] = err
 		}
 	}
-	failures := r.downloadEvidence(ctx, x, lacking, verify)
-	// That the repository is unavailable must not hide why a later policy refuses the stored evidence.
+	failures := r.downloadEvidence(ctx, x, toDownload, verify)
+	// If a newer policy refuses the stored evidence, the user must see that reason, even if the download
+	// failed too.
 	for file, why := range outdated {
 		if failure.StatusOf(failures[file]) == failure.Unavailable && !errors.Is(why, attest.ErrMalformed) {
 			failures[file] = fmt.Errorf("%w, and %s is unavailable", why, x.Location)
@@ -70,10 +73,10 @@ func (r *repository) obtainEvidence(ctx context.Context, x *Index, files []attes
 
 // downloadEvidence downloads the evidence of some files from the source of an index, and stores what
 // verifies. It returns the reason for each other file.
-func (r *repository) downloadEvidence(ctx context.Context, x *Index, files []attest.Digest, verify verifier) map[attest.Digest]error {
+func (r *repository) downloadEvidence(ctx context.Context, x *Index, files []attest.Digest, verify evidenceCheck) map[attest.Digest]error {
 	failures := map[attest.Digest]error{}
 	// The user must not wait twice for a server that does not answer.
-	if r.silent[x.Location] {
+	if r.unresponsive[x.Location] {
 		for _, file := range files {
 			failures[file] = r.explainEvidenceFetch(x, errors.New("the server does not answer"))
 		}

@@ -14,8 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// A repository keeps a copy of the last version of each index that has verified. The copy spares the hook
-// from checking unchanged lists again, and takes the place of a later version that does not verify.
+// For each index, the machine keeps a copy of the last version that verified. With the copy, the hook need not
+// check unchanged lists again, and it can roll back a later version that does not verify.
 const (
 	copiesDir  = "indexes"
 	unfinished = ".unfinished" // the copy that is being made; no index has this ID
@@ -40,13 +40,13 @@ func (x *Index) in(dir string) *Index {
 	return &moved
 }
 
-// keptCopy returns where the repository keeps its copy of an index, which need not exist.
-func (r *repository) keptCopy(x *Index) *Index {
+// storedCopy returns the machine's copy of an index. Its files may not exist yet.
+func (r *repository) storedCopy(x *Index) *Index {
 	return x.in(r.path(filepath.Join(copiesDir, x.ID)))
 }
 
-// keep copies an index. The new copy replaces the earlier copy only if check accepts it.
-func (r *repository) keep(x *Index, check func(copied *Index) error) error {
+// storeCopy copies an index. The new copy replaces the earlier copy only if check accepts it.
+func (r *repository) storeCopy(x *Index, check func(copied *Index) error) error {
 	copied := x.in(r.path(filepath.Join(copiesDir, unfinished)))
 	defer os.RemoveAll(copied.Dir) //nolint:errcheck // the next call deletes it first
 	if err := copyIndex(x, copied.Dir); err != nil {
@@ -55,14 +55,15 @@ func (r *repository) keep(x *Index, check func(copied *Index) error) error {
 	if err := check(copied); err != nil {
 		return err
 	}
-	kept := r.keptCopy(x).Dir
+	kept := r.storedCopy(x).Dir
 	if err := os.RemoveAll(kept); err != nil {
 		return asLocal(err)
 	}
 	return asLocal(os.Rename(copied.Dir, kept))
 }
 
-// asLocal marks an error of this machine, such as a full disk, so that nobody takes it for a forgery.
+// asLocal marks an error as a problem of this machine, such as a full disk, so that it is not reported as a
+// forgery.
 func asLocal(err error) error { return failure.New(failure.Unavailable, adviseRoot(err)) }
 
 func copyIndex(x *Index, to string) error {
@@ -84,7 +85,8 @@ func copyFiles(from, to string, names []string) error {
 	return nil
 }
 
-// copyFile keeps the time of the file, with which package managers ask a server for a later version.
+// copyFile copies a file with its modification time, because package managers send that time to the server
+// when they ask for a newer version.
 func copyFile(from, to string) error {
 	original, err := os.Open(from)
 	if err != nil {
@@ -145,9 +147,9 @@ func sameContent(pathA, pathB string) bool {
 
 func isEnd(err error) bool { return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) }
 
-// putAside takes an index that does not verify from the package manager. It puts back the last index that
-// has verified, and reports whether there was such an index.
-func (s *survey) putAside(x *source) (restored bool, err error) {
+// rollBackIndex removes an index that does not verify from the package manager's directory. It restores the
+// last version that verified, and reports whether there was such a version.
+func (s *survey) rollBackIndex(x *source) (restored bool, err error) {
 	earlier, err := x.earlierCopy()
 	if err != nil {
 		return false, err
@@ -173,7 +175,7 @@ func (s *survey) putAside(x *source) (restored bool, err error) {
 // earlierCopy returns the directory with the last version of the index that has verified, or "".
 func (x *source) earlierCopy() (string, error) {
 	for _, r := range x.candidates {
-		kept := r.keptCopy(x.Index)
+		kept := r.storedCopy(x.Index)
 		if !osfile.Exists(kept.Dir) {
 			continue
 		}

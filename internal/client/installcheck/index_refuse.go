@@ -17,14 +17,15 @@ import (
 // status shows it, because nobody reads what an unattended update prints.
 const alarmFile = "alarm.txt"
 
-// verifyIndexes verifies all indexes that need it, and puts aside those that fail. It returns an error for
-// each of these. If the user wants only warnings for an index, it warns and leaves the index in place.
+// verifyIndexes verifies every index that may belong to an enabled repository. It rolls back each index that
+// fails, and returns an error for it. If the user wants only warnings for an index, it warns and leaves the
+// index in place.
 func (s *survey) verifyIndexes(ctx context.Context) (refusals []error) {
 	reasons := map[*source]error{}
 	for _, x := range s.checked {
 		reasons[x] = s.verifyIndex(ctx, x)
 		if x.isNew {
-			x.owner.endAlarm()
+			x.owner.clearAlarm()
 		}
 	}
 	if ctx.Err() != nil {
@@ -47,7 +48,8 @@ func (x *source) describeFailure(reason error) error {
 	return fmt.Errorf("%s: the index of %s does not verify: %w", x.candidates[0].name, x.Title, reason)
 }
 
-// refuseIndex puts an index aside, and returns what the user must know about that.
+// refuseIndex records an alarm and rolls an index back. It returns an error that tells the user why, and which
+// index the package manager now uses.
 func (s *survey) refuseIndex(x *source, reason error) error {
 	r := x.candidates[0]
 	refusal := x.describeFailure(reason)
@@ -55,7 +57,7 @@ func (s *survey) refuseIndex(x *source, reason error) error {
 	if isSuspicious(reason) {
 		refusal = failure.New(failure.Unverified, x.adviseOnSuspicion(refusal))
 	}
-	restored, err := s.putAside(x)
+	restored, err := s.rollBackIndex(x)
 	switch {
 	case err != nil:
 		return fmt.Errorf("%w\n%s still has this index, so the hook will refuse its transactions: %w", refusal, r.Manager, err)
@@ -72,7 +74,8 @@ func isSuspicious(reason error) bool {
 	return failure.StatusOf(reason) != failure.Unavailable && !errors.Is(reason, policy.ErrUnreadable)
 }
 
-// adviseOnSuspicion names the harmless causes of a refusal after the worst cause.
+// adviseOnSuspicion adds advice to the refusal of an index. The user sees the worst possible cause first, a
+// stolen key, and then the harmless causes.
 func (x *source) adviseOnSuspicion(refusal error) error {
 	r := x.candidates[0]
 	missing := errors.Is(refusal, ErrMissing)
@@ -86,29 +89,31 @@ func (x *source) adviseOnSuspicion(refusal error) error {
 	return r.adviseOfTheft(refusal)
 }
 
-// adviseOfTheft says whom to tell. The names are from the trust file, which a thief cannot change.
+// adviseOfTheft adds the advice to tell the admins that the key may be stolen. Their names come from the trust
+// file, which a thief cannot change.
 func (r *repository) adviseOfTheft(err error) error {
 	newest := r.chain.Newest()
 	return failure.Advise(err, "the signing key may be stolen; tell the admins of %s (%s), and do not rely on the repository's server to reach them",
 		newest.Log.Origin, words.Names(newest.Admins.Keys))
 }
 
-// raiseAlarm also records an index whose evidence was unavailable, because a thief can cause that too.
+// raiseAlarm writes the reason for refusing an index to the alarm file. It does so even if the evidence was
+// only unavailable, because a thief can cause that too.
 func (r *repository) raiseAlarm(x *source, reason error) {
 	alarm := fmt.Errorf("at %v, the index of %s did not verify: %v", attest.At(r.machine.Now()), x.Title, reason.Error())
 	switch {
 	case isSuspicious(reason):
 		alarm = failure.InlineAdvice(r.adviseOfTheft(alarm))
 	case osfile.Exists(r.path(alarmFile)):
-		return // the earlier reason may be worse
+		return // keep the earlier alarm, which may be more serious
 	}
 	text := []byte(alarm.Error())
-	if err := install(r.path(alarmFile), text); err != nil {
+	if err := installFile(r.path(alarmFile), text); err != nil {
 		r.machine.Warning(err)
 	}
 }
 
-func (r *repository) endAlarm() {
+func (r *repository) clearAlarm() {
 	if err := osfile.IgnoreMissing(os.Remove(r.path(alarmFile))); err != nil {
 		r.machine.Warning(err)
 	}

@@ -27,8 +27,8 @@ type signedIndex struct {
 	digest attest.Digest // of the signed text, under which the repository has the evidence
 }
 
-// verifyIndex verifies the evidence of a stored index, and then its lists. Afterwards the machine has its
-// own copy of the index. It uses the network only if it has not stored that evidence.
+// verifyIndex verifies the evidence of a stored index, then checks its lists, and stores the machine's own
+// copy of the index. It uses the network only if the machine has no valid stored evidence for the index.
 func (s *survey) verifyIndex(ctx context.Context, x *source) error {
 	signed, err := x.readSigned()
 	if err != nil {
@@ -42,11 +42,11 @@ func (s *survey) verifyIndex(ctx context.Context, x *source) error {
 	x.owner = owner
 	x.pinned = owner.chain.Newest().Digest
 	x.rules = rules
-	kept := owner.keptCopy(x.Index)
+	kept := owner.storedCopy(x.Index)
 	if !sameFiles(x.Index, kept) {
-		// The copy is checked, and not the original, which the package manager may replace at any time.
+		// The hook checks the copy, because the package manager may replace the original at any time.
 		checkCopy := func(copied *Index) error { return s.checkLists(copied, signed) }
-		if err := owner.keep(x.Index, checkCopy); err != nil {
+		if err := owner.storeCopy(x.Index, checkCopy); err != nil {
 			return err
 		}
 		x.isNew = true
@@ -55,8 +55,8 @@ func (s *survey) verifyIndex(ctx context.Context, x *source) error {
 	return nil
 }
 
-// verifyAgain verifies the evidence of a verified index if the machine has learnt a new policy since. That
-// policy may have other rules, or declare the key stolen that decided the index.
+// verifyAgain verifies the evidence of an index again if the machine has received a newer policy since the
+// first check. That policy may have other rules, or declare that the key which decided the index is stolen.
 func (x *source) verifyAgain(ctx context.Context) error {
 	pinned := x.owner.chain.Newest().Digest
 	if pinned == x.pinned {
@@ -74,6 +74,7 @@ func (x *source) verifyAgain(ctx context.Context) error {
 	return nil
 }
 
+// readSigned reads the signed file of an index, and computes the digest by which its evidence is found.
 func (x *source) readSigned() (*signedIndex, error) {
 	if x.unreadable != nil {
 		return nil, fmt.Errorf("it is unknown which key has signed it: %w", x.unreadable)
@@ -110,7 +111,8 @@ func (x *source) findOwner(ctx context.Context, signed *signedIndex) (*repositor
 		if err == nil {
 			return r, rules, nil
 		}
-		// That evidence is missing says least, because each suite lacks the evidence of the others' indexes.
+		// Any other error is more useful than missing evidence, because a suite never has evidence for the
+		// indexes of another suite.
 		if reason == nil || errors.Is(reason, ErrMissing) {
 			reason = err
 		}
@@ -158,23 +160,24 @@ func (r *repository) verifyIndexEvidence(data []byte, signed *signedIndex) (*pol
 	if err := want.CheckIndex(report); err != nil {
 		return nil, err
 	}
-	suite, err := later(report.Pinned, report.Policy).Suite(r.Suite)
+	suite, err := newerPolicy(report.Pinned, report.Policy).Suite(r.Suite)
 	if err != nil {
 		return nil, err
 	}
 	return suite.Index(report.Decision.Index)
 }
 
-// later returns the policy with the higher serial. Evidence can lead beyond the stored trust file.
-func later(a, b *policy.Version) *policy.Version {
+// newerPolicy returns the policy with the higher serial. Evidence can contain a newer policy than the stored
+// trust file.
+func newerPolicy(a, b *policy.Version) *policy.Version {
 	if b.Serial > a.Serial {
 		return b
 	}
 	return a
 }
 
-// checkLists reads all lists of an index as the signer does. Valid evidence does not make that
-// unnecessary, because whoever controls the signer's host can make evidence for any index.
+// checkLists reads all lists of an index with the signer's parser. This is necessary even with valid evidence,
+// because an attacker who controls the signer's host can make evidence for any index.
 func (s *survey) checkLists(x *Index, signed *signedIndex) error {
 	if !hasContent(filepath.Join(x.Dir, x.Main), signed.stored) {
 		return errChanged

@@ -21,13 +21,13 @@ const DefaultState = "/var/lib/reprosign-verify"
 
 // Machine is a user's machine, with the repositories whose packages it checks.
 type Machine struct {
-	State    string // absolute path of a directory, with one below it for each repository
+	State    string // absolute path of a directory that has a subdirectory for each repository
 	Program  string // absolute path of the program that the hooks run
 	Managers map[policy.IndexFormat]Manager
-	Now      func() time.Time // for the end of exemptions
-	// Waiting is told why a call takes long, possibly from another goroutine.
+	Now      func() time.Time // the clock by which exemptions expire
+	// Waiting is called with the reason when a method takes long, possibly from another goroutine.
 	Waiting func(why string)
-	// Warning is told of a failure after which the call goes on.
+	// Warning is called with each failure after which a method continues.
 	Warning func(error)
 }
 
@@ -62,7 +62,7 @@ func adviseRoot(err error) error {
 	return err
 }
 
-// names returns those of the enabled repositories, sorted.
+// names returns the names of the enabled repositories, sorted.
 func (m *Machine) names() ([]string, error) {
 	entries, err := os.ReadDir(m.State)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -70,26 +70,31 @@ func (m *Machine) names() ([]string, error) {
 	}
 	var names []string
 	for _, e := range entries {
-		if _, err := os.Stat(filepath.Join(m.State, e.Name(), settingsFile)); e.IsDir() && !errors.Is(err, fs.ErrNotExist) {
+		// A repository counts as enabled even if its settings are unreadable.
+		_, err := os.Stat(filepath.Join(m.State, e.Name(), settingsFile))
+		if e.IsDir() && !errors.Is(err, fs.ErrNotExist) {
 			names = append(names, e.Name())
 		}
 	}
 	return names, nil
 }
 
-// checkEnabled refuses a name that no repository has.
+// checkEnabled returns an error unless a repository is enabled under the name.
 func (m *Machine) checkEnabled(name string) error {
 	names, err := m.names()
-	switch {
-	case err != nil || slices.Contains(names, name):
+	if err != nil {
 		return err
-	case names == nil:
+	}
+	if slices.Contains(names, name) {
+		return nil
+	}
+	if names == nil {
 		return errNothingEnabled
 	}
 	return failure.Usagef("no repository is enabled as %q, only %s", name, words.And(names))
 }
 
-// repositories returns the enabled repositories, without what they have learnt.
+// repositories returns the enabled repositories with only their settings. [repository.load] reads the rest.
 func (m *Machine) repositories() ([]*repository, error) {
 	names, err := m.names()
 	if err != nil {
@@ -97,7 +102,8 @@ func (m *Machine) repositories() ([]*repository, error) {
 	}
 	all := make([]*repository, len(names))
 	for i, name := range names {
-		if all[i], err = m.repository(name); err != nil {
+		all[i], err = m.repository(name)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -115,8 +121,11 @@ func (m *Machine) Allow(ctx context.Context, name string, file attest.Digest) er
 	}
 	defer locked.Close()
 	r, err := m.repository(name)
-	if err != nil || r.allows(file) {
+	if err != nil {
 		return err
+	}
+	if r.allows(file) {
+		return nil
 	}
 	r.Allowed = append(r.Allowed, file)
 	return r.write(settingsFile, r.Settings)

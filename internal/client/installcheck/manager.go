@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 )
 
-// OwnPackage is the name of the package that has the program which the hooks run.
+// OwnPackage is the name of the package that contains the program that the hooks run.
 const OwnPackage = "reprosign-verify"
 
 // Errors of a [Manager] or [Mirror] that their callers act on.
@@ -22,8 +22,9 @@ var (
 // Manager is a package manager. A location names one of its repositories: a URL for apt, the name
 // of a section for pacman.
 type Manager interface {
-	// Locate returns a location as the user wrote it in the form that is stored and shown, which
-	// has no credentials. The error wraps [ErrNotConfigured], and then says which there are.
+	// Locate converts a location that the user gave to the form that is stored and shown, which has no
+	// credentials. If the package manager does not use the location, the error wraps [ErrNotConfigured] and
+	// lists the locations that it does use.
 	Locate(ctx context.Context, given string) (location string, err error)
 	// Hooks returns the files that make the package manager run a command before it unpacks anything.
 	// The command is an absolute path, and flags. The hooks add "hook NAME" or "refresh" to it, and do
@@ -40,7 +41,7 @@ type Manager interface {
 type Hook struct {
 	Path    string
 	Content []byte
-	// Optional says that packages are checked without this file too.
+	// Optional says that packages are checked even without this file.
 	Optional bool
 }
 
@@ -54,15 +55,15 @@ type Mirror interface {
 
 // Store is what a package manager has downloaded from its sources.
 type Store interface {
-	// Mirror returns the way to the files at a location. The error wraps [ErrNotConfigured].
+	// Mirror returns the mirror that downloads files from a location. The error wraps [ErrNotConfigured].
 	Mirror(location string) (Mirror, error)
 	// Indexes returns the stored index of every source, whether it is enabled or not.
 	Indexes() []*Index
 	// Read calls each for the entries of an index whose name is wanted. It compares the digests of the
 	// lists, and reads them as the signer does. With a nil wanted, it checks every field of every entry.
 	Read(x *Index, wanted func(name string) bool, each func(repoindex.Entry) error) error
-	// ChangeIndexes calls change, which replaces or deletes files of indexes, and makes sure that the
-	// package manager does not go on with their old content.
+	// ChangeIndexes calls change, which replaces or deletes files of indexes. It ensures that the package
+	// manager does not continue to use their old content.
 	ChangeIndexes(change func() error) error
 	// IsUsual reports whether the store has the machine's own sources and directories. Options of the
 	// command that runs a hook can replace them.
@@ -103,11 +104,12 @@ type Version struct{ Name, Version string }
 // Transaction is what a package manager is about to do.
 type Transaction interface {
 	Store
-	// Packages returns the files that need evidence or another account. It leaves out the user's own files.
+	// Packages returns the files that must have evidence, or pass for another reason. It leaves out the user's
+	// own files.
 	Packages(ctx context.Context, s Sources) ([]*Package, error)
-	// Reconsider gets the packages that would be refused. It deletes those that come from one of the
-	// other sources after all, which is too costly to find out for each package. It may add advice to
-	// the reasons that stay.
+	// Reconsider receives the packages that would be refused, and deletes from the map each package that comes
+	// from one of the other sources. This is a separate step because it is too slow to do for every package.
+	// Reconsider may add advice to the remaining reasons.
 	Reconsider(ctx context.Context, s Sources, refused map[*Package]error)
 }
 
@@ -132,7 +134,7 @@ type Package struct {
 	// Listings has the file's entry in each verified index that lists it. All of them must pass,
 	// because the package manager may have used any.
 	Listings []Listing
-	// Err says why no evidence can help the package.
+	// Err is a reason to refuse the package even if it has valid evidence.
 	Err error
 }
 

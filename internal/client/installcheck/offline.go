@@ -20,7 +20,8 @@ const (
 	maxUpcoming = 4096
 )
 
-// prepareNewIndexes is for indexes that no refresh has seen, because pacman runs no hook when it gets them.
+// prepareNewIndexes stores evidence for the indexes that this run has verified for the first time. A refresh
+// normally does that, but pacman runs no hook after it downloads an index.
 func (s *survey) prepareNewIndexes(ctx context.Context) {
 	for _, x := range s.checked {
 		if !x.isNew {
@@ -35,7 +36,8 @@ func (s *survey) prepareNewIndexes(ctx context.Context) {
 // prepareOffline stores the evidence of the packages that the machine is likely to install from a verified
 // index. A package without valid evidence is no error here, because the hook explains its refusal.
 func (s *survey) prepareOffline(ctx context.Context, x *source) error {
-	// A further mirror has not been asked yet. A failure is reported when the hook needs that mirror.
+	// If the index is from an additional mirror, that mirror has not been asked yet. A failure is reported
+	// only when the hook needs the mirror.
 	answered := x.owner.update(ctx, x.Location, x.Mirror) == nil
 	files, err := s.likelyFiles(ctx, x.verified)
 	if err != nil {

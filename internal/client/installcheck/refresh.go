@@ -13,9 +13,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// Refresh is what follows an update of the package lists. It gets the trust file and the notices of each
-// repository, so that a machine learns of a withdrawal or a stolen key although it installs nothing. It
-// verifies the stored indexes, and puts aside those that fail. And it stores the evidence that an
+// Refresh runs after an update of the package lists. It downloads the trust file and the notices of each
+// repository, so that the machine learns of a withdrawal or a stolen key even if it installs nothing. It
+// verifies the stored indexes, and rolls back each index that fails. It also stores the evidence that an
 // installation without the network would need. It returns one error for each failure.
 func (m *Machine) Refresh(ctx context.Context) []error {
 	locked, err := m.lock(ctx)
@@ -66,7 +66,8 @@ func (m *Machine) refresh(ctx context.Context, manager policy.IndexFormat, enabl
 	if len(refusals) == 0 {
 		m.warnOfAlarms(enabled)
 	}
-	// Otherwise it is unknown what the machine still needs.
+	// After a failure, or with other sources than usual, the refresh does not know which files the machine
+	// still needs.
 	if len(failures) == 0 && store.IsUsual() {
 		failures = append(failures, s.prune()...)
 	}
@@ -76,7 +77,8 @@ func (m *Machine) refresh(ctx context.Context, manager policy.IndexFormat, enabl
 	return failures
 }
 
-// warnOfAlarms keeps a refresh that has seen only the restored indexes from looking as if all were well.
+// warnOfAlarms repeats the alarms of earlier runs. Without that, a refresh that has seen only the restored
+// indexes would look as if nothing were wrong.
 func (m *Machine) warnOfAlarms(enabled []*repository) {
 	for _, r := range enabled {
 		if err := r.checkAlarm(); err != nil {
@@ -93,7 +95,8 @@ func (r *repository) updateFromOwnLocation(ctx context.Context, store Store) err
 	return r.update(ctx, r.Location, mirror)
 }
 
-// addOptionalHooks serves machines that an earlier version has enabled, which did not write these files.
+// addOptionalHooks installs the optional hooks that are missing. Earlier versions of enable did not write
+// them.
 func (m *Machine) addOptionalHooks(ctx context.Context, manager policy.IndexFormat) error {
 	hooks, err := m.hooks(ctx, manager)
 	if err != nil {
@@ -101,7 +104,7 @@ func (m *Machine) addOptionalHooks(ctx context.Context, manager policy.IndexForm
 	}
 	for _, h := range hooks {
 		if h.Optional && !osfile.NameExists(h.Path) {
-			if err := install(h.Path, h.Content); err != nil {
+			if err := installFile(h.Path, h.Content); err != nil {
 				return err
 			}
 		}

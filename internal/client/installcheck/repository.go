@@ -2,7 +2,6 @@ package installcheck
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -20,7 +19,7 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// The files in a repository's directory. It is enabled exactly while it has the first.
+// These are the files in a repository's directory. The repository is enabled as long as settingsFile exists.
 const (
 	settingsFile = "settings.json"
 	trustFile    = "trust.json"
@@ -44,14 +43,16 @@ func (s *Settings) allows(file attest.Digest) bool {
 	return !file.IsZero() && slices.Contains(s.Allowed, file)
 }
 
-// seen is what a repository has served, and cannot take back.
+// seen records what a repository has served, so that it cannot later return to an older policy or drop a
+// notice.
 type seen struct {
-	// Serial is that of its newest policy. The user may have given a later one.
+	// Serial is the serial of the newest policy that the repository has served. The user may have given a
+	// newer policy.
 	Serial  uint64             `json:"serial"`
 	Notices repoevidence.Known `json:"notices"`
 }
 
-// repository is one whose packages are checked.
+// repository is a repository whose packages the hook checks.
 type repository struct {
 	Settings
 
@@ -65,25 +66,25 @@ type repository struct {
 	seen  seen
 
 	// These last for one command.
-	updated map[string]error // the result of update for each location that was asked
-	silent  map[string]bool  // the locations that let update wait in vain
-	aliases map[string]bool  // other spellings of Location that the package manager uses
-	needed  map[string]bool  // names of the evidence files that were looked for
-	warned  bool             // the user knows that the trust file may be old
+	updated      map[string]error // the result of update for each location that was asked
+	unresponsive map[string]bool  // the locations that were unavailable after update had waited long for them
+	aliases      map[string]bool  // other spellings of Location that the package manager uses
+	needed       map[string]bool  // names of the evidence files that were looked for
+	warned       bool             // the user knows that the trust file may be old
 }
 
 func (m *Machine) newRepository(name string) *repository {
-	return &repository{machine: m, name: name, updated: map[string]error{}, silent: map[string]bool{}, aliases: map[string]bool{}, needed: map[string]bool{}}
+	return &repository{machine: m, name: name, updated: map[string]error{}, unresponsive: map[string]bool{}, aliases: map[string]bool{}, needed: map[string]bool{}}
 }
 
 // repository reads the settings of an enabled repository.
 func (m *Machine) repository(name string) (*repository, error) {
 	r := m.newRepository(name)
 	if err := r.read(settingsFile, &r.Settings); err != nil {
-		return nil, r.damaged(err)
+		return nil, r.adviseReenable(err)
 	}
 	if m.Managers[r.Manager] == nil || r.Location == "" || r.Suite == "" {
-		return nil, r.damaged(fmt.Errorf("%s lacks the package manager, the location or the suite", r.path(settingsFile)))
+		return nil, r.adviseReenable(fmt.Errorf("%s lacks the package manager, the location or the suite", r.path(settingsFile)))
 	}
 	return r, nil
 }
@@ -95,18 +96,21 @@ func (r *repository) isOwn(location string) bool {
 
 func (r *repository) path(file string) string { return filepath.Join(r.machine.State, r.name, file) }
 
-func (r *repository) damaged(err error) error {
+func (r *repository) adviseReenable(err error) error {
 	return failure.Advise(err, "run %s, and enable the repository again", r.machine.Command("disable", r.name))
 }
 
-// load reads what the repository has learnt.
+// load reads the stored trust file and notices.
 func (r *repository) load() error {
 	trust, err := verify.ReadTrust(r.path(trustFile))
-	if err == nil {
-		err = cmp.Or(r.setTrust(trust), r.read(seenFile, &r.seen))
-	}
 	if err != nil {
-		return r.damaged(err)
+		return r.adviseReenable(err)
+	}
+	if err := r.setTrust(trust); err != nil {
+		return r.adviseReenable(err)
+	}
+	if err := r.read(seenFile, &r.seen); err != nil {
+		return r.adviseReenable(err)
 	}
 	return nil
 }
@@ -122,19 +126,20 @@ func (r *repository) setTrust(trust evidence.Trust) error {
 	return nil
 }
 
-// save stores what the repository has learnt.
+// save stores the trust file and the notices.
 func (r *repository) save() error {
 	trust, err := r.trust.Encode()
 	if err != nil {
 		return err
 	}
-	if err := install(r.path(trustFile), trust); err != nil {
+	if err := installFile(r.path(trustFile), trust); err != nil {
 		return err
 	}
 	return r.write(seenFile, r.seen)
 }
 
-// read refuses unknown members: they may be requirements that a later version has stored.
+// read parses one of the repository's JSON files. It refuses unknown fields, because they may be requirements
+// that a newer version has stored.
 func (r *repository) read(file string, v any) error {
 	f, err := os.Open(r.path(file))
 	if err != nil {
@@ -152,11 +157,11 @@ func (r *repository) write(file string, v any) error {
 	if err != nil {
 		return err
 	}
-	return install(r.path(file), append(data, '\n'))
+	return installFile(r.path(file), append(data, '\n'))
 }
 
-// install writes a file that everybody may read, unless it has this content.
-func install(path string, content []byte) error {
+// installFile writes a file that everybody may read. It does nothing if the file already has this content.
+func installFile(path string, content []byte) error {
 	if hasContent(path, content) {
 		return nil
 	}

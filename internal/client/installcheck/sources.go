@@ -24,14 +24,14 @@ type survey struct {
 	upcoming map[string][]string // the versions of each name in [Store.Upcoming], once that was asked
 }
 
-// source is a stored index that the holder of an enabled repository's keys can have written.
+// source is a stored index that may have been written with the keys of an enabled repository.
 type source struct {
 	*Index
 
-	// candidates are the repositories that it may belong to. Several suites can be enabled at one
-	// location, and only the evidence of the index tells them apart.
+	// candidates are the repositories that the index may belong to. Several suites can be enabled at one
+	// location, and only the index's evidence shows which suite it belongs to.
 	candidates []*repository
-	// unreadable says why it is unknown who has signed an index whose location is not enabled.
+	// unreadable is the error from reading the signature of an index whose location is not enabled.
 	unreadable error
 
 	// These are set once the index has verified.
@@ -43,11 +43,12 @@ type source struct {
 	isNew    bool          // the copy was made just now
 }
 
-// newSurvey sorts the indexes of a store. The repositories must be loaded.
+// newSurvey sorts the indexes of a store into the indexes that the hook must check, and the others. The
+// repositories must be loaded.
 //
-// The location alone does not tell who can write to a source: a second mirror has another URL, and
-// apt and pacman may accept one key for many sources. So an index is also checked if one of the keys
-// has signed it.
+// The location alone does not show who can write to a source: a second mirror has another URL, and apt and
+// pacman may accept one key for many sources. So the hook also checks an index if a key of an enabled
+// repository has signed it.
 func newSurvey(store Store, enabled []*repository) *survey {
 	s := &survey{store: store, enabled: enabled}
 	for _, index := range store.Indexes() {
@@ -94,8 +95,8 @@ func (s *survey) signersOf(signature []byte) ([]*repository, error) {
 	return signers, nil
 }
 
-// hasKey reports whether any policy names a key, for any suite and any use. The signer's host has all
-// these keys, and the package manager may still accept a retired key.
+// hasKey reports whether any of the repository's policies names a key, for any suite and any use. All of them
+// count, because the signer's host has all these keys, and the package manager may still accept a retired key.
 func (r *repository) hasKey(id issuer.KeyID) bool {
 	isKey := func(c policy.Certificate) bool { return issuer.KeyIDOf(c.Fingerprint) == id }
 	for _, version := range r.chain.Since(0) {
@@ -136,6 +137,7 @@ func (s *survey) sources() Sources {
 	return all
 }
 
+// onlyWarn reports whether all of the repositories are set to warn instead of refusing.
 func onlyWarn(all []*repository) bool {
 	return !slices.ContainsFunc(all, func(r *repository) bool { return !r.Warn })
 }

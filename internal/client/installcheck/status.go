@@ -18,8 +18,8 @@ type Status struct {
 	Settings
 
 	Name      string        `json:"name"`
-	Policy    uint64        `json:"policy"`    // the serial of the newest one that the machine knows
-	Log       string        `json:"log"`       // its origin
+	Policy    uint64        `json:"policy"`    // the serial of the newest policy that the machine knows
+	Log       string        `json:"log"`       // the origin of that policy's log
 	Checksum  attest.Digest `json:"checksum"`  // of the trust file with that policy; see [verify.TrustChecksum]
 	Threshold int           `json:"threshold"` // operators that this policy requires
 	// Problems say why packages are not checked, why all are refused, or why the last index was refused.
@@ -46,10 +46,10 @@ func (m *Machine) Status(ctx context.Context) ([]*Status, error) {
 func (r *repository) status(ctx context.Context, enabled []*repository) *Status {
 	newest := r.chain.Newest()
 	s := &Status{Settings: r.Settings, Name: r.name, Policy: newest.Serial, Log: newest.Log.Origin}
-	_, unused := r.machine.Managers[r.Manager].Locate(ctx, r.Location)
-	checksum, unencodable := verify.TrustChecksum(r.trust)
+	_, locateErr := r.machine.Managers[r.Manager].Locate(ctx, r.Location)
+	checksum, checksumErr := verify.TrustChecksum(r.trust)
 	s.Checksum = checksum
-	for _, err := range []error{unencodable, adviseIfMoved(unused), r.checkHooks(ctx), r.checkPolicy(), r.checkAlarm()} {
+	for _, err := range []error{checksumErr, adviseIfMoved(locateErr), r.checkHooks(ctx), r.checkPolicy(), r.checkAlarm()} {
 		if err != nil {
 			s.Problems = append(s.Problems, failure.InlineAdvice(err).Error())
 		}
@@ -73,7 +73,8 @@ func (r *repository) status(ctx context.Context, enabled []*repository) *Status 
 	return s
 }
 
-// warnOfRefusals says where the repository promises less than the user requires.
+// warnOfRefusals warns if the repository's policy promises less than the user requires, because the hook will
+// then refuse some of its packages.
 func (s *Status) warnOfRefusals(suite *policy.Suite) {
 	if s.Warn {
 		return
@@ -88,7 +89,8 @@ func (s *Status) warnOfRefusals(suite *policy.Suite) {
 	}
 }
 
-// warnOfWeakerSuites says where fewer operators suffice than the threshold of the enabled suite.
+// warnOfWeakerSuites warns if an index also lists packages of a suite that needs fewer operators than the
+// enabled suite.
 func (s *Status) warnOfWeakerSuites(newest *policy.Policy, suite *policy.Suite) {
 	for _, x := range suite.Indexes {
 		if x.Format != s.Manager {
@@ -107,6 +109,7 @@ func (s *Status) warnf(format string, args ...any) {
 	s.Warnings = append(s.Warnings, fmt.Sprintf(format, args...))
 }
 
+// checkHooks returns an error if a required hook is missing or was changed.
 func (r *repository) checkHooks(ctx context.Context) error {
 	hooks, err := r.machine.hooks(ctx, r.Manager)
 	if err != nil {

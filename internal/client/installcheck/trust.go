@@ -2,7 +2,6 @@ package installcheck
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,11 +18,11 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// conflictError says that the repository's trust file contradicts what the machine knows, or goes beyond
-// what it can read. The hook then refuses the repository's packages.
+// conflictError means that the repository's trust file contradicts the machine's, or has a policy that this
+// program cannot read. The hook then refuses the repository's packages.
 //
-// After any other failure of [repository.update], the hook goes on with what the machine has stored.
-// Refusing would protect nobody, because a mirror can hold back withdrawals without any error.
+// After any other failure of [repository.update], the hook continues with the stored trust file and notices.
+// Refusing would protect nobody, because a mirror can also withhold withdrawals without causing an error.
 type conflictError struct{ error }
 
 // Unwrap implements errors.Unwrap.
@@ -34,29 +33,38 @@ func isConflict(err error) bool {
 	return found
 }
 
-// update brings the stored trust file and notices up to those at a location. It asks each location once,
-// and then returns the same result.
+// update downloads the trust file and the notices from a location, and stores what is new. It asks each
+// location only once per command. Later calls return the first result.
 func (r *repository) update(ctx context.Context, location string, mirror Mirror) error {
 	if err, asked := r.updated[location]; asked {
 		return err
 	}
 	began := time.Now()
-	unlearnt := r.learn(ctx, location, mirror)
-	r.silent[location] = failure.StatusOf(unlearnt) == failure.Unavailable && time.Since(began) > quietFor
-	// A new policy counts from now on, even if the notices are unavailable.
-	unsaved := r.save()
-	r.updated[location] = cmp.Or(unlearnt, unsaved)
-	return r.updated[location]
+	fetchErr := r.fetchTrustAndNotices(ctx, location, mirror)
+	r.unresponsive[location] = failure.StatusOf(fetchErr) == failure.Unavailable && time.Since(began) > slowDownload
+	// The state is saved even after an error, so that a new policy applies even if the notices are unavailable.
+	saveErr := r.save()
+	if fetchErr != nil {
+		r.updated[location] = fetchErr
+		return fetchErr
+	}
+	r.updated[location] = saveErr
+	return saveErr
 }
 
-// learn takes in the repository's trust file and notices, and stores nothing.
-func (r *repository) learn(ctx context.Context, location string, mirror Mirror) error {
+// fetchTrustAndNotices downloads the repository's trust file and notices, and applies them in memory. It
+// writes nothing to disk.
+func (r *repository) fetchTrustAndNotices(ctx context.Context, location string, mirror Mirror) error {
 	trust := &download{what: "the trust file", path: repoevidence.TrustPath(r.Suite)}
 	notices := &download{what: "the list of withdrawals", path: repoevidence.NoticesPath(r.Suite)}
 	r.download(ctx, mirror, trust, notices)
-	trustErr := r.learnTrust(trust, location)
-	noticesErr := r.learnNotices(notices)
-	return r.adviseIfMissing(cmp.Or(trustErr, noticesErr))
+	// The notices are applied even if the trust file fails, so that the machine misses no withdrawal.
+	trustErr := r.applyTrust(trust, location)
+	noticesErr := r.applyNotices(notices)
+	if trustErr != nil {
+		return r.adviseIfMissing(trustErr)
+	}
+	return r.adviseIfMissing(noticesErr)
 }
 
 func (r *repository) adviseIfMissing(err error) error {
@@ -67,7 +75,7 @@ func (r *repository) adviseIfMissing(err error) error {
 		repoevidence.Directory(r.Suite))
 }
 
-func (r *repository) learnNotices(file *download) error {
+func (r *repository) applyNotices(file *download) error {
 	if file.err != nil {
 		return file.err
 	}
@@ -79,7 +87,10 @@ func (r *repository) learnNotices(file *download) error {
 	return nil
 }
 
-func (r *repository) learnTrust(file *download, location string) error {
+// applyTrust moves the machine's trust to the policy of a downloaded trust file. It returns a [conflictError]
+// if that policy does not follow from the machine's, or if the enabled location serves an older policy than
+// before.
+func (r *repository) applyTrust(file *download, location string) error {
 	if file.err != nil {
 		return file.err
 	}
@@ -91,12 +102,13 @@ func (r *repository) learnTrust(file *download, location string) error {
 	if err != nil {
 		return err
 	}
-	if err := r.follow(served); err != nil {
+	if err := r.advanceTrust(served); err != nil {
 		err = failure.Newf(failure.Unverified, "the trust file of %s does not follow from this machine's: %w", location, err)
 		return conflictError{failure.Advise(err, "it is of another installation, or forged; ask the repository's admins, and take no trust file from that server")}
 	}
 	if !r.isOwn(location) {
-		return nil // a further mirror may lag behind, or be ahead
+		// Another mirror may be behind or ahead of the enabled location, so its serial is not compared.
+		return nil
 	}
 	if head.Serial < r.seen.Serial {
 		err = failure.Newf(failure.Unverified, "the repository's trust file is older than before: it has policy %d, and had policy %d", head.Serial, r.seen.Serial)
@@ -106,7 +118,8 @@ func (r *repository) learnTrust(file *download, location string) error {
 	return nil
 }
 
-// explainInvalidTrust tells a policy of a later format, which the admins have signed, from a damaged file.
+// explainInvalidTrust returns the error for a trust file that does not parse. It distinguishes a damaged file
+// from a policy in a newer format that the admins have signed.
 func (r *repository) explainInvalidTrust(data []byte, invalid error) error {
 	_, err := verify.Follow(r.trust, policiesIn(data))
 	if later, ok := errors.AsType[*policy.UnreadableError](err); ok {
@@ -133,7 +146,8 @@ func policiesIn(data []byte) []*attest.Envelope {
 	return slices.DeleteFunc(append(file.Previous, file.Policy), func(e *attest.Envelope) bool { return e == nil })
 }
 
-// howToUpgrade names a way that also works if the verifier itself comes from this repository.
+// howToUpgrade returns instructions for upgrading this program. They work even if its package comes from the
+// repository that is now refused.
 func (r *repository) howToUpgrade() string {
 	command := "apt install ./FILE"
 	if r.Manager == policy.IndexPacman {
@@ -142,10 +156,10 @@ func (r *repository) howToUpgrade() string {
 	return fmt.Sprintf("upgrade %s; if it comes from this repository, get its package from the admins over a channel that you trust, and run %s", OwnPackage, command)
 }
 
-// follow moves the trust on to the policy of another trust file, if the admins have signed each
-// step there. One of its earlier policies changes nothing, and any other is an error. The other
-// file's own witnesses never count.
-func (r *repository) follow(other evidence.Trust) error {
+// advanceTrust moves the machine's trust to the policy of another trust file, if the admins have signed every
+// policy on the way. If the other file has one of the machine's earlier policies, nothing changes. Any other
+// policy is an error. The witnesses that the other file lists are never used.
+func (r *repository) advanceTrust(other evidence.Trust) error {
 	next, err := verify.Follow(r.trust, append(slices.Clone(other.History), other.Policy))
 	if err != nil {
 		return err

@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// address is the URL of a source. Package url would refuse some that apt takes.
+// address is the URL of a source. It is parsed here because package url refuses some URLs that apt accepts.
 type address struct {
 	scheme      string
 	credentials string // user:password, escaped
@@ -38,9 +38,9 @@ func (a address) String() string {
 	return a.scheme + "://" + a.host + a.path
 }
 
-// place is equal for the spellings of one repository. It has no scheme, so that the checks do not
-// end when a source changes from http to https.
-func (a address) place() string {
+// canonical returns a form that is the same for all spellings of one repository's URL. It omits the scheme, so
+// that the checks continue when a source changes from http to https.
+func (a address) canonical() string {
 	host := strings.ToLower(a.host)
 	for _, implied := range []string{":80", ":443", "."} {
 		host = strings.TrimSuffix(host, implied)
@@ -50,8 +50,9 @@ func (a address) place() string {
 
 var credentialsInText = regexp.MustCompile(`//[^/\s]*@`)
 
-// presentable makes a message of apt one short line without credentials. A server may have written it.
-func presentable(message string) string {
+// sanitize turns a message from apt into one short line of plain text without credentials. The message is
+// untrusted, because a server may have written it.
+func sanitize(message string) string {
 	message = credentialsInText.ReplaceAllString(message, "//")
 	return fmt.Sprintf("%.300s", words.Plain(strings.Join(strings.Fields(message), " ")))
 }

@@ -29,7 +29,7 @@ func (Manager) Locate(ctx context.Context, given string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	base, err := s.find(given)
+	base, err := s.findSource(given)
 	if err != nil {
 		return "", err
 	}
@@ -52,13 +52,13 @@ func (Manager) Open(ctx context.Context) (installcheck.Store, error) {
 	return s, nil
 }
 
-// hookName sorts before the hooks of apt-listchanges and debconf. The latter runs scripts of the
-// packages as root, so it must never see one that is refused.
+// hookName sorts before the hooks of apt-listchanges and debconf. debconf's hook runs scripts from the
+// packages as root, so it must never see a package that is refused.
 const hookName = "00-reprosign-verify"
 
-// apt finds the options of a hook by the first word of its command. The assignment is a first word
-// that no other hook has. The items have names, or unattended-upgrades, which reads the file twice,
-// would run them twice.
+// hookText configures the check and the refresh. apt finds a hook's options by the first word of its command,
+// so the command begins with an assignment that no other hook has. The items have names because
+// unattended-upgrades reads the file twice, and would run an unnamed item twice.
 const hookText = `// Written by reprosign-verify enable, and removed by reprosign-verify disable.
 DPkg::Pre-Install-Pkgs::reprosign-verify "hook=reprosign-verify %[1]s hook apt";
 DPkg::Tools::Options::hook=reprosign-verify::Version "3";

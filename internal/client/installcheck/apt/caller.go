@@ -21,9 +21,10 @@ type caller struct {
 	dir     string // its working directory
 }
 
+// findCaller returns the program that runs the hook, skipping the shell between them.
 func findCaller() caller {
 	id := strconv.Itoa(os.Getppid())
-	// Some shells replace themselves with the last command of a hook, and others stay.
+	// Some shells replace themselves with the last command of a hook. Other shells stay as its parent.
 	if isShell(commandOf(id)) {
 		id = parentOf(id)
 	}
@@ -35,11 +36,12 @@ func findCaller() caller {
 	if parent := parentOf(id); slices.Equal(commandOf(parent), command) {
 		id = parent
 	}
-	dir, _ := os.Readlink(filepath.Join("/proc", id, "cwd")) // without it, this process's directory must do
+	dir, _ := os.Readlink(filepath.Join("/proc", id, "cwd")) // after an error, the hook uses its own directory
 	return caller{program: filepath.Base(command[0]), args: command[1:], dir: dir}
 }
 
-// isShell goes by the program, because the arguments differ: newer C libraries put -- before the script.
+// isShell reports whether a command is sh -c. It ignores the further arguments, because newer C libraries put
+// -- before the script.
 func isShell(command []string) bool {
 	return len(command) > 1 && filepath.Base(command[0]) == "sh" && command[1] == "-c"
 }
@@ -84,7 +86,8 @@ func (c caller) options() (options []string) {
 
 func (c caller) isApt() bool { return c.program == "apt" || c.program == "apt-get" }
 
-// settings returns the configuration of a caller that is apt and has options, and otherwise nil.
+// settings returns the caller's configuration if the caller is apt or apt-get and was given -o or -c.
+// Otherwise it returns nil.
 func (c caller) settings(ctx context.Context) ([]setting, error) {
 	options := c.options()
 	if !c.isApt() || len(options) == 0 {
@@ -93,7 +96,7 @@ func (c caller) settings(ctx context.Context) ([]setting, error) {
 	dump := process.Tool{Program: aptConfig, Args: append(options, "dump", "--no-empty", "--format", "%F=%V%n"), Dir: c.dir, Detached: true}
 	out, complaint, err := dump.Output(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("reading the options of %s: %w: %s", c.program, err, presentable(complaint))
+		return nil, fmt.Errorf("reading the options of %s: %w: %s", c.program, err, sanitize(complaint))
 	}
 	return readSettings(strings.TrimSuffix(out, "\n")), nil
 }

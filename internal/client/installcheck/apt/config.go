@@ -24,8 +24,8 @@ type setting struct{ name, value string }
 
 // config is the configuration with which apt's programs run.
 type config struct {
-	// inherited has the settings of the apt that runs the hook, with those of its command line.
-	// If it is nil, the files of the machine count.
+	// inherited has the settings of the apt that runs the hook, including the settings from its command line.
+	// If it is nil, the machine's configuration files apply.
 	inherited []setting
 
 	partsDir, listsDir, cacheDir string
@@ -65,13 +65,13 @@ func readConfig(ctx context.Context, inherited []setting) (*config, error) {
 	return c, nil
 }
 
-// run returns what a program of apt prints, also after an error.
+// run runs one of apt's programs, and returns its output even after an error.
 func (c *config) run(ctx context.Context, program string, args ...string) (string, error) {
-	return c.runBehind(ctx, nil, program, args...)
+	return c.runWrapped(ctx, nil, program, args...)
 }
 
-// runBehind is run, with a command that starts the program.
-func (c *config) runBehind(ctx context.Context, starter []string, program string, args ...string) (string, error) {
+// runWrapped is like [config.run], but starts the program through the command wrapper.
+func (c *config) runWrapped(ctx context.Context, wrapper []string, program string, args ...string) (string, error) {
 	// The settings go into a file, because a proxy's password may be among them.
 	dir, err := os.MkdirTemp("", "reprosign-verify-")
 	if err != nil {
@@ -82,21 +82,22 @@ func (c *config) runBehind(ctx context.Context, starter []string, program string
 	if err := os.WriteFile(file, c.text(), 0o600); err != nil {
 		return "", err
 	}
-	command := slices.Concat(starter, []string{program, "--config-file", file}, args)
+	command := slices.Concat(wrapper, []string{program, "--config-file", file}, args)
 	tool := process.Tool{Program: command[0], Args: command[1:], Env: append(os.Environ(), "LC_ALL=C"), Detached: true}
-	out, complaint, err := tool.Output(ctx)
-	if err != nil && complaint != "" {
-		err = fmt.Errorf("%w: %s", err, presentable(complaint))
+	out, stderr, err := tool.Output(ctx)
+	if err != nil && stderr != "" {
+		err = fmt.Errorf("%w: %s", err, sanitize(stderr))
 	}
 	return out, err
 }
 
-// text returns a file that replaces the machine's settings by the inherited ones.
+// text returns a configuration file that replaces the machine's settings with the inherited settings.
 func (c *config) text() []byte {
 	if c.inherited == nil {
 		return nil
 	}
-	// apt does not hand over empty values, so they too must override the machine's.
+	// apt does not pass empty values to the hook. The trees are cleared first, so that a value that the caller
+	// has emptied does not fall back to the machine's value.
 	var text []byte
 	for _, tree := range inheritedTrees {
 		text = fmt.Appendf(text, "#clear %s;\n", tree)
@@ -107,7 +108,7 @@ func (c *config) text() []byte {
 			text = fmt.Appendf(text, "%s %s;\n", escape(s.name), escape(s.value))
 		}
 	}
-	// These name open files of the other process.
+	// These two settings name file descriptors of the calling apt, which the new process does not have.
 	return append(text, "#clear APT::Status-Fd;\n#clear APT::Keep-Fds;\n"...)
 }
 

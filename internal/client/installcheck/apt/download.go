@@ -21,7 +21,8 @@ const (
 	endOfWork   = "org.debian.apt.hooks.install.post"
 )
 
-// downloadOnly matches the flags that ask apt only to download. A further match costs only time.
+// downloadOnly matches the flags that ask apt only to download. A false match is harmless, and only costs
+// time.
 var downloadOnly = regexp.MustCompile(`^-[a-zA-Z]*d|^--download-only`)
 
 // AwaitDownload answers one call of a JSON hook, which apt makes at each step of an installation. It reports
@@ -55,7 +56,8 @@ func (c caller) onlyDownloads(ctx context.Context) (bool, error) {
 // readNotifications reads until apt closes the connection, and reports whether apt has finished its work.
 func readNotifications(apt io.ReadWriter) (finished bool, _ error) {
 	messages := jsontext.NewDecoder(io.LimitReader(apt, maxInput), jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true))
-	for greeted := false; ; greeted = true {
+	greeted := false
+	for {
 		var message struct {
 			Method string `json:"method"`
 		}
@@ -73,5 +75,6 @@ func readNotifications(apt io.ReadWriter) (finished bool, _ error) {
 		if _, err := io.WriteString(apt, helloAnswer); err != nil {
 			return false, err
 		}
+		greeted = true
 	}
 }

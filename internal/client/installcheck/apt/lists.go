@@ -27,7 +27,8 @@ func (*store) Read(x *installcheck.Index, wanted func(string) bool, each func(re
 			return errors.New("its Release file has no SHA-256 of the list " + l.Name)
 		}
 		named := release.Files[i]
-		named.SHA512 = attest.Digest512{} // one digest binds the list, and this digest takes longer
+		// The SHA-256 is enough to verify the list, so the hook skips the slower SHA-512.
+		named.SHA512 = attest.Digest512{}
 		search := func(content io.Reader) error { return repoindex.SearchList(named, content, wanted, each) }
 		if err := readList(x, l, search); err != nil {
 			return err
@@ -58,7 +59,7 @@ func readList(x *installcheck.Index, l installcheck.List, use func(io.Reader) er
 		return err
 	}
 	defer stored.Close()
-	// The name of the copy has the dots of the host too, which are no endings.
+	// The name of apt's copy includes the host name, whose dots must not be mistaken for a file extension.
 	ending := l.File[strings.LastIndexByte(l.File, '_')+1:]
 	plain, err := repoindex.Unpack(ending, stored)
 	if err != nil {

@@ -1,7 +1,6 @@
 package apt
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,17 +38,17 @@ type mirror struct {
 	base   address
 }
 
-// Fetch implements [installcheck.Mirror]. Many files share one process. Those of unusual size are
-// then fetched one by one, so that a server cannot fill the disk.
+// Fetch implements [installcheck.Mirror]. It first downloads many files with one process and a small size
+// limit. It then downloads the larger files one by one, so that a server cannot fill the disk.
 func (m mirror) Fetch(ctx context.Context, paths []string, limit int64, each func(string, []byte, error)) {
-	var stop error
+	var fatal error // once this is set, all remaining files fail with it
 	fetch := func(group []string, limit int64, each func(string, []byte, error)) {
-		err := stop
+		err := fatal
 		if err == nil {
 			err = m.fetchGroup(ctx, group, limit, each)
 		}
 		if err != nil {
-			stop = err
+			fatal = err
 			for _, path := range group {
 				each(path, nil, err)
 			}
@@ -68,7 +67,7 @@ func (m mirror) Fetch(ctx context.Context, paths []string, limit int64, each fun
 	for one := range slices.Chunk(large, 1) {
 		fetch(one, limit, func(path string, data []byte, err error) {
 			if errors.Is(err, installcheck.ErrTooLarge) {
-				stop = errSkipped
+				fatal = errSkipped
 			}
 			each(path, data, err)
 		})
@@ -94,7 +93,7 @@ func (m mirror) fetchGroup(ctx context.Context, paths []string, limit int64, eac
 		"-o", "Acquire::http::No-Cache=true", "-o", "Acquire::https::No-Cache=true",
 	}
 	if limit > usualSize {
-		args = append(args, "-o", "Acquire::Retries=0") // each would hash all that has arrived
+		args = append(args, "-o", "Acquire::Retries=0") // each retry would hash everything downloaded so far
 	}
 	if m.base.credentials != "" {
 		auth := filepath.Join(dir, "auth.conf")
@@ -113,7 +112,7 @@ func (m mirror) fetchGroup(ctx context.Context, paths []string, limit int64, eac
 
 	ctx, cancel := context.WithTimeoutCause(ctx, baseTime+time.Duration(len(paths))*timePerFile, errSlow)
 	defer cancel()
-	progress, runErr := m.config.runBehind(ctx, limited(limit), aptHelper, args...)
+	progress, runErr := m.config.runWrapped(ctx, limitWrapper(limit), aptHelper, args...)
 	failures := readFailures(progress)
 	if runErr != nil && ctx.Err() != nil {
 		return fmt.Errorf("downloading from %s: %w", m.base, runErr)
@@ -121,8 +120,10 @@ func (m mirror) fetchGroup(ctx context.Context, paths []string, limit int64, eac
 	for i, path := range paths {
 		data, err := readDownload(filepath.Join(downloads, strconv.Itoa(i)), limit)
 		failure := failures[base.String()+path]
-		if len(failures) == 0 || errors.Is(err, fs.ErrNotExist) { // apt-helper may have ended early
-			failure = cmp.Or(failure, runErr)
+		// If apt-helper ended early, it reported nothing about this file, and its own error is the reason.
+		mayHaveEndedEarly := len(failures) == 0 || errors.Is(err, fs.ErrNotExist)
+		if failure == nil && mayHaveEndedEarly {
+			failure = runErr
 		}
 		if failure != nil && !errors.Is(err, installcheck.ErrTooLarge) {
 			data = nil
@@ -133,9 +134,10 @@ func (m mirror) fetchGroup(ctx context.Context, paths []string, limit int64, eac
 	return nil
 }
 
-// limited returns a command that runs its arguments with maxCPU, and lets their files grow only
-// a little beyond size bytes. Without the signal, only the download of such a file fails.
-func limited(size int64) []string {
+// limitWrapper returns a command that runs its arguments with at most maxCPU seconds of processor time, and
+// lets their files grow only a little beyond size bytes. It ignores SIGXFSZ, so that a file that is too large
+// fails only its own download.
+func limitWrapper(size int64) []string {
 	const block = 512
 	script := fmt.Sprintf(`trap "" XFSZ; ulimit -f %d; ulimit -t %d; exec "$@"`, size/block+1, maxCPU)
 	return []string{"/bin/sh", "-c", script, "sh"}
@@ -150,14 +152,14 @@ func (m mirror) makeDownloadDir(parent string) (string, error) {
 	}
 	if account, err := user.Lookup(m.config.sandboxUser); err == nil {
 		if uid, err := strconv.Atoi(account.Uid); err == nil {
-			_ = os.Chown(dir, uid, -1) // who may not do this cannot become that user either
+			_ = os.Chown(dir, uid, -1) // if this is not permitted, apt cannot switch to that user either
 		}
 	}
 	return dir, os.Chmod(parent, 0o711) //nolint:gosec // that user must pass through it
 }
 
-// writeCredentials writes an auth.conf with the credentials in the URL. As an argument of
-// apt-helper, every user could read them.
+// writeCredentials writes the credentials from the source's URL to an auth.conf file. Every user could read
+// them if they were an argument of apt-helper.
 func (m mirror) writeCredentials(path string) error {
 	if strings.ContainsAny(unescape(m.base.credentials), " \t\r\n") {
 		return fmt.Errorf("the credentials of %s have white space, which apt's auth.conf cannot hold; use another password", m.base)
@@ -169,7 +171,8 @@ func (m mirror) writeCredentials(path string) error {
 	if password != "" {
 		text = fmt.Appendf(text, "password %s\n", unescape(password))
 	}
-	// The file that this one replaces may have the proxy's. apt too goes on if it cannot read it.
+	// The new file replaces the machine's auth.conf, which may have the proxy's credentials, so it includes
+	// that file. Like apt, the hook continues if it cannot read the file.
 	replaced, _ := os.ReadFile(m.config.authFile)
 	return os.WriteFile(path, append(text, replaced...), 0o600)
 }
@@ -179,19 +182,20 @@ var (
 	missingReason = regexp.MustCompile(`^(404|410|File not found)\b|^Failed to stat .*\(2: `)
 )
 
-// readFailures returns the errors in apt's report of progress, by URL. Its final messages would not
-// do, because they name the targets of redirects.
+// readFailures returns the errors in apt's progress output, by URL. apt's final messages are not usable for
+// this, because they name the targets of redirects.
 func readFailures(progress string) map[string]error {
 	failures := map[string]error{}
 	for _, m := range failureLines.FindAllStringSubmatch(progress, -1) {
 		url := m[1]
-		switch reason := m[2]; {
+		reason := m[2]
+		switch {
 		case missingReason.MatchString(reason):
 			failures[url] = installcheck.ErrMissing
-		case strings.Contains(reason, "File too large"): // copy: then deletes it
+		case strings.Contains(reason, "File too large"): // apt's method copy: has deleted the file
 			failures[url] = installcheck.ErrTooLarge
 		default:
-			failures[url] = errors.New(presentable(reason))
+			failures[url] = errors.New(sanitize(reason))
 		}
 	}
 	return failures

@@ -19,7 +19,7 @@ import (
 // errAllFound ends the reading of a list early.
 var errAllFound = errors.New("all files are found")
 
-// search is a look for some files in the lists of other sources.
+// search looks for refused files in the lists of other sources.
 type search struct {
 	wanted map[string][]wantedFile // by the name of the package
 	found  func(*installcheck.Package)
@@ -47,7 +47,7 @@ func (t *transaction) Reconsider(ctx context.Context, sources installcheck.Sourc
 			if len(s.wanted) == 0 {
 				return
 			}
-			err := readList(x, l, s.inList)
+			err := readList(x, l, s.scanList)
 			if err != nil && !errors.Is(err, errAllFound) {
 				unusual = append(unusual, filepath.Join(x.Dir, l.File))
 			}
@@ -58,7 +58,8 @@ func (t *transaction) Reconsider(ctx context.Context, sources installcheck.Sourc
 	}
 }
 
-func (s *search) inList(list io.Reader) error {
+// scanList compares each entry of a list with the wanted files. It returns errAllFound when none are left.
+func (s *search) scanList(list io.Reader) error {
 	return repoindex.ReadParagraphs(list, func(p *repoindex.Paragraph) error {
 		name := strings.ToLower(p.Get("package"))
 		if s.wanted[name] == nil {
@@ -68,7 +69,7 @@ func (s *search) inList(list io.Reader) error {
 		if p.Get("sha256") == "" {
 			digest = "SHA512:" + p.Get("sha512")
 		}
-		s.take(identity{name, p.Get("version"), cmp.Or(p.Get("architecture"), "none")}, digest)
+		s.matchEntry(identity{name, p.Get("version"), cmp.Or(p.Get("architecture"), "none")}, digest)
 		if len(s.wanted) == 0 {
 			return errAllFound
 		}
@@ -76,8 +77,9 @@ func (s *search) inList(list io.Reader) error {
 	})
 }
 
-// take accounts for the files that an entry of another source describes. The digest has apt's form, SHA256:….
-func (s *search) take(id identity, digest string) {
+// matchEntry marks the wanted files that match an entry of another source as found. The digest has apt's form,
+// SHA256:….
+func (s *search) matchEntry(id identity, digest string) {
 	s.wanted[id.name] = slices.DeleteFunc(s.wanted[id.name], func(f wantedFile) bool {
 		if f.id != id || !f.hasDigest(digest) {
 			return false
@@ -113,8 +115,9 @@ func sha512Of(path string) (string, error) {
 	return hex.EncodeToString(hash.Sum(nil)), err
 }
 
-// askApt has apt read some lists, and nothing else. What apt accepts from other sources must stay
-// installable, even if the strict parser refuses it. If apt fails, the files stay without an account.
+// askApt has apt look for the wanted files in the given lists only. Packages that apt accepts from other
+// sources must stay installable, even if the strict parser refuses their list. If apt fails, the files stay
+// refused.
 func (s *search) askApt(ctx context.Context, c *config, lists []string) {
 	dir, err := os.MkdirTemp("", "reprosign-verify-")
 	if err != nil {
@@ -135,12 +138,12 @@ func (s *search) askApt(ctx context.Context, c *config, lists []string) {
 			ids = append(ids, f.id)
 		}
 	}
-	// Each package has a run of its own, because apt prints nothing if it misses one of them.
+	// apt runs once for each package, because it prints nothing if any of the packages is unknown.
 	for _, id := range ids {
 		out, _ := c.run(ctx, aptGet, append(args, id.name+":"+id.architecture+"="+id.version)...)
 		for _, d := range readDownloads(out) {
 			if listed, ok := identityOfFile(d.file); ok {
-				s.take(listed, d.digest)
+				s.matchEntry(listed, d.digest)
 			}
 		}
 	}

@@ -13,22 +13,23 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
-// ownFiles are the packages that the user has named. They are known by their content, because apt
-// downloads a repository's copy of a named file if there is one.
+// ownFiles are the package files that the user has named on the command line. The hook recognises them by
+// their content, because apt downloads a repository's copy of a named file if there is one.
 type ownFiles struct {
 	digests map[attest.Digest]bool
 	lists   [][]byte // .changes files, and lists of --with-source
 }
 
-// readOwnFiles reads the files on apt's command line. The hook runs in apt's working directory. A word that
-// is no readable file names nothing.
+// readOwnFiles reads the files on apt's command line. Relative paths work because the hook runs in apt's
+// working directory. It skips an argument that is not a readable file.
 func readOwnFiles(p *plan) ownFiles {
 	own := ownFiles{digests: map[attest.Digest]bool{}}
-	// apt hands over only the start of its command line, and other programs hand over none.
+	// apt passes only the start of its command line to the hook, and other programs pass nothing. So the hook
+	// also reads the command line from /proc.
 	named := slices.Concat(p.command, findCaller().args)
 	slices.Sort(named)
 	for _, word := range slices.Compact(named) {
-		// apt takes any other word for the name of a package.
+		// apt treats any other argument as the name of a package.
 		if strings.HasPrefix(word, "/") || strings.HasPrefix(word, ".") {
 			own.add(word, filepath.Ext(word) == ".changes")
 		}

@@ -11,7 +11,7 @@ import (
 
 func TestSpellingsOfAURLAreOnePlace(t *testing.T) {
 	t.Parallel()
-	want := parseAddress("https://example.org/a~b").place()
+	want := parseAddress("https://example.org/a~b").canonical()
 	for url, same := range map[string]bool{
 		"http://example.org/a~b/":            true,
 		"tor+https://u:p@q@example.org/a~b":  true,
@@ -20,7 +20,7 @@ func TestSpellingsOfAURLAreOnePlace(t *testing.T) {
 		"https://example.org/a~b/c":          false,
 		"file:/example.org/a~b":              false,
 	} {
-		if got := parseAddress(url).place(); (got == want) != same {
+		if got := parseAddress(url).canonical(); (got == want) != same {
 			t.Errorf("%s is at %s; want that to be %s: %t", url, got, want, same)
 		}
 	}
@@ -28,7 +28,7 @@ func TestSpellingsOfAURLAreOnePlace(t *testing.T) {
 
 func TestMessagesHaveNoCredentialsOrControls(t *testing.T) {
 	t.Parallel()
-	if got := presentable("E: http://u:a@secret@example.org/\n\x1b[2J"); strings.Contains(got, "secret") || strings.ContainsAny(got, "\n\x1b") {
+	if got := sanitize("E: http://u:a@secret@example.org/\n\x1b[2J"); strings.Contains(got, "secret") || strings.ContainsAny(got, "\n\x1b") {
 		t.Errorf("got %q", got)
 	}
 }
@@ -65,7 +65,7 @@ func TestOnlyOptionsThatConfigureAptAreTakenOver(t *testing.T) {
 func TestInputOfAnotherFormIsRefused(t *testing.T) {
 	t.Parallel()
 	for _, input := range []string{"", "/a.deb\n", "VERSION 2\nA=b\n\n", "VERSION 3\nA=b\n", "VERSION 3\nA=b\n\na - - none < 1 all none **ERROR**\n"} {
-		if p, err := readPlan(strings.NewReader(input)); err == nil && p.damage == nil {
+		if p, err := readPlan(strings.NewReader(input)); err == nil && p.parseErr == nil {
 			t.Errorf("%q was accepted", input)
 		}
 	}
@@ -76,7 +76,7 @@ func FuzzNoVersionHidesAFile(f *testing.F) {
 	f.Add("1 all none **REMOVE**\n b")
 	f.Fuzz(func(t *testing.T, version string) {
 		got, err := readPlan(strings.NewReader("VERSION 3\nA=b\n\na - - none < " + version + " all none /a.deb\n"))
-		if err == nil && got.damage == nil && !slices.ContainsFunc(got.installs, func(i install) bool { return strings.HasSuffix(i.path, "/a.deb") }) {
+		if err == nil && got.parseErr == nil && !slices.ContainsFunc(got.installs, func(i install) bool { return strings.HasSuffix(i.path, "/a.deb") }) {
 			t.Errorf("got %+v", got)
 		}
 	})

@@ -16,15 +16,15 @@ const maxInput = 32 << 20
 // plan is what apt is about to do.
 type plan struct {
 	settings []setting
-	command  []string // the words of its command line; only apt and apt-get tell them
+	command  []string // the words of its command line; only apt and apt-get pass them
 	installs []install
 	removals []string // names of packages
-	// damage says why installs and removals are incomplete. The settings are known nevertheless, so that
-	// the hook can look for a forged index, which is the likely cause.
-	damage error
+	// parseErr says why installs and removals are incomplete. The settings are still valid, so the hook can
+	// look for a forged index, which is the likely cause.
+	parseErr error
 }
 
-// identity is how apt names a package. It takes that from a list, not from the file.
+// identity is how apt names a package. apt takes these values from a list, not from the package's file.
 type identity struct{ name, version, architecture string }
 
 // install is a file that dpkg is to unpack.
@@ -33,9 +33,9 @@ type install struct {
 	path string
 }
 
-// actionLine has the name; version, architecture and Multi-Arch before and after; and the action.
-// apt copies these from a list without escapes, even blanks and line feeds. So a line of any other
-// form may hide a file, and must not be skipped.
+// actionLine matches one action of the plan. The line has the name, then version, architecture and Multi-Arch
+// before and after the change, and then the action. apt copies these values from a list without escaping
+// blanks or line feeds. So a line of any other form may hide a file, and the hook must not skip it.
 var actionLine = regexp.MustCompile(`^([!-~]+)(?: [!-~]+){3} [<=>] ([!-~]+) ([!-~]+) [a-z]+ (/.+|\*\*(?:CONFIGURE|REMOVE)\*\*)\n$`)
 
 // readPlan reads version 3 of the protocol of DPkg::Pre-Install-Pkgs, see apt.conf(5).
@@ -62,7 +62,7 @@ func readPlan(input io.Reader) (*plan, error) {
 		m := actionLine.FindStringSubmatch(line)
 		switch {
 		case m == nil:
-			p.damage = fmt.Errorf("%.200q has no valid name, version, architecture and file; the repository that lists this package is damaged", line)
+			p.parseErr = fmt.Errorf("%.200q has no valid name, version, architecture and file; the repository that lists this package is damaged", line)
 			return &p, nil
 		case m[4] == "**REMOVE**":
 			p.removals = append(p.removals, m[1])
@@ -82,7 +82,7 @@ func readSettings(text string) (settings []setting) {
 	return settings
 }
 
-// removesUnasked reports whether a package goes although the command line does not say so.
+// removesUnasked reports whether apt would remove a package although the command line does not ask for that.
 func (p *plan) removesUnasked(name string) bool {
 	removing := false
 	for _, word := range p.command {

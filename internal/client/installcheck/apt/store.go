@@ -22,7 +22,7 @@ type store struct {
 	unusual bool // options have changed where apt has its files
 }
 
-// target is a file that a source asks for, such as a list of packages. apt need not have it.
+// target is a file that apt downloads for a source, such as a list of packages. apt may not have it yet.
 type target struct {
 	source  address
 	release string // the suite, as the source has it
@@ -31,7 +31,8 @@ type target struct {
 	isList  bool   // of packages
 }
 
-// withoutLists makes apt find no packages. It would parse them all where it keeps no cache, as in Docker.
+// withoutLists are options that make apt find no packages. Without them, apt would parse all lists on a
+// machine that keeps no cache, such as a Docker container.
 var withoutLists = []string{
 	"-o", "Dir::State::lists=/nonexistent", "-o", "Dir::State::status=/dev/null",
 	"-o", "Dir::Cache::pkgcache=", "-o", "Dir::Cache::srcpkgcache=",
@@ -52,7 +53,7 @@ func openStore(ctx context.Context, inherited []setting) (*store, error) {
 	for line := range strings.Lines(out) {
 		fields := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
 		if len(fields) != 5 {
-			return nil, fmt.Errorf("reading apt's sources: unexpected line %q", presentable(line))
+			return nil, fmt.Errorf("reading apt's sources: unexpected line %q", sanitize(line))
 		}
 		s.targets = append(s.targets, target{
 			source:  parseAddress(fields[0]),
@@ -65,12 +66,12 @@ func openStore(ctx context.Context, inherited []setting) (*store, error) {
 	return s, nil
 }
 
-// find returns the source at a location, with today's scheme and credentials.
-func (s *store) find(location string) (address, error) {
+// findSource returns the source at a location, with the scheme and credentials that apt now uses for it.
+func (s *store) findSource(location string) (address, error) {
 	wanted := parseAddress(location)
 	var urls []string
 	for _, t := range s.targets {
-		if t.source.place() == wanted.place() {
+		if t.source.canonical() == wanted.canonical() {
 			return t.source, nil
 		}
 		urls = append(urls, t.source.String())
@@ -84,7 +85,7 @@ func (s *store) find(location string) (address, error) {
 
 // Mirror implements [installcheck.Store].
 func (s *store) Mirror(location string) (installcheck.Mirror, error) {
-	base, err := s.find(location)
+	base, err := s.findSource(location)
 	if err != nil {
 		return nil, err
 	}
@@ -113,7 +114,7 @@ func (s *store) Indexes() []*installcheck.Index {
 	return slices.DeleteFunc(indexes, func(x *installcheck.Index) bool { return x.Main == "" && len(x.Lists) == 0 })
 }
 
-// prefix returns how the names of apt's copies begin for all files of one Release file.
+// prefix returns the prefix of the file names that apt gives its copies of all files of one Release file.
 func (t target) prefix() string {
 	// In the name of a copy, an underscore stands for each slash of the URL, and for nothing else.
 	prefix := t.file
@@ -128,12 +129,12 @@ func (s *store) newIndex(t target) *installcheck.Index {
 	x := &installcheck.Index{
 		Title:    t.source.String() + " " + t.release,
 		Location: t.source.String(),
-		IsAt:     func(location string) bool { return parseAddress(location).place() == t.source.place() },
+		IsAt:     func(location string) bool { return parseAddress(location).canonical() == t.source.canonical() },
 		Mirror:   mirror{s.config, t.source},
 		Dir:      s.listsDir,
 		ID:       t.prefix(),
 	}
-	stored := slices.DeleteFunc([]string{x.ID + "InRelease", x.ID + "Release", x.ID + "Release.gpg"}, s.lacks)
+	stored := slices.DeleteFunc([]string{x.ID + "InRelease", x.ID + "Release", x.ID + "Release.gpg"}, s.isMissing)
 	// apt prefers InRelease too.
 	for _, name := range stored {
 		switch {
@@ -157,14 +158,15 @@ func (s *store) copiesOf(t target) []string {
 	for _, ending := range repoindex.Endings() {
 		names = append(names, t.file+ending)
 	}
-	return slices.DeleteFunc(names, s.lacks)
+	return slices.DeleteFunc(names, s.isMissing)
 }
 
-// lacks follows symbolic links, which apt makes for file: sources.
-func (s *store) lacks(name string) bool { return !osfile.Exists(filepath.Join(s.listsDir, name)) }
+// isMissing reports whether apt's directory of lists lacks a file. It follows symbolic links, which apt
+// creates for file: sources.
+func (s *store) isMissing(name string) bool { return !osfile.Exists(filepath.Join(s.listsDir, name)) }
 
-// ChangeIndexes implements [installcheck.Store]. apt would go on with what it has parsed if the new files
-// had the same sizes and times, which a server can arrange.
+// ChangeIndexes implements [installcheck.Store]. It also deletes apt's cache of the parsed lists. apt would
+// keep using that cache if the new files had the same sizes and times, which a server can arrange.
 func (s *store) ChangeIndexes(change func() error) error {
 	if err := change(); err != nil {
 		return err
@@ -205,20 +207,20 @@ func (s *store) Upcoming(ctx context.Context) (versions []installcheck.Version) 
 	return versions
 }
 
-// planned is a file that apt would download.
-type planned struct {
+// plannedDownload is a file that apt would download.
+type plannedDownload struct {
 	file   string // its name in the cache
-	digest string // the strongest that its entry has, such as SHA256:…
+	digest string // the strongest digest in its entry, such as SHA256:…
 }
 
 // readDownloads reads the output of --print-uris.
-func readDownloads(out string) (downloads []planned) {
+func readDownloads(out string) (downloads []plannedDownload) {
 	for line := range strings.Lines(out) {
 		// A line has the URL in quotes, the file, its size, and the digest if there is any.
 		_, rest, found := strings.Cut(line, "' ")
 		fields := append(strings.Fields(rest), "", "", "")
 		if found {
-			downloads = append(downloads, planned{file: fields[0], digest: fields[2]})
+			downloads = append(downloads, plannedDownload{file: fields[0], digest: fields[2]})
 		}
 	}
 	return downloads

@@ -39,7 +39,7 @@ func (Manager) Begin(ctx context.Context, input io.Reader) (installcheck.Transac
 	if err != nil {
 		return nil, errUnreadablePlan(err)
 	}
-	if len(p.installs) == 0 && len(p.removals) == 0 && p.damage == nil {
+	if len(p.installs) == 0 && len(p.removals) == 0 && p.parseErr == nil {
 		return nil, nil
 	}
 	s, err := openStore(ctx, p.settings)
@@ -55,11 +55,11 @@ func errUnreadablePlan(cause error) error {
 
 // Packages implements [installcheck.Transaction].
 //
-// It returns every file that the user has not named. That a verified index does not list a file proves
-// nothing: apt reuses a file in its cache if only the size fits, even after its entry has gone.
+// It returns every file that the user has not named, even if no verified index lists it. Such a file can still
+// be from an enabled repository: apt reuses a cached file if its size matches, even after its entry is gone.
 func (t *transaction) Packages(_ context.Context, sources installcheck.Sources) ([]*installcheck.Package, error) {
-	if t.damage != nil {
-		return nil, errUnreadablePlan(t.damage)
+	if t.parseErr != nil {
+		return nil, errUnreadablePlan(t.parseErr)
 	}
 	packages, err := t.readFiles()
 	if err != nil {
@@ -72,7 +72,7 @@ func (t *transaction) Packages(_ context.Context, sources installcheck.Sources) 
 	for _, p := range packages {
 		p.Listings, p.Err = listingsOfFile(p, listings[t.identities[p]])
 	}
-	// A forged relation can make apt remove any package, also without installing one.
+	// A forged relation can make apt remove any package, including this program, even if apt installs nothing.
 	if t.removesUnasked(installcheck.OwnPackage) {
 		packages = append(packages, &installcheck.Package{Name: installcheck.OwnPackage, Err: errRemoval})
 	}
@@ -124,8 +124,8 @@ func (t *transaction) findListings(indexes []*installcheck.Index) (map[identity]
 	return listings, nil
 }
 
-// listingsOfFile takes the entries with the name, version and architecture of a package. It returns the
-// entries that have its file too, and the reason why no evidence can help the package, if there is one.
+// listingsOfFile receives the entries that have a package's name, version and architecture, and returns the
+// entries that also have its digest. refusal is set if the package must be refused even with valid evidence.
 func listingsOfFile(p *installcheck.Package, entries []installcheck.Listing) (own []installcheck.Listing, refusal error) {
 	var ofOtherFiles []string // locations
 	for _, l := range entries {

@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// commandLine is what the pacman that runs the hook was told.
+// commandLine has the options and targets of the pacman that runs the hook.
 type commandLine struct {
-	known bool // otherwise the program may have any settings
+	known bool // false if the command line could not be read; the program may then have any settings
 
 	config, dbPath string
 	caches         []string
@@ -30,7 +30,8 @@ func parentCommandLine() commandLine {
 	return parseCommandLine(strings.Split(strings.TrimSuffix(string(text), "\x00"), "\x00"))
 }
 
-// seesSameFiles compares a process with this one. Its root directory would not show a bind mount.
+// seesSameFiles reports whether a process has the same mounts as this process. Comparing the root directories
+// would miss a bind mount.
 func seesSameFiles(process string) bool {
 	theirs, err := os.ReadFile(filepath.Join(process, "mountinfo"))
 	if err != nil {
@@ -40,8 +41,8 @@ func seesSameFiles(process string) bool {
 	return err == nil && slices.Equal(theirs, ours)
 }
 
-// valueOptions are the long options that take a value. The value of one that is missing here
-// counts as a target, which only makes the hook check more.
+// valueOptions are the long options that take a value. If an option is missing here, its value counts as a
+// target, which only makes the hook check more.
 var valueOptions = []string{
 	"arch", "ask", "assume-installed", "cachedir", "color", "config", "dbpath", "gpgdir", "hookdir",
 	"ignoregroup", "ignore", "logfile", "overwrite", "root", "sysroot",
@@ -63,7 +64,8 @@ func parseCommandLine(args []string) commandLine {
 	}
 	c := commandLine{known: true}
 	for len(args) > 0 {
-		switch arg := next(); {
+		arg := next()
+		switch {
 		case arg == "--":
 			c.targets = append(c.targets, args...)
 			return c
@@ -118,9 +120,9 @@ func (c *commandLine) shortOptions(letters string, next func() string) {
 	}
 }
 
-// onlyTarget returns the target if nothing else was asked for, or else "". Only then does pacman
-// surely install it: a package that provides what another target needs can take the place of a
-// target of the same name.
+// onlyTarget returns the target if pacman was asked for nothing else, and otherwise "". Only then is it
+// certain that pacman installs the target. With several targets, a package that provides a dependency of one
+// target can replace another target of the same name.
 func (c *commandLine) onlyTarget() string {
 	if len(c.targets) != 1 || c.sysupgrade {
 		return ""

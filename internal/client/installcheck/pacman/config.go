@@ -28,7 +28,8 @@ type config struct {
 func readConfig(ctx context.Context, line commandLine) (*config, error) {
 	tool := process.Tool{Program: "pacman-conf"}
 	if line.config != "" {
-		// A pipe would now be empty, and so have no repository to check.
+		// The configuration must be a regular file. pacman has already read a pipe, so the hook would find no
+		// repository to check in it.
 		if !filepath.IsAbs(line.config) || !isRegular(line.config) {
 			return nil, errNotFindable(line.config)
 		}
@@ -51,7 +52,8 @@ func readConfig(ctx context.Context, line commandLine) (*config, error) {
 	return c, nil
 }
 
-// errNotFindable is for a path that means something else to a hook, which always runs in /.
+// errNotFindable returns the error for a path that the hook cannot use, such as a relative path. A hook always
+// runs in /.
 func errNotFindable(path string) error {
 	return failure.Advise(fmt.Errorf("pacman uses %q, which a hook cannot find", path), "give pacman the absolute path of a file or directory")
 }
@@ -69,7 +71,8 @@ func parseConfig(text string) *config {
 			section = strings.TrimSuffix(name, "]")
 			c.repositories = append(c.repositories, section)
 		}
-		switch key, value, _ := strings.Cut(line, " = "); key {
+		key, value, _ := strings.Cut(line, " = ")
+		switch key {
 		case "DBPath":
 			c.dbPath = value
 		case "CacheDir":
@@ -110,10 +113,11 @@ func (c *config) installsFrom(repository string) bool {
 	return slices.Contains(c.usage[repository], "All") || slices.Contains(c.usage[repository], "Install")
 }
 
-// cached returns the paths of a file in all caches that have it.
-func (c *config) cached(file string) (paths []string) {
+// cachedPaths returns the paths of a file in all caches that have it.
+func (c *config) cachedPaths(file string) (paths []string) {
 	for _, dir := range c.caches {
-		// Not filepath.Join, which takes .. after a symbolic link for another directory than pacman does.
+		// filepath.Join would remove .. from the path. After a symbolic link, that gives another directory
+		// than the one that pacman uses.
 		if path := strings.TrimSuffix(dir, "/") + "/" + file; isRegular(path) {
 			paths = append(paths, path)
 		}

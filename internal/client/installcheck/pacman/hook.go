@@ -13,9 +13,9 @@ import (
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
-// hookPath is in the one directory that no option replaces. It is also the only one below pacman's
-// root: from /etc/pacman.d/hooks, the hook would run inside the empty root of pacstrap, and fail.
-// It sorts first, because other hooks delete the kernel's images before an upgrade.
+// hookPath is in the only hook directory that no option of pacman replaces. It is also the only hook directory
+// below pacman's root: a hook in /etc/pacman.d/hooks would run inside the empty root of pacstrap, and fail.
+// The name sorts first, because other hooks delete the kernel's images before an upgrade.
 const hookPath = "/usr/share/libalpm/hooks/00-reprosign-verify.hook"
 
 // hookText has a second trigger, which adds the program's path to the names if it would be removed.
@@ -52,9 +52,9 @@ func (Manager) Hooks(_ context.Context, command []string) ([]installcheck.Hook, 
 	return []installcheck.Hook{{Path: hookPath, Content: content}}, nil
 }
 
-// isolatesHooks reports whether the libalpm in a directory takes the network from hooks that do not
-// ask for it, as that of CachyOS does. Others have the same version, and refuse every transaction
-// if a hook asks.
+// isolatesHooks reports whether the libalpm in a directory denies network access to hooks that do not ask for
+// it, as the libalpm of CachyOS does. The version number does not show this, and other builds refuse every
+// transaction if a hook asks. So the function searches the library for the option's name.
 func isolatesHooks(dir string) bool {
 	libraries, _ := filepath.Glob(filepath.Join(dir, "libalpm.so.*")) // the pattern is valid
 	return slices.ContainsFunc(libraries, func(path string) bool {

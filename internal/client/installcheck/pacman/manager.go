@@ -1,16 +1,17 @@
 // Package pacman connects [installcheck] with pacman 6 and 7, and with other programs that use libalpm.
 //
-// A hook gets only the names of packages, and whoever has the signing key writes the database. So
-// the package does not predict pacman's choice, which a database can steer. It relies on what
-// libalpm has checked before it runs a hook:
+// A hook gets only the names of packages. It does not try to predict which files pacman has chosen, because
+// an attacker with the signing key can write a database that influences the choice. Instead it relies on
+// what libalpm has checked before it runs a hook:
 //
 //   - A package has the name and version of its entry in the database. So a name is one line.
 //   - Its file is in a cache, under the entry's file name.
 //   - The file has the entry's SHA-256, unless the entry contains a signature.
 //
-// Each file that meets these counts as being installed, until it is shown to be another repository's.
-// A name that no verified database lists is another repository's, or the user's own file. pacman accepts
-// every key for every repository, so the hook also makes sure that the key has not signed such a package.
+// The hook assumes that pacman installs every file that meets these conditions, unless it can show that pacman
+// takes the package from another repository. If no verified database lists a name, the package is from another
+// repository or is the user's own file. pacman accepts every key for every repository, so the hook also checks
+// that the enabled repository's key has not signed such a package.
 package pacman
 
 import (

@@ -27,7 +27,8 @@ const (
 var (
 	errTimeout  = fmt.Errorf("the download took more than %v", roundTimeout)
 	errNoServer = errors.New("pacman.conf has no Server for this repository")
-	// errRefused is about one file, not the server. Amazon S3 refuses a file that is missing.
+	// errRefused means that the download of one file failed, but the server works. For example, Amazon S3
+	// answers a request for a missing file with a refusal.
 	errRefused = errors.New("download failed")
 )
 
@@ -61,12 +62,12 @@ func newMirror(servers []string, xferCommand string) *mirror {
 // Fetch implements [installcheck.Mirror].
 func (m *mirror) Fetch(ctx context.Context, paths []string, limit int64, each receiver) {
 	if len(paths) == 1 {
-		m.askAll(ctx, paths, limit, each)
+		m.askServers(ctx, paths, limit, each)
 		return
 	}
 	var larger []string
 	for some := range slices.Chunk(paths, roundFiles) {
-		m.askAll(ctx, some, min(limit, smallFile), func(path string, data []byte, err error) {
+		m.askServers(ctx, some, min(limit, smallFile), func(path string, data []byte, err error) {
 			if errors.Is(err, installcheck.ErrTooLarge) {
 				larger = append(larger, path)
 			} else {
@@ -75,40 +76,41 @@ func (m *mirror) Fetch(ctx context.Context, paths []string, limit int64, each re
 		})
 	}
 	for _, path := range larger {
-		m.askAll(ctx, []string{path}, limit, each)
+		m.askServers(ctx, []string{path}, limit, each)
 	}
 }
 
-// askAll asks each server in turn for the files that those before it did not give.
-func (m *mirror) askAll(ctx context.Context, paths []string, limit int64, each receiver) {
+// askServers asks each server in turn for the files that the earlier servers did not deliver.
+func (m *mirror) askServers(ctx context.Context, paths []string, limit int64, each receiver) {
 	errs := map[string][]error{}
 	for _, server := range m.servers {
-		var left []string
+		var remaining []string
 		receive := func(path string, data []byte, err error) {
 			if err == nil {
 				each(path, data, nil)
 				return
 			}
-			left = append(left, path)
+			remaining = append(remaining, path)
 			errs[path] = append(errs[path], fmt.Errorf("%s: %w", serverName(server), err))
 		}
-		if err := m.round(ctx, server, paths, limit, receive); err != nil {
+		if err := m.askServer(ctx, server, paths, limit, receive); err != nil {
 			for _, path := range paths {
 				receive(path, nil, err)
 			}
 		}
-		if paths = left; len(paths) == 0 {
+		paths = remaining
+		if len(paths) == 0 {
 			return
 		}
 	}
 	for _, path := range paths {
-		each(path, nil, mostTelling(errs[path]))
+		each(path, nil, mostUsefulError(errs[path]))
 	}
 }
 
-// mostTelling prefers an answer about the file to a server that is down, which long lists of
-// mirrors always have.
-func mostTelling(errs []error) error {
+// mostUsefulError chooses which server's error to show. It prefers an answer about the file, because a long
+// list of mirrors always contains a server that is down.
+func mostUsefulError(errs []error) error {
 	if len(errs) == 0 {
 		return errNoServer
 	}
@@ -122,8 +124,9 @@ func mostTelling(errs []error) error {
 	return errs[0]
 }
 
-// round asks one server, unless that has wasted too much time. After an error it has not called each.
-func (m *mirror) round(ctx context.Context, server string, paths []string, limit int64, each receiver) error {
+// askServer downloads files from one server, unless that server has already failed maxFaults times. If it
+// returns an error, it has not called each.
+func (m *mirror) askServer(ctx context.Context, server string, paths []string, limit int64, each receiver) error {
 	if faults := m.faults[server]; len(faults) >= maxFaults {
 		return fmt.Errorf("not asked after errors with other files, such as: %s", faults[0].Error())
 	}
@@ -162,15 +165,16 @@ func (t *transfer) read(limit int64) ([]byte, error) {
 	return os.ReadFile(t.file)
 }
 
-// limited returns a command whose writes fail when a file has a little more than limit bytes.
-// curl's own limit ignores answers without a length before version 8.4.
-func limited(limit int64, command ...string) process.Tool {
+// withFileSizeLimit returns a command whose writes fail when a file has a little more than limit bytes. Before
+// version 8.4, curl's own limit ignores answers that have no length.
+func withFileSizeLimit(limit int64, command ...string) process.Tool {
 	const block = 512
 	script := fmt.Sprintf(`trap '' XFSZ; ulimit -f %d; exec "$0" "$@"`, limit/block+1)
 	return process.Tool{Program: "/bin/sh", Args: append([]string{"-c", script}, command...), Detached: true}
 }
 
-// isFault reports whether an error can have cost much time, and is likely for other files too.
+// isFault reports whether an error counts against the server: it may have cost much time, and is likely to
+// recur for other files.
 func isFault(err error, limit int64) bool {
 	if errors.Is(err, installcheck.ErrTooLarge) {
 		return limit > smallFile
@@ -178,7 +182,8 @@ func isFault(err error, limit int64) bool {
 	return err != nil && !errors.Is(err, installcheck.ErrMissing) && !errors.Is(err, errRefused)
 }
 
-// serverName leaves out the path too, in which some services have a token.
+// serverName returns the name of a server for messages. It omits the credentials, and also the path, in which
+// some services have a token.
 func serverName(server string) string {
 	u, err := url.Parse(server)
 	switch {

@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
-// curlConfig begins with what pacman sets in libcurl, but also gives up on a server that trickles.
+// curlConfig has the options that pacman sets in libcurl. It also gives up on a server that sends very slowly.
 const curlConfig = `netrc-optional
 anyauth
 location
@@ -43,18 +43,27 @@ var curlEscape = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`).Replace
 // withCurl is the [downloader] without an XferCommand. pacman uses curl's library, so proxies,
 // .netrc, certificate authorities and protocols are the same.
 func withCurl(ctx context.Context, transfers []*transfer, limit int64) {
-	tool := limited(limit, "curl", "--disable", "--config", "-")
-	tool.Stdin = strings.NewReader(curlInput(transfers)) // other users can read arguments
+	tool := withFileSizeLimit(limit, "curl", "--disable", "--config", "-")
+	// The URLs may contain passwords, and other users can read arguments. So curl gets them as its input.
+	tool.Stdin = strings.NewReader(curlInput(transfers))
 	out, _, err := tool.Output(ctx)
 	if process.Find("curl") == "" {
 		err = errors.New("not found; install it, or set an XferCommand")
 	}
+	if err == nil {
+		err = errors.New("no result; install version 7.75 or later")
+	}
+	// Each transfer counts as failed until a line of curl's output gives its result.
 	for _, t := range transfers {
-		t.err = fmt.Errorf("curl: %w", cmp.Or(err, errors.New("no result; install version 7.75 or later")))
+		t.err = fmt.Errorf("curl: %w", err)
 	}
 	for line := range strings.SplitSeq(out, "\n") {
 		fields := strings.SplitN(line, " ", 4)
-		if i, err := strconv.Atoi(fields[0]); err == nil && len(fields) == 4 && i >= 0 && i < len(transfers) {
+		i, err := strconv.Atoi(fields[0])
+		if err != nil || len(fields) != 4 {
+			continue
+		}
+		if i >= 0 && i < len(transfers) {
 			transfers[i].err = curlError(fields[1], fields[2], fields[3])
 		}
 	}
@@ -84,7 +93,7 @@ func curlError(code, status, message string) error {
 		return installcheck.ErrMissing
 	case code == curlHTTPError:
 		return fmt.Errorf("%w: HTTP status %s", errRefused, status)
-	case strings.Contains(message, "@"): // it quotes a malformed proxy with its password
+	case strings.Contains(message, "@"): // curl quotes a malformed proxy URL, including its password
 		return fmt.Errorf("curl: error %s", code)
 	}
 	return fmt.Errorf("curl: %s", message)

@@ -31,17 +31,18 @@ func runXferCommand(ctx context.Context, command []string, t *transfer, limit in
 			args[i] = t.file
 		}
 	}
-	tool := limited(limit, args...)
+	tool := withFileSizeLimit(limit, args...)
 	tool.Dir = filepath.Dir(t.file) // for a command without %o
 	err := tool.Run(ctx)
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
-	// No exit status means "not found" to every program.
+	// The programs have no common exit status for "not found", so the message names both causes.
 	return fmt.Errorf("%w, or the file is missing: XferCommand: %w", errRefused, err)
 }
 
-// splitWords splits a command as pacman does, to which a backslash is special only before a quote.
+// splitWords splits a command into words as pacman does. For pacman, a backslash is special only before a
+// quote.
 func splitWords(command string) (words []string) {
 	var word []byte
 	var quote byte

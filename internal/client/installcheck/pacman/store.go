@@ -23,7 +23,7 @@ import (
 type store struct {
 	*config
 
-	names  []string // of the repositories whose databases count
+	names  []string // the repositories whose databases pacman may use
 	locked bool     // the pacman that runs the hook has locked the databases
 }
 

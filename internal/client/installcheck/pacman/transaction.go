@@ -28,7 +28,7 @@ type transaction struct {
 
 	line    commandLine
 	targets map[string]bool                  // the names that pacman is about to install
-	entries map[string]map[string]entry      // what listed has read, by the path of the database
+	entries map[string]map[string]entry      // what targetEntries has read, by the path of the database
 	origins map[*installcheck.Package]string // the repository of each package that Packages has returned
 }
 
@@ -42,8 +42,11 @@ type entry struct {
 // Begin implements [installcheck.Manager].
 func (Manager) Begin(ctx context.Context, input io.Reader) (installcheck.Transaction, error) {
 	names, err := readNames(input)
-	if err != nil || len(names) == 0 {
+	if err != nil {
 		return nil, err
+	}
+	if len(names) == 0 {
+		return nil, nil
 	}
 	t, err := newTransaction(ctx, parentCommandLine(), names)
 	if err != nil {
@@ -52,8 +55,9 @@ func (Manager) Begin(ctx context.Context, input io.Reader) (installcheck.Transac
 	return t, nil
 }
 
-// readNames reads the input of the hook. A line with a slash is the path of this program, which
-// is about to be removed. If something is installed too, a database may have asked for that.
+// readNames reads the names of the packages from the hook's input. A line with a slash is the path of this
+// program, and means that pacman is about to remove it. That is refused if pacman also installs something,
+// because a forged database may have caused the removal.
 func readNames(input io.Reader) (map[string]bool, error) {
 	text, err := io.ReadAll(io.LimitReader(input, maxInput+1))
 	if err != nil {
@@ -85,7 +89,8 @@ func newTransaction(ctx context.Context, line commandLine, names map[string]bool
 		return nil, failure.Advise(fmt.Errorf("the databases of this transaction are not those in %s", c.dbPath),
 			"set DBPath in pacman.conf, or run pacman itself inside this system")
 	}
-	// What a file depends on still comes from the repositories.
+	// With pacman -U FILE, the user's own file is not checked. Its dependencies are, because they come from
+	// the repositories.
 	if file, ok := packaging.ParseFileName(path.Base(line.onlyTarget())); ok && line.files {
 		delete(names, file.Name)
 	}
@@ -100,12 +105,12 @@ func newTransaction(ctx context.Context, line commandLine, names map[string]bool
 func (t *transaction) Packages(ctx context.Context, sources installcheck.Sources) ([]*installcheck.Package, error) {
 	var packages []*installcheck.Package
 	for _, x := range sources.Verified {
-		entries, err := t.listed(databasePath(x))
+		entries, err := t.targetEntries(databasePath(x))
 		if err != nil {
 			return nil, fmt.Errorf("reading the database of %s: %w", x.Title, err)
 		}
 		for _, name := range slices.Sorted(maps.Keys(entries)) {
-			if p, possible := t.find(installcheck.Listing{Entry: entries[name].Entry, Index: x}); possible {
+			if p, possible := t.findCachedFile(installcheck.Listing{Entry: entries[name].Entry, Index: x}); possible {
 				t.origins[p] = x.Location
 				packages = append(packages, p)
 			}
@@ -120,8 +125,8 @@ func (t *transaction) Packages(ctx context.Context, sources installcheck.Sources
 	return packages, nil
 }
 
-// listed returns the entries of a database for the names of the transaction.
-func (t *transaction) listed(database string) (map[string]entry, error) {
+// targetEntries returns a database's entries for the packages that pacman is about to install.
+func (t *transaction) targetEntries(database string) (map[string]entry, error) {
 	if entries, ok := t.entries[database]; ok {
 		return entries, nil
 	}
@@ -138,10 +143,13 @@ func (t *transaction) listed(database string) (map[string]entry, error) {
 	return entries, nil
 }
 
-// find returns the file that pacman installs if it has chosen an entry, and whether it can have.
-func (t *transaction) find(l installcheck.Listing) (p *installcheck.Package, possible bool) {
+// findCachedFile returns the cached file that pacman installs if it has chosen an entry. possible is false if
+// pacman cannot have chosen the entry, because no cache has the file. If pacman's command line is unknown,
+// there may be other caches, so the package is returned with an error instead.
+func (t *transaction) findCachedFile(l installcheck.Listing) (p *installcheck.Package, possible bool) {
 	p = &installcheck.Package{Name: l.Entry.Name, Version: l.Entry.Version, Listings: []installcheck.Listing{l}}
-	for _, p.Path = range t.cached(l.Entry.File) {
+	for _, cached := range t.cachedPaths(l.Entry.File) {
+		p.Path = cached
 		p.SHA256, _, p.Err = osfile.Digest(p.Path)
 		switch {
 		case p.Err != nil:

@@ -28,19 +28,20 @@ func (t *transaction) Reconsider(_ context.Context, _ installcheck.Sources, refu
 			delete(refused, p)
 			continue
 		}
-		refused[p] = t.reconsider(t.origins[p], p, refusal)
+		refused[p] = t.checkFromOtherRepository(t.origins[p], p, refusal)
 		if refused[p] == nil {
 			delete(refused, p)
 		}
 	}
 }
 
-// reconsider returns nil if pacman installs another repository's package of the same name, and not
-// the refused one. That the other repository comes first does not show this: an entry can also be
-// chosen for its version, its group, or what it provides or replaces.
-func (t *transaction) reconsider(checked string, p *installcheck.Package, refusal error) error {
-	other, e := t.preferred(checked, p.Name)
-	if other == "" || len(t.cached(e.File)) == 0 {
+// checkFromOtherRepository returns nil if pacman installs another repository's package of the same name
+// instead of the refused package. Otherwise it returns the refusal. It is not enough that the other repository
+// comes first in pacman.conf, because pacman can also choose an entry for its version, its group, or what it
+// provides or replaces.
+func (t *transaction) checkFromOtherRepository(checked string, p *installcheck.Package, refusal error) error {
+	other, e := t.preferredRepository(checked, p.Name)
+	if other == "" || len(t.cachedPaths(e.File)) == 0 {
 		return refusal
 	}
 	target := other + "/" + p.Name
@@ -51,16 +52,17 @@ func (t *transaction) reconsider(checked string, p *installcheck.Package, refusa
 	if p.Err == nil && p.Listings[0].Entry.Relations == e.Relations {
 		return nil
 	}
-	// A version that is cached but not installed is the sign that a program uses the caches of pacman.conf.
+	// The refused file is in no cache, and the other repository's version is cached but not installed. That
+	// indicates that the calling program uses the caches of pacman.conf, and has downloaded the other package.
 	if errors.Is(p.Err, errNotCached) && !osfile.Exists(filepath.Join(t.dbPath, "local", e.Name+"-"+e.Version)) {
 		return nil
 	}
 	return failure.Advise(refusal, "if you want the package of %s, install it first: %s", other, words.Shell("pacman", "-S", target))
 }
 
-// preferred returns the repository from which pacman takes a name that it is asked for, and the
-// entry there. It returns "" for the checked repository, and if it cannot tell.
-func (t *transaction) preferred(checked, name string) (string, repoindex.Entry) {
+// preferredRepository returns the repository from which pacman takes a package that it is asked for by name,
+// and the entry there. It returns "" if that is the checked repository, or if it cannot tell.
+func (t *transaction) preferredRepository(checked, name string) (string, repoindex.Entry) {
 	named, isNamed := strings.CutSuffix(t.line.onlyTarget(), "/"+name)
 	for _, repository := range t.repositories {
 		if isNamed && repository != named {
@@ -69,7 +71,7 @@ func (t *transaction) preferred(checked, name string) (string, repoindex.Entry) 
 		if repository == checked {
 			break
 		}
-		entries, err := t.listed(t.database(repository))
+		entries, err := t.targetEntries(t.database(repository))
 		if err != nil {
 			break
 		}

@@ -16,23 +16,23 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/issuer"
 )
 
-// signedWithOurKey returns the packages of another repository that pacman may have accepted for the key of
-// an enabled repository.
+// signedWithOurKey returns the packages of another repository that pacman may have accepted because the key of
+// an enabled repository signed them.
 //
-// Arch Linux signs its packages, and not its databases. Any mirror can therefore list a package of its own,
+// Arch Linux signs its packages, but not its databases. Any mirror can therefore list a package of its own,
 // and pacman installs that package if any key in its keyring has signed it.
 func (t *transaction) signedWithOurKey(ctx context.Context, x *installcheck.Index, sources installcheck.Sources) []*installcheck.Package {
 	if x.Signature != "" {
 		return nil // another key vouches for the whole database
 	}
-	entries, err := t.listed(databasePath(x))
+	entries, err := t.targetEntries(databasePath(x))
 	if err != nil {
 		return t.refuseAllOf(ctx, x, err)
 	}
 	var packages []*installcheck.Package
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
 		e := entries[name]
-		for _, path := range t.cached(e.File) {
+		for _, path := range t.cachedPaths(e.File) {
 			refusal := checkSignatures(e, path, sources)
 			if refusal == nil {
 				continue
@@ -44,7 +44,8 @@ func (t *transaction) signedWithOurKey(ctx context.Context, x *installcheck.Inde
 	return packages
 }
 
-// checkSignatures looks at the signature that pacman verifies: the entry's, or else the one beside the file.
+// checkSignatures returns an error if the key of an enabled repository may have signed a package. It examines
+// the signature that pacman verifies, which is in the entry or else beside the file.
 func checkSignatures(e entry, path string, sources installcheck.Sources) error {
 	var signature []byte
 	var err error
@@ -62,8 +63,8 @@ func checkSignatures(e entry, path string, sources installcheck.Sources) error {
 	return sources.CheckForeign(signature)
 }
 
-// refuseAllOf refuses what pacman finds in a database that the hook cannot read. So that database does not
-// stop other repositories.
+// refuseAllOf refuses the packages that pacman finds in a database that the hook cannot read. Packages of
+// other repositories can then still be installed.
 func (t *transaction) refuseAllOf(ctx context.Context, x *installcheck.Index, unreadable error) (packages []*installcheck.Package) {
 	err := fmt.Errorf("it is unknown which key has signed it, because the database of %s cannot be read: %w", x.Title, unreadable)
 	err = failure.Advise(err, "run pacman -Syy; if that does not help, use another mirror, or tell that repository's admins")
