@@ -34,9 +34,11 @@ func onceCommand(environ []string) *cobra.Command {
 		}
 		return nil
 	})
-	cmd.Long = `Build the releases that are waiting, get the receipts, upload what the coordinators
-want, and end. It is for a scheduled job or a laptop. It takes the settings of the
-permanent rebuilder, and listens on no port. The spool may be empty at each start.
+	cmd.Long = `Build the releases that are waiting, and then exit. Use this command in a scheduled job or on a laptop. Before it
+exits, it collects the receipts for its votes and uploads the files that the coordinators ask for.
+
+It uses the same configuration as a rebuilder that runs permanently, but listens on no port. The spool directory may
+be empty at each start.
 
 Exit status:
   0  every task was answered or skipped, or none was waiting; a source that does not
@@ -46,7 +48,7 @@ Exit status:
   4  the policy or the bus does not know this rebuilder's keys
   5  the bus or the coordinator is unavailable
 
-The next run continues whatever this one leaves.`
+The next run continues any work that this run leaves unfinished.`
 	return cmd
 }
 

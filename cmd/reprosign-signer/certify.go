@@ -52,7 +52,7 @@ policy. Time and user id cannot be changed later. Keep the file, and give it to 
 	cmd.Flags().StringVar(&c.userID, "user-id", "", "owner of the key, usually written as Name <address>")
 	cmd.Flags().StringVar(&c.lifetime, "lifetime", "2y", "days or years until it expires, such as 90d or 2y, or none")
 	cmd.Flags().StringVar(&c.out, "out", "", "new file for the certificate")
-	cmd.Flags().StringVar(&c.revocation, "revocation", "", "new file for the revocation certificate (default that of --out, with the ending .rev)")
+	cmd.Flags().StringVar(&c.revocation, "revocation", "", "new file for the revocation certificate (default the name in --out, with the ending .rev)")
 	program.Require(cmd, "config", "key", "user-id", "out")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return c.run(cmd.Context(), environ, cmd.OutOrStdout(), cmd.ErrOrStderr())
@@ -106,8 +106,9 @@ func certifySecureBootCommand(environ []string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "certify-secure-boot --config FILE --key ID --subject NAME --out FILE",
 		Short: "Create the X.509 certificate of an RSA key in the HSM, or a request for one",
-		Long: `Have an RSA key in the HSM sign its own X.509 certificate for Secure Boot, or with --request a request to a certificate
-authority. The key must have no OpenPGP certificate. The signature is recorded, so that the HSM's count stays explained.
+		Long: `Create a self-signed X.509 certificate for Secure Boot from an RSA key in the HSM. With --request, create a request
+for a certificate authority instead. The key must not have an OpenPGP certificate. The signature is recorded, so
+that the HSM's count of signatures still matches the records.
 
 The result is written to a new file, in PEM. A certificate does not expire, and its fingerprint is printed on standard
 output. reprosign secure-boot enable creates a key and its certificate in one step (docs/guides/secure-boot.md).`,

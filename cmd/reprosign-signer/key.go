@@ -26,8 +26,8 @@ func keyCommand(environ []string) *cobra.Command {
 		Use:   "key",
 		Short: "Extend, merge, rotate and revoke OpenPGP certificates",
 		Long: `Extend, merge, rotate and revoke OpenPGP certificates. Run these commands on the signer's machine, as the user who
-installed it. The signer can keep running. The commands record each signature, so that the HSM's count stays explained.
-docs/operate/signing-key.md shows the whole life of a key.
+installed it. The signer can keep running. The commands record each signature, so that the HSM's count of signatures
+still matches the records. docs/operate/signing-key.md shows the whole life of a key.
 
 Without --config, they look for signer.toml above and beside the certificate, in the working directory, in ./reprosign,
 beside the file in REPROSIGN_CONFIG, and in /etc/reprosign. The file and the directories above it must
@@ -67,8 +67,9 @@ func (k *keyCommands) extend() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "extend CERTIFICATE --until DATE [--out FILE]",
 		Short: "Extend a certificate; its fingerprint and earlier signatures stay valid",
-		Long: `Have the HSM extend a certificate, also one that has expired. The fingerprint stays the same, so the policy does not
-change, and earlier signatures stay valid. If the primary key is offline, the command says how to extend it with gpg.
+		Long: `Have the HSM extend a certificate, even if it has already expired. The fingerprint stays the same, so the policy
+does not change, and earlier signatures stay valid. If the primary key is offline, the command says how to extend it
+with gpg.
 
 A running signer loads a changed file within seconds, and puts it into all new evidence. Users need the new file before the
 old one expires.`,
@@ -95,12 +96,13 @@ func (k *keyCommands) merge() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "merge CERTIFICATE [FILE...] [--admin FILE]... [--out FILE]",
 		Short: "Add extensions, certifications and revocations from gpg to a certificate",
-		Long: `Add what other files say about a certificate: an extension by its offline primary key, certifications by administrators
-or by another key, or a revocation. Nothing is removed, so earlier signatures stay valid. A result that would invalidate
-them, or that has expired, is refused. The HSM is not needed.
+		Long: `Merge updates from other files into a certificate: an extension by its offline primary key, certifications by
+administrators or by another key, or a revocation. Nothing is removed, so earlier signatures stay valid. The command
+refuses a result that has expired, or that would make earlier signatures invalid. It does not need the HSM.
 
-With the OpenPGP certificates of all administrators, it says who has attested the certificate with gpg --quick-sign-key,
-and whether they are a majority. The exit status does not depend on that.`,
+If you pass the OpenPGP certificates of all administrators with --admin, the command says which of them have
+attested the certificate with gpg --quick-sign-key, and whether they are a majority. This does not affect the exit
+status.`,
 		Example: `  reprosign-signer key merge /etc/reprosign/certificates/stable.asc extended.asc
   reprosign-signer key merge stable.asc by-alpha.asc by-beta.asc --admin admins.asc --out attested.asc`,
 		Args: cobra.MinimumNArgs(1),

@@ -29,7 +29,7 @@ func (a *app) installCommands() []*cobra.Command {
 
 // onMachine gives a command its action, and the flag --state.
 func (a *app) onMachine(cmd *cobra.Command, action func(context.Context, *installcheck.Machine, []string) error) *cobra.Command {
-	state := cmd.Flags().String("state", installcheck.DefaultState, "directory with the settings, and with what this machine has learnt")
+	state := cmd.Flags().String("state", installcheck.DefaultState, "directory with the configuration and the saved state of each repository")
 	cmd.RunE = a.do(func(ctx context.Context, args []string) error {
 		if err := console.RefuseEmpty(cmd, "state"); err != nil {
 			return failure.New(failure.Usage, err)
@@ -65,7 +65,8 @@ NAME is your own name for the repository. Get the trust file from the repository
 compare the checksum that this command prints with theirs. Later trust files come from the repository, and count only
 if they follow from your trust file.
 
-Run the command again to change the settings. That also ends what you have allowed.`,
+Run the command again to change the settings. This also removes the exceptions that you made with reprosign-verify
+allow.`,
 		Example: `  reprosign-verify enable example --apt https://repo.example.org/ --trust trust.json
   reprosign-verify enable example --pacman example --suite stable --trust trust.json --operators 2`,
 		Args: takes("NAME"),
@@ -74,10 +75,10 @@ Run the command again to change the settings. That also ends what you have allow
 	cmd.Flags().StringVar(&s.Location, "pacman", "", "name of the repository, as in pacman.conf")
 	cmd.Flags().StringVar(&s.Suite, "suite", "", "the policy's suite that the repository must belong to (default the only suite with an index for this package manager)")
 	cmd.Flags().StringVar(&trustFile, "trust", "", "trust file: the admins' trust.json or signed policy")
-	cmd.Flags().IntVar(&s.Operators, "operators", 0, "least number of operators who built each package (default what the newest policy requires)")
+	cmd.Flags().IntVar(&s.Operators, "operators", 0, "minimum number of operators who built each package (default what the newest policy requires)")
 	cmd.Flags().BoolVar(&s.Witnessed, "witnessed", false, "require that independent witnesses have cosigned the log")
 	cmd.Flags().StringVar((*string)(&s.RefuseExempt), "refuse-exempt", "", "`names|all`: refuse packages that the admins have exempted by name, or all exempt packages")
-	cmd.Flags().BoolVar(&s.Warn, "warn", false, "only report what does not verify, and install it")
+	cmd.Flags().BoolVar(&s.Warn, "warn", false, "warn about packages that fail the check, but install them anyway")
 	return a.onMachine(cmd, func(ctx context.Context, m *installcheck.Machine, args []string) error {
 		given := cmd.Flags().Changed
 		switch {
@@ -125,7 +126,7 @@ func (a *app) printChecksum(trust evidence.Trust) error {
 func (a *app) allowCommand() *cobra.Command {
 	return a.onMachine(&cobra.Command{
 		Use:   "allow NAME SHA256",
-		Short: "Let one file be installed although it does not verify",
+		Short: "Let one file be installed even if it does not verify",
 		Long: `Let the package with this SHA-256 be installed from the repository NAME, without any check of its evidence. Use it
 only for a file that you have reason to trust. The index must still verify. The permission lasts until you run enable again.`,
 		Args: takes("NAME", "SHA256"),
@@ -162,7 +163,7 @@ func (a *app) disableCommand() *cobra.Command {
 	return a.onMachine(&cobra.Command{
 		Use:   "disable NAME",
 		Short: "Stop verifying a repository's packages",
-		Long:  "Stop verifying a repository's packages, and forget its trust file and withdrawals. The hook goes with the last repository.",
+		Long:  "Stop verifying a repository's packages, and forget its trust file and withdrawals. Disabling the last repository removes the hook.",
 		Args:  takes("NAME"),
 	}, func(ctx context.Context, m *installcheck.Machine, args []string) error {
 		if err := m.Disable(ctx, args[0]); err != nil {

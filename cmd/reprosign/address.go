@@ -15,20 +15,22 @@ func (a *app) addressCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "address {HOST | --bus URLS}",
 		Short: "Change the address of an installation that reprosign init created",
-		Long: `Change the host name or IP address of message bus and dashboard, for example to open a trial to other operators, or
-after a restore on another machine. With a host name they listen on all addresses of this machine. The bus uses TLS unless
-the address is a loopback address.
+		Long: `Change the host name or IP address of the message bus and the dashboard, for example to open a trial to other
+operators, or after a restore on another machine. If you pass a host name, both listen on all addresses of this
+machine. The bus uses TLS unless the address is a loopback address.
 
-With --websocket :443 the bus also admits those who can only use that port, directly or through a proxy.
+With --websocket :443 the bus also accepts connections on port 443. This is for operators whose firewall or proxy
+allows no other port.
 
-With --bus in place of HOST, the bus moves to separate NATS servers: one, or a cluster of at least three. These need not
-run yet. The same command changes the list of servers, or their certificate authority.
+To move the bus to separate NATS servers, pass --bus instead of HOST. Name a single server, or a cluster of at least
+three. The servers need not be running yet. Use the same flag later to change the list of servers or their
+certificate authority.
 
-The command changes the address in the settings of all processes, and leaves their other lines as they are. It creates
-the TLS certificate of the bus, or renews one that ends within 90 days, and writes a new invitation. It restarts nothing,
-but says what to restart and what to tell other operators.
+The command changes the address in the configuration files of all processes, and leaves the other lines as they are.
+It creates the TLS certificate of the bus, or renews the certificate if it expires within 90 days, and writes a new
+invitation. It restarts nothing, but says what to restart and what to tell other operators.
 
-Run it again after an interruption: it continues.`,
+If it is interrupted, run it again, and it continues.`,
 		Example: `  reprosign address 192.0.2.1 --dir ./reprosign
   reprosign address log.example.org --websocket :443
   reprosign address --bus tls://bus.example.org:4222 --bus-ca ca.pem
@@ -53,7 +55,7 @@ Run it again after an interruption: it continues.`,
 			return nil
 		}),
 	}
-	cmd.Flags().StringVar(&o.Dir, "dir", "", "directory of the installation (default that of --config, or as for reprosign init)")
+	cmd.Flags().StringVar(&o.Dir, "dir", "", "directory of the installation (default the directory of --config, or as for reprosign init)")
 	cmd.Flags().StringVar(&o.WebSocket, "websocket", "", "second address of the bus, for WebSocket with TLS: :PORT, IP:PORT or none (default as before)")
 	busFlags(cmd, &o.Bus, &o.BusCA)
 	return cmd

@@ -10,7 +10,7 @@ import (
 )
 
 func (a *app) approvalsCommand() *cobra.Command {
-	return group("approvals", "Let a suite sign files and Git tags that people approve, and nobody rebuilds", a.approvalsEnableCommand())
+	return group("approvals", "Let a suite sign approved files and Git tags without a rebuild", a.approvalsEnableCommand())
 }
 
 func (a *app) approvalsEnableCommand() *cobra.Command {
@@ -23,13 +23,14 @@ func (a *app) approvalsEnableCommand() *cobra.Command {
 		Long: `Let a suite sign files or Git tags that enough people have approved with reprosign approve. Nobody rebuilds them, so
 they get a key of their own, whose user id says "approved, not rebuilt". Users decide whether they accept that key.
 
-The admins approve, with their threshold, unless --approver names others. --approver and --threshold apply to what this
-call names. So run the command twice to give files and tags different approvers; both get the same key. To end approvals,
-use reprosign policy edit --remove-approval.
+By default the admins approve, and as many of them are needed as for a new policy. Use --approver and --threshold to
+choose other people. These flags apply only to the kinds that you enable in the same command, so run it twice to
+give files and tags different approvers. Files and tags are signed with the same key. To turn approvals off, use
+reprosign policy edit --remove-approval.
 
 ` + additionHelp + `
 
-Without --key, it signs with the admin's key that reprosign init or reprosign join has put beside the settings.`,
+Without --key, it signs with the admin key that reprosign init or reprosign join stored beside the configuration.`,
 		Example: `  reprosign approvals enable --suite stable --files --key alice.pem
   reprosign approvals enable --suite releases --tags --tag-key-for hello --approver carol.pub --approver dave.pub --key alice.pem`,
 		Args: cobra.NoArgs,

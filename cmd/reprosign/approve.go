@@ -25,18 +25,22 @@ func (a *app) approveCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "approve (FILE | --tag NAME --commit COMMIT | APPROVAL [FILE]) --key KEY",
 		Short: "Approve that a file or a Git tag is signed without a rebuild",
-		Long: `Approve that a file or a Git tag is signed although nobody rebuilds it. The policy says who may approve for a
-suite, and how many must. When enough have, reprosign sign gets the signature. Approval, reason and names become public.
+		Long: `Approve a file or a Git tag for signing, even though nobody rebuilds it. The policy says who may approve for a
+suite, and how many approvals are needed. Once enough people have approved, reprosign sign gets the signature. The
+approval, its reason and the approvers' names become public.
 
-The first person names the file or the tag, and gives --suite, --reason and --out. Each further person names that
-approval and their own copy of the file; for a tag they run the command in their own clone. Their signature is added to
-the approval's file. If they give --suite or --commit, the approval must be about these.
+The first approver names the file or the tag, and passes --suite, --reason and --out. This writes an approval file.
+Each further approver names that approval file and their own copy of the file to be signed; for a tag, they run the
+command in their own clone. Their signature is added to the approval file. If they pass --suite or --commit, the
+approval must match these values.
 
-The command shows what is approved before it uses a key, and asks at a terminal. It refuses a copy that differs, a file
-that reads as a Git object or a repository index, and a tag whose name exists with other content.
+The command shows what you are approving before it uses your key, and at a terminal it asks you to confirm. It
+refuses a copy that differs from the approved file, a file that could be read as a Git object or a repository index,
+and a tag that already exists with different content.
 
-No network is required. The first person needs a trust file, which names the installation. If the settings name a bus
-that answers at once, the newest policy says who may approve; otherwise the trust file does.`,
+No network is required. The first approver needs a trust file, which identifies the installation. If a message bus
+is configured and answers immediately, the command checks who may approve in the newest policy. Otherwise it uses
+the policy in the trust file.`,
 		Example: `  reprosign approve image.iso --suite stable --reason "monthly image" --key alice.pem --out a.json
   reprosign approve a.json image.iso --key bob.pem
   reprosign approve --tag v1.2 --commit HEAD --suite stable --reason "release" --key alice.pem --out t.json
@@ -75,9 +79,9 @@ that answers at once, the newest policy says who may approve; otherwise the trus
 	f.StringVar(&q.Tag.Name, "tag", "", "name of the tag to approve")
 	f.StringVar(&q.Tag.Commit, "commit", "", "commit of the tag, such as HEAD")
 	f.StringVar(&q.Tag.Message, "message", "", "message of the tag (default its name)")
-	f.StringVar(&q.Tag.Source, "source", "", "name of the tag's project (default the one that submit would use)")
+	f.StringVar(&q.Tag.Source, "source", "", "name of the tag's project (default the name that submit would use)")
 	f.StringArrayVar(&p.Keys, "key", nil, "file with the key of an admin or approver; may be given several times")
-	f.StringVar(&p.Out, "out", "", "file for the approval (default for further people: the one that they name)")
+	f.StringVar(&p.Out, "out", "", "file for the approval (default for later approvers: the approval file that they name)")
 	f.BoolVar(&p.Force, "force", false, "replace the file of --out if it exists")
 	f.BoolVar(&yes, "yes", false, "sign without asking; without a terminal, the command never asks")
 	console.OutputFlag(cmd, &output, "text", "json")

@@ -31,15 +31,16 @@ func (a *app) attachCommand() *cobra.Command {
 		Long: `Take the signature of an EFI program or an rpm package from the evidence of its release, and put it into the file,
 where firmware and rpm look for it. This requires no key and no server. The file must be exactly as it was built.
 
-Without EVIDENCE, it is FILE.evidence.json, or the RELEASE.evidence.json that submit --out and fetch write beside
-the file. It is verified with --trust. Without a trust file it is only checked against its own policy.
+If you leave out EVIDENCE, the command looks beside the file for FILE.evidence.json, or for the
+RELEASE.evidence.json that submit --out and fetch write. The evidence is verified against the trust file in --trust.
+Without a trust file, it is only checked against the policy that it contains.
 
 The signed file is verified, and then replaces FILE in one step, with the same permissions. A symbolic link is
 followed. Other hard links keep the unsigned file. After an error, FILE is unchanged. FILE.asc and FILE.sig are valid
 only for the unsigned file, so they are removed if the evidence has them too.
 
-If the suite has several certificates, an EFI program gets the signatures of all, and an rpm package that of the
-first in the policy.
+If the suite has several certificates, an EFI program gets a signature from each of them. An rpm package gets only
+the signature of the first certificate in the policy.
 
 With --dir, which requires --trust, each verified file in and below the directory gets its signature if it lacks one.
 Other files are left alone, so run verify --dir afterwards.`,

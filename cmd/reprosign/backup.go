@@ -27,8 +27,9 @@ the published repository and the keys in other devices are not included.
 The file is encrypted with age. Create an identity on another machine with age-keygen, and name its public key here or in
 ` + backup.RecipientsFile + ` beside the settings. If FILE is a directory, the backup gets a name with the time.
 
-To move an installation without starting a next log, run reprosign restore --prepare on the new machine. It prints
-the value for --move-to. The installation here must be stopped, and does not start again.`,
+To move an installation and keep the same log, first run reprosign restore --prepare on the new machine. It prints
+the ticket to pass to --move-to. Stop the installation on this machine before the backup; it cannot be started here
+again.`,
 		Example: `  reprosign backup /mnt/backups/reprosign.age --recipient "$(cat identity.pub)"
   reprosign backup /mnt/backups --keep 14 --dir ./reprosign`,
 		Args: cobra.ExactArgs(1),
@@ -48,7 +49,7 @@ the value for --move-to. The installation here must be stopped, and does not sta
 	flags.StringArrayVarP(&o.RecipientFiles, "recipients-file", "R", nil, "file with one age public key on each line; may be given several times")
 	flags.IntVar(&o.Keep, "keep", 0, "if FILE is a directory, delete all but this many backups there (default: keep all)")
 	flags.StringVar(&o.MoveTo, "move-to", "", "ticket that reprosign restore --prepare printed on the new machine")
-	flags.StringVar(&o.Dir, "dir", "", "directory of the installation (default: that of the settings file, or as for init)")
+	flags.StringVar(&o.Dir, "dir", "", "directory of the installation (default: the directory of the configuration file, or as for init)")
 	console.OutputFlag(cmd, &output, "text", "json")
 	return cmd
 }

@@ -27,24 +27,26 @@ func (a *app) buildCommand() *cobra.Command {
 		Long: `Build a project from Git or a Debian source package twice on this machine, as the rebuilders would,
 and show with diffoscope what differs. It requires git and bubblewrap, but no server, policy or key.
 
-A directory stands for the HEAD of that checkout, which need not be tagged; the default is the current one.
-It may be a subdirectory. After a URL and its tag, #subdirectory=PATH names one.
-Uncommitted changes are not built, except those of .reprosign.yaml and its lock files.
+If you name a directory, the command builds the HEAD of that checkout, which need not be tagged. The default is the
+current directory. To build a project in a subdirectory, name that subdirectory, or add #subdirectory=PATH after a
+URL and its tag. Uncommitted changes are not built, except for changes to .reprosign.yaml and its lock files.
 
 A .dsc is built with the newest packages that it requires, and a .buildinfo with the packages that it records.
 
-The environment is the image that .reprosign.yaml names, or else packages of this machine's Debian release.
-It is kept in the cache, like Go toolchains and locked dependencies. Their mirrors are $GOPROXY,
-$PIP_INDEX_URL, $npm_config_registry and $CARGO_REGISTRIES_CRATES_IO_INDEX.
+The build runs in the image that .reprosign.yaml names, or else in an environment made from packages of this
+machine's Debian release. The environment is cached, as are Go toolchains and locked dependencies. To download
+toolchains and dependencies from a mirror, set $GOPROXY, $PIP_INDEX_URL, $npm_config_registry or
+$CARGO_REGISTRIES_CRATES_IO_INDEX.
 
-If both builds agree, the files are printed with their SHA-256. If they differ, the exit status is 3.
-Warnings say what the build passes over, and what looks wrong with the files.
+If both builds agree, the files are printed with their SHA-256. If they differ, the exit status is 3. Warnings say
+what the build skips, and what looks wrong with the files.
 
 --compare compares the files that you ship with the built files of the same names. For tarballs, zip files, wheels
 and packages it lists the added, missing and changed members, or says that only times and owners differ.
 If a file differs, the exit status is 3, and nothing is written to --out.
 
---init writes a .reprosign.yaml for the project's build system, and says what it could not know. It replaces no file.`,
+--init writes a .reprosign.yaml for the project's build system, and says what it could not detect. It never replaces
+a file.`,
 		Example: `  reprosign build .
   reprosign build --init
   reprosign build --compare hello-1.2.tar.gz
@@ -111,7 +113,7 @@ If a file differs, the exit status is 3, and nothing is written to --out.
 	f.StringVar(&o.Environment.Keyring, "archive-keyring", "", "file with the certificates of the package archives (default apt's, and archives.keyring beside the trust file)")
 	f.StringVar(&o.Cache, "cache", "", "directory for environments, downloads and logs (default reprosign in the user's cache directory)")
 	f.BoolVar(&clearCache, "clear-cache", false, "remove what builds keep in the cache, and build nothing")
-	f.BoolVar(&verbose, "verbose", false, "show all that the builds print")
+	f.BoolVar(&verbose, "verbose", false, "show the full output of the builds")
 	a.addSettingFlags(cmd, "trust")
 	cmd.MarkFlagsMutuallyExclusive("no-environment", "debian", "suite")
 	for _, other := range []string{"out", "compare", "source", "version", "rules", "clear-cache", "url-base", "build", "build-options"} {

@@ -12,13 +12,13 @@ import (
 
 func (a *app) busCommand() *cobra.Command {
 	defaults := bushost.Defaults()
-	cmd := program.Command(environOf(a, defaults), "bus", "Have a separate NATS server follow the policy", defaults,
+	cmd := program.Command(environOf(a, defaults), "bus", "Keep the accounts of a separate NATS server in step with the policy", defaults,
 		func(ctx context.Context, s settings.BusHost) error {
 			a.argsParsed = true
 			return bushost.Run(ctx, s)
 		})
-	cmd.Long = `Have a separate NATS server follow the policy: verify each new one, write the accounts of its parties, and reload the
-server. Removed parties are disconnected, and new ones get in.
+	cmd.Long = `Keep the accounts of a separate NATS server in step with the policy. The command verifies each new policy, writes an
+account for each party in it, and reloads the server. Removed parties are disconnected, and new parties can connect.
 
 reprosign join --role bus installs this as a service beside each server.`
 	cmd.Example = `  reprosign bus --config bus.toml`

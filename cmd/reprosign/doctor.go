@@ -23,14 +23,16 @@ func (a *app) doctorCommand() *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
 		Use:   "doctor [DIRECTORY]",
-		Short: "Say what is wrong or ends soon, and what to do",
-		Long: `Say what is wrong with an installation or ends within 90 days, and what to do. The command checks processes,
-servers of bus and database, policy, certificates, log, witnesses, monitors, disks, the signing device, rebuilders,
-whatever waits, and the last backups. It names the party that is at fault, and changes nothing.
+		Short: "Report what is wrong or expires soon, and what to do",
+		Long: `Report what is wrong with an installation, what expires within 90 days, and what to do about it. The command checks
+the processes, the bus and database servers, the policy, certificates, the log, witnesses, monitors, disks, the
+signing device, rebuilders, work that is waiting, and the last backups. It names the party that is at fault, and
+changes nothing.
 
-Without DIRECTORY it examines the installation that your settings file belongs to, or else that in /etc/reprosign or
-./reprosign. With systemd, run it as root. If processes are down, it reads their files. On the machine of a
-signer, a rebuilder or a publisher, it also asks a coordinator over the bus.
+Without DIRECTORY, it examines the installation that your configuration file belongs to, or else the installation in
+/etc/reprosign or ./reprosign. If the processes are systemd services, run it as root. If processes are down, it
+reads their files instead. On the machine of a signer, a rebuilder or a publisher, it also asks a coordinator over
+the message bus.
 
 The exit status is 0 if nothing is wrong, 7 if there are only warnings, and 1 if something does not work.
 Notes, such as the one about a software HSM, do not count.`,

@@ -30,12 +30,15 @@ func (a *app) evidenceUpdateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "update BUNDLE… --dashboard URL --trust FILE",
 		Short: "Make old evidence verify with the newest trust file",
-		Long: `Add to the evidence of a release, an index or an approval the proof that its decision was logged before its policy
-ended. Evidence needs this proof after keys or rules have changed, because the old keys may have been stolen since. It
-needs a new one after the log's key or witnesses have changed.
+		Long: `Update the evidence of a release, an index or an approval, so that it verifies with the newest trust file.
 
-The dashboard is not trusted. A file is replaced only if it then verifies with your trust file, and with the newest
-policy that follows from it. A file that verifies already stays as it is.`,
+After keys or rules have changed, the old keys could have been stolen. Old evidence therefore needs a proof that its
+decision was logged while its policy was still in force. This command adds that proof. Run it again after the log's
+key or witnesses have changed.
+
+The proof comes from the dashboard, which is not trusted. A file is replaced only if the result verifies with your
+trust file, and with the newest policy that a chain of signed policies links to it. A file that already verifies is
+left as it is.`,
 		Example: `  reprosign evidence update hello.evidence.json --dashboard https://releases.example.org --trust trust.json
   reprosign evidence update archive/*.evidence.json --dashboard https://releases.example.org --trust trust.json`,
 		Args: cobra.MinimumNArgs(1),

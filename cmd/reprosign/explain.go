@@ -32,13 +32,15 @@ func (a *app) explainCommand() *cobra.Command {
 		Long: `Explain why a package is not published yet, and which rebuilders have not answered. PACKAGE is its file, the
 SHA-256 of the file, or the name of its source package. If a source has several releases, the newest is shown.
 
-When the release is decided or final, this command also says which files differ from the published ones or
-between rebuilders, the likely cause, and what diffoscope found. It gives links to the build logs, the .buildinfo,
-the packages of the build environment, and the files. The dashboard shows this without a key: give
---dashboard, or the setting dashboard and no setting nats-url, and name a release.
+Once the release is decided or final, the command also says which files differ from the published files or between
+rebuilders, the likely cause, and what diffoscope found. It prints links to the build logs, the .buildinfo, the
+packages of the build environment, and the files.
 
-If another file was signed under the name of your file, this command says so. For a publisher it also downloads the
-signed file, and lists the members that your file adds, lacks or changes.
+If you have no key, ask the dashboard instead: name a release and pass --dashboard. The command also asks the
+dashboard if your configuration sets dashboard but no nats-url.
+
+If a different file was signed under the name of your file, the command says so. If you are a publisher, it also
+downloads the signed file, and lists the files inside that were added, are missing or have changed.
 
 For all packages of an index, use reprosign index check.` + releaseHelp,
 		Example: `  reprosign explain hello_2.10-3_amd64.deb

@@ -17,19 +17,19 @@ func (a *app) fetchCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "fetch RELEASE…",
 		Short: "Download the files of releases, with their signatures and evidence",
-		Long: `Download the files of releases, and check them against the decision, which is verified against the pinned policy
-of --trust. If a release is not signed yet, the command waits for it. One of a release's files, or its SHA-256,
-names the release too.
+		Long: `Download the files of releases, and check them against the signed decision. The decision itself is verified against
+the trust file in --trust. If a release is not signed yet, the command waits for it. You can also identify a release
+by one of its files, or by the SHA-256 of that file.
 
-The directory then has each file, its signature as NAME.asc, and the evidence as RELEASE.evidence.json. A pacman
-package also gets NAME.sig, and with --binary-signatures every file does.
+The directory then contains each file, its signature as NAME.asc, and the evidence as RELEASE.evidence.json. A
+pacman package also gets NAME.sig. With --binary-signatures, every file gets NAME.sig.
 
-Files that are there already are checked and not downloaded again. Another file with
-the same name is an error. After an interruption, run the command again. A file that reprosign attach has signed
-is kept, and gets no NAME.asc.
+Files that are already in the directory are checked, and not downloaded again. A different file with the same name
+is an error. After an interruption, run the command again. A file that reprosign attach has signed is kept, and gets
+no NAME.asc.
 
-The files come from a rebuilder that built them, through the coordinators. Those of one release may have 8 GiB
-together. Rebuilders keep them until 7 days after the release's deadline, unless they run out of space.` + releaseHelp,
+The files come from a rebuilder that built them, through the coordinators. The files of one release can total up to
+8 GiB. Rebuilders keep them until 7 days after the release's deadline, unless they run out of space.` + releaseHelp,
 		Example: `  reprosign fetch "$RELEASE" --out dist --trust trust.json
   reprosign verify --dir dist --trust trust.json`,
 		Args: cobra.MinimumNArgs(1),

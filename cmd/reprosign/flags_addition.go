@@ -27,7 +27,7 @@ type additionFlags struct {
 func (a *app) additionFlags(cmd *cobra.Command, f *additionFlags) {
 	f.key.flags(cmd)
 	cmd.Flags().StringVar(&f.addition.Certificate, "certificate", "", "file with the certificate of a key that the signer has already")
-	cmd.Flags().BoolVar(&f.addition.Shared, "shared", false, "permit a key that has another use in the policy; verdicts then say what that weakens")
+	cmd.Flags().BoolVar(&f.addition.Shared, "shared", false, "allow a key that the policy already uses for something else; verdicts then say what this weakens")
 	a.proposalFlags(cmd, &f.proposal)
 }
 

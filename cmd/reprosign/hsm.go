@@ -54,7 +54,7 @@ func (a *app) hsmPinCommand() *cobra.Command {
 		Long: `Print the TLS fingerprint of a device: the SHA-256 of the certificate that it presents. The setting nethsm.trust and
 the flag --hsm-trust take it. It is not a PIN and not secret. No passphrase is sent.
 
-Whoever answers at the address gets your trust. Use a direct cable or a network that only you control.`,
+You will trust whichever device answers at this address, so use a direct cable or a network that only you control.`,
 		Example: `  reprosign hsm pin https://192.168.1.1`,
 		Args:    cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
@@ -82,11 +82,12 @@ func (a *app) hsmSetupCommand() *cobra.Command {
 provisioned. A table [[certificate]] whose file is missing gets a key, a certificate and a revocation certificate.
 A change ends with a backup. No key is ever deleted, and a lost key is never replaced by a new one.
 
-With --holder and --threshold, the unlock, backup and administrator passphrases are generated and sealed in one file.
-A device that has passphrases gets new ones, and the files that held the old ones are removed. From then on, commands
-that need an administrator take --share. Without a sealed file they ask for passphrases, unless you name files.
+With --holder and --threshold, the unlock, backup and administrator passphrases are generated and sealed in one
+file, which only several holders together can open. If the device already has passphrases, they are replaced, and
+the files with the old passphrases are removed. From then on, pass --share to commands that need an administrator.
+Without a sealed file, these commands ask for the passphrases, unless you name files that contain them.
 
-Run it again after an interruption: it continues. If nothing differs, it changes nothing.`,
+If it is interrupted, run it again, and it continues. If nothing differs, it changes nothing.`,
 		Example: `  reprosign hsm setup --threshold 2 --holder first=first.pub --holder second=second.pub --holder third=third.pub
   reprosign hsm setup --share first.share --share third.share --dry-run`,
 		Args: cobra.NoArgs,
@@ -108,9 +109,9 @@ Run it again after an interruption: it continues. If nothing differs, it changes
 	f.hsm.holders.define(cmd)
 	f.hsm.changeFlags(cmd)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be changed, and change nothing")
-	cmd.Flags().BoolVar(&o.NewDevice, "new-device", false, "accept a device that is not the expected one, although it may lack the keys")
+	cmd.Flags().BoolVar(&o.NewDevice, "new-device", false, "accept a different device than expected, even if it lacks the keys")
 	cmd.Flags().StringArrayVar(&o.RemoveUsers, "remove-user", nil, "delete this user from the device; may be given several times")
-	cmd.Flags().StringArrayVar(&o.RetireKeys, "retire-key", nil, "take this key, which the settings no longer name, from the signer; it stays in the device")
+	cmd.Flags().StringArrayVar(&o.RetireKeys, "retire-key", nil, "end the signer's access to this key, which its configuration must no longer name; the key stays in the device")
 	return cmd
 }
 
@@ -138,8 +139,9 @@ func (a *app) hsmUnlockCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "unlock",
 		Short: "Unlock the NetHSM after a restart",
-		Long: `Unlock a NetHSM that was restarted or locked. The signer then goes on by itself. The command takes shares if the
-passphrases are sealed, and otherwise the unlock passphrase. It asks at the terminal for what the flags omit.`,
+		Long: `Unlock a NetHSM that was restarted or locked. The signer then resumes by itself. If the passphrases are sealed, the
+command needs the holders' shares; otherwise it needs the unlock passphrase. It asks at the terminal for anything
+that you do not pass as a flag.`,
 		Example: `  reprosign hsm unlock --share first.share --share third.share`,
 		Args:    cobra.NoArgs,
 		RunE: a.do(func(ctx context.Context, _ []string) error {
@@ -163,11 +165,12 @@ func (a *app) hsmRotateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rotate",
 		Short: "Replace all passphrases of the NetHSM, and the shares",
-		Long: `Replace the unlock, backup and administrator passphrases, and those of the signer and of the user who makes backups.
-Then make a backup, and seal the passphrases with new shares. The signing keys stay, and the signer goes on signing.
+		Long: `Replace the unlock, backup and administrator passphrases, and the passphrases of the signer and of the backup user.
+Then make a backup, and seal the passphrases with new shares. The signing keys stay the same, and the signer keeps
+signing.
 
-Do this when an administrator has left. --holder is the whole new list of holders; a name alone keeps that holder's key.
-The sealed file keeps the old passphrases, because older backups need them.
+Do this when an administrator has left. Pass --holder for every holder, including the holders who stay; a name
+without a file keeps that holder's key. The sealed file keeps the old passphrases, because older backups need them.
 
 After an interruption, run it again with the same shares. It remembers the new holders.`,
 		Example: `  reprosign hsm rotate --share first.share --share third.share --holder first --holder third --holder fourth=fourth.pub`,

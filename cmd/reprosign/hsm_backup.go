@@ -19,9 +19,9 @@ func (a *app) hsmBackupCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup",
 		Short: "Store an encrypted backup of the NetHSM",
-		Long: `Download a backup of the whole NetHSM, check that it is complete, store it, and print the name of its file. It goes to
-/var/lib/reprosign-hsm-backup, or to state/hsm-backup beside settings that are not in /etc/reprosign. Copy that directory
-to another machine.
+		Long: `Download a backup of the whole NetHSM, check that it is complete, store it, and print the name of its file. Backups
+are stored in /var/lib/reprosign-hsm-backup. If the signer's configuration is not in /etc/reprosign, they are stored
+in state/hsm-backup beside it. Copy that directory to another machine.
 
 The command needs no shares. It logs in as a user who can only make backups, and who cannot decrypt them. Each command that
 changes the device ends with a backup too; --keep does not delete those.`,
@@ -49,7 +49,7 @@ func (a *app) hsmRestoreCommand() *cobra.Command {
 	var rehearse bool
 	cmd := &cobra.Command{
 		Use:   "restore [FILE]",
-		Short: "Restore a backup to a new NetHSM, and let the signer use that one",
+		Short: "Restore a backup to a new NetHSM, and switch the signer to it",
 		Long: `Restore FILE, or the newest backup, to a NetHSM that is new or was reset. A device that is in use is refused, so no key
 is ever deleted. The command unlocks the device, checks each key against its certificate, records the restore for monitors,
 and writes --url and --hsm-trust to the signer's settings. However old the backup is, the device ends with today's
@@ -57,7 +57,8 @@ passphrases, and with a new backup.
 
 Run the command again after an interruption: it continues.
 
-With --rehearse, the command only tests the backup and the shares on a spare device. The signer stays with its own.`,
+With --rehearse, the command only tests the backup and the shares on a spare device. The signer keeps using its
+current device.`,
 		Example: `  reprosign hsm restore --url https://192.0.2.3 --share first.share --share second.share`,
 		Args:    cobra.MaximumNArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {

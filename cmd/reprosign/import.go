@@ -39,16 +39,19 @@ func (a *app) importCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "import [ARCHIVE… | PACKAGE-URL… | -] --suite SUITE",
 		Short: "Request that whole package archives are rebuilt",
-		Long: `Request a release for every source of a package archive, as reprosign submit does for one package URL. Name the
-archives as in the policy, optionally with a component (debian:main); without a name all archives of
-the suite are meant. With - the package URLs are read from standard input, one per line; a # at
-the start of a line or after a space begins a comment. Each release is printed when it is requested.
+		Long: `Request a release for every source package of an archive, as reprosign submit does for one package URL. Use the
+archive names from the policy, optionally with a component, such as debian:main. Without a name, all archives of the
+suite are imported. Each release is printed when it is requested.
 
-The command remembers in a file what it has requested. If you run it again, it continues where it was, and
-requests what the archives have published since. With --changed it requests only that: the first run then
-remembers what is there, and requests nothing. Run it with a timer, since archives remove old versions.
+With - as the argument, package URLs are read from standard input, one per line. A # at the start of a line or after
+a space begins a comment.
 
-A PKGBUILD that rebuilders cannot build, such as one that runs Maven, is passed over with a warning that
+The command records its requests in a file. If you run it again, it continues where it stopped, and also requests
+packages that the archives have published since. With --changed it requests only these new packages, so the first
+run just records the current contents and requests nothing. Run it regularly from a timer, because archives remove
+old versions.
+
+A PKGBUILD that rebuilders cannot build, such as one that runs Maven, is skipped with a warning that
 gives the reason. It gets no release, and later runs look only at its next version.
 
 If the release of a Debian package ended in conflict, each run retries it with other build settings, as
@@ -61,10 +64,10 @@ submit --wait does.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.Suite, "suite", "", "suite that the releases belong to")
-	f.StringVar(&o.Architecture, "arch", "", "architecture, named as in the policy (default that of this machine)")
+	f.StringVar(&o.Architecture, "arch", "", "architecture, named as in the policy (default this machine's architecture)")
 	f.StringVar(&o.State, "state", "", "file that records what was requested (default import-SUITE in --cache)")
 	f.StringArrayVar(&o.First, "first", nil, "sources that are requested before the others, a name or a pattern; may be given several times")
-	f.IntVar(&o.MaxOpen, "open", 50, "how many releases may be open or queued at the same time, with those of earlier runs")
+	f.IntVar(&o.MaxOpen, "open", 50, "how many releases may be open or queued at the same time, including releases of earlier runs")
 	f.BoolVar(&o.Changed, "changed", false, "request only what was published since the last run")
 	f.StringVar(&o.BuildOptions, "build-options", "", "DEB_BUILD_OPTIONS for Debian's packages (default nocheck, and tests only after a conflict)")
 	urgentFlag(cmd, &urgent)

@@ -210,15 +210,15 @@ directory. For a database it writes files with the same name and the endings .si
 verifies signatures and evidence against the pinned policy of --trust. Old signatures stay until all new files
 are complete.
 
-Before that it fills the directory reprosign, for users' machines that check packages. This is beside dists, or
-else beside FILE.
+Before it writes the signatures, the command fills a directory named reprosign with the evidence that users'
+machines need to check packages. That directory is beside dists, or else beside FILE.
 
 A files database beside the database (NAME.files) is signed too. It must list the same packages. If NAME.db or
 NAME.files is a link to the signed file, its signature is also written under the name that pacman asks for.
 
-If the file was signed before, and the policy has other certificates for it now or its evidence would not verify
-with the newest trust file, the command replaces the file by one with the same packages and other bytes, and has
-that signed.
+A file that was signed before needs a new signature if the policy now has different certificates for it, or if its
+evidence would not verify with the newest trust file. The command then rewrites the file with the same packages but
+different bytes, and has the new file signed.
 
 If the command is interrupted or times out, the index may still be signed. Run it again on the same file.
 
@@ -243,15 +243,15 @@ func (a *app) indexExemptCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "exempt ((FILE|SHA256… | --package NAME… | --packages-from FILE) --until DATE --reason TEXT | APPROVAL) --key KEY…",
 		Short: "Allow packages without a decision in indexes for some time; requires several admins",
-		Long: `Allow repository indexes to list package files that do not meet their rule, until a date within the next 90 days.
-The exemption is for exactly these bytes, for example of a package that cannot be reproduced, or that is older
-than one that was listed before. Withdrawn files stay refused. The newest approval about a file sets the end,
-even if that is earlier than before.
+		Long: `Allow repository indexes to list package files that do not meet the index's rule, until a date within the next 90
+days. Use this, for example, for a package that cannot be reproduced, or to go back to an older version. The
+exemption covers exactly the files that you name. Withdrawn files are still refused. If a file is exempted several
+times, the newest exemption sets the end date, even if that date is earlier.
 
-With --package or --packages-from, the exemption is for all versions of up to 2,048 packages of one suite. Under these names,
-a publisher alone then chooses the bytes and relations. Lower versions, replaced files, and files that differ from a
-decided file of their name stay refused. The newest approval about a name sets the end. The policy must allow this:
-see --exempt-names of reprosign policy edit.
+With --package or --packages-from, the exemption covers all versions of up to 2,048 packages of one suite. A
+publisher can then publish any content and any dependencies under these names. The signer still refuses lower
+versions, replaced files, and files that differ from a decided file with the same name. The newest exemption of a
+name sets the end date. The policy must allow exemptions by name: see --exempt-names of reprosign policy edit.
 
 This requires as many admins as a new policy. The first admin names the packages and gives the reason, which is
 public. The result is a file, the approval, with one signature for each key. The next admin signs that file. With

@@ -47,7 +47,7 @@ policy. For pacman it is also the name of the database, unless you give --publis
 	flags.StringVar(&suite, "suite", "", "suite that it belongs to (default the only one)")
 	flags.StringVar((*string)(&x.Rule), "rule", "", ruleHelp)
 	flags.StringVar(&x.PublishedAs, "published-as", "", publishedAsHelp)
-	flags.StringVar(&x.Architecture, "architecture", "", "architecture of a pacman database, such as x86_64 (default that of the first one)")
+	flags.StringVar(&x.Architecture, "architecture", "", "architecture of a pacman database, such as x86_64 (default the architecture of the first database)")
 	a.additionFlags(cmd, &f)
 	f.publisherFlag(cmd)
 	return cmd
@@ -78,11 +78,12 @@ func (a *app) indexRuleCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rule report|new|all --key KEY…",
 		Short: "Change which packages of an index need a decision",
-		Long: `Change the rule of an index, which says for which of its packages the signer needs a decision:
+		Long: `Change the rule of an index. The rule says which packages need a decision, the record that the rebuilders agreed,
+before the signer signs an index that lists them:
 
-  report   for none; reprosign index check says which have none
-  new      for those that the last signed index did not list
-  all      for all
+  report   no packages; reprosign index check lists the packages without a decision
+  new      packages that the last signed index did not list
+  all      all packages
 
 The command creates the next policy as reprosign policy edit does: it shows what changes, signs with the keys of --key,
 and submits the policy when enough admins have signed.`,

@@ -28,9 +28,11 @@ keys, settings, database, message bus and a first policy. The command asks at th
 As root on a machine with systemd, the processes become services, with their settings in /etc/reprosign. Otherwise,
 or with --dir, everything is in one directory, and reprosign run starts the processes.
 
-With --repository the installation also signs the index of an apt or pacman repository, for reprosign publish or the hooks
-of your repository's tool. The first rule is report, which accepts a repository as it is. --import-key uses the key that
-your users trust already: for apt it signs the index, for pacman index and packages, and without a repository the files.
+With --repository the installation also signs the index of an apt or pacman repository, for reprosign publish or the
+hooks of your repository's tool. The index starts with the rule report, which allows packages that were not rebuilt.
+
+--import-key uses the key that your users already trust. For apt, that key signs the index. For pacman, it signs the
+index and the packages. Without --repository, it signs the released files.
 
 With --confirmed-builds your CI builds each release, this machine rebuilds it, and only identical files are signed
 (docs/start/adopt.md).
@@ -38,8 +40,8 @@ With --confirmed-builds your CI builds each release, this machine rebuilds it, a
 With --holder and --threshold, the NetHSM's unlock, backup and administrator passphrases are generated and sealed, so that
 only several people together can use them (docs/operate/hsm.md). To continue after an interruption, add their --share.
 
-Instead of a NetHSM, --hsm can name gpg-agent, which reaches OpenPGP cards such as a YubiKey, or a PKCS #11 device.
---certificate then uses a key that the device holds already, in the way of --import-key (docs/operate/other-devices.md).
+Instead of a NetHSM, --hsm can name a PKCS #11 device, or gpg-agent for OpenPGP cards such as a YubiKey. To use a
+key that is already on the device, pass --certificate instead of --import-key (docs/operate/other-devices.md).
 
 With --hsm none this machine gets neither signer nor rebuilder, and never has access to the HSM. Both join from their
 own machines with reprosign join, and the first signer creates the signing keys (docs/operate/signers.md).
@@ -48,14 +50,16 @@ With --database the command creates roles, database and tables on your PostgreSQ
 does not store the admin's password. With --bus the processes use one NATS server, or a cluster of at least three. These
 need not run yet: reprosign join --role bus sets them up.
 
-On Debian the policy names Debian's archives, and its services snapshot.debian.org and buildinfos.debian.net. With them,
-published packages are rebuilt in their recorded environments. --snapshots none declines both.
+On Debian the policy names Debian's archives, and the services snapshot.debian.org and buildinfos.debian.net. These
+services let rebuilders rebuild a published package in the environment of its original build. --snapshots none turns
+both services off.
 
 With one operator there is no quorum, so the policy is marked as insecure. The command says what else is weak, and what
 to type next. --dry-run lists the files and processes.
 
-Run it again after an interruption: it continues. If nothing is missing, it changes nothing. Until the device has
-a signing key, flags can correct its address and TLS fingerprint, and the user id and type of the key.`,
+If the command is interrupted, run it again, and it continues. If the installation is complete, it changes nothing.
+As long as the device has no signing key, you can still pass flags to correct the device's address and TLS
+fingerprint, or the key's user id and type.`,
 		Example: `  reprosign init
   reprosign init --name log.example.org --user-id 'Example <packages@example.org>' --hsm https://192.168.1.1
   gpg --export-secret-keys FINGERPRINT | reprosign init --name log.example.org --user-id Example --hsm software --repository apt --import-key /dev/stdin

@@ -33,18 +33,19 @@ func (a *app) installedCommand() *cobra.Command {
   approved     a file of this version was signed because people approved it, and was not rebuilt
   differs      the rebuilders did not get the same file, or not the published one
   not rebuilt  nothing is known about this version
-  stolen       its release needed a key that is declared stolen, and no other keys have confirmed it
+  stolen       its release depends on a key that is declared stolen, and no other keys have confirmed it
   withdrawn    the package was signed or decided, and then withdrawn
 
-The packages that are not signed are listed with links to their releases. Those that differ or were withdrawn come
-last, followed by the totals. The mark insecure says that the policy of a release is marked so.
+The packages that are not signed are listed with links to their releases. Packages that differ or were withdrawn
+come last, followed by the totals. The mark insecure means that the release was made under a policy that is marked
+as insecure.
 
 Signed does not always mean reproduced. The mark "built once, not compared" says that no second build exists. The mark
 "not reproduced" says that another build gave different files; such a package is listed although it is signed.
 
-With arguments, only their packages are considered, and signed ones are listed too. PACKAGE is NAME[:ARCH][=VERSION]
-or a package URL. NAME may be a shell pattern, or name a source. PATH has a slash, and stands for the package that
-installed this file; for a symbolic link also for the package of its target.
+If you name packages, only these packages are shown, even if they are signed. PACKAGE is NAME[:ARCH][=VERSION] or a
+package URL. NAME may be a shell pattern, or the name of a source package. An argument with a slash is a PATH, and
+selects the package that installed this file. A symbolic link also selects the package of its target.
 
 The command downloads the dashboard's export and its list of approved files. With --export it reads only that file, and
 approved packages are shown as not rebuilt. It runs no other program and needs no privileges.

@@ -22,9 +22,13 @@ own settings. Send it over a channel that nobody else can tamper with. reprosign
 invitations too: invitation.json for rebuilders and witnesses, and the others in the directory invitations.
 ROLE is what the other machine gives to join as --role; the default is rebuilder.
 
-A further signer or coordinator needs secrets of the first. Run the command there, with --to: the invitation is then
-encrypted to a key of the new machine, such as its SSH host key. Without --to, it tells them only a new address.
-An operator adds a machine to a rebuilder in the same way. That invitation has the rebuilder's keys, but no admin key.`,
+An additional signer or coordinator needs secrets from the existing one. Run the command on the existing machine,
+and pass --to with a public key of the new machine, such as its SSH host key. The invitation is then encrypted to
+that key. Without --to, the invitation contains no secrets, and can only tell a signer or coordinator about a new
+address.
+
+An operator adds a machine to a rebuilder in the same way. That invitation contains the rebuilder's keys, but no
+admin key.`,
 		Example: `  reprosign invite >invitation.json
   reprosign invite publisher >publisher.json
   reprosign invite coordinator --to coordinator2.pub >coordinator2.age

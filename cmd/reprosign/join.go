@@ -27,21 +27,23 @@ func (a *app) joinCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "join INVITATION --name NAME",
 		Short: "Install a rebuilder, or another part of an existing installation, on this machine",
-		Long: `Install a part of an existing installation on this machine: a rebuilder, unless --role names another. An admin gives you
-the file INVITATION for that role, from reprosign init or reprosign invite. It has the policy that you will trust, and the
-address of the message bus. Several roles can share a machine.
+		Long: `Install a part of an existing installation on this machine. The default is a rebuilder; --role chooses another part.
+An admin sends you the file INVITATION for that role, which reprosign init or reprosign invite wrote. It contains
+the policy that you will trust, and the address of the message bus. Several roles can share a machine.
 
-The command creates keys, settings and services as reprosign init does. If the policy must name you, it also writes a
-request. Send that to the admin, who adds it with reprosign policy edit --add. Confirm its checksum over another channel,
-such as a phone call. Services wait until the new policy is in force. A witness must run before.
+The command creates keys, configuration files and services, as reprosign init does. If your role must be listed in
+the policy, it also writes a request. Send the request to the admin, who adds it with reprosign policy edit --add.
+Confirm its checksum over another channel, such as a phone call. The services wait until the new policy is in force.
+Start a witness before the admin adds it.
 
-A new --name makes a new operator, with a vote of its own. To add a machine to an operator, join with the output of
-reprosign invite rebuilder --to KEY from its first machine. The machines then share keys and work, and the admins do nothing.
-A machine for another architecture needs a name of its own, --operator, and the admins.
+Joining with a new --name creates a new operator, who has a separate vote. To add a machine to an existing operator,
+run reprosign invite rebuilder --to KEY on the operator's first machine, and join with that invitation. The machines
+then share keys and work, and the admins need not do anything. A machine for another architecture is different: it
+joins with its own --name and with --operator, and the admins must add it to the policy.
 
-Run it again to see the request again; then only --role and --dir are needed. With a newer invitation, the machine takes
-over new addresses and certificates. With a newer signed policy or trust file, a witness also cosigns the log under its
-new key or name. After a restore it stops cosigning the log that has ended.`,
+To see the request again, run the command with only --role and --dir. Run it with a newer invitation to switch the
+machine to new addresses and certificates. If you pass a newer signed policy or trust file to a witness, it also
+cosigns the log under the log's new key or name. After a restore, it stops cosigning the log that has ended.`,
 		Example: `  reprosign join invitation.json --name gamma
   reprosign join invitation.json --name gamma --admin --dir ./reprosign
   reprosign join invitation.json --name gamma --admin-key ~/.ssh/reprosign-admin.pub
@@ -88,7 +90,7 @@ func (f *joinFlags) define(cmd *cobra.Command) {
 	roleFlags(cmd, func(*cobra.Command) {
 		flags.BoolVar(&f.Admin, "admin", false, "also create an admin key, which signs policies")
 		flags.StringVar(&f.AdminKey, "admin-key", "", "OpenSSH public key file of your admin key in ssh-agent; implies --admin")
-		flags.StringVar(&f.Architecture, "arch", "", "architecture that it builds for (default that of this machine)")
+		flags.StringVar(&f.Architecture, "arch", "", "architecture that it builds for (default this machine's architecture)")
 	}, "rebuilder")
 	roleFlags(cmd, func(*cobra.Command) {
 		flags.StringVar(&f.Key, "key", "", "OpenSSH public key file of its key in ssh-agent; no key file is created for it")

@@ -35,17 +35,20 @@ func (a *app) listCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List releases, newest first",
-		Long: `List releases, newest first: when each was opened, its state, what it is, and its id. The mark insecure says that
-its policy is marked so. If the setting dashboard is set, the dashboard is asked, which needs no key. Otherwise the
-coordinator is asked over the bus.
+		Long: `List releases, newest first, with the time when each was opened, its state, its name and its id. The mark insecure
+means that the release's policy is marked as insecure. If a dashboard is configured, the command asks the dashboard,
+which needs no key. Otherwise it asks the coordinator over the message bus.
 
 Requests that wait in the queue have no release yet. --state queued lists them with their positions, in the order
 in which they will be opened.
 
---rests-on lists instead all that is signed or waiting, and rests on a key: releases, approved files and tags,
-indexes, exempt files and lifted withdrawals. KEY is the NAME, ROLE:NAME or verifier key of a party, or the file or
-fingerprint of a certificate or a tag key. What has enough other votes or approvers is left out, and so is what an admin
-has withdrawn. --since may then be an entry of the log. This always asks the coordinator, and has no limit.
+Use --rests-on KEY to find everything that depends on a key, for example after the key was stolen. It lists
+releases, approved files and tags, indexes, exempt files and lifted withdrawals, whether they are signed or still
+waiting. It leaves out items that have enough other votes or approvers, and items that an admin has withdrawn.
+
+KEY is the NAME, ROLE:NAME or verifier key of a party, or the file or fingerprint of a certificate or a tag key.
+With --rests-on, --since also accepts the number of a log entry. The command then always asks the coordinator, and
+lists all results.
 
 This command prints what the server answers. To verify the evidence, use reprosign wait or reprosign verify.`,
 		Example: `  reprosign list --state building
@@ -73,7 +76,7 @@ This command prints what the server answers. To verify the evidence, use reprosi
 	f.StringVar(&filter.State, "state", "", "only releases in this state, such as building, logged (shown as decided on the dashboard) or signed")
 	f.StringVar(&since, "since", "", "only releases opened since a date such as 2027-03-01, a time in RFC 3339, or a duration such as 7d")
 	f.IntVar(&filter.Limit, "limit", bus.MaxList, "how many releases to list; 0 lists all")
-	f.StringArrayVar(&keys, "rests-on", nil, "list all that rests on this `KEY`; may be given several times")
+	f.StringArrayVar(&keys, "rests-on", nil, "list everything that depends on this `KEY`; may be given several times")
 	cmd.MarkFlagsMutuallyExclusive("rests-on", "limit")
 	console.Complete(cmd, "state", releaseStates...)
 	console.OutputFlag(cmd, &output, "text", "json", "ids")

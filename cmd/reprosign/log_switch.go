@@ -38,9 +38,10 @@ Then the command submits the policy and waits for the first checkpoint with the 
 that this checkpoint continues the last one with the old key. Both checkpoints, the proof and a README go to DIR. Keep and
 publish this directory. If the command is interrupted, run it again: it continues where it stopped.
 
-If the database was lost, it does not have the last checkpoint any more. Then name with --last a file that contains it, from
-a mirror or from the newest evidence, or the address of a witness. Each witness has only its own cosignature, so you may have
-to name several. The last checkpoint is the largest one that enough of them have cosigned.`,
+If the database was lost, the last checkpoint must come from somewhere else. Pass --last with the address of a
+witness, or with a file that contains the checkpoint, from a mirror or from the newest evidence. Each witness has
+only its own cosignature, so you may have to name several witnesses. The command uses the largest checkpoint that
+enough of them have cosigned.`,
 		Example: `  reprosign log switch https://log.example.org --policy policy.json --next policy-2.json --dir log-2027 --wait
   reprosign log switch https://log2.example.org --policy policy.json --next policy-2.json --dir ended --at-once \
     --last https://witness.example.net --last https://witness.example.edu`,

@@ -119,7 +119,7 @@ func (a *app) policyCheckCommand() *cobra.Command {
 		Long: `Check a policy, in YAML or signed, and explain in sentences what it means. For a signed policy, the command also
 verifies the signatures of the policy's own admins, and with --previous those of the previous policy's admins.
 
-With --previous the command also shows every member that changes. Changes that permit more come first, marked LOOSER.
+With --previous the command also shows every field that changes. Changes that permit more come first, marked LOOSER.
 
 A policy in YAML is refused if it has an architecture, a back-end or a kind of artifact that nothing can match. Settings
 that are valid but unwise are shown as warnings. They do not change the exit status.`,
@@ -220,7 +220,7 @@ func (a *app) policySignCommand() *cobra.Command {
 one more signature for each key. The command prints how many signatures are still missing.
 
 A policy needs signatures from enough of its own admins, and from enough admins of the previous policy. Name that
-policy with --previous. The command then shows every member that changes, on standard error. Without --previous it
+policy with --previous. The command then shows every field that changes, on standard error. Without --previous it
 explains the whole policy there.`,
 		Example: `  reprosign policy sign policy.yaml --key alice.pem --out policy.json
   reprosign policy sign policy.json --key bob.pem --previous policy-1.json --out policy-2.json`,

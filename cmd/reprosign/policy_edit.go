@@ -83,21 +83,25 @@ func (e *editFlags) parseSince() (err error) {
 	return nil
 }
 
-const policyEditHelp = `Create the next policy from the one in force, which comes from the coordinator or from --policy. Flags change it.
-Without such flags, $EDITOR opens it. Serial, dates and the digest of the previous policy are filled in: every new policy
-lasts a year from now, and so do the keys of rebuilders, unless they were to end before their policy. --renew changes
-nothing else, and also works after the policy has expired.
+const policyEditHelp = `Change the policy, the signed file that says who may do what. The command takes the current policy from the
+coordinator or from --policy, and applies the changes in your flags. If no flag names a change, it opens the policy
+in $EDITOR.
 
-The command shows every member that changes. Changes that permit more come first, marked LOOSER. Then it signs with the
-keys of --key, and writes the result to a file. When enough admins have signed, it submits the policy. Otherwise it says
-whose signatures are missing. Send them the file: with FILE the command shows what changes, adds a signature, and continues.
-If there are no settings, those of the directory in which reprosign init or reprosign join created the key are used.
+The serial number, the dates and the digest of the previous policy are filled in for you. Every new policy is valid
+for a year from now. The keys of rebuilders are extended with it, unless they were set to expire before the policy.
+--renew makes no other change, and works even after the policy has expired.
+
+The command shows every field that changes. Changes that permit more come first, marked LOOSER. Then it signs with
+the keys in --key, and writes the result to a file. If enough admins have signed, it submits the policy. Otherwise
+it says whose signatures are missing. Send the file to these admins. Each of them runs the command with that FILE to
+see the changes and add a signature. If no configuration is found, the command uses the configuration in the
+directory where reprosign init or reprosign join created the key.
 
 When operators or witnesses are added or removed, more than half of them must agree from then on. A policy stays marked as
 insecure only as long as its rules require it. A new publisher may request every source and index of all suites.
 
---admin-threshold 2 lets two operators with two admins drop the mark. If one admin then loses the key, the policy
-cannot be renewed, so add a third admin soon.
+With two operators and two admins, --admin-threshold 2 removes the mark insecure. If either admin then loses their
+key, the policy cannot be renewed, so add a third admin soon.
 
 --confirmed-builds on signs a file only if the publisher has built it too, and has named it with submit --claim. It
 applies to all suites, unless --suite names one. It requires policy format 5, so upgrade all parties and verifiers first.
@@ -105,27 +109,33 @@ applies to all suites, unless --suite names one. It requires policy format 5, so
 --settle-from-quorum on gives the slower operators the whole settle time to dissent, however long the build takes.
 It requires policy format 5, so upgrade all parties and verifiers first. New installations have it on.
 
---stolen declares that a key of this or an earlier policy does not count from an entry of the log on. A rebuilder, admin,
-approver or witness who still has that key is removed, unless --replace-key or --replace-approver gives a new one.
+--stolen declares a key of this or an earlier policy stolen. Its signatures no longer count, starting at the log
+entry in --since. A rebuilder, admin, approver or witness who still uses that key is removed, unless you give them a
+new key with --replace-key or --replace-approver.
 
---approval says who may have a file or a Git tag signed without a rebuild, in a suite that reprosign approvals enable has
-prepared. With KIND alone the admins approve, as many as must sign a policy. With names, more than half of these must, unless a
-threshold is given. An admin or approver who is removed leaves all rules, and their thresholds stay.
+--approval says who may approve a file or a Git tag for signing without a rebuild. Prepare the suite with reprosign
+approvals enable first. If you pass only KIND, the admins approve, and as many of them are needed as for a new
+policy. If you list names, more than half of these people must approve, unless you set a threshold. Removing an
+admin or approver removes them from all rules, but does not lower the thresholds.
 
---tag-key adds keys that may sign the Git tags of a source. A key with the same fingerprint is replaced in the whole policy,
-so give a renewed or revoked key again, without SOURCE. Only the narrowest rule for a source counts: a key for hello takes
-hello away from the keys for *. --signed-tags-only on makes a suite refuse all sources that have no tag key.
+--tag-key adds keys that may sign the Git tags of a source. To update a renewed or revoked key, pass it again
+without SOURCE: it replaces the key with the same fingerprint everywhere in the policy. Only the most specific rule
+for a source applies. For example, once hello has its own key, the keys for * can no longer sign its tags.
+--signed-tags-only on makes a suite refuse all sources that have no tag key.
 
---debian replaces the apt archives of a suite that builds from Git by those of a Debian release. Other suites keep theirs.
+--debian chooses the Debian release whose apt archives a suite uses for builds from Git. Other suites are not
+changed.
 
 --snapshots debian adds snapshot.debian.org and buildinfos.debian.net to Debian's archives, with the earlier archive keys
 that this machine has. Published packages are then rebuilt in their recorded environments.
 
---relations on makes the signer compare fields such as Depends and Essential in an index with those in the packages. It
-applies to all indexes, unless --suite or --index names some. Packages that were decided before stay covered.
+--relations on makes the signer check that fields such as Depends and Essential are the same in the index as in the
+packages. It applies to all indexes, unless you select some with --suite or --index. Packages that were decided
+earlier stay covered.
 
---keep-exempted on lets a listed file stay when its exemption ends, and allows lower versions after an admin has withdrawn
-the listed one. It applies to the same indexes as --relations, and requires policy format 5. New installations have it on.
+--keep-exempted on lets a file stay in the index after its exemption ends. It also allows a lower version of a
+package after an admin has withdrawn the listed version. It applies to the same indexes as --relations, and requires
+policy format 5. New installations have it on.
 
 --exempt-names on lets the admins exempt all versions of a package with reprosign index exempt --package. It applies to the
 same indexes as --relations. It requires policy format 5, so upgrade all parties and verifiers first.
@@ -204,22 +214,22 @@ func (e *editFlags) define(cmd *cobra.Command) {
 	f.StringArrayVar(&o.AddApprovers, "approver", nil, "public key of a new approver, as reprosign keygen prints it, or a file with it"+several)
 	f.StringArrayVar(&o.ReplaceApprovers, "replace-approver", nil, "new public key of an approver who is in the policy, or a file with it"+several)
 	f.StringArrayVar(&o.RemoveApprovers, "remove-approver", nil, "name of an approver to remove"+several)
-	f.StringArrayVar(&e.approvals.Set, "approval", nil, "KIND[=[THRESHOLD:]NAME,NAME]: who approves what is of the kind file or tag"+several)
+	f.StringArrayVar(&e.approvals.Set, "approval", nil, "KIND[=[THRESHOLD:]NAME,NAME]: who may approve files or tags; KIND is file or tag"+several)
 	f.StringArrayVar(&e.approvals.Remove, "remove-approval", nil, "kind, file or tag, that is no longer signed by approval"+several)
 	f.IntVar(&o.Threshold, "threshold", 0, "operators that must agree, in every suite (default more than half, when operators change)")
 	f.IntVar(&o.WitnessQuorum, "witness-quorum", 0, "witnesses that must cosign the log (default more than half, when witnesses change)")
 	f.StringArrayVar(&o.Witnesses, "witness", nil, "KEY,OPERATOR,URL of a public witness to add"+several)
 	f.Func("checkpoint-interval", "least `duration` between two checkpoints that witnesses are asked to cosign, up to 5m; 0s for none", seconds(&o.CheckpointInterval))
 	f.Func("settle", "`duration` for which a release waits for more votes than it needs, in every suite", seconds(&o.Settle))
-	f.Func("settle-from-quorum", "`on|off`: count that duration from the vote that completes the quorum, not from the opening, in every suite", onOrOff(&o.SettleFromQuorum))
+	f.Func("settle-from-quorum", "`on|off`: count the settle time from the vote that completes the quorum, not from the start of the release, in every suite", onOrOff(&o.SettleFromQuorum))
 	f.StringVar(&o.LogOperator, "log-operator", "", "who runs the log; that operator's witnesses are not independent (default as it is, or example for log.example.org)")
 	f.StringArrayVar(&e.theft.Keys, "stolen", nil, "key that was stolen: NAME, ROLE:NAME or its verifier key"+several)
 	f.StringVar(&e.since, "since", "", "number of the first entry of the log at which the stolen keys do not count")
-	f.StringVar(&e.rotation.Add, "add-certificate", "", "file with a new OpenPGP certificate, which gets all uses of the one in --beside")
+	f.StringVar(&e.rotation.Add, "add-certificate", "", "file with a new OpenPGP certificate, which is added wherever the certificate in --beside is used")
 	f.StringVar(&e.rotation.Beside, "beside", "", "file or fingerprint of a certificate in the policy")
-	f.StringArrayVar(&e.rotation.Remove, "remove-certificate", nil, "file or fingerprint of a certificate that is to sign no more"+several)
+	f.StringArrayVar(&e.rotation.Remove, "remove-certificate", nil, "file or fingerprint of a certificate to remove from the policy"+several)
 	e.git.define(cmd)
-	f.StringVar(&e.git.Suite, "suite", "", "suite whose tag keys, images, Debian release, rules for approvals, indexes or rpm headers change (default the only one that can have them; for indexes all)")
+	f.StringVar(&e.git.Suite, "suite", "", "suite whose tag keys, images, Debian release, rules for approvals, indexes or rpm headers change (default the only suite that can have them; for indexes, all suites)")
 	f.StringVar(&e.derived.Index, "index", "", "index that --relations, --keep-exempted and --exempt-names apply to (default all)")
 	f.Func("confirmed-builds", "`on|off`: sign only files that the publisher has built too", onOrOff(&e.confirmed.Required))
 	f.IntVar(&o.AdminThreshold, "admin-threshold", 0, "number of admins who must sign a policy")
@@ -227,7 +237,7 @@ func (e *editFlags) define(cmd *cobra.Command) {
 	f.Func("keep-exempted", "`on|off`: let listed files stay when their exemptions end", onOrOff(&e.derived.KeepExempted))
 	f.Func("exempt-names", "`on|off`: let indexes list packages that the admins exempt by name", onOrOff(&e.derived.ExemptNames))
 	f.Func("rpm-headers", "`on|off`: sign the headers of rpm packages", onOrOff(&e.derived.RPMHeaders))
-	f.StringArrayVar(&e.git.RemoveTagKeys, "remove-tag-key", nil, "[SOURCE=]FINGERPRINT of a key that is to sign no more tags"+several)
+	f.StringArrayVar(&e.git.RemoveTagKeys, "remove-tag-key", nil, "[SOURCE=]FINGERPRINT of a tag key to remove"+several)
 	f.StringArrayVar(&e.git.RemoveTagRules, "remove-tag-rule", nil, "source or pattern whose tag keys are all removed"+several)
 	f.StringArrayVar(&e.git.RemoveImages, "remove-image", nil, "container image that is no longer allowed"+several)
 	serviceFlags(cmd, &e.services, "")

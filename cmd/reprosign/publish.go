@@ -22,29 +22,34 @@ func (a *app) publishCommand() *cobra.Command {
 		Long: `Add packages (.deb, .ddeb, .udeb or .pkg.tar.*) and their signatures (FILE.sig) to the repository in DIR, and have
 its index signed, as reprosign index sign does. Clients see the new index only when it is signed, and all at once.
 
-The directory is created if a package is added; for an empty repository, create it first. For the signer, a new
-repository replaces the one before it. DIR may be a copy from an object store. The command refuses a copy that
-lacks the last signed index, and names each package that leaves the index.
+The directory is created when you add a package; for an empty repository, create it yourself first. The signer
+tracks one repository per index, so publishing to a new directory supersedes the previous repository. DIR may be a
+copy from an object store. The command refuses a copy that lacks the last signed index, and names each package that
+it removes from the index.
 
-The index lists one version of each package. A new version replaces the old one; the old file stays, for clients
-that still have the old index. --remove removes a package from the index and deletes its file. Use it for
-packages that were withdrawn. If nothing is new, the index stays, unless half of the index's validity is over,
-the policy has another validity or other certificates, or the evidence would not verify with the newest trust
-file. A lower version is refused unless the admins exempt it. While the index lists a withdrawn package, the
-command fails, also if nothing is new.
+The index lists one version of each package. A new version replaces the old version, but the old file is kept for
+clients that still have the old index. A lower version is refused unless the admins exempt it.
 
-The command warns of listed files that DIR lacks. --prune deletes old files; their time counts from the first run
-with --prune that finds them unlisted.
+--remove removes a package from the index and deletes its file. Use it for packages that were withdrawn: as long as
+the index lists a withdrawn package, the command fails, even if you add nothing.
 
-Each run also completes DIR/reprosign: evidence, trust file and withdrawals for machines that check packages.
+If no package has changed, the index is usually left as it is. It is signed again if half of its validity has
+passed, if the policy sets a different validity or different certificates, or if its evidence would not verify with
+the newest trust file.
 
-If the command is interrupted or times out, the next run first publishes that index, or discards it if it is
-refused.
+The command warns if the index lists a file that is missing from DIR. --prune deletes files that have been out of
+the index for the given time. That time starts at the first run with --prune that finds a file unlisted.
+
+Each run also updates DIR/reprosign, which contains the evidence, the trust file and the withdrawals for machines
+that check packages at install time.
+
+If the command is interrupted or times out, the next run first publishes the unfinished index, or discards it if the
+signer refuses it.
 
 For clients, with the index's certificate in FILE:
   deb [signed-by=FILE] https://repo.example.org/ SUITE main      in apt's sources.list
   [INDEX] and Server = https://repo.example.org/                 in pacman.conf
-If the policy gives the index the member published_as, that replaces SUITE or INDEX.`,
+If the policy sets published_as for the index, use that value in place of SUITE or INDEX.`,
 		Example: `  reprosign publish /srv/apt hello_2.10-3_amd64.deb --suite stable
   reprosign publish /srv/apt --remove hello_2.10-3_amd64.deb`,
 		Args: cobra.MinimumNArgs(1),
@@ -72,7 +77,7 @@ If the policy gives the index the member published_as, that replaces SUITE or IN
 	}
 	cmd.Flags().StringArrayVar(&p.Remove, "remove", nil, "package file to remove; may be given several times")
 	cmd.Flags().StringArrayVar(&p.Fields, "field", nil, "NAME=VALUE for the Release file, such as Origin=Example; later runs keep it; may be given several times")
-	cmd.Flags().BoolVar(&p.Supersede, "supersede", false, "continue from DIR although a later index was signed, and undo the changes of that index")
+	cmd.Flags().BoolVar(&p.Supersede, "supersede", false, "continue from DIR even if a later index was signed, and undo the changes of that index")
 	durationFlag(cmd, &prune, "prune", 0, "delete package files that no index has listed for this long, such as 7d")
 	cmd.Flags().Lookup("prune").DefValue = "" // without the flag, nothing is deleted
 	s.flags(cmd)

@@ -63,7 +63,7 @@ proxies serve it. Name that file with --zip, or name a file with the output of g
 	f.StringVar(&m.Download, "download", "", "file with the output of go mod download -json")
 	f.StringArrayVar(&m.URLs, "url", nil, "URL of the zip file; may be given several times")
 	f.StringVar(&m.GOOS, "goos", "", "target system (default linux)")
-	f.StringVar(&m.GOARCH, "goarch", "", "target architecture, named as in Go (default that of the release)")
+	f.StringVar(&m.GOARCH, "goarch", "", "target architecture, named as in Go (default the release's architecture)")
 	f.StringVar(&m.Tags, "tags", "", "build tags, separated by commas")
 	f.StringVar(&m.Names, "names", "", "with the value versioned, name the files PROGRAM_VERSION_SYSTEM_ARCHITECTURE, so that no two releases have the same names")
 	console.Complete(cmd, "names", "versioned")

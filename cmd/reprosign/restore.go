@@ -23,32 +23,36 @@ func (a *app) restoreCommand() *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
 		Use:   "restore FILE",
-		Short: "Make an installation on this machine from a backup",
-		Long: `Make an installation from a file of reprosign backup, in a new directory or as systemd services. The whole file is
-checked before anything changes. After an interruption, run the command again.
+		Short: "Restore an installation on this machine from a backup",
+		Long: `Restore an installation from a file that reprosign backup wrote, into a new directory or as systemd services. The
+whole file is checked before anything changes. After an interruption, run the command again.
 
-A backup may be older than the log, so the installation continues in a next log, with a new key and origin. The command
-signs the policy for it with the admin key in the backup and those that you name. If they are too few, it writes a draft
-and prints the steps for the admins. The signing keys stay the same, so clients of the repository notice nothing.
+The log may have grown since the backup was made, so the restored installation starts a next log, with a new key and
+a new name. That requires a new policy. The command signs it with the admin key in the backup and with the keys in
+--key. If more signatures are needed, it writes a draft and prints the steps for the admins. The signing keys stay
+the same, so clients of the repository notice nothing.
 
-A separate database is restored only with --database, into an empty server; a coordinator that is still there keeps its
-files. Without that flag, and on a machine without a coordinator, the files come back and the log goes on. A witness gets a new key.
+A database on a separate server is restored only if you pass --database with an empty server. If the coordinator's
+machine is intact, it keeps its files. Without --database, or on a machine without a coordinator, only the files are
+restored, and the same log continues. A witness gets a new key.
 
-Name the newest trust file with --trust: otherwise policy changes since the backup are lost. With --evidence the command
-lists what was signed since. The next log begins with the names and withdrawals in that evidence, and signers add those
-that they have seen. It also begins with the revocations on this machine, in the certificates in --evidence, and in the export
-that has the trust file.
+Pass the newest trust file with --trust; otherwise policy changes since the backup are lost. With --evidence, the
+command lists what was signed since the backup. The next log takes over the signed file names and the withdrawals
+from that evidence, and signers add the names and withdrawals that they have seen. It also takes over revocations
+from this machine, from the certificates in --evidence, and from the exported directory that contains the trust
+file.
 
 --resume takes no FILE. Releases that were unfinished in the backup may have been withdrawn since, so they wait until you
 run it on a coordinator. Start all signers and repeat lost withdrawals and revocations first.
 With --dry-run it lists the releases.
 
---trust also verifies the signature of the backup; for a rebuilder or a publisher, add --signed-by. If an unverified backup
-can run commands, as drop-ins of systemd can, the command shows them, and requires --accept-unverified.
+--trust also verifies the signature of the backup. For the backup of a rebuilder or a publisher, add --signed-by. If
+an unverified backup contains files that can run commands, such as systemd drop-ins, the command shows them, and
+requires --accept-unverified.
 
---in-place takes no FILE. It starts a next log in a stopped installation: after an old copy of its files or database was put back
-("log forked"), after a failed move, or when the admins have signed the draft. On a signer's own machine, it confirms
-the next log of the policy in --trust.
+--in-place takes no FILE, and starts a next log in a stopped installation. Use it after an old copy of the files or
+the database was put back ("log forked"), after a failed move, or when the admins have signed the draft policy. On a
+signer's own machine, it tells the signer to follow the next log that the policy in --trust names.
 
 --prepare takes no FILE. It prints the ticket for a move to this machine, after which the same log continues.`,
 		Example: `  reprosign restore reprosign.age --identity identity.txt --trust trust.json --evidence /srv/apt

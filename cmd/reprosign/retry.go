@@ -15,9 +15,9 @@ func (a *app) retryCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "retry RELEASE",
 		Short: "Retry a release that was not signed",
-		Long: `Request a release again that expired or ended in conflict, and print the new id. First fix the
-cause. The new request has the same content as the old one, claim included. If you run the command again, it
-opens no further release, but prints the state of this one. --urgent also makes a queued or open release urgent.
+		Long: `Retry a release that expired or ended in conflict, and print the new id. Fix the cause first. The new request has
+the same content as the old request, including the files of --claim. If you run the command a second time, it only
+prints the state of the new release. --urgent also makes a queued or open release urgent.
 
 Only the publisher who made the old request can do this, with the same key. A withdrawn release cannot be retried.` + exactReleaseHelp,
 		Example: `  reprosign retry "$RELEASE" --wait --trust trust.json`,

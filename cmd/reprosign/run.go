@@ -24,7 +24,8 @@ Otherwise, for example under systemd or in a pipe, it writes the whole logs to s
 To restart one process, such as the signer after a change of its settings, end it with kill PID. Its log line
 "program started" has the PID.
 
-It says when all are ready, or else why nothing can be signed. It keeps running then, so that you can repair that.
+The command says when all processes are ready, or else why nothing can be signed. In that case it keeps running, so
+that you can fix the problem.
 
 The file processes.toml in the directory lists the processes. Name some of them if the others run on another machine.`,
 		Example: `  reprosign run ./reprosign

@@ -101,8 +101,9 @@ func (a *app) unsealCommand() *cobra.Command {
 		Long: `Open a file that reprosign seal wrote. Each holder gets their share with reprosign share decrypt on their own machine. Give
 the shares as files or pipes, or paste them when the command asks. They are used in memory and not stored.
 
-A share that is wrong, repeated, mistyped, outdated or of another file is named, and does no harm if enough good ones remain.
-With too few the exit status is 4. The command says which file it opened; compare the fingerprint with the one you were given.`,
+The command names each share that is wrong, repeated, mistyped, outdated or meant for another file. Such a share
+does no harm if enough valid shares remain; otherwise the exit status is 4. The command says which file it opened.
+Compare that fingerprint with the fingerprint that you were given.`,
 		Example: `  reprosign unseal primary.sealed | gpg --import
   reprosign unseal revocation.sealed --share first.share --share third.share --out revocation.asc`,
 		Args: cobra.ExactArgs(1),

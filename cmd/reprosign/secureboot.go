@@ -40,7 +40,7 @@ A suite that has a certificate gets a second one with --key-id or --certificate.
 If the signer is on another machine, the command prints what to run there. Copy the certificate back, and run the
 command again with --certificate. After an interruption, run it again: it continues.
 
-Without --key, it signs with the admin's key that reprosign init or reprosign join has put beside the settings.`,
+Without --key, it signs with the admin key that reprosign init or reprosign join stored beside the configuration.`,
 		Example: `  reprosign secure-boot enable --suite stable --key alice.pem
   reprosign secure-boot enable --suite stable --certificate issued.crt --key alice.pem
   reprosign secure-boot enable --suite stable --certificate db.crt --import-key db.key --key alice.pem`,
@@ -94,8 +94,9 @@ func (a *app) secureBootRemoveCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove CERTIFICATE",
 		Short: "Remove a certificate for Secure Boot from the policy",
-		Long: `Create the next policy without a certificate, which is named by its file or its fingerprint. Without its last one, a suite
-no longer signs for Secure Boot. The key stays in the HSM. Machines trust it until the certificate is removed from them.`,
+		Long: `Remove a certificate from the policy. Name it by its file or its fingerprint. If you remove a suite's last
+certificate, the suite no longer signs for Secure Boot. The key stays in the HSM, and machines trust it until you
+remove the certificate from them too.`,
 		Example: `  reprosign secure-boot remove certificates/stable_secureboot.crt --key alice.pem`,
 		Args:    cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {

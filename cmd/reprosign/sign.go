@@ -23,15 +23,15 @@ func (a *app) signCommand() *cobra.Command {
 approval, logs its decision, and signs when the witnesses have seen it. The command verifies signature and evidence
 against the trust file before it writes anything. It needs access to the bus, but no key.
 
-For a file it writes FILE.asc and FILE.evidence.json. The file is hashed here and not uploaded. A signature or evidence
-that was not made by approval, such as that of a reproduced file, is replaced only with --force. The file must have
-the name under which its bytes were first signed.
+For a file, it writes FILE.asc and FILE.evidence.json. The file is hashed here and not uploaded. An existing
+signature or evidence that did not come from an approval, for example from a rebuild, is replaced only with --force.
+If the same bytes were signed before, the file must have the same name as then.
 
 For a tag, run the command in the repository. It creates the tag there, and writes NAME.evidence.json into the current
 directory. It does not push the tag, and never replaces one.
 
-If the command is interrupted or times out, run it again. It always gives the same signature, also after the approval
-has ended, but not after a withdrawal.`,
+If the command is interrupted or times out, run it again. It always returns the same signature, even after the
+approval has expired, unless the file or tag was withdrawn.`,
 		Example: `  reprosign sign a.json image.iso
   reprosign sign t.json`,
 		Args: cobra.RangeArgs(1, 2),

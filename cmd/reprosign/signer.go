@@ -53,10 +53,10 @@ func (a *app) signerPrepareCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "prepare",
 		Short: "Create the signer's namespace and users in its NetHSM",
-		Long: `Do what reprosign hsm setup does, but leave out the keys. A new device is made operational. Then it gets the namespace
-and the operator of the setting nethsm.user, the user NAMESPACE~admin, who adds keys, and a user who makes backups.
-The operator gets the passphrase of the setting nethsm.passphrase. The others are asked for at the terminal, unless you
-name files of mode 0600, or holders.
+		Long: `Set up the NetHSM as reprosign hsm setup does, but without creating keys. A new device is provisioned first. The
+command then creates the namespace and three users: the operator in the setting nethsm.user, NAMESPACE~admin for
+adding keys, and a user for backups. The operator gets the passphrase in the setting nethsm.passphrase. The command
+asks for the other passphrases at the terminal, unless you name files of mode 0600, or holders.
 
 Run it again after an interruption, with the same passphrases: it continues.`,
 		Example: `  reprosign signer prepare`,

@@ -18,8 +18,9 @@ func (a *app) signerRemoveCommand() *cobra.Command {
 		Long: `Delete the signer beside your settings, with its keys, its state and all passphrases of the HSM. Certificates and the
 HSM's encrypted backups stay. Under systemd the command stops the signer's services.
 
-It refuses until reprosign invite signer --move has handed everything over, and the policy no longer names this
-signer. See the new one sign first (docs/operate/signers.md). Run it again after an interruption: it continues.`,
+The command refuses to run until reprosign invite signer --move has handed everything over, and the policy no longer
+names this signer. Check first that the new signer can sign (docs/operate/signers.md). If the command is
+interrupted, run it again, and it continues.`,
 		Example: `  reprosign signer remove --dry-run`,
 		Args:    cobra.NoArgs,
 	}

@@ -23,8 +23,8 @@ import (
 const (
 	releaseHelp = `
 
-RELEASE is an id or its first digits, NAME=VERSION of a source or a package, or a package URL. Of several
-tries the newest is meant. If several releases match, the command lists them.`
+RELEASE is an id or its first digits, NAME=VERSION of a source or a package, or a package URL. If a release was
+tried several times, the newest attempt is used. If several releases match, the command lists them.`
 	exactReleaseHelp = `
 
 RELEASE is an id or its first 12 digits, NAME=VERSION of a source or a package, or a package URL with a version.
@@ -36,9 +36,10 @@ func (a *app) statusCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status RELEASE|SHA256|FILE",
 		Short: "Show the state of a release",
-		Long: `Show the state of a release: the result of each rebuilder, and why the release is not signed yet. You can
-name an artifact by its digest or its file once its release is decided. The name of a source means its newest release.
-Evidence and signatures stand for what they are about. For an approval or an index, one line is printed.
+		Long: `Show the state of a release: the result of each rebuilder, and why the release is not signed yet. The name of a
+source selects its newest release. Once a release is decided, you can also name one of its files, or the digest of
+that file. If you name an evidence or signature file, the command shows the item that it belongs to. For an approval
+or an index, it prints one line.
 
 This command prints what the coordinator answers. To verify the evidence, use reprosign wait or reprosign verify.` + releaseHelp,
 		Example: `  reprosign status 2c26b46b68ff

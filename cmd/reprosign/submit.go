@@ -26,29 +26,30 @@ func (a *app) submitCommand() *cobra.Command {
 	cmd = &cobra.Command{
 		Use:   "submit ((git+URL@TAG | PACKAGE-URL | DSC | BUILDINFO | DIRECTORY | RECIPE) --suite SUITE | --policy FILE)",
 		Short: "Request a release, or submit a signed policy",
-		Long: `Request that a release is rebuilt and signed, and print its id. The same request submitted twice is one
-release: it is safe to submit again after an error, and the command then prints the state of the release.
+		Long: `Ask for a release to be rebuilt and signed, and print its id. It is safe to submit again after an error: the same
+request does not open a second release, and the command prints the state of the existing release.
 
-A tag of a Git repository is named as git+https://example.org/hello.git@v1.2, as git+file:///PATH@TAG, or as
-DIRECTORY[@TAG] for a checkout, where the default is the tag at HEAD. The repository says what is built; try it
-with reprosign build. --source and --version must agree with it. With --commit, a tag that names another commit
-is refused. This requires --trust. If the commit has a release already, the command continues with that one; if
-that has failed, it requests a new one.
+To release a Git tag, name it as git+https://example.org/hello.git@v1.2, as git+file:///PATH@TAG, or as
+DIRECTORY[@TAG] for a checkout, where the default is the tag at HEAD. This requires --trust. The files in the
+repository determine what is built; try the build first with reprosign build. If you pass --source or --version,
+they must match the repository. With --commit, the tag must point to that commit. If the commit already has a
+release, the command continues with that release, or requests a new release if it has failed.
 
-A package that Debian has published is named by its package URL, with the name and version of the source or of
-the package. Everything else is taken from the archives that the policy names for the suite: the source, the
-packages to install for the build, and the published files, which the rebuilders must reproduce. Debian's
-builders build architecture-independent packages separately, so this can be two releases; ?arch=all or another
-architecture after the version chooses one. A .buildinfo file does the same with exactly the packages that its
-build has used. Without one, --wait tries other ways after a conflict: without other security updates, and with
-the package's tests. It does not if the likely cause is a date.
+To rebuild a package that Debian has published, name its package URL, with the name and version of the source or
+binary package. The command finds everything else in the suite's archives: the source, the build dependencies, and
+the published files that the rebuilders must reproduce. Debian builds architecture-independent packages separately,
+so one URL can lead to two releases. To choose one, add ?arch=all or another architecture after the version.
 
-Name a source package that is not published by its .dsc file. It is built with the newest packages of these
-archives, if there are any. For pacman, name a directory with the PKGBUILD and its built packages.
+Name a .buildinfo file instead to rebuild with exactly the packages that the original build used. Without a
+.buildinfo file, --wait retries after a conflict with different build settings: without other security updates, and
+with the package's tests. It does not retry if the likely cause is an embedded date.
 
-Everything else needs a recipe, in JSON or YAML. If you do not give --source, --version or --arch, they are
-taken from the .dsc, or from the Go module in the recipe. The .dsc of a recipe is read if it is in the same
-directory. A source without URL is read from there too, and uploaded.
+To release your own Debian package, name its .dsc file. It is built with the newest packages in the suite's
+archives, if the suite has any. For pacman, name a directory with the PKGBUILD and its built packages.
+
+Everything else needs a recipe, in JSON or YAML. If you leave out --source, --version or --arch, they are taken from
+the .dsc or the Go module in the recipe. The command looks for that .dsc in the recipe's directory. A source file
+without a URL is also read from that directory, and uploaded.
 
 Sources with an http or https URL are checked first. If all URLs of a file answer 404 or 410, nothing is requested.
 Any other problem is a warning.
@@ -58,13 +59,13 @@ bytes. The coordinator keeps your claim secret until the release is decided. Add
 are public already: rebuilders could copy them instead of building, and the evidence will say so.
 If your files differ from the rebuilt files, --wait lists their added, missing and changed members.
 
---again requests a new release of what was signed, has failed or was withdrawn: for example, to get the signature
-of the suite's next key. Files that were signed must be built to the same bytes, and withdrawn files stay refused.
-While the new release is open, the same command continues with it.
+--again requests a new release even if an earlier release was signed, has failed or was withdrawn. Use it, for
+example, to get a signature from the suite's new key. Files that were signed must be rebuilt to the same bytes, and
+withdrawn files are still refused. While the new release is open, repeating the command continues with that release.
 
-If the rebuilders have enough to do, the request waits in the queue, and its deadline starts when it is opened. The
-command then prints the id of the request, which every command takes in place of the release's id. --urgent skips
-the queue and the quota, and rebuilders take the release next. It also works for a request that is queued already.
+If the rebuilders are busy, the request waits in a queue, and its deadline starts only when it leaves the queue. The
+command then prints the id of the request, which every command accepts in place of a release id. --urgent skips the
+queue and the quota, and rebuilders build the release next. This also works for a request that is already queued.
 
 --policy submits a policy that enough admins have signed. If it changes the log's key, use reprosign log switch.`,
 		Example: `  reprosign submit git+https://example.org/hello.git@v1.2 --suite releases --wait --out dist
@@ -103,7 +104,7 @@ the queue and the quota, and rebuilders take the release next. It also works for
 	f.StringVar(&s.Statement.Architecture, "arch", "", "architecture, named as in the policy")
 	f.StringVar(&s.Name, "recipe", "", "file with the recipe, JSON or YAML; - is standard input")
 	f.StringVar(&s.Commit, "commit", "", "full id of the commit that the Git tag must name")
-	f.IntVar((*int)(&s.Rules), "rules", 0, "version of the built-in rules for a Git tag (default that of the commit's earlier release, or else the one that the project requires)")
+	f.IntVar((*int)(&s.Rules), "rules", 0, "version of the built-in rules for a Git tag (default as in the commit's earlier release, or else the version that the project requires)")
 	debianFlags(cmd, &s.Debian, "default the directory of the .dsc")
 	archiveFlags(cmd, &s.Archives)
 	f.BoolVar(&s.NoEnvironment, "no-environment", false, "build a tag or a .dsc with what the rebuilders have installed")

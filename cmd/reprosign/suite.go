@@ -22,8 +22,8 @@ func (a *app) suiteAddCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add NAME",
 		Short: "Add a suite, with a signing key of its own",
-		Long: `Add a suite. It gets the rules of another suite, and a key of its own that signs its files. reprosign index add then
-gives it a repository index.
+		Long: `Add a suite, which is a group of releases with the same rules. The new suite copies the rules of an existing suite,
+and gets its own signing key. To give it a repository index, run reprosign index add afterwards.
 
 With --git the suite releases from Git tags, and signs all kinds of files. --tag-key names the keys that must have signed
 the tags. The suite then releases no source that lacks a tag key, unless you give --signed-tags-only off. Without --tag-key,
@@ -35,7 +35,7 @@ them. A new key is then of type rsa4096 by default.
 
 ` + additionHelp + `
 
-Without --key, it signs with the admin's key that reprosign init or reprosign join has put beside the settings.`,
+Without --key, it signs with the admin key that reprosign init or reprosign join stored beside the configuration.`,
 		Example: `  reprosign suite add releases --git --debian trixie
   reprosign suite add releases --git --tag-key hello=maintainer.asc --tag-key 'tools-*=id_ed25519.pub' --key alice.pem
   reprosign suite add rpms --git --rpm
@@ -69,7 +69,7 @@ Without --key, it signs with the admin's key that reprosign init or reprosign jo
 			})
 		}),
 	}
-	cmd.Flags().StringVar(&like, "like", "", "suite whose rules it gets (default the first one)")
+	cmd.Flags().StringVar(&like, "like", "", "suite whose rules are copied (default the first suite)")
 	cmd.Flags().BoolVar(&fromGit, "git", false, "release from Git tags")
 	cmd.Flags().BoolVar(&rpm, "rpm", false, "with --git: release rpm packages, with the signatures that rpm and dnf read")
 	git.define(cmd)

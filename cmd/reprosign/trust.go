@@ -30,12 +30,12 @@ func (a *app) trustNewCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "new POLICY --witness KEY,OPERATOR ... --witness-quorum N",
 		Short: "Print a trust file with witnesses of your own",
-		Long: `Print a trust file with the signed policy or the trust.json that you got from the admins, and with witnesses of the
-log that you choose yourself.
-They replace the witnesses in the policy. Evidence is then accepted only if enough of your
-witnesses have cosigned the log, and their times are used.
+		Long: `Print a trust file that uses witnesses of your own choice. Pass the signed policy or the trust.json that you got
+from the admins. Your witnesses replace the witnesses in the policy: evidence is accepted only if enough of them
+have cosigned the log, and their timestamps are used.
 
-If you trust the witnesses in the policy, you do not need this: what you got is a trust file.`,
+If you trust the witnesses in the policy, you do not need this command. The file from the admins is already a trust
+file.`,
 		Example: `  reprosign trust new trust.json --witness "$W1,example" --witness "$W2,university" --witness-quorum 2 >my-trust.json`,
 		Args:    cobra.ExactArgs(1),
 		RunE: a.do(func(_ context.Context, args []string) error {
@@ -80,11 +80,11 @@ func (a *app) trustExportCommand() *cobra.Command {
 
   trust.json             the newest policy with all earlier ones, for reprosign verify
   SUITE.pgp              the OpenPGP certificates that sign the files of a suite, for gpg, sqv and pacman
-  SUITE.INDEX.pgp        those that sign an index, for apt and pacman
+  SUITE.INDEX.pgp        the certificates that sign an index, for apt and pacman
   archives.keyring       the certificates of the package archives, for submit and build; keep it beside trust.json
-  retired/               the same for keys that are no longer in use
+  retired/               the certificates of keys that are no longer in use
   keys/FINGERPRINT.txt   each key with its dates of use
-  approved/SUITE.pgp     those that sign what was approved and not rebuilt; no other keyring or package has them
+  approved/SUITE.pgp     the certificates for approved files and tags; no other keyring or package has them
   secure-boot/SUITE.*    the X.509 certificate for Secure Boot: .der for mokutil and firmware menus, .pem, .esl
   openpgpkey/            a Web Key Directory
   debian/, pacman/       the sources of keyring packages, with which clients get new and extended keys
@@ -96,9 +96,9 @@ func (a *app) trustExportCommand() *cobra.Command {
 On standard error the command prints the checksum of the trust file. For each index, it also prints the lines with
 which users add the repository and enable reprosign-verify. The README has the same lines.
 
-The newest policy that follows from the trust file is exported. The command asks the dashboard or the coordinator
-for it, if the settings name one. Earlier policies also come from files policy*.json in the current directory and
-beside the trust file.
+The command exports the newest policy that a chain of signed policies links to your trust file. It asks the
+dashboard or the coordinator for that policy, if either is configured. It also reads earlier policies from files
+named policy*.json, in the current directory and beside the trust file.
 
 A policy contains only the fingerprints of certificates. The command finds them in certificates/ beside the trust
 file and on the dashboard. Give others as files (--certificate), or as evidence of a release or an index (--bundle).

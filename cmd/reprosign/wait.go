@@ -27,19 +27,19 @@ func (a *app) waitCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "wait RELEASE|SHA256|FILE|DIRECTORY|INDEX…",
 		Short: "Wait until releases are signed, and verify the evidence",
-		Long: `Wait until releases are signed, and verify their evidence here, against the pinned policy of --trust. If a
-release expires, the command continues with its next attempt. If it ends unsigned because files differ, the
-command waits up to a minute for their comparison, and prints the likely cause.
+		Long: `Wait until releases are signed, and verify their evidence on this machine, against the trust file in --trust. If a
+release expires, the command continues with its next attempt. If it ends unsigned because files differ, the command
+waits up to a minute for their comparison, and prints the likely cause.
 
-A terminal shows what each operator is doing and for how long, and ids of 12 digits. A pipe or a file gets a line
-for each change, and whole ids.
+At a terminal, the command shows what each operator is doing and for how long, and shortens ids to 12 digits. If the
+output is a pipe or a file, it prints a line for each change, with full ids.
 
-A directory means the packages and programs in it. The command names each other file that it skips, such as a
-tarball or an image; --all waits for these too. If --evidence names the same directory, each file also gets its
-signature NAME.asc, so that reprosign verify --dir can check the directory offline.
+If you name a directory, the command waits for the packages and programs in it. It lists the other files that it
+skips, such as tarballs or images; pass --all to wait for these too. If --evidence names the same directory, each
+file also gets its signature NAME.asc, so that reprosign verify --dir can check the directory offline.
 
-A Release file or a pacman database means all packages that it lists; reprosign index check shows which of them
-are covered by decisions.
+If you name a Release file or a pacman database, the command waits for all packages that it lists. reprosign index
+check shows which of them are covered by decisions.
 
 With --for=agreed and --for=logged the command returns earlier. Before a release is signed there is no
 evidence to verify: the result is what the coordinator says, and a warning reminds you of that.

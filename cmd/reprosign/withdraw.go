@@ -20,27 +20,29 @@ func (a *app) withdrawCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "withdraw RELEASE|SHA256|FILE|APPROVAL --reason TEXT --as admin|publisher --key FILE",
 		Short: "Stop a release or a file, so that it is never signed",
-		Long: `Stop a release and all further attempts at its request. One admin can do this alone, and so can the publisher
-who requested the release. The reason is public. You can also name a file of a decided release, or its digest.
-Of several releases with the file, it means the one that reprosign status shows.
+		Long: `Stop a release, and all further attempts at it. Any single admin can do this, and so can the publisher who requested
+the release. The reason is public. You can also name a file of a decided release, or its digest. If several releases
+contain the file, the command withdraws the release that reprosign status shows.
 
-Other releases with the same files are not signed either: no release at all if an admin withdraws, and no
-release of the same publisher if the publisher does. With --only-release the files can be signed in other releases.
-Before it signs, the command lists the files and these other releases. On a terminal, it asks before it stops them.
+A withdrawal also blocks the same files in other releases. If an admin withdraws, they are blocked in all releases;
+if a publisher withdraws, they are blocked in that publisher's releases. Pass --only-release to leave other releases
+alone. The command first lists the files and the other releases, and at a terminal it asks before it stops them.
 
-An admin can also withdraw a file that no release decided, such as an exempt one. No index may list it then,
-whatever its rule, and no release with it is signed. An unknown digest may be a mistyped release id, so it needs
---only-file. For a decided file, this flag leaves the other files of its release alone.
+An admin can also withdraw a file that belongs to no decided release, such as an exempt package. No index may then
+list the file, whatever its rule, and no release that contains it is signed. A digest that the coordinator does not
+know could be a mistyped release id, so confirm it with --only-file. For a file of a decided release, --only-file
+leaves the other files of that release alone.
 
-Evidence, a signature, an approval, and the id of a request, a decision or an approval stand for what they are
-about. An approved tag can be named as SOURCE=TAG. Only an admin withdraws what was approved. The command says what
-it stopped, and warns if the bytes are unknown. reprosign list --rests-on finds all that rests on a key.
+You can also name an evidence, signature or approval file, or the id of a request, a decision or an approval. The
+command then withdraws the item that it belongs to. Name an approved tag as SOURCE=TAG. Only an admin can withdraw
+an approved file or tag. The command says what it stopped, and warns if it does not know the files. To find
+everything that depends on a key, use reprosign list --rests-on.
 
 A withdrawn release is never signed. Signatures that were made before stay valid for everybody who has a copy.
 The admins together can allow the files again: reprosign withdraw lift.
 
---key is the key of the admin or publisher who withdraws. The connection settings may be those of another party.
-Without --by, the name is found by the key, in the policy of --trust and those after it.` + exactReleaseHelp,
+--key is the key of the admin or publisher who withdraws. You may connect with the configuration of another party.
+Without --by, the command looks up the key's name in the policy of --trust and in later policies.` + exactReleaseHelp,
 		Example: `  reprosign withdraw "$RELEASE" --reason "tampered source" --as admin --key alice.pem
   reprosign withdraw hello_1.7_amd64.deb --reason "malware" --as admin --key alice.pem
   reprosign withdraw "$SHA256" --only-file --reason "malware" --as admin --key alice.pem
@@ -139,8 +141,9 @@ This requires as many admins as a new policy. The first admin names what is to b
 gives the public reason. The result is a file, the approval, with one signature for each key. The next admin signs that
 file. With the last required signature, the command sends it to the coordinator, and it goes into the log.
 
-Only what you name is freed. If a withdrawal also covers other files, the command first withdraws each of them by
-itself, with your key, and adds to the reason what is freed. To free all files of a withdrawn release, name the release.
+Only the files that you name are allowed again. If a withdrawal also covers other files, the command first withdraws
+each of these files separately with your key, and notes in the reason which files were freed. To free all files of a
+withdrawn release, name the release.
 
 Before an admin signs, the command lists the withdrawals, the files that are freed, the files that stay withdrawn, and
 the releases that have a freed file. On a terminal, it then asks. A withdrawal that is made later is not lifted.` + exactReleaseHelp,

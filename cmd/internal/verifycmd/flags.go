@@ -22,15 +22,15 @@ type flags struct {
 
 func (f *flags) define(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.options.Name, "name", "", "name under which the file is published (default its file name)")
-	cmd.Flags().StringVar(&f.options.Signature, "signature", "", "detached signature to compare with the one in the evidence")
+	cmd.Flags().StringVar(&f.options.Signature, "signature", "", "detached signature to compare with the signature in the evidence")
 	cmd.Flags().BoolVar(&f.options.Approvals.Accept, "accept-approved", false, "accept a file or a tag that was approved, not rebuilt")
 	cmd.Flags().StringVar(&f.dir, "dir", "", "directory in which every file must have a valid signature and evidence")
 	cmd.Flags().StringVar(&f.tag, "tag", "", "approved tag of the current Git repository")
 	cmd.Flags().StringVar(&f.evidence, "evidence", "", "with --tag: its evidence (default NAME.evidence.json)")
 	cmd.Flags().StringVar(&f.options.Expected.Suite, "suite", "", "the suite that every file, or the tag, must belong to")
-	cmd.Flags().StringVar(&f.options.Expected.Source, "source", "", "the source that every file must be built from, or that the tag is of")
+	cmd.Flags().StringVar(&f.options.Expected.Source, "source", "", "the source that every file must be built from, or that the tag must belong to")
 	cmd.Flags().StringVar(&f.options.Expected.Version, "version", "", "the version, or the Git tag, that every file must belong to")
-	cmd.Flags().IntVar(&f.options.Expected.Operators, "operators", 0, "least number of operators that must have built every file (default the policy's threshold)")
+	cmd.Flags().IntVar(&f.options.Expected.Operators, "operators", 0, "minimum number of operators that must have built every file (default the policy's threshold)")
 	cmd.Flags().BoolVar(&f.options.Expected.Witnessed, "witnessed", false, `refuse the verdict "unwitnessed"`)
 	console.OutputFlag(cmd, &f.output, "text", "json")
 }

@@ -13,8 +13,8 @@ type CLI struct {
 	Dashboard string `toml:"dashboard" help:"URL of the dashboard; list uses it instead of the bus, and so does explain if no bus is set"`
 	NATS      struct {
 		URL      string          `toml:"url" help:"URL of the bus (NATS)"`
-		Seed     string          `toml:"seed" help:"file with the nkey seed"`
+		Seed     string          `toml:"seed" help:"file with the nkey seed, the private key for the bus"`
 		CA       string          `toml:"ca" help:"file with the certificate authority of the bus"`
-		Patience config.Duration `toml:"patience" help:"how long to retry while the bus or the coordinator is unavailable; 0s fails at once, unless the command waits for its --timeout"`
+		Patience config.Duration `toml:"patience" help:"how long to retry while the bus or the coordinator is unavailable; 0s fails immediately, except in commands that wait until --timeout"`
 	} `toml:"nats"`
 }

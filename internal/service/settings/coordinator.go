@@ -18,9 +18,9 @@ type Coordinator struct {
 	} `toml:"database"`
 	NATS struct {
 		Bus                         // without a URL one is started
-		Replicas    int             `toml:"replicas" help:"servers that keep each message: 1, or 3 in a cluster"`
+		Replicas    int             `toml:"replicas" help:"number of servers that keep each message: 1, or 3 in a cluster"`
 		MaxAge      config.Duration `toml:"max_age" help:"how long tasks, votes and receipts are kept on the bus"`
-		MaxUnread   int             `toml:"max_unread" help:"votes of one rebuilder that may wait for a coordinator"`
+		MaxUnread   int             `toml:"max_unread" help:"how many votes of one rebuilder may wait for a coordinator"`
 		Listen      string          `toml:"listen" help:"address of the bus that is started here"`
 		WebSocket   string          `toml:"websocket" help:"second address of that bus, for WebSocket; empty means none"`
 		Certificate string          `toml:"certificate" help:"file with the TLS key and certificate of that bus"`

@@ -4,9 +4,9 @@ import "github.com/reprosign/reprosign/internal/base/config"
 
 // Monitor is monitor.toml.
 type Monitor struct {
-	Name    string          `toml:"name" help:"name in the policy, of a monitor that reports its alarms over the bus"`
+	Name    string          `toml:"name" help:"the monitor's name in the policy, if it reports its alarms over the bus"`
 	State   string          `toml:"state" help:"directory for the state of the monitor"`
-	Trust   string          `toml:"trust" help:"trust file for logs without one of their own"`
+	Trust   string          `toml:"trust" help:"trust file for logs that do not name their own"`
 	Every   config.Duration `toml:"every" help:"time between two checks of a log"`
 	Webhook string          `toml:"webhook" help:"file with the URL to which alarms are posted"`
 	Metrics string          `toml:"metrics" help:"address for metrics and health checks"`

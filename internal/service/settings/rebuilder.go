@@ -9,7 +9,7 @@ import (
 type Rebuilder struct {
 	Name    string          `toml:"name" help:"the rebuilder's name in the policy"`
 	Policy  string          `toml:"policy" help:"file with the pinned, signed policy"`
-	Key     string          `toml:"key" help:"file with the attestation key, or with the OpenSSH public key of one in ssh-agent"`
+	Key     string          `toml:"key" help:"file with the attestation key, or with the OpenSSH public key of a key in ssh-agent"`
 	Spool   string          `toml:"spool" help:"directory for the statements and outputs of this process"`
 	Slots   int             `toml:"slots" help:"number of builds at the same time"`
 	Timeout config.Duration `toml:"timeout" help:"timeout of one build"`
@@ -21,8 +21,8 @@ type Rebuilder struct {
 	Log     Log             `toml:"log"`
 	NATS    Bus             `toml:"nats"`
 	Once    struct {
-		Every    config.Duration `toml:"every" help:"time between two runs of the command once; 0 means a day"`
-		Patience config.Duration `toml:"patience" help:"how long the command once waits for an unavailable bus or coordinator"`
+		Every    config.Duration `toml:"every" help:"how often reprosign-rebuilder once is run; 0 means a day"`
+		Patience config.Duration `toml:"patience" help:"how long reprosign-rebuilder once waits for an unavailable bus or coordinator"`
 	} `toml:"once"`
 	Sandbox struct {
 		Level    string   `toml:"level" help:"auto, bwrap, userns, uid or none"`

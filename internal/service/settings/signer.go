@@ -7,7 +7,7 @@ type Signer struct {
 	Key     string `toml:"key" help:"file with the statement key"`
 	LinkKey string `toml:"link_key" help:"file with the key that signs attestations for repro-threshold"`
 	State   string `toml:"state" help:"directory for the signer's state, with its copy of the log"`
-	NextLog string `toml:"next_log" help:"origin of a next log to follow although it lacks verified entries"`
+	NextLog string `toml:"next_log" help:"origin of a next log to follow even if it lacks entries that this signer has verified"`
 	Listen  string `toml:"listen" help:"address for metrics and health checks"`
 	Log     Log    `toml:"log"`
 	NATS    Bus    `toml:"nats"`
