@@ -61,6 +61,6 @@ func ofIdle(rebuilder string, r Listed) health.Finding {
 	return health.Finding{
 		Level: health.Warning, Topic: health.Agent, Name: rebuilder + "/", Role: health.RoleRebuilder, Party: rebuilder,
 		Text:   fmt.Sprintf("rebuilder %s builds nothing, although %s %s (release %s) waits for it", rebuilder, r.Source, r.Version, r.Release.Short()),
-		Advice: "ask its operator what its log says about the release; if nothing, the bus has not delivered the task",
+		Advice: "ask its operator what its log says about the release; if the log says nothing, the bus has not delivered the task",
 	}
 }

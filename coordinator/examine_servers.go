@@ -76,7 +76,7 @@ func (e *Examiner) examineStreams(ctx context.Context) []health.Finding {
 		}
 		return []health.Finding{{
 			Level: health.Stopped, Topic: health.Bus, Name: "streams", Text: "the bus cannot store tasks and votes", Detail: err.Error(),
-			Advice: "start most of its servers, and restart one whose disk was full; lost streams then come back by themselves",
+			Advice: "start a majority of its servers, and restart any server whose disk was full; lost streams then come back by themselves",
 		}}
 	}
 	e.stored = time.Now()

@@ -141,7 +141,7 @@ func ofAgent(rebuilder string, a AgentView, status AgentStatus, online bool, now
 		f.Advice = "its operator must correct the setting `key` and restart it; it then builds the waiting releases"
 	case AgentMissing:
 		f.Level, said = health.Warning, "is missing: it "+said
-		f.Advice = "ask its operator to run `reprosign doctor`; if other processes of the rebuilder run, this one is forgotten after a day"
+		f.Advice = "ask its operator to run `reprosign doctor`; if other processes of the rebuilder run, this finding goes away after a day"
 	}
 	f.Text = fmt.Sprintf("process %s of %s %s", words.Plain(a.Name), rebuilder, said)
 	if a.Slots > 0 {
@@ -169,7 +169,7 @@ func ofStuck(s Stuck) health.Finding {
 	return health.Finding{
 		Level: health.Warning, Topic: health.Releases, Name: "stuck",
 		Text:   fmt.Sprintf("%s cannot be signed unless somebody acts; %s %s (release %s): %s", count, first.Source, first.Version, first.Release.Short(), first.Why),
-		Advice: "`reprosign explain RELEASE` says what each waits for; fix that, or withdraw the release",
+		Advice: "`reprosign explain RELEASE` says what a release is waiting for; fix that, or withdraw the release",
 	}
 }
 

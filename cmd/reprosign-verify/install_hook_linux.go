@@ -56,7 +56,7 @@ func (a *app) checkTransaction(ctx context.Context, m *installcheck.Machine, man
 			a.Report(refusal)
 		}
 		err = failure.Newf(failure.Unverified, "%s refused an index that %s has used, so nothing is changed", installcheck.OwnPackage, manager)
-		return failure.Advise(err, "to go on now without that index, repeat this step alone, such as apt upgrade or pacman -Su; an update of the package lists would fetch the index again")
+		return failure.Advise(err, "to continue without that index, repeat only this step, such as apt upgrade or pacman -Su; an update of the package lists would fetch the index again")
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", installcheck.OwnPackage, err)

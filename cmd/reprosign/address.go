@@ -105,7 +105,7 @@ func (a *app) explainMoved(m setup.Moved) {
 		a.Hintf("other machines cannot reach this address, so their rebuilders cannot vote")
 	default:
 		a.Printf("")
-		a.Printf("Send %s to new operators, and to those who have joined. These run the following, with the", shellPath(m.InvitationFile()))
+		a.Printf("Send %s to new and existing operators. Existing operators run the following, with the", shellPath(m.InvitationFile()))
 		a.Printf("--dir that they joined with, and restart their rebuilder:")
 		a.Printf("  reprosign join invitation.json")
 		a.Hintf("a signer or publisher on another machine needs nats.url = %q, and nats.ca as here, with a copy of its file; witnesses need nothing", m.Bus)

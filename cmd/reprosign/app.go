@@ -112,7 +112,7 @@ setting url in the table [nats], for example, is the variable REPROSIGN_NATS_URL
 	section(root, "For operators of machines:",
 		withDirFlag(a.runCommand()), a.joinCommand(), a.leaveCommand(), withDirFlag(a.doctorCommand()), a.backupCommand(), a.restoreCommand(),
 		a.upgradeCommand(), a.addressCommand(), a.busCommand(), a.natsConfigCommand(), a.witnessCommand())
-	section(root, "For those who hold the HSM and its secrets:",
+	section(root, "For administrators of the HSM and holders of its secrets:",
 		a.hsmCommand(), a.signerCommand(), a.sealCommand(), a.unsealCommand(), a.shareCommand())
 	root.AddCommand(a.versionCommand(), exitCodesTopic())
 	separateBusFlags(root)

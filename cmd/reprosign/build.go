@@ -158,7 +158,7 @@ func (a *app) printBuilds(r *localbuild.Result) error {
 			a.Say("ok", same)
 		}
 		if r.Provisional {
-			a.Hintf("a release may have other digests: commit and tag first if you need files for --claim")
+			a.Hintf("a release may have different digests: commit and tag first if you need files for --claim")
 		}
 		a.showProgress().Report(r.Findings)
 		return a.printShipped(r)

@@ -195,7 +195,7 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 		a.Hintf("reprosign fetch %v downloads its files", d.Release)
 	default:
 		a.Hintf("an index may list it in suite %s; to add it, use reprosign publish or the repository's own tool", d.Suite)
-		a.Hintf("in another suite, it needs a release of that suite, or an index with `also: [%s]` (docs/guides/repositories.md#promote-a-package)", d.Suite)
+		a.Hintf("to publish it in another suite, submit it to that suite, or use an index with `also: [%s]` (docs/guides/repositories.md#promote-a-package)", d.Suite)
 	}
 }
 

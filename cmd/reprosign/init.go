@@ -81,7 +81,7 @@ fingerprint, or the key's user id and type.`,
 					return nil, err
 				}
 				if urls := in.Services.URLs(); len(urls) > 0 && len(outcome.Missing) > 0 {
-					a.Hintf("to rebuild published Debian packages, publishers and rebuilders download from %s; reprosign policy edit --snapshots none ends that", strings.Join(urls, " and "))
+					a.Hintf("to rebuild published Debian packages, publishers and rebuilders download from %s; to turn this off, run reprosign policy edit --snapshots none", strings.Join(urls, " and "))
 				}
 				if o.DryRun {
 					a.printPlan(in.Place, outcome)

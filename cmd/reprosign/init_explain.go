@@ -70,7 +70,7 @@ func (a *app) warnOfOneMachine(in setup.Installation) {
 		a.Warnf("you are the only operator, so nobody checks your builds, and every result says insecure; see docs/start/adopt.md")
 	}
 	if in.ConfirmedBuilds && in.Repository != "" && in.Index().Rule == attest.IndexReport {
-		a.Warnf("under the rule report, the index can list packages that nobody confirmed; reprosign index rule new ends that")
+		a.Warnf("under the rule report, the index can list packages that nobody confirmed; to prevent this, run reprosign index rule new")
 	}
 	a.Warnf("your admin key is on the same machine as the signer: move %s to a separate machine", shellPath(in.AdminKey()))
 	a.Warnf("the log has no witnesses, so nobody would notice if it were rewritten")

@@ -229,7 +229,7 @@ func TestInstalledSaysWhatIsWrong(t *testing.T) {
 		"empty suite":         {[]string{"--dpkg-status", status, "--dashboard", empty.URL, "--suite", "stable", "bash"}, failure.OK, ""},
 		"suite not exported":  {[]string{"--dpkg-status", status, "--export", export, "--suite", "nope"}, failure.Usage, `no package of suite "nope", only of stable`},
 		"no scheme":           {[]string{"--dpkg-status", status, "--dashboard", old.Listener.Addr().String()}, failure.Usage, "begin it with https:// or http://"},
-		"older dashboard":     {[]string{"--dpkg-status", status, "--dashboard", old.URL}, failure.Failed, "Those of earlier versions export no packages"},
+		"older dashboard":     {[]string{"--dpkg-status", status, "--dashboard", old.URL}, failure.Failed, "If so, it may be too old to export packages"},
 		"dashboard with rest": {[]string{"--dpkg-status", status, "--dashboard", busy.URL}, failure.Unavailable, "give the file with --export"},
 	} {
 		if code, _, errs := runInstalled(t, c.args...); code != c.code || !strings.Contains(errs, c.want) {

@@ -210,7 +210,7 @@ func (a *app) explainJoinedPublisher(j setup.Joined) {
 	}
 	a.Printf("  reprosign list")
 	if j.Trusted.Insecure {
-		a.Hintf("policy %d is insecure, and so your results say; once that has changed, run this command again with a new invitation", j.Trusted.Serial)
+		a.Hintf("policy %d is marked as insecure, so your results have that mark too; once the admins have removed the mark, run this command again with a new invitation", j.Trusted.Serial)
 	}
 }
 

@@ -207,7 +207,7 @@ func (a *app) listResting(ctx context.Context, q admin.Reliance, since, output s
 		return err
 	}
 	if len(items) == 0 {
-		a.Hintf("nothing that matches still rests on these keys")
+		a.Hintf("nothing that matches still depends on these keys")
 	}
 	return a.printItems(items, output)
 }

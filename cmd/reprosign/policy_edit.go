@@ -75,7 +75,7 @@ func seconds(to **policy.Seconds) func(string) error {
 // parseSince completes the theft.
 func (e *editFlags) parseSince() (err error) {
 	if (e.since == "") != (e.theft.Keys == nil) {
-		return failure.Usagef("--stolen NAME and --since ENTRY belong together")
+		return failure.Usagef("--stolen NAME and --since ENTRY must be used together")
 	}
 	if e.theft.Since, err = strconv.ParseInt(cmp.Or(e.since, "0"), 10, 64); err != nil || e.theft.Since < 0 {
 		return failure.Usagef("--since is %q, must be the number of an entry of the log, counted from 0", e.since)
@@ -143,7 +143,7 @@ same indexes as --relations. It requires policy format 5, so upgrade all parties
 --rpm-headers on has the headers of a suite's rpm packages signed, so that reprosign attach can put a signature into them.`
 
 // sinceAdvice says how to choose the entry from which a key counts as stolen.
-const sinceAdvice = "take the last release from before the theft can have happened, and add 1 to its log entry: " +
+const sinceAdvice = "find the last release before the earliest possible time of the theft, and add 1 to its log entry: " +
 	"reprosign list shows the dates, reprosign status RELEASE the entry; with --since 0 the key never counted"
 
 func (a *app) policyEditCommand() *cobra.Command {
@@ -252,7 +252,7 @@ func (a *app) changeOf(ctx context.Context, e editFlags, next policyedit.Proposa
 	e.operators.Show = a.showRequest
 	e.rotation.Signer, e.rotation.Warn = a.signerFile(signerFlags{}), a.Warnf
 	if e.theft.Since > 0 {
-		a.Printf("A stolen key still counts for all entries of the log before entry %d, also for those that are not written yet.", e.theft.Since)
+		a.Printf("A stolen key still counts for all entries of the log before entry %d, including entries that are not written yet.", e.theft.Since)
 	}
 	known, err := next.Known()
 	return policyedit.All(e.theft.Change(e.operators, known), e.approvals.Apply, e.rotation.Apply, e.git.Apply, e.services.Apply, e.derived.Apply, e.confirmed.Apply), err

@@ -140,7 +140,7 @@ func (a *app) askCoordinator(ctx context.Context, f proposalFlags, p *policyedit
 	if bus.KindOf(err) == bus.KindDenied && f.continued && a.settings.Role == string(bus.RoleRebuilder) {
 		// The policy that admits a new admin to the bus may need that admin's signature.
 		if err = p.ReadCurrent(a.settings.Trust, "trust"); err == nil {
-			a.Hintf("the bus does not admit %s yet, so the changes are shown from policy %d, which you trust", a.settings.Name, p.Current.Serial)
+			a.Hintf("the bus does not admit %s yet, so the changes are shown relative to policy %d, which you trust", a.settings.Name, p.Current.Serial)
 		}
 		return err
 	}
@@ -196,7 +196,7 @@ func (a *app) reportProposed(f proposalFlags, p policyedit.Proposal, r policyedi
 	default:
 		a.Hintf("policy %d is in %s; write the new trust files for your users with %s trust export --dir trust", r.Serial, file, a.self())
 		if p.Current.Insecure && !r.Insecure {
-			a.Hintf("results stay marked as insecure for those who trust an earlier policy; distribute %s, and replace your own trust file with it", file)
+			a.Hintf("users with an old trust file still see results marked as insecure; distribute %s, and replace your own trust file with it", file)
 		}
 		a.hintConsequences(f, p.Current.Policy, r)
 	}
@@ -232,11 +232,11 @@ func (a *app) hintConsequences(f proposalFlags, before policy.Policy, r policyed
 	if keys.Len() == 0 {
 		return
 	}
-	a.Hintf("to see what rests on the stolen key: %s list%s --since %d", a.self(), keys.String(), since)
+	a.Hintf("to see what depends on the stolen key: %s list%s --since %d", a.self(), keys.String(), since)
 	a.Hintf("to keep a release that you know to be good, have it rebuilt with submit --again")
 	a.Hintf("an affected release has the state stolen until other keys confirm it, or you withdraw it: %s withdraw RELEASE --reason 'stolen key' --as admin --key %s", a.self(), a.adminKey(f))
 	a.Hintf("then remove its files from each repository, as with publish --remove; to have the package signed again, submit it with a higher version")
-	a.Hintf("every publisher must replace the file of its setting trust with trust/trust.json; until then reprosign verify accepts affected releases")
+	a.Hintf("every publisher must replace its trust file (the setting trust) with trust/trust.json; until then reprosign verify accepts affected releases")
 }
 
 // self returns how this program is called with the settings file that it has now.

@@ -284,7 +284,7 @@ func (a *app) replaceShares(ctx context.Context, path string, shares shareFlags,
 		return err
 	}
 	a.explainSealed(path, o.File)
-	a.Warnf("old copies, also those in backups, have the same content and still open with the old shares of %s", old.Group)
+	a.Warnf("old copies, including copies in backups, have the same content and still open with the old shares of %s", old.Group)
 	a.Hintf("delete the old copies when the holders have checked the new file; if that is not enough, replace the secret itself")
 	return nil
 }

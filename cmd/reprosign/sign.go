@@ -92,7 +92,7 @@ func (a *app) reportSigned(asked *approve.Approval, signed *approve.Signed) *sig
 		a.Printf("wrote %s", file)
 	}
 	if r.ID != asked.Envelope.Digest() {
-		a.Hintf("these bytes were signed before, so this is the signature and evidence of that approval: %s for the suite %s, of %v, with the reason %q",
+		a.Hintf("these bytes were signed before, so the signature and the evidence belong to the earlier approval: %s for the suite %s, of %v, with the reason %q",
 			r.Approval.Subject(), r.Approval.Suite, r.Approval.At, r.Approval.Reason)
 	}
 	a.PrintNotes(r.Caveats())

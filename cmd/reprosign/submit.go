@@ -189,7 +189,7 @@ func (a *app) tryPolicy(ctx context.Context, file, output string) error {
 // hintSeparateBus says nothing where the coordinator is known to run the bus itself.
 func (a *app) hintSeparateBus() {
 	if settings, _ := a.configFile(); setup.DirOfSettings(settings) == "" {
-		a.Hintf("a separate bus follows by itself if its hosts have run reprosign join --role bus")
+		a.Hintf("a separate bus updates its accounts automatically if its hosts have run reprosign join --role bus")
 	}
 }
 

@@ -100,7 +100,7 @@ func (a *app) printWithdrawn(w *admin.Withdrawn) {
 		a.Hintf("stopped: %s", what)
 	}
 	if w.Approved != "" {
-		a.Hintf("the %s is withdrawn by %s %s; no approval has these bytes signed, and reprosign sign refuses them", w.Approved, w.Role, w.By)
+		a.Hintf("the %s is withdrawn by %s %s; it cannot be signed under any approval, and reprosign sign refuses it", w.Approved, w.Role, w.By)
 		a.Hintf("if it is signed already, copies of that signature stay valid: remove it wherever it is published, and withdraw what was released from it, which list --source NAME shows")
 		return
 	}
@@ -110,7 +110,7 @@ func (a *app) printWithdrawn(w *admin.Withdrawn) {
 		return
 	}
 	if w.Unopened {
-		a.Hintf("the request is withdrawn by %s %s before its turn; nothing of it is signed, and another request can still have the same files signed", w.Role, w.By)
+		a.Hintf("the request is withdrawn by %s %s before it left the queue; none of its files is signed, and another request can still have the same files signed", w.Role, w.By)
 		return
 	}
 	a.Hintf("withdrawn by %s %s; it gets no further signature and no further attempt", w.Role, w.By)
@@ -123,7 +123,7 @@ func (a *app) printWithdrawn(w *admin.Withdrawn) {
 		a.Hintf("if it was decided, its files will not be signed in any other release")
 	}
 	if !w.OnlyRelease {
-		a.Hintf("the files of an undecided release are unknown, so another request can still have them signed; an admin who has them blocks each with --only-file")
+		a.Hintf("the files of an undecided release are unknown, so another request can still have them signed; an admin who has the files can block each of them with --only-file")
 	}
 	a.Hintf("if it is signed already, those signatures stay valid: remove its files from every repository, and publish again")
 }

@@ -81,7 +81,7 @@ var approvalsParameters = parameters{
 	"name":   "only files or tags with this name",
 	"sha256": "only approvals of the file, or the text of a tag, with this SHA-256",
 	"limit":  "how many approvals to list, 1 to 200; 50 if absent",
-	"before": "continues a list; comes with the member next",
+	"before": "continues a list; take the value from the field next of the previous response",
 }
 
 func approvalURL(id attest.Digest) string { return "/approvals/" + id.String() }

@@ -215,7 +215,7 @@ func entriesBefore(r *http.Request, size int64) (int64, error) {
 	}
 	before, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || before < 1 || before > size {
-		return 0, badRequest("The log has entries 0 to %d. Ask for those before one of these numbers.", size-1)
+		return 0, badRequest("The log has entries 0 to %d. Choose a number in that range to list the entries before it.", size-1)
 	}
 	return before, nil
 }

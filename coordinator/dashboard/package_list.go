@@ -25,7 +25,7 @@ var packageParameters = parameters{
 
 var packagesParameters = packageParameters.and(parameters{
 	"limit": "how many packages to list, 1 to 200; 50 if absent",
-	"after": "continues a list; comes with the member next",
+	"after": "continues a list; take the value from the field next of the previous response",
 })
 
 // Packages holds a list of packages, by name.

@@ -69,7 +69,7 @@ func (b *Board) policy(r *http.Request) (any, error) {
 	return page, nil
 }
 
-var errNoPolicy = &problem{http.StatusNotFound, "No such policy", "There is no policy with this number here. The page about the log names the newest one."}
+var errNoPolicy = &problem{http.StatusNotFound, "No such policy", "There is no policy with this number here. The page about the log names the newest policy."}
 
 // errNoPolicyYet is the answer of a new installation.
 var errNoPolicyYet = &problem{

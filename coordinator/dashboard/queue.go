@@ -30,10 +30,10 @@ func (withoutQueue) NewestOf(context.Context, attest.Digest) (attest.Digest, err
 var queueParameters = parameters{
 	"suite":   "only requests of this suite",
 	"source":  "only requests of this source",
-	"request": "only the request with this digest, also if it has ended without a release",
+	"request": "only the request with this digest, even if it has ended without a release",
 	"state":   "ended lists the requests that have ended without a release, newest first; queued if absent",
 	"limit":   "how many requests to list, 1 to 200; 50 if absent",
-	"after":   "continues a list; comes with the member next",
+	"after":   "continues a list; take the value from the field next of the previous response",
 }
 
 // queuePage lists requests that have no release yet. Its members have the same names as in [List].

@@ -29,7 +29,7 @@ var listParameters = parameters{
 	"until":        "only releases that were opened until the end of this day, or before this time",
 	"limit":        "how many releases to list, 1 to 200; 50 if absent",
 	"votes":        "true adds to each release what every invited rebuilder did",
-	"before":       "continues a list; comes with the member next",
+	"before":       "continues a list; take the value from the field next of the previous response",
 }
 
 // states are all states of a release, in the order pages show them.

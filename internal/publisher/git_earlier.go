@@ -177,7 +177,7 @@ func (c *Client) confirm(ctx context.Context, s *bus.ReleaseStatus, claim *attes
 	}
 	if err != nil {
 		return failure.Advise(failure.New(failure.Refused, &SignedOtherwiseError{query.Describe(s), err}),
-			"your build gave other files than the rebuilders; publish theirs (reprosign fetch %v), or tag a new version", s.Release)
+			"your files differ from the rebuilders' files; publish their files (reprosign fetch %v), or tag a new version", s.Release)
 	}
 	return nil
 }

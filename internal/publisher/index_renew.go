@@ -69,7 +69,7 @@ func (q *indexRequest) warnOfMissingSigners(r *evidence.IndexReport) {
 	}
 	for _, fingerprint := range q.signersOf(q.as, q.index.format) {
 		if !slices.Contains(r.Fingerprints(), fingerprint) {
-			q.Progress.Warnf("%v is not signed by certificate %s, so clients that have no other one refuse it. The certificate has expired "+
+			q.Progress.Warnf("%v is not signed by certificate %s, so clients that trust only this certificate refuse it. The certificate has expired "+
 				"(reprosign-signer key extend), is revoked (reprosign doctor says how to replace it), or is missing in the signer's settings; "+
 				"fix that, and run this command again", q.as, fingerprint)
 		}
@@ -85,7 +85,7 @@ func (c *Client) warnIfLost(ctx context.Context, path string) {
 	}
 	if _, err := c.Conn.IndexStatus(ctx, bundle.Request.Digest(), 0); bus.KindOf(err) == bus.KindNotFound {
 		c.Progress.Warnf("the log does not have the published %v; if the installation was restored from a backup, later decisions are lost: "+
-			"submit the sources of the packages again that are reported as refused or uncovered", nameOf(request))
+			"for each package that is reported as refused or uncovered, submit its source again", nameOf(request))
 	}
 }
 

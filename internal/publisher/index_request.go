@@ -64,7 +64,7 @@ func (q *indexRequest) check(ctx context.Context) (*bus.IndexVerdict, error) {
 
 func (q *indexRequest) listsRefused(v *bus.IndexVerdict) error {
 	return failure.Advise(refusedf("%v is refused: %s must not be listed", q.as, words.Count(v.Refused, "package")),
-		"the line of each refused package says why, and what to do")
+		"the line for each refused package says why it is refused, and what to do")
 }
 
 // status returns what is known of the request now; nil if it was never made.

@@ -49,7 +49,7 @@ type Publication struct {
 // After [ErrRefused] index and packages are as they were.
 func (c *Client) Publish(ctx context.Context, p Publication) (*IndexResult, error) {
 	if p.Prune != nil && *p.Prune < 0 {
-		return nil, failure.Usagef("--prune is negative; give how long unlisted files are to stay, such as 7d")
+		return nil, failure.Usagef("--prune is negative; pass the time for which unlisted files are kept, such as 7d")
 	}
 	name, err := p.format()
 	if err != nil {
@@ -175,7 +175,7 @@ func (c *Client) keepPublished(ctx context.Context, path string, t IndexTarget) 
 	case err == nil || ctx.Err() != nil:
 		return nil, ctx.Err()
 	case result != nil && result.Verdict != nil:
-		return result, failure.Advise(err, "clients still get the published index; take a package out with --remove FILE")
+		return result, failure.Advise(err, "clients still get the published index; to remove a package from it, pass --remove FILE")
 	}
 	c.Progress.Warnf("the published index was not checked for withdrawn packages: %v", err)
 	return nil, nil

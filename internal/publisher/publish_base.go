@@ -57,7 +57,7 @@ func (b *base) check(ctx context.Context, supersede bool) (superseded bool, err 
 
 // checkHas refuses the base unless it is the last signed index, or is known to have all its changes.
 func (b *base) checkHas(ctx context.Context, last *bus.IndexStatus) error {
-	continued := b.stalef("another run has continued %v, and this run would undo its changes", b.as)
+	continued := b.stalef("another run has updated %v, and this run would undo its changes", b.as)
 	if !osfile.Exists(b.path) {
 		return continued
 	}
@@ -101,7 +101,7 @@ func (b *base) checkHas(ctx context.Context, last *bus.IndexStatus) error {
 
 func (b *base) stalef(format string, args ...any) error {
 	return failure.Advise(refusedf("%s %w: %s", b.dir, errStale, fmt.Sprintf(format, args...)),
-		"download the repository again when that run has uploaded it, and repeat this command; "+
+		"wait until that run has uploaded the repository, download it again, and repeat this command; "+
 			"if that run's copy is lost, add its packages here and give --supersede")
 }
 

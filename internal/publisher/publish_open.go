@@ -45,7 +45,7 @@ func (c *Client) open(ctx context.Context, dir string, t IndexTarget, format *in
 		return nil, nil, err
 	}
 	if _, err := os.Stat(r.Current()); errors.Is(err, fs.ErrNotExist) && len(earlier) == 0 {
-		c.Progress.Warnf("starting a new repository in %s; for the signer it replaces any other one of %v", dir, t.Name())
+		c.Progress.Warnf("starting a new repository in %s; the signer tracks one repository per index, so this supersedes any earlier repository for %v", dir, t.Name())
 	}
 	for _, name := range earlier {
 		other, _, err := c.openNamed(ctx, dir, format.Name, name)

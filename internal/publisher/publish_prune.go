@@ -35,7 +35,7 @@ func (c *Client) prune(r *repository.Repository, p Publication, format *indexfor
 		c.Progress.Hintf("deleted %s, which no index lists", words.Plain(file))
 	}
 	if waiting > 0 {
-		c.Progress.Hintf("kept %s for clients with an older index; a later run with --prune deletes what has been unlisted for long enough", words.Count(waiting, "unlisted file"))
+		c.Progress.Hintf("kept %s for clients with an older index; a later run with --prune deletes files that have been out of the index for long enough", words.Count(waiting, "unlisted file"))
 	}
 	return err
 }

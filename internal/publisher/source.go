@@ -130,7 +130,7 @@ func (c *Client) localRequest(s Source) (Request, error) {
 		return r, failure.Usagef("%s is a directory, but not the top of a Git checkout, and has no PKGBUILD", s.Name)
 	}
 	if strings.Contains(s.Name, "://") {
-		return r, failure.Usagef("a URL cannot be submitted as it is; name a tag of a repository as git+https://example.org/hello.git@v1.2")
+		return r, failure.Usagef("a plain URL cannot be submitted; name a tag of a repository as git+https://example.org/hello.git@v1.2")
 	}
 	err := recipe.Load(&r.Statement, s.Name, s.Debian)
 	if err != nil {

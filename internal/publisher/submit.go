@@ -127,7 +127,7 @@ func submitFailed(err error) error {
 	case bus.KindDenied:
 		return failure.Advise(err, "nothing was opened; the policy says what this publisher may request: reprosign policy check TRUST-FILE")
 	case bus.KindUnavailable:
-		return failure.Advise(err, "it is safe to submit the same request again: it is the same release")
+		return failure.Advise(err, "it is safe to submit the same request again: it does not open a second release")
 	default:
 		return err
 	}

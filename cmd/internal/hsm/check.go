@@ -140,7 +140,7 @@ func (c *check) tlsKey(ctx context.Context) (trusted bool, err error) {
 		return true, nil
 	}
 	if !isPinned(trust) {
-		c.unchecked("whether the TLS key has changed, because nethsm.trust accepts any that an authority has certified")
+		c.unchecked("whether the TLS key has changed, because nethsm.trust accepts any key that a certificate authority has certified")
 		return true, nil
 	}
 	shown, err := nethsm.Identify(ctx, address)
@@ -202,7 +202,7 @@ func (c *check) firmwareFaults(ctx context.Context) error {
 	}
 	var version release
 	if _, err := fmt.Sscanf(info.SoftwareVersion, "%d.%d", &version[0], &version[1]); err != nil || newestKnown.before(version) {
-		c.unchecked(fmt.Sprintf("faults of firmware %.40q, because reprosign knows only those up to %v", info.SoftwareVersion, newestKnown))
+		c.unchecked(fmt.Sprintf("faults of firmware %.40q, because reprosign knows only the faults of versions up to %v", info.SoftwareVersion, newestKnown))
 		return nil //nolint:nilerr // an unknown version is no fault
 	}
 	for _, fault := range knownFaults {

@@ -158,7 +158,7 @@ func (d *Device) checkChosenPassphrases(state string) error {
 	case state != unprovisioned:
 		d.access.Warn(seen + "; reprosign hsm setup with --holder and --threshold replaces and seals them")
 	case d.access.Files[Admin]+d.access.Files[Unlock]+d.access.Files[Backup] == "":
-		d.access.Warn(seen + "; choose other ones now")
+		d.access.Warn(seen + "; choose new passphrases now")
 	default:
 		return failure.Advise(failure.Usagef(seen), "write new passphrases into their files, and run the command again")
 	}

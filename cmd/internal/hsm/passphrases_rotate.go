@@ -46,7 +46,7 @@ func (d *Device) Rotate(ctx context.Context) error {
 	}
 	d.access.Sealed(d.place.HSMSecrets(), d.vault.File)
 	d.access.Warn("the old passphrases still open the earlier backups, which contain the keys; when every holder has tested the new share, "+
-		"delete those in %s, and all copies", d.Settings.HSMBackups())
+		"delete the earlier backups in %s, and all copies of them", d.Settings.HSMBackups())
 	return remove(d.place.HSMRotating())
 }
 

@@ -256,10 +256,10 @@ func (d *Device) send(ctx context.Context, p restoring, backup []byte) error {
 		d.access.Step("restored %s", p.File)
 		return nil
 	case errors.Is(err, nethsm.ErrWrongPassphrase):
-		err = failure.Advise(err, "the backup is of another installation, or newer than the passphrases here: use the %s of its time or a later one, "+
+		err = failure.Advise(err, "the backup is of another installation, or newer than the passphrases here: use a copy of %s that is at least as new as the backup, "+
 			"or name the passphrase with --hsm-backup-passphrase", filepath.Base(d.place.HSMSecrets()))
 	case errors.Is(err, nethsm.ErrNewerBackup):
-		err = failure.Advise(err, "only a provisioned device takes an update: provision it with its maker's tools, install firmware %s, and reset it to its factory state",
+		err = failure.Advise(err, "only a provisioned device can be updated: provision it with its maker's tools, install firmware %s, and reset it to its factory state",
 			cmp.Or(words.Plain(p.Backup.Firmware), "as new as the lost device's"))
 	case errors.Is(err, nethsm.ErrBadBackup):
 		err = failure.Advise(err, "reset the device to its factory state before you try another backup")
@@ -344,7 +344,7 @@ func (d *Device) warnOfRestart(b hsmbackup.Description) {
 			"do not wait for a power cut: restart it, set nethsm.url to its address, and run reprosign hsm unlock", cmp.Or(words.Plain(b.URL), "an unknown address"))
 	}
 	if joinPins(now.Trust, b.Trust) != now.Trust || isPinned(now.Trust) != isPinned(b.Trust) && b.Trust != "" {
-		d.access.Warn("after its next restart the NetHSM presents the TLS certificate from the backup; nethsm.trust must then accept that one, and was %s", words.Plain(b.Trust))
+		d.access.Warn("after its next restart the NetHSM presents the TLS certificate from the backup; nethsm.trust must then accept that certificate, and was %s", words.Plain(b.Trust))
 	}
 }
 

@@ -89,7 +89,7 @@ func (s *survey) checkRole(ctx context.Context, user string, wanted nethsm.Role)
 	if err == nil && role != wanted {
 		s.drop(user)
 		return failure.Advise(fmt.Errorf("the HSM's user %s has the role %.40q, expected %s", user, role, wanted),
-			"reprosign hsm setup --remove-user %s creates it anew", user)
+			"reprosign hsm setup --remove-user %s creates the user again", user)
 	}
 	return err
 }
@@ -250,11 +250,11 @@ func (d *Device) setBackupPassphrase(ctx context.Context, admin *nethsm.Admin) e
 	})
 	switch wrong := errors.Is(err, nethsm.ErrWrongPassphrase); {
 	case wrong && generated:
-		d.access.Warn("the HSM has a backup passphrase already, which stays; make sure that you have it, because a restore requires it")
+		d.access.Warn("the HSM has a backup passphrase already, which stays; make sure that you know it, because a restore requires it")
 		delete(d.given, Backup)
 		return remove(file)
 	case wrong:
-		return failure.Advise(err, "name the one that it has with --hsm-backup-passphrase")
+		return failure.Advise(err, "name its current backup passphrase with --hsm-backup-passphrase")
 	case err == nil && d.access.Files[Backup] == "":
 		d.access.Hint("a restore of the HSM requires %s and %s; store copies elsewhere", file, cmp.Or(d.sourceOf(Unlock).file, "the unlock passphrase"))
 	}

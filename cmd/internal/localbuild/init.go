@@ -28,7 +28,7 @@ func Init(ctx context.Context, o Options, kind string) (file *scaffold.File, pat
 	}
 	path = filepath.Join(o.Target.ProjectDir(), project.FileName)
 	if _, err := os.Lstat(path); err == nil {
-		return nil, "", failure.Advise(failure.Usagef("%s exists already, and is not replaced", path), "move it away to get a new one")
+		return nil, "", failure.Advise(failure.Usagef("%s exists already, and is not replaced", path), "move it away, and run the command again to get a new build file")
 	}
 	packs, err := os.MkdirTemp("", "reprosign-init-")
 	if err != nil {
@@ -42,7 +42,7 @@ func Init(ctx context.Context, o Options, kind string) (file *scaffold.File, pat
 	}
 	defer head.Close()
 	if head.Dirty {
-		o.Progress.Warnf("the checkout has uncommitted changes or untracked files, which are not looked at")
+		o.Progress.Warnf("the checkout has uncommitted changes or untracked files, which are ignored")
 	}
 	if file, err = scaffold.Generate(ctx, scaffold.SourceOf(head), scaffold.Options{Kind: kind, Archives: o.archiveConfig}); err != nil {
 		return nil, "", err

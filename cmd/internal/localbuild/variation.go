@@ -91,13 +91,13 @@ func (m *machine) openVaried(ctx context.Context, size int64, took time.Duration
 	if cpus := fewerProcessors(took); cpus != "" {
 		cfg.Launcher = append(cfg.Launcher, process.Find("taskset"), "--cpu-list", cpus)
 	} else {
-		m.Progress.Warnf("no processor can be spared, so the builds do not show whether the files depend on their number")
+		m.Progress.Warnf("the second build cannot use fewer processors, so this check does not detect files that depend on the number of processors")
 	}
 	if slices.Contains(cfg.Launcher, "") {
 		return nil, errors.New("setarch or taskset is missing; install the package util-linux")
 	}
 	if parent := otherFileSystem(m.work, size); parent == "" {
-		m.Progress.Warnf("no other file system, such as /dev/shm, can hold and run the build, so the builds do not show whether the files depend on the order in directories")
+		m.Progress.Warnf("no other file system, such as /dev/shm, can hold and run the build, so this check does not detect files that depend on the order of directory entries")
 	} else if cfg.WorkDir, err = m.newOutside(parent); err != nil {
 		return nil, err
 	}

@@ -171,9 +171,9 @@ func newKeys(p *policies, o Options) (*keys, error) {
 	saved := p.readSaved(o.Installation, ".")
 	foreign := p.followExport(o.Dir)
 	if foreign != nil && !o.Force {
-		return nil, failure.Advise(failure.Newf(failure.Failed, "%s and the trust file of --trust do not belong together: %w", filepath.Join(o.Dir, trustFile), foreign),
+		return nil, failure.Advise(failure.Newf(failure.Failed, "%s and the trust file of --trust do not belong to the same installation: %w", filepath.Join(o.Dir, trustFile), foreign),
 			"check that --trust or the setting trust names a policy of the installation that you mean; "+
-				"export another installation into another directory, and use --force only if nobody relies on this one")
+				"export another installation into another directory, and use --force only if nobody relies on the files in this directory")
 	}
 	all, err := p.all()
 	if err != nil {

@@ -62,7 +62,7 @@ func (d Dashboard) Export(ctx context.Context, suite, name string) ([]byte, erro
 	}
 	data, err := d.source.Get(ctx, "api/v1/export?"+filter.Encode(), MaxExport)
 	if errors.Is(err, monitor.ErrMissing) {
-		return nil, failure.Advise(err, "is %s the URL of a dashboard? Those of earlier versions export no packages", d)
+		return nil, failure.Advise(err, "is %s the URL of a dashboard? If so, it may be too old to export packages", d)
 	}
 	if err == nil && len(data) == 0 && suite != "" { // the export of an unknown suite is empty too
 		if _, err := d.source.Get(ctx, "api/v1/suites/"+url.PathEscape(suite), maxPage); errors.Is(err, monitor.ErrMissing) {
@@ -148,7 +148,7 @@ func (d Dashboard) Policies(ctx context.Context) ([]*attest.Envelope, error) {
 	err := d.get(ctx, "api/v1/policies", evidence.MaxBundle, &all)
 	switch {
 	case errors.Is(err, monitor.ErrMissing):
-		return nil, failure.Advise(err, "is %s the URL of a dashboard? Those of earlier versions do not list their policies", d)
+		return nil, failure.Advise(err, "is %s the URL of a dashboard? If so, it may be too old to list its policies", d)
 	case err != nil:
 		return nil, err
 	case slices.Contains(all.Policies, nil):

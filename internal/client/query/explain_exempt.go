@@ -63,7 +63,7 @@ func (x *Explanation) findNameExemptions(ctx context.Context, conn *bus.Conn, na
 				"but machines with reprosign-verify refuse it.", name, e.Suite, e.Until)
 		} else {
 			x.notef("The admins have exempted the name %s in suite %s until %v. "+
-				"That counts in indexes with exempt_names, but not for a lower version or a replaced file.", name, e.Suite, e.Until)
+				"The exemption applies in indexes with exempt_names, but not for a lower version or a replaced file.", name, e.Suite, e.Until)
 		}
 	}
 	return nil

@@ -141,7 +141,7 @@ func (t Target) oneOf(items []bus.Item) (Target, error) {
 func subjectOf(item bus.Item) attest.Digest { return cmp.Or(item.File, item.ID) }
 
 func ambiguousItems(items []bus.Item, format string, args ...any) error {
-	err := failure.Advise(failure.Usagef(format, args...), "name the one that you mean by all its digits")
+	err := failure.Advise(failure.Usagef(format, args...), "name the item that you mean by its full id")
 	for _, item := range items[:min(len(items), maxCandidates)] {
 		err = failure.Advise(err, "%v, %s: %s", subjectOf(item), Title(item), words.Plain(item.State))
 	}

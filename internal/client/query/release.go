@@ -143,7 +143,7 @@ func (d *Release) Advice() string {
 	case d.Newest != d.Release:
 		return fmt.Sprintf("there is a newer attempt: reprosign status %v", d.Newest)
 	case d.State == bus.StateQueued && d.Reason == backlog.PausedReason:
-		return "an admin lets the queue go on with reprosign restore --resume on the coordinator; until then, --urgent does not open it"
+		return "an admin resumes the queue with reprosign restore --resume on the coordinator; until then, --urgent does not open it"
 	case d.State == bus.StateQueued:
 		return fmt.Sprintf("reprosign wait %v returns when it is signed; its publisher can move it to the front with reprosign retry %[1]v --urgent", d.Release)
 	case d.Release == d.Request && d.State == "expired":

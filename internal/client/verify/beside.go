@@ -41,7 +41,7 @@ func EvidenceBeside(path, name string) (string, error) {
 	case 1:
 		return found[0], nil
 	default:
-		return "", failure.Usagef("several releases have a file %s; name the evidence of one after the file: %s", name, strings.Join(found, ", "))
+		return "", failure.Usagef("several releases have a file %s; pass the right evidence file as the last argument: %s", name, strings.Join(found, ", "))
 	}
 }
 

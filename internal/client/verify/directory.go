@@ -265,7 +265,7 @@ func (d *directory) checkSignature(of *GateFile, ending string, releases []*Gate
 				return nil
 			}
 		}
-		return failure.Advise(errOtherSignature(of), "remove it; reprosign fetch %v --out %s writes the right one", releases[0].Release, filepath.Dir(d.pathOf(f)))
+		return failure.Advise(errOtherSignature(of), "remove it; reprosign fetch %v --out %s writes the right signature", releases[0].Release, filepath.Dir(d.pathOf(f)))
 	})
 	return has, f
 }
@@ -326,7 +326,7 @@ func (d *directory) whyUnknown(f *GateFile) error {
 		return refusedf("it is named as the signature of %s, which is not verified", signed)
 	}
 	if strings.HasPrefix(name, ".reprosign-") {
-		return failure.Advise(refusedf("it is an unfinished download"), "run the command again that wrote the directory; it removes the file")
+		return failure.Advise(refusedf("it is an unfinished download"), "repeat the command that wrote the directory, which removes this file")
 	}
 	digest, err := userfile.Digest(d.pathOf(f))
 	if err != nil {

@@ -77,7 +77,7 @@ func (e Expected) checkApproval(r *evidence.ApprovedReport) error {
 func (e Expected) checkWitnessed(unwitnessed bool) error {
 	if e.Witnessed && unwitnessed {
 		return failure.Advise(refusedf("it is unwitnessed: too few independent witnesses cosigned the log"),
-			"the log needs witnesses of two other operators, both when it is decided and in your trust file; ask the admins, or leave out --witnessed")
+			"the log needs witnesses of two other operators, both at the time of the decision and in your trust file; ask the admins, or leave out --witnessed")
 	}
 	return nil
 }

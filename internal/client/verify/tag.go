@@ -41,7 +41,7 @@ func openTagEvidence(path string, trust evidence.Trust) (*evidence.ApprovedRepor
 func (r *Result) checkTag(report *evidence.ApprovedReport, name string, object []byte, want Expected, approvals Approvals) error {
 	s, err := report.CheckTag(name, object)
 	if err != nil {
-		return failure.Advise(err, "do not use the tag unless other evidence verifies it; reprosign evidence show prints what this one approves")
+		return failure.Advise(err, "do not use the tag unless other evidence verifies it; reprosign evidence show prints what this evidence approves")
 	}
 	if err := want.checkApproval(report); err != nil {
 		return err

@@ -20,7 +20,7 @@ import (
 // other file that the lifted withdrawals cover.
 func (c Client) Lift(ctx context.Context, what, reason string, keys []string) (*Approval, error) {
 	if len(keys) == 0 {
-		return nil, failure.Usagef("no key; give an admin's with --key FILE")
+		return nil, failure.Usagef("no key; pass an admin's key with --key FILE")
 	}
 	conn, err := c.Connect(ctx)
 	if err != nil {

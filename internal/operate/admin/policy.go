@@ -69,7 +69,7 @@ func checkSameLogKey(ctx context.Context, conn *bus.Conn, p *policy.Version, fil
 		return err
 	}
 	if changesKey {
-		return failure.Advise(failure.Usagef("policy %d changes the log's key: what is decided and not signed would be lost", p.Serial),
+		return failure.Advise(failure.Usagef("policy %d changes the log's key: releases that are decided but not yet signed would be lost", p.Serial),
 			"use reprosign log switch --next %s", file)
 	}
 	return nil

@@ -85,7 +85,7 @@ func (c Client) Withdraw(ctx context.Context, q Withdrawal) (*Withdrawn, error) 
 		return nil, failure.Usagef("--only-file requires --as admin, and excludes --only-release")
 	}
 	if q.Key == "" {
-		return nil, failure.Usagef("no key; give the author's with --key FILE")
+		return nil, failure.Usagef("no key; pass the key of the admin or publisher who withdraws with --key FILE")
 	}
 	// Before connecting, which can wait: whoever withdraws is in a hurry.
 	private, err := config.LoadPrivateKey(q.Key)

@@ -48,7 +48,7 @@ func checkReplaceable(path, what string, byApproval func([]byte) bool) error {
 	case byApproval(data):
 		return nil
 	}
-	return failure.Advise(failure.Usagef("%s exists and is not %s by approval: it may be that of a reproduced file, so it is not replaced", path, what),
+	return failure.Advise(failure.Usagef("%s exists and is not %s by approval: it may belong to a reproduced file, so it is not replaced", path, what),
 		"a file that was reproduced needs no approval; otherwise move %s away, or give --force", path)
 }
 

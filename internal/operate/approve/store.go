@@ -83,7 +83,7 @@ func (p Approver) store(ctx context.Context, a *Approval, from string, keys []at
 		err = durable.File{Path: path, Data: append(data, '\n'), Mode: userfile.Mode, Preserve: true}.Write()
 	}
 	if err != nil {
-		return failure.Advise(fmt.Errorf("writing the approval: %w", err), "--out names another place for it")
+		return failure.Advise(fmt.Errorf("writing the approval: %w", err), "pass --out to write the approval to another file")
 	}
 	return nil
 }

@@ -72,7 +72,7 @@ func (o RestoreOptions) repairParty(ctx context.Context, r *Restored) error {
 	}
 	blocked := checkBlocked(in) != nil
 	if !blocked && len(o.Trust) == 0 {
-		return failure.Advise(failure.Usagef("%s has no coordinator, and only that can begin a next log", in.Public("")),
+		return failure.Advise(failure.Usagef("%s has no coordinator, and only a coordinator can begin a next log", in.Public("")),
 			"run the command on a coordinator; a signer then follows with --trust and the coordinator's policy.json")
 	}
 	if err := checkStopped(ctx, in, database{}); err != nil {

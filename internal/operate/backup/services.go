@@ -62,7 +62,7 @@ func checkAlone(ctx context.Context, db database) error {
 	}
 	return failure.Advise(fmt.Errorf("a coordinator is connected to the database (address: %s)", strings.Join(addresses, ", ")),
 		"stop all coordinators first, and end the sessions of a dead machine with pg_terminate_backend; "+
-			"if that one has begun the next log already, join with a new invitation from it instead")
+			"if that coordinator has already begun the next log, join with a new invitation from it instead")
 }
 
 func locked(path string) bool { return errors.Is(durable.CheckUnlocked(path), durable.ErrInUse) }

@@ -51,7 +51,7 @@ func (in installation) examineDevice(ctx context.Context, now time.Time) []healt
 func uncounted(kind setup.Kind) health.Finding {
 	f := health.Uncounted
 	if kind == setup.GPGAgent {
-		f.Text = "gpg-agent counts signatures only for the signing key of an OpenPGP card; with any other key, no monitor can detect one that is made outside the signer"
+		f.Text = "gpg-agent counts signatures only for the signing key of an OpenPGP card; with any other key, no monitor can detect a signature that is made outside the signer"
 	}
 	return f
 }
@@ -77,7 +77,7 @@ func ExamineHSMBackup(s *setup.Signer, now time.Time) health.Finding {
 		f.Detail = err.Error()
 	case osfile.NameExists(s.Place().HSMBackupDue()) && !osfile.NameExists(s.Place().HSMRotating()): // a rotation has its own finding
 		f.Text = "a change of the HSM has not ended with a backup"
-		f.Advice = "run `reprosign hsm setup`, which ends with one (docs/operate/backup.md#back-up-the-hsm)"
+		f.Advice = "run `reprosign hsm setup`, which makes a backup (docs/operate/backup.md#back-up-the-hsm)"
 	case now.Sub(last.Time) <= oldBackup:
 		f.Level = health.OK
 		f.Advice = ""

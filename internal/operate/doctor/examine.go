@@ -190,7 +190,7 @@ func (in installation) notRunning(run string) health.Finding {
 			f.Level = health.Stopped
 		}
 	}
-	f.Advice = "start them with `" + run + "`; if that runs already, its output says why they end"
+	f.Advice = "start them with `" + run + "`; if that is already running, its output says why the processes exit"
 	if in.System() {
 		f.Advice = "start them with `systemctl start " + strings.Join(units, " ") + "`; `journalctl -n 50 -u 'reprosign-*'` says why they ended"
 	}

@@ -152,7 +152,7 @@ func examineTagRules(p *policy.Policy, now time.Time) (findings []health.Finding
 	for _, text := range policyedit.EndingTagKeys(p, attest.At(now)) {
 		findings = append(findings, health.Finding{
 			Level: health.Warning, Topic: health.Policy, Name: text, Text: text,
-			Advice: "ask its holder for the renewed key or a new one; an admin adds it with `reprosign policy edit --tag-key FILE`",
+			Advice: "ask its holder for the renewed key or a new key; an admin adds it with `reprosign policy edit --tag-key FILE`",
 		})
 	}
 	for i := range p.Suites {

@@ -73,7 +73,7 @@ func (a answer) findings() []health.Finding {
 		f.Advice = "restart it if it was upgraded; otherwise see who listens at " + a.address
 	case errors.Is(a.err, context.DeadlineExceeded):
 		f.Text = "process " + a.name + " does not answer at " + a.address
-		f.Advice = "it is overloaded, suspended or hangs; if this lasts, restart it"
+		f.Advice = "it is overloaded, suspended or hangs; if this continues, restart it"
 	case a.err != nil:
 		f.Text = "process " + a.name + " does not answer at " + a.address
 		f.Advice = a.start

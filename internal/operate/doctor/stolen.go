@@ -25,7 +25,7 @@ func (in installation) examineRebuilderKeys(newest *policy.Policy) []health.Find
 			Level: health.Problem, Topic: health.OwnKey, Name: p.name, Role: health.RoleRebuilder, Party: p.party,
 			Text: "the key of rebuilder " + p.party + " on this machine is declared stolen",
 			Advice: "create new keys with `reprosign join` in a new directory, and have an admin put its request into the policy; " +
-				"then move the keys over those of this rebuilder, and restart it (docs/operate/stolen-key.md#the-only-rebuilder)",
+				"then replace this rebuilder's keys with the new keys, and restart it (docs/operate/stolen-key.md#the-only-rebuilder)",
 		})
 	}
 	return findings

@@ -27,7 +27,7 @@ func Watch(ctx context.Context, programs []process.Kept, ready func(), report fu
 	var services []service
 	for _, p := range programs {
 		if p.Health != "" {
-			services = append(services, service{name: p.Name, address: p.Health, start: "its lines above say why it does not start"})
+			services = append(services, service{name: p.Name, address: p.Health, start: "its log lines above say why it does not start"})
 		}
 	}
 	ctx, cancel := context.WithCancel(ctx)

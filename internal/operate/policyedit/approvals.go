@@ -147,7 +147,7 @@ func approvingSuite(p *policy.Policy, name string) (*policy.Suite, error) {
 	switch {
 	case name != "":
 	case len(names) == 0:
-		return nil, failure.Advise(failure.Usagef("no suite has a certificate for what is approved"), advice)
+		return nil, failure.Advise(failure.Usagef("no suite has a certificate for approved files and tags"), advice)
 	case len(names) > 1:
 		return nil, failure.Usagef("--suite must name the suite whose rule changes: %s", strings.Join(names, ", "))
 	default:
@@ -158,7 +158,7 @@ func approvingSuite(p *policy.Policy, name string) (*policy.Suite, error) {
 		return nil, failure.Usagef("--suite: %w", err)
 	}
 	if !slices.Contains(names, name) {
-		return nil, failure.Advise(failure.Usagef("suite %s has no certificate for what is approved", name), advice)
+		return nil, failure.Advise(failure.Usagef("suite %s has no certificate for approved files and tags", name), advice)
 	}
 	return s, nil
 }

@@ -38,7 +38,7 @@ func unconfirmedIndexes(before, after *policy.Policy) (warnings []string) {
 		old, err := before.Suite(suite.Name)
 		begins := suite.ConfirmedBuilds && (err != nil || !old.ConfirmedBuilds)
 		if begins && slices.ContainsFunc(suite.Indexes, func(x policy.Index) bool { return x.Rule == attest.IndexReport }) {
-			warnings = append(warnings, fmt.Sprintf("an index of suite %s has the rule report, so it can still list packages that nobody confirmed; reprosign index rule new ends that", suite.Name))
+			warnings = append(warnings, fmt.Sprintf("an index of suite %s has the rule report, so it can still list packages that nobody confirmed; to prevent this, run reprosign index rule new", suite.Name))
 		}
 	}
 	return warnings

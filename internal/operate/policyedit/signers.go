@@ -17,7 +17,7 @@ func takeCertificates(p *policy.Policy, r policydiff.JoinRequest) error {
 	case len(r.Certificates) == 0 || slices.ContainsFunc(r.Certificates, known):
 	case signsFiles(s):
 		return failure.Advise(failure.Usagef("signer %s has created other signing keys than suite %s has", r.Key.Name(), s.Name),
-			"all signers use the same keys; let it join anew, with the output of reprosign invite signer --to KEY from a signer that has them")
+			"all signers use the same keys; let it join again, with the output of reprosign invite signer --to KEY from a signer that has them")
 	default:
 		s.Certificates = append(s.Certificates, r.Certificates...)
 	}

@@ -32,7 +32,7 @@ func (t Theft) Review(releases []*bus.ReleaseStatus, warn func(string, ...any)) 
 		}
 	}
 	if last >= 0 && t.Since > last+1 {
-		warn("the last release was decided at entry %d of the log, so with --since %d all releases stay valid, also those of the thief; "+
+		warn("the last release was decided at entry %d of the log, so with --since %d all releases stay valid, including the thief's releases; "+
 			"if you do not mean that, run the command with an earlier entry", last, t.Since)
 	}
 }

@@ -134,7 +134,7 @@ func beginMove(o AddressOptions) (m *move, err error) {
 		address = ip.Unmap().String()
 	}
 	if err := checkAddress(address); err != nil {
-		return nil, failure.Advise(failure.New(failure.Usage, err), "give one of this machine, without a port; ip address lists them")
+		return nil, failure.Advise(failure.New(failure.Usage, err), "pass an address of this machine, without a port; ip address lists them")
 	}
 	if m, err = openMove(o.Dir); err != nil {
 		return nil, err

@@ -49,10 +49,10 @@ func inviteCoordinator(_ context.Context, i Installer, p Place, to *Invitation) 
 func checkShareable(s settings.Coordinator) error {
 	switch {
 	case s.Database.DSN == "":
-		return failure.Advise(failure.Usagef("this coordinator runs its own database, which no other can use"),
+		return failure.Advise(failure.Usagef("this coordinator runs its own database, which other coordinators cannot use"),
 			"move it to a separate server first: docs/operate/database.md")
 	case s.NATS.URL == "":
-		return failure.Advise(failure.Usagef("this coordinator runs the bus, so another one could not work without it"),
+		return failure.Advise(failure.Usagef("this coordinator runs the bus, so a second coordinator could not work without it"),
 			"move it to separate servers first: reprosign address --bus URLS --bus-ca FILE")
 	case s.NextLogKey != "":
 		return failure.Advise(failure.Usagef("the log is changing its key"), "finish that first, and clear next_log_key: docs/operate/next-log.md")

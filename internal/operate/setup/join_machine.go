@@ -57,7 +57,7 @@ func (o *Operator) chooseVote(g guest) error {
 	}
 	if g.earlier.Operator != "" && (o.Owner != g.earlier.Operator || o.Architecture != architectureOf(g.earlier)) {
 		return failure.Advise(failure.Usagef("you have joined as a rebuilder of operator %s for %s", g.earlier.Operator, architectureOf(g.earlier)),
-			"nothing was changed; to join otherwise, choose a new directory with --dir")
+			"nothing was changed; to join with different values, choose a new directory with --dir")
 	}
 	switch {
 	case o.shared != nil:
@@ -103,7 +103,7 @@ func (o *Operator) checkFurtherRebuilder(g guest) error {
 	}
 	others := fleet.Of(&g.trusted.Policy, o.Owner)
 	if others == nil { // the invitation may be older than the operator
-		g.installer.Hint("policy %d of the invitation has no operator %s; the admins can add this rebuilder only if theirs has", g.trusted.Serial, o.Owner)
+		g.installer.Hint("policy %d of the invitation has no operator %s; the admins can add this rebuilder only if their newest policy has that operator", g.trusted.Serial, o.Owner)
 	}
 	for _, other := range others {
 		if other.Key.Name() != o.Name && slices.Contains(other.Architectures, o.Architecture) {

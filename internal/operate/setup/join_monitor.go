@@ -44,7 +44,7 @@ type watcher struct {
 
 func planMonitor(ctx context.Context, g guest) (m member, err error) {
 	if osfile.NameExists(g.Public(monitorSettings)) && !osfile.NameExists(g.Private(monitorName, seedFile)) {
-		return m, failure.Advise(failure.Usagef("%s has a monitor that reprosign join did not create", g.Public("")), "choose a directory for a second one with --dir")
+		return m, failure.Advise(failure.Usagef("%s has a monitor that reprosign join did not create", g.Public("")), "choose a directory for a second monitor with --dir")
 	}
 	o := g.options.Monitor
 	w := watcher{guest: g, dashboards: union(o.Dashboards, commaList(g.invitation.Dashboard)), hsmCount: strings.Join(o.HSMCounts, ",")}

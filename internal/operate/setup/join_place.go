@@ -28,7 +28,7 @@ func (g guest) checkSameInstallation() error {
 
 func (p Place) anotherInstallation() error {
 	return failure.Advise(failure.Usagef("the invitation is of another installation than the one in %s", p.Public("")),
-		"nothing was changed; to join that one too, choose a new directory with --dir")
+		"nothing was changed; to join the other installation too, choose a new directory with --dir")
 }
 
 // isForeign reports whether a place belongs to another installation than a policy does.
@@ -92,7 +92,7 @@ func (g guest) followBus(own string) ([]content, error) {
 	}
 	if osfile.NameExists(g.Public(AnswersFile)) {
 		return nil, failure.Advise(failure.Usagef("the invitation has another address or certificate of the bus than the installation in %s", g.Public("")),
-			"nothing was changed; reprosign invite %s prints a current one", g.options.Role)
+			"nothing was changed; reprosign invite %s prints a current invitation", g.options.Role)
 	}
 	var files []content
 	if g.caFile() != "" {

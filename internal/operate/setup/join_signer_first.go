@@ -28,7 +28,7 @@ func (o SignerOptions) checkUnused() error {
 	if o == (SignerOptions{}) {
 		return nil
 	}
-	return failure.Advise(failure.Usagef("only the first signer takes flags for the device and its keys"), "omit them: this one uses what the first has set up")
+	return failure.Advise(failure.Usagef("only the first signer takes flags for the device and its keys"), "omit them: this signer uses the device and keys that the first signer has set up")
 }
 
 // planFirstSigner plans what init does about the device, for the suite and the index of the policy.
@@ -115,7 +115,7 @@ func (g guest) signerAnswers(ctx context.Context, o SignerOptions) (Answers, err
 	return a, err
 }
 
-const furtherSignerAdvice = "a further signer joins with the output of reprosign invite signer --to KEY, from the first one's machine"
+const furtherSignerAdvice = "a further signer joins with the output of reprosign invite signer --to KEY, from the first signer's machine"
 
 // takeSuite sets the answers that init has got about the suite, as far as its keys depend on them.
 func (a *Answers) takeSuite(p *policy.Policy) error {
@@ -130,7 +130,7 @@ func (a *Answers) takeSuite(p *policy.Policy) error {
 			continue
 		}
 		if a.Repository != "" || x.Name != string(x.Format) {
-			return failure.Advise(failure.Usagef("index %s of suite %s is not the one of reprosign init, so the first signer cannot create its key", x.Name, s.Name),
+			return failure.Advise(failure.Usagef("index %s of suite %s was not created by reprosign init, so the first signer cannot create its key", x.Name, s.Name),
 				"remove it from the policy, and add it later with reprosign index add")
 		}
 		a.Repository = x.Name

@@ -149,7 +149,7 @@ func TestASignerIsRemovedOnlyWhenItsSuccessorHasEverything(t *testing.T) {
 	testkit.Check(t, inviteSuccessor(t.Context(), Installer{}, in.Place, &Invitation{}))
 	testkit.Check(t, os.WriteFile(in.HSMAdmin(), []byte("the next"), private))
 	_, err := plan("second")
-	wantRefusal(t, err, "no successor has got")
+	wantRefusal(t, err, "have not been handed over")
 	testkit.Check(t, inviteSuccessor(t.Context(), Installer{}, in.Place, &Invitation{}))
 	_, err = plan(signerName)
 	wantRefusal(t, err, "has not replaced")

@@ -223,7 +223,7 @@ func (i Installer) add(ctx context.Context, a Addition, it item) (Added, error) 
 }
 
 // shareKeysAdvice says how a change of the keys reaches further signers.
-const shareKeysAdvice = "the others get a new key when they join again, with the output of reprosign invite signer --to KEY from the one that has it"
+const shareKeysAdvice = "the other signers get a new key when they join again, with the output of reprosign invite signer --to KEY from the signer that has the key"
 
 // wouldCreate is what a dry run says of a key that does not exist yet.
 const wouldCreate = "the signer would get the new key %s; a placeholder stands for its fingerprint"

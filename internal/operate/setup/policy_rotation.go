@@ -159,7 +159,7 @@ func fingerprintOf(name string) (string, error) {
 		return plain, nil
 	}
 	if attest.IsX509(strings.ToUpper(name)) {
-		return "", failure.Advise(failure.Usagef("%s is the fingerprint of an X.509 certificate", name), "reprosign secure-boot adds and removes those")
+		return "", failure.Advise(failure.Usagef("%s is the fingerprint of an X.509 certificate", name), "reprosign secure-boot adds and removes X.509 certificates")
 	}
 	c, err := signingkey.Read(name)
 	if err != nil {

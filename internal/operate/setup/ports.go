@@ -49,7 +49,7 @@ func freePort(ctx context.Context, address string, usual int, taken ...int) (int
 		case err == nil:
 			return port, nil
 		case errors.Is(err, syscall.EADDRNOTAVAIL):
-			return 0, fmt.Errorf("%s is not an address of this machine; give one of its own, or a host name, with --address", address)
+			return 0, fmt.Errorf("%s is not an address of this machine; pass one of this machine's addresses, or a host name, with --address", address)
 		case !errors.Is(err, syscall.EADDRINUSE):
 			return 0, fmt.Errorf("looking for a free port: %w", err)
 		}

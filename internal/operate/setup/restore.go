@@ -36,7 +36,7 @@ func (e Existing) CheckInstalled(from Place, units []string) error {
 	case e.FromInit():
 		return checkInstalled(e.Place, e.Plan())
 	case from.System() && !e.System():
-		return failure.Advise(failure.Usagef("the backup is of systemd services"), "restore it as root, without --dir")
+		return failure.Advise(failure.Usagef("the backup is of an installation that runs as systemd services"), "restore it as root, without --dir")
 	case !from.System() && e.System():
 		return failure.Advise(failure.Usagef("the backup is of the directory %s", from.Dir), "name a new directory with --dir")
 	}

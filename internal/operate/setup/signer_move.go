@@ -101,7 +101,7 @@ func (r SignerRemoval) checkReplaced(s *Signer, newest *policy.Version) error {
 		return err
 	}
 	if given, _ := os.ReadFile(r.handedOverFile()); !bytes.Equal(given, digest) {
-		return failure.Advise(failure.Usagef("signer %s has keys or passphrases that no successor has got", s.Name),
+		return failure.Advise(failure.Usagef("signer %s has keys or passphrases that have not been handed over to a new signer", s.Name),
 			"nothing was changed; run reprosign invite signer --move --to KEY, and let a new signer join with that")
 	}
 	if _, err := newest.SignerKey(s.Name); err == nil || len(newest.Signers) == 0 {

@@ -25,7 +25,7 @@ func (u *update) writeNotices(ctx context.Context) error {
 		return err
 	}
 	if omitted > 0 {
-		u.warnf("%s has no room for the oldest %d withdrawals, so new clients do not learn of them; the admins can lift those that no longer matter", path, omitted)
+		u.warnf("%s has no room for the oldest %d withdrawals, so new clients do not learn of them; the admins can lift withdrawals that no longer matter", path, omitted)
 	}
 	return install(path, data)
 }
@@ -62,7 +62,7 @@ func (u *update) makeRoom(path string) {
 		return err == nil && a.Kind == attest.ApprovalListing && a.At.Add(attest.MaxExemption) < attest.At(u.began)
 	})
 	if omitted := all - len(u.notices.Approvals); omitted > 0 {
-		u.warnf("%s has no room for %d old exemptions, so new clients refuse their files; exempt again those that are still listed", path, omitted)
+		u.warnf("%s has no room for %d old exemptions, so new clients refuse their files; renew the exemptions of files that are still listed", path, omitted)
 	}
 }
 

@@ -105,7 +105,7 @@ func openAptly(staging, published, distribution string) (*aptly, error) {
 	if versionsBelow(staging, distribution).has(a.staged) {
 		return nil, failure.Advise(
 			fmt.Errorf("%w: this hook has published %s, so it is not what aptly wrote", ErrUsage, a.staged),
-			"name the staging directory first, then the one that clients read",
+			"name the staging directory first, then the directory that clients read",
 		)
 	}
 	return a, nil

@@ -80,11 +80,11 @@ func (f Finding) FromPolicy() bool { return f.Topic == Policy || f.Topic == Rebu
 func OfTLSCertificate(of Role, what string, c *x509.Certificate, now time.Time) Finding {
 	e := Expiry{
 		Topic: DatabaseCertificate, What: what, Ends: attest.At(c.NotAfter), Notice: min(Notice, c.NotAfter.Sub(c.NotBefore)/4), After: Problem,
-		Advice: "nobody can connect after its end; replace it, and reload PostgreSQL",
+		Advice: "nobody can connect once it has expired; replace it, and reload PostgreSQL",
 	}
 	if of == RoleBus {
 		e.Topic = BusCertificate
-		e.Advice = "nobody can connect after its end; replace it (docs/operate/troubleshooting.md), on a single machine with `reprosign address ADDRESS`"
+		e.Advice = "nobody can connect once it has expired; replace it (docs/operate/troubleshooting.md), on a single machine with `reprosign address ADDRESS`"
 	}
 	return e.At(now)
 }

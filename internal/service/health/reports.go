@@ -123,7 +123,7 @@ func newReplica(r Report, shares bool) replica {
 	}
 	return replica{
 		Report: r, label: r.Name + "/" + r.ID, party: r.Host, detail: "on " + r.Host,
-		retire: "if it is retired, it is forgotten with the next policy, such as that of `reprosign policy edit --renew`",
+		retire: "if it is retired, this finding goes away with the next policy, for example after `reprosign policy edit --renew`",
 	}
 }
 

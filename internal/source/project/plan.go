@@ -109,7 +109,7 @@ func adviseOnContradiction(err error, tag string) error {
 	case !ok:
 		return err
 	case c.What == "version":
-		return failure.Advise(err, "the version in %s must be that of the tag %q: fix one of them, and tag again", c.File, tag)
+		return failure.Advise(err, "the version in %s must match the tag %q: fix one of them, and tag again", c.File, tag)
 	}
 	return failure.Advise(err, "leave out --source, or change the name in %s", c.File)
 }

@@ -36,11 +36,11 @@ func (e Ended) NextStep() string {
 	case code.Kind == policy.ReasonFileBlocked && strings.Contains(e.Reason, " was withdrawn by "):
 		return "build another file; or have the admins run `reprosign withdraw lift` with that file, and then submit it with `--again`"
 	case code.Kind == policy.ReasonSuiteRefuses && strings.Contains(e.Reason, "every built file must be claimed"):
-		return "submit it again, and give `--claim` all files of your own build, including those that the reason names"
+		return "submit it again, and pass all files of your own build to `--claim`, including the files that the reason names"
 	case code.Kind == policy.ReasonSuiteRefuses, code.Kind == policy.ReasonFileBlocked:
 		return "these files cannot be signed in this suite; change what the reason names, and submit that"
 	case code.Kind == policy.ReasonClaimDiffers:
-		return "find out why your files differ from the rebuilt ones" + e.howToCompare() + "; then submit it again with the right files"
+		return "find out why your files differ from the rebuilt files" + e.howToCompare() + "; then submit it again with the right files"
 	case found.Advice != "":
 		return strings.TrimSuffix(found.Advice, ".")
 	case code.Kind == policy.ReasonPublishedDiffers:
@@ -79,7 +79,7 @@ func NoDownloads(files []bus.DifferingFile) string {
 	if len(files) == 0 || slices.ContainsFunc(files, public) {
 		return ""
 	}
-	return "Rebuilt files can be downloaded only if the release is compared with published ones. Other files may be confidential."
+	return "Rebuilt files can be downloaded only if the release is compared with published files. Other files may be confidential."
 }
 
 func built(b bus.BuildOf) bool { return b.Outcome == attest.Built }

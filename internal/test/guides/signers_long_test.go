@@ -129,7 +129,7 @@ func TestLongTheSignerMovesAndLeavesNoSecretBehind(t *testing.T) {
 	old.Start(t, "reprosign run "+dir)
 	old.In(t, dir, "cat $D/private/signer/passphrase $D/private/hsm/*admin $D/private/hsm-backup/passphrase >passphrases")
 	_, printed := g.Follow(t, "operate/signers.md#move-the-signer", func(_ *harness.Machine, text string) {
-		for step, why := range map[string]string{"--move": "no successor has got", "policy edit": "has not replaced signer"} {
+		for step, why := range map[string]string{"--move": "have not been handed over", "policy edit": "has not replaced signer"} {
 			if strings.Contains(text, step) {
 				harness.Expect(t, old.In(t, dir, "refused reprosign signer remove"), why)
 			}
