@@ -31,10 +31,12 @@ while test -e "$(gpgconf --list-dirs agent-socket)"; do :; done
 cp wrong reprosign/private/signer/passphrase
 gpgconf --reload gpg-agent
 reprosign submit reprosign/sample/reprosign-sample_1.0.dsc --suite stable
-timeout 120 sh -c 'until reprosign status reprosign-sample=1.0 2>&1 | grep "not signed yet: the signing device has refused"; do sleep 0.2; done'
-reprosign doctor | grep pin-withheld
-reprosign doctor | grep '1 wait for the signer'
-cp pin reprosign/private/signer/passphrase
+timeout 120 sh -c 'until reprosign status reprosign-sample=1.0 2>&1 | grep "not signed yet: the signing device has refused"; do sleep 0.2; done'`)
+			// The coordinator keeps its findings for a moment, so doctor can be behind status.
+			const doctor = "reprosign doctor --config reprosign/config.toml"
+			awaitOutput(t, one, doctor, "pin-withheld")
+			awaitOutput(t, one, doctor, "1 wait for the signer")
+			one.Run(t, `cp pin reprosign/private/signer/passphrase
 rm reprosign/state/signer/pin-withheld`)
 		}
 	})

@@ -141,11 +141,11 @@ reprosign signer add-key testing --user-id Testing --signer-config /srv/reprosig
 test -e /srv/reprosign/private/revocations/stable.asc`), "backed up")
 	old.Interrupt(t)
 	old.Start(t, "reprosign run "+dir)
-	harness.Expect(t, old.In(t, dir, `refused grep -rlFf passphrases $D
+	old.In(t, dir, `refused grep -rlFf passphrases $D
 test ! -e $D/state/softhsm
-release 1.1
-reprosign doctor
-reprosign init --dir $D
+release 1.1`)
+	awaitSuccess(t, old, "reprosign doctor "+dir) // the coordinator keeps its findings for a moment
+	harness.Expect(t, old.In(t, dir, `reprosign init --dir $D
 reprosign signer remove`), "has no signer")
 }
 
