@@ -25,8 +25,11 @@ help: ## Show this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "%-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: demo
-demo: static ## Run the whole signing cycle on this machine: make demo ARGS="…"
+demo: ## Run the whole signing cycle on this machine: make demo ARGS="…"
 	@.ci/setup demo
+	@echo "Compiling the programs that the demo runs. The first time, Go also downloads and compiles their libraries."
+	@echo "That takes two to five minutes on two cores, and a few seconds from then on."
+	@$(MAKE) --no-print-directory --silent static
 	@exec bin/reprosign-demo --cache /var/tmp/reprosign-demo-$$UID $(ARGS)
 
 .PHONY: build
