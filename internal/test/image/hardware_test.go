@@ -12,15 +12,11 @@ import (
 const decoy = `truncate -s 64M decoy.raw
 printf 'label: gpt\nsize=16M,name=reprosign-esp\nname=reprosign-var\n' | sfdisk -q decoy.raw`
 
-// onlyAddress is the console's line for a host whose second link has stayed down.
-const onlyAddress = `\nversion 1, address 192\.0\.2\.20 ?\n`
-
 func TestImageBootsFromNVMeWithLargeSectorsAndUsesNoOtherDisk(t *testing.T) {
 	const secondDisk = "-drive if=none,id=decoy,format=raw,file=decoy.raw -device usb-storage,drive=decoy "
 	s := newSite(t, imageWithLargeSectors(t), server+nvme+secondDisk, "reprosign")
 	before := s.host.Run(t, decoy+"\nsha256sum decoy.raw")
 	g, _, _ := s.join(t)
-	g.expect(onlyAddress)
 	s.wantSigning(t, g, "1")
 	g.powerOff()
 	if after := s.host.Run(t, "sha256sum decoy.raw"); after != before {
@@ -50,7 +46,6 @@ func TestImageBootsFromUSBAndHoldersFinishAnInterruptedJoin(t *testing.T) {
 	harness.Expect(t, console, "HSM at https://192.0.2.4")
 	s.addSigner(t, console)
 	g.leave()
-	g.expect(onlyAddress)
 	s.wantSigning(t, g, "1")
 }
 

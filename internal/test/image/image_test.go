@@ -78,10 +78,10 @@ func (s *site) boot(t *testing.T) *guest {
 	return powerOn(t, s.host, "board", "disk.raw", s.devices)
 }
 
-// wantSigning waits until a version is healthy. It must have all earlier promises, and sign a new release.
+// wantSigning waits until a version is healthy, with the page's address and no other. It must have all earlier promises, and sign a new release.
 func (s *site) wantSigning(t *testing.T, g *guest, version string) {
 	t.Helper()
-	g.expect(`\nversion ` + version + `, address .*\n(.+\n)*ok\n`)
+	g.expect(`\nversion ` + version + `, address 192\.0\.2\.20 ?\n(.+\n)*ok\n`)
 	const count = "curl -fsS " + metrics + " | grep '^reprosign_signer_promises '"
 	before := s.coordinator.Run(t, count)
 	if s.releases > 0 && before != s.promises {
