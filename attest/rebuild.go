@@ -25,7 +25,7 @@ const (
 func Outcomes() []Outcome { return []Outcome{Built, BuildFailed, FetchFailed, TimedOut, InfraError} }
 
 // Isolation says how a build was separated from its agent and the agent's keys. The agent
-// tests this before it builds. Votes with [IsolationNone] never count.
+// tests this before it builds. Only an insecure policy counts votes with [IsolationNone].
 type Isolation string
 
 // The isolation levels, from the weakest to the strongest.

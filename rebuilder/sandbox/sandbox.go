@@ -82,7 +82,7 @@ func Open(ctx context.Context, cfg Config) (*Sandbox, error) {
 		return nil, fmt.Errorf("isolation level %q is unknown, expected none, uid, userns or bwrap", cfg.Level)
 	}
 	if cfg.Level == attest.IsolationNone && !cfg.Insecure {
-		return nil, fmt.Errorf("%w at level none; choose another level, or set `insecure`, with which votes never count", ErrInsecure)
+		return nil, fmt.Errorf("%w at level none; choose another level, or set `insecure`, but only an insecure policy counts such votes", ErrInsecure)
 	}
 	if err := removeAbandoned(ctx, cfg); err != nil {
 		return nil, fmt.Errorf("removing builds that a rebuilder abandoned: %w", err)
@@ -106,7 +106,7 @@ func Open(ctx context.Context, cfg Config) (*Sandbox, error) {
 			slog.Any("isolation", report.Level), slog.String("cause", report.Cause()), slog.String("advice", report.Advice()))
 	}
 	if report.Level == attest.IsolationNone {
-		cfg.Log.WarnContext(ctx, "builds are not isolated, votes of this agent never count")
+		cfg.Log.WarnContext(ctx, "builds are not isolated, so only an insecure policy counts the votes of this agent")
 	}
 	box.report = report
 	return box, nil

@@ -26,7 +26,7 @@ type Rebuilder struct {
 	} `toml:"once"`
 	Sandbox struct {
 		Level    string   `toml:"level" help:"auto, bwrap, userns, uid or none"`
-		Insecure bool     `toml:"insecure" help:"permit level none; such votes never count"`
+		Insecure bool     `toml:"insecure" help:"permit level none; only an insecure policy counts such votes"`
 		WorkDir  string   `toml:"work_dir" help:"directory for builds"`
 		Secrets  []string `toml:"secrets" help:"more files that no build may read"`
 		ReadOnly []string `toml:"read_only" help:"more directories of the host that builds may read"`
