@@ -54,5 +54,5 @@ func TestLongTheKeyringIsPublishedAsThePageSaysAndOldEvidenceGetsItsProof(t *tes
 	harness.Expect(t, m.Run(t, stricter), "exported policy 2,")
 	harness.Expect(t, m.Run(t, withTheNewestTrustFile),
 		"release: status 6", "index: status 6", "reprosign evidence update release.json --dashboard URL --trust trust/trust.json",
-		"updated: release.json\nupdated: index.json\n", "(stable); decided under policy 1\n", "rule: report; decided under policy 1\n", "insecure policy")
+		"updated: release.json\nupdated: index.json\n", "(stable); decided under policy 1; built once, not compared\n", "rule: report; decided under policy 1\n", "insecure policy")
 }
