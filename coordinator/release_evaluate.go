@@ -61,7 +61,7 @@ func (c *Coordinator) judge(k Case, at attest.Time) Transition {
 // tells anybody about a release's votes comes from this function.
 func Judge(version *policy.Version, k Case, at attest.Time) Transition {
 	k.Policy = version
-	// Rebuilders cancel their builds at the deadline, and their reports arrive a moment later. So the release
+	// Rebuilders cancel their builds shortly before the deadline, and their reports can arrive after it. So the release
 	// is judged as of its deadline until ReportTime has passed.
 	if deadline := k.Opening.Deadline; at > deadline && at <= deadline.Add(ReportTime) {
 		at = deadline

@@ -144,7 +144,7 @@ func (t *transaction) targetEntries(database string) (map[string]entry, error) {
 }
 
 // findCachedFile returns the cached file that pacman installs if it has chosen an entry. possible is false if
-// pacman cannot have chosen the entry, because no cache has the file. If pacman's command line is unknown,
+// pacman cannot have chosen the entry, because no cache has a file with its name and SHA-256. If pacman's command line is unknown,
 // there may be other caches, so the package is returned with an error instead.
 func (t *transaction) findCachedFile(l installcheck.Listing) (p *installcheck.Package, possible bool) {
 	p = &installcheck.Package{Name: l.Entry.Name, Version: l.Entry.Version, Listings: []installcheck.Listing{l}}
