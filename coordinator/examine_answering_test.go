@@ -13,7 +13,7 @@ func TestTheExaminerHidesNoFunctionOfTheAPI(t *testing.T) {
 	c := new(coordinator.Coordinator)
 	served := reflect.TypeOf(new(coordinator.Examiner).Answering(c.API()))
 	for method := range reflect.TypeOf(c.API()).Methods() {
-		if _, inherited := reflect.TypeOf(c).MethodByName(method.Name); inherited {
+		if _, inherited := reflect.TypeFor[*coordinator.Coordinator]().MethodByName(method.Name); inherited {
 			continue
 		}
 		if _, ok := served.MethodByName(method.Name); !ok {

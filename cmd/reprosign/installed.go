@@ -131,13 +131,13 @@ func (a *app) printInstalled(r installed.Report, output string) error {
 			totals = append(totals, fmt.Sprintf("%d %s", n, word))
 		}
 	}
-	line := words.Count(r.Installed, "package") + " installed: " + strings.Join(totals, ", ")
+	parts := []string{words.Count(r.Installed, "package") + " installed: " + strings.Join(totals, ", ")}
 	for _, c := range []standing.Comparison{standing.BuiltOnce, standing.NotReproduced} {
 		if n := r.Comparisons[c]; n > 0 {
-			line += fmt.Sprintf("; %d %s", n, comparisonMarks[c])
+			parts = append(parts, fmt.Sprintf("%d %s", n, comparisonMarks[c]))
 		}
 	}
-	a.Printf("%s", line)
+	a.Printf("%s", strings.Join(parts, "; "))
 	return nil
 }
 

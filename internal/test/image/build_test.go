@@ -25,15 +25,19 @@ const (
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	if *builds == "" {
-		dir, err := os.MkdirTemp("", "reprosign-image-")
-		if err != nil {
-			log.Fatal(err)
-		}
-		defer os.RemoveAll(dir)
-		*builds = dir
+	if *builds != "" {
+		m.Run()
+		return
 	}
+	dir, err := os.MkdirTemp("", "reprosign-image-")
+	if err != nil {
+		log.Fatal(err)
+	}
+	*builds = dir
 	m.Run()
+	if err := os.RemoveAll(dir); err != nil {
+		log.Fatal(err)
+	}
 }
 
 // signedImages returns a directory with the holders' keys, and the versions 1 and 2 below image. All tests share it.
