@@ -114,7 +114,7 @@ class Evidence(Decided):
 
     def check_artifacts(self, suite: Object) -> None:
         derived.check_set(suite, self.b["artifacts"])
-        if "confirmedBuilds" in suite and "files" in self.claim:  # a claim without files is about all of them
+        if "confirmedBuilds" in suite and self.claim and "files" in self.claim:  # a claim without files is about all of them
             need(all(a in self.claim["files"] for a in self.files), "the suite signs only confirmed builds, and a file is not claimed")
         for a in self.files:
             need(a["kind"] in suite["kinds"], f"artifact {a['name']} is of kind {a['kind']}, which the suite does not allow")
