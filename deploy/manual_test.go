@@ -15,7 +15,7 @@ import (
 // What packages and the image are built from concerns only developers.
 func TestTheManualNamesEveryFile(t *testing.T) {
 	var text strings.Builder
-	for _, dir := range []string{"start", "guides", "operate"} {
+	for _, dir := range []string{"start", "guides", "operate", "reference"} {
 		pages, err := filepath.Glob(filepath.Join("..", "docs", dir, "*.md"))
 		if err != nil {
 			t.Fatal(err)
