@@ -226,13 +226,14 @@ func (a *Agent) serve(ctx context.Context) error {
 	defer a.heartbeats(ctx, a.agentName(ctx))()
 	builds, stop := a.outlasting(ctx)
 	defer stop()
+	started := time.Now()
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error {
 		return a.repeating(ctx, "receipts", func() error { return a.Bus.Receipts(ctx, a.Name, a.receive) })
 	})
 	group.Go(func() error { return a.takeTasks(ctx, builds) })
 	group.Go(func() error { return a.untilHalted(ctx, stop) })
-	group.Go(func() error { return a.resendLoop(ctx) })
+	group.Go(func() error { return a.resendLoop(ctx, started) })
 	group.Go(func() error { return a.carryResults(ctx) })
 	group.Go(func() error {
 		return a.repeating(ctx, "log", func() error { return a.watch(ctx) })

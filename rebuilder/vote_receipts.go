@@ -57,9 +57,9 @@ func (a *Agent) receive(e *attest.Envelope) error {
 
 // resendLoop fetches new policies, asks the coordinator for missing receipts, and resends the statements that
 // the coordinator does not have. It does this at the start, and again whenever [Agent.waitUntilOverdue]
-// returns.
-func (a *Agent) resendLoop(ctx context.Context) error {
-	quiet := time.Duration(0) // the first round includes every pending statement
+// returns. The first round includes every statement from before the start. It leaves out later statements,
+// whose receipts may be on their way.
+func (a *Agent) resendLoop(ctx context.Context, started time.Time) error {
 	pauses := retry.Pauses{First: a.receiptDue(), Longest: a.Patience}
 	for {
 		// First the policy: it may name a new coordinator, whose receipts count.
@@ -67,6 +67,7 @@ func (a *Agent) resendLoop(ctx context.Context) error {
 			a.metrics.failures.WithLabelValues("policies").Inc()
 			a.Log.WarnContext(ctx, "refreshing policies failed, retrying", slog.Any("reason", err))
 		}
+		quiet := min(time.Since(started), pauses.First)
 		if err := a.resendPending(ctx, quiet); err != nil && ctx.Err() == nil {
 			a.metrics.failures.WithLabelValues("chase").Inc()
 			a.Log.WarnContext(ctx, "requesting receipts or resending statements failed, retrying", slog.Any("reason", err))
@@ -75,7 +76,6 @@ func (a *Agent) resendLoop(ctx context.Context) error {
 		if err := a.waitUntilOverdue(ctx, &pauses); err != nil {
 			return err
 		}
-		quiet = pauses.First
 	}
 }
 
