@@ -1,7 +1,6 @@
 package scaffold
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -55,7 +54,9 @@ func (d *draft) noteReleaseJobs(t *tree) {
 			d.notef("left out: parts of the release job in %s; if they change the released files, add them to command", words.Plain(file))
 		}
 	}
-	t.err = cmp.Or(t.err, top.err)
+	if t.err == nil {
+		t.err = top.err
+	}
 }
 
 // jobReader reads the release jobs of one file of CI.
