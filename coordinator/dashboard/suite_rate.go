@@ -19,7 +19,7 @@ type standingReader interface {
 	LastTryCounts(ctx context.Context) (map[string]map[coordinator.State]int, error)
 }
 
-// results are those of a [coordinator.Standing]. Only JSON has them.
+// results lists the results that a [coordinator.Standing] can have. Only the JSON shows them.
 var results = []coordinator.Result{coordinator.ResultEqual, coordinator.ResultDiffers, coordinator.ResultFailed, coordinator.ResultWaiting}
 
 // ratings are the ways in which the rate counts a package, in the order in which pages show them.

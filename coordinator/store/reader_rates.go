@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// Reproductions returns the comparisons of those of some releases whose decision is public.
+// Reproductions returns the comparison of each given release whose decision is public.
 func (r *Reader) Reproductions(ctx context.Context, releases []attest.Digest) (map[attest.Digest]standing.Compared, error) {
 	const doing = "reading whether releases were reproduced"
 	rows, err := r.pool.Query(ctx, `SELECT release, comparison, unclaimed FROM reproductions WHERE release = ANY($1)`, column(releases))

@@ -41,7 +41,7 @@ func (c *Client) planGit(ctx context.Context, s Source, suite *policy.Suite, t g
 }
 
 // earlierRules returns the rules of the last release of a commit that has taken its names or may
-// still do so, or else those of q. Architectures share files such as the sdist, so any counts.
+// still do so, or else the rules of q. Architectures share files such as the sdist, so every architecture counts.
 func (c *Client) earlierRules(ctx context.Context, q attest.Request) (project.Rules, error) {
 	all, err := c.earlierReleases(ctx, q)
 	if err != nil {

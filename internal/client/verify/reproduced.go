@@ -30,7 +30,7 @@ func (r *Result) addComparison(report *evidence.Report) {
 	r.stepf("reproduced", "operators %s built the same file", words.And(report.Operators))
 }
 
-// stepsAndCaveats returns those of a report, and adds what a build from Git used besides its tag.
+// stepsAndCaveats returns the steps and caveats of a report, and adds what a build from Git used besides its tag.
 func stepsAndCaveats(report *evidence.Report) (steps []Step, caveats []string) {
 	steps = StepsOf(report.Steps)
 	caveats = report.Caveats()

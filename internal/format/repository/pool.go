@@ -54,7 +54,7 @@ func (r *Repository) Missing() []string {
 }
 
 // Neighbours returns the paths of all indexes that clients can get from the repository's directory,
-// also those of other tools. Each of them may list files of this pool.
+// including the indexes of other tools. Each index may list files of this pool.
 func (r *Repository) Neighbours() ([]string, error) { return r.writer.neighbours(r.dir) }
 
 // unlistedPath returns the file that says since when each file of the pool is unlisted. It is not in the

@@ -127,7 +127,7 @@ func (r *repository) adviseOnHistory(ctx context.Context, err error) error {
 	return failure.Advise(err, "to complete the checkout, run: %s", words.Shell(command...))
 }
 
-// listHistory returns the ancestors of a pack's commit, and those of their objects that the pack lacks:
+// listHistory returns the ancestors of a pack's commit, and the objects of these ancestors that the pack lacks:
 // the trees of the parents, or for a full history the trees and files of all ancestors.
 func (r *repository) listHistory(ctx context.Context, own *pack, full bool) (ancestors, contents []string, err error) {
 	if len(own.parents()) == 0 {
