@@ -21,9 +21,14 @@ const (
 	// superuser is the database user that owns the cluster.
 	superuser = "postgres"
 
-	// maxConnections is the cluster's connection limit. Tests open a pool per
-	// database and run many at once; the single box stays far below.
+	// maxConnections is the connection limit of a durable cluster. One installation stays far
+	// below it.
 	maxConnections = 200
+
+	// maxTestConnections is the connection limit of a cluster that tests share. An installation
+	// can hold 25 connections, and go test -parallel does not limit the number of installations,
+	// because a test keeps its installation while its parallel subtests wait for their turn.
+	maxTestConnections = 1000
 
 	// startTimeout bounds the time from starting the server to its readiness,
 	// recovery after a crash included.
@@ -223,10 +228,12 @@ func (p *Postgres) run(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("starting PostgreSQL: %w", err)
 	}
-	args = append(args, "-D", p.data(), "-c", "listen_addresses=", "-c", "max_connections="+strconv.Itoa(maxConnections))
+	args = append(args, "-D", p.data(), "-c", "listen_addresses=")
 	if p.durable {
+		args = append(args, "-c", "max_connections="+strconv.Itoa(maxConnections))
 		args = append(args, tuning...)
 	} else {
+		args = append(args, "-c", "max_connections="+strconv.Itoa(maxTestConnections))
 		// fsync stays on, because coordinators report a server without it. In memory it costs nothing.
 		args = append(args, "-c", "synchronous_commit=off", "-c", "full_page_writes=off")
 	}

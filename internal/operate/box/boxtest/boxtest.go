@@ -38,7 +38,7 @@ import (
 // superuser is the database user that tests connect as.
 const superuser = "postgres"
 
-// maxParallel limits the tests that run at once: one can hold 25 of the cluster's 200 connections.
+// maxParallel limits the tests that run at once, because they all share one cluster.
 const maxParallel = 6
 
 // shared is the one cluster of this test binary. It is a variable of the
