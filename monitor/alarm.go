@@ -135,11 +135,11 @@ func (k Kind) Next() string {
 	case Shrunk:
 		return "ask the operator whether a stale copy of the log is served; if its database was restored, the log must be ended with reprosign log end"
 	case NextLog:
-		return "ask the admins whether they restored a backup, and to repeat lost withdrawals"
+		return "ask the admins whether they restored a backup; if so, they must repeat any withdrawals that were lost"
 	case Damaged:
 		return "read the log from its operator or another mirror; if it is damaged there too, report it to the operator"
 	case Unsigned:
-		return "check the address; if the log's key was changed, pin the policy that names the new one, but not before it is in force"
+		return "check the address; if the log's key was changed, pin the policy that names the new key, but only after that policy is in force"
 	case Unwitnessed:
 		return "ask the operator and the witnesses; do not trust timestamps in the log until they cosign again"
 	case Stale:
@@ -165,7 +165,7 @@ func (k Kind) Next() string {
 	case LoneDecision:
 		return "do not install its artifacts, stop the signer, and ask the admins to withdraw the release"
 	case Approved:
-		return "if it is unexpected, ask the approvers why, and an admin to withdraw it"
+		return "if it is unexpected, ask the approvers why, and ask an admin to withdraw it"
 	case Unapproved:
 		return "do not use the file or tag, stop the signer, and ask the admins to withdraw it"
 	case Repurposed:
@@ -187,15 +187,15 @@ func (k Kind) Next() string {
 	case UnexpectedPolicy:
 		return "ask the admins; if the policy is intended, raise the setting max_serial"
 	case TwoPolicies:
-		return "sign nothing until the admins have explained both and signed a newer one"
+		return "sign nothing until the admins have explained both and signed a newer policy"
 	case PolicyExpires:
-		return "ask the admins to sign the next policy; nothing is signed under an expired one"
+		return "ask the admins to sign the next policy; nothing is signed under an expired policy"
 	case KeyExpires:
 		return "ask the admins to add a new key to the next policy"
 	case LooserIndex:
 		return "ask the admins whether this is intended; package managers do not show the change"
 	case ExemptionEnds:
-		return "rebuild or replace the packages, or ask the admins to renew the exemption; otherwise their new files are refused, and without keep_exempted the listed ones too"
+		return "rebuild or replace the packages, or ask the admins to renew the exemption; otherwise their new files are refused, and without keep_exempted the files already listed are refused too"
 	case IndexDiffers, ForbiddenIndex:
 		return "install nothing from the repository, and ask the operator of the signer why it accepted the index"
 	case IndexUnknown:

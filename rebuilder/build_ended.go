@@ -41,7 +41,7 @@ var _ statusBus = (*bus.Conn)(nil)
 func (a *Agent) ask(ctx context.Context, q bus.StatusRequest) (bus.StatusReply, error) {
 	conn, ok := a.Bus.(statusBus)
 	if !ok {
-		return bus.StatusReply{}, errors.New("the bus does not tell the states of releases")
+		return bus.StatusReply{}, errors.New("the bus does not report the states of releases")
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()

@@ -79,7 +79,7 @@ func (a *Agent) checkReusable(ctx context.Context, earlier keptResult, res resul
 		return err
 	}
 	if built.Isolation != a.Sandbox.Level() {
-		return errors.New("the rebuilder has another isolation now")
+		return errors.New("the rebuilder's isolation level has changed")
 	}
 	before, err := a.checkSameBuild(earlier.opening, j)
 	if err != nil {
@@ -92,7 +92,7 @@ func (a *Agent) checkReusable(ctx context.Context, earlier keptResult, res resul
 	}
 	if built.Outcome != attest.Built {
 		if earlier.stated {
-			return errors.New("the build has failed, and each attempt tries anew")
+			return errors.New("the build failed, and a failed build is repeated in each attempt")
 		}
 		if !reflect.DeepEqual(before.archives, j.archives) || !reflect.DeepEqual(before.suite.Tags, j.suite.Tags) {
 			return errors.New("the build has failed, and the policy has other archives or tag rules now")

@@ -35,7 +35,7 @@ func (a *Agent) CheckKey(ctx context.Context) error {
 // wrongKey returns an error if a policy has another key for the agent's rebuilder.
 func (a *Agent) wrongKey(p *policy.Version) error {
 	if r, err := p.Rebuilder(a.Name); err == nil && r.Key.String() != a.Key.VerifierKey.String() {
-		return fmt.Errorf("policy %d has the key %v for rebuilder %s, but its settings have %v; correct the setting key and restart the rebuilder",
+		return fmt.Errorf("policy %d has the key %v for rebuilder %s, but its configuration has %v; correct the setting key and restart the rebuilder",
 			p.Serial, r.Key, a.Name, a.Key.VerifierKey)
 	}
 	return nil

@@ -58,7 +58,7 @@ func RecallPolicies(dir string, trust *policy.Chain) error {
 		}
 		e, err := attest.ParseEnvelope(data)
 		if err != nil {
-			return fmt.Errorf("%s, which the rebuilder wrote, is damaged: %w; ask an admin for policy %d or a newer one, pin that and remove the file", path, err, serial)
+			return fmt.Errorf("%s, which the rebuilder wrote, is damaged: %w; ask an admin for policy %d or a newer policy, pin that policy, and remove the file", path, err, serial)
 		}
 		if serial >= pinned {
 			err = trust.Add(e)

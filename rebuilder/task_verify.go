@@ -154,7 +154,7 @@ func (a *Agent) policyOf(ctx context.Context, digest attest.Digest) (*policy.Ver
 	}
 	v, ok := a.Trust.ByDigest(digest)
 	if !ok {
-		return nil, fmt.Errorf("policy %s does not follow from the pinned one; check that the setting policy names a policy of this installation", digest.Short())
+		return nil, fmt.Errorf("policy %s does not follow from the pinned policy; check that the setting policy names a policy of this installation", digest.Short())
 	}
 	if !slices.ContainsFunc(v.Rebuilders, func(r policy.Rebuilder) bool { return r.Key.Name() == a.Name }) {
 		// This is no error of the task: the bus also gives a new rebuilder the tasks from before it was added.

@@ -46,7 +46,7 @@ func TestTasksThatCouldNeverBeDecidedAreRefusedAndNothingIsBuilt(t *testing.T) {
 		"request instead of an opening":          {func(o *order) { o.Opening = seal(t, h.Publisher, o.request) }, "opening"},
 		"policy that does not follow": {func(o *order) {
 			o.opening.Policy = attest.SHA256([]byte("policy"))
-		}, "does not follow from the pinned one"},
+		}, "does not follow from the pinned policy"},
 		"back-end not admitted":     {func(o *order) { o.request.Recipe.Backend = "debian" }, "does not build with back-end"},
 		"suite not the publisher's": {func(o *order) { o.request.Suite = "foreign" }, "may not request releases of suite"},
 		"architecture of nobody":    {func(o *order) { o.request.Architecture = "s390x" }, "s390x"},

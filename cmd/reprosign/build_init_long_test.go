@@ -68,7 +68,7 @@ PKG_CHECK_MODULES([POPT], [popt])
 AC_CONFIG_FILES([Makefile])
 AC_OUTPUT
 `})
-	m.build("--no-environment").expect(t, failure.OK, "warning: both builds", "has no configure", "build --init")
+	m.build("--no-environment").expect(t, failure.OK, "warning: both builds", "contains no configure", "build --init")
 	m.release("auto-1.0.tar.xz", "auto-1.0/configure", "PACKAGE_VERSION='1.0'").expect(t, failure.OK, "1.0 from HEAD", ".tar.lz")
 	m.build("--init").expect(t, failure.Usage, "exists already")
 	m.Tag("v1.1")

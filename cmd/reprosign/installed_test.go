@@ -215,7 +215,7 @@ func TestInstalledSaysWhatIsWrong(t *testing.T) {
 		code int
 		want string
 	}{
-		"no dashboard":        {[]string{"--dpkg-status", status}, failure.Usage, "give --dashboard URL, or --export FILE"},
+		"no dashboard":        {[]string{"--dpkg-status", status}, failure.Usage, "pass --dashboard URL, or --export FILE"},
 		"nothing installed":   {[]string{"--root", dir, "--export", export}, failure.Usage, "no installed packages in " + dir},
 		"unknown status":      {[]string{"--status", "bad"}, failure.Usage, "not-rebuilt, approved, differs, stolen or withdrawn"},
 		"unknown package":     {[]string{"--dpkg-status", status, "gone"}, failure.Usage, "gone is not installed"},
@@ -230,7 +230,7 @@ func TestInstalledSaysWhatIsWrong(t *testing.T) {
 		"suite not exported":  {[]string{"--dpkg-status", status, "--export", export, "--suite", "nope"}, failure.Usage, `no package of suite "nope", only of stable`},
 		"no scheme":           {[]string{"--dpkg-status", status, "--dashboard", old.Listener.Addr().String()}, failure.Usage, "begin it with https:// or http://"},
 		"older dashboard":     {[]string{"--dpkg-status", status, "--dashboard", old.URL}, failure.Failed, "If so, it may be too old to export packages"},
-		"dashboard with rest": {[]string{"--dpkg-status", status, "--dashboard", busy.URL}, failure.Unavailable, "give the file with --export"},
+		"dashboard with rest": {[]string{"--dpkg-status", status, "--dashboard", busy.URL}, failure.Unavailable, "pass the file with --export"},
 	} {
 		if code, _, errs := runInstalled(t, c.args...); code != c.code || !strings.Contains(errs, c.want) {
 			t.Errorf("%s: exit status %d, want %d, with %q:\n%s", name, code, c.code, c.want, errs)

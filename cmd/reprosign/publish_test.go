@@ -141,10 +141,10 @@ func TestPublishWarnsOfListedFilesThatAreMissing(t *testing.T) {
 	hello := p.deb(t, "hello")
 	p.run(t, failure.OK, "publish", p.dir, hello)
 	testkit.Check(t, os.Remove(filepath.Join(p.dir, "pool/stable", filepath.Base(hello))))
-	if out := p.run(t, failure.OK, "publish", p.dir, p.deb(t, "world")); !strings.Contains(out, "another size: pool/stable/"+filepath.Base(hello)) {
+	if out := p.run(t, failure.OK, "publish", p.dir, p.deb(t, "world")); !strings.Contains(out, "a different size: pool/stable/"+filepath.Base(hello)) {
 		t.Errorf("it does not name the missing file:\n%s", out)
 	}
-	if out := p.run(t, failure.OK, "publish", p.dir, hello); strings.Contains(out, "another size") {
+	if out := p.run(t, failure.OK, "publish", p.dir, hello); strings.Contains(out, "a different size") {
 		t.Errorf("the file is back, but it says:\n%s", out)
 	}
 }

@@ -207,14 +207,14 @@ func TestImportRequestsAGitSourceUnlessItsTagHasMoved(t *testing.T) {
 
 func TestImportForPacmanNeedsTheURLOfPKGBUILDs(t *testing.T) {
 	t.Parallel()
-	if status, printed := newPacmanUser(t).run(t, "", "import", "--packaging="); status != failure.Usage || !strings.Contains(printed, "give --packaging URL") {
+	if status, printed := newPacmanUser(t).run(t, "", "import", "--packaging="); status != failure.Usage || !strings.Contains(printed, "pass --packaging URL") {
 		t.Errorf("status %d\n%s", status, printed)
 	}
 }
 
 func TestAPackageOfArchLinuxIsNotRequestedForAnotherArchitecture(t *testing.T) {
 	t.Parallel()
-	if status, printed := newPacmanUser(t).run(t, "", "import", "--arch=arm64"); status == failure.OK || !strings.Contains(printed, "give --arch amd64") {
+	if status, printed := newPacmanUser(t).run(t, "", "import", "--arch=arm64"); status == failure.OK || !strings.Contains(printed, "pass --arch amd64") {
 		t.Errorf("status %d\n%s", status, printed)
 	}
 }

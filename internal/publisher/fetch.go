@@ -126,9 +126,9 @@ func (c *Client) download(ctx context.Context, out *outDir, missing []attest.Art
 
 // stalled tells why nothing arrives. After the deadline that is an error.
 func (c *Client) stalled(out *outDir, d bus.Delivery) error {
-	reason := "the upload of the files does not advance"
+	reason := "the upload of the files is making no progress"
 	if len(d.Asked) > 0 {
-		reason = fmt.Sprintf("no process of %s uploads the files; those that built them are stopped, have lost them, or are too old", strings.Join(d.Asked, ", "))
+		reason = fmt.Sprintf("no process of %s uploads the files; the processes that built them are stopped, have lost them, or are too old", strings.Join(d.Asked, ", "))
 	}
 	if time.Now().Before(c.Deadline) {
 		c.Progress.WaitOn(out.report.Release.String(), reason+"; if no rebuilder has them any more, "+out.ownCopyAdvice())

@@ -193,10 +193,10 @@ func (c *Client) checkChoices(ctx context.Context, suite *policy.Suite, g *recip
 	}
 	hidden, blanked, err := project.RestrictSignedTree(ctx, g.Checked.Tree, project.RulesOf(g.Recipe), chosen, suite.TagKeys(chosen.Source))
 	if len(hidden) > 0 {
-		c.Progress.Warnf("the build does not see %s with neither a plain version nor a tag key's signature, such as %s", words.Count(len(hidden), "earlier tag"), hidden[0])
+		c.Progress.Warnf("the build does not see %s, such as %s: an earlier tag must be a plain version or be signed by a tag key", words.Count(len(hidden), "earlier tag"), hidden[0])
 	}
 	if len(blanked) > 0 {
-		c.Progress.Hintf("the build sees no tagger and message of %s without a tag key's signature, such as %s", words.Count(len(blanked), "earlier tag"), blanked[0])
+		c.Progress.Hintf("the build does not see the tagger and message of %s, such as %s: they are shown only for tags signed by a tag key", words.Count(len(blanked), "earlier tag"), blanked[0])
 	}
 	return err
 }
@@ -215,7 +215,7 @@ func (c *Client) addPackages(ctx context.Context, s Source, q attest.Request, g 
 	if errors.Is(err, ErrNoArchives) {
 		return failure.Advise(failure.New(failure.Denied, err),
 			"the admins run: reprosign policy edit --suite %s --debian trixie; or name an image in %s, "+
-				"or give --no-environment to build with what the rebuilders have installed", q.Suite, project.FileName)
+				"or pass --no-environment to build with what the rebuilders have installed", q.Suite, project.FileName)
 	}
 	if err != nil {
 		return err

@@ -77,11 +77,11 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withPackages bool)
 	}
 	failed := slices.DeleteFunc(all, func(e earlierRelease) bool { return !query.Describe(e.status).EndedUnsigned() })
 	if len(failed) > 0 && failed[0].status.State == "stolen" {
-		c.Progress.Hintf("release %v of this commit rests on a stolen key; requesting a new one", failed[0].status.Release)
+		c.Progress.Hintf("release %v of this commit depends on a stolen key; requesting a new release", failed[0].status.Release)
 	} else if len(failed) > 0 {
-		c.Progress.Hintf("release %v of this commit was not signed (%s); requesting a new one", failed[0].status.Release, failed[0].status.State)
+		c.Progress.Hintf("release %v of this commit was not signed (%s); requesting a new release", failed[0].status.Release, failed[0].status.State)
 	} else if len(outdated) > 0 {
-		c.Progress.Hintf("release %v of this commit lacks a derived value or a signature that the policy now has; requesting a new one", outdated[0].status.Release)
+		c.Progress.Hintf("release %v of this commit lacks a derived value or a signature that the policy now has; requesting a new release", outdated[0].status.Release)
 	}
 	replaced := slices.Concat(failed, outdated)
 	r.Statement.Inputs = tries[slices.IndexFunc(tries, func(inputs attest.Digest) bool {

@@ -18,7 +18,7 @@ import (
 
 // ownIndexAdvice is the advice for a distribution or a database that the policy does not have.
 const ownIndexAdvice = "each %s needs an index of its own, which the admins add with reprosign index add; " +
-	"that makes a new key, unless --import-key FILE --shared names the one that users trust"
+	"that makes a new key, unless --import-key FILE --shared names the key that users already trust"
 
 // IndexName names an index of the policy. When an index is chosen, either part may be empty.
 type IndexName struct{ Suite, Index string }

@@ -98,7 +98,7 @@ func (q *indexRequest) verify(data []byte) (*evidence.IndexBundle, *evidence.Ind
 	}
 	sameKind := func(s evidence.IndexSignature, kind attest.SignatureKind) bool { return s.Kind == kind }
 	if format := q.index.format; !slices.EqualFunc(bundle.Signatures, format.Kinds(), sameKind) {
-		return nil, nil, fmt.Errorf("%w: its signatures are not those of an index for %s", evidence.ErrNotVerified, format.Name)
+		return nil, nil, fmt.Errorf("%w: its signatures do not fit an index for %s", evidence.ErrNotVerified, format.Name)
 	}
 	return bundle, report, nil
 }

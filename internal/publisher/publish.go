@@ -229,7 +229,7 @@ func (c *Client) change(ctx context.Context, r *repository.Repository, p Publica
 		}
 	}
 	if missing := r.Missing(); len(missing) > 0 {
-		c.Progress.Warnf("the index lists %s that %s lacks or has with another size: %s. Clients cannot install such a file; "+
+		c.Progress.Warnf("the index lists %s that %s does not contain, or contains with a different size: %s. Clients cannot install such a file; "+
 			"delete what is left of it and publish it again, or take it out with --remove",
 			words.Count(len(missing), "file"), p.Dir, firstOf(missing))
 	}

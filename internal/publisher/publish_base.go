@@ -102,7 +102,7 @@ func (b *base) checkHas(ctx context.Context, last *bus.IndexStatus) error {
 func (b *base) stalef(format string, args ...any) error {
 	return failure.Advise(refusedf("%s %w: %s", b.dir, errStale, fmt.Sprintf(format, args...)),
 		"wait until that run has uploaded the repository, download it again, and repeat this command; "+
-			"if that run's copy is lost, add its packages here and give --supersede")
+			"if that run's copy is lost, add its packages here and pass --supersede")
 }
 
 // signedAs returns the request for an index and the time of its decision, if the evidence beside the

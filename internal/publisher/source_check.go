@@ -117,6 +117,6 @@ func (s *SourceCheck) warn(progress Progress, p sourceProblem) {
 	case s.warned <= maxSourceWarnings:
 		progress.Warnf("source %s cannot be downloaded from this machine, and the rebuilders may fail too: %s", p.name, p.responses())
 	case s.warned == maxSourceWarnings+1:
-		progress.Warnf("further sources cannot be downloaded from this machine; --no-source-check turns this check off")
+		progress.Warnf("more sources cannot be downloaded from this machine; --no-source-check turns this check off")
 	}
 }

@@ -116,7 +116,7 @@ func hasFile(dir, name string, want bus.RepositoryFile) (bool, error) {
 func indexesOf(list File, cache string) ([]File, error) {
 	if list.absent != nil {
 		return nil, failure.Advise(failure.Usagef("source %q has no URL, and there is no file %s", buildenv.SourceName, list.Path),
-			"put the file there; it names further files that rebuilders require")
+			"put the file there; it lists other files that the rebuilders need")
 	}
 	data, err := userfile.ReadFile(list.Path, buildenv.MaxList)
 	if err != nil {
@@ -203,12 +203,12 @@ func (c *Client) submitWithCopies(ctx context.Context, r Request, dir string) (S
 	}
 	s, err = c.Submit(ctx, r)
 	if err == nil {
-		c.Progress.Warnf("only rebuilders that can read %s can build it; for others, give a download URL. The upload was refused: %v",
+		c.Progress.Warnf("only rebuilders that can read %s can build it; for other rebuilders, provide a download URL. The upload was refused: %v",
 			filepath.Dir(with.Files[len(r.Files)].Path), refusal)
 	}
 	return s, err
 }
 
 func (c *Client) warnOfLocal(s attest.Source, why error) {
-	c.Progress.Warnf("only rebuilders that can read %s can build it; for others, give a download URL. It is not uploaded: %v", localPath(s), why)
+	c.Progress.Warnf("only rebuilders that can read %s can build it; for other rebuilders, provide a download URL. It is not uploaded: %v", localPath(s), why)
 }

@@ -46,7 +46,7 @@ func (c *Client) ArchiveConfig(r attest.Request, o ArchiveOptions) (archive.Conf
 		return archive.Config{}, fmt.Errorf("suite %s %w", r.Suite, ErrNoArchives)
 	}
 	if o.Cache == "" {
-		return archive.Config{}, failure.Usagef("no home directory to cache package lists in; give --cache DIRECTORY")
+		return archive.Config{}, failure.Usagef("no home directory to cache package lists in; pass --cache DIRECTORY")
 	}
 	return o.Config(archives, r.Architecture, c.Progress), nil
 }

@@ -23,7 +23,7 @@ func (c *Client) addDerivations(r *Request) (err error) {
 		return nil
 	}
 	// The values cannot be computed from digests, and no build would give the set without them.
-	c.Progress.Warnf("the claimed set has no derived values, so it is claimed as a part of the release: the rebuilders may build further files")
+	c.Progress.Warnf("the claimed set has no derived values, so the claim covers only a part of the release: the rebuilders may build additional files")
 	r.Claim, err = claimOf(c.Key, *q, r.claimedSet, true)
 	r.claimedSet = nil
 	return err

@@ -90,7 +90,7 @@ func fetchOpened(ctx context.Context, conn *bus.Conn, release attest.Digest) (op
 		return openedRelease{}, err
 	}
 	if reply.Release.Release != release || reply.Task.Opening.Digest() != release || reply.Task.Request.Digest() != o.Request {
-		return openedRelease{}, fmt.Errorf("the coordinator returned a request that is not that of release %v", release)
+		return openedRelease{}, fmt.Errorf("the coordinator returned a request that does not belong to release %v", release)
 	}
 	return openedRelease{reply.Release, reply.Task.Request}, nil
 }

@@ -66,7 +66,7 @@ func (h host) subordinateAdvice() string {
 	case !h.has("newuidmap") || !h.has("newgidmap"):
 		return "install the programs newuidmap and newgidmap (package uidmap on Debian and Ubuntu)"
 	case !h.listedIn("/etc/subuid") || !h.listedIn("/etc/subgid"):
-		return fmt.Sprintf("add a range that /etc/subuid and /etc/subgid give to nobody else, for example with "+
+		return fmt.Sprintf("add an unused range to /etc/subuid and /etc/subgid, for example with "+
 			"`sudo usermod --add-subuids %v --add-subgids %v %s`", example, example, h.user)
 	case h.restrictedByAppArmor():
 		return appArmorAdvice

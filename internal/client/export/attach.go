@@ -152,11 +152,11 @@ func certificatesOf(signatures []evidence.EmbeddedSignature) (fingerprints []str
 // EFI program does not say how much follows its last section.
 func (o AttachOptions) otherFile(report *evidence.Report) error {
 	of := report.Request
-	err := failure.Newf(failure.Unverified, "the signatures in %s belong to other files, those of %s %s %s", o.Evidence, of.Source, of.Version, of.Architecture)
+	err := failure.Newf(failure.Unverified, "the signatures in %s belong to other files, from %s %s %s", o.Evidence, of.Source, of.Version, of.Architecture)
 	if verify.DecidedName(report, filepath.Base(o.File)) != "" {
 		return adviseFetch(fmt.Errorf("it is truncated, changed or from another build: %w", err), report)
 	}
-	return failure.Advise(err, "name the evidence of this file")
+	return failure.Advise(err, "pass the evidence that belongs to this file")
 }
 
 func alreadySigned(file *derive.SignedFile, report *evidence.Report) error {
@@ -186,7 +186,7 @@ func noSignature(d attest.Derivation, report *evidence.Report) error {
 		return failure.Advise(err, "the suite allows one, but the request did not ask for it; submit the source again with --trust and without "+
 			"the recipe's parameter %s, and use the evidence of that release", attest.DeriveParameter)
 	}
-	return failure.Advise(err, "the admins switch that on with %s; then submit the source again, and use the evidence of that release", how)
+	return failure.Advise(err, "the admins can enable it with %s; then submit the source again, and use the evidence of that release", how)
 }
 
 // destination is where the signed file goes.
@@ -211,7 +211,7 @@ func (o AttachOptions) destination() (destination, error) {
 	case err != nil:
 		return to, err
 	case o.Out != "" && !o.Force:
-		return to, failure.Advise(fmt.Errorf("%s exists already and is not replaced", o.Out), "choose another place, or give --force")
+		return to, failure.Advise(fmt.Errorf("%s exists already and is not replaced", o.Out), "choose another location, or pass --force")
 	}
 	to.path, err = filepath.EvalSymlinks(to.given)
 	return to, err

@@ -137,7 +137,7 @@ func (k *keys) readGiven(files []string, bundle *verify.Evidence) error {
 		err := k.readKeyring(file, k.fromFile)
 		if errors.Is(err, errNotNamed) {
 			return failure.Advise(err, "do not trust a certificate that the policy does not name; if it is newer than the policy, "+
-				"give the newer policy with --trust: the admin's command wrote it to policy-SERIAL.json in the directory where it ran")
+				"pass the newer policy with --trust: the admin's command wrote it to policy-SERIAL.json in the directory where it ran")
 		}
 		if err != nil {
 			return err
@@ -166,7 +166,7 @@ func (k *keys) readExported(dir string) error {
 	}
 	for _, file := range files {
 		if err := k.readKeyring(file, nil); err != nil && !errors.Is(err, errNotNamed) {
-			return failure.Advise(err, "restore the file from the published directory, or remove it and give the newest certificate with --certificate")
+			return failure.Advise(err, "restore the file from the published directory, or remove it and pass the newest certificate with --certificate")
 		}
 	}
 	return nil
@@ -231,13 +231,13 @@ func (k *keys) review(o Options) {
 		for _, fingerprint := range slices.Concat(r.current, r.retired) {
 			c := k.certificates[fingerprint]
 			if c == nil {
-				o.Warn("suite %s: the certificate with signing key %s is missing; give it with --certificate, or --dashboard URL", r.suite, fingerprint)
+				o.Warn("suite %s: the certificate with signing key %s is missing; pass it with --certificate, or pass --dashboard URL", r.suite, fingerprint)
 				continue
 			}
 			switch end, ends := c.Certificate().Expires(); {
 			case !slices.Contains(r.current, fingerprint):
 				if k.fromEvidence[fingerprint] && !k.fromFile[fingerprint] && !isRevoked(c) {
-					o.Warn("retired key %s may be revoked: evidence never shows that, and a dashboard only if the signer got the revocation; give the admins' certificate with --certificate", fingerprint)
+					o.Warn("retired key %s may be revoked: evidence never shows a revocation, and a dashboard shows it only if the signer received it; pass the admins' certificate with --certificate", fingerprint)
 				}
 			case isRevoked(c):
 				o.Warn("key %s is revoked, but policy %d uses it for the %v; replace it (docs/operate/stolen-key.md#an-openpgp-signing-key)", fingerprint, k.policy.Serial, r.purpose)

@@ -43,7 +43,7 @@ func readManifest(dir string) (manifest, error) {
 	var m manifest
 	if json.Unmarshal(data, &m) != nil || m.Schema != manifestSchema || m.Packages.Name != "" && !packageName.MatchString(m.Packages.Name) {
 		return manifest{}, failure.Advise(fmt.Errorf("%s is damaged, or was not written by reprosign trust export", name),
-			"choose another directory, or remove this file and give --force")
+			"choose another directory, or remove this file and pass --force")
 	}
 	return m, nil
 }
@@ -74,7 +74,7 @@ func update(dir string, files []File, packages edition, before manifest, force b
 		case err == nil && bytes.Equal(old, f.Data):
 			continue
 		case !errors.Is(err, fs.ErrNotExist) && !force && !slices.Contains(before.Files, f.Name):
-			return failure.Advise(fmt.Errorf("writing %s: it exists already and is not replaced", f.Name), "choose another place, or give --force")
+			return failure.Advise(fmt.Errorf("writing %s: it exists already and is not replaced", f.Name), "choose another location, or pass --force")
 		}
 		changed = append(changed, f)
 	}

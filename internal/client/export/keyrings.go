@@ -217,7 +217,7 @@ func (k *keys) reviewApproved(warn func(string, ...any)) {
 	for _, c := range k.certificates.of(approved.fingerprints()) {
 		if slices.ContainsFunc(k.certificates.of(others.fingerprints()), func(other *openpgp.Published) bool { return primaryOf(other) == primaryOf(c) }) {
 			warn("certificate %s has been named both for approvals and for files or an index, so its users may accept what was not rebuilt; "+
-				"give approvals a certificate of their own", primaryOf(c))
+				"use a separate certificate for approvals", primaryOf(c))
 		}
 	}
 }

@@ -94,7 +94,7 @@ func (p *policies) followExport(dir string) error {
 		return err
 	}
 	if slices.ContainsFunc(ours, func(v *policy.Version) bool { return v.Serial == theirs.Serial && v.Digest != theirs.Digest }) {
-		return fmt.Errorf("its policy %d is another one", theirs.Serial)
+		return fmt.Errorf("it has a different policy %d", theirs.Serial)
 	}
 	return nil
 }

@@ -90,7 +90,7 @@ func (k *keys) findSecureBoot(ctx context.Context, o Options) error {
 		}
 	}
 	for _, fingerprint := range k.boot.missing() {
-		o.Warn("certificate %s for Secure Boot is missing; give it with --certificate, or evidence of a program that it signed with --bundle", fingerprint)
+		o.Warn("certificate %s for Secure Boot is missing; pass it with --certificate, or use --bundle to pass the evidence of a program that it signed", fingerprint)
 	}
 	return nil
 }

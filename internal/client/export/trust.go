@@ -71,7 +71,7 @@ func Trust(ctx context.Context, trust evidence.Trust, o Options) (*Exported, err
 	}
 	if name := before.Packages.Name; o.Keyring != "" && name != "" && name != o.Keyring && !o.Force {
 		return nil, failure.Advise(failure.Usagef("--keyring is %s, but the packages in %s have the name %s", o.Keyring, o.Dir, name),
-			"clients that installed them would get no further keys; if there are none yet, give --force")
+			"clients that installed them would get no further keys; if no client has installed them yet, pass --force")
 	}
 	k, err := collect(ctx, trust, o)
 	if err != nil {
@@ -184,10 +184,10 @@ func newKeys(p *policies, o Options) (*keys, error) {
 	k.fromEvidence = map[string]bool{}
 	k.boot = bootCertificatesOf(all...)
 	if saved.serial > k.policy.Serial {
-		o.Warn("%s holds policy %d, but policy %d is exported; if that policy is in force, give its file with --trust", saved.file, saved.serial, k.policy.Serial)
+		o.Warn("%s holds policy %d, but policy %d is exported; if that policy is in force, pass its file with --trust", saved.file, saved.serial, k.policy.Serial)
 	}
 	if !all[0].Previous.IsZero() {
-		o.Warn("the policies before policy %d were not found, so their keys are not exported; give --dashboard, or put their files policy-SERIAL.json into this directory", all[0].Serial)
+		o.Warn("the policies before policy %d were not found, so their keys are not exported; pass --dashboard, or put their files policy-SERIAL.json into this directory", all[0].Serial)
 	}
 	_, k.witnesses, err = k.trust.Pinned()
 	return k, err
@@ -220,7 +220,7 @@ func (k *keys) packages(name string, warn func(string, ...any)) *packages {
 	case slices.ContainsFunc(k.history.inUse(), func(p period) bool { return k.certificates[p.Fingerprint] == nil }):
 		warn("no keyring package is written while a certificate of policy %d is missing", k.policy.Serial)
 	case name == "" && !first.Previous.IsZero():
-		warn("no keyring package is written, because its name comes from the first policy; give the name with --keyring")
+		warn("no keyring package is written, because its name comes from the first policy; pass the name with --keyring")
 	default:
 		return &packages{k, cmp.Or(name, first.Log.Origin)}
 	}

@@ -260,10 +260,10 @@ func (x *source) adviseOnPackage(file attest.Digest, unverified error) error {
 	case !errors.Is(unverified, ErrMissing):
 		return r.adviseOfTheft(unverified)
 	case x.rules.Rule == attest.IndexAll:
-		return r.adviseOfTheft(failure.Advise(unverified, "a mirror that is being updated can cause this too; it then ends within minutes"))
+		return r.adviseOfTheft(failure.Advise(unverified, "a mirror that is being updated can cause this too; in that case, retry in a few minutes"))
 	}
 	unverified = failure.Advise(unverified, "only if you trust this file: %s", r.machine.Command("allow", r.name, file.String()))
-	return failure.Advise(unverified, "under its rule %s, the repository may list packages that were not rebuilt, and nobody can tell them from forgeries", x.rules.Rule)
+	return failure.Advise(unverified, "under its rule %s, the repository may list packages that were not rebuilt, and these cannot be distinguished from forgeries", x.rules.Rule)
 }
 
 // compareEntry compares the index's entry with the package itself. The signer has done so too. But an attacker

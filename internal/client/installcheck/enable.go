@@ -92,7 +92,7 @@ func onlySuite(trust evidence.Trust, manager policy.IndexFormat) (string, error)
 	case 1:
 		return suites[0], nil
 	}
-	return "", failure.Advise(failure.Usagef("several suites have an index for %s", manager), "give --suite with %s; the repository's admins can tell you which", words.Or(suites))
+	return "", failure.Advise(failure.Usagef("several suites have an index for %s", manager), "pass --suite with %s; the repository's admins can tell you which", words.Or(suites))
 }
 
 func suitesWithIndex(p *policy.Version, manager policy.IndexFormat) (suites []string) {
@@ -130,7 +130,7 @@ func (r *repository) initTrust(enabled []*repository, given evidence.Trust) erro
 		case other.name == r.name:
 			before = other
 		case other.sameLocation(r) && other.Suite == r.Suite:
-			return failure.Usagef("this repository is enabled as %s; give that name to change its settings", other.name)
+			return failure.Usagef("this repository is enabled as %s; use that name to change its settings", other.name)
 		}
 	}
 	if before == nil {
@@ -148,7 +148,7 @@ func (r *repository) initTrust(enabled []*repository, given evidence.Trust) erro
 	}
 	r.trust.Witnesses = given.Witnesses
 	if err := r.advanceTrust(given); err != nil {
-		return failure.Advise(failure.Newf(failure.Unverified, "the trust file does not follow from the one that %s has: %w", r.name, err),
+		return failure.Advise(failure.Newf(failure.Unverified, "the trust file does not follow from the current trust file of %s: %w", r.name, err),
 			"if you are sure that its admins made it, run %s first", disable)
 	}
 	return nil

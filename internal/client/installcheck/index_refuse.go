@@ -62,9 +62,9 @@ func (s *survey) refuseIndex(x *source, reason error) error {
 	case err != nil:
 		return fmt.Errorf("%w\n%s still has this index, so the hook will refuse its transactions: %w", refusal, r.Manager, err)
 	case restored:
-		return fmt.Errorf("%w\n%s goes on with the last index of this source that has verified", refusal, r.Manager)
+		return fmt.Errorf("%w\n%s keeps using the last verified index of this source", refusal, r.Manager)
 	case r.Manager == policy.IndexPacman:
-		refusal = failure.Advise(refusal, "pacman needs a database for each section, so comment out [%s] in pacman.conf if this lasts", x.Location)
+		refusal = failure.Advise(refusal, "pacman needs a database for each section, so comment out [%s] in pacman.conf if the problem persists", x.Location)
 	}
 	return fmt.Errorf("%w\n%s does not use this source until it has an index that verifies", refusal, r.Manager)
 }
@@ -125,6 +125,6 @@ func (r *repository) checkAlarm() error {
 	if err != nil {
 		return osfile.IgnoreMissing(err)
 	}
-	return failure.Advise(errors.New(string(text)), "this ends when you run enable again, or when a later index verifies: update the package lists, and run %s",
+	return failure.Advise(errors.New(string(text)), "this is cleared when you run enable again, or when a later index verifies: update the package lists, and run %s",
 		r.machine.Command("refresh"))
 }

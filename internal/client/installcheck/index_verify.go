@@ -18,7 +18,7 @@ import (
 )
 
 // errOtherSigner replaces the errors of the OpenPGP parser, which would hide what has happened.
-var errOtherSigner = errors.New("it was signed by another program than reprosign")
+var errOtherSigner = errors.New("it was signed by a program other than reprosign")
 
 // signedIndex is the InRelease file, the Release file or the database of a source.
 type signedIndex struct {

@@ -149,5 +149,5 @@ func adviseIfMoved(err error) error {
 		return err
 	}
 	return failure.Advise(err, "if the repository has moved, run %s enable with the new location, because until then "+
-		"only its known keys tell it from other repositories; otherwise disable it", OwnPackage)
+		"it is recognized only by its known keys; otherwise disable it", OwnPackage)
 }

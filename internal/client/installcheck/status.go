@@ -80,7 +80,7 @@ func (s *Status) warnOfRefusals(suite *policy.Suite) {
 		return
 	}
 	if s.Operators > suite.Threshold {
-		s.warnf("the repository publishes what %s built; such a package is refused here", words.Count(suite.Threshold, "operator"))
+		s.warnf("the repository publishes packages that only %s built; this machine refuses such packages", words.Count(suite.Threshold, "operator"))
 	}
 	for _, x := range suite.Indexes {
 		if x.Format == s.Manager && x.Rule != attest.IndexAll {

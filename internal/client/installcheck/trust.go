@@ -104,7 +104,7 @@ func (r *repository) applyTrust(file *download, location string) error {
 	}
 	if err := r.advanceTrust(served); err != nil {
 		err = failure.Newf(failure.Unverified, "the trust file of %s does not follow from this machine's: %w", location, err)
-		return conflictError{failure.Advise(err, "it is of another installation, or forged; ask the repository's admins, and take no trust file from that server")}
+		return conflictError{failure.Advise(err, "it belongs to another installation, or is forged; ask the repository's admins, and do not use a trust file from that server")}
 	}
 	if !r.isOwn(location) {
 		// Another mirror may be behind or ahead of the enabled location, so its serial is not compared.
@@ -166,7 +166,7 @@ func (r *repository) advanceTrust(other evidence.Trust) error {
 	}
 	isOther := func(e *attest.Envelope) bool { return bytes.Equal(e.Payload, other.Policy.Payload) }
 	if !isOther(next.Policy) && !slices.ContainsFunc(next.History, isOther) {
-		return fmt.Errorf("its policy is not one of those that lead to policy %d", r.chain.Newest().Serial)
+		return fmt.Errorf("its policy is not in the chain of policies that leads to policy %d", r.chain.Newest().Serial)
 	}
 	return r.setTrust(next)
 }

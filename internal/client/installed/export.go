@@ -41,7 +41,7 @@ func LoadExport(ctx context.Context, file, dashboard, suite string, packages []P
 		return Export{From: file, Data: data, Dashboard: dashboard}, err
 	}
 	if dashboard == "" {
-		return Export{}, failure.Usagef("setting dashboard is missing; give --dashboard URL, or --export FILE with the response of /api/v1/export")
+		return Export{}, failure.Usagef("setting dashboard is missing; pass --dashboard URL, or --export FILE with the response of /api/v1/export")
 	}
 	d, err := query.OpenDashboard(dashboard)
 	if err != nil {
@@ -53,7 +53,7 @@ func LoadExport(ctx context.Context, file, dashboard, suite string, packages []P
 	}
 	data, err := d.Export(ctx, suite, name)
 	if errors.Is(err, monitor.ErrUnreachable) {
-		err = failure.Advise(err, "check the URL and that the dashboard is running; on a slow connection, download /api/v1/export with another program, and give the file with --export")
+		err = failure.Advise(err, "check the URL and that the dashboard is running; on a slow connection, download /api/v1/export with another program, and pass the file with --export")
 	}
 	if err != nil {
 		return Export{}, err

@@ -70,7 +70,7 @@ func (s selector) fits(p Package) bool {
 // named returns the packages that fit. If none has the name, it is taken for that of a source.
 func (s System) named(arg string, w selector) ([]Package, error) {
 	if w.name == "" && w.source == "" {
-		return nil, failure.Usagef("%q has no name of a package", arg)
+		return nil, failure.Usagef("%q contains no package name", arg)
 	}
 	if w.source == "" && !slices.ContainsFunc(s.Packages, selector{name: w.name}.fits) {
 		w.source = w.name
@@ -90,7 +90,7 @@ func adviseOnFile(err error, arg string) error {
 	if _, ok := packaging.ParseFileName(filepath.Base(arg)); ok {
 		return failure.Advise(err, "a package file is looked up by its content with reprosign status, and verified with reprosign verify")
 	}
-	return failure.Advise(err, "name an installed package, or give the path of a file that it has installed")
+	return failure.Advise(err, "name an installed package, or pass the path of a file that it has installed")
 }
 
 func (s System) ofURL(arg string, warn func(format string, args ...any)) ([]Package, error) {
@@ -106,7 +106,7 @@ func (s System) ofURL(arg string, warn func(format string, args ...any)) ([]Pack
 	switch doubt, err := own.Check(system); {
 	case err != nil && system.Name != "":
 		return nil, failure.Advise(failure.Usagef("%v is not a package of this system, which is %s", u, cmp.Or(fields["PRETTY_NAME"], system.Name)),
-			"to look for a package of any vendor, give only its name")
+			"to look for a package of any vendor, pass only its name")
 	case doubt != "" || system.Name == "" || u.Repository != "":
 		warn("%v: it is not known where the installed package comes from", u)
 	}

@@ -86,7 +86,7 @@ func TestAnArgumentThatSelectsNothingIsAnError(t *testing.T) {
 	t.Parallel()
 	s, _ := bookworm(t)
 	for arg, want := range map[string]string{
-		"":                                  "has no name",
+		"":                                  "contains no package name",
 		"gawk":                              "is not installed",
 		"mawk=2":                            "is not installed",
 		"mawk:all":                          "is not installed",

@@ -80,7 +80,7 @@ func MonitorOnce(ctx context.Context, s settings.Monitor, report func(monitor.Pa
 		return failure.New(failure.Alarm, errors.Join(errors.New("there are alarms"), missed))
 	}
 	return failure.Advise(failure.New(failure.Unavailable, missed),
-		"what could not be reached was not checked; check address and network, and run the command again")
+		"anything unreachable was not checked; check the address and the network, and run the command again")
 }
 
 // CheckMonitor reports whether a monitor could start, and read all that it watches.
@@ -131,7 +131,7 @@ func monitorConfig(s settings.Monitor) (monitor.Config, error) {
 	}
 	switch {
 	case s.State == "":
-		return c, failure.Usagef("setting state is missing; give --state DIR, a directory for the state of the monitor")
+		return c, failure.Usagef("setting state is missing; pass --state DIR, a directory for the state of the monitor")
 	case len(s.Logs) == 0:
 		return c, failure.Usagef("no log; name one, or put [[logs]] into the configuration file")
 	case s.Every <= 0:
@@ -182,7 +182,7 @@ func watched(l settings.WatchedLog) (monitor.Watched, error) {
 	}
 	w.MaxSerial = uint64(l.MaxSerial)
 	if l.Trust == "" {
-		return w, failure.Advise(failure.Usagef("no trust file for %s", l.URL), "give --trust FILE: the signed policy that you got from the admins")
+		return w, failure.Advise(failure.Usagef("no trust file for %s", l.URL), "pass --trust FILE: the signed policy that you got from the admins")
 	}
 	var err error
 	if w.Trust, err = verify.ReadTrust(l.Trust); err != nil {

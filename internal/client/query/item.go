@@ -49,7 +49,7 @@ type NoReleaseError struct {
 
 // Error implements error.
 func (e *NoReleaseError) Error() string {
-	return fmt.Sprintf("%s names no release, but the %s, which is %s", e.Given, Title(e.Item), words.Plain(e.Item.State))
+	return fmt.Sprintf("%s is not a release; it is the %s, which is %s", e.Given, Title(e.Item), words.Plain(e.Item.State))
 }
 
 // Approves returns what a target approves, if it is a file with an approval or its evidence, or "".

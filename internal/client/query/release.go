@@ -147,7 +147,7 @@ func (d *Release) Advice() string {
 	case d.State == bus.StateQueued:
 		return fmt.Sprintf("reprosign wait %v returns when it is signed; its publisher can move it to the front with reprosign retry %[1]v --urgent", d.Release)
 	case d.Release == d.Request && d.State == "expired":
-		return "submit it again when the policy admits it"
+		return "submit it again when the policy allows it"
 	case d.State == "held":
 		return "operators disagree more than the policy allows; reprosign explain shows what differs, and an admin can withdraw the release"
 	case d.State == "withdrawn":
@@ -199,7 +199,7 @@ type NotSignedError struct{ Release *Release }
 // Error implements error.
 func (e *NotSignedError) Error() string {
 	if e.Release.State == "stolen" {
-		return e.Release.Title() + " rests on a stolen key: " + e.Release.Reason
+		return e.Release.Title() + " depends on a stolen key: " + e.Release.Reason
 	}
 	state := e.Release.State + ": "                             // the reason of a withdrawal begins with it too
 	if e.Release.State == "withdrawn" && e.Release.Log != nil { // it was decided, and may have been signed

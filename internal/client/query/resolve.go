@@ -142,7 +142,7 @@ func (t Target) search(ctx context.Context, s Searcher, purpose Purpose, bothPar
 	found, err := s.Search(ctx, t.query.String())
 	if bus.KindOf(err) == bus.KindInvalid {
 		return nil, failure.Advise(fmt.Errorf("%s: the coordinator is older than this program, and knows only ids of 64 digits", t.Given),
-			"give the whole id, which reprosign list prints, or upgrade the coordinator")
+			"pass the whole id, which reprosign list prints, or upgrade the coordinator")
 	}
 	if err != nil {
 		return nil, err

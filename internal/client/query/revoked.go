@@ -16,7 +16,7 @@ func RevocationWarnings(ctx context.Context, conn *bus.Conn, d *Release) (warnin
 	if !slices.ContainsFunc(d.Artifacts, func(a Artifact) bool { return len(a.Signatures) > 0 }) {
 		return nil
 	}
-	const unknown = "whether a key that signed this release is revoked is not known: %v"
+	const unknown = "cannot tell whether a key that signed this release is revoked: %v"
 	reply, err := conn.Status(ctx, bus.StatusRequest{Release: d.Release, Revoked: true})
 	if bus.KindOf(err) == bus.KindInvalid { // The coordinator is of an earlier version.
 		return nil

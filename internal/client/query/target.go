@@ -23,7 +23,7 @@ import (
 var (
 	// ErrUnknown says that the coordinator shows no such release. An artifact that is not decided
 	// yet and one that never will be look the same.
-	ErrUnknown = errors.New("no such release, or no decided one with this artifact")
+	ErrUnknown = errors.New("no such release, or no decided release with this artifact")
 	// ErrWithdrawn says that an admin withdrew a file that is in no decision.
 	ErrWithdrawn = errors.New("will not be signed")
 )

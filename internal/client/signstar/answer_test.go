@@ -200,9 +200,9 @@ func TestSplitPackagesAndEpochsWaitForTheirRelease(t *testing.T) {
 	s := newScene(t)
 	s.building = `{"source":"other","version":"2.3-1","state":"building"},{"source":"hello","version":"1:2.3-1","state":"building"}`
 	for name, expected := range map[string]string{
-		"hello_2.3-1_amd64.deb":                 "waiting for votes: by its version, the file may be of hello 1:2.3-1",
-		"libhello2_2.3-1_amd64.deb":             "waiting for votes: by its version, the file may be of hello 1:2.3-1",
-		"greeting-1:2.3-1-x86_64.pkg.tar.zst":   "waiting for votes: by its version, the file may be of hello 1:2.3-1",
+		"hello_2.3-1_amd64.deb":                 "waiting for votes: judging by its version, the file may belong to hello 1:2.3-1",
+		"libhello2_2.3-1_amd64.deb":             "waiting for votes: judging by its version, the file may belong to hello 1:2.3-1",
+		"greeting-1:2.3-1-x86_64.pkg.tar.zst":   "waiting for votes: judging by its version, the file may belong to hello 1:2.3-1",
 		"hello-docs-2:2.3-1-x86_64.pkg.tar.zst": "unknown file: no decision in the log",
 		"hello_2.4-1_amd64.deb":                 "unknown file: no decision in the log",
 		"":                                      "unknown file: no decision in the log",

@@ -94,7 +94,7 @@ func (e *exchange) undecided(ctx context.Context) error {
 // the same for all bytes, so it does not tell what a rebuilder has voted for.
 func (e *exchange) explainByName(r query.Listed) error {
 	say := func(kind, advice string) error {
-		return failure.Advise(refusef(kind, "by its name, the file is of %s: %s", title(r), r.Reason), "%s", advice)
+		return failure.Advise(refusef(kind, "judging by its name, the file belongs to %s: %s", title(r), r.Reason), "%s", advice)
 	}
 	explain := "see reprosign explain " + r.Release.Short()
 	switch {
@@ -109,7 +109,7 @@ func (e *exchange) explainByName(r query.Listed) error {
 	case r.State == "agreed":
 		return say(notYet, "retry later")
 	case isPublic(r):
-		return failure.Advise(refusef(differs, "by its name, the file is of %s, but the rebuilders agreed on other bytes", title(r)),
+		return failure.Advise(refusef(differs, "judging by its name, the file belongs to %s, but the rebuilders agreed on other bytes", title(r)),
 			"reprosign fetch %s downloads the files that they built", r.Release.Short())
 	}
 	return say(waiting, "retry when reprosign wait "+r.Release.Short()+" returns")
@@ -121,7 +121,7 @@ func explainByVersion(r query.Listed) error {
 	if r.State == "agreed" {
 		kind = notYet
 	}
-	return failure.Advise(refusef(kind, "by its version, the file may be of %s: %s", title(r), r.Reason), "retry when reprosign wait %s returns", r.Release.Short())
+	return failure.Advise(refusef(kind, "judging by its version, the file may belong to %s: %s", title(r), r.Reason), "retry when reprosign wait %s returns", r.Release.Short())
 }
 
 // isPublic reports whether a release is decided, and the embargo on its files is over.

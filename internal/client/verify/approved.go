@@ -26,7 +26,7 @@ func (a Approvals) admit(report *evidence.ApprovedReport) error {
 		return nil
 	}
 	return failure.Advise(refusedf("%s was %s", report.Approval.Subject(), report.Decision.Sentence()),
-		"its evidence is valid, but only the approvers vouch for it; if that is enough for you, give --accept-approved")
+		"its evidence is valid, but only the approvers vouch for it; if that is enough for you, pass --accept-approved")
 }
 
 // Approval is the decision about a file or a tag that people approved and nobody rebuilt.
@@ -112,7 +112,7 @@ func openApproved(path string, data []byte, trust evidence.Trust) (*Evidence, er
 func (r *Result) checkApproved(report *evidence.ApprovedReport, path, name string, approvals Approvals) error {
 	a := report.Approval
 	if a.Kind == attest.ApprovedTag {
-		return failure.Advise(refusedf("the evidence is that of %s, not of a file", a.Subject()), "run reprosign verify --tag %s in the repository", a.Name)
+		return failure.Advise(refusedf("the evidence is for %s, not for a file", a.Subject()), "run reprosign verify --tag %s in the repository", a.Name)
 	}
 	if err := approvals.admit(report); err != nil {
 		return err

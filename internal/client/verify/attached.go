@@ -38,7 +38,7 @@ func matchFile(report *evidence.Report, name string, f *os.File) (match, error) 
 	}
 	signed, err := file.Check(report, name)
 	if errors.Is(err, evidence.ErrNotDerived) {
-		return match{}, fmt.Errorf("%w; the file contains a signature, and this release made none to attach", mismatch)
+		return match{}, fmt.Errorf("%w; the file contains a signature, but this release has no signature to attach", mismatch)
 	}
 	if err != nil {
 		return match{}, err

@@ -291,7 +291,7 @@ func (d *directory) checkBeside(of *GateFile, ending string, compare func(f *Gat
 }
 
 func errOtherSignature(of *GateFile) error {
-	return refusedf("it is not the signature over %s that the evidence has", path.Base(of.name))
+	return refusedf("it differs from the signature over %s in the evidence", path.Base(of.name))
 }
 
 // isSignature reports whether data is a signature in the form that the ending of its file stands for.

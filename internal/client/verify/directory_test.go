@@ -75,7 +75,7 @@ func TestEveryFileOfADirectoryNeedsSignatureAndEvidence(t *testing.T) {
 	w := evidencetest.New(t, evidencetest.Options{})
 	r, later := w.Release(t, 1), w.Release(t, 2)
 	a, b := r.Artifacts[0].Name, r.Artifacts[1].Name
-	const unnamed, unsigned, wrong = "no valid evidence", "which is not verified", "not the signature over"
+	const unnamed, unsigned, wrong = "no valid evidence", "which is not verified", "differs from the signature over"
 	nothingVerifies := func(why string) map[string]string {
 		return map[string]string{a: unnamed, b: unnamed, a + ".asc": unsigned, b + ".asc": unsigned, "r.evidence.json": why}
 	}

@@ -54,7 +54,7 @@ func (d *directory) checkApproved(a *GateApproval, want Expected, approvals Appr
 	beside := func(ending string) *GateFile {
 		return d.checkBeside(f, ending, func(signature *GateFile, data []byte) error {
 			if !isSignature(data, ending, a.signature) {
-				return failure.Advise(errOtherSignature(f), "remove it; %s the right one", writes)
+				return failure.Advise(errOtherSignature(f), "remove it; %s the right signature", writes)
 			}
 			signature.Approval = a.ID
 			return nil

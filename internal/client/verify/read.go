@@ -21,7 +21,7 @@ func ReadTrust(path string) (evidence.Trust, error) {
 	data, err := userfile.ReadJSON(path, evidence.MaxTrust)
 	if errors.Is(err, attest.ErrMalformed) && slices.Contains(certificateEndings, filepath.Ext(path)) {
 		return evidence.Trust{}, failure.Advise(fmt.Errorf("parsing trust file: %s: %w: it seems to be an OpenPGP certificate", path, attest.ErrMalformed),
-			"give the admins' trust.json; the certificate is for apt, pacman or gpg")
+			"pass the admins' trust.json; the certificate is for apt, pacman or gpg")
 	}
 	if errors.Is(err, attest.ErrMalformed) {
 		return evidence.Trust{}, failure.Advise(fmt.Errorf("parsing trust file: %w", err),

@@ -75,7 +75,7 @@ func (o *ordered) UnmarshalJSON(data []byte) error {
 		return err
 	}
 	if len(packed)%sha256.Size != 0 {
-		return fmt.Errorf("%d bytes are no list of digests", len(packed))
+		return fmt.Errorf("%d bytes are not a list of digests", len(packed))
 	}
 	files := make([]attest.Digest, 0, len(packed)/sha256.Size)
 	for file := range slices.Chunk(packed, sha256.Size) {

@@ -93,7 +93,7 @@ func (u *update) verify(f *evidencefile.File, files []attest.Digest) (finding, e
 		return finding{}, fmt.Errorf("%w: it is about other files", evidence.ErrNotVerified)
 	}
 	if !slices.Contains(u.suites(""), suite) {
-		return finding{}, fmt.Errorf("%w: it is of suite %s, whose decisions do not count here", evidence.ErrNotVerified, suite)
+		return finding{}, fmt.Errorf("%w: it belongs to suite %s, whose decisions do not count here", evidence.ErrNotVerified, suite)
 	}
 	return found, nil
 }

@@ -40,7 +40,7 @@ func (u *update) advanceTrust(ctx context.Context) error {
 	}
 	if !u.supersedes(path) {
 		u.warnf("%s is not replaced, because the coordinator's policy %d does not follow from it. If a restore has lost policies, restore again with this file as --trust; "+
-			"if the repository has moved to another installation, delete the file, and give users the new one", path, u.chain.Newest().Serial)
+			"if the repository has moved to another installation, delete the file, and give users the new trust file", path, u.chain.Newest().Serial)
 		return nil
 	}
 	if err := u.repair(ctx); err != nil {

@@ -161,10 +161,10 @@ func eachURL(list io.Reader, visit func(url string) error) error {
 		var err error
 		switch {
 		case strings.ContainsRune(lines.Text(), 0):
-			err = failure.Usagef("it has a zero byte, as text in UTF-16 has; save the list as UTF-8")
+			err = failure.Usagef("it contains a zero byte, so it may be UTF-16; save the list as UTF-8")
 		case len(words) == 0 || strings.HasPrefix(words[0], "#"):
 		case len(words) > 1 && !strings.HasPrefix(words[1], "#"):
-			err = failure.Usagef("%q follows %q; expected one package URL on each line, and perhaps a # comment", words[1], words[0])
+			err = failure.Usagef("%q follows %q; expected one package URL on each line, optionally followed by a # comment", words[1], words[0])
 		default:
 			err = visit(words[0])
 		}

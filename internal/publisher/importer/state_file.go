@@ -45,7 +45,7 @@ func openStateFile(path string) (sf *stateFile, fresh bool, err error) {
 	}
 	file, err := durable.OpenAppend(path, 0o600)
 	if errors.Is(err, durable.ErrInUse) {
-		return nil, false, fmt.Errorf("%s is in use by another import; retry when that one has ended", path)
+		return nil, false, fmt.Errorf("%s is in use by another import; retry when that import has ended", path)
 	}
 	if err != nil {
 		return nil, false, err
@@ -219,7 +219,7 @@ func (o Options) statePath(architecture string) (string, error) {
 	case err != nil || owner == architecture:
 		return path, err
 	case o.State != "":
-		return "", failure.Usagef("%s records the requests for %s; give --state with another file for %s", path, owner, architecture)
+		return "", failure.Usagef("%s records the requests for %s; pass --state with another file for %s", path, owner, architecture)
 	}
 	return path + "." + architecture, nil
 }

@@ -68,4 +68,4 @@ func (c Config) ReadKeyring() ([]byte, error) {
 
 // KeyringAdvice says how to get the certificates of an archive.
 const KeyringAdvice = "put " + KeyringFile + " from the admins' reprosign trust export beside your trust file, " +
-	"or install the distribution's keyring package, or give --archive-keyring FILE"
+	"or install the distribution's keyring package, or pass --archive-keyring FILE"

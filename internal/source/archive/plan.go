@@ -70,7 +70,7 @@ func (p *Plan) Request(like attest.Request) (attest.Request, error) {
 	r.Recipe = p.Recipe
 	r.Architecture = cmp.Or(like.Architecture, built)
 	if built != packaging.Independent && built != packaging.Architecture(r.Architecture) {
-		return attest.Request{}, failure.Usagef("%s was built on %s, not on %s: give --arch %[2]s", p, built, r.Architecture)
+		return attest.Request{}, failure.Usagef("%s was built on %s, not on %s: pass --arch %[2]s", p, built, r.Architecture)
 	}
 	if len(p.Published) > 0 {
 		r.ClaimPublic = !p.Private

@@ -207,7 +207,7 @@ func (f *fetcher) warnOfTags(r *repository, release resolvedTag, earlier []earli
 	case len(earlier) == 0 && !r.temporary && r.url != r.dir:
 		f.warnf("the checkout has no earlier tags; if the project has some, run git fetch --tags, so that the build sees them")
 	case len(earlier) > 0 && release.tag != "" && release.tagObject == "" && !slices.ContainsFunc(earlier, func(t earlierTag) bool { return t.object == nil }):
-		f.warnf("tag %s is lightweight, unlike the earlier ones, so git describe names one of those; in a CI job, run git fetch --force --tags first", release.tag)
+		f.warnf("tag %s is lightweight, unlike the earlier tags, so git describe names an earlier tag; in a CI job, run git fetch --force --tags first", release.tag)
 	}
 }
 

@@ -37,7 +37,7 @@ func ReadKeys(file []byte) ([]policy.TagKey, error) {
 	case len(file) > openpgp.MaxKeyring:
 		return nil, malformed("%d bytes of keys, at most %d allowed", len(file), openpgp.MaxKeyring)
 	case bytes.Contains(file, []byte(" PRIVATE KEY-----")) || bytes.Contains(file, []byte(" PRIVATE KEY BLOCK-----")):
-		return nil, malformed("this is a secret key; give the .pub file of an SSH key, or the output of gpg --export")
+		return nil, malformed("this is a secret key; pass the .pub file of an SSH key, or the output of gpg --export")
 	case len(file) > 0 && file[0]&0x80 != 0, bytes.HasPrefix(bytes.TrimSpace(file), []byte("-----BEGIN PGP")):
 		read = readOpenPGPKeys
 	}
@@ -46,7 +46,7 @@ func ReadKeys(file []byte) ([]policy.TagKey, error) {
 		return nil, malformed("%w", err)
 	}
 	if len(keys) == 0 {
-		return nil, malformed("there is no key; give the .pub file of an SSH key, or the output of gpg --export")
+		return nil, malformed("there is no key; pass the .pub file of an SSH key, or the output of gpg --export")
 	}
 	return keys, nil
 }
@@ -87,7 +87,7 @@ func readSSHKeys(file []byte) ([]policy.TagKey, error) {
 		for j, field := range fields[:at] {
 			principal := j == 0 && !strings.Contains(field, "=") && !strings.Contains(field, "cert-authority")
 			if !principal && field != `namespaces="git"` {
-				return nil, fmt.Errorf("line %d has options, which a policy cannot store; give the key alone", i+1)
+				return nil, fmt.Errorf("line %d has options, which a policy cannot store; pass only the key", i+1)
 			}
 		}
 		text := fields[at] + " " + fields[at+1]

@@ -82,7 +82,7 @@ func directoryURL(dir string, files []attest.Source) (string, error) {
 	for _, f := range files {
 		digest, err := userfile.Digest(filepath.Join(dir, f.Name))
 		if errors.Is(err, fs.ErrNotExist) {
-			return "", fmt.Errorf("%s is not in the same directory; put it there, or give the download URL with --url-base", f.Name)
+			return "", fmt.Errorf("%s is not in the same directory; put it there, or pass the download URL with --url-base", f.Name)
 		}
 		if err != nil {
 			return "", err

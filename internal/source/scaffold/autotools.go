@@ -18,9 +18,9 @@ func passedOverAutotools(t *tree) string {
 	case file == "":
 		return ""
 	case t.has("configure"):
-		return file + " is passed over: the source tarball is not that of make dist"
+		return file + " is ignored: the source tarball is not built with make dist"
 	default:
-		return file + " is passed over: the source tarball is not that of make dist, and has no configure"
+		return file + " is ignored: the source tarball is not built with make dist, and contains no configure script"
 	}
 }
 
@@ -173,7 +173,7 @@ func (d *draft) bootstrap(t *tree, script string) {
 		if gnulib == "" {
 			gnulib = "/usr/share/gnulib/gnulib-tool"
 			d.install("gnulib")
-			d.notef("gnulib is no submodule, so Debian's version is used")
+			d.notef("gnulib is not a submodule, so Debian's version is used")
 		}
 		d.install("gperf", "patch", "wget") // it checks for a program to download with, even if it downloads nothing
 		line += " --no-git --skip-po --gnulib-srcdir=" + path.Dir(gnulib)

@@ -12,7 +12,7 @@ func passedOverCargo(t *tree) string {
 	if !t.has("Cargo.toml") || buildsWheelWith(t, "maturin", "setuptools-rust", "setuptools_rust") {
 		return ""
 	}
-	return "Cargo.toml is passed over: no program is compiled, and a registry takes only a .crate"
+	return "Cargo.toml is ignored: no program is compiled, and there is no .crate file to upload to a registry"
 }
 
 func draftCargo(t *tree) (*draft, error) {
@@ -80,7 +80,7 @@ func (d *draft) packageCrates(released, all []*crate, locked string) {
 		if slices.Contains(released, c) {
 			d.outputs = append(d.outputs, "target/package/"+name+"-$REPROSIGN_VERSION.crate")
 		} else {
-			d.notef("the crates' Cargo.lock has the checksum of %s as this commit gives it; if it was published from another, cargo install --locked fails", name)
+			d.notef("the crates' Cargo.lock has the checksum of %s as built from this commit; if that crate was published from another commit, cargo install --locked fails", name)
 		}
 	}
 	for _, c := range released {

@@ -24,7 +24,7 @@ func passedOverCMake(t *tree) string {
 	if !t.has("CMakeLists.txt") || buildsWheelWith(t, "cmake", "scikit", "skbuild") {
 		return ""
 	}
-	return "CMakeLists.txt is passed over: nothing is compiled or packed with CPack"
+	return "CMakeLists.txt is ignored: nothing is compiled or packed with CPack"
 }
 
 func draftCMake(t *tree) (*draft, error) {

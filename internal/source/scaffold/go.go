@@ -19,13 +19,13 @@ func passedOverGo(t *tree) string {
 		return ""
 	}
 	if files, _ := findGoreleaser(t); files != nil {
-		return files[0] + " is passed over: its platforms, archives and packages are not built, and programs lack the version that it sets"
+		return files[0] + " is ignored: its platforms, archives and packages are not built, and programs lack the version that it sets"
 	}
 	if file := goVersionScript(t); file != "" {
-		return file + " is passed over: the programs lack the version that it sets with -ldflags -X"
+		return file + " is ignored: the programs lack the version that it sets with -ldflags -X"
 	}
 	if file, _ := goPlatforms(t); file != "" && !strings.Contains(t.code(project.FileName), "platforms") {
-		return file + " is passed over: the programs are not built for its other platforms"
+		return file + " is ignored: the programs are not built for its other platforms"
 	}
 	return ""
 }

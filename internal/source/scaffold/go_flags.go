@@ -74,13 +74,13 @@ func draftGoFlags(t *tree, module string) (*draft, error) {
 		platforms = []string{"linux/$(go env GOARCH)"}
 		d.notef("the programs are only for Linux; add your other platforms to the command")
 	} else {
-		d.notef("the platforms are those that %q names; check them", from)
+		d.notef("the platforms are taken from %q; check them", from)
 	}
 	if script == "" {
 		d.more = append(d.more, "go:", "  platforms: ["+strings.Join(platforms, ", ")+"]")
 		return d, nil
 	}
-	d.notef("the -X flags are those of %q; check their values", script)
+	d.notef("the -X flags are taken from %q; check their values", script)
 	d.outputs = []string{goreleaser.Out + "/*"}
 	d.run(
 		`flags="`+strings.Join(d.goLinkerFlags(t.code(script), module, t.Name), " ")+`"`,

@@ -40,7 +40,7 @@ func passedOverMeson(t *tree) string {
 	if !t.has("meson.build") || buildsWheelWith(t, "meson") {
 		return ""
 	}
-	return "meson.build is passed over: there is no .tar.xz as meson dist makes it, and no dist script is run"
+	return "meson.build is ignored: no .tar.xz is built with meson dist, and no dist script is run"
 }
 
 func draftMeson(t *tree) (*draft, error) {
@@ -52,7 +52,7 @@ func draftMeson(t *tree) (*draft, error) {
 	d.checksums = "*.sha256sum" // as meson dist writes them
 	scripts := t.releaseScripts()
 	if strings.Contains(scripts, "--include-subprojects") {
-		d.notef("subprojects that Meson downloads are not in the tarball; make them submodules if it must have them")
+		d.notef("subprojects that Meson downloads are not in the tarball; make them submodules if the tarball must contain them")
 	}
 	text := t.code(t.find("meson.build")...)
 	if !strings.Contains(text, "add_dist_script") {

@@ -82,7 +82,7 @@ func (d *draft) lookUpNeeds(ctx context.Context, o Options) {
 	if len(found.Unmet) == 0 {
 		return
 	}
-	d.notef("the project also looks for %s; if the build fails for that, add to packages", words.And(slices.Compact(slices.Sorted(slices.Values(found.Unmet)))))
+	d.notef("the project also looks for %s; if the build fails because of that, add what is missing to packages", words.And(slices.Compact(slices.Sorted(slices.Values(found.Unmet)))))
 }
 
 // tool is a package that a project requires if its files match an expression.

@@ -17,7 +17,7 @@ func passedOverNPM(t *tree) string {
 	if _, published, err := npmPackages(t); err == nil && published == nil {
 		return ""
 	}
-	return "package.json is passed over: there is no package as npm pack makes it, and the source tarball is none"
+	return "package.json is ignored: npm pack is not run, and the source tarball is not an npm package"
 }
 
 func draftNPM(t *tree) (*draft, error) {

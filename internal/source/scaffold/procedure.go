@@ -112,7 +112,7 @@ var products = []struct {
 	{"the archives of goreleaser", regexp.MustCompile(`goreleaser`)},
 	{"compiled wheels", regexp.MustCompile(`cibuildwheel`)},
 	{"further archives", regexp.MustCompile(`(?i)[-_](docs?|html|manual|vendor(ed)?|bin|amalgamation)([-_]\S*)?\.(tar|tgz|zip)|\.(7z|pyz)\b`)},
-	{"other checksums than SHA-256", regexp.MustCompile(`\b(sha512|sha1|md5|b2)sum\b`)},
+	{"checksums other than SHA-256", regexp.MustCompile(`\b(sha512|sha1|md5|b2)sum\b`)},
 }
 
 // passedOver names what CI seems to publish beyond the usual files, or is "".
@@ -126,14 +126,14 @@ func (p procedure) passedOver() string {
 	if p.uploads == nil || names == nil {
 		return ""
 	}
-	return "the upload in " + words.And(p.uploads) + " is passed over: it seems to have " + words.And(names)
+	return "the upload in " + words.And(p.uploads) + " is passed over: it seems to publish " + words.And(names)
 }
 
 // follow takes the checksums from a procedure, and says what else that may publish.
 func (d *draft) follow(p procedure) {
 	d.checksums = cmp.Or(p.checksums(), d.checksums)
 	if p.packer != "" {
-		d.notef("left out: the steps of %q, which packs archives; they may have other files than these, so copy what it does into command", p.packer)
+		d.notef("left out: the steps of %q, which packs archives; the archives may contain other files than this build makes, so copy what it does into command", p.packer)
 	}
 	if text := p.passedOver(); text != "" {
 		d.notef("%s; only what you add to command and outputs is rebuilt and signed", text)

@@ -91,7 +91,7 @@ func refusedByPythonIndex(t *tree) []Finding {
 	}
 	if t.rules.Tarball && !t.rules.Chosen {
 		found = append(found, Finding{
-			Text:     "PyPI refuses the -source.tar.gz, which is no sdist",
+			Text:     "PyPI refuses the -source.tar.gz, which is not an sdist",
 			Advice:   "upload only the other files, or write tarball: false into " + project.FileName,
 			Harmless: true,
 		})

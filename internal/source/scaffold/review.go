@@ -42,7 +42,7 @@ func Review(s Source, rules project.Summary, checkout string) []Finding {
 	}
 	found = slices.Concat(found, statedVersion(t), refusedByPythonIndex(t))
 	if t.err != nil && !rules.Chosen {
-		found = append(found, Finding{Text: "it is not known what the built-in rules pass over: " + t.err.Error(), Advice: adviceCommand})
+		found = append(found, Finding{Text: "cannot tell what the built-in rules leave out: " + t.err.Error(), Advice: adviceCommand})
 	}
 	return found
 }
@@ -65,7 +65,7 @@ func passedOver(t *tree) []Finding {
 		return found
 	}
 	if file := t.first("GNUmakefile", "Makefile", "makefile"); distTarget.MatchString(t.text(file)) {
-		return []Finding{{Text: file + " is passed over: the source tarball is not that of make dist", Advice: adviceCommand}}
+		return []Finding{{Text: file + " is ignored: the source tarball is not built with make dist", Advice: adviceCommand}}
 	}
 	return projectBelow(t)
 }
@@ -83,7 +83,7 @@ func projectBelow(t *tree) []Finding {
 		for _, name := range []string{"configure.ac", "pyproject.toml", "go.mod", "meson.build", "Cargo.toml", "package.json", "CMakeLists.txt"} {
 			if file := path.Join(dir, name); t.has(file) && !matchesAny([]string{"doc*", "test*", "example*", "tools", "contrib", "website"}, dir) {
 				return []Finding{{
-					Text:   file + " is passed over, because it is not at the top",
+					Text:   file + " is ignored, because it is not at the top",
 					Advice: "to release that directory, name it in place of the checkout, or add #subdirectory=" + dir + " to the URL" + adviceConfirm,
 				}}
 			}

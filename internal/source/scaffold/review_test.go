@@ -33,7 +33,7 @@ func TestReviewSaysWhatIsPassedOverOrRefused(t *testing.T) {
 		want  string
 	}{
 		{files{"README": "", "Makefile": "all:"}, ""},
-		{files{"configure.ac": ""}, "has no configure"},
+		{files{"configure.ac": ""}, "contains no configure"},
 		{files{"configure.ac": "", ".reprosign.yaml": "name: hello"}, "move .reprosign.yaml away"},
 		{files{"configure.ac": "", ".reprosign.yaml": "tarball: true"}, ""},
 		{files{"configure.ac": "", ".reprosign.yaml": "command: a\noutputs: [a]"}, ""},
@@ -44,9 +44,9 @@ func TestReviewSaysWhatIsPassedOverOrRefused(t *testing.T) {
 		{files{"Cargo.toml": cargoToml}, ".crate"},
 		{files{"hello.gemspec": ""}, "no gem"},
 		{goWith("Makefile", "go build -ldflags=-s"), ""},
-		{goWith("Makefile", `go build -ldflags "-X '$(PKG)/build.Version=$(V)'"`), "Makefile is passed over"},
+		{goWith("Makefile", `go build -ldflags "-X '$(PKG)/build.Version=$(V)'"`), "Makefile is ignored"},
 		{goWith("Makefile", "gox -osarch 'linux/amd64 darwin/arm64'"), "other platforms"},
-		{goWith(".goreleaser.yml", ""), ".goreleaser.yml is passed over"},
+		{goWith(".goreleaser.yml", ""), ".goreleaser.yml is ignored"},
 		{files{"meson.build": "project('a', meson_version: '1', version: '1.1')", ".reprosign.yaml": "tarball: true"}, `version "1.1"`},
 		{files{"CMakeLists.txt": "project(a\n VERSION 1.1)", ".reprosign.yaml": "tarball: true"}, `version "1.1"`},
 		{files{"CMakeLists.txt": "project(a VERSION 1.2.0)", ".reprosign.yaml": "tarball: true"}, ""},

@@ -167,7 +167,7 @@ func choose(t *tree, only string) (*draft, error) {
 		}
 		for _, other := range kinds {
 			if only == "" && other.name != k.name && (other.passedOver(t) != "" || other.name == "python" && t.rules.Python) {
-				d.notef("the tree has files for %s too; if it is released with those, remove the build file and give --init=%[1]s", other.name)
+				d.notef("the tree has files for %s too; if the project is released with those files, remove the build file and pass --init=%[1]s", other.name)
 			}
 		}
 		if text := passedOverOthers(t); text != "" {
@@ -187,7 +187,7 @@ func draftWithoutTemplate(t *tree, only string) (*draft, error) {
 	case only != "" && !slices.Contains(Kinds(), only):
 		return nil, failure.Usagef("there is no template %q; expected %s", only, words.Or(Kinds()))
 	case only != "" && (only != "go" || !t.has("go.mod")):
-		return nil, failure.Usagef("the commit has nothing to release with %s; commit the project's files, or give --init alone", only)
+		return nil, failure.Usagef("the commit has nothing to release with %s; commit the project's files, or pass --init without a template name", only)
 	}
 	if found := append(passedOver(t), passedOverUpload(t)...); len(found) > 0 {
 		return nil, failure.Advise(failure.Usagef("no template suits this project: %s", found[0].Text), adviceCommand)

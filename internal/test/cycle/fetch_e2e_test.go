@@ -219,7 +219,7 @@ func TestE2EADownloadSurvivesFaultsOrEndsWithTheirCause(t *testing.T) {
 	d.wantFiles(t, "changed")
 	var answers atomic.Int64
 	tamper.state.Store(new(func(s *coordinator.DeliveryState) { s.Stored, s.Uploaded = nil, answers.Add(1)%2*bus.MaxPiece }))
-	harness.Expect(t, d.get(t, failure.Timeout, release, "changed", "--timeout=0"), "does not advance")
+	harness.Expect(t, d.get(t, failure.Timeout, release, "changed", "--timeout=0"), "is making no progress")
 	tamper.state.Store(new(func(s *coordinator.DeliveryState) { s.Size = bus.MaxDelivery + 1 }))
 	harness.Expect(t, d.get(t, failure.Denied, release, "changed"), "the limit for downloads is 8 GiB", "put them into changed")
 }

@@ -174,7 +174,7 @@ func TestE2ESubmitOfATag(t *testing.T) {
 		for range 2 { // nothing else makes the second of these requests differ from the first
 			u.fail(t, release)
 			failed := release
-			if release = u.submit(t, failure.OK, "requesting a new one", r.Dir); release == failed {
+			if release = u.submit(t, failure.OK, "requesting a new release", r.Dir); release == failed {
 				t.Fatal("no release follows the failed one")
 			}
 		}
@@ -206,7 +206,7 @@ func TestE2ESubmitOfATag(t *testing.T) {
 		u.submit(t, failure.Refused, "--again", r.Dir)
 		again := []string{r.Dir, "--inputs", "trust.json"}
 		u.fail(t, u.submit(t, failure.OK, "is open", again...))
-		release = u.submit(t, failure.OK, "requesting a new one", again...)
+		release = u.submit(t, failure.OK, "requesting a new release", again...)
 		u.update(t, "6")
 		u.submit(t, failure.OK, "continuing with that release", again...)
 		u.shop.Run(t, failure.OK, "reprosign", "withdraw", release.String(), "--as", "publisher", "--reason", "it has a fault")
@@ -237,7 +237,7 @@ func TestE2ESubmitOfATag(t *testing.T) {
 		r := tagged(t, "name: old")
 		u.submit(t, failure.Usage, "version 9 of the built-in rules", r.Dir, "--rules", "9")
 		u.fail(t, u.submit(t, failure.OK, "is open", r.Dir, "--rules", "1"))
-		release := u.submit(t, failure.OK, "requesting a new one", r.Dir)
+		release := u.submit(t, failure.OK, "requesting a new release", r.Dir)
 		if got := rulesOf(release); got != project.Rules2 {
 			t.Errorf("after a failed release, the rules are %v", got)
 		}

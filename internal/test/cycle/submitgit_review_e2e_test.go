@@ -35,7 +35,7 @@ func TestE2ESubmitAsksAtATerminalBeforeItPassesOverABuildSystem(t *testing.T) {
 	next("v2")
 	answer("no", failure.OK, false, "--yes")
 	next("v3")
-	u.submit(t, failure.OK, "has no configure", r.Dir)
+	u.submit(t, failure.OK, "contains no configure", r.Dir)
 	r.Commit(map[string]string{".reprosign.yaml": "name: hello"})
 	next("v4")
 	answer("no", failure.OK, false)

@@ -41,7 +41,7 @@ func TestLongFirmwareStartsTheSignedLoaderAndRefusesTheUnsignedOne(t *testing.T)
 		{"reprosign evidence show dist/*.json", "signature to attach to loader-1.0.efi"},
 		{"reprosign status $file", "(boot): signed"},
 		{"reprosign secure-boot enable --suite boot --key-id next --key " + firstAdmin, "secure_boot gains"},
-		{"reprosign submit loader@v1.0 --suite boot --wait --out both", "requesting a new one"},
+		{"reprosign submit loader@v1.0 --suite boot --wait --out both", "requesting a new release"},
 		{"reprosign submit loader@v1.0 --suite boot --wait --out both", "continuing with that release"},
 		{"reprosign attach both/*.efi && sbverify --list both/*.efi", "signature 2"},
 		{"git -C loader tag -sm same v1.1 && reprosign submit loader@v1.1 --suite boot --wait", "signed, verified"},

@@ -23,7 +23,7 @@ type Manager struct{}
 // Locate implements [installcheck.Manager].
 func (Manager) Locate(ctx context.Context, given string) (string, error) {
 	if !strings.Contains(given, ":/") {
-		return "", failure.Usagef("give the whole URL as apt's sources have it, such as https://repo.example.org/")
+		return "", failure.Usagef("pass the whole URL as it appears in apt's sources, such as https://repo.example.org/")
 	}
 	s, err := openStore(ctx, nil)
 	if err != nil {

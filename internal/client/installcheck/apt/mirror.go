@@ -29,7 +29,7 @@ const (
 
 var (
 	errSlow    = errors.New("the repository did not answer in time")
-	errSkipped = errors.New("it is large, and another file was too large")
+	errSkipped = errors.New("it was skipped because it is large, and another file has already exceeded the size limit")
 )
 
 // mirror downloads with apt-helper, and so with apt's transports, proxy and credentials.

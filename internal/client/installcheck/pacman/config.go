@@ -55,7 +55,7 @@ func readConfig(ctx context.Context, line commandLine) (*config, error) {
 // errNotFindable returns the error for a path that the hook cannot use, such as a relative path. A hook always
 // runs in /.
 func errNotFindable(path string) error {
-	return failure.Advise(fmt.Errorf("pacman uses %q, which a hook cannot find", path), "give pacman the absolute path of a file or directory")
+	return failure.Advise(fmt.Errorf("pacman uses %q, which a hook cannot find", path), "pass pacman the absolute path of a file or directory")
 }
 
 func isRegular(path string) bool {

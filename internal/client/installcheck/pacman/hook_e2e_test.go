@@ -133,14 +133,14 @@ var hookCases = map[string]func(m *machine){
 		m.serve("checked", tool)
 		m.sh(0, "mkdir -p /new/var/lib/pacman; pacman -Sy --root /new only-in-first") // as pacstrap
 		const guest = "mkdir -p /guest; mount --rbind / /guest; "
-		m.refuses(guest+"mount -t tmpfs none /root; pacman -S tool --root /guest --cachedir /root", "in no CacheDir")
+		m.refuses(guest+"mount -t tmpfs none /root; pacman -S tool --root /guest --cachedir /root", "not in any CacheDir")
 		m.refuses(guest+"pacman -S tool --sysroot /guest", refusedTool)
 	},
 	"another program than pacman": func(m *machine) {
 		m.serve("first", tool)
 		m.serve("checked", tool)
-		m.refuses("frontend -S checked/tool --cachedir /own", "in no CacheDir")
-		m.installs("frontend -S tool; if frontend -S checked/tool --cachedir /own; then exit 1; fi", "first", "in no CacheDir")
+		m.refuses("frontend -S checked/tool --cachedir /own", "not in any CacheDir")
+		m.installs("frontend -S tool; if frontend -S checked/tool --cachedir /own; then exit 1; fi", "first", "not in any CacheDir")
 		m.refuses("frontend -S checked/tool", refusedTool)
 		m.serve("checked", builtTool)
 		m.installs("frontend -S checked/tool", "checked", "verified tool")

@@ -128,7 +128,7 @@ func mostUsefulError(errs []error) error {
 // returns an error, it has not called each.
 func (m *mirror) askServer(ctx context.Context, server string, paths []string, limit int64, each receiver) error {
 	if faults := m.faults[server]; len(faults) >= maxFaults {
-		return fmt.Errorf("not asked after errors with other files, such as: %s", faults[0].Error())
+		return fmt.Errorf("not tried, because other files failed, such as: %s", faults[0].Error())
 	}
 	dir, err := os.MkdirTemp("", "reprosign-verify-")
 	if err != nil {

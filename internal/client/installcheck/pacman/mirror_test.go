@@ -110,7 +110,7 @@ func TestLargeFilesArriveAndEndlessOnesEnd(t *testing.T) {
 	for _, xferCommand := range []string{"", "curl -fO %u"} {
 		testkit.Check(t, fetch(t, newMirror([]string{"http://" + large}, xferCommand), maxFaults+1))
 		err := fetch(t, newMirror([]string{"http://" + endless}, xferCommand), maxFaults+1)
-		if !errors.Is(err, installcheck.ErrTooLarge) || !strings.Contains(err.Error(), "not asked") {
+		if !errors.Is(err, installcheck.ErrTooLarge) || !strings.Contains(err.Error(), "not tried") {
 			t.Errorf("XferCommand %q: %v", xferCommand, err)
 		}
 	}

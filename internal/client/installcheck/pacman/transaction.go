@@ -20,7 +20,7 @@ import (
 // maxInput bounds the names of a transaction, in bytes.
 const maxInput = 16 << 20
 
-var errNotCached = errors.New("its file is in no CacheDir of pacman.conf")
+var errNotCached = errors.New("its file is not in any CacheDir of pacman.conf")
 
 // transaction implements [installcheck.Transaction].
 type transaction struct {
@@ -161,6 +161,6 @@ func (t *transaction) findCachedFile(l installcheck.Listing) (p *installcheck.Pa
 			return p, true
 		}
 	}
-	missing := failure.Advise(errNotCached, "add the cache there, or run pacman itself inside this system")
+	missing := failure.Advise(errNotCached, "add the cache directory to pacman.conf as a CacheDir, or run pacman itself inside this system")
 	return &installcheck.Package{Name: p.Name, Version: p.Version, Listings: p.Listings, Err: missing}, !t.line.known
 }

@@ -147,7 +147,7 @@ func (b *BuildInfo) checkRebuild() error {
 		return nil
 	}
 	if number, ok := strings.CutPrefix(b.built, b.Version); !ok || !rebuildNumber.MatchString(number) {
-		return fmt.Errorf("version %.80q is no binary-only rebuild of %.80q", b.built, b.Version)
+		return fmt.Errorf("version %.80q is not a binary-only rebuild of %.80q", b.built, b.Version)
 	}
 	if rest, ok := strings.CutPrefix(b.entry, b.Source+" ("+b.built+") "); !ok || !rebuildEntryRest.MatchString(rest) {
 		return errors.New("field Binary-Only-Changes is not the changelog entry of this rebuild")
@@ -192,7 +192,7 @@ func builtFor(architectures []string) (archive.Packages, error) {
 	case independent:
 		return archive.Independent, nil
 	default:
-		return "", errors.New("this .buildinfo describes a source-only build: give the .buildinfo of a binary build, or the .dsc")
+		return "", errors.New("this .buildinfo describes a source-only build: pass the .buildinfo of a binary build, or the .dsc")
 	}
 }
 

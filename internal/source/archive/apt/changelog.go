@@ -39,7 +39,7 @@ func (a *Catalog) rebuildEntry(ctx context.Context, published []*binary) (string
 			return encodeEntry(entry)
 		}
 	}
-	return "", errors.New("its packages are a binary-only rebuild (binNMU), and none contains the changelog entry of the rebuild: give the .buildinfo instead")
+	return "", errors.New("its packages are a binary-only rebuild (binNMU), and none contains the changelog entry of the rebuild: pass the .buildinfo instead")
 }
 
 // changelogIn returns the changelog of a package, or nil.

@@ -232,8 +232,8 @@ func (h *history) notFound(what string) error {
 	case h.skipped != nil:
 		return fmt.Errorf("%s %w", notFound, h.skipped)
 	case h.exhausted():
-		return fmt.Errorf("%s neither has any of the %d snapshots that were read", notFound, h.looks)
+		return fmt.Errorf("%s it is not in any of the %d snapshots that were read", notFound, h.looks)
 	default:
-		return fmt.Errorf("%s neither has any snapshot", notFound)
+		return fmt.Errorf("%s it is not in any snapshot", notFound)
 	}
 }

@@ -179,7 +179,7 @@ func (a *Catalog) find(name, version string) (*source, error) {
 	if known == nil {
 		return nil, fmt.Errorf("%s is neither a source nor a package in %s", name, a)
 	}
-	return nil, fmt.Errorf("%s %s is not in %s, the newest version is %s: to build an old version, give its .buildinfo",
+	return nil, fmt.Errorf("%s %s is not in %s, the newest version is %s: to build an old version, pass its .buildinfo",
 		name, version, a, newestOf(known).version)
 }
 

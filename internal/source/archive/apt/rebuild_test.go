@@ -120,7 +120,7 @@ func TestWhatABuildHasUsedAndNoArchiveHasIsNamed(t *testing.T) {
 			t.Errorf("got %v, want …%s…", err, why)
 		}
 	}
-	wantError(rebuild(built(at, "", deb, "gcc (= 4:14.1.0-2)", "make (= 4.4-1)")), "archive sid has no gcc (= 4:14.1.0-2), and neither has any snapshot")
+	wantError(rebuild(built(at, "", deb, "gcc (= 4:14.1.0-2)", "make (= 4.4-1)")), "archive sid has no gcc (= 4:14.1.0-2), and it is not in any snapshot")
 	wantError(rebuild(built(at, "", []byte("another"), "gcc (= 4:14.1.0-1)")), "describes a build that was not published")
 	a.Policy.Snapshots = ""
 	wantError(rebuild(built(at, "", deb, "gcc (= 4:15.1.0-1)")), "no source foo 1.0-1, and the policy names no snapshots")

@@ -46,7 +46,7 @@ func TestPacmanIsSkippedWithoutPackagingOnlyBesideAnotherFormat(t *testing.T) {
 	var warning string
 	c.Warn = func(message string) { warning = message }
 	all, err := formats.OpenAll(t.Context(), c)
-	if err != nil || !strings.Contains(warning, "give --packaging URL") {
+	if err != nil || !strings.Contains(warning, "pass --packaging URL") {
 		t.Fatalf("got %v and the warning %q", err, warning)
 	}
 	defer all.Close()

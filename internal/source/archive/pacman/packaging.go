@@ -23,7 +23,7 @@ const maxPackaging = 64 << 20 // bytes of a PKGBUILD with the files beside it
 // their directory.
 func (p *planner) fetchPackaging(ctx context.Context, build packaging.BuildInfo) (string, error) {
 	if p.config.Packaging == "" {
-		return "", errors.New("its PKGBUILD is required: give --packaging with the directory that has it, or with the URL to download it from")
+		return "", errors.New("its PKGBUILD is required: pass --packaging with the directory that contains it, or with the URL to download it from")
 	}
 	from := strings.NewReplacer("{base}", projectPath(build.Base), "{tag}", versionTag(build.Version)).Replace(p.config.Packaging)
 	dir := filepath.Join(p.scratch, "packaging", build.Base+"-"+build.Version)

@@ -279,7 +279,7 @@ func TestThePackagingIsDownloadedByItsTag(t *testing.T) {
 		}
 	}
 	s.Packaging = ""
-	if _, err := s.plan(t, sesame); err == nil || !strings.Contains(err.Error(), "give --packaging") {
+	if _, err := s.plan(t, sesame); err == nil || !strings.Contains(err.Error(), "pass --packaging") {
 		t.Error(err)
 	}
 }

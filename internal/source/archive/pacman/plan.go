@@ -175,7 +175,7 @@ func (p *planner) published(ctx context.Context, wanted packaging.InstalledPacka
 		return files, nil
 	}
 	if wanted.Version == "" {
-		return nil, fmt.Errorf("no archive of the suite lists package %s; if it was removed, also give its version", wanted.Name)
+		return nil, fmt.Errorf("no archive of the suite lists package %s; if it was removed, also specify its version", wanted.Name)
 	}
 	file, err := p.get(ctx, wanted)
 	// The name may be that of a PKGBUILD alone.

@@ -101,7 +101,7 @@ func (a *Catalog) checkArchitecture(u purl.URL, name string, listed map[string]r
 
 // CheckPackagingURL checks that the PKGBUILD of any package can be downloaded.
 func CheckPackagingURL(c archive.Config) error {
-	const remedy = "give --packaging URL, with {base} and {tag} for the name and version of a PKGBUILD"
+	const remedy = "pass --packaging URL, with {base} and {tag} for the name and version of a PKGBUILD"
 	switch {
 	case c.Packaging == "":
 		return failure.Usagef("archives for pacman: the location of PKGBUILDs is %w; %s", archive.ErrNotSet, remedy)

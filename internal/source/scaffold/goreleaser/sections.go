@@ -34,7 +34,7 @@ func (t *translator) noteSections() {
 	}
 	t.noteOthers(t.config, "goreleaser", strings.Join(known, " "))
 	if t.config.Get("release").Get("extra_files") != nil {
-		t.notef("left out: release.extra_files; add those that the tree has to outputs")
+		t.notef("left out: release.extra_files; if the tree contains these files, add them to outputs")
 	}
 	if t.config.Get("release").Get("ids") != nil {
 		t.notef("release.ids is not applied, so there may be more files than you publish")
