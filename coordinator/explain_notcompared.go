@@ -28,7 +28,7 @@ const (
 	agentsUpload = "Rebuilders ask every ten minutes what to upload, if they run a current version with the setting explain. " +
 		"They keep a build for a week after its deadline; after that, request the release again."
 	nobodyCompares = "The files that differ are stored, but no rebuilder compares files. Install the package diffoscope-minimal on a rebuilder's machine. " +
-		"reprosign-rebuilder check then says whether its settings and sandbox allow it."
+		"reprosign-rebuilder check then says whether its configuration and sandbox allow it."
 )
 
 // text returns a stored text of a kind, or nil. An empty name stands for any.

@@ -136,7 +136,7 @@ func (c *Coordinator) storePiece(ctx context.Context, publisher string, p bus.Pi
 	wrong, err := c.store.StorePiece(ctx, publisher, p)
 	if errors.Is(err, ErrQuota) {
 		return bus.Errorf(bus.KindDenied, "upload quota exceeded: %d GiB of uploads belong to no request, or %d GiB are stored in total; submit their requests, or wait: "+
-			"uploads without a request are removed after a day, those of an index when the signer has answered, those of a release after its suite's keep_packages",
+			"uploads without a request are removed after a day, an index's files when the signer has answered, and a release's files after its suite's keep_packages",
 			MaxUnnamedFiles>>30, MaxFiles>>30)
 	}
 	if wrong {

@@ -29,7 +29,7 @@ func (c *Coordinator) withdrawFile(ctx context.Context, w attest.Withdrawal, e *
 	switch err := c.store.WithdrawFile(ctx, w, e, logged); {
 	case errors.Is(err, ErrExists): // it cannot be stopped more
 	case errors.Is(err, ErrTooLate):
-		return bus.WithdrawReply{}, bus.Errorf(bus.KindConflict, "the admins lifted this withdrawal; to withdraw the file again, sign a new one")
+		return bus.WithdrawReply{}, bus.Errorf(bus.KindConflict, "the admins lifted this withdrawal; to withdraw the file again, sign a new withdrawal")
 	case err != nil:
 		return bus.WithdrawReply{}, err
 	default:

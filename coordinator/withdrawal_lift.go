@@ -114,7 +114,7 @@ func (c *Coordinator) checkNotAhead(ctx context.Context, at attest.Time) error {
 		return err
 	}
 	if at > attest.At(now).Add(maxApprovalAhead) {
-		return bus.Errorf(bus.KindDenied, "the approval is from %v, and now it is %v; fix the clock of the first admin, and sign a new one", at, attest.At(now))
+		return bus.Errorf(bus.KindDenied, "the approval is from %v, and now it is %v; fix the clock of the first admin, and sign a new approval", at, attest.At(now))
 	}
 	return nil
 }

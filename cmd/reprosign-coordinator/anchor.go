@@ -44,7 +44,7 @@ func openAnchor(s settings.Anchor, w *store.Writer, p *program.Program) (func(co
 // openTrustedRoot anchors in the log that a trusted root names, whichever that is by then.
 func openTrustedRoot(s settings.Anchor, w *store.Writer, p *program.Program) (func(context.Context) error, error) {
 	if s.URL != "" || s.Key != "" || s.Origin != "" || s.Tiles != "" {
-		return nil, errors.New("settings of anchor: trusted_root names logs with their keys; leave out url, key, origin and tiles")
+		return nil, errors.New("configuration of [anchor]: trusted_root names logs with their keys; leave out url, key, origin and tiles")
 	}
 	logs := func() ([]anchor.Log, error) {
 		data, err := os.ReadFile(s.Root)

@@ -63,7 +63,7 @@ func checkWitnesses(c *program.Checkup, s settings.Coordinator, version *policy.
 		}
 		var err error
 		if url == "" {
-			err = fmt.Errorf("its address is missing from the settings; add it as a table [[witnesses]], or as its url in the policy")
+			err = fmt.Errorf("its address is missing from the configuration; add it as a table [[witnesses]], or as its url in the policy")
 		}
 		c.Report("witness "+k.Key.Name(), url, err)
 	}

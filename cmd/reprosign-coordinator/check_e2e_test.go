@@ -57,7 +57,7 @@ func TestE2ECheckJudgesSettingsKeysAndConnections(t *testing.T) {
 	said, err := check("--config", in("coordinator.toml"))
 	for _, want := range []string{
 		"ok      policy: ", "FAILED  opening key: the policy has another key for coordinator; ask the admins", "ok      log key: log.example.org\n",
-		"FAILED  witness witness-1: its address is missing from the settings", "FAILED  database: ", "it is empty", "ok      message bus: nats://",
+		"FAILED  witness witness-1: its address is missing from the configuration", "FAILED  database: ", "it is empty", "ok      message bus: nats://",
 	} {
 		if !strings.Contains(said, want) {
 			t.Errorf("no %q in\n%s", want, said)

@@ -30,7 +30,7 @@ func openLog(ctx context.Context, s settings.Coordinator, trust *policy.Chain, w
 	}
 	for _, k := range trust.Newest().Witnesses.Keys {
 		if k.URL == "" && !slices.ContainsFunc(s.Witnesses, func(at settings.WitnessAddress) bool { return at.Name == k.Key.Name() }) {
-			log.WarnContext(ctx, "address of a witness is missing from the settings", slog.String("witness", k.Key.Name()))
+			log.WarnContext(ctx, "address of a witness is missing from the configuration", slog.String("witness", k.Key.Name()))
 		}
 	}
 	return sequencer.Open(c)

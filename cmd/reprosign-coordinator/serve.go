@@ -33,7 +33,7 @@ func defaults() settings.Coordinator {
 
 func newCommand(environ []string) *cobra.Command {
 	cmd := program.Command(environ, "reprosign-coordinator", "Open releases, count votes and maintain the evidence log", defaults(), serve)
-	cmd.AddCommand(program.CheckCommand(environ, "Check whether a coordinator could start with these settings", defaults(), check))
+	cmd.AddCommand(program.CheckCommand(environ, "Check whether a coordinator could start with this configuration", defaults(), check))
 	cmd.AddCommand(migrateCommand())
 	return cmd
 }

@@ -37,14 +37,14 @@ func defaults() settings.Dashboard {
 
 func newCommand(environ []string) *cobra.Command {
 	cmd := program.Command(environ, "reprosign-dashboard", "Show releases, votes and evidence, and serve the log", defaults(), run)
-	cmd.AddCommand(program.CheckCommand(environ, "Check whether a dashboard could start with these settings", defaults(), check))
+	cmd.AddCommand(program.CheckCommand(environ, "Check whether a dashboard could start with this configuration", defaults(), check))
 	return cmd
 }
 
 // checkRequired reports settings with which the dashboard cannot start.
 func checkRequired(s settings.Dashboard) error {
 	if (s.Database.DSN == "") == (s.Database.DSNFile == "") {
-		return &program.UsageError{Err: errors.New("settings name no database, or two; set either database.dsn or database.dsn_file")}
+		return &program.UsageError{Err: errors.New("the configuration names no database, or two; set either database.dsn or database.dsn_file")}
 	}
 	if err := s.Owner.Check(); err != nil {
 		return &program.UsageError{Err: err}

@@ -20,7 +20,7 @@ var errNotRefused = errors.New("it was not refused")
 // running system.
 func (d *demo) attack(ctx context.Context) error {
 	d.screen.section("Attempts to cheat")
-	d.screen.explain("First with credentials stolen from the coordinator, then with those of a rebuilder, then with a changed file.")
+	d.screen.explain("First with credentials stolen from the coordinator, then with a rebuilder's credentials, then with a changed file.")
 	d.screen.live("trying to cheat")
 	before, err := d.hsmCount(ctx)
 	if err != nil {

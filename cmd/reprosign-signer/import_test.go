@@ -233,7 +233,7 @@ func TestADeviceThatKeepsAnotherKeyIsFoundOut(t *testing.T) {
 	k := signertest.NewOldKey(t, "", "ed25519", "sign")
 	i := newImport(t, k, k.Export(t, "--export-secret-keys"))
 	i.device.SetFault(on(http.MethodPut, "/keys/old", nethsmtest.Fault{OtherKey: true}))
-	if _, err := i.run(t); err == nil || !strings.Contains(err.Error(), "a different key from the imported one") {
+	if _, err := i.run(t); err == nil || !strings.Contains(err.Error(), "a different key from the imported key") {
 		t.Errorf("got %v", err)
 	}
 	if n := signertest.Signatures(i.device); n != 0 {

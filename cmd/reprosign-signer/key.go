@@ -59,7 +59,7 @@ func (k *keyCommands) run(do func(ctx context.Context, y signingkey.Ceremony, ar
 }
 
 func (k *keyCommands) idFlag(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&k.id, "key", "", "id of the key in the HSM, if the settings do not list the certificate")
+	cmd.Flags().StringVar(&k.id, "key", "", "id of the key in the HSM, if the configuration does not list the certificate")
 }
 
 func (k *keyCommands) extend() *cobra.Command {
@@ -121,7 +121,7 @@ func (k *keyCommands) rotate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rotate OLD NEW [--out DIRECTORY]",
 		Short: "Have two keys certify each other and sign an announcement",
-		Long: `Begin the change from one key to the next. OLD and NEW are certificates in the signer's settings; reprosign signer add-key
+		Long: `Begin the change from one key to the next. OLD and NEW are certificates in the signer's configuration; reprosign signer add-key
 creates the new one. Each key certifies the other, and both sign an announcement for your users.
 
 The command writes old.asc, new.asc and announcement.asc, and prints the next steps. It changes neither the signer nor the

@@ -27,7 +27,7 @@ func newCommand(environ []string) *cobra.Command {
 		return signerd.Serve(ctx, s, config.Source{File: cmd.Flag("config").Value.String()})
 	}
 	cmd = program.Command(environ, "reprosign-signer", "Decide which releases may be signed, and have the HSM sign them", signerd.Defaults(), run)
-	cmd.AddCommand(program.CheckCommand(environ, "Check whether a signer could start with these settings", signerd.Defaults(), signerd.Check))
+	cmd.AddCommand(program.CheckCommand(environ, "Check whether a signer could start with this configuration", signerd.Defaults(), signerd.Check))
 	cmd.AddCommand(certifyCommand(environ), certifySecureBootCommand(environ), importCommand(environ), keyCommand(environ))
 	return cmd
 }

@@ -44,7 +44,7 @@ At first it is unprovisioned, like a new device. Its contents are kept in memory
 next start finds them again. Private keys are not encrypted in this file.
 
 Unlike a NetHSM, it is not locked after a restart. To rehearse unlocking, set boot = "attended" in the table [nethsm] of
-the signer's settings, and run reprosign hsm setup. It then starts locked.
+the signer's configuration, and run reprosign hsm setup. It then starts locked.
 
 When it is ready, it prints one line on standard output: "listening", the URL, and what a client should trust. That is the
 TLS fingerprint of the self-signed certificate, or insecure-plain-http with --plain. SIGTERM and SIGINT end the program.`,

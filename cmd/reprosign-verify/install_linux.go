@@ -83,9 +83,9 @@ allow.`,
 		given := cmd.Flags().Changed
 		switch {
 		case given("apt") == given("pacman") || s.Location == "":
-			return failure.Usagef("give either --apt URL or --pacman REPOSITORY")
+			return failure.Usagef("pass either --apt URL or --pacman REPOSITORY")
 		case trustFile == "":
-			return failure.Usagef("give --trust with the trust file that the repository's admins publish")
+			return failure.Usagef("pass --trust with the trust file that the repository's admins publish")
 		case given("operators") && s.Operators < 1:
 			return failure.Usagef("--operators is %d, must be at least 1", s.Operators)
 		case given("refuse-exempt") && s.RefuseExempt != installcheck.RefuseNames && s.RefuseExempt != installcheck.RefuseAll:
@@ -133,7 +133,7 @@ only for a file that you have reason to trust. The index must still verify. The 
 	}, func(ctx context.Context, m *installcheck.Machine, args []string) error {
 		file, err := userfile.ParseDigest(args[1])
 		if err != nil {
-			return failure.Usagef("%.80q is no SHA-256; sha256sum FILE prints it", args[1])
+			return failure.Usagef("%.80q is not a SHA-256; sha256sum FILE prints it", args[1])
 		}
 		if err := m.Allow(ctx, args[0], file); err != nil {
 			return err

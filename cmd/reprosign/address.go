@@ -46,7 +46,7 @@ If it is interrupted, run it again, and it continues.`,
 			case len(args) == 0 && o.Bus != "" && o.WebSocket == "":
 				m, err = a.installer(hsmFlags{}).MoveBus(o)
 			default:
-				err = failure.Usagef("give either HOST, perhaps with --websocket, or --bus with --bus-ca")
+				err = failure.Usagef("pass either HOST, perhaps with --websocket, or --bus with --bus-ca")
 			}
 			if err != nil {
 				return err
@@ -76,7 +76,7 @@ func (a *app) explainMoved(m setup.Moved) {
 		if m.Bus != "" && !m.OwnBus() {
 			address = m.Bus
 		}
-		a.Printf("Nothing to change: the settings have the address %s.", address)
+		a.Printf("Nothing to change: the configuration already has the address %s.", address)
 	}
 	a.printChanged(m.Changed)
 	if m.Bus != "" {

@@ -31,8 +31,8 @@ reprosign policy edit --remove-approval.
 ` + additionHelp + `
 
 Without --key, it signs with the admin key that reprosign init or reprosign join stored beside the configuration.`,
-		Example: `  reprosign approvals enable --suite stable --files --key alice.pem
-  reprosign approvals enable --suite releases --tags --tag-key-for hello --approver carol.pub --approver dave.pub --key alice.pem`,
+		Example: `  reprosign approvals enable --suite stable --files --key admin-1.pem
+  reprosign approvals enable --suite releases --tags --tag-key-for hello --approver approver-1.pub --approver approver-2.pub --key admin-1.pem`,
 		Args: cobra.NoArgs,
 		RunE: a.do(func(ctx context.Context, _ []string) error {
 			if files {

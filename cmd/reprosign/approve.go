@@ -41,10 +41,10 @@ and a tag that already exists with different content.
 No network is required. The first approver needs a trust file, which identifies the installation. If a message bus
 is configured and answers immediately, the command checks who may approve in the newest policy. Otherwise it uses
 the policy in the trust file.`,
-		Example: `  reprosign approve image.iso --suite stable --reason "monthly image" --key alice.pem --out a.json
-  reprosign approve a.json image.iso --key bob.pem
-  reprosign approve --tag v1.2 --commit HEAD --suite stable --reason "release" --key alice.pem --out t.json
-  reprosign approve t.json --key bob.pem`,
+		Example: `  reprosign approve image.iso --suite stable --reason "monthly image" --key admin-1.pem --out a.json
+  reprosign approve a.json image.iso --key admin-2.pem
+  reprosign approve --tag v1.2 --commit HEAD --suite stable --reason "release" --key admin-1.pem --out t.json
+  reprosign approve t.json --key admin-2.pem`,
 		Args: cobra.MaximumNArgs(2),
 	}
 	cmd.RunE = a.do(func(ctx context.Context, args []string) error {
@@ -120,7 +120,7 @@ func checkApproveFlags(cmd *cobra.Command, args []string) (first bool, err error
 	}
 	for _, name := range required {
 		if cmd.Flags().Lookup(name).Value.String() == "" {
-			return false, failure.Usagef("%s must give --%s", who, name)
+			return false, failure.Usagef("%s must pass --%s", who, name)
 		}
 	}
 	for _, name := range excluded {

@@ -54,7 +54,7 @@ Other files are left alone, so run verify --dir afterwards.`,
 			return failure.New(failure.Usage, err)
 		}
 		if (dir == "") == (len(args) == 0) {
-			return failure.Usagef("give either a file or --dir DIRECTORY")
+			return failure.Usagef("pass either a file or --dir DIRECTORY")
 		}
 		if dir != "" {
 			return a.attachAll(ctx, dir, output)
@@ -100,7 +100,7 @@ func (a *app) attachAll(ctx context.Context, dir, output string) error {
 		err = errors.Join(err, a.printAttached(&r, output))
 	}
 	if err == nil && len(results) == 0 {
-		a.Printf("nothing to attach: no verified file in %s lacks a signature inside", dir)
+		a.Printf("nothing to attach: no verified file in %s still needs its signature attached", dir)
 	}
 	return err
 }

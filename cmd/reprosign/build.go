@@ -105,7 +105,7 @@ a file.`,
 	f.StringArrayVar(&o.Compare, "compare", nil, "`files` that you ship, a pattern for them, or their directory, to compare with the built files")
 	f.StringVar(&o.Source, "source", "", "name of the release (default the project's)")
 	f.StringVar(&o.Version, "version", "", "version of the release (default the tag's, or else the project's)")
-	f.IntVar((*int)(&o.Rules), "rules", 0, "version of the built-in rules (default the newest); to build a release again, give the version in its recipe")
+	f.IntVar((*int)(&o.Rules), "rules", 0, "version of the built-in rules (default the newest); to build a release again, pass the version in its recipe")
 	debianFlags(cmd, &o.Debian, "default the directory of the .dsc")
 	f.BoolVar(&o.Environment.None, "no-environment", false, "build with the tools of this machine, unless the build file names an image")
 	f.StringVar(&o.Environment.Debian, "debian", "", "take packages from this Debian release, such as trixie (default this machine's)")

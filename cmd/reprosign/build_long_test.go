@@ -71,7 +71,7 @@ func TestLongBuildUsesOnlyTheBuildFileOfWhatIsUncommitted(t *testing.T) {
 	before, out := state(), t.TempDir()
 	testkit.Check(t, os.WriteFile(filepath.Join(out, "out.txt"), []byte("older"), 0o644))
 	buildLocally(t.Context(), t, io.Discard, r.Dir, "--out", out).
-		expect(t, failure.OK, "  out.txt\n", ".reprosign.yaml is not committed", "0.0.0 from HEAD", "or give --version", "commit and tag first",
+		expect(t, failure.OK, "  out.txt\n", ".reprosign.yaml is not committed", "0.0.0 from HEAD", "or pass --version", "commit and tag first",
 			"out.txt, which had other content")
 	if got, err := os.ReadFile(filepath.Join(out, "out.txt")); string(got) != "committed\nsubmodule\n" {
 		t.Errorf("got %q, %v", got, err)

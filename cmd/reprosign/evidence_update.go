@@ -61,7 +61,7 @@ left as it is.`,
 
 func (a *app) updater(ctx context.Context) (*refresh.Updater, error) {
 	if a.settings.Dashboard == "" {
-		return nil, failure.Usagef("setting dashboard is missing; give --dashboard URL")
+		return nil, failure.Usagef("setting dashboard is missing; pass --dashboard URL")
 	}
 	trust, err := a.trust()
 	if err != nil {

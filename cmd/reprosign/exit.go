@@ -40,7 +40,7 @@ func exitCodesTopic() *cobra.Command {
   3    the release will not be signed: it is in conflict, was withdrawn, or expired and has no attempt left.
        Running the command again does not help: the last hint names the next step.
        For index and publish: the index is refused, for example because it does not meet its rule.
-       If its packages are still being rebuilt, retry later or give --wait.
+       If its packages are still being rebuilt, retry later or pass --wait.
        For build: the two builds differ, or a file of --compare differs from the built file
   4    denied: your keys, the policy or a quota do not permit it
   5    the coordinator, the log or the HSM is unavailable

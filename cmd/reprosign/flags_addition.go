@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-const additionHelp = `The HSM creates the key and its certificate, or imports the key of --import-key. Both are added to the signer's settings,
+const additionHelp = `The HSM creates the key and its certificate, or imports the key of --import-key. Both are added to the signer's configuration,
 and a running signer loads them. Then the command creates the next policy as reprosign policy edit does: it shows what
 changes, signs with the keys of --key, and submits the policy when enough admins have signed.
 

@@ -111,7 +111,7 @@ func (a *app) withHook(cmd *cobra.Command, call func(context.Context, *repohook.
 // hookClient is indexClient with advice that fits a hook, to which a tool passes no flags.
 func (a *app) hookClient(ctx context.Context, s indexSigning) (*publisher.Client, error) {
 	if file, err := a.configFile(); err == nil && file == "" && a.settings.Key == "" {
-		return nil, failure.Advise(failure.Usagef("no settings file was found, so there is no publisher key"),
+		return nil, failure.Advise(failure.Usagef("no configuration file was found, so there is no publisher key"),
 			"set %s to the publisher's file, or put it at ~/.config/reprosign/config.toml or %s", config.FileVariable, systemConfig)
 	}
 	return a.indexClient(ctx, s)

@@ -34,7 +34,7 @@ func (a *app) withHSM(f signerFlags, work func(*hsm.Device) error) error {
 		return err
 	}
 	if s.Kind() != setup.NetHSM {
-		return failure.Usagef("this command is for a NetHSM, but the signer's settings have the table [%s]; see docs/operate/other-devices.md", s.Kind())
+		return failure.Usagef("this command is for a NetHSM, but the signer's configuration has the table [%s]; see docs/operate/other-devices.md", s.Kind())
 	}
 	d, err := netHSM{a, f.hsm}.open(s)
 	if err != nil {
@@ -77,8 +77,8 @@ func (a *app) hsmSetupCommand() *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "setup",
-		Short: "Make the NetHSM match the signer's settings",
-		Long: `Make the NetHSM match the signer's settings: namespace, users, tags, clock, boot mode and keys. A new device is
+		Short: "Make the NetHSM match the signer's configuration",
+		Long: `Make the NetHSM match the signer's configuration: namespace, users, tags, clock, boot mode and keys. A new device is
 provisioned. A table [[certificate]] whose file is missing gets a key, a certificate and a revocation certificate.
 A change ends with a backup. No key is ever deleted, and a lost key is never replaced by a new one.
 
@@ -98,7 +98,7 @@ If it is interrupted, run it again, and it continues. If nothing differs, it cha
 				}
 				err := d.Setup(ctx, o)
 				if err == nil {
-					a.Printf("The HSM matches the settings.")
+					a.Printf("The HSM matches the configuration.")
 				}
 				return err
 			})
@@ -124,7 +124,7 @@ func (a *app) printHSMPlan(ctx context.Context, d *hsm.Device, o hsm.SetupOption
 		list = append(list, hsm.Difference{Change: "give the signer a new passphrase"})
 	}
 	if len(list) == 0 {
-		a.Printf("Nothing to do: the HSM matches the settings.")
+		a.Printf("Nothing to do: the HSM matches the configuration.")
 	}
 	for _, difference := range list {
 		if difference.Change != "" {
@@ -197,8 +197,8 @@ func (a *app) hsmCheckCommand() *cobra.Command {
 	var asAdmin bool
 	cmd := &cobra.Command{
 		Use:   "check",
-		Short: "Compare the NetHSM with the signer's settings",
-		Long: `Report each difference between the NetHSM and the signer's settings, rights that the signer does not need, a wrong
+		Short: "Compare the NetHSM with the signer's configuration",
+		Long: `Report each difference between the NetHSM and the signer's configuration, rights that the signer does not need, a wrong
 clock, a changed TLS key, and a missing or old backup. The command changes nothing and makes no signature.
 
 With shares or the administrator's passphrase, it also checks the device's id, known faults of its firmware, and who

@@ -39,7 +39,7 @@ changes the device ends with a backup too; --keep does not delete those.`,
 	}
 	f.settingsFlag(cmd)
 	cmd.Flags().IntVar(&o.Keep, "keep", hsmbackup.DefaultKeep, "delete all but this many backups of this command; 0 keeps all")
-	secretFileFlag(cmd, &o.Passphrase, "passphrase", "`file` or credential:NAME with the passphrase of the user who makes backups (default private/hsm-backup/passphrase beside the settings)")
+	secretFileFlag(cmd, &o.Passphrase, "passphrase", "`file` or credential:NAME with the passphrase of the user who makes backups (default private/hsm-backup/passphrase beside the configuration file)")
 	return cmd
 }
 
@@ -52,7 +52,7 @@ func (a *app) hsmRestoreCommand() *cobra.Command {
 		Short: "Restore a backup to a new NetHSM, and switch the signer to it",
 		Long: `Restore FILE, or the newest backup, to a NetHSM that is new or was reset. A device that is in use is refused, so no key
 is ever deleted. The command unlocks the device, checks each key against its certificate, records the restore for monitors,
-and writes --url and --hsm-trust to the signer's settings. However old the backup is, the device ends with today's
+and writes --url and --hsm-trust to the signer's configuration. However old the backup is, the device ends with today's
 passphrases, and with a new backup.
 
 Run the command again after an interruption: it continues.
@@ -83,10 +83,10 @@ current device.`,
 	f.flags(cmd)
 	f.hsm.deviceFlags(cmd)
 	flags := cmd.Flags()
-	flags.StringVar(&o.URL, "url", "", "address of the new NetHSM (default nethsm.url of the settings)")
-	flags.StringVar(&o.Trust, "hsm-trust", "", "sha256: and the digest of the new NetHSM's TLS certificate (default nethsm.trust of the settings; with --url, ask)")
+	flags.StringVar(&o.URL, "url", "", "address of the new NetHSM (default nethsm.url in the configuration)")
+	flags.StringVar(&o.Trust, "hsm-trust", "", "sha256: and the digest of the new NetHSM's TLS certificate (default nethsm.trust in the configuration; with --url, ask)")
 	flags.BoolVar(&o.DryRun, "dry-run", false, "check the device, the shares and that the backup is complete, and change nothing")
-	flags.BoolVar(&rehearse, "rehearse", false, "restore to the spare device at --url, check its keys and lock it; the settings stay")
+	flags.BoolVar(&rehearse, "rehearse", false, "restore to the spare device at --url, check its keys and lock it; the configuration is not changed")
 	cmd.MarkFlagsMutuallyExclusive("dry-run", "rehearse")
 	return cmd
 }
@@ -115,7 +115,7 @@ func (a *app) explainHSMRestore(r hsm.Restored, d *hsm.Device, dryRun bool) {
 		a.PrintStep("ok", "these keys match their certificates: "+strings.Join(r.Keys, ", "))
 	}
 	if r.Moved {
-		a.Hintf("the settings name the new device now; restart the signer")
+		a.Hintf("the configuration now names the new device; restart the signer")
 	}
 	a.Hintf("if the old device still exists, reset it to its factory state; if it was stolen, run reprosign hsm rotate")
 }

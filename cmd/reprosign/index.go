@@ -256,9 +256,9 @@ name sets the end date. The policy must allow exemptions by name: see --exempt-n
 This requires as many admins as a new policy. The first admin names the packages and gives the reason, which is
 public. The result is a file, the approval, with one signature for each key. The next admin signs that file. With
 the last required signature, the command sends it to the coordinator, and it goes into the log.`,
-		Example: `  reprosign index exempt nvidia_1_amd64.deb --until 2027-03-01 --reason "cannot be rebuilt" --key alice.pem --out e.json
-  reprosign index exempt --suite core --packages-from list.txt --until 2027-03-01 --reason "not reproducible" --key alice.pem --out e.json
-  reprosign index exempt e.json --key bob.pem`,
+		Example: `  reprosign index exempt nvidia_1_amd64.deb --until 2027-03-01 --reason "cannot be rebuilt" --key admin-1.pem --out e.json
+  reprosign index exempt --suite core --packages-from list.txt --until 2027-03-01 --reason "not reproducible" --key admin-1.pem --out e.json
+  reprosign index exempt e.json --key admin-2.pem`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if names.IsZero() {
 				return cobra.MinimumNArgs(1)(cmd, args)

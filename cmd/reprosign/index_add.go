@@ -26,11 +26,11 @@ func (a *app) indexAddCommand() *cobra.Command {
 		Use:   "add NAME --repository apt|pacman --key KEY…",
 		Short: "Add an index to a suite, with a signing key of its own",
 		Long: `Add the index of an apt or pacman repository to a suite, and print the entry for its clients. NAME is its name in the
-policy. For pacman it is also the name of the database, unless you give --published-as.
+policy. For pacman it is also the name of the database, unless you pass --published-as.
 
 ` + additionHelp,
-		Example: `  reprosign index add apt --repository apt --suite testing --published-as trixie --key alice.pem
-  reprosign index add core --repository pacman --architecture x86_64 --import-key old.key --key alice.pem`,
+		Example: `  reprosign index add apt --repository apt --suite testing --published-as trixie --key admin-1.pem
+  reprosign index add core --repository pacman --architecture x86_64 --import-key old.key --key admin-1.pem`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
 			if _, err := indexformat.Lookup(x.Format); err != nil {
@@ -87,8 +87,8 @@ before the signer signs an index that lists them:
 
 The command creates the next policy as reprosign policy edit does: it shows what changes, signs with the keys of --key,
 and submits the policy when enough admins have signed.`,
-		Example: `  reprosign index rule new --key alice.pem
-  reprosign index rule all --suite stable --index apt --key alice.pem --key bob.pem`,
+		Example: `  reprosign index rule new --key admin-1.pem
+  reprosign index rule all --suite stable --index apt --key admin-1.pem --key admin-2.pem`,
 		Args:      cobra.ExactArgs(1),
 		ValidArgs: indexRules,
 		RunE: a.do(func(ctx context.Context, args []string) error {

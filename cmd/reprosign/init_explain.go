@@ -123,7 +123,7 @@ func (a *app) explainRepository(in setup.Installation, command string) error {
 	}
 	a.Printf("To publish signed packages in a new repository:")
 	a.Printf("  %s publish DIRECTORY PACKAGE…", command)
-	a.Printf("To have the index of an existing one signed (docs/guides/move-a-repository.md):")
+	a.Printf("To have the index of an existing repository signed (docs/guides/move-a-repository.md):")
 	if !in.System() {
 		a.Printf("  export REPROSIGN_CONFIG=%s", words.Shell(in.PublisherSettings()))
 	}

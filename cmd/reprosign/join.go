@@ -100,7 +100,7 @@ func (f *joinFlags) define(cmd *cobra.Command) {
 			"(default port 8081 of the address that reaches the bus; with --url, of 127.0.0.1)")
 	}, "signer", "witness")
 	roleFlags(cmd, func(*cobra.Command) {
-		flags.StringVar(&f.URL, "url", "", "URL at which coordinators reach it, such as that of a TLS proxy (default http:// and --listen)")
+		flags.StringVar(&f.URL, "url", "", "URL at which coordinators reach it, such as the URL of a TLS proxy (default http:// and --listen)")
 	}, "witness")
 	roleFlags(cmd, func(*cobra.Command) {
 		flags.StringVar(&f.Operator, "operator", "", "who runs it; use your first rebuilder's name if you have one "+
@@ -240,7 +240,7 @@ func (a *app) explainUpdated(j setup.Joined) {
 	switch {
 	case len(units) == 0:
 	case j.System():
-		a.Printf("Restart the %s, and any other service whose settings have changed:", j.Role)
+		a.Printf("Restart the %s, and any other service whose configuration has changed:", j.Role)
 		a.Printf("  systemctl restart %s", strings.Join(units, " "))
 	default:
 		a.Printf("Stop the %s if it runs, and start it again:", j.Role)

@@ -26,12 +26,12 @@ of a witness's key must differ from that of all other witnesses; a host name is 
 Existing files are never replaced. Create each key on the machine that will use it.
 
 --public creates no key. It prints the public key that belongs to a private key, and its checksum. The file does not
-contain the name, so give the same --role and --name as when the key was created.
+contain the name, so pass the same --role and --name as when the key was created.
 
 Admins, approvers, publishers and rebuilders can keep their keys in ssh-agent. Create such a key with ssh-keygen -t ed25519,
 and give its .pub file to --public, and wherever else a key or an nkey seed is named.`,
 		Example: `  reprosign keygen --role rebuilder --name gamma --out rebuilder.pem
-  reprosign keygen --role approver --name carol --out carol.pem > carol.pub
+  reprosign keygen --role approver --name approver-1 --out approver-1.pem > approver-1.pub
   reprosign keygen --role log --name log.example.org --out log.pem
   reprosign keygen --nats --out nats.seed
   reprosign keygen --public rebuilder.pem --role rebuilder --name gamma

@@ -57,7 +57,7 @@ func (a *app) explainDeparture(d setup.Departure) {
 
 func (a *app) confirmDeparture(ctx context.Context) error {
 	if !a.interactive() {
-		return failure.Usagef("there is no terminal to ask at; give --yes")
+		return failure.Usagef("there is no terminal to ask for confirmation; pass --yes")
 	}
 	agreed, err := confirm(ctx, "Delete this rebuilder?", "no")
 	if err == nil && !agreed {

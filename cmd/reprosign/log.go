@@ -168,7 +168,7 @@ of this program, in its metrics, and to the webhook. With --once it checks once 
 is an alarm, and 5 if a log, the HSM's count or an index could not be read.`
 	cmd.Example = `  reprosign log monitor --config /etc/reprosign/monitor.toml
   reprosign log monitor --once --state ./monitor --trust trust.json https://log.example.org https://mirror.example.net/log`
-	cmd.AddCommand(checkOf(a, "  reprosign log monitor check --config monitor.toml", "Check whether a monitor could start with these settings", defaults, logwatch.CheckMonitor))
+	cmd.AddCommand(checkOf(a, "  reprosign log monitor check --config monitor.toml", "Check whether a monitor could start with this configuration", defaults, logwatch.CheckMonitor))
 	cmd.Flags().BoolVar(&once, "once", false, "check once and exit")
 	console.OutputFlag(cmd, &output, "text", "json")
 	return cmd

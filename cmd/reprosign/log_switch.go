@@ -148,8 +148,11 @@ func (a *app) logEndCommand() *cobra.Command {
 and KEY the verifier key of the next log, with a new name. The result is the next policy, which the admins have to sign.
 
 The next log keeps the entries that the database still has. It has its own name and key, and for witnesses it is
-a new log. Use this command if the name of the log has to change, if its key was stolen, or if entries were lost. To
-replace only the key, use log rotate. Nothing changes until log switch submits the policy.`,
+a new log. Use this command if the name of the log has to change, or if its key was stolen. To replace only the key,
+use log rotate. Nothing changes until log switch submits the policy.
+
+If the database has lost entries, use reprosign restore instead. It starts the next log for you, and also carries
+over the lost withdrawals and file names that it can find.`,
 		Example: `  NEXT=$(reprosign keygen --role log --name log2.example.org --out next.pem)
   reprosign log end https://log.example.org --policy policy.json --key "$NEXT" --out policy-2.yaml`,
 	})

@@ -77,7 +77,7 @@ func (a *app) policyNewCommand() *cobra.Command {
 		Long: `Print a policy in YAML with comments, to be edited and then signed. The keys that you give are filled in. Give
 them as reprosign keygen prints them: a verifier key, then a comma and the nkey. For everything else there is a
 placeholder in capital letters. reprosign policy check refuses a policy that still has placeholders.`,
-		Example: `  reprosign policy new --admin "$ALICE" --admin "$BOB" --log "$LOG" \
+		Example: `  reprosign policy new --admin "$ADMIN_1" --admin "$ADMIN_2" --log "$LOG" \
     --coordinator "$COORDINATOR,$COORDINATOR_NATS" --signer "$SIGNER,$SIGNER_NATS" \
     --publisher "$PUBLISHER,$PUBLISHER_NATS" --rebuilder "$GAMMA,$GAMMA_NATS" --rebuilder "$DELTA,$DELTA_NATS" \
     --suite stable --kind deb --backend debian --certificate "$FINGERPRINT" >policy.yaml`,
@@ -222,8 +222,8 @@ one more signature for each key. The command prints how many signatures are stil
 A policy needs signatures from enough of its own admins, and from enough admins of the previous policy. Name that
 policy with --previous. The command then shows every field that changes, on standard error. Without --previous it
 explains the whole policy there.`,
-		Example: `  reprosign policy sign policy.yaml --key alice.pem --out policy.json
-  reprosign policy sign policy.json --key bob.pem --previous policy-1.json --out policy-2.json`,
+		Example: `  reprosign policy sign policy.yaml --key admin-1.pem --out policy.json
+  reprosign policy sign policy.json --key admin-2.pem --previous policy-1.json --out policy-2.json`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(_ context.Context, args []string) error {
 			c, err := policyedit.Check(args[0], previous, backends.Names(), attest.At(time.Now()))
@@ -277,7 +277,7 @@ func (a *app) hintSignatures(d policyedit.Draft, before *policyedit.Draft) {
 	switch {
 	case missing != nil:
 	case d.Serial > 1 && before == nil:
-		a.Hintf("policy %d is signed by its own admins; give --previous to check the admins of the previous policy too", d.Serial)
+		a.Hintf("policy %d is signed by its own admins; pass --previous to check the admins of the previous policy too", d.Serial)
 	default:
 		a.Hintf("policy %d has the signatures that it needs; its digest is %v", d.Serial, d.Envelope.Digest())
 	}

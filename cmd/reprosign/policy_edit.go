@@ -153,18 +153,18 @@ func (a *app) policyEditCommand() *cobra.Command {
 		Use:   "edit [FILE]",
 		Short: "Change the policy: create the next one, sign it, and submit it when enough admins have signed",
 		Long:  policyEditHelp,
-		Example: `  reprosign policy edit --renew --key alice.pem
-  reprosign policy edit --add request.txt --key alice.pem
-  reprosign policy edit policy-2.json --key bob.pem
-  reprosign policy edit --add request.txt --remove-witness witness.example.net --key alice.pem
-  reprosign policy edit --stolen gamma --since 1200 --replace-key request.txt --key alice.pem
-  reprosign policy edit --add-certificate stable-2.asc --beside stable.asc --key alice.pem
-  reprosign policy edit --suite releases --tag-key hello=maintainer.asc --key alice.pem
-  reprosign policy edit --suite releases --debian trixie --key alice.pem
-  reprosign policy edit --approver dave.pub --approval tag=2:alice,carol,dave --key alice.pem
-  reprosign policy edit --snapshots debian --key alice.pem
-  reprosign policy edit --relations on --key alice.pem
-  reprosign policy edit --remove-rebuilder gamma --policy policy.json --key alice.pem
+		Example: `  reprosign policy edit --renew --key admin-1.pem
+  reprosign policy edit --add request.txt --key admin-1.pem
+  reprosign policy edit policy-2.json --key admin-2.pem
+  reprosign policy edit --add request.txt --remove-witness witness.example.net --key admin-1.pem
+  reprosign policy edit --stolen gamma --since 1200 --replace-key request.txt --key admin-1.pem
+  reprosign policy edit --add-certificate stable-2.asc --beside stable.asc --key admin-1.pem
+  reprosign policy edit --suite releases --tag-key hello=maintainer.asc --key admin-1.pem
+  reprosign policy edit --suite releases --debian trixie --key admin-1.pem
+  reprosign policy edit --approver approver-2.pub --approval tag=2:admin-1,approver-1,approver-2 --key admin-1.pem
+  reprosign policy edit --snapshots debian --key admin-1.pem
+  reprosign policy edit --relations on --key admin-1.pem
+  reprosign policy edit --remove-rebuilder gamma --policy policy.json --key admin-1.pem
   reprosign policy edit`,
 		Args: cobra.MaximumNArgs(1),
 	}

@@ -190,7 +190,7 @@ func (a *app) reportProposed(f proposalFlags, p policyedit.Proposal, r policyedi
 			a.Printf("  %s", a.continueCommand(f, r.File))
 		}
 	case r.State == policyedit.Signed:
-		a.Hintf("%s has enough signatures; only a publisher can submit it, so send it to one, who runs reprosign submit --policy %s", file, shellPath(filepath.Base(r.File)))
+		a.Hintf("%s has enough signatures; only a publisher can submit it, so send it to a publisher, who runs reprosign submit --policy %s", file, shellPath(filepath.Base(r.File)))
 	case r.Unchanged:
 		a.Printf("Policy %d is in force.", r.Serial)
 	default:

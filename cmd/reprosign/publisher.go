@@ -28,7 +28,7 @@ func (a *app) newPublisher() (*publisher.Client, error) {
 		return nil, mistake.NoConfiguration("no publisher key", "--key FILE and the flags of the bus")
 	}
 	if a.settings.Key == "" {
-		return nil, failure.Usagef("no publisher key; give --key FILE or put it into the configuration file")
+		return nil, failure.Usagef("no publisher key; pass --key FILE or put it into the configuration file")
 	}
 	key, err := config.LoadPartyKey(a.settings.Key, a.settings.Name)
 	if err != nil {

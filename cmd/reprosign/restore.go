@@ -58,14 +58,14 @@ signer's own machine, it tells the signer to follow the next log that the policy
 		Example: `  reprosign restore reprosign.age --identity identity.txt --trust trust.json --evidence /srv/apt
   reprosign restore reprosign.age --identity identity.txt --dry-run
   reprosign restore reprosign.age --identity identity.txt --database admin.dsn
-  reprosign restore --in-place --dir ./reprosign --key alice.pem
+  reprosign restore --in-place --dir ./reprosign --key admin-1.pem
   reprosign restore --resume --dry-run
   reprosign restore --prepare --dir ./reprosign`,
 		Args: cobra.MaximumNArgs(1),
 		// It reads no settings: the variable that names them may point into the lost installation.
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if (len(args) == 1) == (inPlace || prepare || resume) {
-				return failure.Usagef("give either the file of a backup, or --in-place, or --prepare, or --resume")
+				return failure.Usagef("pass either the file of a backup, or --in-place, or --prepare, or --resume")
 			}
 			a.argsParsed = true
 			if err := console.CheckOutput(cmd); err != nil {
@@ -288,7 +288,7 @@ func (a *app) startRestored(ctx context.Context, in backup.Restored) error {
 		a.Warnf("%s is not an address of this machine; give it that address, or run reprosign address HOST%s", in.Address, dirFlag(in.Place))
 	}
 	if newest, err := in.DefaultData().HSMBackups.Newest(); err == nil && in.Device() != "" {
-		a.Hintf("if the HSM is lost too, reprosign hsm restore gives a new one its backup of %s", newest.Time.Format(time.RFC3339))
+		a.Hintf("if the HSM is lost too, reprosign hsm restore restores its backup of %s to a new device", newest.Time.Format(time.RFC3339))
 	}
 	if in.System() {
 		return a.installer(hsmFlags{}).Start(ctx, in.Units)

@@ -146,7 +146,7 @@ func (a *app) checkSecretOutput(o secretOutput) error {
 		return failure.Usagef("--out is empty; name a file")
 	case o.file == "" && console.IsTerminal(a.Stdout):
 		return failure.Advise(failure.Usagef("the result is secret, and standard output is a terminal"),
-			"use a pipe, or give --out FILE; --out - prints it here")
+			"use a pipe, or pass --out FILE; --out - prints it here")
 	case o.file == "" || o.file == "-":
 		return nil
 	}
@@ -161,7 +161,7 @@ func (a *app) writeSecret(o secretOutput, secret []byte) error {
 	if f, ok := a.Stdout.(*os.File); ok {
 		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() && info.Mode()&0o077 != 0 {
 			if err := f.Chmod(0o600); err != nil {
-				return failure.Advise(failure.Usagef("standard output is a file that others can read: %w", err), "give --out FILE")
+				return failure.Advise(failure.Usagef("standard output is a file that others can read: %w", err), "pass --out FILE")
 			}
 		}
 	}

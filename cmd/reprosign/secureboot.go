@@ -33,7 +33,7 @@ func (a *app) secureBootEnableCommand() *cobra.Command {
 and its X.509 certificate. A running signer loads them. Then the command creates the next policy as reprosign policy edit
 does. That policy names the certificate, and lets the suite admit executables.
 
-To go on with a key that machines have enrolled already, give --certificate and --import-key.
+To go on with a key that machines have enrolled already, pass --certificate and --import-key.
 
 A suite that has a certificate gets a second one with --key-id or --certificate. Both then sign each program.
 
@@ -41,9 +41,9 @@ If the signer is on another machine, the command prints what to run there. Copy 
 command again with --certificate. After an interruption, run it again: it continues.
 
 Without --key, it signs with the admin key that reprosign init or reprosign join stored beside the configuration.`,
-		Example: `  reprosign secure-boot enable --suite stable --key alice.pem
-  reprosign secure-boot enable --suite stable --certificate issued.crt --key alice.pem
-  reprosign secure-boot enable --suite stable --certificate db.crt --import-key db.key --key alice.pem`,
+		Example: `  reprosign secure-boot enable --suite stable --key admin-1.pem
+  reprosign secure-boot enable --suite stable --certificate issued.crt --key admin-1.pem
+  reprosign secure-boot enable --suite stable --certificate db.crt --import-key db.key --key admin-1.pem`,
 		Args: cobra.NoArgs,
 		RunE: a.do(func(ctx context.Context, _ []string) error {
 			return a.withAddition(ctx, f, func(i setup.Installer, addition setup.Addition) (setup.Added, error) {
@@ -65,7 +65,7 @@ func (a *app) secureBootAddKeyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add-key ID",
 		Short: "Give the signer a key for Secure Boot, on the signer's machine",
-		Long: `Have the HSM create an RSA-2048 key and its X.509 certificate, and add both to the signer's settings. With --certificate,
+		Long: `Have the HSM create an RSA-2048 key and its X.509 certificate, and add both to the signer's configuration. With --certificate,
 add another certificate of a key that the device has already, such as one from your certificate authority. With
 --import-key too, the device imports that key first.
 
@@ -81,7 +81,7 @@ Run the command again after an interruption: it continues.`,
 				return err
 			}
 			a.Printf("%s", c.Fingerprint())
-			a.Hintf("the certificate is in %s; give this file to reprosign secure-boot enable with --certificate", c.File)
+			a.Hintf("the certificate is in %s; pass this file to reprosign secure-boot enable with --certificate", c.File)
 			return nil
 		}),
 	}
@@ -97,7 +97,7 @@ func (a *app) secureBootRemoveCommand() *cobra.Command {
 		Long: `Remove a certificate from the policy. Name it by its file or its fingerprint. If you remove a suite's last
 certificate, the suite no longer signs for Secure Boot. The key stays in the HSM, and machines trust it until you
 remove the certificate from them too.`,
-		Example: `  reprosign secure-boot remove certificates/stable_secureboot.crt --key alice.pem`,
+		Example: `  reprosign secure-boot remove certificates/stable_secureboot.crt --key admin-1.pem`,
 		Args:    cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
 			return a.withProposal(ctx, f, func(p policyedit.Proposal) (policyedit.Result, error) {

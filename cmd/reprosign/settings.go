@@ -122,7 +122,7 @@ func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 	var missing []error
 	for _, setting := range [][2]string{{"name", s.Name}, {"nats-url", s.NATS.URL}, {"nats-seed", s.NATS.Seed}} {
 		if setting[1] == "" {
-			missing = append(missing, fmt.Errorf("setting %s is missing; give --%[1]s or put it into the configuration file", setting[0]))
+			missing = append(missing, fmt.Errorf("setting %s is missing; pass --%[1]s or put it into the configuration file", setting[0]))
 		}
 	}
 	if missing != nil {

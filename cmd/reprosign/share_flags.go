@@ -40,7 +40,7 @@ type holderFlags struct {
 
 func (f *holderFlags) define(cmd *cobra.Command) {
 	f.cmd = cmd
-	cmd.Flags().StringArrayVar(&f.holders, "holder", nil, "holder of a share, as `NAME=KEYFILE` with a public key of age or SSH; give it once for each holder")
+	cmd.Flags().StringArrayVar(&f.holders, "holder", nil, "holder of a share, as `NAME=KEYFILE` with a public key of age or SSH; pass it once for each holder")
 	cmd.Flags().IntVar(&f.threshold, "threshold", 0, "number of holders who together can open the sealed file")
 }
 

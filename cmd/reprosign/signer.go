@@ -24,7 +24,7 @@ type signerFlags struct {
 }
 
 func (s *signerFlags) settingsFlag(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&s.settings, "signer-config", "", "settings of the signer (default signer.toml beside the file of --config, or in /etc/reprosign)")
+	cmd.Flags().StringVar(&s.settings, "signer-config", "", "configuration file of the signer (default signer.toml beside the file of --config, or in /etc/reprosign)")
 }
 
 func (s *signerFlags) flags(cmd *cobra.Command) {
@@ -110,7 +110,7 @@ func (a *app) signerAddKeyCommand() *cobra.Command {
 		Use:   "add-key ID (--user-id TEXT | --import-key FILE | --certificate FILE)",
 		Short: "Give the signer one more signing key",
 		Long: `Have the HSM create a signing key and its OpenPGP certificate, or import a key that users trust already. Then add both
-to the signer's settings. A running signer loads them automatically. It signs nothing with the key until a policy names it.
+to the signer's configuration. A running signer loads them automatically. It signs nothing with the key until a policy names it.
 With --certificate the key is one that the device holds already, such as that of an OpenPGP card.
 
 ID is the name of the key in the HSM: SUITE for the files of a suite, SUITE.INDEX for an index, SUITE_approved for
@@ -132,7 +132,7 @@ again after an interruption: it continues.`,
 				return err
 			}
 			a.Printf("%s", c.Fingerprint())
-			a.Hintf("the certificate is in %s; give this file to %s with --certificate", c.File, next)
+			a.Hintf("the certificate is in %s; pass this file to %s with --certificate", c.File, next)
 			a.Hintf("if it is to replace a key that is still valid: reprosign-signer key rotate OLD.asc %s", shellPath(c.File))
 			a.Hintf("if it is to replace a revoked key: %s (%s)", signingkey.ReplaceCommand(shellPath(c.File), "OLD.asc"), signingkey.ReplacementPage)
 			return nil
@@ -140,7 +140,7 @@ again after an interruption: it continues.`,
 	}
 	f.flags(cmd)
 	heldKeyFlag(cmd, &f.old)
-	cmd.Flags().BoolVar(&approved, "approved", false, "the key is for approvals; the user id of a new one gets the comment (approved, not rebuilt)")
+	cmd.Flags().BoolVar(&approved, "approved", false, "the key is for approvals; the user id of a new key gets the comment (approved, not rebuilt)")
 	cmd.MarkFlagsMutuallyExclusive("certificate", "user-id")
 	return cmd
 }

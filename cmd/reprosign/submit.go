@@ -81,7 +81,7 @@ queue and the quota, and rebuilders build the release next. This also works for 
 			case dryRun && policyFile == "":
 				return failure.Usagef("--dry-run requires --policy; reprosign build tries a release")
 			case len(args) == 1 && s.Name+policyFile != "":
-				return failure.Usagef("%s and %s are both given; submit one", args[0], s.Name+policyFile)
+				return failure.Usagef("%s and %s were both passed; submit only one of them", args[0], s.Name+policyFile)
 			case len(args) == 1:
 				s.Name = args[0]
 			case dryRun:
@@ -89,7 +89,7 @@ queue and the quota, and rebuilders build the release next. This also works for 
 			case policyFile != "":
 				return a.submitPolicy(ctx, policyFile, after.output)
 			case s.Name == "":
-				return failure.Usagef("nothing to submit: name a Git tag, a package URL, a .dsc, a .buildinfo or a recipe, or give --policy")
+				return failure.Usagef("nothing to submit: name a Git tag, a package URL, a .dsc, a .buildinfo or a recipe, or pass --policy")
 			}
 			if !yes && a.interactive() && console.IsTerminal(a.Stderr) { // the question needs the warnings before it
 				s.Confirm = func(ctx context.Context, question string) (bool, error) { return confirm(ctx, question, "no") }

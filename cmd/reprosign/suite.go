@@ -26,7 +26,7 @@ func (a *app) suiteAddCommand() *cobra.Command {
 and gets its own signing key. To give it a repository index, run reprosign index add afterwards.
 
 With --git the suite releases from Git tags, and signs all kinds of files. --tag-key names the keys that must have signed
-the tags. The suite then releases no source that lacks a tag key, unless you give --signed-tags-only off. Without --tag-key,
+the tags. The suite then releases no source that lacks a tag key, unless you pass --signed-tags-only off. Without --tag-key,
 the publisher chooses the commit. --image allows builds in a container image. --debian chooses the release that build
 environments are made from; by default they come from the archives of the other suite.
 
@@ -37,10 +37,10 @@ them. A new key is then of type rsa4096 by default.
 
 Without --key, it signs with the admin key that reprosign init or reprosign join stored beside the configuration.`,
 		Example: `  reprosign suite add releases --git --debian trixie
-  reprosign suite add releases --git --tag-key hello=maintainer.asc --tag-key 'tools-*=id_ed25519.pub' --key alice.pem
+  reprosign suite add releases --git --tag-key hello=maintainer.asc --tag-key 'tools-*=id_ed25519.pub' --key admin-1.pem
   reprosign suite add rpms --git --rpm
-  reprosign suite add testing --key alice.pem
-  reprosign suite add testing --like stable --certificate /etc/reprosign/certificates/stable.asc --shared --key alice.pem`,
+  reprosign suite add testing --key admin-1.pem
+  reprosign suite add testing --like stable --certificate /etc/reprosign/certificates/stable.asc --shared --key admin-1.pem`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
 			if err := git.read(); err != nil {

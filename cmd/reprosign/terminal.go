@@ -63,7 +63,7 @@ func readPassphrase(ctx context.Context, file, flag, question string, isNew bool
 	}
 	text, err := prompt.Secret(ctx, question)
 	if errors.Is(err, prompt.ErrNoTerminal) {
-		return nil, failure.Usagef("%s is required, and there is no terminal to ask at; name a file of mode 0600 with %s", question, flag)
+		return nil, failure.Usagef("%s is required, and there is no terminal to prompt for it; name a file of mode 0600 with %s", question, flag)
 	}
 	if err != nil || !isNew {
 		return text, err

@@ -43,9 +43,9 @@ The admins together can allow the files again: reprosign withdraw lift.
 
 --key is the key of the admin or publisher who withdraws. You may connect with the configuration of another party.
 Without --by, the command looks up the key's name in the policy of --trust and in later policies.` + exactReleaseHelp,
-		Example: `  reprosign withdraw "$RELEASE" --reason "tampered source" --as admin --key alice.pem
-  reprosign withdraw hello_1.7_amd64.deb --reason "malware" --as admin --key alice.pem
-  reprosign withdraw "$SHA256" --only-file --reason "malware" --as admin --key alice.pem
+		Example: `  reprosign withdraw "$RELEASE" --reason "tampered source" --as admin --key admin-1.pem
+  reprosign withdraw hello_1.7_amd64.deb --reason "malware" --as admin --key admin-1.pem
+  reprosign withdraw "$SHA256" --only-file --reason "malware" --as admin --key admin-1.pem
   reprosign withdraw "$RELEASE" --reason "wrong suite" --only-release --as publisher --by press --key press.pem`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
@@ -147,8 +147,8 @@ withdrawn release, name the release.
 
 Before an admin signs, the command lists the withdrawals, the files that are freed, the files that stay withdrawn, and
 the releases that have a freed file. On a terminal, it then asks. A withdrawal that is made later is not lifted.` + exactReleaseHelp,
-		Example: `  reprosign withdraw lift hello_1.7_amd64.deb --reason "a false alarm" --key alice.pem --out lift.json
-  reprosign withdraw lift lift.json --key bob.pem`,
+		Example: `  reprosign withdraw lift hello_1.7_amd64.deb --reason "a false alarm" --key admin-1.pem --out lift.json
+  reprosign withdraw lift lift.json --key admin-2.pem`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
 			approval, err := a.askingAdmin(yes).Lift(ctx, args[0], f.reason, f.keys)

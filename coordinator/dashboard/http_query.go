@@ -44,7 +44,7 @@ func (known parameters) read(r *http.Request) (query, error) {
 	var unknown []string
 	for name, values := range r.URL.Query() {
 		if len(values) > 1 || len(values[0]) > maxFilter || strings.ContainsRune(values[0], 0) {
-			return nil, badRequest("Give each filter once, with at most %d bytes.", maxFilter)
+			return nil, badRequest("Pass each filter only once, with at most %d bytes.", maxFilter)
 		}
 		if _, ok := known[name]; ok {
 			q[name] = strings.TrimSpace(values[0])

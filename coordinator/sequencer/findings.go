@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-const addressAdvice = "give the witness a url with `reprosign policy edit`, or add a table [[witnesses]] to the coordinator's settings and restart it"
+const addressAdvice = "give the witness a url with `reprosign policy edit`, or add a table [[witnesses]] to the coordinator's configuration and restart it"
 
 const unknownLogAdvice = "send its operator the newest policy, to run `reprosign join POLICY` (with its --dir, if any) and restart it; " +
 	"for a public witness, apply with the log's key; " +

@@ -170,7 +170,7 @@ func (w *witness) trouble() string {
 	defer w.mu.Unlock()
 	switch {
 	case w.url == "":
-		return "has no address in the settings"
+		return "has no address in the configuration"
 	case (w.busy || w.queued) && w.fault == nil:
 		return "has not answered yet"
 	case w.fault == nil:

@@ -19,7 +19,7 @@ var errSettings = errors.New("the connection string of the database is invalid; 
 var mistakes = []struct{ words, advice string }{
 	{": failed to parse as URL", "write special characters of names and passwords as %XX"},
 	{": failed to parse as keyword/value", "put values with spaces, and empty ones, into single quotes"},
-	{": could not match", "give one port, or one for each host"},
+	{": could not match", "specify a single port, or one port for each host"},
 	{": invalid port", "a port is a number from 1 to 65535"},
 	{": failed to configure TLS", "check sslmode, and the files of sslrootcert, sslcert and sslkey"},
 	{": failed to read service", "check service and servicefile"},

@@ -85,7 +85,7 @@ func New(c Config) (*Sender, error) {
 			return nil, fmt.Errorf("webhook %d: %w", i+1, err)
 		}
 		if known[out.endpoint] {
-			return nil, fmt.Errorf("webhook %d: duplicate URL; give each URL once", i+1)
+			return nil, fmt.Errorf("webhook %d: duplicate URL; list each URL only once", i+1)
 		}
 		known[out.endpoint] = true
 		log := c.Log.With(slog.String("webhook", out.host), slog.String("endpoint", out.endpoint))

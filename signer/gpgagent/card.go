@@ -80,7 +80,7 @@ func (s *session) findCard(grip, serial string) error {
 	if _, err := s.command("SCD KEYINFO "+grip, nil); refusalIn(err).code == 0 {
 		return err
 	}
-	return fmt.Errorf("%w: another card is inserted; insert the one whose number gpg --list-secret-keys shows", key.ErrUnavailable)
+	return fmt.Errorf("%w: another card is inserted; insert the card whose number gpg --list-secret-keys shows", key.ErrUnavailable)
 }
 
 // tries returns how many wrong PINs an OpenPGP card accepts until it locks, or unknownTries.
@@ -102,7 +102,7 @@ func (s *session) tries(grip string) int {
 func explainLookup(err error) error {
 	switch refusalIn(err).code {
 	case codeNoFile, codeNotFound, codeNoSecretKey:
-		return fmt.Errorf("%w: gpg-agent does not have this key; gpg --list-secret-keys --with-keygrip shows its keys, and gpg --card-status adds those of a card", key.ErrMisconfigured)
+		return fmt.Errorf("%w: gpg-agent does not have this key; gpg --list-secret-keys --with-keygrip shows its keys, and gpg --card-status adds the keys of a card", key.ErrMisconfigured)
 	case codeForbidden:
 		return errRestricted
 	default:
@@ -110,6 +110,6 @@ func explainLookup(err error) error {
 	}
 }
 
-var errRestricted = fmt.Errorf("%w: this is a restricted socket of gpg-agent, which does not show keys; use the one that gpgconf --list-dirs agent-socket prints", key.ErrMisconfigured)
+var errRestricted = fmt.Errorf("%w: this is a restricted socket of gpg-agent, which does not show keys; use the socket that gpgconf --list-dirs agent-socket prints", key.ErrMisconfigured)
 
 func isHex(text string) bool { return text != "" && strings.Trim(text, "0123456789ABCDEFabcdef") == "" }

@@ -109,7 +109,7 @@ func (d *Device) open(ctx context.Context, id string) (*hsmKey, error) {
 		return nil, fmt.Errorf("%w: key of type %q, expected RSA or Curve25519", key.ErrMisconfigured, about.Type)
 	}
 	if !slices.Contains(about.Mechanisms, kind.mechanism) {
-		return nil, fmt.Errorf("%w: key without mechanism %s: generate one that has it", key.ErrMisconfigured, kind.mechanism)
+		return nil, fmt.Errorf("%w: key without mechanism %s: generate a key that has this mechanism", key.ErrMisconfigured, kind.mechanism)
 	}
 	public, err := d.client.publicKey(ctx, id)
 	if err != nil {

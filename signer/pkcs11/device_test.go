@@ -128,7 +128,7 @@ func TestKeysOfOtherToolsAreUsedOnlyIfTheyAreSuitableAndUnambiguous(t *testing.T
 		testkit.Check(t, sign(t, d, id))
 	}
 	for id, reason := range map[string]string{
-		"twice": "several private keys", "alone": "does not give its public key", "ecdsa": "ECDSA is not supported",
+		"twice": "several private keys", "alone": "does not return its public key", "ecdsa": "ECDSA is not supported",
 		"short": "1024 bits", "absent": `no private key "absent"`,
 	} {
 		expect(t, sign(t, d, id), key.ErrMisconfigured, reason)

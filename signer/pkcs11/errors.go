@@ -36,7 +36,7 @@ func (e *moduleError) meaning() (string, error) {
 	case ckrDeviceMemory:
 		return "the token is full; delete unused objects, or read out its audit log if it has one", key.ErrLocked
 	case ckrUserNotLoggedIn:
-		return "the token requires a PIN; give the file that holds it", key.ErrLocked
+		return "the token requires a PIN; specify the file that contains it", key.ErrLocked
 	case ckrUserPINNotInitialized:
 		return "the token has no user PIN yet; set one with the vendor's tool", key.ErrLocked
 	case ckrPINLocked:
@@ -68,5 +68,5 @@ func (s *session) adviseOnModule(err error) error {
 	if err == nil || s.token.Model != "NetHSM" {
 		return err
 	}
-	return fmt.Errorf("%w; use a NetHSM without its PKCS #11 module: --hsm https://ADDRESS, or nethsm.url in the signer's settings", err)
+	return fmt.Errorf("%w; use a NetHSM without its PKCS #11 module: --hsm https://ADDRESS, or nethsm.url in the signer's configuration", err)
 }

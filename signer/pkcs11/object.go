@@ -42,7 +42,7 @@ const absenceTime = time.Minute
 var (
 	errNoKey    = errors.New("no private key")
 	errStale    = fmt.Errorf("%w: the module no longer finds the key", key.ErrUnavailable)
-	errNoPublic = fmt.Errorf("%w: the token does not give its public key; store one public key with the same label and CKA_ID", key.ErrMisconfigured)
+	errNoPublic = fmt.Errorf("%w: the token does not return its public key; store one public key with the same label and CKA_ID", key.ErrMisconfigured)
 )
 
 // object is a private key that can sign.

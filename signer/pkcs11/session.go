@@ -140,7 +140,7 @@ func (d *Device) login(ctx context.Context, s *session, user uint, guard *pin.Gu
 	case flags&ckfUserPINFinalTry != 0:
 		return fmt.Errorf("%w: one more wrong PIN locks token %q, so none is sent; log in once with the vendor's tool or pkcs11-tool --login", key.ErrLocked, s.token.Label)
 	case len(secret) == 0:
-		return fmt.Errorf("%w: token %q requires a PIN; give the file that holds it", key.ErrLocked, s.token.Label)
+		return fmt.Errorf("%w: token %q requires a PIN; specify the file that contains it", key.ErrLocked, s.token.Label)
 	case flags&ckfUserPINCountLow != 0 && user == ckuUser:
 		d.config.Logger.WarnContext(ctx, "the token has seen a wrong PIN since its last login", slog.String("token", s.token.Label))
 	}

@@ -58,7 +58,7 @@ func describeMissingFlags(cmd *cobra.Command, err error) error {
 	})
 	for _, f := range slices.Backward(missing) { // the last advice is printed first
 		_, help := pflag.UnquoteUsage(f)
-		err = failure.Advise(err, "give --%s: %s", f.Name, help)
+		err = failure.Advise(err, "pass --%s: %s", f.Name, help)
 	}
 	return err
 }

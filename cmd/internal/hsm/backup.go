@@ -66,7 +66,7 @@ func (d *Device) storeBackup(ctx context.Context, o BackupOptions, afterChange b
 	case errors.Is(err, key.ErrUnauthorized):
 		return hsmbackup.Stored{}, failure.Advise(err, "reprosign hsm setup gives the user %s the passphrase in its file", d.Wanted.BackupUser)
 	case errors.Is(err, key.ErrLocked):
-		return hsmbackup.Stored{}, failure.Advise(err, "reprosign hsm unlock unlocks a device, and reprosign hsm restore gives a new one the last backup")
+		return hsmbackup.Stored{}, failure.Advise(err, "reprosign hsm unlock unlocks a device, and reprosign hsm restore restores the last backup to a new device")
 	case err != nil:
 		return hsmbackup.Stored{}, err
 	}

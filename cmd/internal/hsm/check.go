@@ -42,7 +42,7 @@ type check struct {
 func (d *Device) Check(ctx context.Context, asAdmin bool) (Report, error) {
 	c := &check{survey: &survey{Device: d, asAdmin: asAdmin, noBackups: !d.Settings.Administers()}}
 	if err := c.checkSettings(); err != nil {
-		return Report{}, failure.Usagef("the signer's settings: %w", err)
+		return Report{}, failure.Usagef("the signer's configuration: %w", err)
 	}
 	if err := c.device(ctx); err != nil {
 		return Report{}, err
@@ -89,7 +89,7 @@ func (c *check) device(ctx context.Context) error {
 		c.unchecked("the device's id, firmware and boot mode, because they require its administrator; use --share or --as-admin")
 	}
 	if !health.Worst(c.report.Findings).AtLeast(health.Problem) {
-		text := "the HSM at " + c.Settings.NetHSM.URL + c.about + " matches the settings"
+		text := "the HSM at " + c.Settings.NetHSM.URL + c.about + " matches the configuration"
 		if len(c.report.Unchecked) > 0 {
 			text += ", as far as it was checked"
 		}
@@ -239,7 +239,7 @@ func (c *check) backupFaults(file string) []string {
 	var faults []string
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(c.certified()))) {
 		if !slices.Contains(backup.Keys, id) {
-			faults = append(faults, fmt.Sprintf("key %s was added to the settings after the last backup of the HSM", id))
+			faults = append(faults, fmt.Sprintf("key %s was added to the configuration after the last backup of the HSM", id))
 		}
 	}
 	return faults

@@ -75,7 +75,7 @@ func (c *check) mechanisms(k heldKey) {
 	if needed == "" { // its comparison with the certificate has failed
 		return
 	}
-	const advice = "the HSM cannot change the mechanisms of a key; a key from reprosign signer add-key has only the required one"
+	const advice = "the HSM cannot change the mechanisms of a key; a key from reprosign signer add-key has only the required mechanism"
 	if !slices.Contains(k.Mechanisms, needed) {
 		c.add(health.Stopped, health.Device, fmt.Sprintf("key %s lacks the mechanism %s, so it cannot sign", k.id, needed), advice)
 	}
@@ -104,7 +104,7 @@ func (c *check) needlessKeys(ctx context.Context, others []heldKey) error {
 
 // needless describes a key that the operator can use, although the settings do not name it.
 func (w Wanted) needless(k heldKey) (problem, advice string) {
-	problem = fmt.Sprintf("operator %s can use key %s, which the settings do not name", w.Operator, k.id)
+	problem = fmt.Sprintf("operator %s can use key %s, which the configuration does not name", w.Operator, k.id)
 	advice = "if nobody signs with it, run reprosign hsm setup --retire-key " + k.id + "; otherwise give the signer a namespace of its own"
 	switch {
 	case len(k.Tags) == 0:

@@ -98,7 +98,7 @@ type Device struct {
 func Open(s *setup.Signer, a Access) (*Device, error) {
 	trust, err := nethsm.ParseTrust(s.NetHSM.Trust)
 	if err != nil {
-		return nil, failure.Advise(failure.New(failure.Usage, err), "this is nethsm.trust in the signer's settings; reprosign hsm pin %s shows what the device presents", s.NetHSM.URL)
+		return nil, failure.Advise(failure.New(failure.Usage, err), "this is nethsm.trust in the signer's configuration; reprosign hsm pin %s shows what the device presents", s.NetHSM.URL)
 	}
 	d := &Device{Settings: s, Wanted: wantedBy(s), access: a, place: s.Place(), trust: trust, given: map[Kind][]string{}, accepted: map[string]string{}}
 	if d.public, err = d.client("", ""); err != nil {

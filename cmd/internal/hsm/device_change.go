@@ -38,7 +38,7 @@ func (d *Device) awaitLock(ctx context.Context, file string) error {
 	}
 	d.lock = lock
 	if waited && d.Settings.DeviceReplaced() {
-		return failure.Advise(errors.New("the settings name another device by now"), "run this command again")
+		return failure.Advise(errors.New("the configuration now names another device"), "run this command again")
 	}
 	return nil
 }
@@ -66,12 +66,12 @@ func (d *Device) Finish(ctx context.Context) error {
 		return nil
 	}
 	if !exists(d.place.HSMBackupUser()) { // only the device's administrator can add that user
-		d.access.Warn("the HSM was changed and has no backup of that; run reprosign hsm setup, which sets up backups")
+		d.access.Warn("the HSM was changed and has no backup of this change; run reprosign hsm setup, which sets up backups")
 		return nil
 	}
 	stored, err := d.storeBackup(ctx, BackupOptions{Keep: hsmbackup.DefaultKeep}, true)
 	if err != nil {
-		return failure.Advise(fmt.Errorf("the HSM was changed, but has no backup of that: %w", err), "run reprosign hsm setup when this is fixed")
+		return failure.Advise(fmt.Errorf("the HSM was changed, but has no backup of this change: %w", err), "run reprosign hsm setup when this is fixed")
 	}
 	d.access.Step("backed up to %s", stored.File)
 	return remove(d.place.HSMBackupDue())

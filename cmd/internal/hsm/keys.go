@@ -103,7 +103,7 @@ func (d *Device) checkCreatable(ctx context.Context, k setup.SigningKey) error {
 	}
 	if !slices.Contains(ids, k.ID) {
 		if file := d.place.Revocation(k.ID); exists(file) {
-			return failure.Advise(fmt.Errorf("the HSM does not have key %s, but %s shows that there was one", k.ID, file),
+			return failure.Advise(fmt.Errorf("the HSM does not have key %s, but %s shows that the key existed", k.ID, file),
 				"choose another id for a new key; otherwise "+lostAdvice)
 		}
 		return nil

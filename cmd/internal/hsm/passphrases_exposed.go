@@ -153,7 +153,7 @@ func (d *Device) checkChosenPassphrases(state string) error {
 	if d.isSealed() || d.access.Holders != nil {
 		return nil
 	}
-	const seen = "the earlier address may have seen the administrator, unlock and backup passphrases that you gave"
+	const seen = "the earlier address may have seen the administrator, unlock and backup passphrases that you entered"
 	switch {
 	case state != unprovisioned:
 		d.access.Warn(seen + "; reprosign hsm setup with --holder and --threshold replaces and seals them")

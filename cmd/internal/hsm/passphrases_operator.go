@@ -180,7 +180,7 @@ func (d *Device) renewTypedOperator(ctx context.Context) error {
 		return err
 	}
 	if err := d.setOperator(ctx, d.typedNext); err != nil {
-		return failure.Advise(err, "the device may have taken the new passphrase; if the signer no longer signs, put that into its credential")
+		return failure.Advise(err, "the device may have taken the new passphrase; if the signer no longer signs, put the new passphrase into its credential")
 	}
 	d.typed = d.typedNext
 	d.access.Warn("the signer cannot sign until you have put the new passphrase into its credential and restarted it")

@@ -66,7 +66,7 @@ func (d *Device) warnOfOtherUsers(ctx context.Context) error {
 		return space != "" && space != w.Namespace || slices.Contains([]string{administrator, w.NamespaceAdmin, w.Operator, w.BackupUser}, user)
 	})
 	if slices.Sort(others); len(others) > 0 {
-		d.access.Warn("the HSM has other users, whose passphrases stay: %s; reprosign hsm setup --remove-user removes one", strings.Join(others, ", "))
+		d.access.Warn("the HSM has other users, whose passphrases stay: %s; reprosign hsm setup --remove-user removes a user", strings.Join(others, ", "))
 	}
 	return nil
 }

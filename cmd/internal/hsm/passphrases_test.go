@@ -113,7 +113,7 @@ func TestABackupPassphraseThatWasSetByHandStaysUntilItIsNamed(t *testing.T) {
 	s.write("by hand", "set with another tool")
 	s.must(s.client("admin", knownPassphrase).SetBackupPassphrase(t.Context(), "", s.read("by hand")), s.setup(hsm.SetupOptions{}, s.withKnown))
 	s.expectSaid("has a backup passphrase already")
-	s.refused(s.setup(hsm.SetupOptions{}, s.withHolders, s.withKnown), "not a sealed one", "--hsm-backup-passphrase")
+	s.refused(s.setup(hsm.SetupOptions{}, s.withHolders, s.withKnown), "does not match any sealed passphrase", "--hsm-backup-passphrase")
 	s.must(s.setup(hsm.SetupOptions{}, func(a *hsm.Access) { a.Files = map[hsm.Kind]string{hsm.Backup: s.path("by hand")} }))
 	s.must(os.Remove(s.path("by hand")))
 	s.expectOnlyNewest()

@@ -256,7 +256,7 @@ func (d *Device) send(ctx context.Context, p restoring, backup []byte) error {
 		d.access.Step("restored %s", p.File)
 		return nil
 	case errors.Is(err, nethsm.ErrWrongPassphrase):
-		err = failure.Advise(err, "the backup is of another installation, or newer than the passphrases here: use a copy of %s that is at least as new as the backup, "+
+		err = failure.Advise(err, "the backup belongs to another installation, or is newer than the passphrases here: use a copy of %s that is at least as new as the backup, "+
 			"or name the passphrase with --hsm-backup-passphrase", filepath.Base(d.place.HSMSecrets()))
 	case errors.Is(err, nethsm.ErrNewerBackup):
 		err = failure.Advise(err, "only a provisioned device can be updated: provision it with its maker's tools, install firmware %s, and reset it to its factory state",

@@ -64,7 +64,7 @@ type survey struct {
 
 func (s *survey) run(ctx context.Context) error {
 	if err := s.checkSettings(); err != nil {
-		return failure.Usagef("the signer's settings: %w", err)
+		return failure.Usagef("the signer's configuration: %w", err)
 	}
 	if err := s.identity(ctx); err != nil {
 		return err
@@ -213,7 +213,7 @@ func (s *survey) identity(ctx context.Context) error {
 		return nil
 	}
 	if s.isNew && exists(s.place.HSMDeviceID()) {
-		return s.otherDevice("it is new or was reset, and %s shows that one was set up", s.place.HSMDeviceID())
+		return s.otherDevice("it is new or was reset, and %s shows that a device was already set up", s.place.HSMDeviceID())
 	}
 	// An installation of an earlier version has no record.
 	if i := slices.IndexFunc(s.keys(), func(k settings.Certificate) bool { return exists(k.File) }); i >= 0 && !s.namespace {

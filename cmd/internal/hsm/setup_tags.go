@@ -46,7 +46,7 @@ func (s *survey) tagsAndKeys(ctx context.Context) (err error) {
 	}
 	if !s.UsersOnly { // otherwise a key may still need them
 		for _, other := range without(operatorTags, tag) {
-			s.changeAs(s.NamespaceAdmin, "operator "+operator+" has the tag "+other+", which the settings do not name", "remove the tag "+other+" from operator "+operator,
+			s.changeAs(s.NamespaceAdmin, "operator "+operator+" has the tag "+other+", which the configuration does not name", "remove the tag "+other+" from operator "+operator,
 				func(ctx context.Context, c *nethsm.Admin) error { return c.RemoveUserTag(ctx, operator, other) })
 		}
 	}
@@ -60,7 +60,7 @@ func (s *survey) tagsAndKeys(ctx context.Context) (err error) {
 func (s *survey) retirements(ctx context.Context) error {
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(s.RetireKeys))) {
 		if s.Wanted.names(id) {
-			return failure.Usagef("the signer's settings name key %s; remove its table [[certificate]] or [[secure_boot]] first", id)
+			return failure.Usagef("the signer's configuration names key %s; remove its table [[certificate]] or [[secure_boot]] first", id)
 		}
 		if !slices.Contains(s.keyIDs, id) {
 			return failure.Usagef("the HSM has no key %q to retire", id)
@@ -165,7 +165,7 @@ func (s *survey) matches(k settings.Certificate, info *nethsm.KeyInfo) bool {
 	}
 	wrongType := info != nil && k.Type != "" && typeOf(*info) != setup.KeyType(k.Type)
 	if wrongType {
-		s.report(fmt.Sprintf("key %s has the type %s, and the settings say %s", k.Key, typeOf(*info), k.Type),
+		s.report(fmt.Sprintf("key %s has the type %s, and the configuration says %s", k.Key, typeOf(*info), k.Type),
 			"correct the type; for a key of another type, add a table [[certificate]] with a new id")
 	}
 	if !exists(k.File) {

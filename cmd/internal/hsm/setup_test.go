@@ -128,7 +128,7 @@ func TestALostKeyIsNeverReplaced(t *testing.T) {
 	s.refused(s.command(func(d *hsm.Device) error {
 		_, err := d.Certify(t.Context(), setup.SigningKey{ID: "stable", UserID: "Example"}, time.Hour)
 		return err
-	}), "shows that there was one")
+	}), "shows that the key existed")
 	if keys := s.device.Signatures(); len(keys) > 0 {
 		t.Errorf("the device has %v, expected no key", keys)
 	}
@@ -260,7 +260,7 @@ func TestAChangeThatWaitedForARestoreLeavesTheOldDeviceAlone(t *testing.T) {
 				s.edit(s.url, s.url+"/")
 				first.Close()
 			}
-		}), "another device by now")
+		}), "now names another device")
 		return nil
 	}))
 }

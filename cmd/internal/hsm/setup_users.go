@@ -168,7 +168,7 @@ func (s *survey) operatorLogin(ctx context.Context) error {
 		s.change(refused, "give "+s.Wanted.Operator+" the signer's passphrase", func(ctx context.Context) error { return s.setOperator(ctx, current) })
 	default:
 		// The file may be outdated, and a running signer have the right one: replacing that would stop it.
-		s.report(refused, "check nethsm.url, nethsm.user and nethsm.passphrase; reprosign hsm setup --new-signer-passphrase sets a new one")
+		s.report(refused, "check nethsm.url, nethsm.user and nethsm.passphrase; reprosign hsm setup --new-signer-passphrase sets a new passphrase")
 	}
 	s.stops()
 	return nil

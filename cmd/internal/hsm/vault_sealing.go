@@ -154,7 +154,7 @@ func (d *Device) replacePassphrase(ctx context.Context, kind Kind, set func(ctx 
 		current, err = tryEach(ctx, given, nethsm.ErrWrongPassphrase, func(passphrase string) error { return set(ctx, passphrase, passphrase) })
 	}
 	if err != nil {
-		return failure.Advise(fmt.Errorf("the HSM's %s passphrase is not a sealed one: %w", kind, err),
+		return failure.Advise(fmt.Errorf("the HSM's %s passphrase does not match any sealed passphrase: %w", kind, err),
 			"run the command again with shares, and name that passphrase with %s", d.sourceOf(kind).flag)
 	}
 	v.Generations = append(v.Generations, generation{kind: current})

@@ -107,7 +107,7 @@ func Run(ctx context.Context, o Options) (_ *Result, err error) {
 		return nil, failure.Newf(failure.Interrupted, "interrupted")
 	}
 	if err == nil && src.guessedVersion && src.target.Tag == "v"+noVersion {
-		o.Progress.Warnf("HEAD has no tag, so the files have the version %s; tag it, or give --version", noVersion)
+		o.Progress.Warnf("HEAD has no tag, so the files have the version %s; tag it, or pass --version", noVersion)
 	}
 	return result, err
 }

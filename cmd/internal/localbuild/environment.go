@@ -25,7 +25,7 @@ func (e Environment) archives() ([]policy.Archive, error) {
 	if e.Suite != "" {
 		return e.suiteArchives()
 	}
-	const otherwise = "to build without Debian's packages, give --no-environment, or name an image in .reprosign.yaml"
+	const otherwise = "to build without Debian's packages, pass --no-environment, or name an image in .reprosign.yaml"
 	codename := e.Debian
 	if codename == "" {
 		var err error
@@ -41,7 +41,7 @@ func (e Environment) archives() ([]policy.Archive, error) {
 
 func (e Environment) suiteArchives() ([]policy.Archive, error) {
 	if e.Policy == "" {
-		return nil, failure.Advise(failure.Usagef("--suite requires a policy"), "give --trust the newest policy-N.json or trust.json")
+		return nil, failure.Advise(failure.Usagef("--suite requires a policy"), "pass --trust with the newest policy-N.json or trust.json")
 	}
 	p, err := policyedit.Read(e.Policy)
 	if err != nil {
@@ -50,11 +50,11 @@ func (e Environment) suiteArchives() ([]policy.Archive, error) {
 	suite, err := p.Suite(e.Suite)
 	if err != nil {
 		return nil, failure.Advise(failure.Usagef("%s has policy %d: %w", e.Policy, p.Serial, err),
-			"if the suite was added later, give --trust the newest policy-N.json, or a trust.json from reprosign trust export")
+			"if the suite was added later, pass --trust with the newest policy-N.json, or a trust.json from reprosign trust export")
 	}
 	archives := p.SuiteArchives(suite)
 	if len(archives) == 0 {
-		return nil, failure.Advise(failure.Usagef("suite %s has no package archives in the policy", e.Suite), "give --no-environment in place of --suite")
+		return nil, failure.Advise(failure.Usagef("suite %s has no package archives in the policy", e.Suite), "pass --no-environment in place of --suite")
 	}
 	return archives, nil
 }

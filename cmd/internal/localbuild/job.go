@@ -186,9 +186,9 @@ func (j *job) advise(err error, report backend.Report) error {
 	case report.Outcome == attest.FetchFailed:
 		return failure.New(failure.Unavailable, err)
 	case cause == attest.CauseDependencies && j.roots == nil:
-		return failure.Advise(err, "install what the end of the log names, or give --debian trixie in place of --no-environment")
+		return failure.Advise(err, "install what the end of the log names, or pass --debian trixie in place of --no-environment")
 	case cause == attest.CauseDisk:
-		return failure.Advise(err, "free space in %s, or give another directory with --cache", j.dir)
+		return failure.Advise(err, "free space in %s, or choose another directory with --cache", j.dir)
 	case report.Outcome == attest.BuildFailed && !strings.Contains(err.Error(), remedy):
 		return failure.Advise(err, "%s", remedy)
 	}

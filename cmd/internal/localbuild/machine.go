@@ -66,7 +66,7 @@ func openMachine(ctx context.Context, o Options) (*machine, error) {
 // lockMachine waits until no other run uses the cache.
 func lockMachine(ctx context.Context, o Options) (_ *machine, err error) {
 	if o.Cache == "" {
-		return nil, failure.Usagef("no home directory to keep build environments in; give --cache DIRECTORY")
+		return nil, failure.Usagef("no home directory to keep build environments in; pass --cache DIRECTORY")
 	}
 	m := &machine{Options: o, files: localFiles{}}
 	if m.dir, err = filepath.Abs(filepath.Join(o.Cache, ownDir)); err != nil {
@@ -77,7 +77,7 @@ func lockMachine(ctx context.Context, o Options) (_ *machine, err error) {
 		m.lock, err = durable.Lock(ctx, m.dir, durable.Directory, func() { o.Progress.Wait("another reprosign build uses " + m.dir) })
 	}
 	if err != nil {
-		return nil, failure.Advise(fmt.Errorf("opening the cache: %w", err), "give another directory with --cache")
+		return nil, failure.Advise(fmt.Errorf("opening the cache: %w", err), "choose another directory with --cache")
 	}
 	return m, nil
 }

@@ -40,7 +40,7 @@ func (m *machine) warnOfNames(files attest.Artifacts, job backend.Job) {
 		case strings.Contains(a.Name, strings.TrimPrefix(job.Version, "v")):
 		case job.Version == noVersion && dottedNumber.MatchString(a.Name): // an untagged project may know its version
 		case likeRelease.MatchString(a.Name):
-			m.Progress.Warnf("%s is named for another version than %s; check the version in the project's files", a.Name, job.Version)
+			m.Progress.Warnf("%s has a name with a version other than %s; check the version in the project's files", a.Name, job.Version)
 			return
 		case outputname.Decided(q, a.Name, a.Kind) == a.Name:
 			m.Progress.Warnf("the name %s lacks the version, so the next release cannot sign other content under it; put $REPROSIGN_VERSION into the name", a.Name)

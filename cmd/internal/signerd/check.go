@@ -67,7 +67,7 @@ func Check(ctx context.Context, c *program.Checkup, s settings.Signer) {
 // checkLinkKey checks that the settings and the policy name the same link key.
 func checkLinkKey(s settings.Signer, version *policy.Version) error {
 	if s.LinkKey == "" {
-		return fmt.Errorf("policy %d names one; set link_key to its file", version.Serial)
+		return fmt.Errorf("policy %d names a link key; set link_key to its file", version.Serial)
 	}
 	held, err := config.LoadKey(s.LinkKey, s.Name)
 	if err == nil && held.Fingerprint() != version.LinkKey.Fingerprint() {

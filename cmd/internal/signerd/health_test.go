@@ -66,9 +66,9 @@ func TestChangedSettingsOfTheDeviceAreReported(t *testing.T) {
 	in := install(t)
 	file, first := watchSettings(config.Source{File: in.Settings}), signertest.Content(in.Settings)
 	for _, test := range []struct{ before, after, expected string }{
-		{"https://127.0.0.1", "https://hsm.invalid", "other settings for its device"},
-		{"sha256:", "sha256:0", "other settings for its device"},
-		{"user =", "usr =", "cannot read its settings"},
+		{"https://127.0.0.1", "https://hsm.invalid", "device configuration that differs"},
+		{"sha256:", "sha256:0", "device configuration that differs"},
+		{"user =", "usr =", "can no longer read its configuration"},
 		{"user =", "boot = 'attended', user =", ""},
 		{`"lapsed"`, `"other"`, ""},
 	} {

@@ -34,7 +34,7 @@ func (i Import) Run(ctx context.Context, environ []string, stdout, stderr io.Wri
 	}
 	s := m.settings
 	if s.NetHSM.URL == "" {
-		return errors.New("no NetHSM is configured: set nethsm.url; a software key would be one more copy")
+		return errors.New("no NetHSM is configured: set nethsm.url; importing into a software device would only make another copy of the key")
 	}
 	c, err := netHSMDevice(s.NetHSM).config(slog.New(slog.NewTextHandler(stderr, nil)))
 	if err != nil {
@@ -76,7 +76,7 @@ func (i Import) Run(ctx context.Context, environ []string, stdout, stderr io.Wri
 		}
 	}
 	fmt.Fprintf(stderr, `The device signs with this key, and %s contains its certificate. What you have to do now:
-- Add a table [[certificate]] with this file and key = %q to the signer's settings, and the fingerprint on standard output to the policy.
+- Add a table [[certificate]] with this file and key = %q to the signer's configuration, and the fingerprint on standard output to the policy.
 `, i.Out, i.Key)
 	old.Advise(stderr)
 	_, err = fmt.Fprintln(stdout, old.Certificate().Fingerprint())
@@ -92,7 +92,7 @@ func (i Import) isWritten(c *openpgp.Certificate) (bool, error) {
 	case err != nil:
 		return false, fmt.Errorf("looking for an earlier import: %w", err)
 	case !bytes.Equal(found, c.Armor()):
-		return false, fmt.Errorf("%s exists already, is not this key's certificate as it is now, and is not replaced: name another file", i.Out)
+		return false, fmt.Errorf("%s exists already, is not this key's current certificate, and is not replaced: name another file", i.Out)
 	}
 	return true, nil
 }

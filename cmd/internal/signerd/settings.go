@@ -61,11 +61,11 @@ func (f settingsFile) examine(now settings.Signer, unreadable error) []health.Fi
 	now.NetHSM.Boot = f.first.NetHSM.Boot
 	switch {
 	case unreadable != nil:
-		finding.Text = "the signer cannot read its settings any more"
+		finding.Text = "the signer can no longer read its configuration"
 		finding.Detail = unreadable.Error()
 		finding.Advice = "fix the file, or the signer will not start again"
 	case !slices.Equal(devices(now), devices(f.first)):
-		finding.Text = "the running signer has other settings for its device than its file"
+		finding.Text = "the running signer uses a device configuration that differs from its configuration file"
 		finding.Detail = fmt.Sprintf("%s has changed since process %d started", f.from.File, os.Getpid())
 		finding.Advice = "check the file, for a NetHSM with `reprosign hsm check`; then restart the signer: " +
 			"`systemctl restart reprosign-signer`, or under `reprosign run`, `kill` its process"

@@ -84,7 +84,7 @@ func (p Program) verifyFiles(ctx context.Context, f *flags, args []string, trust
 		return err
 	}
 	if len(files) > 1 && f.forOneFile() {
-		return failure.Usagef("--name and --signature are for one file; %d are given", len(files))
+		return failure.Usagef("--name and --signature are for one file; you passed %d", len(files))
 	}
 	results := verify.Files(files, args[last], trust, f.options)
 	if p.Progress.Idle(); ctx.Err() != nil {

@@ -45,13 +45,13 @@ func (f *flags) check(cmd *cobra.Command, args []string) error {
 	case cmd.Flags().Changed("operators") && f.options.Expected.Operators < 1:
 		return fmt.Errorf("--operators is %d, must be at least 1", f.options.Expected.Operators)
 	case f.tag != "" && (aboutFiles || f.dir != "" || f.options.Expected.Version != ""):
-		return errors.New("--tag verifies one tag; give no file, --dir, --name, --signature or --version with it, and name its evidence with --evidence")
+		return errors.New("--tag verifies one tag; pass no file, --dir, --name, --signature or --version with it, and name its evidence with --evidence")
 	case f.tag != "":
 		return nil
 	case f.evidence != "":
-		return errors.New("--evidence is for --tag; name the evidence of a file after the file")
+		return errors.New("--evidence is for --tag; to verify a file, pass the file first and then its evidence")
 	case f.dir != "" && aboutFiles:
-		return errors.New("--dir verifies all files in the directory; give no file, --name or --signature with it")
+		return errors.New("--dir verifies all files in the directory; pass no file, --name or --signature with it")
 	case f.dir != "":
 		return nil
 	case len(args) == 0:

@@ -23,7 +23,7 @@ type Settings struct {
 func (s Settings) ReadTrust() (evidence.Trust, error) {
 	if s.Trust == "" {
 		return evidence.Trust{}, failure.Advise(failure.New(failure.Usage, ErrNoTrust),
-			"give --trust FILE: the trust.json or the signed policy that you got from the admins, not a file that came with the evidence")
+			"pass --trust FILE: the trust.json or the signed policy that you got from the admins, not a file that came with the evidence")
 	}
 	return verify.ReadTrust(s.Trust)
 }

@@ -96,7 +96,7 @@ func (c Client) exemption(what []string, until, reason string) (*Approval, map[a
 func newExemption(files []string, until, reason string, now attest.Time) (*Approval, map[attest.Digest]string, error) {
 	targets, err := query.ParseTargets(files)
 	if err != nil { // its own advice is about releases
-		return nil, nil, failure.Advise(failure.Usagef("%v", err), "name package files or their SHA-256, or the approval that another admin has signed; for all versions of a package, give --package")
+		return nil, nil, failure.Advise(failure.Usagef("%v", err), "name package files or their SHA-256, or the approval that another admin has signed; for all versions of a package, pass --package")
 	}
 	period, err := periodUntil(until, now)
 	if err != nil {

@@ -49,7 +49,7 @@ func (n Names) read() ([]string, error) {
 	slices.Sort(all)
 	all = slices.Compact(all)
 	if len(all) == 0 {
-		return nil, failure.Usagef("no package is named; give --package NAME, or --packages-from with a file that has one name in each line")
+		return nil, failure.Usagef("no package is named; pass --package NAME, or --packages-from with a file that has one name in each line")
 	}
 	if len(all) > attest.MaxExemptNames {
 		return nil, failure.Usagef("%d packages are named, and one approval holds %d; split the list", len(all), attest.MaxExemptNames)
@@ -92,7 +92,7 @@ func (n Names) suiteIn(p *policy.Version) (string, error) {
 		return "", failure.Usagef("policy %d has no repository index; add one with reprosign index add", p.Serial)
 	}
 	if len(suites) > 1 {
-		return "", failure.Usagef("several suites have indexes; give --suite with %s", words.Or(suites))
+		return "", failure.Usagef("several suites have indexes; pass --suite with %s", words.Or(suites))
 	}
 	return suites[0], nil
 }

@@ -78,7 +78,7 @@ func (c Client) noteSignedPolicies(key attest.VerifierKey, known []*policy.Versi
 		}
 	}
 	if len(serials) > 0 {
-		c.Warn("it has signed these policies: %s; check what they changed, since the list does not have what they allowed", strings.Join(serials, ", "))
+		c.Warn("it has signed these policies: %s; check what they changed, because the list does not include what these policies allowed", strings.Join(serials, ", "))
 	}
 }
 

@@ -78,7 +78,7 @@ func itemsWith(ctx context.Context, conn *bus.Conn, keys *bus.ItemKeys, kind bus
 	for {
 		page, err := conn.Items(ctx, q)
 		if bus.KindOf(err) == bus.KindInvalid {
-			return nil, failure.Advise(err, "a coordinator that is older than this program cannot list what rests on a key; upgrade it")
+			return nil, failure.Advise(err, "a coordinator that is older than this program cannot list what depends on a key; upgrade it")
 		}
 		if err != nil {
 			return nil, err

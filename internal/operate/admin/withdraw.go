@@ -158,7 +158,7 @@ func (d *withdrawalDraft) withdraw(ctx context.Context, onlyFile bool) (err erro
 	}
 	if t.IsRelease() {
 		return failure.Advise(fmt.Errorf("%s: the coordinator has no release %v", t.Given, t.Digest),
-			"nothing was withdrawn; if it is of another installation, or was lost in a restore, name each of its files")
+			"nothing was withdrawn; if it belongs to another installation, or was lost in a restore, name each of its files")
 	}
 	found, err := withdrawable(ctx, d.conn, t)
 	if err != nil {
@@ -312,7 +312,7 @@ func (d *withdrawalDraft) request(ctx context.Context, s *bus.ReleaseStatus) err
 		return failure.Advise(err, "the withdrawal is not in the log; run the command again")
 	}
 	if now.Release == now.Request {
-		d.Warn("the request is stopped, but the log does not show that, because the policy does not allow to open it")
+		d.Warn("the request is stopped, but the log does not show that, because the policy does not allow opening it")
 		return nil
 	}
 	return d.release(ctx, now.Release)

@@ -96,7 +96,7 @@ func parseEnvelope(data []byte) (*attest.Envelope, error) {
 func (a *Approval) checkCopy(file string) error {
 	switch {
 	case a.Kind == attest.ApprovedFile && file == "":
-		return failure.Advise(failure.Usagef("the approval is for the %s", a.Subject()), "name your copy of the file after the approval")
+		return failure.Advise(failure.Usagef("the approval is for the %s", a.Subject()), "pass the approval first, and then your copy of the file")
 	case a.Kind == attest.ApprovedTag && file != "":
 		return failure.Advise(failure.Usagef("the approval is for the %s, not for a file", a.Subject()), "name only the approval, and run the command in the repository")
 	}
@@ -110,7 +110,7 @@ func (a *Approval) refusal(err error) error {
 	case errors.Is(err, policy.ErrTooFewApprovers):
 		advice = "each further approver runs reprosign approve with the approval and their key"
 	case errors.Is(err, policy.ErrOtherLog):
-		advice = "use the settings of the installation that the approval is for, or make a new approval"
+		advice = "use the configuration of the installation that the approval is for, or make a new approval"
 	}
 	return failure.Advise(failure.Newf(failure.Refused, "the %s is refused: %w", a.Subject(), err), "%s", advice)
 }

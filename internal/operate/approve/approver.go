@@ -119,7 +119,7 @@ func (p Approver) beginFile(ctx context.Context, a *Approval, path string) (*Res
 func (p Approver) Join(ctx context.Context, path string, own Copy) (*Result, error) {
 	a, err := Read(path)
 	if errors.Is(err, errNoApproval) {
-		return nil, failure.Advise(err, "name the approval first; to approve a file as the first person, give --suite, --reason and --out")
+		return nil, failure.Advise(err, "name the approval first; to approve a file as the first person, pass --suite, --reason and --out")
 	}
 	if err != nil {
 		return nil, err
@@ -153,7 +153,7 @@ func (a *Approval) checkTerms(own Copy) error {
 	case own.Suite != "" && own.Suite != a.Suite:
 		return a.refusal(fmt.Errorf("the approval is for the suite %s, not %s", a.Suite, own.Suite))
 	case attest.At(time.Now()) >= a.Until:
-		return a.refusal(fmt.Errorf("%w at %v; the approvers must make a new one", policy.ErrApprovalEnded, a.Until))
+		return a.refusal(fmt.Errorf("%w at %v; the approvers must create a new approval", policy.ErrApprovalEnded, a.Until))
 	}
 	return nil
 }

@@ -161,7 +161,7 @@ func TestARuleThatOnlyTheTrustFileLacksIsAWarning(t *testing.T) {
 	p.Newest, p.Progress = false, func(e publisher.Event) { said += e.Text }
 	_, err = p.Begin(t.Context(), q)
 	testkit.Check(t, err)
-	expectText(t, said, "there may be a newer one")
+	expectText(t, said, "there may be a newer policy")
 }
 
 func TestEachApproverOfATagSeesItsTextAndTheCommitInTheirClone(t *testing.T) {

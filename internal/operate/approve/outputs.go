@@ -49,7 +49,7 @@ func checkReplaceable(path, what string, byApproval func([]byte) bool) error {
 		return nil
 	}
 	return failure.Advise(failure.Usagef("%s exists and is not %s by approval: it may belong to a reproduced file, so it is not replaced", path, what),
-		"a file that was reproduced needs no approval; otherwise move %s away, or give --force", path)
+		"a file that was reproduced needs no approval; otherwise move %s away, or pass --force", path)
 }
 
 // isByApproval reports whether an armored signature says that it was made by approval. It verifies nothing.

@@ -31,7 +31,7 @@ func (p Approver) checkOut(approved string) error {
 	case !existing.Mode().IsRegular():
 		return failure.Usagef("--out names %s, which is not a regular file", p.Out)
 	case !p.Force:
-		return failure.Advise(failure.Usagef("%s exists already and is not replaced", p.Out), "choose another place, or give --force")
+		return failure.Advise(failure.Usagef("%s exists already and is not replaced", p.Out), "choose another place, or pass --force")
 	}
 	return nil
 }
@@ -42,7 +42,7 @@ func (p Approver) checkReplaced(path, approved string) error {
 		return p.checkOut(approved)
 	}
 	if userfile.IsPiped(path) {
-		return failure.Usagef("%s cannot be replaced; give --out", path)
+		return failure.Usagef("%s cannot be replaced; pass --out", path)
 	}
 	if data, err := userfile.ReadJSON(path, evidence.MaxBundle); err == nil && evidence.IsApproved(data) {
 		return failure.Usagef("%s is evidence: what it approves is signed already", path)

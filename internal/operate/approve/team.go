@@ -25,7 +25,7 @@ func (p Approver) team(a *Approval) (*policy.Admins, error) {
 	}
 	team, err := p.Policy.Eligible(a.Suite, a.Kind)
 	if origin := p.Policy.Log.Origin; origin != a.Log {
-		err = fmt.Errorf("%w: it is for %s, and the policy is that of %s", policy.ErrOtherLog, a.Log, origin)
+		err = fmt.Errorf("%w: it is for %s, and the policy is for %s", policy.ErrOtherLog, a.Log, origin)
 	}
 	switch {
 	case err == nil:
@@ -33,7 +33,7 @@ func (p Approver) team(a *Approval) (*policy.Admins, error) {
 	case p.Newest:
 		return nil, a.refusal(err)
 	}
-	p.Progress.Warnf("under policy %d of your trust file it would not be signed, but there may be a newer one: %v", p.Policy.Serial, err)
+	p.Progress.Warnf("under policy %d of your trust file it would not be signed, but there may be a newer policy: %v", p.Policy.Serial, err)
 	return nil, nil
 }
 

@@ -30,7 +30,7 @@ func (r *restore) checkAuthor() error {
 	if r.SignedBy != "" {
 		return failure.Advise(failure.Newf(failure.Denied, "the backup is not verified: %w", unverified), "use another backup, or omit --signed-by to see what is in this one; nothing was changed")
 	}
-	r.Warn("the backup is not verified: %v; whoever could write to its storage may have chosen its keys, settings and database", unverified)
+	r.Warn("the backup is not verified: %v; whoever could write to its storage may have chosen its keys, configuration and database", unverified)
 	if !r.mustUnpack() { // The files are there already.
 		return nil
 	}

@@ -105,7 +105,7 @@ func TestBadOptionsOfABackupAreRefusedBeforeAnythingChanges(t *testing.T) {
 		"requires a recipient":       func(o *Options) { o.Recipients = nil },
 		"not an age public key":      func(o *Options) { o.MoveTo = f.identity.String() },
 		"line 1":                     func(o *Options) { o.RecipientFiles = []string{identity} },
-		"exists and is no backup":    func(o *Options) { o.File = identity },
+		"exists and is not a backup": func(o *Options) { o.File = identity },
 		"is inside the installation": func(o *Options) { o.File = o.Dir },
 		"no such file or directory":  func(o *Options) { o.File += "/missing/x" },
 		"--keep requires":            func(o *Options) { o.Keep = 3 },

@@ -36,7 +36,7 @@ func (o Options) recipients(place setup.Place) ([]age.Recipient, error) {
 		files = []string{place.Public(RecipientsFile)}
 		if _, err := os.Stat(files[0]); errors.Is(err, fs.ErrNotExist) {
 			return nil, failure.Advise(failure.Usagef("a backup contains private keys, and requires a recipient to encrypt it to"),
-				"create one on another machine with age-keygen -o identity.txt, and give its public key with --recipient or in %s", files[0])
+				"create an identity on another machine with age-keygen -o identity.txt, and pass its public key with --recipient or in %s", files[0])
 		}
 	}
 	var all []age.Recipient
@@ -66,7 +66,7 @@ func (o Options) recipients(place setup.Place) ([]age.Recipient, error) {
 
 func readIdentities(file string) ([]age.Identity, error) {
 	if hasRecipients(file) {
-		return nil, failure.Advise(failure.Usagef("%s is a public key (age1…), which cannot decrypt", file), "give --identity the file that age-keygen wrote")
+		return nil, failure.Advise(failure.Usagef("%s is a public key (age1…), which cannot decrypt", file), "pass --identity with the file that age-keygen wrote")
 	}
 	data, err := config.ReadSecretFile(file)
 	if err != nil {
@@ -76,7 +76,7 @@ func readIdentities(file string) ([]age.Identity, error) {
 	identities, err := age.ParseIdentities(bytes.NewReader(data))
 	if err != nil {
 		return nil, failure.Advise(failure.Usagef("%s is not an age identity (AGE-SECRET-KEY-…)", file),
-			"give the file that age-keygen wrote; if it is encrypted, use age -d FILE | reprosign restore --identity /dev/stdin …")
+			"pass the file that age-keygen wrote; if it is encrypted, use age -d FILE | reprosign restore --identity /dev/stdin …")
 	}
 	return identities, nil
 }
@@ -102,11 +102,11 @@ func decrypt(file *os.File, identities []age.Identity) (io.Reader, error) {
 	archive, err := age.Decrypt(file, identities...)
 	if _, ok := errors.AsType[*age.NoIdentityMatchError](err); ok {
 		return nil, failure.Advise(failure.Usagef("%s is not encrypted to this identity", file.Name()),
-			"give --identity the file whose public key (age-keygen -y FILE) was a recipient of the backup")
+			"pass --identity with the file whose public key (age-keygen -y FILE) was a recipient of the backup")
 	}
 	if err != nil {
 		// The cause would quote the file, which may be a secret that was named by mistake.
-		return nil, fmt.Errorf("%w, or the file is no backup: it has no valid age header", errDamaged)
+		return nil, fmt.Errorf("%w, or the file is not a backup: it has no valid age header", errDamaged)
 	}
 	return archive, nil
 }

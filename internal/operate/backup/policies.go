@@ -50,7 +50,7 @@ func withPinned(in setup.Existing, stored []*attest.Envelope) (*policy.Chain, er
 	own := pinned.Newest()
 	isOwn := func(e *attest.Envelope) bool { return e.Digest() == own.Digest }
 	if !in.PrivateDatabase() && own.Serial >= chain.Oldest().Serial && own.Serial <= chain.Newest().Serial && !slices.ContainsFunc(stored, isOwn) {
-		return nil, failure.Usagef("the database is of another installation: its log %s does not have the policy in %s", chain.Newest().Log.Origin, in.Pinned)
+		return nil, failure.Usagef("the database belongs to another installation: its log %s does not have the policy in %s", chain.Newest().Log.Origin, in.Pinned)
 	}
 	for _, v := range pinned.Since(chain.Newest().Serial) {
 		if err := chain.Add(v.Envelope); err != nil {
@@ -90,7 +90,7 @@ func addTrust(chain *policy.Chain, files []string) error {
 		}
 		if newest := chain.Newest(); v.Previous != newest.Digest {
 			return failure.Advise(failure.Usagef("--trust: policy %d of %s does not follow policy %d of %s", v.Serial, v.Log.Origin, newest.Serial, newest.Log.Origin),
-				"give the newest trust.json of this installation, or --trust for each policy since then")
+				"pass the newest trust.json of this installation, or --trust for each policy since then")
 		}
 		if err := chain.Add(v.Envelope); err != nil {
 			return failure.Usagef("--trust: %w", err)

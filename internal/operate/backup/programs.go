@@ -37,7 +37,7 @@ func (k *keptFiles) add(e entry) (err error) {
 	}
 	k.size += len(f.path) + len(f.text)
 	if k.size > maxSettings {
-		return fmt.Errorf("its settings have more than %d bytes", maxSettings)
+		return fmt.Errorf("its configuration has more than %d bytes", maxSettings)
 	}
 	k.list = append(k.list, f)
 	return nil

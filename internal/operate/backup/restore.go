@@ -230,7 +230,7 @@ func (r *restore) readIdentities(place setup.Place) (string, error) {
 	}
 	if len(r.identities) == 0 {
 		return "", failure.Advise(failure.Usagef("the backup is encrypted: name the file with its age identity with --identity"),
-			"for a move, give the same --dir as to reprosign restore --prepare")
+			"for a move, pass the same --dir as to reprosign restore --prepare")
 	}
 	return "", nil
 }
@@ -296,7 +296,7 @@ func (r *restore) finish(ctx context.Context) error {
 	}
 	for _, file := range in.Outside {
 		if _, err := os.Stat(file); err != nil {
-			r.Warn("the settings name %s, which was not in the backup; copy it here", file)
+			r.Warn("the configuration names %s, which was not in the backup; copy it here", file)
 		}
 	}
 	r.result.Existing = in

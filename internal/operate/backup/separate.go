@@ -133,7 +133,7 @@ func (r *restore) rejoin(ctx context.Context, in setup.Existing) error {
 			"put its newest copy back; if that is lost, stop all coordinators and run %s", inPlaceCommand(in.Place))
 	}
 	if ended {
-		r.Warn("the log has got a new key since the backup; join with a new invitation from another coordinator, or, if there is none, stop this one and run %s", inPlaceCommand(in.Place))
+		r.Warn("the log's key has changed since the backup; join with a new invitation from another coordinator, or, if there is none, stop this one and run %s", inPlaceCommand(in.Place))
 	}
 	r.result.Lost = Lost{}
 	return release(in)

@@ -47,7 +47,7 @@ func targetOf(o Options, place setup.Place, now time.Time) (t target, err error)
 	case errors.Is(err, fs.ErrNotExist):
 		_, err = os.Stat(filepath.Dir(t.file))
 	case err == nil && !t.dated && (!info.Mode().IsRegular() || !encrypted(t.file)):
-		return t, failure.Advise(failure.Usagef("%s exists and is no backup", o.File), "choose another name")
+		return t, failure.Advise(failure.Usagef("%s exists and is not a backup", o.File), "choose another name")
 	}
 	return t, failure.New(failure.Usage, err)
 }

@@ -74,7 +74,7 @@ func (r *restore) unpackFiles(ctx context.Context, in setup.Existing) error {
 		return err
 	}
 	if err := in.Adopt(ctx, setup.Place{Dir: r.manifest.Dir}, len(r.manifest.Units) > 0); err != nil {
-		return fmt.Errorf("adapting the settings: %w", err)
+		return fmt.Errorf("adapting the configuration: %w", err)
 	}
 	if in.RunsCoordinator() { // the file that it had pinned may not be in the backup
 		if err := pin(in.Place, r.policies); err != nil {

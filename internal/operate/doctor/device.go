@@ -76,7 +76,7 @@ func ExamineHSMBackup(s *setup.Signer, now time.Time) health.Finding {
 		f.Text = "the time of the HSM's last backup is not known"
 		f.Detail = err.Error()
 	case osfile.NameExists(s.Place().HSMBackupDue()) && !osfile.NameExists(s.Place().HSMRotating()): // a rotation has its own finding
-		f.Text = "a change of the HSM has not ended with a backup"
+		f.Text = "a change of the HSM has not been backed up"
 		f.Advice = "run `reprosign hsm setup`, which makes a backup (docs/operate/backup.md#back-up-the-hsm)"
 	case now.Sub(last.Time) <= oldBackup:
 		f.Level = health.OK

@@ -53,7 +53,7 @@ func Examine(ctx context.Context, o Options) ([]health.Finding, error) {
 func examineFurther(ctx context.Context, place setup.Place) []health.Finding {
 	findings, err := examineOne(ctx, Options{Dir: place.Public("")})
 	if err != nil {
-		findings = []health.Finding{{Level: health.Problem, Topic: health.Process, Name: rebuilder, Text: "the settings cannot be read", Detail: err.Error()}}
+		findings = []health.Finding{{Level: health.Problem, Topic: health.Process, Name: rebuilder, Text: "the configuration cannot be read", Detail: err.Error()}}
 	}
 	for i, f := range findings {
 		findings[i].Name = place.Instance + "/" + f.Name
@@ -74,7 +74,7 @@ func examineOne(ctx context.Context, o Options) ([]health.Finding, error) {
 		return nil, err
 	}
 	if len(in.parts) == 0 {
-		return nil, failure.Usagef("%s contains no installation: it has no settings such as coordinator.toml or rebuilder.toml", o.Dir)
+		return nil, failure.Usagef("%s contains no installation: it has no configuration file such as coordinator.toml or rebuilder.toml", o.Dir)
 	}
 	return in.examine(ctx, o), nil
 }
@@ -134,8 +134,8 @@ func stops(findings []health.Finding, role health.Role) bool {
 
 func examineClient(ctx context.Context, o Options) ([]health.Finding, error) {
 	if o.Connect == nil {
-		return nil, failure.Advise(failure.Usagef("found neither an installation nor settings for the bus"),
-			"name the directory of the installation, or give your settings with --config")
+		return nil, failure.Advise(failure.Usagef("found neither an installation nor a configuration for the bus"),
+			"name the directory of the installation, or pass your configuration file with --config")
 	}
 	findings := askCoordinator(ctx, o.Connect)
 	if o.Trust != "" && !reports(findings, health.Policy) {
@@ -154,7 +154,7 @@ func (in installation) examineProcesses(ctx context.Context, run string) (findin
 		switch {
 		case p.unreadable != nil:
 			f.Level = health.Problem
-			f.Text = "the settings of " + p.name + " cannot be read"
+			f.Text = "the configuration of " + p.name + " cannot be read"
 			f.Detail = p.unreadable.Error()
 			f.Advice = "fix " + p.file
 		case p.rebuilder.Once.Every > 0:
@@ -162,7 +162,7 @@ func (in installation) examineProcesses(ctx context.Context, run string) (findin
 			f.Text = fmt.Sprintf("process %s runs on a schedule, every %v", p.name, time.Duration(p.rebuilder.Once.Every))
 		case p.address == "":
 			f.Level = health.Note
-			f.Text = "process " + p.name + " is not examined: its settings have no address for health checks"
+			f.Text = "process " + p.name + " is not examined: its configuration has no address for health checks"
 		default:
 			services = append(services, p.service)
 			continue

@@ -80,7 +80,7 @@ func TestEachProcessIsReportedWhateverIsWrongWithTheOthers(t *testing.T) {
 	})
 	want(t, said,
 		"ok: process coordinator runs", "stopped: process signer is not ready (hsm: locked)", "problem: process dashboard cannot be examined",
-		"problem: the settings of rebuilder-1 cannot be read", "note: process rebuilder-2 is not examined", "problem: the pinned policy cannot be read")
+		"problem: the configuration of rebuilder-1 cannot be read", "note: process rebuilder-2 is not examined", "problem: the pinned policy cannot be read")
 	if strings.Contains(said, "signer-old") || !strings.HasSuffix(said, "(hsm: locked)\n") {
 		t.Errorf("the worst finding is not the last, or a spare file counts:\n%s", said)
 	}

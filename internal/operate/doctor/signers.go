@@ -32,7 +32,7 @@ func (in installation) withoutSigner(findings []health.Finding) (installation, [
 	in.parts = slices.DeleteFunc(slices.Clone(in.parts), func(p part) bool { return p.kind == signer })
 	findings = slices.DeleteFunc(findings, func(f health.Finding) bool { return f.Topic == health.Process && f.Role == health.RoleSigner })
 	return in, append(findings, health.Finding{
-		Level: health.Note, Topic: health.Signer, Name: "moved", Text: "this machine still has the settings of a signer that was moved",
+		Level: health.Note, Topic: health.Signer, Name: "moved", Text: "this machine still has the configuration of a signer that was moved",
 		Advice: "`reprosign signer remove` deletes them",
 	})
 }

@@ -83,7 +83,7 @@ func (s *change) takeNewer(ctx context.Context, signed []byte) error {
 	}
 	root, err := s.Tree(now).Root(ctx, was.Size)
 	if err != nil {
-		return fmt.Errorf("checking that the log of %d entries continues that of %d: %w", now.Size, was.Size, err)
+		return fmt.Errorf("checking that the log of %d entries continues the log of %d: %w", now.Size, was.Size, err)
 	}
 	if root == was.Root {
 		s.last = signed
@@ -92,7 +92,7 @@ func (s *change) takeNewer(ctx context.Context, signed []byte) error {
 	if err := s.write(file{fileLast, s.last}, file{fileRival, signed}); err != nil {
 		return err
 	}
-	return failure.Advise(failure.Newf(failure.Unverified, "the old key signed two histories: the log of %d entries does not continue that of %d", now.Size, was.Size),
+	return failure.Advise(failure.Newf(failure.Unverified, "the old key signed two histories: the log of %d entries does not continue the log of %d", now.Size, was.Size),
 		"stop, and publish %s and %s: together they prove it", filepath.Join(s.Dir, fileLast), filepath.Join(s.Dir, fileRival))
 }
 

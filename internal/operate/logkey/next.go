@@ -61,7 +61,7 @@ func withKey(chain *policy.Chain, key attest.VerifierKey, ends bool, now attest.
 	for _, v := range chain.Since(0) {
 		if v.Log.Key.Fingerprint() == key.Fingerprint() {
 			return p, failure.Advise(failure.Usagef("--key: the log signed with this key under policy %d", v.Serial),
-				"create a new one with reprosign keygen --role log")
+				"create a new key with reprosign keygen --role log")
 		}
 		if ends && v.Log.Origin == key.Name() {
 			return p, failure.Advise(failure.Usagef("--key: %s was the log of policy %d, and has ended", key.Name(), v.Serial),

@@ -146,7 +146,7 @@ func (s site) list(ctx context.Context, state string) ([]release, error) {
 			return all, nil
 		}
 		if !strings.HasPrefix(query, "?") {
-			return nil, fmt.Errorf("%s continues its list at %q, which is no query", s.source, query)
+			return nil, fmt.Errorf("%s continues its list at %q, which is not a query", s.source, query)
 		}
 	}
 	return nil, fmt.Errorf("%s lists more than %d pages of releases that are %s", s.source, maxPages, state)

@@ -104,7 +104,7 @@ func (s *change) recall(ctx context.Context) error {
 	s.last, s.seen, err = lastSeen(ctx, s.before, from, written)
 	if errors.Is(err, fs.ErrNotExist) {
 		return failure.Advise(err,
-			"give the same --dir as when the policy was submitted, or use --last to name a file or witness with the last checkpoint of the old key")
+			"pass the same --dir as when the policy was submitted, or use --last to name a file or witness with the last checkpoint of the old key")
 	}
 	return err
 }

@@ -28,7 +28,7 @@ var (
 		"reprosign submit": {"a source", "submit the .dsc, Git tag or recipe that it was built from, and name your build with --claim FILE"},
 		"reprosign sign": {
 			"an approval",
-			"to have a package rebuilt and signed, give its source to reprosign submit; a file that cannot be rebuilt needs reprosign approve first",
+			"to have a package rebuilt and signed, pass its source to reprosign submit; a file that cannot be rebuilt needs reprosign approve first",
 		},
 		"reprosign evidence show":    evidenceArgument,
 		"reprosign evidence extract": evidenceArgument,
@@ -98,11 +98,11 @@ func (c Command) explainKey(err error) error {
 		return nil
 	case says(err, c.Key+" has mode") && startsWith(c.Key, "-----BEGIN PGP PUBLIC KEY"):
 		err = replace(err, "%s is an OpenPGP certificate, not your key", c.Key)
-		return failure.Advise(err, "give --key the .pem file that reprosign init, join or keygen created for you")
+		return failure.Advise(err, "pass --key with the .pem file that reprosign init, join or keygen created for you")
 	case says(err, "opening release request: signature does not verify"):
-		return failure.Advise(err, "%s is not this publisher's key in the policy; give --key the file private/publisher/publisher.pem of your installation", c.Key)
+		return failure.Advise(err, "%s is not this publisher's key in the policy; pass --key with the file private/publisher/publisher.pem of your installation", c.Key)
 	case says(err, "belongs to no admin"):
-		return failure.Advise(err, "give --key an admin's key; reprosign init puts the first one into private/admin")
+		return failure.Advise(err, "pass --key with an admin's key; reprosign init puts the first one into private/admin")
 	}
 	return nil
 }

@@ -22,7 +22,7 @@ const (
 // NoConfiguration is the error of a command that lacks a setting because no file was found.
 func NoConfiguration(lack, flags string) error {
 	err := failure.Usagef("no configuration found, so there is %s", lack)
-	err = failure.Advise(err, "without a configuration file, give %s", flags)
+	err = failure.Advise(err, "without a configuration file, pass %s", flags)
 	for _, dir := range []string{usualDir, "."} {
 		path, absErr := filepath.Abs(filepath.Join(dir, configName))
 		if absErr == nil && setup.DirOfSettings(path) != "" && osfile.NameExists(path) {
@@ -107,7 +107,7 @@ func (c Command) explainDirectory(err error) error {
 			return failure.Advise(err, "there is an installation nearby; run: %s %s", c.Path, words.Shell(dir))
 		}
 	}
-	return failure.Advise(err, "name the directory that you gave to reprosign init or reprosign join as --dir")
+	return failure.Advise(err, "name the directory that you passed to reprosign init or reprosign join as --dir")
 }
 
 // explainPermission adds a next step to a file that this user may not open.

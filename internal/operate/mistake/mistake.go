@@ -61,7 +61,7 @@ func (c Command) explainSuite(err error) error {
 	}
 	serial, suites := c.Suites()
 	if len(suites) == 0 || slices.Contains(suites, suite) {
-		return failure.Advise(err, "reprosign policy show lists the suites; give it the admins' newest trust file")
+		return failure.Advise(err, "reprosign policy show lists the suites; run it on the admins' newest trust file")
 	}
 	return failure.Advise(err, "policy %d has these suites: %s", serial, strings.Join(suites, ", "))
 }
@@ -83,7 +83,7 @@ func (c Command) explainArchitecture(err error) error {
 		return nil
 	}
 	slices.Sort(known)
-	return failure.Advise(err, "give --arch as policy %d spells it: %s", p.Serial, strings.Join(slices.Compact(known), ", "))
+	return failure.Advise(err, "pass --arch as policy %d spells it: %s", p.Serial, strings.Join(slices.Compact(known), ", "))
 }
 
 // Suites returns the serial and the suites of the policy that the command has downloaded, or else

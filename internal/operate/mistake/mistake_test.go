@@ -20,7 +20,7 @@ func TestAMistakeGetsANextStepAndKeepsItsStatus(t *testing.T) {
 		Downloaded: &policy.Policy{Serial: 1, Rebuilders: []policy.Rebuilder{{Architectures: []string{"arm64", "amd64"}}}},
 	}
 	for want, cause := range map[string]error{
-		"give --arch as policy 1 spells it: amd64, arm64": errors.New(`0 operators rebuild suite "stable" for architecture "x86_64", 1 needed to agree`),
+		"pass --arch as policy 1 spells it: amd64, arm64": errors.New(`0 operators rebuild suite "stable" for architecture "x86_64", 1 needed to agree`),
 		"admin.pem is not this publisher's key":           errors.New(`opening release request: signature does not verify under the key of "publisher"`),
 		"namei -l private/nats.seed":                      &fs.PathError{Op: "open", Path: "private/nats.seed", Err: fs.ErrPermission},
 	} {

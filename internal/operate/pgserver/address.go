@@ -39,7 +39,7 @@ var hostForm = regexp.MustCompile(`^([\w.:-]+|/[ -~]*)$`)
 // any part may be the password.
 func (a Address) Check() error {
 	if n := strings.Count(a.Port, ","); n != 0 && n != strings.Count(a.Host, ",") {
-		return errors.New("give one port, or one for each host")
+		return errors.New("specify a single port, or one port for each host")
 	}
 	for _, s := range a.servers() {
 		if !hostForm.MatchString(s.Host) {

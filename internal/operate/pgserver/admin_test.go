@@ -32,7 +32,7 @@ func TestABadConnectionStringIsRefusedAndNotRepeated(t *testing.T) {
 		"host= password=hunter user=a":        "host must name",
 		"host=db, user=a":                     "host must name",
 		"host=db port=hunter user=a":          "a port is a number",
-		"host=db port=1,2 user=a":             "one for each host",
+		"host=db port=1,2 user=a":             "one port for each host",
 		"host=db user=a sslmode=require":      "verify-full",
 		"host=::1,db user=a sslmode=disable":  "verify-full",
 	} {

@@ -104,7 +104,7 @@ func (a Approvals) change(p *policy.Policy) error {
 		rule, ok := parseApprovalRule(arg)
 		if !ok {
 			return failure.Advise(failure.Usagef("--approval %q is not of the form KIND[=[THRESHOLD:]NAME,NAME]", arg),
-				"the kinds are file and tag: --approval file lets the admins approve files, --approval tag=2:alice,carol,dave two of these three approve tags")
+				"the kinds are file and tag: --approval file lets the admins approve files, and --approval tag=2:admin-1,approver-1,approver-2 lets any two of these three approve tags")
 		}
 		if err := SetApprovalRule(p, s.Name, rule); err != nil {
 			return err
@@ -143,7 +143,7 @@ func approvingSuite(p *policy.Policy, name string) (*policy.Suite, error) {
 			names = append(names, p.Suites[i].Name)
 		}
 	}
-	const advice = "reprosign approvals enable creates one, and the first rule"
+	const advice = "reprosign approvals enable creates the certificate and the first rule"
 	switch {
 	case name != "":
 	case len(names) == 0:

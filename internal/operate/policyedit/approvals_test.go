@@ -105,7 +105,7 @@ func TestAdminsAreWarnedOfWeakRulesForApprovals(t *testing.T) {
 		{rules("file"), ""},
 		{rules("file=3:approver-1,approver-2,approver-3"), "requires all 3 approvers of files"},
 		{rules("file", "tag=admin-1,approver-1,approver-2"), "approver approver-3 can approve nothing"},
-		{rules("tag"), "those who approve files for suite stable can obtain a signature that gpg and git accept for a tag of suite stable"},
+		{rules("tag"), "the approvers of files for suite stable can obtain a signature that gpg and git accept for a tag of suite stable"},
 		{func(p *policy.Policy) error {
 			shared := policyedit.Signing{Fingerprint: p.Suites[0].Certificates[1].Fingerprint, Shared: true}
 			addSuiteLikeTheFirst(t, p, false)

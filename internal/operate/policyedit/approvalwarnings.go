@@ -22,7 +22,7 @@ func approvalWarnings(p *policy.Policy) (warnings []string) {
 		}
 		for other, way := range approvalRules(p) {
 			if bypasses(p, other, way, s, rule) {
-				add("those who approve %ss for suite %s can obtain a signature that gpg and git accept for a %s of suite %s, whose rule is stricter; "+
+				add("the approvers of %ss for suite %s can obtain a signature that gpg and git accept for a %s of suite %s, whose rule is stricter; "+
 					"give both the same rule, or use suites with keys of their own", way.Kind, other.Name, rule.Kind, s.Name)
 			}
 		}

@@ -50,7 +50,7 @@ func ReadTagKeys(args []string) ([]TagKeyFile, error) {
 		keys, err := gitsource.ReadKeys(data)
 		if err != nil {
 			return nil, failure.Advise(failure.Usagef("--tag-key %s: %w", file, err),
-				"give the output of gpg --export FINGERPRINT, or the .pub file of an SSH key")
+				"pass the output of gpg --export FINGERPRINT, or the .pub file of an SSH key")
 		}
 		all = append(all, TagKeyFile{source, keys})
 	}

@@ -91,7 +91,7 @@ func (o Operators) Apply(p *policy.Policy) error {
 	}
 	if o.RemovePublishers != nil && len(p.Publishers) == 0 {
 		return failure.Advise(failure.Usagef("--remove-publisher: without a publisher nobody could submit the next policy"),
-			"let another publisher join with reprosign join --role publisher, and give its request with --add")
+			"let another publisher join with reprosign join --role publisher, and pass its request with --add")
 	}
 	for i := range p.Suites {
 		s := &p.Suites[i]

@@ -88,7 +88,7 @@ func (p Proposal) Edit(ctx context.Context, change Change) (Result, error) {
 	}
 	if err := next.Check(); err != nil {
 		return Result{}, failure.Advise(fmt.Errorf("the changed policy is not valid: %w", err),
-			"nothing was written; add the changes that make it valid, or give no flags to use $EDITOR")
+			"nothing was written; add the changes that make it valid, or pass no flags to use $EDITOR")
 	}
 	return p.begin(ctx, next)
 }

@@ -59,8 +59,8 @@ func secureBootChanges(before, after *policy.Policy) (warnings []string) {
 		was := &before.Suites[i]
 		for _, fingerprint := range was.SecureBoot {
 			if is, err := after.Suite(was.Name); err != nil || !slices.Contains(is.SecureBoot, fingerprint) {
-				warnings = append(warnings, fmt.Sprintf("certificate %s no longer signs for Secure Boot in suite %s; machines that have only this one refuse "+
-					"the suite's new programs, and start all that its key signs until it is removed from them", fingerprint, was.Name))
+				warnings = append(warnings, fmt.Sprintf("certificate %s no longer signs for Secure Boot in suite %s; machines that have only this certificate refuse "+
+					"the suite's new programs, and start any program that its key signs until the certificate is removed from them", fingerprint, was.Name))
 			}
 		}
 	}

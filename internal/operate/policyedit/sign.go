@@ -84,7 +84,7 @@ func (d Draft) LoadKeys(files []string, before *Draft, hint func(format string, 
 	advice := "an admin of the previous policy signs with --previous"
 	if before != nil {
 		admins = slices.Concat(admins, before.Admins.Keys)
-		advice = "give --key the key of an admin: " + words.Names(d.Admins.Keys)
+		advice = "pass --key with the key of an admin: " + words.Names(d.Admins.Keys)
 	}
 	var keys []attest.SigningKey
 	for _, file := range files {

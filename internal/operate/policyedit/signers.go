@@ -39,7 +39,7 @@ func checkProgress(before, after *policy.Policy) error {
 		return failure.Advise(failure.Usagef("the changed policy is not valid: it has lost its last rebuilder"), advice)
 	case len(before.Signers) == 0 && len(after.Signers) > 0 && len(after.Suites) > 0 && !signsFiles(&after.Suites[0]):
 		return failure.Advise(failure.Usagef("suite %s has no signing key yet", after.Suites[0].Name),
-			"nothing was written; also give --add with the request of the first signer, which names the keys")
+			"nothing was written; also pass --add with the request of the first signer, which names the keys")
 	}
 	return nil
 }

@@ -151,7 +151,7 @@ func findHolder(name string, known []*policy.Version, next *policy.Policy) (hold
 // ambiguousHolder says how to name each of several keys. After a repeated command, one of them is
 // declared, and the other is its replacement.
 func ambiguousHolder(name string, found []holder, declared []policy.Stolen) error {
-	err := failure.Usagef("--stolen: %d keys have had the name %s; name each stolen one", len(found), name)
+	err := failure.Usagef("--stolen: %d keys have had the name %s; name each stolen key", len(found), name)
 	var advice []string
 	for _, h := range slices.Backward(found) {
 		flag := h.label()
@@ -183,7 +183,7 @@ func unknownHolder(name string, known []*policy.Version) error {
 	current := known[len(known)-1]
 	advice := fmt.Sprintf("policy %d has %s", current.Serial, strings.Join(labels(&current.Policy), ", "))
 	if !oldest.Previous.IsZero() {
-		advice += "; for the keys of earlier policies, give --policy the trust.json of reprosign trust export"
+		advice += "; for the keys of earlier policies, pass --policy with the trust.json of reprosign trust export"
 	}
 	return failure.Advise(failure.Usagef("--stolen: no key is called %q in the policies from %d on", name, oldest.Serial), "%s", advice)
 }
@@ -220,7 +220,7 @@ func FindKey(name string, known []*policy.Version) (role string, key attest.Veri
 	case 1:
 		return found[0].role, found[0].key, nil
 	}
-	err = failure.Usagef("%d keys have had the name %s; give ROLE:NAME, or the key itself", len(found), name)
+	err = failure.Usagef("%d keys have had the name %s; pass ROLE:NAME, or the key itself", len(found), name)
 	for _, h := range found {
 		err = failure.Advise(err, "%s in policy %d is %v", h.label(), h.serial, h.key)
 	}

@@ -28,7 +28,7 @@ func (s Signing) entry(p *policy.Policy, use policy.Use, index string) (policy.C
 	}
 	if c.Shared && !s.Shared {
 		return c, failure.Advise(failure.Usagef("certificate %s: the policy has another use for this key", s.Fingerprint),
-			"give --shared to permit this; clients then cannot tell from the key what a signature is for")
+			"pass --shared to permit this; clients then cannot tell from the key what a signature is for")
 	}
 	for i := range p.Suites {
 		for j := range p.Suites[i].Certificates {
@@ -135,7 +135,7 @@ func findIndex(p *policy.Policy, suite, index string) (inPolicy, inSuite int, er
 		if suite != "" {
 			missing += " in suite " + suite
 		}
-		err = failure.Advise(failure.Usagef("policy %d has no %s", p.Serial, missing), "name one that it has: %s", strings.Join(all, ", or "))
+		err = failure.Advise(failure.Usagef("policy %d has no %s", p.Serial, missing), "name an index that it has: %s", strings.Join(all, ", or "))
 	case len(found) > 1:
 		err = failure.Advise(failure.Usagef("policy %d has %d matching indexes", p.Serial, len(found)), "choose one: %s", strings.Join(found, ", or "))
 	}

@@ -28,7 +28,7 @@ func addOutsideWitness(p *policy.Policy, text string) error {
 	}
 	w := parsed.Keys[0]
 	if indexOf(witnessKeys(p), w.Key.Name()) >= 0 {
-		return failure.Advise(failure.Usagef("the policy has a witness %s already", w.Key.Name()), "to replace it, give --remove-witness too")
+		return failure.Advise(failure.Usagef("the policy has a witness %s already", w.Key.Name()), "to replace it, pass --remove-witness too")
 	}
 	p.Witnesses.Keys = append(p.Witnesses.Keys, w)
 	return nil

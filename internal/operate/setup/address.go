@@ -63,7 +63,7 @@ func (i Installer) ChangeAddress(ctx context.Context, o AddressOptions) (Moved, 
 		return Moved{}, err
 	}
 	if err := tryListen(ctx, m.listenAt(0)); err != nil {
-		return Moved{}, failure.Advise(failure.Usagef("%s is not an address of this machine: %w", m.Address, err), "ip address lists them; behind NAT, give a host name; nothing was changed")
+		return Moved{}, failure.Advise(failure.Usagef("%s is not an address of this machine: %w", m.Address, err), "ip address lists them; behind NAT, pass a host name; nothing was changed")
 	}
 	m.warn = i.Warn
 	if err := m.plan(); err != nil {
@@ -379,7 +379,7 @@ func (m *move) checkPorts(ctx context.Context) error {
 	for _, address := range m.listeners {
 		if err := tryListen(ctx, address); errors.Is(err, syscall.EADDRINUSE) {
 			return failure.Advise(fmt.Errorf("%s is in use", address),
-				"nothing was changed; stop the program that listens there, which may be this installation, or change the port in the settings")
+				"nothing was changed; stop the program that listens there, which may be this installation, or change the port in the configuration")
 		}
 	}
 	return nil

@@ -64,7 +64,7 @@ func SeparateDashboard() ([]string, error) {
 	path := Place{}.Public("dashboard.toml")
 	settings, err := os.ReadFile(path)
 	if err != nil {
-		return nil, fmt.Errorf("reading the dashboard's settings: %w", err)
+		return nil, fmt.Errorf("reading the dashboard's configuration: %w", err)
 	}
 	files := []durable.File{{Path: readerDropInFile, Data: []byte(readerDropIn), Mode: public, IgnoreUmask: true}}
 	switch {

@@ -47,7 +47,7 @@ func ChosenDebianArchives(codename string) ([]policy.Archive, error) {
 	archives, err := DebianArchives(codename)
 	if err == nil && len(archives) == 0 {
 		err = failure.Advise(failure.Usagef("this machine has no keys for the Debian release %s", codename),
-			"install or upgrade the package debian-archive-keyring, or give --debian another code name, such as trixie")
+			"install or upgrade the package debian-archive-keyring, or pass --debian with another code name, such as trixie")
 	}
 	return archives, err
 }

@@ -184,7 +184,7 @@ func (i Installer) attach(ctx context.Context, in *Installation) (err error) {
 // checkGivenPIN reads the file of --hsm-pin before anything is created. It refuses a PIN that init would ignore.
 func (in Installation) checkGivenPIN() error {
 	if in.Kind() == NetHSM {
-		return failure.Usagef("--hsm-pin is only for gpg-agent and PKCS #11; give the TLS fingerprint of a NetHSM with --hsm-trust")
+		return failure.Usagef("--hsm-pin is only for gpg-agent and PKCS #11; pass the TLS fingerprint of a NetHSM with --hsm-trust")
 	}
 	given, err := in.pin()
 	if err != nil || !osfile.NameExists(in.HSMOperator()) {

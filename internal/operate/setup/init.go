@@ -78,7 +78,7 @@ func (in *Installation) chooseSealing(holders bool) error {
 	case in.Kind() != NetHSM:
 		return failure.Usagef("--holder is only for a NetHSM; reprosign seal seals any file, such as one with a PIN")
 	case osfile.NameExists(in.certificateOf(in.Keys()[0].ID)):
-		return failure.Advise(failure.Usagef("this installation was created without --holder"), "give --holder and --threshold to reprosign hsm setup")
+		return failure.Advise(failure.Usagef("this installation was created without --holder"), "pass --holder and --threshold to reprosign hsm setup")
 	}
 	in.Sealed = true
 	return nil

@@ -72,7 +72,7 @@ func (a Answers) Check() error {
 		return fmt.Errorf("suite: %w", err)
 	}
 	if a.HasSigner() && strings.TrimSpace(a.UserID) == "" {
-		return errors.New("the signing key has no user id; give one such as Example <packages@example.org>")
+		return errors.New("the signing key has no user id; pass a user id such as Example <packages@example.org>")
 	}
 	if err := checkAddress(a.Address); err != nil {
 		return err

@@ -95,7 +95,7 @@ func (a Answers) checkFlags(given Answers) error {
 	}
 	if !given.Services.IsZero() && !slices.Equal(given.Services.orDebian().URLs(), a.Services.URLs()) {
 		return failure.Advise(failure.Usagef("--snapshots or --buildinfo differs from what this installation was created with"),
-			"give the flags to reprosign policy edit")
+			"pass the flags to reprosign policy edit")
 	}
 	for _, f := range []struct{ flag, stored, given string }{
 		{"name", a.Name, given.Name},
@@ -168,7 +168,7 @@ func (i Installer) askBasics(ctx context.Context, a *Answers) error {
 		}
 	}
 	if missing != nil {
-		return failure.Advise(failure.Usagef("there is no terminal to ask at, and these flags are missing: %s", strings.Join(missing, ", ")),
+		return failure.Advise(failure.Usagef("there is no terminal for prompts, and these flags are missing: %s", strings.Join(missing, ", ")),
 			"for a trial: reprosign init --name test --user-id Test --hsm software")
 	}
 	return nil

@@ -61,7 +61,7 @@ func (i Installer) planServers(ctx context.Context, in *Installation, o InitOpti
 		return nil
 	}
 	if o.Database == "" {
-		return failure.Usagef("this installation was started with --database; give the flag again")
+		return failure.Usagef("this installation was started with --database; pass the flag again")
 	}
 	if in.access, err = in.planDatabase(ctx, o.admin); err != nil {
 		return err

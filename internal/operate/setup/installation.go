@@ -107,7 +107,7 @@ func (in Installation) Plan() Plan {
 	} else {
 		add(in.Public(ProcessesFile), "processes that reprosign run starts", public, func(context.Context) ([]byte, error) { return encodeProcesses(in.processes(parts)) })
 	}
-	add(in.PublisherSettings(), "your settings for the reprosign command", public, in.publisher().encode)
+	add(in.PublisherSettings(), "your configuration for the reprosign command", public, in.publisher().encode)
 	return Plan{Directories: in.directories(), Files: files, Services: in.services()}
 }
 

@@ -118,7 +118,7 @@ func (i Installer) Join(ctx context.Context, o JoinOptions) (Joined, error) {
 func (g *guest) admit(r role) (err error) {
 	o := &g.options
 	if !g.System() && g.hasOnlyWitness() {
-		return failure.Advise(failure.Usagef("%s contains a witness", g.Dir), "give --witness, or choose another directory with --dir")
+		return failure.Advise(failure.Usagef("%s contains a witness", g.Dir), "pass --witness, or choose another directory with --dir")
 	}
 	if g.invitation, g.trusted, err = o.readInvitation(); err != nil {
 		return err

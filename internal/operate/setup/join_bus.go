@@ -84,7 +84,7 @@ func (h *busHost) findAddresses(ctx context.Context) error {
 	}
 	if len(h.others) != len(all)-1 {
 		return failure.Advise(failure.Usagef("--name must name one server of the invitation: %s", h.invitation.Bus),
-			"nothing was changed; give its host name, with the port if several servers share it")
+			"nothing was changed; pass its host name, with the port if several servers share it")
 	}
 	if h.joined {
 		return nil
@@ -148,7 +148,7 @@ func (h busHost) checkExistingServer(ctx context.Context) error {
 	_, err := bus.Reach(ctx, h.own.String(), []byte(h.invitation.CA))
 	if err != nil && !errors.Is(err, bus.ErrUntrusted) {
 		return failure.Advise(failure.Usagef("no server answers: %w", err),
-			"nothing was changed; give --tls-cert and --tls-key to install one, or start your own first")
+			"nothing was changed; pass --tls-cert and --tls-key to install a NATS server, or start your own first")
 	}
 	return failure.Advise(err, "nothing was changed; the server needs a certificate for this name from the CA in the invitation")
 }

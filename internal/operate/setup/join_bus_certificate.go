@@ -32,7 +32,7 @@ func (h busHost) serverKey() ([]byte, error) {
 	}
 	if err := h.checkServerKey(key); err != nil {
 		return nil, failure.Advise(failure.Usagef("%s: %w", file, err),
-			"nothing was changed; give --tls-cert with a certificate for %s from the CA in the invitation, followed by any intermediate ones, and --tls-key with its key", h.own.Hostname())
+			"nothing was changed; pass --tls-cert with a certificate for %s from the CA in the invitation, followed by any intermediate certificates, and --tls-key with its key", h.own.Hostname())
 	}
 	return key, nil
 }

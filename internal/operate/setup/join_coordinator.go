@@ -90,7 +90,7 @@ func (c furtherCoordinator) member() (member, error) {
 // settings returns those of the inviting coordinator, with this machine's name, files and addresses.
 func (c furtherCoordinator) settings() (s settings.Coordinator, err error) {
 	if err := toml.Unmarshal([]byte(c.secrets.Settings), &s); err != nil {
-		return s, fmt.Errorf("settings in the invitation: %w", err)
+		return s, fmt.Errorf("configuration in the invitation: %w", err)
 	}
 	own := c.layout.CoordinatorSettings()
 	s.Name = c.options.Name

@@ -82,7 +82,7 @@ func openInvitation(file string, identity *sealed.PrivateKey) (Invitation, *poli
 		return Invitation{}, nil, err
 	}
 	if sealed.IsEncrypted(data) {
-		const advice = "nothing was changed; give --identity with the private half of the key that reprosign invite got with --to"
+		const advice = "nothing was changed; pass --identity with the private half of the key that reprosign invite got with --to"
 		if identity == nil {
 			return Invitation{}, nil, failure.Advise(failure.Usagef("%s is encrypted", file), advice)
 		}

@@ -49,7 +49,7 @@ func planMonitor(ctx context.Context, g guest) (m member, err error) {
 	o := g.options.Monitor
 	w := watcher{guest: g, dashboards: union(o.Dashboards, commaList(g.invitation.Dashboard)), hsmCount: strings.Join(o.HSMCounts, ",")}
 	if len(w.dashboards) == 0 && !osfile.NameExists(g.Public(monitorSettings)) {
-		return m, failure.Usagef("the invitation names no dashboard, where a monitor reads the log; give --dashboard URL")
+		return m, failure.Usagef("the invitation names no dashboard, where a monitor reads the log; pass --dashboard URL")
 	}
 	if err := cmp.Or(checkSources("--dashboard", w.dashboards), checkSources("--hsm-count", o.HSMCounts)); err != nil {
 		return m, err

@@ -51,6 +51,7 @@ func planRebuilder(ctx context.Context, g guest) (m member, err error) {
 	}
 	if _, err := g.trusted.Rebuilder(o.Name); err == nil && o.shared == nil && !osfile.NameExists(o.Private(rebuilderName, "")) {
 		g.installer.Warn("the policy has a rebuilder %s already; if its keys were lost or stolen, ask an admin for --replace-key; "+
+			"if that rebuilder is still installed, move the new keys to it and do not start the new directory (docs/operate/stolen-key.md#the-only-rebuilder); "+
 			"to add a machine to it, see docs/start/run-a-rebuilder.md, \"Further machines\"; otherwise join under another name", o.Name)
 	}
 	if o.Instance != "" {
@@ -84,7 +85,7 @@ func (o Operator) member() member {
 // adminSettings are those of the command reprosign, which connects as the rebuilder.
 func (o Operator) adminSettings() File {
 	p := o.cli(settings.CLI{Role: rebuilderName, Name: o.Name}, rebuilderName, o.Bus, o.CA)
-	return File{p.file, "your settings for the reprosign command", public, p.encode}
+	return File{p.file, "your configuration for the reprosign command", public, p.encode}
 }
 
 func (o Operator) request() (policydiff.JoinRequest, error) {

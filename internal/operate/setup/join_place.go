@@ -27,7 +27,7 @@ func (g guest) checkSameInstallation() error {
 }
 
 func (p Place) anotherInstallation() error {
-	return failure.Advise(failure.Usagef("the invitation is of another installation than the one in %s", p.Public("")),
+	return failure.Advise(failure.Usagef("the invitation does not belong to the installation in %s", p.Public("")),
 		"nothing was changed; to join the other installation too, choose a new directory with --dir")
 }
 

@@ -39,7 +39,7 @@ func planPublisher(_ context.Context, g guest) (member, error) {
 		Plan: Plan{Files: []File{
 			keyFile(key, "your publisher key, which signs requests", held),
 			{g.Private(publisherName, seedFile), "key of the publisher for the bus", private, newSeed},
-			{p.file, "your settings for the reprosign command", public, p.encode},
+			{p.file, "your configuration for the reprosign command", public, p.encode},
 		}},
 		settings: p.file,
 		request: func() (policydiff.JoinRequest, error) {

@@ -166,7 +166,7 @@ func (g guest) takeDevice(ctx context.Context, s *Signer) (err error) {
 		s.NetHSM.URL = "http://" + address
 		return err
 	}
-	return failure.Advise(g.installer.Driver.CheckLogin(ctx, s, x.Items[passphraseItem]), "nothing was changed; the invitation may be outdated, so make a new one")
+	return failure.Advise(g.installer.Driver.CheckLogin(ctx, s, x.Items[passphraseItem]), "nothing was changed; the invitation may be outdated, so create a new invitation")
 }
 
 // takeKeys sets the keys of the invitation.

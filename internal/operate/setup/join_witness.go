@@ -115,7 +115,7 @@ func readOffer(o JoinOptions) (offered *policy.Chain, bus string, err error) {
 		return nil, "", err
 	}
 	offered, err = config.LoadPolicy(o.Invitation)
-	return offered, "", failure.Advise(err, "give an invitation, a policy that enough admins have signed, or a trust file")
+	return offered, "", failure.Advise(err, "pass an invitation, a policy that enough admins have signed, or a trust file")
 }
 
 // planWitness checks the options, and fills in their defaults.
@@ -175,7 +175,7 @@ func checkWitnessPlace(p Place) error {
 // beKnownAt derives the URL from the address in the options, and the listener if there is none yet.
 func (w *cosigner) beKnownAt(ctx context.Context, o JoinOptions) error {
 	if o.URL != "" {
-		return failure.Usagef("give either --address or --url")
+		return failure.Usagef("pass either --address or --url")
 	}
 	if err := checkAddress(o.Address); err != nil {
 		return failure.New(failure.Usage, err)
@@ -203,7 +203,7 @@ func (w *cosigner) chooseAddresses(ctx context.Context, bus string) error {
 		host := loopback
 		if w.url == "" {
 			if host = addressTowards(ctx, bus); host == "" {
-				return failure.Usagef("the witness's address is not known; give --address HOST, or --url with the address of a proxy")
+				return failure.Usagef("the witness's address is not known; pass --address HOST, or --url with the address of a proxy")
 			}
 		}
 		port, err := freePort(ctx, host, witnessPort)
@@ -316,7 +316,7 @@ func (w cosigner) accept(offered *policy.Chain) (pinned, newest *policy.Version,
 	for _, v := range offered.Since(pinned.Serial - 1) {
 		if err := own.Add(v.Envelope); err != nil {
 			return nil, nil, failure.Advise(fmt.Errorf("policy %d does not follow from your policy %d: %w", v.Serial, pinned.Serial, err),
-				"nothing was changed; if it is of the same installation, first give this command the trust.json of reprosign trust export, which has the policies between")
+				"nothing was changed; if it belongs to the same installation, first run this command with the trust.json of reprosign trust export, which has the policies between")
 		}
 	}
 	if newest = own.Newest(); newest.Digest == pinned.Digest {

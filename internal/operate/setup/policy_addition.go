@@ -36,7 +36,7 @@ func (a Addition) hasKey() bool { return a.Certificate != "" || a.Import.File !=
 
 func (a Addition) checkPublishers() error {
 	if len(a.Publishers) == 0 {
-		return failure.Usagef("no publisher could request it; give --publisher")
+		return failure.Usagef("no publisher could request it; pass --publisher")
 	}
 	return nil
 }
@@ -109,7 +109,7 @@ func (i Installer) AddIndex(ctx context.Context, a Addition, suite string, x pol
 		x.KeepExempted = current.Format() >= keepExemptedFormat
 	} else {
 		if !matches(*existing, x) {
-			return Added{}, failure.Advise(failure.Usagef("policy %d has %s already, with other settings than the flags", current.Serial, it.what),
+			return Added{}, failure.Advise(failure.Usagef("policy %d has %s already, with settings that differ from the flags", current.Serial, it.what),
 				"change its rule with reprosign index rule, and other settings with reprosign policy edit")
 		}
 		c, err := s.IndexCertificate(x.Name)
@@ -201,7 +201,7 @@ func (i Installer) add(ctx context.Context, a Addition, it item) (Added, error) 
 	}
 	if !a.hasKey() && !it.noClients {
 		i.Warn("%s gets a new key, which the clients of an existing repository do not trust; "+
-			"to keep their key, give --import-key FILE, and --shared if the policy has that key already", it.what)
+			"to keep their key, pass --import-key FILE, and --shared if the policy has that key already", it.what)
 	}
 	if a.Proposal.DryRun {
 		result, err := a.Proposal.Apply(ctx, change(i.previewKey(a, it, c)))
@@ -348,7 +348,7 @@ func (i Installer) heldKeyFor(ctx context.Context, a Addition, it item, c Certif
 	}
 	// Only a warning: an admin who brings a certificate need not have access to the signer's files.
 	if err != nil && (a.SignerIsHere || !errors.Is(err, fs.ErrNotExist)) {
-		i.Warn("%v; the signer cannot sign for %s unless its settings have %s in a table [[certificate]]", err, it.what, c.File)
+		i.Warn("%v; the signer cannot sign for %s unless its configuration has %s in a table [[certificate]]", err, it.what, c.File)
 	}
 	return c, nil
 }

@@ -67,12 +67,12 @@ func (i Installer) EnableApprovals(ctx context.Context, a Addition, x Approvals)
 func (x Approvals) check(s *policy.Suite) error {
 	switch {
 	case x.Kinds == nil && (x.TagKeyFor == nil || x.Approvers != nil || x.Threshold != 0):
-		return failure.Usagef("say what may be approved: give --files, --tags or both")
+		return failure.Usagef("say what may be approved: pass --files, --tags or both")
 	case x.TagKeyFor == nil:
 	case slices.Contains(x.TagKeyFor, ""):
 		return failure.Usagef("--tag-key-for is empty; * stands for all sources")
 	case !slices.Contains(x.Kinds, attest.ApprovedTag) && s.ApprovalRule(attest.ApprovedTag) == nil:
-		return failure.Usagef("--tag-key-for: suite %s signs no tags; give --tags", s.Name)
+		return failure.Usagef("--tag-key-for: suite %s signs no tags; pass --tags", s.Name)
 	case !slices.Contains(s.Backends, attest.GitBackend):
 		return failure.Advise(failure.Usagef("--tag-key-for: suite %s does not release from Git", s.Name),
 			"name a suite that does with --suite; reprosign suite add NAME --git adds one")
@@ -89,7 +89,7 @@ func (x Approvals) amend(ctx context.Context, a Addition, it item, given Certifi
 			certificates = append(certificates, c)
 		} else if x.TagKeyFor != nil {
 			return policyedit.Result{}, failure.Advise(failure.Usagef("--tag-key-for: certificate %s was not found, or is revoked", fingerprint),
-				"give its file with --certificate, or run this on the signer's machine; remove a revoked one with reprosign policy edit --remove-certificate")
+				"pass its file with --certificate, or run this on the signer's machine; remove a revoked certificate with reprosign policy edit --remove-certificate")
 		}
 	}
 	change := func(next *policy.Policy) error { return x.apply(next, certificates...) }

@@ -126,7 +126,7 @@ func (i Installer) localArchives(suite string) ([]policy.Archive, error) {
 		i.Warn("the policy has no apt archives, so suite %s builds only in an image, or with submit --no-environment; "+
 			"for lists of packages, install debian-archive-keyring and run: reprosign policy edit --suite %[1]s --debian trixie", suite)
 	default:
-		i.Hint("the policy has no apt archives, so suite %s gets those of this machine's Debian release; --debian chooses another", suite)
+		i.Hint("the policy has no apt archives, so suite %s gets the archives of this machine's Debian release; --debian chooses another", suite)
 	}
 	return tools.Archives, nil
 }
@@ -150,7 +150,7 @@ func hasGitSuite(current *policy.Version, git policyedit.Git, rpm bool) error {
 	}
 	if !reflect.DeepEqual(next.Suites, current.Suites) {
 		return failure.Advise(failure.Usagef("policy %d has suite %s already, with other tag keys, images or archives", current.Serial, git.Suite),
-			"give the same flags to reprosign policy edit --suite %s", git.Suite)
+			"pass the same flags to reprosign policy edit --suite %s", git.Suite)
 	}
 	return nil
 }

@@ -74,7 +74,7 @@ func (r Rotation) add(p *policy.Policy) error {
 	}
 	c, err := signingkey.Read(r.Add)
 	if err != nil {
-		return failure.Advise(err, "give --add-certificate the file that reprosign signer add-key wrote")
+		return failure.Advise(err, "pass --add-certificate with the file that reprosign signer add-key wrote")
 	}
 	if err := checkValid(c, p.Issued); err != nil {
 		return err

@@ -84,7 +84,7 @@ func (i Installer) secureBootCertificate(ctx context.Context, a Addition, suite 
 		return "", err
 	}
 	if c.Certificate != nil && k.Certificate == "" && !slices.Contains(suite.SecureBoot, c.Fingerprint()) {
-		i.Warn("key %s exists already and is used; for a new key, give another id with --key-id", k.ID)
+		i.Warn("key %s exists already and is used; for a new key, pass another id with --key-id", k.ID)
 	}
 	if a.Proposal.DryRun {
 		if c.Certificate != nil {

@@ -112,7 +112,7 @@ func (i Installer) resolve(s *Signer, k SecureBootKey, given signingkey.X509) (S
 	file := s.Place().x509Of(k.ID)
 	if n := slices.IndexFunc(s.SecureBoot, func(t settings.KeyFile) bool { return t.Key == k.ID || t.File == file }); n >= 0 {
 		c, err := signingkey.ReadX509(s.SecureBoot[n].File)
-		return k, c, failure.Advise(err, "copy the published certificate back, because a new one would have another fingerprint; or choose another id")
+		return k, c, failure.Advise(err, "copy the published certificate back, because a new certificate would have another fingerprint; or choose another id")
 	}
 	if c, err := signingkey.ReadX509(file); !errors.Is(err, fs.ErrNotExist) { // from a call that was interrupted
 		return k, c, err
@@ -187,7 +187,7 @@ func (i Installer) askForX509(ctx context.Context, s *Signer, k SecureBootKey, c
 			return id, c, err
 		}
 		id, err := hsm.FindX509(ctx, k.ID, c)
-		return id, c, failure.Advise(err, "the device must have the key of %s; if that is not key %s, name its id, or give the key with --import-key", c.File, k.ID)
+		return id, c, failure.Advise(err, "the device must have the key of %s; if that is not key %s, name its id, or pass the key with --import-key", c.File, k.ID)
 	}
 	id, c, err := hsm.CertifyX509(ctx, k.ID, func(signer crypto.Signer) (signingkey.X509, error) {
 		if err := s.Uses().CheckSecureBoot(k.ID, signer.Public()); err != nil {
@@ -210,6 +210,6 @@ func (i Installer) importX509(ctx context.Context, hsm HSM, k SecureBootKey, c s
 	if err := hsm.Finish(ctx); err != nil {
 		return "", err
 	}
-	i.Warn("the device has the key now, but every other copy of it can still sign without a rebuild; delete those, or take them offline")
+	i.Warn("the device has the key now, but every other copy of it can still sign without a rebuild; delete these copies, or take them offline")
 	return id, nil
 }

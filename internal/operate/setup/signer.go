@@ -41,13 +41,13 @@ func ReadSigner(file string) (*Signer, error) {
 	s := &Signer{file: file}
 	text, err := os.ReadFile(file)
 	if err != nil {
-		return nil, fmt.Errorf("reading the signer's settings: %w", err)
+		return nil, fmt.Errorf("reading the signer's configuration: %w", err)
 	}
 	if err := toml.Unmarshal(text, &s.Signer); err != nil {
-		return nil, fmt.Errorf("reading the signer's settings %s: %w", file, err)
+		return nil, fmt.Errorf("reading the signer's configuration %s: %w", file, err)
 	}
 	if s.Kind() == NetHSM && s.NetHSM.URL == "" {
-		return nil, fmt.Errorf("%s names no HSM: set nethsm.url, gpg_agent.socket or pkcs11.uri, or name the settings of the signer", file)
+		return nil, fmt.Errorf("%s names no HSM: set nethsm.url, gpg_agent.socket or pkcs11.uri, or pass the signer's configuration file", file)
 	}
 	return s, nil
 }
@@ -216,7 +216,7 @@ func (s *Signer) onlyFor(name string, entry settings.Certificate, certify func(c
 		}
 		c, err := signingkey.Parse(entry.File, data)
 		if err == nil && entry.Key != name && !strings.EqualFold(s.keyID(name, c.Certificate().SigningKey()), entry.Key) {
-			err = fmt.Errorf("the settings name this file for another key, %s; restore the file, or choose another name", entry.Key)
+			err = fmt.Errorf("the configuration names this file for another key, %s; restore the file, or choose another name", entry.Key)
 		}
 		return data, err
 	}
@@ -261,7 +261,7 @@ func (s *Signer) DeviceReplaced() bool {
 func (s *Signer) SaveDevice() error {
 	f, err := readSettings(s.file)
 	if err != nil {
-		return fmt.Errorf("reading the signer's settings: %w", err)
+		return fmt.Errorf("reading the signer's configuration: %w", err)
 	}
 	f.set("nethsm.url", s.NetHSM.URL)
 	if f.set("nethsm.trust", s.NetHSM.Trust); f.err != nil {

@@ -83,7 +83,7 @@ func (i Installer) newCertifier(in Installation, key KeyImport) (*certifier, err
 // certify is an [Installation].Certify.
 func (c *certifier) certify(ctx context.Context, k SigningKey) (certificate []byte, err error) {
 	if k.Imported && c.old == nil {
-		return nil, failure.Usagef("this installation was started with --import-key; give the flag again, or --certificate if the device has the key")
+		return nil, failure.Usagef("this installation was started with --import-key; pass the flag again, or --certificate if the device has the key")
 	}
 	if c.hsm == nil {
 		if c.hsm, err = c.installer.prepareHSM(ctx, c.in); err != nil {
@@ -112,5 +112,5 @@ func (o InitOptions) checkNoDevice(a Answers) error {
 		return nil
 	}
 	return failure.Advise(failure.Usagef("with --hsm %s this machine has no signer, so it takes no flags for a device or a signing key", NoHSM),
-		"give them to reprosign join --role signer, on the signer's machine")
+		"pass them to reprosign join --role signer, on the signer's machine")
 }

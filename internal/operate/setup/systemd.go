@@ -27,7 +27,7 @@ func checkUnits(plan Plan) error {
 		installed := slices.ContainsFunc(unitPaths, func(dir string) bool { return osfile.Exists(filepath.Join(dir, unit)) })
 		if !planned[unit] && !installed {
 			return failure.Advise(fmt.Errorf("the systemd unit %s is not installed", unit),
-				"install the reprosign package, or the files in deploy/systemd; or give --dir for an installation without services")
+				"install the reprosign package, or the files in deploy/systemd; or pass --dir for an installation without services")
 		}
 	}
 	return nil

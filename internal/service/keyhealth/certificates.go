@@ -45,7 +45,7 @@ func Unusable(file string, why error) health.Finding {
 	name := filepath.Base(file)
 	return health.Finding{
 		Level: health.Problem, Topic: health.Certificate, Name: name, Text: "the signer cannot use the certificate file " + name, Detail: why.Error(),
-		Advice: "put a valid file there, or remove its table [[certificate]] from the signer's settings",
+		Advice: "put a valid file there, or remove its table [[certificate]] from the signer's configuration",
 	}
 }
 
@@ -112,7 +112,7 @@ func (h Held) at(fingerprint, users string, now time.Time) health.Finding {
 	if h.Certificate == nil {
 		f.Text = fmt.Sprintf("the signer lacks certificate %s of %s", fingerprint, users)
 		f.Advice = "if another signer has it, run `reprosign invite signer` there, and `reprosign join` again on this signer (docs/operate/signers.md); " +
-			"otherwise it needs a table [[certificate]] in the signer's settings, and its key in the device; if no signer has the key, " + signingkey.AfterLoss(fingerprint)
+			"otherwise it needs a table [[certificate]] in the signer's configuration, and its key in the device; if no signer has the key, " + signingkey.AfterLoss(fingerprint)
 		return f
 	}
 	file := fileName(h.File, fingerprint)

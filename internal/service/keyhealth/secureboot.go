@@ -23,7 +23,7 @@ func OfSecureBoot(p *policy.Policy, tables []signingkey.Key, check func(id strin
 		}
 		if err != nil {
 			f := Unusable(k.File, err)
-			f.Advice = "`reprosign-signer check` names the cause; fix it, or remove its table [[secure_boot]] from the signer's settings"
+			f.Advice = "`reprosign-signer check` names the cause; fix it, or remove its table [[secure_boot]] from the signer's configuration"
 			findings = append(findings, f)
 			continue
 		}

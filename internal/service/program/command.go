@@ -139,7 +139,7 @@ func Command[S any](environ []string, name, short string, defaults S, run func(c
 		SilenceErrors: true,
 	}
 	cmd.Flags().StringVar(&file, "config", "", "configuration file (TOML)")
-	cmd.Flags().BoolVar(&show, "print-config", false, "print the settings that are used, without secrets, and exit")
+	cmd.Flags().BoolVar(&show, "print-config", false, "print the configuration in use, without secrets, and exit")
 	if err := config.Flags(cmd.Flags(), defaults); err != nil {
 		panic(err) // settings are no struct, seen at the first start
 	}

@@ -62,7 +62,7 @@ reprosign-signer check --config reprosign/signer.toml`), `Good signature from "i
 
 	harness.Expect(t, one.Run(t, `rm reprosign/certificates/stable.asc
 if reprosign signer add-key stable --user-id Example; then exit 1; fi
-reprosign signer add-key stable --certificate packages.pgp`), "the settings name this file for another key")
+reprosign signer add-key stable --certificate packages.pgp`), "the configuration names this file for another key")
 
 	harness.Expect(t, one.Run(t, `mkdir -m 700 /srv/other
 export GNUPGHOME=/srv/other

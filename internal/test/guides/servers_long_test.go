@@ -64,7 +64,7 @@ func (s separateServers) initWithDatabase(t *testing.T) {
 
 	s.run(t, s.one, "refused "+initWithSoftHSM+"--address 192.0.2.1 --database admin.dsn", "pg_hba.conf of each server", "it continues")
 	s.three.Run(t, "echo 'hostssl reprosign all all scram-sha-256' >>/srv/data/pg_hba.conf\nrunuser -u postgres -- /srv/bin/pg_ctl -D /srv/data reload")
-	s.run(t, s.one, "refused reprosign init --dir $D", "give the flag again")
+	s.run(t, s.one, "refused reprosign init --dir $D", "pass the flag again")
 	s.run(t, s.one, "reprosign init --dir $D --database admin.dsn\nrefused grep -r \"'s secret\" $D", "move admin.dsn to a separate machine")
 	s.run(t, s.one, "reprosign init --dir $D\ncat admin.dsn | reprosign upgrade --database /dev/stdin", "Nothing to do", "is up to date")
 

@@ -89,7 +89,7 @@ func (h *Held) has(ctx context.Context, id string) (bool, error) {
 func (h *Held) tags(ctx context.Context) ([]string, error) {
 	admin, operator := h.users.Admin, h.users.Operator.User
 	if Namespace(admin) != Namespace(operator) {
-		return nil, fmt.Errorf("administrator %q would add the key where the signer's operator %q does not see it: name one of the same namespace", admin, operator)
+		return nil, fmt.Errorf("administrator %q would add the key where the signer's operator %q does not see it: name an administrator of the same namespace", admin, operator)
 	}
 	// Before the request, whose time would pass while a person types.
 	if _, err := h.users.AdminPassphrase(); err != nil {
@@ -97,7 +97,7 @@ func (h *Held) tags(ctx context.Context) ([]string, error) {
 	}
 	tags, err := h.inside.UserTags(ctx, operator)
 	if err == nil && len(tags) == 0 {
-		err = fmt.Errorf("operator %q has no tag, so every operator could use the key: give it one first, with reprosign hsm setup", operator)
+		err = fmt.Errorf("operator %q has no tag, so every operator could use the key: give the operator a tag first, with reprosign hsm setup", operator)
 	}
 	return tags, err
 }
@@ -229,7 +229,7 @@ func (h *Held) Import(ctx context.Context, id string, old OldKey, tried bool) er
 	case !same && had:
 		return fmt.Errorf("key %q in the device is not %s: choose another id", id, c.Fingerprint())
 	case !same:
-		return fmt.Errorf("key %q: the device stored a different key from the imported one: delete it there, and do not use the device until this is understood", id)
+		return fmt.Errorf("key %q: the device stored a different key from the imported key: delete it there, and do not use the device until this is understood", id)
 	case had && tried:
 		return nil
 	case !had: // so that Certify never gives the key a second certificate
