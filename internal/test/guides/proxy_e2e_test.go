@@ -27,17 +27,6 @@ func allowOnlyPort(port int) string {
 		"oif eth0 tcp flags == syn tcp dport != %d reject with tcp reset; }; }'\n", port)
 }
 
-// awaitSuccess repeats a script until it succeeds.
-func awaitSuccess(t *testing.T, m *harness.Machine, script string) {
-	t.Helper()
-	testkit.Await(t, script, func() error {
-		if out, err := m.Command(script).CombinedOutput(); err != nil {
-			return fmt.Errorf("%w\n%s", err, out)
-		}
-		return nil
-	})
-}
-
 func TestE2EARebuilderWithoutDNSJoinsThroughAProxyThatAllowsOnlyPort443(t *testing.T) {
 	t.Parallel()
 	g := harness.NewGuide(t, "one", "gamma")

@@ -3,12 +3,10 @@
 package guides_test
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/test/harness"
-	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 const restoreDir = "/srv/reprosign"
@@ -36,16 +34,6 @@ age-keygen -y identity.txt >identity.pub`)
 		t.Helper()
 		return m.In(t, restoreDir, restoreScripts+script)
 	}
-}
-
-func awaitPrinted(t *testing.T, run func(string) string, script, text string) {
-	t.Helper()
-	testkit.Await(t, text, func() error {
-		if out := run(script + " 2>&1 || true"); !strings.Contains(out, text) {
-			return fmt.Errorf("%s: %s", script, out)
-		}
-		return nil
-	})
 }
 
 // The machine is lost, and a copy of the signer's state turns up later, as that of a second signer would.

@@ -3,25 +3,10 @@
 package guides_test
 
 import (
-	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/test/harness"
-	"github.com/reprosign/reprosign/internal/test/testkit"
 )
-
-// awaitOutput runs a script until it prints a text.
-func awaitOutput(t *testing.T, m *harness.Machine, script, text string) {
-	t.Helper()
-	testkit.Await(t, text, func() error {
-		out, _ := m.Command(script).CombinedOutput() // Only the text counts.
-		if !strings.Contains(string(out), text) {
-			return fmt.Errorf("%s\n%s", out, m.Guide.Said())
-		}
-		return nil
-	})
-}
 
 func TestE2EARevocationOnOneSignerStopsTheOtherAfterAFailoverAndARestore(t *testing.T) {
 	t.Parallel()

@@ -22,13 +22,7 @@ const noSettings = "unset REPROSIGN_CONFIG\n"
 // awaitExport waits until trust export on a machine has a text in the file of some key.
 func awaitExport(t *testing.T, m *harness.Machine, text string) {
 	t.Helper()
-	testkit.Await(t, "an exported key with "+text, func() error {
-		out, err := m.Command("reprosign trust export --dir trust\ngrep -r --include='*.txt' '" + text + "' trust").CombinedOutput()
-		if err != nil {
-			return fmt.Errorf("%w: %s", err, out)
-		}
-		return nil
-	})
+	awaitSuccess(t, m, "reprosign trust export --dir trust\ngrep -r --include='*.txt' '"+text+"' trust")
 }
 
 func TestLongTwoSignersJoinAndEachSignsAlone(t *testing.T) {
