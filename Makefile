@@ -110,8 +110,8 @@ test-future: ## As root: run the tests with a clock that is 400 days ahead, then
 .PHONY: bench
 bench: ## Measure: benchmarks, then the load tests (build tag bench)
 	@.ci/setup bench
-	$(GO) test -run '^$$' -bench . -benchmem ./...
-	$(GO) test -tags e2e,bench -run '^TestBench' -v -p 1 -timeout 3h ./...
+	$(GO) test -run '^$$' -bench . -benchmem $$(.ci/packages Benchmark)
+	$(GO) test -tags e2e,bench -run '^TestBench' -v -p 1 -timeout 3h $$(.ci/packages TestBench)
 
 .PHONY: screenshots
 screenshots: static ## As root on Debian 12: make the manual's pictures of the dashboard
