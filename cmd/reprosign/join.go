@@ -194,6 +194,9 @@ func (a *app) explainStart(j setup.Joined) {
 	switch {
 	case j.Request.Witness():
 		a.Printf("Start the witness before the admins add it, and leave it running:")
+	case j.ReplacesRebuilder():
+		a.Printf("If the rebuilder %s is still installed, move the new keys there: see docs/operate/stolen-key.md#the-only-rebuilder.", j.Request.Key.Name())
+		a.Printf("Otherwise, start the new rebuilder. It works as soon as the admins have replaced the keys:")
 	case j.RequestFile != "" && j.Role != "monitor" && !j.SharesKeys:
 		a.Printf("Start the %s. It works as soon as the admins have added you:", j.Role)
 	default:

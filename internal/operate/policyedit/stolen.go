@@ -177,7 +177,7 @@ var openPGPFingerprint = regexp.MustCompile(`^[[:xdigit:]]{40}$`)
 func unknownHolder(name string, known []*policy.Version) error {
 	if openPGPFingerprint.MatchString(name) {
 		return failure.Advise(failure.Usagef("--stolen does not take an OpenPGP key"),
-			"replace it with reprosign-signer key rotate, and revoke it with reprosign-signer key revoke (docs/operate/stolen-key.md)")
+			"revoke it with reprosign-signer key revoke, and create a new key with reprosign signer add-key (docs/operate/stolen-key.md#an-openpgp-signing-key)")
 	}
 	oldest := known[0]
 	current := known[len(known)-1]

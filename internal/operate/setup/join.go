@@ -75,6 +75,15 @@ func (j Joined) AdminFiles() (key, settings string) {
 	return Operator{Place: j.Place, Name: j.Request.Key.Name()}.AdminKey(), j.Public(commandSettings)
 }
 
+// ReplacesRebuilder reports whether the policy has a rebuilder with the new key's name, but with another key.
+func (j Joined) ReplacesRebuilder() bool {
+	if j.Role != rebuilderName {
+		return false
+	}
+	known, err := j.Trusted.Rebuilder(j.Request.Key.Name())
+	return err == nil && known.Key.Fingerprint() != j.Request.Key.Fingerprint()
+}
+
 // Join installs one role of an installation on this machine, or completes one that was interrupted.
 // Under systemd it also starts the services.
 //

@@ -51,7 +51,6 @@ func planRebuilder(ctx context.Context, g guest) (m member, err error) {
 	}
 	if _, err := g.trusted.Rebuilder(o.Name); err == nil && o.shared == nil && !osfile.NameExists(o.Private(rebuilderName, "")) {
 		g.installer.Warn("the policy has a rebuilder %s already; if its keys were lost or stolen, ask an admin for --replace-key; "+
-			"if that rebuilder is still installed, move the new keys to it and do not start the new directory (docs/operate/stolen-key.md#the-only-rebuilder); "+
 			"to add a machine to it, see docs/start/run-a-rebuilder.md, \"Further machines\"; otherwise join under another name", o.Name)
 	}
 	if o.Instance != "" {

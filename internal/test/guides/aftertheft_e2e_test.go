@@ -39,7 +39,7 @@ func TestE2ETheOnlyRebuilderIsReplacedAfterATheftAsDoctorAndThePageSay(t *testin
 	p.Run(t, submitTheSample+"--wait --out dist")
 	p.says(t, "reprosign policy edit --stolen rebuilder:example --since 0 --key alice.pem", "no rebuilder left", section)
 
-	p.Guide.Follow(t, section, func(_ *harness.Machine, text string) {
+	_, followed := p.Guide.Follow(t, section, func(_ *harness.Machine, text string) {
 		switch {
 		case strings.Contains(text, "--again"):
 			p.says(t, "reprosign doctor", "needed a key that is declared stolen", "repeat its `reprosign submit` command with --again")
@@ -47,6 +47,7 @@ func TestE2ETheOnlyRebuilderIsReplacedAfterATheftAsDoctorAndThePageSay(t *testin
 			p.Run(t, "cp -r reprosign/private/rebuilder stolen-keys")
 		}
 	})
+	harness.Expect(t, followed, "If the rebuilder example is still installed, move the new keys there")
 	p.says(t, "reprosign doctor", "status 0", "!stolen")
 
 	// The file leads to the release that has confirmed it, and withdrawing it stops both releases.

@@ -14,9 +14,9 @@ const beforeTheTheft = `cp ` + firstAdmin + ` alice.pem
 reprosign submit reprosign/sample/reprosign-sample_1.0.dsc --suite stable --wait --out dist
 reprosign publish ./apt dist/*.deb
 for name in maintainer maintainer-new; do ssh-keygen -q -t ed25519 -N '' -f $name; done
-reprosign keygen --role approver --name carol --out carol.pem >carol.pub
+reprosign keygen --role approver --name approver-1 --out approver-1.pem >approver-1.pub
 reprosign suite add releases --git --tag-key hello=maintainer.pub --key alice.pem
-reprosign approvals enable --suite releases --tags --tag-key-for hello --approver carol.pub --approver example --threshold 1 --key alice.pem
+reprosign approvals enable --suite releases --tags --tag-key-for hello --approver approver-1.pub --approver example --threshold 1 --key alice.pem
 reprosign secure-boot enable --suite stable --key alice.pem
 git config --global user.name Maintainer
 git config --global user.email maintainer@example.org
@@ -30,14 +30,14 @@ done
 END
 chmod +x editor`
 
-// tagAndRelease releases version $1 of hello, from a tag that the key $2 signs or that carol approves.
+// tagAndRelease releases version $1 of hello, from a tag that the key $2 signs or that approver-1 approves.
 const tagAndRelease = `release() (
 	cd hello
 	echo $1 >VERSION
 	git add VERSION
 	git commit -q -m $1
-	if [ $2 = carol ]; then
-		reprosign approve --tag v$1 --commit HEAD --suite releases --reason release --key ../carol.pem --out ../tag.json
+	if [ $2 = approver-1 ]; then
+		reprosign approve --tag v$1 --commit HEAD --suite releases --reason release --key ../approver-1.pem --out ../tag.json
 		reprosign sign ../tag.json
 	else
 		git tag -u ~/$2 -m $1 v$1
@@ -62,8 +62,8 @@ func TestLongAStolenKeyOfEachRoleIsStoppedAsThePageSays(t *testing.T) {
 		switch {
 		case strings.Contains(text, "--stolen rebuilder:gamma"):
 			g.Machines["gamma"].Interrupt(t)
-		case strings.Contains(text, "--stolen approver:carol"):
-			one.Run(t, tagAndRelease+`release 1.0 carol
+		case strings.Contains(text, "--stolen approver:approver-1"):
+			one.Run(t, tagAndRelease+`release 1.0 approver-1
 release 1.1 maintainer
 reprosign index exempt editor --until $(date -d '+2 days' +%F) --reason test --key gamma/private/admin/gamma.pem`)
 		}
@@ -78,7 +78,7 @@ reprosign log verify http://192.0.2.1:8080`)
 	const tag, first, second, index = "approved tag v1.0 of hello", "hello 1.0", "hello 1.1", "index apt"
 	for key, want := range map[string][]string{
 		"rebuilder:gamma":         nil, // it is withdrawn
-		"approver:carol":          {tag, first},
+		"approver:approver-1":     {tag, first},
 		"admin:gamma":             {"exempt file"},
 		"maintainer.pub":          {first, second},
 		"publisher:publisher":     {first, second, index, index},
