@@ -57,7 +57,7 @@ func TestLongFilesAndTagsAreSignedByApprovalAsTheGuideSays(t *testing.T) {
 	g.Others = []string{"admin"} // the last subtest disables approvals
 	_, printed := g.Follow(t, "guides/approve.md", func(*harness.Machine, string) {})
 	harness.Expect(t, printed, "it needs 1 more signature from", "file image.iso: signed, verified; approved by 2 of 3, not rebuilt (example, gamma)",
-		"| tag v1.2\n", `has the subject "Greet the world"`, "tag v1.2 of hello: signed, verified; approved by 2 of 2, not rebuilt (carol, dave)",
+		"| tag v1.2\n", `has the subject "Greet the world"`, "tag v1.2 of hello: signed, verified; approved by 2 of 2, not rebuilt (approver-1, approver-2)",
 		"the tag is signed by", "the file hello-1.1.1.tar.gz is withdrawn")
 	if good := strings.Count(printed, "gpg: Good signature"); good != 2 || strings.Contains(printed, "publisher chose") {
 		t.Errorf("expected good signatures of the image and the tag, and a release that requires the tag:\n%s", printed)
@@ -97,7 +97,7 @@ func refuseBadApprovals(t *testing.T, one *harness.Machine) {
 	t.Helper()
 	const (
 		file = "reprosign approve new.iso --suite stable --reason test --force --out bad.json"
-		tag  = "reprosign approve --commit HEAD --suite releases --reason test --force --out ../bad.json --key ../carol.pem --key ../dave.pem"
+		tag  = "reprosign approve --commit HEAD --suite releases --reason test --force --out ../bad.json --key ../approver-1.pem --key ../approver-2.pem"
 		sign = "reprosign sign bad.json new.iso"
 		// edit changes the payload of bad.json, and keeps its signatures.
 		edit = `edit() { p=$(cut -d'"' -f4 bad.json); sed -i "s|$p|$(echo $p | base64 -d | sed "$1" | base64 -w0)|" bad.json; }; edit `
@@ -117,7 +117,7 @@ reprosign approvals enable --suite releases --files `+twoAdmins)
 	}{
 		{"too few", file + " --key " + firstAdmin, sign, failure.Refused, "too few"},
 		{"a repeated key", "", "reprosign approve bad.json new.iso --key " + firstAdmin, failure.Denied, "repeated"},
-		{"a key of another team", "", "reprosign approve bad.json new.iso --key carol.pem", failure.Denied, "may not approve files"},
+		{"a key of another team", "", "reprosign approve bad.json new.iso --key approver-1.pem", failure.Denied, "may not approve files"},
 		{"a copy that differs", "", "reprosign approve bad.json old.iso --key " + secondAdmin, failure.Refused, "differs from the approved file"},
 		{"a repeated signature", `sed -i 's/\[\(.*\)\]/[\1,\1]/' bad.json`, sign, failure.Refused, "example signed more than once"},
 		{"another file", "", "reprosign sign a.json new.iso", failure.Refused, "differs from the approved file"},
@@ -135,8 +135,8 @@ until [ $(date +%s) -ge $(date +%s -d $(grep until result | cut -d'"' -f4)) ]; d
 		{"a tag name in the log", "cd clone; " + tag + " --tag v1.2 --source hello", "cd clone; reprosign sign ../bad.json", failure.Refused, "signed with other content"},
 		{
 			"a removed approver", "(cd clone; " + tag + ` --tag v1.3)
-reprosign approvals enable --suite releases --tags --approver carol --approver example --threshold 2 ` + twoAdmins,
-			"cd clone; reprosign sign ../bad.json", failure.Refused, `"dave" may not approve`,
+reprosign approvals enable --suite releases --tags --approver approver-1 --approver example --threshold 2 ` + twoAdmins,
+			"cd clone; reprosign sign ../bad.json", failure.Refused, `"approver-2" may not approve`,
 		},
 		{
 			"a release from a tag that is not approved", "git -C hello tag -a -m 1.4 v1.4",
