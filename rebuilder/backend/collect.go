@@ -150,7 +150,7 @@ func collectFile(root *os.Root, name, keep string, left int64, check checkFile) 
 		return attest.Artifact{}, nil, failure(attest.BuildFailed, "output %q is not a regular file", name)
 	}
 	if info.Size() > left {
-		return attest.Artifact{}, nil, failure(attest.BuildFailed, "outputs up to %q are larger than the limit", name)
+		return attest.Artifact{}, nil, failure(attest.BuildFailed, "with %q, the outputs together are larger than the limit", name)
 	}
 	kind, err := check(f, info.Size(), name)
 	if err != nil {

@@ -118,7 +118,7 @@ func (c command) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error)
 		return nil, Fault(attest.CauseConfiguration, "install the command "+name+" and pin it in the settings", fmt.Errorf("command %q is not installed on this rebuilder", name))
 	}
 	if want := job.Recipe.Parameters["sha256"]; exe.SHA256.String() != want {
-		return nil, Fault(attest.CauseConfiguration, "pin the version of the command "+name+" that the recipe requires", fmt.Errorf("command %q is pinned here with SHA-256 %v, the recipe requires %s", name, exe.SHA256, want))
+		return nil, Fault(attest.CauseConfiguration, "pin the version of the command "+name+" that the recipe requires", fmt.Errorf("command %q is pinned here with SHA-256 %v, but the recipe requires %s", name, exe.SHA256, want))
 	}
 	size, err := installPinned(exe, filepath.Join(site.In, path.Base(commandExecutable)))
 	if err != nil {

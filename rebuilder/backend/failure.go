@@ -118,7 +118,7 @@ func failedDownload(err error, ifMissing string) map[string]string {
 	case fetch.All(err, fetch.ErrNotFound):
 		remedy = ifMissing
 	case summary.Reached:
-		remedy = "the server answers without the right file, so ask its operator, or submit the release with another URL"
+		remedy = "the server answers but does not send the right file, so ask its operator, or submit the release with another URL"
 	}
 	why := because(attest.CauseDownload, remedy)
 	if ok {

@@ -23,8 +23,8 @@ func TestAReportNamesTheFileAndTheStatusButNoAddress(t *testing.T) {
 	defer server.Close()
 	for path, want := range map[string]struct{ found, remedy string }{
 		"/missing":   {"a.tar: HTTP status 404", "the publisher must put the file at its URL"},
-		"/forbidden": {"a.tar: HTTP status 403", "the server answers without the right file"},
-		"/empty":     {"a.tar: wrong size or digest", "the server answers without the right file"},
+		"/forbidden": {"a.tar: HTTP status 403", "the server answers but does not send the right file"},
+		"/empty":     {"a.tar: wrong size or digest", "the server answers but does not send the right file"},
 	} {
 		url := strings.Replace(server.URL, "//", "//user:secret@", 1) + path + "?token=secret"
 		_, err := backend.Fetcher{}.Sources(t.Context(), []attest.Source{{Name: "a.tar", Size: 1, URLs: []string{url}}}, t.TempDir())

@@ -139,7 +139,7 @@ func checkMachine(architecture string) error {
 	if wanted == packaging.Independent || wanted == machine || cmp.Or(goArchitectures[wanted], otherArchitectures[wanted]) == runtime.GOARCH {
 		return nil
 	}
-	return Fault(attest.CauseConfiguration, "run this rebuilder on a machine of that architecture, or have it removed from the rebuilder's architectures in the policy",
+	return Fault(attest.CauseConfiguration, "run this rebuilder on a machine of that architecture, or ask the admins to remove the architecture from this rebuilder in the policy",
 		fmt.Errorf("the release is for architecture %s, and this machine is %s", architecture, machine))
 }
 

@@ -134,13 +134,13 @@ func copyOutput(ctx context.Context, built *os.Root, name, dir string, limit int
 		return 0, err
 	}
 	if info.Size() > limit {
-		return 0, failure(attest.BuildFailed, "outputs up to %q are larger than the limit", name)
+		return 0, failure(attest.BuildFailed, "with %q, the outputs together are larger than the limit", name)
 	}
 	// With O_EXCL, no link that the build has left there is followed.
 	to, err := os.OpenFile(path.Join(dir, path.Base(name)), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	switch {
 	case errors.Is(err, fs.ErrExist):
-		return 0, failure(attest.BuildFailed, "the output %q has the name of a file of the built-in rules; rename it in the command", name)
+		return 0, failure(attest.BuildFailed, "the output %q has the same name as a file that the built-in rules make; rename it in the command", name)
 	case errors.Is(err, fs.ErrPermission):
 		return 0, failure(attest.BuildFailed, "the build made its output directory read-only")
 	case err != nil:

@@ -44,7 +44,7 @@ func (r *Report) addChecksums(ctx context.Context, job Job, site *Site, keep str
 
 func (r *Report) addList(ctx context.Context, job Job, name string, listed attest.Artifacts, keep string) error {
 	if _, built := r.Artifacts.Find(name); built {
-		return failure(attest.BuildFailed, "the output %q has the name of the list that the rebuilder writes; remove it from outputs, or remove checksums from %s", name, project.FileName)
+		return failure(attest.BuildFailed, "the output %q has the same name as the list of checksums that the rebuilder writes; remove it from outputs, or remove checksums from %s", name, project.FileName)
 	}
 	list := checksums.Format(listed)
 	a, state, err := attest.HashArtifact(bytes.NewReader(list), name, packaging.File)

@@ -64,8 +64,8 @@ func TestE2EWrongListsAndNamesGetNoVote(t *testing.T) {
 	}{
 		`SUMS:2: this list of checksums names "b"`: {"command: touch a b; sha256sum a b >SUMS\noutputs: [a, SUMS]", attest.Built},
 		"has the reserved form":                    {"command: touch other@1.0@amd64@SUMS\noutputs: [other*]", attest.BuildFailed},
-		"the list that the rebuilder writes":       {"command: touch SUMS\noutputs: [SUMS]\nchecksums: SUMS", attest.BuildFailed},
-		`"a.sum" has the name of the list`:         {"command: touch a a.sum\noutputs: [a, a.sum]\nchecksums: '*.sum'", attest.BuildFailed},
+		"checksums that the rebuilder writes":      {"command: touch SUMS\noutputs: [SUMS]\nchecksums: SUMS", attest.BuildFailed},
+		`"a.sum" has the same name as the list`:    {"command: touch a a.sum\noutputs: [a, a.sum]\nchecksums: '*.sum'", attest.BuildFailed},
 		"would be empty":                           {"command: ':'\noutputs: [a.efi]\nchecksums: SUMS", attest.BuildFailed},
 		"no deb package":                           {"checksums: a.deb", attest.BuildFailed},
 	} {

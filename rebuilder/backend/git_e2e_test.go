@@ -97,7 +97,7 @@ func TestE2EABuildThatCannotSucceedEndsWithItsCause(t *testing.T) {
 		"is a directory":           "command: mkdir a\noutputs: a",
 		"not a readable regular":   "command: mkfifo a\noutputs: a",
 		"replaced its checkout":    "command: cd ..; rm -r source; mkfifo source\noutputs: a",
-		"a file of the built-in":   "command: touch hello-1.2.tar.gz\noutputs: hello-*\ntarball: true",
+		"a file that the built-in": "command: touch hello-1.2.tar.gz\noutputs: hello-*\ntarball: true",
 		"ended with status 1":      "command: false; touch a\noutputs: a",
 		"tried to use the network": "command: echo No matching distribution found for six; false\noutputs: a",
 	} {

@@ -121,7 +121,7 @@ func lackingWheel(p *project.Project, said []byte) error {
 		return p.AdviseLock(err, p.NewerTools(), requirementsIn(said, backendAsked())...)
 	}
 	if missing := requirementsIn(said, pipFindsNothing()); missing != nil {
-		return p.AdviseLock(fmt.Errorf("%s, for the Python package %s", triedNetwork, missing[0]), "add it to a lock that you have", missing...)
+		return p.AdviseLock(fmt.Errorf("%s, for the Python package %s", triedNetwork, missing[0]), "add it to one of your lock files", missing...)
 	}
 	return nil
 }

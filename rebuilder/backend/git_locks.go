@@ -77,5 +77,5 @@ func networkFailure(p *project.Project, said []byte) error {
 	case p.Rules == project.Rules1:
 		return failure(attest.BuildFailed, tried+"add what it downloads to the repository, or to inputs or packages in %s", project.FileName)
 	}
-	return failure(attest.BuildFailed, tried+"name a lock file that has all its dependencies under locks in %s, or add what it downloads to inputs or packages", project.FileName)
+	return failure(attest.BuildFailed, tried+"under locks in %s, name a lock file that has all its dependencies, or add what it downloads to inputs or packages", project.FileName)
 }

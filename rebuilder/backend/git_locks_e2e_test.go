@@ -45,7 +45,7 @@ func TestE2EWrongDigestOfALockedFileIsRefusedBeforeAnythingRuns(t *testing.T) {
 	cache := backend.GoDownloads{Dir: t.TempDir()}
 	report := newSite(t).run(g.mirrored(r, cache), g.job())
 	wantOutcome(t, report, attest.BuildFailed, "Cargo.lock: line 2")
-	if found := report.Environment[attest.EnvironmentFound]; !strings.HasPrefix(found, "Cargo.lock: line 2: a 1.0.0: the file has another digest") || !report.Log.IsZero() {
+	if found := report.Environment[attest.EnvironmentFound]; !strings.HasPrefix(found, "Cargo.lock: line 2: a 1.0.0: the file has a different digest") || !report.Log.IsZero() {
 		t.Errorf("stated %q, with the log %v", found, report.Log)
 	}
 

@@ -117,7 +117,7 @@ func TestThePublisherCannotDepartFromTheTree(t *testing.T) {
 		"v1.4":                                func(j *backend.Job) { j.Version, j.Recipe.Parameters["tag"] = "1.4", "v1.4" },
 		"no source is named":                  func(j *backend.Job) { j.Recipe.Parameters["commit"] = strings.Repeat("a", 40) },
 		`unknown parameter "command"`:         func(j *backend.Job) { j.Recipe.Parameters["command"] = "true" },
-		"image is not the one":                func(j *backend.Job) { j.Recipe.Parameters["image"] = "example.org/a@sha256:" + strings.Repeat("a", 64) },
+		"image is not the image":              func(j *backend.Job) { j.Recipe.Parameters["image"] = "example.org/a@sha256:" + strings.Repeat("a", 64) },
 		"not built with Go":                   func(j *backend.Job) { j.Recipe.Parameters["go"] = "go1.26.0" },
 		"does not have the input data.bin":    func(j *backend.Job) { j.Recipe.Sources = slices.Delete(j.Recipe.Sources, at, at+1) },
 		"data.bin with the URL and SHA-256":   func(j *backend.Job) { j.Recipe.Sources[at].SHA256[0] ^= 1 },

@@ -91,7 +91,7 @@ func (golang) Check(job Job) error {
 		}
 	}
 	if goarch(job) == "" {
-		return refuse("architecture %q has no Go name, and parameter \"goarch\" gives none", job.Architecture)
+		return refuse("architecture %q has no Go name, and parameter \"goarch\" is not set", job.Architecture)
 	}
 	if len(job.Recipe.Sources) != 1 {
 		return refuse("%d sources, expected one: the module's zip file", len(job.Recipe.Sources))

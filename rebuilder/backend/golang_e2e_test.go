@@ -109,7 +109,7 @@ func TestE2EADependencyMustMatchTheModulesGoSum(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	cfg, job := golangJob(t, func(string) string { return "h1:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=" })
-	wantOutcome(t, s.run(backend.Golang(cfg), job), attest.FetchFailed, "of go.sum")
+	wantOutcome(t, s.run(backend.Golang(cfg), job), attest.FetchFailed, "but go.sum has")
 	cfg, job = golangJob(t, func(string) string { return "" })
 	wantOutcome(t, s.run(backend.Golang(cfg), job), attest.BuildFailed, "does not pin example.org/dep")
 }

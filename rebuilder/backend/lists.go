@@ -39,6 +39,6 @@ func checkLists(ctx context.Context, job Job, files attest.Artifacts, dir string
 		return err
 	}
 	// A semicolon would end the reason, and let the source write the advice.
-	return failure(attest.BuildFailed, "%s; %s, or put it into an archive if it is about other files",
+	return failure(attest.BuildFailed, "%s; %s, or put the list into an archive if it describes other files",
 		strings.ReplaceAll(err.Error(), ";", ","), remedy)
 }

@@ -99,7 +99,7 @@ func checkSums(inputs Inputs, main, proxy string, sums map[string]string) error 
 		case "":
 			return failure(attest.BuildFailed, "go.sum of the module does not pin %s", in.Name)
 		default:
-			return failure(attest.FetchFailed, "%s has sum %s, not the %s of go.sum", in.Name, sum, sums[in.Name])
+			return failure(attest.FetchFailed, "%s has sum %s, but go.sum has %s", in.Name, sum, sums[in.Name])
 		}
 	}
 	return nil

@@ -28,7 +28,7 @@ func (i *installation) blame(ctx context.Context, unsafe *sandbox.LayoutError) e
 			return fmt.Errorf("%w: package %s: %w; report it to the archive", ErrInstall, p, unsafe)
 		}
 	}
-	return fmt.Errorf("%w: %w; no package lists it, so look for it in their installation scripts, and report it to the archive", ErrInstall, unsafe)
+	return fmt.Errorf("%w: %w; no package lists it, so look for it in the packages' installation scripts, and report it to the archive", ErrInstall, unsafe)
 }
 
 // contains reports whether a package has an entry of this path and type.

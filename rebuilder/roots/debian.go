@@ -77,7 +77,7 @@ var debianInstaller = installer{
 // those of nearly every one. The first also has all that [usrLayout] looks at.
 func debianBases(_ buildenv.List, essential []string) ([][]string, error) {
 	if essential == nil {
-		return nil, fmt.Errorf("%w: none of them is essential; the list lacks the basic system", ErrInstall)
+		return nil, fmt.Errorf("%w: no package is marked as essential; the list lacks the base system", ErrInstall)
 	}
 	return [][]string{append(essential, "usrmerge", "usr-is-merged"), {"build-essential", "fakeroot"}, {"debhelper"}}, nil
 }

@@ -140,7 +140,7 @@ func (s *Store) download(ctx context.Context, p buildenv.Package, from origin) e
 	case from.archive.Snapshots == "": // a release keeps the policy that it was opened under
 		return fmt.Errorf("%w: package %s: no mirror has it; %s, or add snapshots to the policy's archive and then retry the release: %w", ErrFetch, p, again, err)
 	}
-	return fmt.Errorf("%w: package %s: no mirror has it, and no snapshot; %s: %w", ErrFetch, p, again, err)
+	return fmt.Errorf("%w: package %s: no mirror has it, and no snapshot has it either; %s: %w", ErrFetch, p, again, err)
 }
 
 // peerPath is where stores serve their files, by digest.

@@ -119,7 +119,7 @@ func (i *installation) reserve(bytes int64) error {
 	if bytes > limit-i.reserved {
 		return &MachineError{
 			sandbox.Fault{Cause: attest.CauseDisk, Remedy: "ask the publisher for a smaller build environment"},
-			fmt.Errorf("with it the build environment has more than %d bytes", limit),
+			fmt.Errorf("with this package, the build environment has more than %d bytes", limit),
 		}
 	}
 	i.reserved += bytes

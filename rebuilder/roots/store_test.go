@@ -88,7 +88,7 @@ func TestListsAndPackagesThatAreNotAsTheyShouldBeAreRefused(t *testing.T) {
 			t.Helper()
 			a.list.Packages = a.list.Packages[1:]
 			a.encode(t)
-		}, roots.ErrInstall, "lacks the basic system"},
+		}, roots.ErrInstall, "lacks the base system"},
 		"script that fails": {map[string]content{"tool": {"DEBIAN/postinst": "#!/bin/sh\nexit 3\n"}, "useful": {}}, func(*testing.T, *archive) {}, roots.ErrInstall, "at package tool 1.0"},
 	} {
 		t.Run(name, func(t *testing.T) {

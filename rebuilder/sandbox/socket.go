@@ -16,7 +16,7 @@ import (
 func (b *Sandbox) checkSockets(spec Spec) error {
 	for _, socket := range b.cfg.Sockets {
 		if !filepath.IsAbs(socket) { // an abstract socket has no permissions
-			return fmt.Errorf("socket %q is not an absolute path, so builds cannot be kept from it", socket)
+			return fmt.Errorf("socket %q is not an absolute path, so builds cannot be prevented from connecting to it", socket)
 		}
 		target := resolve(socket)
 		switch {
@@ -29,7 +29,7 @@ func (b *Sandbox) checkSockets(spec Spec) error {
 		default:
 			for _, dir := range b.visible(spec) {
 				if strings.HasPrefix(target+"/", strings.TrimSuffix(resolve(dir), "/")+"/") {
-					return fmt.Errorf("a build could connect to the socket %s, because it sees %s; put it elsewhere", target, dir)
+					return fmt.Errorf("a build could connect to the socket %s, because builds can see %s; put the socket elsewhere", target, dir)
 				}
 			}
 		}

@@ -147,7 +147,7 @@ func (f *fetcher) open(ctx context.Context, t Target) (r *repository, name strin
 	if t.URL != "" {
 		var ok bool
 		if name, ok = publicAddress(t.URL); !ok {
-			return nil, "", failure.Advise(failure.Usagef("the URL of the repository is invalid"), "If it has a password, give that to a credential helper of git instead.")
+			return nil, "", failure.Advise(failure.Usagef("the URL of the repository is invalid"), "If the URL contains a password, store the password in a credential helper of git instead.")
 		}
 	}
 	var origin string

@@ -186,7 +186,7 @@ func TestE2ESubmodulesHaveAHistoryOrAreSkipped(t *testing.T) {
 	if got := built.Git("-C", "lib", "describe", "HEAD", "HEAD^") + built.Git("status", "--short"); got != "v4\nv3" {
 		t.Errorf("git printed %q", got)
 	}
-	for want, skip := range map[string][]string{"there is no pack": nil, "leaves it out": {"lib"}, "is no submodule": {"lib/tests", "lib/bin"}} {
+	for want, skip := range map[string][]string{"there is no pack": nil, "leaves it out": {"lib"}, "is not a submodule": {"lib/tests", "lib/bin"}} {
 		_, err := gitsource.Open(t.Context(), f.Commit, f.Tag, f.paths(), selecting(gitsource.Selection{History: true, SkipSubmodules: skip}))
 		wantError(t, err, nil, want)
 	}

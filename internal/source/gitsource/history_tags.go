@@ -64,7 +64,7 @@ func (r *tagRules) addName(name string) error {
 		taken = taken || r.names[name[:end]]
 	}
 	if taken {
-		return contradiction("the name of tag %q collides with that of another tag", name)
+		return contradiction("the name of tag %q collides with the name of another tag", name)
 	}
 	r.names[name] = true
 	return nil

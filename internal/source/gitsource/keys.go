@@ -105,7 +105,7 @@ func readSSHKeys(file []byte) ([]policy.TagKey, error) {
 func parseSSHKey(text string) (ssh.PublicKey, error) {
 	name, encoded, _ := strings.Cut(text, " ")
 	if !slices.Contains(sshKeyTypes, name) {
-		return nil, errors.New("the SSH key must be of type Ed25519, ECDSA or RSA, and no certificate")
+		return nil, errors.New("the SSH key must be of type Ed25519, ECDSA or RSA, and must not be a certificate")
 	}
 	wire, err := base64.StdEncoding.Strict().DecodeString(encoded)
 	if err != nil {

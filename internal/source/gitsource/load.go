@@ -145,7 +145,7 @@ func (l *loader) repository(ctx context.Context, dir *node, at position) (time.T
 	}
 	if i := slices.IndexFunc(p.objects, func(o *object) bool { return !o.used }); i >= 0 {
 		other := p.objects[i]
-		return time.Time{}, contradiction("%s has other objects than those of its commit, such as %s %s", p.name, other.kind, other.id)
+		return time.Time{}, contradiction("%s has objects that do not belong to its commit, such as %s %s", p.name, other.kind, other.id)
 	}
 	return committed, nil
 }
@@ -253,7 +253,7 @@ func (l *loader) loadSubmodules(ctx context.Context, skip []string) error {
 
 func (l *loader) submodule(ctx context.Context, dir *node, path string, at position) error {
 	if at.nesting++; at.nesting > maxNesting {
-		return malformed("submodule %q is within more than %d repositories", path, maxNesting)
+		return malformed("submodule %q is nested in more than %d repositories", path, maxNesting)
 	}
 	if err := l.submodules.spend(1); err != nil {
 		return err

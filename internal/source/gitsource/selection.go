@@ -34,7 +34,7 @@ func (l *loader) selected(ctx context.Context, selector Selector) error {
 	}
 	for _, path := range s.SkipSubmodules {
 		if n, err := l.tree.lookup("lstat", path, false); err != nil || n.gitlink == "" || n.path() != path {
-			return malformed("skip_submodules names %.300q, which is no submodule of the commit; git submodule status --recursive lists them", path)
+			return malformed("skip_submodules names %.300q, which is not a submodule of the commit; git submodule status --recursive lists them", path)
 		}
 	}
 	switch again, err := selector(l.tree); {

@@ -28,7 +28,7 @@ func (t *Tree) CheckProject(dir string) error {
 	for name := range strings.SplitSeq(dir, "/") {
 		switch n = n.child(name); {
 		case n == nil || !n.mode.IsDir():
-			return contradiction("commit %s has no directory %q; name one that is committed and is no link", t.Commit, dir)
+			return contradiction("commit %s has no directory %q; name a directory that is committed and is not a link", t.Commit, dir)
 		case n.gitlink != "":
 			return contradiction("%q is a submodule; release a tag of its own repository", n.path())
 		}

@@ -127,7 +127,7 @@ func TestPacksMustHoldExactlyTheCommitAndItsTag(t *testing.T) {
 		}
 	}
 	for want, change := range map[string]func(f *forge, commit string){
-		"other objects than those of its commit, such as blob": func(f *forge, _ string) { f.object("blob", "hidden") },
+		"objects that do not belong to its commit, such as blob": func(f *forge, _ string) { f.object("blob", "hidden") },
 		"such as tree":                    func(f *forge, _ string) { f.commit() },
 		"such as tag":                     tag(tagText("COMMIT", "commit", "v1"), tagText("COMMIT", "commit", "v2")),
 		"lacks blob":                      func(f *forge, _ string) { f.entries = f.entries[1:]; f.object("blob", "replaced") },
@@ -201,7 +201,7 @@ func TestEachSubmoduleNeedsItsPackAndNoOtherIsAllowed(t *testing.T) {
 func TestSubmodulesAreLimitedInNumberAndDepth(t *testing.T) {
 	t.Parallel()
 	for want, shape := range map[string]struct{ levels, width int }{
-		"more than 200 submodules": {3, 6}, "within more than 8 repositories": {9, 1},
+		"more than 200 submodules": {3, 6}, "nested in more than 8 repositories": {9, 1},
 	} {
 		var packs, entries []string
 		var commit string

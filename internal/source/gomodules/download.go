@@ -128,7 +128,7 @@ func (d Downloader) dependency(ctx context.Context, f File, proxy string) (Store
 	case fetch.All(err, fetch.ErrNotFound):
 		return Stored{}, &MissingError{fmt.Sprintf("%s: the module proxy does not have %.120s: if it is private, run go mod vendor and commit the directory vendor", f.place(), f.Module), err}
 	case errors.Is(err, fetch.ErrMismatch):
-		return Stored{}, &MissingError{fmt.Sprintf("%s: the module proxy's %.120s has another sum: find out whether its tag was moved, and fix that line", f.place(), f.Module), err}
+		return Stored{}, &MissingError{fmt.Sprintf("%s: the module proxy's %.120s has a different sum: find out whether its tag was moved, and fix that line", f.place(), f.Module), err}
 	case err != nil || f.Zip:
 		return stored, err
 	}

@@ -170,7 +170,7 @@ func TestPublisherLearnsWhatIsMissing(t *testing.T) {
 		"does not have example.org/A@v1.0.0: if it is private": {
 			func(p *proxy) { testkit.Check(t, os.Remove(filepath.Join(p.dir, dependencyZip.Name()))) }, "go1.23.4",
 		},
-		"go.sum: line 1: the module proxy's example.org/A@v1.0.0 has another sum": {func(p *proxy) { p.put(t, dependencyZip, files{"a.go": "other"}) }, "go1.23.4"},
+		"go.sum: line 1: the module proxy's example.org/A@v1.0.0 has a different sum": {func(p *proxy) { p.put(t, dependencyZip, files{"a.go": "other"}) }, "go1.23.4"},
 	} {
 		p := newProxy(t)
 		c.change(p)

@@ -118,7 +118,7 @@ func union(a, b []File) ([]File, error) {
 	for _, f := range slices.Concat(a, b) {
 		switch other, known := byName[f.Name()]; {
 		case known && other.Sum != f.Sum:
-			return nil, fmt.Errorf("%s: %v has another sum than in %s; remove both lines, and run go mod tidy", f.place(), f.Module, other.place())
+			return nil, fmt.Errorf("%s: %v has a different sum than in %s; remove both lines, and run go mod tidy", f.place(), f.Module, other.place())
 		case known:
 		case len(byName) == MaxFiles:
 			return nil, fmt.Errorf("%s: more than %d files of Go modules are locked; run go mod tidy", f.place(), MaxFiles)
@@ -146,7 +146,7 @@ func (l *Locks) Extend(top *Module, o Options) (_ *Module, err error) {
 		return nil, err
 	}
 	if m.named != "" && version.Compare(m.named, l.least) < 0 {
-		return nil, fmt.Errorf("%s requires %s, but the toolchain is %s; name a later one as go.toolchain in the build file", l.leastIn, l.least, m.named)
+		return nil, fmt.Errorf("%s requires %s, but the toolchain is %s; name a later toolchain as go.toolchain in the build file", l.leastIn, l.least, m.named)
 	}
 	m.least = later(m.least, l.least)
 	if m.dependencies, err = union(m.dependencies, l.files); err != nil {

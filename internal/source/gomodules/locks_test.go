@@ -45,7 +45,7 @@ func TestBadLockedSumsAreRefusedWithFileAndLine(t *testing.T) {
 		"tools/lint.sum: line 2: expected a module":          {"tools/lint.sum": "\nexample.org/lint v1.0.0\n"},
 		"tools/lint.mod: line 3: tools/lint.sum has no line": {"tools/lint.sum": ""},
 		"tools/lint.mod requires go1.24.0":                   {"tools/lint.mod": "module m\ngo 1.24"},
-		"tools/lint.sum: line 1: example.org/nested@v1.0.0 has another sum than in nested/go.sum: line 1": {
+		"tools/lint.sum: line 1: example.org/nested@v1.0.0 has a different sum than in nested/go.sum: line 1": {
 			"tools/lint.mod": "module m", "tools/lint.sum": "example.org/nested v1.0.0 h1:y",
 		},
 	} {

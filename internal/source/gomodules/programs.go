@@ -74,7 +74,7 @@ func findPrograms(tree fs.FS, dirs []string) ([]Program, error) {
 			programs = append(programs, p)
 		case kind == cgoProgram:
 			return nil, fmt.Errorf("program %s requires cgo, which the built-in rule turns off: "+
-				"in .reprosign.yaml, give a command and the packages gcc and libc6-dev, list other programs as go.packages, or write go: false", p.Name)
+				"in .reprosign.yaml, add a command and the packages gcc and libc6-dev, list other programs as go.packages, or write go: false", p.Name)
 		default:
 			return nil, fmt.Errorf("go.packages: directory %s has no main package for Linux", dir)
 		}
@@ -83,7 +83,7 @@ func findPrograms(tree fs.FS, dirs []string) ([]Program, error) {
 	return programs, nil
 }
 
-const packagesAdvice = "list those to release as go.packages in .reprosign.yaml"
+const packagesAdvice = "list the programs to release as go.packages in .reprosign.yaml"
 
 // ProgramName is what go calls the program of a package: without the /v2 of a later major version.
 func ProgramName(importPath string) string {

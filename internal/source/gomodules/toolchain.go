@@ -27,7 +27,7 @@ var releasePattern = regexp.MustCompile(`^go1\.[1-9][0-9]{0,3}(\.(0|[1-9][0-9]{0
 // checkRelease refuses a name under which no toolchain can be downloaded.
 func checkRelease(name string) error {
 	if !releasePattern.MatchString(name) || version.Compare(name, oldestToolchain) < 0 {
-		return fmt.Errorf("toolchain %q is not a release of Go from %s on, such as %s", name, oldestToolchain, defaultToolchain)
+		return fmt.Errorf("toolchain %q is not a release of Go %s or later, such as %s", name, oldestToolchain, defaultToolchain)
 	}
 	return nil
 }
@@ -87,7 +87,7 @@ func (m *Module) CheckToolchain(pinned string) error {
 // ToolchainWarning returns what a maintainer should know about the toolchain of a request, or "".
 // go takes a toolchain line for a minimum, so nothing else shows that it is old.
 func ToolchainWarning(toolchain string) string {
-	const advice = "name a current one in the toolchain line of go.mod, or as go.toolchain in .reprosign.yaml, which takes precedence"
+	const advice = "name a current Go release in the toolchain line of go.mod, or as go.toolchain in .reprosign.yaml, which takes precedence"
 	switch series := version.Lang(toolchain); {
 	case toolchain == "":
 	case version.Compare(series, oldestMaintained) < 0:

@@ -207,7 +207,7 @@ func (w *workspace) sums(tree fs.FS) (map[File]File, error) {
 			f.sums = name
 			key := File{Module: f.Module, Zip: f.Zip}
 			if other := sums[key].Sum; other != "" && other != f.Sum {
-				return nil, fmt.Errorf("%s gives a second sum for %v: remove both lines, and run go mod tidy", f.place(), f.Module)
+				return nil, fmt.Errorf("%s has a second sum for %v: remove both lines, and run go mod tidy", f.place(), f.Module)
 			}
 			sums[key] = f
 		}

@@ -187,7 +187,7 @@ func (f *filter) hardLink(link *tar.Header, to string) error {
 	info, err := f.lstat(target)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) || err == nil && (info.IsDir() || target == link.Name):
-		return refuse("hard link %.100q leads to %.100q, which is no other file of the image", link.Name, to)
+		return refuse("hard link %.100q leads to %.100q, which is not another file of the image", link.Name, to)
 	case err != nil:
 		return err
 	}

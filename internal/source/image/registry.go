@@ -119,7 +119,7 @@ func (r *repository) get(ctx context.Context, kind string, d attest.Digest, limi
 	case errors.Is(err, fetch.ErrNotFound):
 		return &DownloadError{"the registry has no such image", err}
 	case errors.Is(err, fetch.ErrMismatch):
-		return &DownloadError{"the registry sends other bytes than the digest names", err}
+		return &DownloadError{"the registry sends data that does not match the digest", err}
 	}
 	return &DownloadError{"the registry is unavailable", err}
 }

@@ -33,7 +33,7 @@ func TestEveryPartIsCheckedAgainstItsDigest(t *testing.T) {
 		parts := map[string]object{"index": index(r, manifest), "manifest": manifest, "config": config, "layer": layers[0]}
 		r.Replace(parts[part], imagetest.Layer(t, file("a", "evil")))
 		dir, _, err := unpack(t, newClient(), r.Reference(parts["index"]))
-		wantDownloadError(t, err, "other bytes than the digest names")
+		wantDownloadError(t, err, "data that does not match the digest")
 		if written := list(t, dir); written != nil {
 			t.Errorf("with a wrong %s, wrote %q", part, written)
 		}

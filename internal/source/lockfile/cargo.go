@@ -42,7 +42,7 @@ func (s *Set) readCargo(t *text) error {
 		case !namePattern.MatchString(e.name) || strings.Contains(e.name, ".") || !versionPattern.MatchString(e.version):
 			return e.place.refuse("%s is not the name and version of a crate; %s", quote(e.name+" "+e.version), lockAgain)
 		case source != cratesSource && source != cratesSparseSource:
-			return e.place.refuse("%s comes from Git or another registry than the public one; depend on a published version, or use cargo vendor in place of locks", e.name)
+			return e.place.refuse("%s comes from Git or from a registry other than the public registry; depend on a published version, or use cargo vendor in place of locks", e.name)
 		case !hasDigest:
 			return e.place.refuse("%s has no valid checksum; run cargo generate-lockfile", e.name)
 		}

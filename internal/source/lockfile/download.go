@@ -123,7 +123,7 @@ func distinct(all []file) ([]file, error) {
 	for _, f := range all {
 		switch other, known := byPath[f.path]; {
 		case known && other.digest != f.digest:
-			return nil, f.place.refuse("%v has another digest than in %v; %s", f.entry, other.place, lockAgain)
+			return nil, f.place.refuse("%v has a different digest than in %v; %s", f.entry, other.place, lockAgain)
 		case known:
 		case len(files) == MaxFiles:
 			return nil, f.place.tooMany()

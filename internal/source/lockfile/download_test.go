@@ -112,11 +112,11 @@ func TestMirrorIsNotTrusted(t *testing.T) {
 		"package-lock.json: line 2: a 1.0.0: the server sent a web page":   func(r registry, _ files) { r.Put("/npm/a/-/a-1.0.0.tgz", "<!DOCTYPE html>") },
 		"r.txt: line 1: a 1: the index lists no file":                      func(_ registry, locks files) { locks["r.txt"] = "a==1" + someHash },
 		"Cargo.lock: line 1: a 1.0.0: HTTP status 404":                     func(r registry, _ files) { r.Put("/crates/a/1.0.0/download", "") },
-		"the mirror gave no config.json":                                   func(r registry, _ files) { r.Put("/index/config.json", "<html>") },
+		"the mirror does not serve the config.json":                        func(r registry, _ files) { r.Put("/index/config.json", "<html>") },
 		"r.txt: line 1: a 1.0: the index lists no file with the hash 9f86": func(_ registry, locks files) { locks["r.txt"] += someHash },
 		"lists no file":   func(r registry, _ files) { r.Put(page, strings.ReplaceAll(r.Get(page), "a-1.0", "a-%2F..%2Fa")) },
 		"under two names": func(r registry, _ files) { r.Put(page, strings.ReplaceAll(r.Get(page), "any", "win32")+r.Get(page)) },
-		"two under one": func(r registry, locks files) {
+		"two files under one name": func(r registry, locks files) {
 			locks["r.txt"] += " --hash=sha256:" + r.PythonFile("a", "a-1.0-py3-none-any.whl", "other")
 		},
 		"cannot be read": func(r registry, _ files) {
@@ -155,13 +155,13 @@ func TestFilesThatAreTooLargeOrContradictAreRefused(t *testing.T) {
 	crate := r.Crate("a", "1.0.0")
 	r.Wheel("a", "any")
 	for want, locks := range map[string]files{
-		"Cargo.lock: line 2: a 1.0.0: the file has another digest": {"Cargo.lock": crateStart + publicSource + "checksum = '" + someSHA256 + "'"},
-		"r.txt: line 1: a 1.0: the index has another digest":       {"r.txt": "a==1.0" + someHash},
-		"pylock.toml: line 2: a: the index has another digest": {
+		"Cargo.lock: line 2: a 1.0.0: the file has a different digest": {"Cargo.lock": crateStart + publicSource + "checksum = '" + someSHA256 + "'"},
+		"r.txt: line 1: a 1.0: the index has a digest other than":      {"r.txt": "a==1.0" + someHash},
+		"pylock.toml: line 2: a: the index has a digest other than": {
 			"pylock.toml": pylockStart + "archive = {url = 'https://files.pythonhosted.org/a-1.0-py3-none-any.whl', hashes.sha256 = '" + someSHA256 + "'}",
 		},
 		"Cargo.lock: line 1: with a 1.0.0, the locked files are larger": {"Cargo.lock": crate},
-		"b/Cargo.lock: line 2: a 1.0.0 has another digest than in Cargo.lock: line 1": {
+		"b/Cargo.lock: line 2: a 1.0.0 has a different digest than in Cargo.lock: line 1": {
 			"Cargo.lock": crate, "b/Cargo.lock": crateStart + publicSource + "checksum = '" + someSHA256 + "'",
 		},
 		"pylock.toml: line 2: a-1.zip is larger than 2 GiB": {

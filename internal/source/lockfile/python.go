@@ -91,7 +91,7 @@ func pylockPackage(t *table) (PythonPackage, error) {
 		}
 	}
 	if p.files == nil && !p.committed {
-		return p, t.place.refuse("%s has no wheel or sdist, as if from Git or a local path; %s", p.Name, usePublished)
+		return p, t.place.refuse("%s has no wheel or sdist, so it probably comes from Git or a local path; %s", p.Name, usePublished)
 	}
 	return p, nil
 }

@@ -145,7 +145,7 @@ func (r *requirementsReader) readOption(p *PythonPackage, name, value string) er
 	case "-e", "--editable":
 		return at.refuse("%s names Git, a URL or a local path; %s", name, withoutProject)
 	case "-f", "--find-links":
-		return at.refuse("%s names Git, a URL or a local path; remove the line, and give the option to pip in the command", name)
+		return at.refuse("%s names Git, a URL or a local path; remove the line, and pass the option to pip in the command", name)
 	}
 	return nil // the other options do not add files
 }

@@ -103,7 +103,7 @@ func (s *Sources) chooseFor(t tool, b Build, c *Choice) error {
 	switch {
 	case vendored:
 	case candidates == nil && b.matches(t.requiresLock):
-		return fmt.Errorf("the PKGBUILD has %s download dependencies, but no source has a %s; add one to the sources", t.name, lockOf(t.files[0]))
+		return fmt.Errorf("the PKGBUILD uses %s to download dependencies, but no source has a %s; add one to the sources", t.name, lockOf(t.files[0]))
 	case faults != nil && len(faults) == len(candidates) && b.matches(t.runs):
 		return fmt.Errorf("the PKGBUILD runs %s, but its dependencies are not locked: %w", t.name, faults[0])
 	}

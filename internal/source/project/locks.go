@@ -36,9 +36,9 @@ func (f *buildFile) addLock(name string) error {
 	case lockfile.Known(name):
 		f.locks = append(f.locks, name)
 	case command != "":
-		return fmt.Errorf("%s is not supported; name the file that this writes: %s", name, command)
+		return fmt.Errorf("%s is not supported; run this command, and name the file that it writes: %s", name, command)
 	default:
-		return fmt.Errorf("%s is no known lock file; expected go.sum, NAME.sum, package-lock.json, npm-shrinkwrap.json, Cargo.lock, pylock.toml, or requirements in NAME.txt", name)
+		return fmt.Errorf("%s is not a known lock file; expected go.sum, NAME.sum, package-lock.json, npm-shrinkwrap.json, Cargo.lock, pylock.toml, or requirements in NAME.txt", name)
 	}
 	return nil
 }

@@ -15,7 +15,7 @@ func TestLocksMustBeKnownFilesOfTheCommit(t *testing.T) {
 		".git/a.txt":    "line 1: locks: expected the path",
 		"a/*.txt":       "without wildcards",
 		"uv.lock":       "uv export",
-		"Gemfile.lock":  "no known lock file",
+		"Gemfile.lock":  "not a known lock file",
 		"./Cargo.lock":  "Cargo.lock: the commit has no such lock file",
 		"tools/a.sum":   "tools/a.mod",
 	} {

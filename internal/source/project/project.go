@@ -239,7 +239,7 @@ func (p *Project) CheckRelease(source, version string) error {
 // that suits the tree. inputs are its sources apart from the packs and the list of packages.
 func (p *Project) CheckRecipe(parameters map[string]string, inputs []attest.Source) error {
 	if image := parameters["image"]; image != p.Image {
-		return fmt.Errorf("the request's image is not the one that %s names: %s", FileName, cmp.Or(p.Image, "none"))
+		return fmt.Errorf("the request's image is not the image that %s names: %s", FileName, cmp.Or(p.Image, "none"))
 	}
 	for _, in := range p.Inputs {
 		if !slices.ContainsFunc(inputs, in.is) {

@@ -120,7 +120,7 @@ func parsePython(pyprojectTOML []byte, setupCfg, setupPy string) (*python, error
 	p.requires = slices.Concat(p.requires, requiredBySetup(setupCfg, setupPy))
 	unusable := func(r string) bool { return len(r) > maxRequirement || strings.ContainsRune(r, 0) }
 	if len(p.requires) > MaxEntries || slices.ContainsFunc(p.requires, unusable) {
-		return nil, fmt.Errorf("the Python project's build requirements are not at most %d lines of text with at most %d bytes each", MaxEntries, maxRequirement)
+		return nil, fmt.Errorf("the Python project's build requirements must be at most %d lines of text with at most %d bytes each", MaxEntries, maxRequirement)
 	}
 	return p, nil
 }
