@@ -138,7 +138,7 @@ func (a SigningApproval) checkTag() error {
 		return err
 	}
 	if fromText != a {
-		return malformed("name, size or digests are not those of the tag's text")
+		return malformed("name, size or digests do not match the tag's text")
 	}
 	return nil
 }

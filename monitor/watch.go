@@ -291,7 +291,7 @@ func (w *watch) continues(ctx context.Context, signed []byte, c translog.Checkpo
 	case forked:
 		w.state.Rival = signed
 		w.stands(alarm(Fork, "checkpoint",
-			"the key of %s signed two histories: the tree of %d entries with root %v does not continue that of %d entries with root %v; both checkpoints are stored in the state file",
+			"the key of %s signed two histories: the tree of %d entries with root %v does not continue the tree of %d entries with root %v; both checkpoints are stored in the state file",
 			w.origin, newer.Size, newer.Root, older.Size, older.Root))
 		return false, nil
 	case c.Size < seen.Size:
@@ -301,7 +301,7 @@ func (w *watch) continues(ctx context.Context, signed []byte, c translog.Checkpo
 		w.away(err)
 		return false, nil //nolint:nilerr // told as an alarm, when it lasts
 	case err != nil:
-		w.stands(alarm(Damaged, "tree", "%s: cannot check whether the tree of %d entries continues that of %d: %v", w.origin, c.Size, seen.Size, err))
+		w.stands(alarm(Damaged, "tree", "%s: cannot check whether the tree of %d entries continues the tree of %d entries: %v", w.origin, c.Size, seen.Size, err))
 		return false, nil
 	}
 	w.over(Shrunk)

@@ -30,10 +30,10 @@ func TestAnotherDistributionIsNotSignedAsThisIndex(t *testing.T) {
 		return text
 	}
 	b.publishIndex(t, release("Suite: stable\n"))
-	b.wantBothDenied(t, release("Suite: testing\n"), `the one before it is that of "stable"`)
+	b.wantBothDenied(t, release("Suite: testing\n"), `the previous index file belongs to "stable"`)
 	b.publishIndex(t, release("Suite: stable\nCodename: bookworm\n"))
-	b.wantBothDenied(t, release("Suite: stable\nCodename: trixie\n"), `the one before it is that of "bookworm"`)
-	b.wantBothDenied(t, release(""), `the one before it is that of "bookworm"`)
+	b.wantBothDenied(t, release("Suite: stable\nCodename: trixie\n"), `the previous index file belongs to "bookworm"`)
+	b.wantBothDenied(t, release(""), `the previous index file belongs to "bookworm"`)
 	b.publishIndex(t, release("Suite: oldstable\nCodename: bookworm\n"))
 
 	b.change(t, func(x *policy.Index) { x.PublishedAs = "trixie" })

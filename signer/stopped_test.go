@@ -65,7 +65,7 @@ func TestAReleaseThatMayBeStoppedCoversNoPackageUntilItIsSigned(t *testing.T) {
 		stealRebuilders(t, 0)(p)
 		p.Stolen = p.Stolen[:1] // which leaves a quorum
 	}))
-	b.wantRefused(t, b.archive.release(b.clock, p), p.FileName(), "is not signed, and may rest on the stolen key of rebuilder-1")
+	b.wantRefused(t, b.archive.release(b.clock, p), p.FileName(), "is not signed, and may depend on the stolen key of rebuilder-1")
 	b.Log.Append(t, b.signer.Sign(t.Context(), b.signRequest(t)).Made, b.Signer.VerifierKey)
 	b.publish(t)
 	b.publishIndex(t, b.archive.release(b.clock, p))

@@ -174,7 +174,7 @@ func TestNobodyVouchesForAnythingElse(t *testing.T) {
 		"another file":     {newApt, func(_ *testing.T, a *archive) { a.list.Packages[0].Path = "pool/x.deb" }, "package gcc"},
 		"unknown archive":  {newApt, func(_ *testing.T, a *archive) { a.rules.Name = "sid" }, `archive "trixie"`},
 		"unknown key":      {newApt, func(_ *testing.T, a *archive) { a.rules.Keys = []string{strings.Repeat("A", 40)} }, "archive trixie"},
-		"other release":    {newApt, func(_ *testing.T, a *archive) { a.rules.Release = "bookworm" }, "is that of release trixie"},
+		"other release":    {newApt, func(_ *testing.T, a *archive) { a.rules.Release = "bookworm" }, "belongs to release trixie"},
 		"other component":  {newApt, func(_ *testing.T, a *archive) { a.rules.Components = []string{"contrib"} }, "not in a component"},
 		"list not in Release": {newApt, func(t *testing.T, a *archive) {
 			t.Helper()

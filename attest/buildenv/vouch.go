@@ -71,7 +71,7 @@ func (x Index) vouchApt(archive policy.Archive, keys openpgp.Keyring, wanted map
 	}
 	// One key signs several releases of a distribution.
 	if _, releases := archive.Vouching(x.Snapshot != ""); !slices.ContainsFunc(releases, release.IsOf) {
-		return unvouched("its index is that of release %s (%s), not of %s", release.Codename, release.Suite, strings.Join(releases, " or "))
+		return unvouched("its index belongs to release %s (%s), not to %s", release.Codename, release.Suite, strings.Join(releases, " or "))
 	}
 	for _, list := range x.Lists {
 		if !slices.ContainsFunc(archive.Components, func(c string) bool { return strings.HasPrefix(list.Name, c+"/binary-") }) {

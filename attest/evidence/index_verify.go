@@ -109,7 +109,7 @@ func (v *indexVerifier) decision() (string, error) {
 	case d.Suite != r.Request.Suite || d.Index != r.Request.Index || d.File != r.Request.File:
 		return "", errors.New("it is about another index, or other bytes, than its request")
 	case d.PolicySerial != p.Serial:
-		return "", fmt.Errorf("it says policy %d, but its digest is that of policy %d", d.PolicySerial, p.Serial)
+		return "", fmt.Errorf("it says policy %d, but its digest belongs to policy %d", d.PolicySerial, p.Serial)
 	}
 	r.Decision = d
 	r.LogIndex = e.index

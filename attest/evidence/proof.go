@@ -161,7 +161,7 @@ func (p *path) leafOf(next *policy.Version) ([]byte, error) {
 			continue
 		}
 		if record.Kind != attest.RecordPolicy || !slices.Equal(record.Bodies, []attest.Digest{next.Digest}) {
-			return nil, fmt.Errorf("the record in the proof is not that of policy %d, which followed policy %d", next.Serial, p.own.Serial)
+			return nil, fmt.Errorf("the record in the proof is not the record of policy %d, which followed policy %d", next.Serial, p.own.Serial)
 		}
 		key, err := v.CoordinatorKey(record.Coordinator)
 		if err != nil {

@@ -236,7 +236,7 @@ func TestE2EIndependentVerifierRunsAsACommand(t *testing.T) {
 		{[]string{"--trust", trust, bundle, bundle, "--name", r.Artifacts[0].Name}, 1, "has other bytes than were decided"},
 		{[]string{"--trust", bundle, trust}, 1, "not verified: "},
 		{[]string{"--trust", later, bundle}, 1, fmt.Sprintf("a reprosign that reads policy format %d, CHANGELOG.md says which", evidencetest.LaterFormat())},
-		{[]string{"--trust", trust, ofImage, imageFile}, 1, "not verified: the file was approved by 2 of 3, not rebuilt; to accept that, give --accept-approved"},
+		{[]string{"--trust", trust, ofImage, imageFile}, 1, "not verified: the file was approved by 2 of 3, not rebuilt; to accept that, pass --accept-approved"},
 		{[]string{"--trust", trust, "--accept-approved", ofImage, imageFile}, 0, "\nverified: file image.iso in suite stable, approved by 2 of 3, not rebuilt"},
 		{[]string{"--trust", trust, "--accept-approved", "--tag", "v1.2", ofTag, tagFile}, 0, "\nverified: tag v1.2 of "},
 		{[]string{bundle}, 2, "usage: "},

@@ -70,7 +70,7 @@ func ReadFields(r io.ReaderAt, size int64, kind string) (Description, deb822.Par
 		return Description{}, nil, fmt.Errorf("reading the metadata of the %s package: %w", kind, err)
 	}
 	if d.Kind != kind {
-		return Description{}, nil, fmt.Errorf("reading the metadata of the %s package: its header is that of a package of kind %s", kind, d.Kind)
+		return Description{}, nil, fmt.Errorf("reading the metadata of the %s package: its header describes a package of kind %s", kind, d.Kind)
 	}
 	return d, fields, nil
 }

@@ -218,7 +218,7 @@ func TestAdminsSeeWhoseKeyItIs(t *testing.T) {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	misleading := bytes.Replace(testkit.Must(p.YAML()), []byte(ann.Fingerprint()), []byte(bob.Fingerprint()), 1)
-	if _, err := policy.ParseYAML(misleading); err == nil || !strings.Contains(err.Error(), "is not that of this OpenPGP key "+ann.Fingerprint()) {
+	if _, err := policy.ParseYAML(misleading); err == nil || !strings.Contains(err.Error(), "does not belong to this OpenPGP key "+ann.Fingerprint()) {
 		t.Errorf("YAML with the fingerprint of another key: %v", err)
 	}
 	if both := (policy.TagKey{OpenPGP: slices.Concat(ann.Binary(), bob.Binary())}).String(); !strings.Contains(both, bob.Fingerprint()) {

@@ -47,7 +47,7 @@ func (d tagKeyDocument) key() (TagKey, error) {
 		return TagKey{}, err
 	}
 	if d.Fingerprint != "" && d.Fingerprint != key.Fingerprint() {
-		return TagKey{}, malformed("fingerprint %q is not that of this %v", clip(d.Fingerprint), key)
+		return TagKey{}, malformed("fingerprint %q does not belong to this %v", clip(d.Fingerprint), key)
 	}
 	return key, nil
 }

@@ -71,7 +71,7 @@ func (c Checkpoint) check() error {
 		return malformed("tree size %d, 0 to %d allowed", c.Size, int64(MaxTreeSize))
 	}
 	if c.Size == 0 && c.Root != emptyRoot {
-		return malformed("tree size is 0, but the root is not that of an empty tree")
+		return malformed("tree size is 0, but the root is not the root of an empty tree")
 	}
 	return nil
 }

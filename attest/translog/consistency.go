@@ -30,7 +30,7 @@ func checkConsistency(proof []tlog.Hash, newer, older Checkpoint) error {
 	case len(proof) > MaxConsistency:
 		return malformed("consistency proof of %d hashes, at most %d allowed", len(proof), MaxConsistency)
 	case older.Size == 0 && older.Root != emptyRoot, newer.Size == 0 && newer.Root != emptyRoot:
-		return malformed("tree size is 0, but the root is not that of an empty tree")
+		return malformed("tree size is 0, but the root is not the root of an empty tree")
 	case older.Size == newer.Size && newer.Root != older.Root:
 		return fmt.Errorf("two trees of one size: roots %v and %v", newer.Root, older.Root)
 	case older.Size == 0 || older.Size == newer.Size:

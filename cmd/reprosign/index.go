@@ -112,7 +112,7 @@ func (a *app) indexCheckCommand() *cobra.Command {
 not, and why. FILE is a Release file or a pacman database. The lists that a Release file names must be there too.
 Nothing is decided or signed.
 
-The exit status is that of reprosign index sign: 0 if the index would be signed, and 3 if it would be refused.`,
+The exit status is the same as for reprosign index sign: 0 if the index would be signed, and 3 if it would be refused.`,
 		Example: `  reprosign index check dists/bookworm/Release
   reprosign index check core.db.tar.gz --suite core --index core -o json`,
 		Args: cobra.ExactArgs(1),

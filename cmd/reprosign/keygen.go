@@ -21,7 +21,7 @@ func (a *app) keygenCommand() *cobra.Command {
 		Short: "Create a key, or print the public key of an existing one",
 		Long: `Create a key. The private key goes to a new file that only you can read. The public key is printed on standard
 output; it belongs in the policy. The name of a log's key is the origin of the log, which is a host name. The name
-of a witness's key must differ from that of all other witnesses; a host name is best.
+of a witness's key must differ from the names of all other witnesses' keys; a host name is best.
 
 Existing files are never replaced. Create each key on the machine that will use it.
 
@@ -29,7 +29,7 @@ Existing files are never replaced. Create each key on the machine that will use 
 contain the name, so pass the same --role and --name as when the key was created.
 
 Admins, approvers, publishers and rebuilders can keep their keys in ssh-agent. Create such a key with ssh-keygen -t ed25519,
-and give its .pub file to --public, and wherever else a key or an nkey seed is named.`,
+and pass its .pub file to --public, and wherever else a key or an nkey seed is named.`,
 		Example: `  reprosign keygen --role rebuilder --name gamma --out rebuilder.pem
   reprosign keygen --role approver --name approver-1 --out approver-1.pem > approver-1.pub
   reprosign keygen --role log --name log.example.org --out log.pem

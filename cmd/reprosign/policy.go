@@ -74,7 +74,7 @@ func (a *app) policyNewCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "new",
 		Short: "Print a policy with comments to start from",
-		Long: `Print a policy in YAML with comments, to be edited and then signed. The keys that you give are filled in. Give
+		Long: `Print a policy in YAML with comments, to be edited and then signed. The keys that you pass are filled in. Pass
 them as reprosign keygen prints them: a verifier key, then a comma and the nkey. For everything else there is a
 placeholder in capital letters. reprosign policy check refuses a policy that still has placeholders.`,
 		Example: `  reprosign policy new --admin "$ADMIN_1" --admin "$ADMIN_2" --log "$LOG" \
@@ -117,7 +117,7 @@ func (a *app) policyCheckCommand() *cobra.Command {
 		Use:   "check FILE",
 		Short: "Check a policy and explain what it means",
 		Long: `Check a policy, in YAML or signed, and explain in sentences what it means. For a signed policy, the command also
-verifies the signatures of the policy's own admins, and with --previous those of the previous policy's admins.
+verifies the signatures of the policy's own admins, and with --previous the signatures of the previous policy's admins.
 
 With --previous the command also shows every field that changes. Changes that permit more come first, marked LOOSER.
 

@@ -98,7 +98,7 @@ func (a *app) unsealCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "unseal SEALED",
 		Short: "Open a sealed file with its holders' shares",
-		Long: `Open a file that reprosign seal wrote. Each holder gets their share with reprosign share decrypt on their own machine. Give
+		Long: `Open a file that reprosign seal wrote. Each holder gets their share with reprosign share decrypt on their own machine. Pass
 the shares as files or pipes, or paste them when the command asks. They are used in memory and not stored.
 
 The command names each share that is wrong, repeated, mistyped, outdated or meant for another file. Such a share

@@ -82,7 +82,7 @@ func (a *app) shareCheckCommand() *cobra.Command {
 		Long: `Check that your key decrypts your share, that the share is right, and that the file's header and content are not damaged.
 Nothing secret is shown or stored. Run this when you get a sealed file, and then once a year.
 
-If your key requires a plugin of age, decrypt the share with age and give it with --share.`,
+If your key requires a plugin of age, decrypt the share with age and pass it with --share.`,
 		Example: `  reprosign share check primary.sealed --identity ~/.ssh/id_ed25519
   reprosign share export primary.sealed first | age -d -i yubikey.txt | reprosign share check primary.sealed --share -`,
 		Args: cobra.ExactArgs(1),

@@ -111,7 +111,7 @@ func (a *app) signerAddKeyCommand() *cobra.Command {
 		Short: "Give the signer one more signing key",
 		Long: `Have the HSM create a signing key and its OpenPGP certificate, or import a key that users trust already. Then add both
 to the signer's configuration. A running signer loads them automatically. It signs nothing with the key until a policy names it.
-With --certificate the key is one that the device holds already, such as that of an OpenPGP card.
+With --certificate the command uses a key that the device holds already, such as the key on an OpenPGP card.
 
 ID is the name of the key in the HSM: SUITE for the files of a suite, SUITE.INDEX for an index, SUITE_approved for
 approvals. The certificate is written to certificates/ID.asc beside the settings, and its fingerprint is printed on

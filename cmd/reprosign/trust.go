@@ -101,7 +101,7 @@ dashboard or the coordinator for that policy, if either is configured. It also r
 named policy*.json, in the current directory and beside the trust file.
 
 A policy contains only the fingerprints of certificates. The command finds them in certificates/ beside the trust
-file and on the dashboard. Give others as files (--certificate), or as evidence of a release or an index (--bundle).
+file and on the dashboard. Pass other certificates as files (--certificate), or as evidence of a release or an index (--bundle).
 
 Export into the same directory after each change of a policy or certificate. The command keeps the policies and
 certificates that are there, and replaces its own files without --force.

@@ -271,7 +271,7 @@ func (r *Reader) confirming(ctx context.Context, release, file attest.Digest) (a
 func (r *Reader) StolenFiles(ctx context.Context, serial uint64) ([]theft.File, error) {
 	files, newest, err := r.allDoubtfulFiles(ctx)
 	if err != nil {
-		return nil, wrap("looking for files that rest on stolen keys", err)
+		return nil, wrap("looking for files that depend on stolen keys", err)
 	}
 	if newest < serial {
 		return nil, bus.Errorf(bus.KindNotReady, "the database that the coordinator reads does not have policy %d yet", serial)

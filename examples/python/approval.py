@@ -47,7 +47,7 @@ def read_approval(envelope: Envelope) -> Object:
         text(p["source"], "approval: source")
         need(read_tag(p["text"]) == about["name"], "approval: the name is not the tag's")
         raw = p["text"].encode()
-        need(file == (len(raw), sha256(raw), hashlib.sha512(raw).hexdigest()), "approval: size or digests are not those of the tag")
+        need(file == (len(raw), sha256(raw), hashlib.sha512(raw).hexdigest()), "approval: size or digests do not match the tag")
     else:
         string(about["name"], ARTIFACT_NAME, "approval: name")
     return {**p, "at": at, "until": until, "name": about["name"], "file": file}

@@ -59,8 +59,8 @@ class Decided(Bundle, ABC):
             witnesses.keys = [k for k in witnesses.keys if counts(k)]
         try:
             for role, who in self.authors():
-                need(counts(self.policy.party(role, who)), f"it is that of {role} {who}")
-            need(counts(self.policy.log), "it is that of the log")
+                need(counts(self.policy.party(role, who)), f"it is the key of {role} {who}")
+            need(counts(self.policy.log), "it is the key of the log")
             self.holds(self.policy, witnesses, counts)
         except Refused as why:
             raise Refused(f"the decision depends on a key that policy {self.pinned.serial} declares stolen: {why}") from None
@@ -95,7 +95,7 @@ class Decided(Bundle, ABC):
         since = sorted((p for p in self.known.values() if p.serial >= self.policy.serial), key=lambda p: p.serial)
         envelope = Envelope(self.b["proof"]["record"], "record")
         record = read_record(envelope)
-        need(record["kind"] == "policy" and record["bodies"] == [since[1].digest], f"proof: the record is not that of policy {since[1].serial}")
+        need(record["kind"] == "policy" and record["bodies"] == [since[1].digest], f"proof: the record is not the record of policy {since[1].serial}")
         keys = [p.party("coordinator", record["coordinator"]) for p in since if record["coordinator"] in p.coordinators]
         signing = [k for k in keys if len(envelope.signatures) == 1 and k.verifies(envelope.pae, envelope.signatures[0])]
         need(signing, "proof: no coordinator signed the record")

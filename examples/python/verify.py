@@ -268,7 +268,7 @@ def read_evidence(data: bytes, trust: Trust, accept_approved: bool = False) -> E
 
     if is_of(APPROVED_MEDIA_TYPE):
         approved = ApprovedEvidence(data, trust)
-        need(accept_approved, f"the {approved.approval['kind']} was {approved.decision.value['sentence']}; to accept that, give --accept-approved")
+        need(accept_approved, f"the {approved.approval['kind']} was {approved.decision.value['sentence']}; to accept that, pass --accept-approved")
         return approved
     return IndexEvidence(data, trust) if is_of(MEDIA_TYPE) else Evidence(data, trust)
 

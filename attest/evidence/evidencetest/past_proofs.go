@@ -20,7 +20,7 @@ func agedProofs(tb testing.TB) (all []Aged) {
 		p.then(tb, nextYear)
 		all = append(all,
 			p.aged("forged after the end", p.prove(tb, 1), p.exported()).refused(evidence.ErrEnded, "policy 2 replaced policy 1 at entry 3"),
-			p.aged("forged, with a later policy as the end", p.prove(tb, 2), p.exported()).refused(evidence.ErrNotVerified, "not that of policy 2"),
+			p.aged("forged, with a later policy as the end", p.prove(tb, 2), p.exported()).refused(evidence.ErrNotVerified, "not the record of policy 2"),
 			p.aged("forged, with the proof of another decision", genuine, p.exported()).refused(evidence.ErrNotVerified, "the proof is about entry 2"))
 	}
 
@@ -70,7 +70,7 @@ func damagedProofs(tb testing.TB) (all []Aged) {
 	}{
 		{"two checkpoints", "two checkpoints", func(proof *evidence.Proof) { proof.Inclusions[0].End = early.Inclusions[0].End }},
 		{"a record by nobody's key", "not one that a coordinator", end(foreign)},
-		{"a record of another kind", "not that of policy 2", end(withdrawal)},
+		{"a record of another kind", "not the record of policy 2", end(withdrawal)},
 		{"the place of another entry as the end", "record of policy 2: verifying inclusion", func(proof *evidence.Proof) {
 			proof.Inclusions[0].End = string(p.Log.Prove(tb, foreign).MarshalTLogProof())
 		}},

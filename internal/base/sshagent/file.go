@@ -25,7 +25,7 @@ func Select(file []byte, socket string) (*Key, error) {
 	}
 	wire, _, _, _, err := ssh.ParseAuthorizedKey(file)
 	if err != nil || !IsPublicKey(file) {
-		return nil, errors.New("damaged OpenSSH public key; ssh-add -L prints those of the agent")
+		return nil, errors.New("damaged OpenSSH public key; ssh-add -L prints the agent's public keys")
 	}
 	if _, is := wire.(*ssh.Certificate); is {
 		return nil, errors.New("an SSH certificate, not a key; name the .pub file without -cert")

@@ -39,7 +39,7 @@ func isStream(name string) bool {
 func WriteIn(root *os.Root, name string, data []byte, force bool) error {
 	err := durable.File{Root: root, Path: name, Data: data, Mode: Mode, Preserve: force, NoReplace: !force}.Write()
 	if errors.Is(err, fs.ErrExist) {
-		return failure.Advise(fmt.Errorf("writing %s: it exists already and is not replaced", name), "choose another place, or give --force")
+		return failure.Advise(fmt.Errorf("writing %s: it exists already and is not replaced", name), "choose another place, or pass --force")
 	}
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		return fmt.Errorf("writing %s: %w", name, e.Err)

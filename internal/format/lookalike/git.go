@@ -17,7 +17,7 @@ func checkGit(r *bufio.Reader) error {
 		return &Error{"Git would read it as a signed object: " + why, "begin the file with an empty line, or compress it"}
 	}
 	if head, _ := r.Peek(len("object \n") + 64); gitObject.Match(head) {
-		return refuse("its first line is that of a tag, a commit or a push")
+		return refuse("its first line looks like the first line of a tag, a commit or a push")
 	}
 	for !begins(r, "\n") {
 		tagger := begins(r, "tagger ")

@@ -63,7 +63,7 @@ func (u URL) checkVendor(a Archive) (doubt string, err error) {
 	case slices.Contains(known[1:], u.Namespace):
 		return "", fmt.Errorf("nothing says that the vendor of archive %s is %s: not its index, its name or its address", a.Name, u.Namespace)
 	case a.Origin == "":
-		return fmt.Sprintf("the vendor %s was not checked: that of archive %s is unknown", u.Namespace, a.Name), nil
+		return fmt.Sprintf("the vendor %s was not checked: the vendor of archive %s is unknown", u.Namespace, a.Name), nil
 	}
 	return fmt.Sprintf("the vendor is %s, but the origin of archive %s is %q", u.Namespace, a.Name, a.Origin), nil
 }

@@ -163,7 +163,7 @@ func (c *collection) tooFew() error {
 	err := fmt.Errorf("%w for %q: %d of %d; %d more required, from %s", ErrTooFewShares, c.file.Label,
 		len(c.good), c.file.Threshold, c.file.Threshold-len(c.good), words.Or(c.missing()))
 	return failure.Advise(failure.New(failure.Denied, errors.Join(append(c.bad, err)...)),
-		"holders run reprosign share decrypt with a current copy of the sealed file on their own machines; give each result with --share FILE")
+		"holders run reprosign share decrypt with a current copy of the sealed file on their own machines; pass each result with --share FILE")
 }
 
 func (c *collection) forget() {

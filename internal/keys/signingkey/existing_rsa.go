@@ -10,7 +10,7 @@ import (
 )
 
 var (
-	errEncrypted = errors.New("the key is encrypted; pipe it from openssl pkey -in FILE, and give --import-key /dev/stdin")
+	errEncrypted = errors.New("the key is encrypted; pipe it from openssl pkey -in FILE, and pass --import-key /dev/stdin")
 	errNoRSA     = errors.New("not an unencrypted RSA private key in PEM or DER; openssl pkey and openssl pkcs12 -nodes convert other forms")
 )
 
@@ -30,7 +30,7 @@ func parseRSA(data []byte) (*rsa.PrivateKey, error) {
 	case len(keys) == 0:
 		return parseRSADER(data)
 	case len(keys) > 1:
-		return nil, fmt.Errorf("%d private keys; give only the one of the certificate", len(keys))
+		return nil, fmt.Errorf("%d private keys; pass only the certificate's key", len(keys))
 	case keys[0].Type == "ENCRYPTED PRIVATE KEY" || keys[0].Headers["DEK-Info"] != "":
 		return nil, errEncrypted
 	case keys[0].Type == "TSS2 PRIVATE KEY":

@@ -71,7 +71,7 @@ func (y Ceremony) adviseReplacing(c Certificate) {
 		again = "approve the files again"
 	}
 	y.notef("Once the log has the revocation, whatever needs the key waits while the policy names it. Replace it (%s):\n  %s\n  %s\n"+
-		"If the policy has the next key already, give only --remove-certificate. To get signatures by the next key, %s.",
+		"If the policy has the next key already, pass only --remove-certificate. To get signatures by the next key, %s.",
 		ReplacementPage, addKey, ReplaceCommand("ID.asc", c.Fingerprint()), again)
 }
 

@@ -17,7 +17,7 @@ type Uses struct{ OpenPGP, SecureBoot []Key }
 func (u Uses) CheckOpenPGP(id string, public crypto.PublicKey) error {
 	for _, k := range u.SecureBoot {
 		if c, err := ReadX509(k.File); k.ID == id || err == nil && c.HasKey(public) {
-			return fmt.Errorf("key %q is that of %s for Secure Boot, and signs nothing else; choose another key", id, k.File)
+			return fmt.Errorf("key %q belongs to %s for Secure Boot, and signs nothing else; choose another key", id, k.File)
 		}
 	}
 	return nil
@@ -27,7 +27,7 @@ func (u Uses) CheckOpenPGP(id string, public crypto.PublicKey) error {
 func (u Uses) CheckSecureBoot(id string, public crypto.PublicKey) error {
 	for _, k := range u.OpenPGP {
 		if c, err := Read(k.File); k.ID == id || err == nil && samePublic(c.Certificate().SigningKey(), public) {
-			return fmt.Errorf("key %q is that of the OpenPGP certificate %s; Secure Boot requires a key that signs nothing else", id, k.File)
+			return fmt.Errorf("key %q belongs to the OpenPGP certificate %s; Secure Boot requires a key that signs nothing else", id, k.File)
 		}
 	}
 	return nil

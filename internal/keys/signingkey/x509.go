@@ -50,7 +50,7 @@ func ReadX509(file string) (X509, error) {
 func ParseX509(file string, data []byte) (X509, error) {
 	if block, rest := pem.Decode(data); block != nil {
 		if next, _ := pem.Decode(rest); next != nil || block.Type != certificateBlock {
-			return X509{}, fmt.Errorf("%s is not exactly one PEM block %s; give the certificate of the signing key alone, without its chain or a private key", file, certificateBlock)
+			return X509{}, fmt.Errorf("%s is not exactly one PEM block %s; pass only the certificate of the signing key, without its chain or a private key", file, certificateBlock)
 		}
 		data = block.Bytes
 	}
@@ -100,7 +100,7 @@ const maxSubject = 64
 // CheckSubject says why a text cannot be the common name of a certificate.
 func CheckSubject(name string) error {
 	if strings.TrimSpace(name) == "" || !utf8.ValidString(name) || utf8.RuneCountInString(name) > maxSubject || strings.ContainsFunc(name, unicode.IsControl) {
-		return fmt.Errorf("the certificate's name %q is not 1 to %d printable characters; give one with --subject, such as 'Example Secure Boot'", name, maxSubject)
+		return fmt.Errorf("the certificate's name %q is not 1 to %d printable characters; pass a name with --subject, such as 'Example Secure Boot'", name, maxSubject)
 	}
 	return nil
 }
@@ -162,7 +162,7 @@ func (y Ceremony) CertifyX509(ctx context.Context, n CertifyX509Options) error {
 		return err
 	}
 	y.notef("%s contains the certificate; name it and key = %q in a table [[secure_boot]] of the signer's settings, "+
-		"and give it to reprosign secure-boot enable with --certificate", n.Out, n.ID)
+		"and pass it to reprosign secure-boot enable with --certificate", n.Out, n.ID)
 	_, err = fmt.Fprintln(y.Out, c.Fingerprint())
 	return err
 }
@@ -176,6 +176,6 @@ func (y Ceremony) requestX509(k deviceKey, n CertifyX509Options) error {
 	if err := write(durable.File{Path: n.Out, Data: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: der}), Mode: public}); err != nil {
 		return err
 	}
-	y.notef("%s contains the request; give the certificate that your authority issues to reprosign secure-boot enable with --certificate", n.Out)
+	y.notef("%s contains the request; pass the certificate that your authority issues to reprosign secure-boot enable with --certificate", n.Out)
 	return nil
 }

@@ -202,7 +202,7 @@ func (i Installer) askRepository(ctx context.Context, a *Answers, k *KeyImport) 
 	if err != nil {
 		return failure.New(failure.Usage, err)
 	}
-	if err := ask(&a.PublishedAs, texts.nameQuestion, cmp.Or(a.Index().PublishedAs, "that of the first index")); err != nil {
+	if err := ask(&a.PublishedAs, texts.nameQuestion, cmp.Or(a.Index().PublishedAs, "the name in the first index")); err != nil {
 		return err
 	}
 	if k.given() || a.Kind() == GPGAgent || !a.HasSigner() {

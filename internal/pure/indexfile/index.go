@@ -106,7 +106,7 @@ func (x *Index) CheckName(rules *policy.Index, signed *Index) error {
 	name := cmp.Or(x.Codename, x.Suite)
 	if want := rules.PublishedAs; want != "" {
 		if !x.IsCalled(want) {
-			return fmt.Errorf("the index file is that of %q, but the policy publishes this index as %q; %s", name, want, OtherRepository)
+			return fmt.Errorf("the index file belongs to %q, but the policy publishes this index as %q; %s", name, want, OtherRepository)
 		}
 		return nil
 	}
@@ -120,7 +120,7 @@ func (x *Index) CheckName(rules *policy.Index, signed *Index) error {
 	case x.IsCalled(signed.Codename), x.IsCalled(signed.Suite):
 		return nil
 	}
-	return fmt.Errorf("the index file is that of %q, but the one before it is that of %q; %s; to rename this one, set its published_as in the policy",
+	return fmt.Errorf("the index file belongs to %q, but the previous index file belongs to %q; %s; to rename this index, set its published_as in the policy",
 		name, cmp.Or(signed.Codename, signed.Suite), OtherRepository)
 }
 

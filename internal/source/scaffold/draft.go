@@ -62,7 +62,7 @@ func (d *draft) encode() []byte {
 	}
 	// Those who review the file have not seen the notes.
 	for _, note := range d.notes {
-		if strings.HasPrefix(note, "left out") || strings.Contains(note, " is passed over") {
+		if strings.HasPrefix(note, "left out") || strings.Contains(note, " is ignored") {
 			b.WriteString("# " + words.Plain(note) + "\n")
 		}
 	}

@@ -117,6 +117,6 @@ func TestAliasesCannotMultiplyTheWorkOnAJob(t *testing.T) {
 
 func TestDebianPackagingIsMentioned(t *testing.T) {
 	t.Parallel()
-	expect(t, generated(t, files{"debian/control": ""}, scaffold.Options{Archives: noArchives}), "debian/ is passed over", "reprosign build ../NAME_VERSION.dsc")
+	expect(t, generated(t, files{"debian/control": ""}, scaffold.Options{Archives: noArchives}), "debian/ is ignored", "reprosign build ../NAME_VERSION.dsc")
 	expect(t, generated(t, files{"README": ""}, scaffold.Options{Archives: noArchives}), "!debian/")
 }

@@ -126,7 +126,7 @@ func (p procedure) passedOver() string {
 	if p.uploads == nil || names == nil {
 		return ""
 	}
-	return "the upload in " + words.And(p.uploads) + " is passed over: it seems to publish " + words.And(names)
+	return "the upload in " + words.And(p.uploads) + " is ignored: it seems to publish " + words.And(names)
 }
 
 // follow takes the checksums from a procedure, and says what else that may publish.

@@ -20,7 +20,7 @@ func TestTemplatesFollowHowTheProjectHasPublished(t *testing.T) {
 	}{
 		{files{"doc/admin/RELEASING.md": "\t# sha256sum <file> > a-X.tar.gz.SHA256SUM\r\n"}, []string{`checksums: "*.SHA256SUM"`, "!upload"}},
 		{files{publishingJob: "make dist dist-zip\nsha256sum a-* > sha256sum.txt\ngh release upload"}, []string{"make dist-zip", "VERSION.zip", "checksums: sha256sum.txt", "a.yml:3 is not translated"}},
-		{files{publishingJob: "gh release create", "ci/make-release": "zip a.zip a.exe"}, []string{"a.yml:1 is passed over", "programs for Windows", "!.zip"}},
+		{files{publishingJob: "gh release create", "ci/make-release": "zip a.zip a.exe"}, []string{"a.yml:1 is ignored", "programs for Windows", "!.zip"}},
 		{files{publishingJob: "wget $URL/b.tar.xz.sha256\nos: windows-latest\ngh release create"}, []string{"!xz", "!checksums", "!Windows"}},
 		{files{publishingJob: "make dist-xz a.exe\n# gh release create", "RELEASE-NOTES": "dist-xz"}, []string{"!xz", "!upload"}},
 		{files{publishingJob: "reprosign submit\ngh release upload a.exe"}, []string{"!upload"}},

@@ -138,7 +138,7 @@ func passedOverFlit(t *tree) string {
 	}
 	for _, file := range slices.Concat([]string{"Makefile", "tox.ini"}, t.ciFiles(), t.releaseFiles()) {
 		if call := flitCommand.FindString(t.code(file)); call != "" && !strings.Contains(call, "--no-use-vcs") {
-			return "the command flit in " + file + " is passed over: it may pack all committed files, but this sdist has only the package and what [tool.flit.sdist] includes"
+			return "the command flit in " + file + " is ignored: it may pack all committed files, but this sdist has only the package and what [tool.flit.sdist] includes"
 		}
 	}
 	return ""

@@ -119,7 +119,7 @@ var otherSystems = []struct{ pattern, product string }{
 func passedOverOthers(t *tree) string {
 	for _, s := range otherSystems {
 		if files := t.list(".", s.pattern); files != nil {
-			return files[0] + " is passed over: the release has no " + s.product
+			return files[0] + " is ignored: the release has no " + s.product
 		}
 	}
 	return passedOverFlit(t)

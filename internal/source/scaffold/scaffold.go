@@ -131,7 +131,7 @@ func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 		d.follow(t.procedure)
 	}
 	if t.has("debian/control") {
-		d.notef("debian/ is passed over: Debian's packages are built from a source package; " +
+		d.notef("debian/ is ignored: Debian's packages are built from a source package; " +
 			"make it with dpkg-source --build ., and check it with: reprosign build ../NAME_VERSION.dsc")
 	}
 	d.lookUpNeeds(ctx, o)

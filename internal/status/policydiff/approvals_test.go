@@ -48,7 +48,7 @@ func TestAdminsSeeWhoCanApproveWhateverMemberChanges(t *testing.T) {
 			[]string{
 				"! suite stable, approval of tags: approvers changes from approver-1, approver-2, approver-3 to all admins",
 				"! " + tag + "2 of admin-1, admin-2 approve, instead of " + team,
-				"suite stable, approval of tags: threshold changes from 2 to that of the admins",
+				"suite stable, approval of tags: threshold changes from 2 to the admins' threshold",
 			},
 		},
 		{

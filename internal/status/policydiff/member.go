@@ -70,7 +70,7 @@ func (m member) omitted(v reflect.Value) bool {
 // defaults say what applies without a member, where "none" would mislead.
 var defaults = map[string]string{
 	"ApprovalRule.Approvers": "all admins",
-	"ApprovalRule.Threshold": "that of the admins",
+	"ApprovalRule.Threshold": "the admins' threshold",
 	"Suite.Recipes":          "any",
 	"Suite.KeepPackages":     fmt.Sprintf("the default of %v", policy.Seconds(policy.DefaultKeepPackages/time.Second)),
 	"Suite.MaxCheckpointAge": fmt.Sprintf("the default of %v", policy.Seconds(policy.DefaultMaxCheckpointAge/time.Second)),

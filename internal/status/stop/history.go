@@ -58,7 +58,7 @@ func checkNotMaybeStolen(newest *policy.Version, r translog.Release) error {
 	for _, s := range newest.Stolen {
 		_, knownThen := r.Policy.StolenAt(s.Key, math.MaxInt64)
 		if !knownThen && s.Since <= r.Decision.Index {
-			return fmt.Errorf("its decision at log entry %d is not signed, and may rest on the stolen key of %s", r.Decision.Index, s.Key.Name())
+			return fmt.Errorf("its decision at log entry %d is not signed, and may depend on the stolen key of %s", r.Decision.Index, s.Key.Name())
 		}
 	}
 	return nil

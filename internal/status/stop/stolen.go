@@ -66,7 +66,7 @@ func (d Decision) checkKeyNotStolen(newest *policy.Version, role string, key att
 	if !stolen {
 		return nil
 	}
-	return fmt.Errorf("the decision at log entry %d rests on the key of %s %s, which policy %d declares stolen since entry %d",
+	return fmt.Errorf("the decision at log entry %d depends on the key of %s %s, which policy %d declares stolen since entry %d",
 		d.Entry, role, key.Name(), newest.Serial, s.Since)
 }
 
